@@ -20,7 +20,7 @@ const { outputFiles } = await build({
   write: false,
 })
 const code = Buffer.from(outputFiles[0].contents).toString('base64')
-const { defaultText, rowOf } = await import(`data:text/javascript;base64,${code}`)
+const { defaultText, getOptionRow } = await import(`data:text/javascript;base64,${code}`)
 
 const dist = `${root}dist/`
 const files = readdirSync(dist, { recursive: true, encoding: 'utf8' })
@@ -30,9 +30,9 @@ for (const name of files.filter((name) => /\/rows\/\w+\.d\.ts$|\/options\.d\.ts$
   // there.
   const rows = /^(?: {4}\/\*\* .* \*\/\n)?( {4}(\w+): \{)(?=\n +kind: )/gm
   const commented = types.replaceAll(rows, (_, row, option) => {
-    const standard = defaultText(option)
-    const end = standard === '' ? '' : ` @default ${standard}`
-    return `    /** ${rowOf(option).meaning}${end} */\n${row}`
+    const defaultValue = defaultText(option)
+    const defaultTag = defaultValue === '' ? '' : ` @default ${defaultValue}`
+    return `    /** ${getOptionRow(option).meaning}${defaultTag} */\n${row}`
   })
   writeFileSync(dist + name, commented)
 }

@@ -14,8 +14,10 @@ import { build } from 'esbuild'
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
 /** Coverage builds have source maps and use the real file names. */
-const isMeasured = process.argv.includes('--coverage')
-const nameOfKid = isMeasured ? pathToFileURL(join(dist, 'kid.cjs')) : 'preforkd/dist/kid.cjs'
+const isCoverageBuild = process.argv.includes('--coverage')
+const kidSourceUrl = isCoverageBuild
+  ? pathToFileURL(join(dist, 'kid.cjs'))
+  : 'preforkd/dist/kid.cjs'
 
 /** @type {import('esbuild').BuildOptions} */
 const common = {
@@ -26,7 +28,7 @@ const common = {
   // The package's main file loads its modules in a way that esbuild cannot bundle.
   alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
   logLevel: 'warning',
-  sourcemap: isMeasured,
+  sourcemap: isCoverageBuild,
 }
 
 function write(name, text) {
@@ -38,7 +40,7 @@ function write(name, text) {
  * Bundles `contents` and its dependencies into one file. Returns the folders of the bundled
  * packages.
  */
-async function buildProgram(name, contents, how) {
+async function buildBundle(name, contents, buildOptions) {
   const { metafile } = await build({
     ...common,
     stdin: { contents, resolveDir: join(root, 'src') },
@@ -47,7 +49,7 @@ async function buildProgram(name, contents, how) {
     metafile: true,
     define: { 'import.meta.url': 'address' },
     banner: { js: "const address = require('node:url').pathToFileURL(__filename).href" },
-    ...how,
+    ...buildOptions,
   })
   const paths = Object.keys(metafile.inputs)
   return paths.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
@@ -57,11 +59,11 @@ async function buildProgram(name, contents, how) {
  * Bundles pino into the kid, because a kid may log after node_modules was deleted. It still loads
  * lazily.
  */
-const withPino = {
+const bundlePinoPlugin = {
   name: 'with-pino',
   setup({ onLoad, onEnd }) {
     let isFound = false
-    onLoad({ filter: /\/src\/kid\/kernel\/handler\/log\.ts$/ }, ({ path }) => {
+    onLoad({ filter: /\/src\/kid\/runtime\/handler\/log\.ts$/ }, ({ path }) => {
       const contents = readFileSync(path, 'utf8').replace(
         'createRequire(import.meta.url)',
         'require',
@@ -76,42 +78,42 @@ const withPino = {
 }
 
 /** The tools get their own bundle, because no server needs them. */
-const withoutTools = {
+const externalToolsPlugin = {
   name: 'without-tools',
   setup: ({ onResolve }) =>
     onResolve({ filter: /^\.\.\/all\.js$/ }, () => ({ path: './tools.cjs', external: true })),
 }
 
 /** A feature may have been removed with `npm run without`. */
-const isThere = ([, source]) => existsSync(join(root, 'src', `${source}.ts`))
+const sourceExists = ([, source]) => existsSync(join(root, 'src', `${source}.ts`))
 
 /** The exports of the parent bundle. Each one is evaluated on first use. */
 const parts = [
   ['index', 'index'],
   ['service', 'features/service/index'],
   ['command', 'cli/main'],
-].filter(isThere)
+].filter(sourceExists)
 
 const packages = [
-  ...(await buildProgram(
+  ...(await buildBundle(
     'parent.cjs',
     parts.map(([name, source]) => `exports.${name} = () => require('./${source}.js')`).join('\n'),
     // p-timeout cannot be external like these, because CommonJS cannot load it.
-    { external: ['commander', 'pino'], plugins: [withoutTools] },
+    { external: ['commander', 'pino'], plugins: [externalToolsPlugin] },
   )),
-  ...(await buildProgram('tools.cjs', "export * from './tools/all.js'", {
+  ...(await buildBundle('tools.cjs', "export * from './tools/all.js'", {
     external: ['commander', 'pino'],
   })),
-  ...(await buildProgram(
+  ...(await buildBundle(
     'kid.cjs',
     `const known = () => require('./features/in-kids.js').inKids
     exports.app = (load) => require('./kid/main.js').app(known(), load)
     exports.main = () => require('./kid/main.js').main(known())`,
     {
-      plugins: [withPino],
+      plugins: [bundlePinoPlugin],
       footer: {
         // Without sourceURL, stack traces would show the path of a file descriptor.
-        js: `if (require.main === module) exports.main()\n//# sourceURL=${nameOfKid}`,
+        js: `if (require.main === module) exports.main()\n//# sourceURL=${kidSourceUrl}`,
       },
     },
   )),
@@ -128,23 +130,23 @@ const moduleOf = (path) => path.replace(/^\.\/dist\/|(\.d\.ts|\.js)$/g, '')
  * Standalone modules: the handler entry points, the herd lab's programs, and the path that servers
  * of the first release load.
  */
-const alone = {
+const standalone = {
   ...Object.fromEntries(
     Object.values(imported).map((each) => [moduleOf(each.default), moduleOf(each.types)]),
   ),
-  unbundled: 'unbundled',
+  unbundled: 'common/unbundled',
   ...Object.fromEntries(
     ['client', 'cluster', 'handler', 'kid', 'parent'].map((name) => [
       `herd/lab-${name}`,
       `tools/herd/lab/lab-${name}`,
     ]),
   ),
-  'admin/desk': 'features/admin/replaced',
+  'admin/desk': 'features/admin/first-release-stub',
 }
 await build({
   ...common,
-  entryPoints: Object.entries(alone)
-    .filter(isThere)
+  entryPoints: Object.entries(standalone)
+    .filter(sourceExists)
     .map(([out, from]) => ({ in: `src/${from}.ts`, out })),
   outdir: 'dist',
   format: 'esm',
@@ -178,7 +180,7 @@ else require('../parent.cjs').command().command()
  */
 write('kid/main.js', "import kid from '../kid.cjs'\nkid.main()\n")
 write('kid/app.js', "import kid from '../kid.cjs'\nawait kid.app()\n")
-for (const name of isThere(['', alone['admin/desk']]) ? ['resources', 'steering'] : []) {
+for (const name of sourceExists(['', standalone['admin/desk']]) ? ['resources', 'steering'] : []) {
   write(`admin/${name}.js`, "export * from './desk.js'\n")
 }
 

@@ -1,12 +1,8 @@
 /** The public API. Only re-exports. */
 
-import './unbundled.js'
+import './common/unbundled.js'
 import './features/in-parent.js'
 
-export type { Counters } from './core/counters.js'
-export type { KillReason } from './core/events.js'
-export type { KidState } from './core/kids/kid-states.js'
-export type { Phase } from './core/scoreboard.js'
 export {
   InternalError,
   KidError,
@@ -15,22 +11,26 @@ export {
   PreforkdError,
   SystemError,
   UsageError,
-} from './errors.js'
-export type { SharedStore } from './features/messages/kid/shared-store.js'
-export type { Answers, KidAnswerer, KidMessage } from './features/messages/offered.js'
+} from './common/errors.js'
+export type { Counters } from './core/counters.js'
+export type { KillReason } from './core/events.js'
+export type { KidState } from './core/kids/kid-states.js'
+export type { Phase } from './core/state.js'
+export type { SharedStore } from './features/messages/kid/store.js'
+export type { Answers, KidAnswerer, KidMessage } from './features/messages/public-types.js'
 export type {
   Detached,
   Handler,
   HandlerModule,
   Kid,
   KidListener,
-} from './kid/kernel/handler/handler.js'
+} from './kid/runtime/handler/handler.js'
 export type { Duration, Size } from './options/kinds.js'
 export type { ListenAddress, SocketAddress } from './options/listen-address.js'
 export type { Hooks, LogLevel, Options, PreforkerOptions } from './options/registry.js'
 export type { Protocol } from './options/serves.js'
 export type { ReleaseStatus } from './parent/loop/releases.js'
-export type { PreforkerEvents } from './parent/news/events.js'
+export type { PreforkerEvents } from './parent/reporting/events.js'
 export type { CanaryStatus, ComparedRelease } from './parent/server/canary-status.js'
 export type { DetachedStatus } from './parent/server/connection-reports.js'
 export { createPreforker } from './parent/server/create.js'

@@ -9,9 +9,9 @@ import { availableParallelism } from 'node:os'
 import { report } from '@tapjs/reporter'
 import t from 'tap'
 import { commandFor, compileAll } from './compile.mjs'
-import { long } from './long.mjs'
+import { longTests } from './long.mjs'
 import './modules.mjs'
-import { logSkipped, onlyTitles, readSkipLog, watchTests } from './skipped.mjs'
+import { logSkipped, readSkipLog, titleFilterEnv, watchTests } from './skipped.mjs'
 
 /** The timeout of each test process, in seconds. Generous, because the machine may be busy. */
 process.env.TAP_TIMEOUT ??= '1200'
@@ -19,22 +19,22 @@ const timeout = Number(process.env.TAP_TIMEOUT) * 1000
 t.setTimeout(0)
 
 /** Folders whose tests are pure computation. They all share one process. */
-const pure =
-  /^test\/(core|options|protocol|kid\/kernel\/book|tools\/simulate(?!\/queues)|explore(?!\/further))\//
+const pureTests =
+  /^test\/(core|options|protocol|kid\/runtime\/scheduler|tools\/simulate(?!\/queues)|explore(?!\/state-spaces))\//
 /** These tests need older releases, so they share a process that builds them once. */
-const released = /^test\/release\/(?!testament)/
+const releaseTests = /^test\/release\/(?!handover)/
 /** These tests count the open resources of their process, so each needs its own. */
-const countsItsOwn =
-  /^test\/(system\/|parent\/server\/open-all|features\/(handed-in\/adopt|http\/apps|service\/notify))/
+const isolatedTests =
+  /^test\/(system\/|parent\/server\/open-listeners|features\/(socket-activation\/adopt|http\/apps|service\/notify))/
 /** The other files share processes, because starting one costs more than many of the tests. */
-const together = 6
+const filesPerProcess = 6
 
 const named = process.argv.slice(2)
 
-function chosen(what) {
-  if (what === undefined) return shortTests()
-  if (what === '--all') return allTests()
-  return what === '--long' ? long : named
+function selectFiles(firstArgument) {
+  if (firstArgument === undefined) return shortTests()
+  if (firstArgument === '--all') return allTests()
+  return firstArgument === '--long' ? longTests : named
 }
 
 function allTests() {
@@ -46,18 +46,18 @@ function allTests() {
 
 function shortTests() {
   const all = allTests()
-  const gone = long.filter((file) => !all.includes(file))
-  if (gone.length > 0) throw new Error(`test/long.mjs names what is not there: ${gone}`)
-  return all.filter((file) => !long.includes(file))
+  const missing = longTests.filter((file) => !all.includes(file))
+  if (missing.length > 0) throw new Error(`test/long.mjs names what is not there: ${missing}`)
+  return all.filter((file) => !longTests.includes(file))
 }
 
 /** The slowest files start first, so that the run does not end up waiting for them. */
-const slow = /^test\/(user\/user|process\/http|cli\/places)\./
-const slowIn = (files) => files.filter((file) => slow.test(file)).length
+const slowTests = /^test\/(user\/user|process\/http|cli\/app-ports)\./
+const countSlow = (files) => files.filter((file) => slowTests.test(file)).length
 
 /** Distributes files round-robin, because adjacent files tend to take similarly long. */
-function dealt(files) {
-  const count = Math.ceil(files.length / together)
+function distribute(files) {
+  const count = Math.ceil(files.length / filesPerProcess)
   return Array.from({ length: count }, (_, at) => files.filter((_, i) => i % count === at))
 }
 
@@ -65,8 +65,9 @@ function dealt(files) {
 async function run({ files, titles }, program) {
   const [first] = files
   const [command, ...args] = commandFor(program)
-  const name = files.length > together ? `${first} and ${files.length - 1} more` : files.join(' ')
-  const { SKIP_LOG, ...env } = { ...process.env, ...(titles && onlyTitles(titles)) }
+  const name =
+    files.length > filesPerProcess ? `${first} and ${files.length - 1} more` : files.join(' ')
+  const { SKIP_LOG, ...env } = { ...process.env, ...(titles && titleFilterEnv(titles)) }
   const done = t.spawn(command, args, { buffered: true, timeout, stdio: 'pipe', env }, name)
   const { reported, skipped } = watchTests(done.subtest.parser)
   await done
@@ -77,24 +78,27 @@ async function run({ files, titles }, program) {
 }
 
 /** Groups the files into processes. */
-function processesFor(files) {
-  const [computing, older] = [pure, released].map((kind) => files.filter((file) => kind.test(file)))
-  const alone = files.filter((file) => countsItsOwn.test(file))
-  const others = files.filter(
-    (file) => ![pure, released, countsItsOwn].some((kind) => kind.test(file)),
+function groupIntoProcesses(files) {
+  const [computing, older] = [pureTests, releaseTests].map((kind) =>
+    files.filter((file) => kind.test(file)),
   )
-  const mixed = dealt(others).sort((one, other) => slowIn(other) - slowIn(one))
+  const alone = files.filter((file) => isolatedTests.test(file))
+  const others = files.filter(
+    (file) => ![pureTests, releaseTests, isolatedTests].some((kind) => kind.test(file)),
+  )
+  const mixed = distribute(others).sort((one, other) => countSlow(other) - countSlow(one))
   const groups = [computing, older, ...mixed, ...alone.map((file) => [file])]
   return groups.filter((files) => files.length > 0).map((files) => ({ files }))
 }
 
 if (process.env.TAP !== '1') report('terse', t, new Map())
 
-const cores = availableParallelism()
+const cpuCount = availableParallelism()
 // The tests mostly wait for processes and clients, so run two per CPU. CI has time to spare, and
 // runs one.
-t.jobs = process.env.CI === undefined ? 2 * cores : cores
-const processes = named[0] === '--skipped' ? readSkipLog(named[1]) : processesFor(chosen(named[0]))
+t.jobs = process.env.CI === undefined ? 2 * cpuCount : cpuCount
+const processes =
+  named[0] === '--skipped' ? readSkipLog(named[1]) : groupIntoProcesses(selectFiles(named[0]))
 const programs = await compileAll(
   Object.fromEntries(processes.map(({ files }) => [files[0], files])),
 )

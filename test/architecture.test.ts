@@ -15,13 +15,7 @@ import ts from 'typescript'
  * imports count too.
  */
 const ranks: Readonly<Record<string, number>> = {
-  'every-copy': 0,
-  directory: 0,
-  columns: 0,
-  subcommand: 0,
-  errors: 1,
-  package: 2,
-  unbundled: 3,
+  common: 1,
   options: 2,
   protocol: 3,
   core: 4,
@@ -38,37 +32,42 @@ const ranks: Readonly<Record<string, number>> = {
  * The layers within some parts, lowest first. A folder may import only from those before it. ''
  * stands for the part's top-level files.
  */
-const floorsOf: Readonly<Record<string, readonly string[]>> = {
+const layersByPart: Readonly<Record<string, readonly string[]>> = {
   system: ['', 'files', 'processes', 'sockets'],
-  parent: ['kids/spawn', 'kids', 'loop', 'news', 'server'],
+  parent: ['kids/spawn', 'kids', 'loop', 'reporting', 'server'],
   // The kid runtime knows no protocol. Its top-level files are the interface to the protocols.
-  kid: ['kernel/book', 'kernel/handler', 'kernel', 'kernel/loop', 'life', ''],
+  kid: ['runtime/scheduler', 'runtime/handler', 'runtime', 'runtime/loop', 'lifecycle', ''],
 }
 
 /** Registry files that list the features and tools. No other file may name them. */
-const lists = /^(features\/(in-parent|in-kids|options)|cli\/subcommands|tools\/all|index)\.ts$/
+const registryFiles =
+  /^(features\/(in-parent|in-kids|options)|cli\/subcommands|tools\/all|index)\.ts$/
 
 /**
  * Features normally interact only through the base server. These are the exceptions, each with its
  * reason in `why`. Tools and the CLI may import any feature.
  */
-const needs: readonly { feature: string; of: string; why: string }[] = [
+const featureDependencies: readonly { feature: string; of: string; why: string }[] = [
   {
     feature: 'http scgi programs tls blocking',
     of: 'handlers',
-    why: 'they speak through its sockets',
+    why: 'they use its sockets',
   },
-  { feature: 'programs access-log scoreboard', of: 'http', why: 'they serve or note its requests' },
-  { feature: 'blocking', of: 'scgi proxy-protocol', why: 'it speaks the same, without events' },
-  { feature: 'access-log', of: 'logs', why: 'both write such files' },
-  { feature: 'access-log', of: 'proxy-protocol', why: 'it believes the same proxies' },
+  {
+    feature: 'programs access-log scoreboard',
+    of: 'http',
+    why: 'they serve or record its requests',
+  },
+  { feature: 'blocking', of: 'scgi proxy-protocol', why: 'it parses the same protocols' },
+  { feature: 'access-log', of: 'logs', why: 'both write log files' },
+  { feature: 'access-log', of: 'proxy-protocol', why: 'it trusts the same proxies' },
   { feature: 'programs metrics', of: 'messages', why: 'they send messages to kids' },
-  { feature: 'programs', of: 'taken-ports', why: 'both read what listens on this machine' },
-  { feature: 'overload-log', of: 'timings', why: 'it sums them up' },
+  { feature: 'programs', of: 'port-conflicts', why: 'both read what listens on this machine' },
+  { feature: 'overload-log', of: 'timings', why: 'it summarizes them' },
   {
     feature: 'admin',
     of: 'memory messages metrics overload-log scoreboard stacks timings',
-    why: 'it shows what they know',
+    why: 'it displays their data',
   },
 ]
 
@@ -77,15 +76,28 @@ const needs: readonly { feature: string; of: string; why: string }[] = [
  * and memory.
  */
 const kidEntries = ['kid/main.ts', 'features/in-kids.ts']
-const notInKids = ['zod', 'commander', 'options/parse.ts', 'system/sockets/listeners.ts', 'tools/']
+const forbiddenInKids = [
+  'zod',
+  'commander',
+  'options/parse.ts',
+  'system/sockets/listeners.ts',
+  'tools/',
+]
 
 /** Globals that would let the same state, event and time produce different effects. */
-const impure = new Set([
-  ...['Date', 'performance', 'process', 'Buffer', 'console'],
-  ...['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'],
+const impureGlobals = new Set([
+  'Date',
+  'performance',
+  'process',
+  'Buffer',
+  'console',
+  'setTimeout',
+  'setInterval',
+  'setImmediate',
+  'queueMicrotask',
 ])
 
-const wrongWords = /\b(master|slave|utils|helpers)s?\b/i
+const forbiddenWords = /\b(master|slave|utils|helpers)s?\b/i
 
 /** Matches code that logs a whole error message, which may span several lines. */
 const wholeMessage = /\$\{[^{}]*\.message\}|\bas Error\)\.message\b/
@@ -124,7 +136,7 @@ function importsOf(path: string, text: string): Import[] {
       add(node.moduleSpecifier, !node.isTypeOnly)
     } else if (ts.isImportTypeNode(node)) {
       add(ts.isLiteralTypeNode(node.argument) ? node.argument.literal : undefined, false)
-    } else if (ts.isCallExpression(node) && loads(node.expression)) {
+    } else if (ts.isCallExpression(node) && loadsModule(node.expression)) {
       add(node.arguments[0], true)
     }
     ts.forEachChild(node, visit)
@@ -134,7 +146,7 @@ function importsOf(path: string, text: string): Import[] {
 }
 
 /** Whether the callee loads a module: `import`, `require`, or the result of `createRequire`. */
-function loads(callee: ts.Expression): boolean {
+function loadsModule(callee: ts.Expression): boolean {
   if (callee.kind === ts.SyntaxKind.ImportKeyword) return true
   if (ts.isIdentifier(callee)) return callee.text === 'require'
   return ts.isCallExpression(callee) && callee.expression.getText() === 'createRequire'
@@ -153,8 +165,8 @@ function featureOf(path: string): string | undefined {
  * The index of a file's layer within its part. The longest match wins, so kids/spawn does not count
  * as kids.
  */
-function floorOf(path: string): number {
-  const floors = floorsOf[partOf(path)]
+function layerIndex(path: string): number {
+  const floors = layersByPart[partOf(path)]
   const folder = dirname(path).split('/').slice(1).join('/')
   const names = floors?.filter((floor) => `${folder}/`.startsWith(floor === '' ? '/' : `${floor}/`))
   const [name] = (names ?? []).sort((a, b) => b.length - a.length)
@@ -162,75 +174,75 @@ function floorOf(path: string): number {
 }
 
 /** Returns one sentence for each violation of the rules. */
-function faultsOf(files: Files): string[] {
+function findViolations(files: Files): string[] {
   const imports = new Map<string, Import[]>()
   for (const [path, text] of files) {
     if (path.endsWith('.ts')) imports.set(path, importsOf(path, text))
   }
   return [
-    ...directionFaults(imports),
-    ...circles(imports),
-    ...kidFaults(imports),
-    ...coreFaults(files, imports),
-    ...addonFaults(imports),
-    ...textFaults(files),
+    ...directionViolations(imports),
+    ...findCycles(imports),
+    ...kidViolations(imports),
+    ...purityViolations(files, imports),
+    ...addonViolations(imports),
+    ...textViolations(files),
   ]
 }
 
-function directionFaults(imports: ReadonlyMap<string, Import[]>): string[] {
-  const faults: string[] = []
+function directionViolations(imports: ReadonlyMap<string, Import[]>): string[] {
+  const violations: string[] = []
   for (const [path, list] of imports) {
     const from = partOf(path)
-    if (ranks[from] === undefined) faults.push(`${path} is in no part that this test knows`)
+    if (ranks[from] === undefined) violations.push(`${path} is in no part that this test knows`)
     for (const { file, module } of list) {
       if (file === undefined) continue
-      if (!imports.has(file)) faults.push(`${path} imports ${module}, which is not in src`)
+      if (!imports.has(file)) violations.push(`${path} imports ${module}, which is not in src`)
       const to = partOf(file)
-      if (lists.test(path)) continue
+      if (registryFiles.test(path)) continue
       const [own, other] = [featureOf(path), featureOf(file)]
-      if (own !== undefined && other !== undefined && own !== other && !mayNeed(own, other)) {
-        faults.push(`${path} imports ${file}: ${own} does not need ${other}`)
+      if (own !== undefined && other !== undefined && own !== other && !mayDependOn(own, other)) {
+        violations.push(`${path} imports ${file}: ${own} does not need ${other}`)
       }
       if (to !== from && !((ranks[to] ?? Infinity) < (ranks[from] ?? -1))) {
-        faults.push(`${path} imports ${file}: ${from} is not above ${to}`)
+        violations.push(`${path} imports ${file}: ${from} is not above ${to}`)
       }
-      if (to === from && floorOf(file) > floorOf(path)) {
-        faults.push(`${path} imports ${file}, which is on a higher floor of ${from}`)
+      if (to === from && layerIndex(file) > layerIndex(path)) {
+        violations.push(`${path} imports ${file}, which is on a higher floor of ${from}`)
       }
     }
   }
-  return faults
+  return violations
 }
 
-function mayNeed(own: string, other: string): boolean {
-  return needs.some(
+function mayDependOn(own: string, other: string): boolean {
+  return featureDependencies.some(
     ({ feature, of }) => feature.split(' ').includes(own) && of.split(' ').includes(other),
   )
 }
 
-function circles(imports: ReadonlyMap<string, Import[]>): string[] {
-  const faults: string[] = []
+function findCycles(imports: ReadonlyMap<string, Import[]>): string[] {
+  const violations: string[] = []
   const finished = new Set<string>()
   const walk = (path: string, trail: readonly string[]): void => {
     const at = trail.indexOf(path)
     if (at !== -1) {
-      faults.push(`a circle: ${[...trail.slice(at), path].join(' -> ')}`)
+      violations.push(`a circle: ${[...trail.slice(at), path].join(' -> ')}`)
       return
     }
     // Registry files load their entries lazily, so they cannot cause a cycle.
-    if (finished.has(path) || lists.test(path)) return
+    if (finished.has(path) || registryFiles.test(path)) return
     for (const { file } of imports.get(path) ?? []) {
       if (file !== undefined) walk(file, [...trail, path])
     }
     finished.add(path)
   }
   for (const path of imports.keys()) walk(path, [])
-  return faults
+  return violations
 }
 
 /** Reports forbidden modules that a kid loads at run time, with the import chain. */
-function kidFaults(imports: ReadonlyMap<string, Import[]>): string[] {
-  const faults: string[] = []
+function kidViolations(imports: ReadonlyMap<string, Import[]>): string[] {
+  const violations: string[] = []
   const seen = new Set<string>()
   const walk = (path: string, trail: string): void => {
     if (seen.has(path)) return
@@ -238,78 +250,84 @@ function kidFaults(imports: ReadonlyMap<string, Import[]>): string[] {
     for (const { file, module, atRunTime } of imports.get(path) ?? []) {
       if (!atRunTime) continue
       const target = file ?? module
-      if (notInKids.some((name) => target === name || target.startsWith(name))) {
-        faults.push(`a kid loads ${target}: ${trail} -> ${target}`)
+      if (forbiddenInKids.some((name) => target === name || target.startsWith(name))) {
+        violations.push(`a kid loads ${target}: ${trail} -> ${target}`)
       }
       if (file !== undefined) walk(file, `${trail} -> ${file}`)
     }
   }
   for (const entry of kidEntries) walk(entry, entry)
-  return faults
+  return violations
 }
 
 /** The code that must be pure: the parent's core and the kid's slot scheduler. */
-const pure = /^(core|kid\/kernel\/book)\//
+const purePaths = /^(core|kid\/runtime\/scheduler)\//
 
-function coreFaults(files: Files, imports: ReadonlyMap<string, Import[]>): string[] {
-  const faults: string[] = []
+function purityViolations(files: Files, imports: ReadonlyMap<string, Import[]>): string[] {
+  const violations: string[] = []
   for (const [path, list] of imports) {
-    if (!pure.test(path)) continue
+    if (!purePaths.test(path)) continue
     for (const { file, module } of list) {
-      if (file === undefined) faults.push(`${path} imports ${module}: the core has only itself`)
+      if (file === undefined) violations.push(`${path} imports ${module}: the core has only itself`)
     }
     const visit = (node: ts.Node): void => {
       // Only references to the global count, not our own declarations or properties of the same
       // name.
       const isName = (node.parent as { name?: ts.Node }).name === node
-      if (ts.isIdentifier(node) && impure.has(node.text) && !isName) {
-        faults.push(`${path} uses ${node.text}: the core is told all it needs`)
+      if (ts.isIdentifier(node) && impureGlobals.has(node.text) && !isName) {
+        violations.push(`${path} uses ${node.text}: the core is told all it needs`)
       }
       if (ts.isPropertyAccessExpression(node) && node.getText() === 'Math.random') {
-        faults.push(`${path} uses Math.random: the core never guesses`)
+        violations.push(`${path} uses Math.random: the core never guesses`)
       }
       ts.forEachChild(node, visit)
     }
     ts.forEachChild(parse(path, files.get(path) ?? ''), visit)
   }
-  return faults
+  return violations
 }
 
 /** The only file that may load the lab's addon. */
-const labDoor = 'tools/herd/lab/syscalls.ts'
+const labAddonWrapper = 'tools/herd/lab/syscalls.ts'
 
-function addonFaults(imports: ReadonlyMap<string, Import[]>): string[] {
-  const faults: string[] = []
+function addonViolations(imports: ReadonlyMap<string, Import[]>): string[] {
+  const violations: string[] = []
   for (const [path, list] of imports) {
     // Features and tools with their own system calls have a `system` folder too.
     if (/(^|\/)system\//.test(path)) continue
     for (const { file, module } of list) {
       if (file === 'system/binding.ts' || /\.node$|(^|\/)native\//.test(module)) {
-        faults.push(`${path} imports ${module}: src/system is the only door to the addon`)
+        violations.push(`${path} imports ${module}: src/system is the only door to the addon`)
       }
-      if (file === 'system/addon.ts' && path !== labDoor) {
-        faults.push(`${path} imports ${module}: ${labDoor} is the only door to the lab's addon`)
+      if (file === 'system/addon.ts' && path !== labAddonWrapper) {
+        violations.push(
+          `${path} imports ${module}: ${labAddonWrapper} is the only door to the lab's addon`,
+        )
       }
     }
   }
-  return faults
+  return violations
 }
 
-function textFaults(files: Files): string[] {
-  const faults: string[] = []
+function textViolations(files: Files): string[] {
+  const violations: string[] = []
   for (const [path, text] of files) {
-    const opening = /\.[ch]$/.test(path) ? /^\/\*\n \* \S/ : /^(#!.*\n)?(\/\*\* .+ \*\/|\/\/ .+)\n/
+    const opening = /\.[ch]$/.test(path)
+      ? /^\/\*(\n \*)? \S/
+      : /^(#!.*\n)?(\/\*\* .+ \*\/|\/\*\*\n \* .+|\/\/ .+)\n/
     if (!opening.test(text)) {
-      faults.push(`${path} does not open with a line that says what it is`)
+      violations.push(`${path} does not open with a line that says what it is`)
     }
     if (wholeMessage.test(text)) {
-      faults.push(`${path} puts a whole message into a sentence: reasonOf() takes its first line`)
+      violations.push(
+        `${path} puts a whole message into a sentence: reasonOf() takes its first line`,
+      )
     }
-    if (/\b_handle\b/.test(text)) faults.push(`${path} reaches for Node's private _handle`)
-    const word = wrongWords.exec(text)
-    if (word !== null) faults.push(`${path} says ${JSON.stringify(word[0])}`)
+    if (/\b_handle\b/.test(text)) violations.push(`${path} reaches for Node's private _handle`)
+    const word = forbiddenWords.exec(text)
+    if (word !== null) violations.push(`${path} says ${JSON.stringify(word[0])}`)
   }
-  return faults
+  return violations
 }
 
 function readSource(): Files {
@@ -326,15 +344,15 @@ t.test('architecture: the source code violates no rule', async (t) => {
   const files = readSource()
   for (const entry of kidEntries) t.ok(files.has(entry), 'the kid entry point exists')
   t.ok(files.size > 40, `${files.size} files were read`)
-  t.strictSame(faultsOf(files), [])
+  t.strictSame(findViolations(files), [])
 })
 
 t.test(
   'architecture: only start-process.ts spawns processes, so spawn errors are handled',
   async (t) => {
-    const place = 'system/processes/start-process.ts'
+    const spawnModule = 'system/processes/start-process.ts'
     for (const [path, text] of readSource()) {
-      if (path === place || path.startsWith('tools/')) continue
+      if (path === spawnModule || path.startsWith('tools/')) continue
       t.notMatch(
         text,
         /\b(spawn|fork)\b[^\n]*'node:child_process'/,
@@ -347,12 +365,13 @@ t.test(
 t.test(
   'architecture: no signals by pid, no shared memory, and no signal handlers in C',
   async (t) => {
-    // A program's group is signalled by the number of its first, before that is reaped; the lab measures itself. 0 stands for
-    // a kid's own group. The group of a unit outlives its first process.
-    const lawful =
+    // A program's group is signalled by the number of its first, before that is reaped; the lab
+    // measures itself. 0 stands for a kid's own group. The group of a unit outlives its first
+    // process.
+    const exempt =
       /^(tools\/herd\/|(features\/commands\/program|features\/programs\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
     for (const [path, text] of readSource()) {
-      if (lawful.test(path)) continue
+      if (exempt.test(path)) continue
       t.notMatch(
         text,
         /(^|[^#\w])process\.kill\((?!0,)/,
@@ -370,7 +389,7 @@ t.test(
 /**
  * A fake source tree with one violation of each kind. Files without a header comment get one below.
  */
-const madeUp: Readonly<Record<string, string>> = {
+const fakeSourceTree: Readonly<Record<string, string>> = {
   // Upward or sideways imports, in each syntax.
   'core/up.ts': "import { b } from '../parent/up.js'",
   'parent/up.ts': "import type { C } from '../kid/across.js'",
@@ -386,8 +405,9 @@ const madeUp: Readonly<Record<string, string>> = {
   // Modules that a kid loads at run time, directly or not. Type-only imports do not count.
   'kid/main.ts':
     "import { a } from '../system/far.js'\nimport type { O } from '../options/parse.js'\ncreateRequire(import.meta.url)('commander')",
-  'system/far.ts': "import { type E } from '../errors.js'\nconst load = require('commander')",
-  'errors.ts': "import 'zod'",
+  'system/far.ts':
+    "import { type E } from '../common/errors.js'\nconst load = require('commander')",
+  'common/errors.ts': "import 'zod'",
   'options/parse.ts': '',
   // Impure core files, and a pure one.
   'core/looks.ts':
@@ -407,7 +427,7 @@ const madeUp: Readonly<Record<string, string>> = {
   'parent/d.ts': 'log.error((error as Error).message)',
   'parent/e.ts': `log.error(\`no reload: \${reasonOf(error)}\`)`,
   // Header comments and forbidden words.
-  'package.ts': 'export const a = 1\n',
+  'common/package.ts': 'export const a = 1\n',
   'index.ts': '/** Made for the Helpers. */\n',
   'cli/main.ts': '#!/usr/bin/env node\n/** Not in a worker thread. */\n',
 }
@@ -416,16 +436,17 @@ t.test(
   'architecture: the checks find each kind of violation, without false positives',
   async (t) => {
     const hasFirstLine = /^(#|\/\*\*|export const a = 1)/
-    const files = Object.entries(madeUp).map(
+    const files = Object.entries(fakeSourceTree).map(
       ([path, text]) =>
         [path, hasFirstLine.test(text) ? text : `/** What it is. */\n${text}\n`] as const,
     )
     const wholeMessage = 'puts a whole message into a sentence: reasonOf() takes its first line'
-    t.strictSame(faultsOf(new Map(files)).sort(), [
+    t.strictSame(findViolations(new Map(files)).sort(), [
       'a circle: core/a.ts -> core/b.ts -> core/c.ts -> core/a.ts',
       'a kid loads commander: kid/main.ts -> commander',
       'a kid loads commander: kid/main.ts -> system/far.ts -> commander',
-      'a kid loads zod: kid/main.ts -> system/far.ts -> errors.ts -> zod',
+      'a kid loads zod: kid/main.ts -> system/far.ts -> common/errors.ts -> zod',
+      'common/package.ts does not open with a line that says what it is',
       'core/looks.ts imports node:events: the core has only itself',
       'core/looks.ts uses Date: the core is told all it needs',
       'core/looks.ts uses Math.random: the core never guesses',
@@ -436,7 +457,6 @@ t.test(
       "kid/b.ts reaches for Node's private _handle",
       'odds/a.ts imports ./gone.js, which is not in src',
       'odds/a.ts is in no part that this test knows',
-      'package.ts does not open with a line that says what it is',
       'parent/a.ts imports ../system/binding.js: src/system is the only door to the addon',
       `parent/c.ts ${wholeMessage}`,
       `parent/d.ts ${wholeMessage}`,

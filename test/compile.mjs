@@ -11,7 +11,7 @@ import { build } from 'esbuild'
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 /** Keeps imports from dist external, so that tests use the same modules as `preforkd` itself. */
-const built = {
+const externalDistPlugin = {
   name: 'built',
   setup: ({ onResolve }) =>
     onResolve({ filter: /\/dist\// }, ({ path, resolveDir }) => ({
@@ -24,7 +24,7 @@ const built = {
  * Keeps `import.meta.url` pointing at the source file, so that a module still finds its sibling
  * files.
  */
-const sourceAddresses = {
+const sourceUrlPlugin = {
   name: 'source-addresses',
   setup: ({ onLoad }) =>
     onLoad({ filter: /\.[jt]s$/ }, async ({ path }) => {
@@ -36,14 +36,14 @@ const sourceAddresses = {
     }),
 }
 
-const compiled = join(root, '.tap/compiled')
+const outputDir = join(root, '.tap/compiled')
 
 /**
  * tap has 250 modules, and every test process loads it. As one bundle it loads in half the time.
  */
-let tap
+let tapBuild
 /** tap omits its own frames from stack traces only if its path contains this folder. */
-const tapFile = join(compiled, 'node_modules/@tapjs/all.mjs')
+const tapFile = join(outputDir, 'node_modules/@tapjs/all.mjs')
 
 function bundleTap() {
   return build({
@@ -61,21 +61,21 @@ function bundleTap() {
   })
 }
 
-const tapInOneFile = {
+const bundledTapPlugin = {
   name: 'tap-in-one-file',
   setup: ({ onResolve }) =>
     onResolve({ filter: /^tap$/ }, async () => {
-      tap ??= bundleTap()
-      await tap
+      tapBuild ??= bundleTap()
+      await tapBuild
       return { path: pathToFileURL(tapFile).href, external: true }
     }),
 }
 
 /** Tests check their process for leaks, so tests from different files must not run concurrently. */
-const inTurns = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file has set t.jobs for all others')`
+const sequentialCheck = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file has set t.jobs for all others')`
 
 /** Generates the entry module of each bundle, which imports its test files. */
-const beginnings = (programs) => ({
+const entryPlugin = (programs) => ({
   name: 'beginnings',
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^program:/ }, ({ path }) => ({
@@ -86,7 +86,7 @@ const beginnings = (programs) => ({
       // Register the options of all features, as they are for users.
       contents: ['src/features/in-parent.ts', ...programs[path]]
         .map((file) => `import ${JSON.stringify(`./${file}`)}`)
-        .concat(inTurns)
+        .concat(sequentialCheck)
         .join('\n'),
       resolveDir: root,
     }))
@@ -106,7 +106,7 @@ export async function compileAll(programs) {
   const names = Object.keys(programs)
   await build({
     entryPoints: names.map((name) => ({ in: `program:${name}`, out: name })),
-    outdir: compiled,
+    outdir: outputDir,
     outExtension: { '.js': '.mjs' },
     bundle: true,
     packages: 'external',
@@ -114,12 +114,12 @@ export async function compileAll(programs) {
     platform: 'node',
     target: 'node20',
     define: { 'import.meta.url': 'sourceAddress' },
-    plugins: [beginnings(programs), built, tapInOneFile, sourceAddresses],
+    plugins: [entryPlugin(programs), externalDistPlugin, bundledTapPlugin, sourceUrlPlugin],
     sourcemap: true,
     sourcesContent: false,
     logLevel: 'warning',
   })
-  return names.map((name) => join(compiled, `${name}.mjs`))
+  return names.map((name) => join(outputDir, `${name}.mjs`))
 }
 
 /**
@@ -128,6 +128,6 @@ export async function compileAll(programs) {
  * NODE_EXTRA_CA_CERTS takes as long to load as Node.js itself, and no test needs it.
  */
 export function commandFor(program) {
-  const without = ['NODE_OPTIONS', 'NODE_EXTRA_CA_CERTS'].flatMap((name) => ['-u', name])
-  return ['env', ...without, process.execPath, join(root, 'test/start.mjs'), program]
+  const unsetFlags = ['NODE_OPTIONS', 'NODE_EXTRA_CA_CERTS'].flatMap((name) => ['-u', name])
+  return ['env', ...unsetFlags, process.execPath, join(root, 'test/start.mjs'), program]
 }

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const home = fileURLToPath(new URL('..', import.meta.url))
+const projectRoot = fileURLToPath(new URL('..', import.meta.url))
 
 export function run(command, args, options = {}) {
   execFileSync(command, args, { stdio: 'inherit', ...options })
@@ -19,15 +19,15 @@ export function run(command, args, options = {}) {
  * Copies all tracked files into a temporary folder, calls `work` with the paths of the folder and
  * the copy, and removes both. If a command fails, this process exits with 1.
  */
-export function inCopy(name, work) {
+export function withProjectCopy(name, work) {
   const folder = mkdtempSync(join(tmpdir(), `preforkd-${name}-`))
   try {
     const copy = join(folder, 'preforkd')
-    const tracked = execFileSync('git', ['ls-files', '-z'], { cwd: home, encoding: 'utf8' })
+    const tracked = execFileSync('git', ['ls-files', '-z'], { cwd: projectRoot, encoding: 'utf8' })
     for (const file of tracked.split('\0').filter(Boolean)) {
-      cpSync(join(home, file), join(copy, file))
+      cpSync(join(projectRoot, file), join(copy, file))
     }
-    symlinkSync(join(home, 'node_modules'), join(copy, 'node_modules'))
+    symlinkSync(join(projectRoot, 'node_modules'), join(copy, 'node_modules'))
     work(folder, copy)
   } catch (error) {
     // The failed command has already printed the details.

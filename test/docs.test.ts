@@ -8,50 +8,57 @@ import { dirname, join } from 'node:path'
 import t from 'tap'
 import { variableName } from '../src/cli/flag-names.js'
 import { commandFlags, parseFlags } from '../src/cli/flags.js'
+import { exitCodes } from '../src/common/errors.js'
 import type { Effect, Event } from '../src/core/events.js'
 import { nextStages } from '../src/core/kids/stages.js'
 import { step } from '../src/core/round.js'
-import { newState } from '../src/core/scoreboard.js'
-import { exitCodes } from '../src/errors.js'
-import { LINGER_BYTES, LINGER_TIME } from '../src/features/handlers/sockets/lingering.js'
+import { newState } from '../src/core/state.js'
+import { LINGER_BYTES, LINGER_MS } from '../src/features/handlers/sockets/lingering.js'
 import { defaultScgiLimits } from '../src/features/scgi/limits.js'
 import {
-  actionOn,
+  actionForSignal,
+  handledSignals,
   type Signal,
   type SignalAction,
-  type Situation,
-  signals,
-} from '../src/features/service/meaning.js'
+  type SignalContext,
+} from '../src/features/service/signal-actions.js'
 import {
   defaultText,
+  getOptionRow,
   hookNames,
   isOption,
   type OptionName,
   optionNames,
-  rowOf,
-  textNames,
+  textOptionNames,
 } from '../src/options/registry.js'
 import { hookRows } from '../src/options/rows/hooks.js'
-import type { Doing } from '../src/parent/server/life.js'
+import type { RunState } from '../src/parent/server/lifecycle.js'
 import { formatCommand } from '../src/protocol/commands.js'
-import { environmentNames, FEATURES, MAX_COUNT, MAX_LINE, MAX_SEQ } from '../src/protocol/limits.js'
+import {
+  environmentNames,
+  FEATURES,
+  MAX_COUNT,
+  MAX_LINE_BYTES,
+  MAX_SEQ,
+} from '../src/protocol/limits.js'
 import { parseStatus } from '../src/protocol/statuses.js'
-import { settingsWith } from './core/scene.js'
+import { settingsWith } from './core/scenario.js'
 import { apiDoc } from './docs/api.js'
-import { manual, pages, root } from './docs/pages.js'
-import { table } from './docs/text.js'
+import { markdownTable } from './docs/markdown.js'
+import { manualPages, pages, root } from './docs/pages.js'
 
-const textOf = (path: string) => readFileSync(join(root, path), 'utf8')
+const readText = (path: string) => readFileSync(join(root, path), 'utf8')
 
 /** `npm run docs` runs this file with tap's --snapshot, which regenerates the docs. */
-const writes = process.env.TAP_SNAPSHOT === '1'
+const shouldRegenerate = process.env.TAP_SNAPSHOT === '1'
 
 const statesSource = 'src/core/kids/kid-states.ts'
 
-const made = (from: string) => `<!-- Made from ${from} by npm run docs. Do not edit. -->\n`
+const generatedMarker = (from: string) =>
+  `<!-- Made from ${from} by npm run docs. Do not edit. -->\n`
 
 /** Maps each member of a union type (written one per line) to its trailing comment. */
-function meaningsOf(source: string, type: string): Map<string, string> {
+function unionMemberComments(source: string, type: string): Map<string, string> {
   const union = new RegExp(`export type ${type} =\\n((?: {2}\\| '.*\\n)+)`).exec(source)?.[1] ?? ''
   const members = union.matchAll(/\| '(.+)' \/\/ (.*)\n/g)
   return new Map([...members].map(([, name, meaning]) => [name as string, meaning as string]))
@@ -63,7 +70,7 @@ function statesSection(): string {
     for (const to of [...stages, 'gone']) arrows.push(`  ${from} --> ${to}`)
   }
   arrows.push('  gone --> [*]')
-  const meanings = [...meaningsOf(textOf(statesSource), 'KidState')].map(([a, b]) => [
+  const meanings = [...unionMemberComments(readText(statesSource), 'KidState')].map(([a, b]) => [
     `\`${a}\``,
     b,
   ])
@@ -75,14 +82,14 @@ ${arrows.join('\n')}
 A kid that is \`up\` is shown as what it does. With several slots it is idle while
 one of them is free.
 
-${table(['state', 'meaning'], meanings)}`
+${markdownTable(['state', 'meaning'], meanings)}`
 }
 
 /**
  * The sections of the options page: each heading and its first option. Hooks are on the
  * configuration page instead.
  */
-const subjects: readonly [heading: string, first: OptionName][] = [
+const optionSections: readonly [heading: string, first: OptionName][] = [
   ['What is served, and where', 'handler'],
   ['How many kids, and for how long', 'kids'],
   ['Accepting and overload', 'slots'],
@@ -95,29 +102,31 @@ const subjects: readonly [heading: string, first: OptionName][] = [
 
 function optionsDoc(): string {
   const code = (text: string) => (text === '' ? '' : `\`${text}\``)
-  const firsts = [...subjects.map(([, first]) => first), hookNames[0] as OptionName]
-  const tables = subjects.map(([heading], at) => {
+  const firsts = [...optionSections.map(([, first]) => first), hookNames[0] as OptionName]
+  const tables = optionSections.map(([heading], at) => {
     const [from, to] = firsts.slice(at, at + 2).map((name) => optionNames.indexOf(name))
     const names = optionNames.slice(from, to).map((name) => {
-      const { kind, meaning } = rowOf(name)
+      const { kind, meaning } = getOptionRow(name)
       if (kind.placeholder === undefined) return [code(name), 'in code', meaning]
-      const standard = defaultText(name)
+      const defaultValue = defaultText(name)
       return [
         code(`${name}: ${kind.placeholder}`),
-        / /.test(standard) ? standard : code(standard),
+        / /.test(defaultValue) ? defaultValue : code(defaultValue),
         meaning,
       ]
     })
-    return `## ${heading}\n\n${table(['option', 'default', 'meaning'], names)}\n`
+    return `## ${heading}\n\n${markdownTable(['option', 'default', 'meaning'], names)}\n`
   })
-  const named = textNames.filter((name) => variableName(name) === undefined).map(code)
-  const staying = (takes: string) =>
-    optionNames.filter((name) => rowOf(name).change === takes).map(code)
-  return `${made('the rows in src/options/rows')}
+  const withoutEnvVariable = textOptionNames
+    .filter((name) => variableName(name) === undefined)
+    .map(code)
+  const optionsRequiring = (change: string) =>
+    optionNames.filter((name) => getOptionRow(name).change === change).map(code)
+  return `${generatedMarker('the rows in src/options/rows')}
 # Options
 
 \`maxKids\` in code and in a configuration file is \`--max-kids\` on the command
-line, and \`PREFORKD_MAX_KIDS\` in the environment (not for ${named.join(' and ')}).
+line, and \`PREFORKD_MAX_KIDS\` in the environment (not for ${withoutEnvVariable.join(' and ')}).
 Options with the default "in code", and [hooks](configuration.md#hooks), work
 only in the library and in a configuration file.
 
@@ -129,7 +138,7 @@ counts](configuration.md#which-value-counts).
 
 ${tables.join('')}## Flags that are no options
 
-${table(
+${markdownTable(
   ['flag', 'meaning'],
   commandFlags.map(([flag, meaning]) => [`\`${flag}\``, meaning]),
 )}
@@ -139,20 +148,20 @@ The variable \`PREFORKD_CONFIG\` has the same effect as \`--config\`.
 
 After a reload, new kids have the new value of an option. These need more:
 
-${table(
+${markdownTable(
   ['it takes', 'options'],
   [
-    ['an upgrade or a restart; a reload is refused', staying('upgrade').join(', ')],
+    ['an upgrade or a restart; a reload is refused', optionsRequiring('upgrade').join(', ')],
     [
       'an upgrade (`backlog`: only for new addresses) or a restart; a reload warns',
-      staying('restart').join(', '),
+      optionsRequiring('restart').join(', '),
     ],
   ],
 )}`
 }
 
 /** The wording of each signal action in the docs. */
-const actionWords: Readonly<Record<SignalAction, string>> = {
+const actionLabels: Readonly<Record<SignalAction, string>> = {
   stop: 'graceful stop',
   quit: 'quick stop',
   reload: 'reload',
@@ -165,13 +174,16 @@ const actionWords: Readonly<Record<SignalAction, string>> = {
   later: 'when it is up',
   nothing: '-',
 }
-const doings: readonly Doing[] = ['starting', 'running', 'parked', 'draining', 'quitting']
+const phases: readonly RunState[] = ['starting', 'running', 'parked', 'draining', 'quitting']
 const plain = {
-  ...{ upgrading: false, isAwaited: false, onTerminal: false },
-  ...{ sinceTerm: undefined, sinceTerminal: undefined },
+  upgrading: false,
+  isAwaited: false,
+  onTerminal: false,
+  sinceTerm: undefined,
+  sinceTerminal: undefined,
 }
 /** Conditions that change what a signal does, in addition to the parent's phase. */
-const exceptions: readonly [words: string, situation: Partial<Situation>][] = [
+const signalExceptions: readonly [words: string, situation: Partial<SignalContext>][] = [
   ['an upgrade is under way', { upgrading: true }],
   ['a supervisor waits for its end', { isAwaited: true }],
   ['it runs on a terminal', { onTerminal: true }],
@@ -181,27 +193,29 @@ const exceptions: readonly [words: string, situation: Partial<Situation>][] = [
 
 function signalTables(): string {
   const nameOf = (signal: Signal) => signal.slice('SIG'.length)
-  const rows = signals.map((signal) => [
+  const rows = handledSignals.map((signal) => [
     nameOf(signal),
-    ...doings.map((doing) => actionWords[actionOn(signal, { doing, ...plain })]),
+    ...phases.map((doing) => actionLabels[actionForSignal(signal, { doing, ...plain })]),
   ])
-  const unless = exceptions.flatMap(([words, situation]) =>
-    signals.flatMap((signal) => {
-      const changed = doings.flatMap((doing) => {
-        const action = actionOn(signal, { doing, ...plain, ...situation })
-        return action === actionOn(signal, { doing, ...plain }) ? [] : [[doing, action] as const]
+  const unless = signalExceptions.flatMap(([words, situation]) =>
+    handledSignals.flatMap((signal) => {
+      const changed = phases.flatMap((doing) => {
+        const action = actionForSignal(signal, { doing, ...plain, ...situation })
+        return action === actionForSignal(signal, { doing, ...plain })
+          ? []
+          : [[doing, action] as const]
       })
       const actions = [...new Set(changed.map(([, action]) => action))]
       return actions.map((action) => {
         const when = changed.filter(([, each]) => each === action).map(([doing]) => `\`${doing}\``)
-        return [words, nameOf(signal), when.join(', '), actionWords[action]]
+        return [words, nameOf(signal), when.join(', '), actionLabels[action]]
       })
     }),
   )
-  return `${table(['signal', ...doings.map((doing) => `\`${doing}\``)], rows)}
+  return `${markdownTable(['signal', ...phases.map((doing) => `\`${doing}\``)], rows)}
 A hyphen means that nothing happens. Exceptions:
 
-${table(['when', 'signal', 'while', 'does'], unless)}`
+${markdownTable(['when', 'signal', 'while', 'does'], unless)}`
 }
 
 /**
@@ -210,9 +224,9 @@ ${table(['when', 'signal', 'while', 'does'], unless)}`
  */
 function featuresTable(): string {
   const [inParent, inKids, entries] = [
-    textOf('src/features/in-parent.ts'),
-    textOf('src/features/in-kids.ts'),
-    textOf('package.json'),
+    readText('src/features/in-parent.ts'),
+    readText('src/features/in-kids.ts'),
+    readText('package.json'),
   ]
   const rows = readdirSync(join(root, 'src/features'), { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
@@ -221,56 +235,66 @@ function featuresTable(): string {
         .map((file) => `${name}/${file}`)
         .filter((file) => existsSync(join(root, 'src/features', file)))
       const [first = ''] = files
-      const [, what = ''] = /^\/\*\* (.+?\.) /.exec(textOf(`src/features/${first}`)) ?? []
-      const places = [
+      const [, summary = ''] = /^\/\*\* (.+?\.) /.exec(readText(`src/features/${first}`)) ?? []
+      const attachPoints = [
         inParent.includes(`'./${name}/in-parent.js'`) && 'parent',
         inKids.includes(`'./${name}/in-kids.js'`) && 'kid',
         existsSync(join(root, `src/features/${name}/options.ts`)) && 'options',
         entries.includes(`/features/${name}/index`) && 'entry point',
       ]
-      return [`\`${first}\``, what, places.filter(Boolean).join(', ')]
+      return [`\`${first}\``, summary, attachPoints.filter(Boolean).join(', ')]
     })
-  return table(['read first', 'what the feature does', 'attaches to'], rows).trimEnd()
+  return markdownTable(['read first', 'what the feature does', 'attaches to'], rows).trimEnd()
 }
 
 /** Replaces the generated section of a page, if it has one, and keeps the hand-written rest. */
-function withPart(page: string, from: string, part: string, text = textOf(page)): string {
-  const [before = '', rest] = text.split(made(from))
+function replaceGeneratedSection(
+  page: string,
+  from: string,
+  part: string,
+  text = readText(page),
+): string {
+  const [before = '', rest] = text.split(generatedMarker(from))
   if (rest === undefined) return text
   const after = rest.slice(rest.indexOf('<!-- end -->\n'))
-  return `${before}${made(from)}\n${part}\n${after}`
+  return `${before}${generatedMarker(from)}\n${part}\n${after}`
 }
 
-for (const [path, make] of [
+for (const [path, generate] of [
   [
     'docs/dev/design.md',
     () => {
-      const text = withPart('docs/dev/design.md', statesSource, statesSection())
-      return withPart('docs/dev/design.md', 'src/features', featuresTable(), text)
+      const text = replaceGeneratedSection('docs/dev/design.md', statesSource, statesSection())
+      return replaceGeneratedSection('docs/dev/design.md', 'src/features', featuresTable(), text)
     },
   ],
   [
     'docs/operating.md',
-    () => withPart('docs/operating.md', 'src/features/service/meaning.ts', signalTables()),
+    () =>
+      replaceGeneratedSection(
+        'docs/operating.md',
+        'src/features/service/signal-actions.ts',
+        signalTables(),
+      ),
   ],
   ['docs/options.md', optionsDoc],
-  ['docs/api.md', () => `${made('the doc comments in the source')}${apiDoc(root)}`],
+  ['docs/api.md', () => `${generatedMarker('the doc comments in the source')}${apiDoc(root)}`],
 ] as const) {
   t.test(`docs: ${path} is up to date with the source (fix: npm run docs)`, async (t) => {
-    if (writes) writeFileSync(join(root, path), make())
-    t.equal(textOf(path), make())
+    if (shouldRegenerate) writeFileSync(join(root, path), generate())
+    t.equal(readText(path), generate())
   })
 }
 
 t.test('docs: the table of kid states describes every state', async (t) => {
-  const states = [...meaningsOf(textOf(statesSource), 'KidState').keys()]
+  const states = [...unionMemberComments(readText(statesSource), 'KidState').keys()]
   t.equal(states.length, 9)
   for (const stage of Object.keys(nextStages)) t.ok(stage === 'up' || states.includes(stage), stage)
 })
 
 /** The lines of a page, without code, tables, comments and link targets. */
-function proseOf(page: string): string[] {
-  return textOf(page)
+function proseLines(page: string): string[] {
+  return readText(page)
     .replaceAll(/^```.*?^```$/gms, '')
     .replaceAll(/^( {4}|\||<!--).*$/gm, '')
     .replaceAll(/\]\([^)]*\)/g, ']')
@@ -279,7 +303,7 @@ function proseOf(page: string): string[] {
 
 /** The link anchors of a page's headings. */
 function anchorsOf(page: string): string[] {
-  return [...textOf(page).matchAll(/^#+ (.*)$/gm)].map(([, text = '']) =>
+  return [...readText(page).matchAll(/^#+ (.*)$/gm)].map(([, text = '']) =>
     text
       .toLowerCase()
       .replaceAll(/[^a-z0-9 _-]/g, '')
@@ -290,10 +314,10 @@ function anchorsOf(page: string): string[] {
 t.test('docs: pages are ASCII, fit 80 columns and have no broken links', async (t) => {
   t.ok(pages.length >= 11, `${pages.length} pages were read`)
   for (const page of pages) {
-    t.notMatch(textOf(page), /[^\n -~]/, `${page} is plain ASCII`)
-    const tooLong = proseOf(page).filter((line) => line.length > 80)
+    t.notMatch(readText(page), /[^\n -~]/, `${page} is plain ASCII`)
+    const tooLong = proseLines(page).filter((line) => line.length > 80)
     t.strictSame(tooLong, [], `${page} has 80 columns`)
-    for (const [, link] of textOf(page).matchAll(/\]\(([^)]+)\)/g)) {
+    for (const [, link] of readText(page).matchAll(/\]\(([^)]+)\)/g)) {
       const [file = '', heading] = (link as string).split('#')
       if (/^https?:/.test(file)) continue
       const target = file === '' ? page : join(dirname(page), file)
@@ -308,7 +332,7 @@ t.test('docs/commands.md lists every ctl command', async (t) => {
   const listed = help.action === 'print' ? (help.text.split('\nCommands:\n')[1] ?? '') : ''
   const names = listed.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []
   t.ok(names.length > 20, `${names.length} commands`)
-  const page = textOf('docs/commands.md')
+  const page = readText('docs/commands.md')
   for (const name of names) t.match(page, new RegExp(`^\\| \`(preforkd|ctl) ${name}\\b`, 'm'))
 })
 
@@ -326,43 +350,43 @@ t.test('common search terms are in the README index and on the page it links to'
     'file descriptor': 'pool',
     'process manager': 'migrating',
   }
-  const index = textOf('README.md').split('\n## Documentation\n')[1]?.split('\n- ') ?? []
+  const index = readText('README.md').split('\n## Documentation\n')[1]?.split('\n- ') ?? []
   for (const [term, name] of Object.entries(pageOfTerm)) {
     const page = `docs/${name}.md`
     const words = term.replaceAll(' ', '[\\s-]+')
     t.match(index.find((entry) => entry.includes(page)) ?? '', new RegExp(words, 'i'), term)
-    t.match(textOf(page), new RegExp(`^#+ .*${words}`, 'im'), `${page} has a heading: ${term}`)
+    t.match(readText(page), new RegExp(`^#+ .*${words}`, 'im'), `${page} has a heading: ${term}`)
   }
 })
 
 t.test('docs: operating.md lists every signal and exit code', async (t) => {
-  const page = textOf('docs/operating.md')
+  const page = readText('docs/operating.md')
   for (const code of Object.values(exitCodes)) {
     t.match(page, new RegExp(`^\\| \`?${code}\\b`, 'm'), `exit code ${code}`)
   }
-  for (const signal of signals) t.match(page, new RegExp(`\\b${signal.slice(3)}\\b`), signal)
+  for (const signal of handledSignals) t.match(page, new RegExp(`\\b${signal.slice(3)}\\b`), signal)
 })
 
 t.test('docs: the README links to every manual page exactly once', async (t) => {
-  const index = textOf('README.md').split('\n## Documentation\n')[1] ?? ''
+  const index = readText('README.md').split('\n## Documentation\n')[1] ?? ''
   const links = [...index.matchAll(/^- \[.*?\]\((docs\/.*?)\)/gm)].map(([, link]) => link)
-  t.strictSame(links.sort(), [...manual])
+  t.strictSame(links.sort(), [...manualPages])
 })
 
 t.test('docs: configuration.md lists every hook', async (t) => {
-  const page = textOf('docs/configuration.md')
+  const page = readText('docs/configuration.md')
   for (const name of Object.keys(hookRows)) t.match(page, `\n| \`${name}\` `)
 })
 
 t.test(
   'docs: the README opens with the version and the start and test commands, and CI runs the latter',
   async (t) => {
-    const screen = textOf('README.md').split('\n').slice(0, 24).join('\n')
+    const screen = readText('README.md').split('\n').slice(0, 24).join('\n')
     t.match(screen, '    npm ci && npm start\n    npm ci && npm test\n')
-    t.match(textOf('.ci/run'), /^\(npm ci && npm test\)$/m)
-    const { version } = JSON.parse(textOf('package.json'))
+    t.match(readText('.ci/run'), /^\(npm ci && npm test\)$/m)
+    const { version } = JSON.parse(readText('package.json'))
     t.match(screen, `Version ${version}`)
-    t.match(textOf('CHANGELOG.md'), `\n## ${version}`)
+    t.match(readText('CHANGELOG.md'), `\n## ${version}`)
   },
 )
 
@@ -370,13 +394,13 @@ t.test(
  * Converts prose values to option syntax: `10,000`, `30 s`, `60 s` and `1 min` become `10000`,
  * `30s`, `1m` and `1m`.
  */
-const asOption = (text: string) =>
+const toOptionSyntax = (text: string) =>
   text.replaceAll(/(?<=\d)[, ](?=\w)|(?<=\d m)in/g, '').replace(/^60s$/, '1m')
 
 t.test('docs: table rows match their header, and option defaults match the source', async (t) => {
   let compared = 0
   for (const page of pages) {
-    for (const [lines] of textOf(page).matchAll(/^\|.*\n(?:\|.*\n)+/gm)) {
+    for (const [lines] of readText(page).matchAll(/^\|.*\n(?:\|.*\n)+/gm)) {
       const [head = [], ...rows] = lines
         .trimEnd()
         .split('\n')
@@ -386,11 +410,11 @@ t.test('docs: table rows match their header, and option defaults match the sourc
       const column = head.findIndex((cell) => /^default$/i.test(cell))
       for (const row of rows) {
         const [name = ''] = (row[1] ?? '').split(':')
-        if (column < 0 || !isOption(name) || !textNames.includes(name)) continue
-        const [written, standard] = [asOption(row[column] ?? ''), defaultText(name)]
+        if (column < 0 || !isOption(name) || !textOptionNames.includes(name)) continue
+        const [written, defaultValue] = [toOptionSyntax(row[column] ?? ''), defaultText(name)]
         // Skip defaults that are described in words.
-        if (!/^(\d\w*|on|off)$/.test(written) || !/\d|\bo(n|ff)\b/.test(standard)) continue
-        t.match(standard, written, `${page}: ${name}`)
+        if (!/^(\d\w*|on|off)$/.test(written) || !/\d|\bo(n|ff)\b/.test(defaultValue)) continue
+        t.match(defaultValue, written, `${page}: ${name}`)
         compared++
       }
     }
@@ -399,8 +423,8 @@ t.test('docs: table rows match their header, and option defaults match the sourc
 })
 
 t.test('docs: the performance numbers in the README match performance.md', async (t) => {
-  const measured = textOf('docs/performance.md')
-  const part = textOf('README.md').split('\n## Performance\n')[1]?.split('\n## ')[0] ?? ''
+  const measured = readText('docs/performance.md')
+  const part = readText('README.md').split('\n## Performance\n')[1]?.split('\n## ')[0] ?? ''
   const figures = [...part.matchAll(/^\| .*$/gm)].flatMap(
     ([row]) => row.match(/[\d.,]*\d{2,}/g) ?? [],
   )
@@ -409,7 +433,7 @@ t.test('docs: the performance numbers in the README match performance.md', async
 })
 
 t.test('docs: protocol.md lists every protocol line, limit and environment variable', async (t) => {
-  const page = textOf('docs/protocol.md')
+  const page = readText('docs/protocol.md')
   const first = ['idle', 'accepted', 'failed', 'done', 'label', 'leaving', 'shutdown']
   for (const type of [...first, 'park', 'resume', 'waiting', 'cut', 'skip', 'detach', 'ended']) {
     t.match(page, new RegExp(`^\\| kid +\\| \`${type}[ \`]`, 'm'))
@@ -418,20 +442,20 @@ t.test('docs: protocol.md lists every protocol line, limit and environment varia
     t.match(page, new RegExp(`^\\| parent +\\| \`${type}[ \`]`, 'm'))
   for (const name of Object.values(environmentNames)) t.match(page, `| \`${name}\` `)
   for (const limit of [MAX_COUNT, MAX_SEQ]) t.match(page, ` to ${limit}`)
-  t.match(page, `at most ${MAX_LINE} bytes`)
+  t.match(page, `at most ${MAX_LINE_BYTES} bytes`)
   t.match(page, `\`${FEATURES.join(' ')}\``)
   for (const feature of FEATURES) t.match(page, new RegExp(`^\\| \\[?\`${feature}\`[ \\]]`, 'm'))
 })
 
 t.test('docs: every kill reason is documented', async (t) => {
-  const reasons = meaningsOf(textOf('src/core/events.ts'), 'KillReason')
+  const reasons = unionMemberComments(readText('src/core/events.ts'), 'KillReason')
   t.ok(reasons.size > 8)
-  const text = textOf('docs/protocol.md') + textOf('docs/troubleshooting.md')
+  const text = readText('docs/protocol.md') + readText('docs/troubleshooting.md')
   for (const reason of reasons.keys()) t.match(text, `\`${reason}\``)
 })
 
 /** Applies one transcript line to the core of a server with one kid and one listener. */
-function play(line: string, server: ReturnType<typeof newServer>): void {
+function applyTranscriptLine(line: string, server: ReturnType<typeof newServer>): void {
   const kid = 1
   const feed = (event: Event) => server.told.push(...step(server.state, event, server.now))
   if (line === '(a client connects)') {
@@ -470,7 +494,7 @@ function commandsIn(effects: readonly Effect[]): string[] {
 
 t.test('docs: the transcripts in protocol.md match the behavior of the core', async (t) => {
   const transcripts = [
-    ...textOf('docs/protocol.md').matchAll(/<!-- transcript -->\n```\n(.*?)\n```/gs),
+    ...readText('docs/protocol.md').matchAll(/<!-- transcript -->\n```\n(.*?)\n```/gs),
   ]
   t.ok(transcripts.length > 0)
   for (const [, transcript = ''] of transcripts) {
@@ -485,7 +509,7 @@ t.test('docs: the transcripts in protocol.md match the behavior of the core', as
       }
       t.strictSame(commandsIn(server.told), [], `the parent sends no other command before: ${line}`)
       server.told = []
-      play(line, server)
+      applyTranscriptLine(line, server)
     }
     t.match(server.told.at(-1), { type: 'stopped' })
     const { accepted, done, lost } = server.state.counters
@@ -495,11 +519,11 @@ t.test('docs: the transcripts in protocol.md match the behavior of the core', as
 })
 
 t.test('docs: every test that the security checklist cites exists', async (t) => {
-  const ledger = textOf('test/process/security.md')
-  const rows = [...ledger.matchAll(/^\|.*\| `(test\/.+?)`: (.+?) +\|$/gm)]
+  const checklist = readText('test/process/security.md')
+  const rows = [...checklist.matchAll(/^\|.*\| `(test\/.+?)`: (.+?) +\|$/gm)]
   t.ok(rows.length > 20)
   for (const [, file = '', title = ''] of rows) {
-    t.ok(textOf(file).includes(title), `${file} has: ${title}`)
+    t.ok(readText(file).includes(title), `${file} has: ${title}`)
   }
 })
 
@@ -515,10 +539,10 @@ t.test('docs: scgi.md lists every limit with its default', async (t) => {
   for (const [name, value] of Object.entries(defaultScgiLimits)) {
     const text = written[name] as keyof typeof numbers
     t.equal(numbers[text], value, name)
-    t.match(textOf('docs/scgi.md'), new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'))
+    t.match(readText('docs/scgi.md'), new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'))
   }
   t.match(
-    textOf('docs/scgi.md').replaceAll('\n', ' '),
-    `${LINGER_TIME / 1000} s and ${LINGER_BYTES / 1024 ** 2} MiB`,
+    readText('docs/scgi.md').replaceAll('\n', ' '),
+    `${LINGER_MS / 1000} s and ${LINGER_BYTES / 1024 ** 2} MiB`,
   )
 })

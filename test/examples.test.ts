@@ -9,44 +9,53 @@ import t, { type Test } from 'tap'
 import { parseFlags } from '../src/cli/flags.js'
 import { checkOption, parseOptions } from '../src/options/parse.js'
 import { defaultText, type OptionName } from '../src/options/registry.js'
-import { ask, bodyOf } from './clients/http.js'
+import { fetchBody, sendRequest } from './clients/http.js'
 import { Client, portOf } from './clients/tcp.js'
-import { get } from './features/http/serving.js'
+import { get } from './features/http/test-server.js'
 import { request as scgiRequest } from './features/scgi/requests.js'
-import { Serving } from './features/scgi/serving.js'
-import { complaints } from './harness/complaints.js'
-import { shortDirectory } from './harness/places.js'
-import { until, within } from './harness/processes.js'
-import { freePorts, printed, Run, serve } from './harness/run.js'
-import { command } from './harness/started.js'
-import { startPeer, without } from './process/peers.js'
+import { ScgiTestServer } from './features/scgi/test-server.js'
+import { shortTempDirectory } from './harness/addresses.js'
+import { waitUntil, withTimeout } from './harness/processes.js'
+import { CliRun, freePorts, runForStdout, startServer } from './harness/run.js'
+import { cliPath } from './harness/test-process.js'
+import { unexpectedWarnings } from './harness/unexpected-warnings.js'
+import { skipIfMissing, startPeer } from './process/peers.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 /** Starts an example server from the project root, as a reader would. */
-function start(t: Test, args: readonly string[], env: Record<string, string> = {}): Promise<Run> {
-  return serve(t, args, { cwd: root, env })
+function startExample(
+  t: Test,
+  args: readonly string[],
+  env: Record<string, string> = {},
+): Promise<CliRun> {
+  return startServer(t, args, { cwd: root, env })
 }
 
-const handlerOf = (example: string) => ['--handler', `examples/${example}/handler.js`]
+const handlerFlags = (example: string) => ['--handler', `examples/${example}/handler.js`]
 
 /** Stops the server, and asserts that it logged no warnings or errors. */
-async function end(t: Test, server: Run): Promise<void> {
+async function stopCleanly(t: Test, server: CliRun): Promise<void> {
   await server.stop(t)
-  t.strictSame(complaintsOf(server), [])
+  t.strictSame(problemsLogged(server), [])
 }
 
 /** Runs a program other than preforkd, and asserts that it exits with 0. */
-async function run(t: Test, node: string, program: string, ...args: string[]): Promise<Run> {
-  const it = new Run(t, args, { cwd: root, node, program })
-  t.equal(await it.end(t), 0, `${it.stdout}${it.stderr}`)
-  return it
+async function runProgram(
+  t: Test,
+  node: string,
+  program: string,
+  ...args: string[]
+): Promise<CliRun> {
+  const child = new CliRun(t, args, { cwd: root, node, program })
+  t.equal(await child.end(t), 0, `${child.stdout}${child.stderr}`)
+  return child
 }
 
 /** The warnings and errors in the log, and any other output on stderr. */
-function complaintsOf({ log, stderr }: Run): string[] {
-  const beside = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('{'))
-  return [...beside, ...complaints(log).map(({ msg }) => msg)]
+function problemsLogged({ log, stderr }: CliRun): string[] {
+  const plainLines = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('{'))
+  return [...plainLines, ...unexpectedWarnings(log).map(({ msg }) => msg)]
 }
 
 t.test('examples: each has a README, and its header comment gives a valid command', async (t) => {
@@ -80,9 +89,9 @@ t.test('examples: each has a README, and its header comment gives a valid comman
     for (const file of readdirSync(join(root, 'examples', name))) {
       if (!file.endsWith('.js')) continue
       const text = readFileSync(join(root, 'examples', name, file), 'utf8')
-      const opening = text.split(/\n(?!\/\/)/, 1)[0] ?? ''
-      t.match(opening, /npx preforkd |node examples|[Ss]ee handler\.js/, `${name}/${file}`)
-      for (const [path] of opening.matchAll(/examples\/\S+\.js/g)) {
+      const headerComment = text.split(/\n(?!\/\/)/, 1)[0] ?? ''
+      t.match(headerComment, /npx preforkd |node examples|[Ss]ee handler\.js/, `${name}/${file}`)
+      for (const [path] of headerComment.matchAll(/examples\/\S+\.js/g)) {
         t.ok(existsSync(join(root, path)), `${name}: ${path} exists`)
       }
     }
@@ -90,38 +99,38 @@ t.test('examples: each has a README, and its header comment gives a valid comman
 })
 
 t.test('examples/blocking: responds line by line', async (t) => {
-  const server = await start(t, [...handlerOf('blocking'), '--blocking', 'on'])
+  const server = await startExample(t, [...handlerFlags('blocking'), '--blocking', 'on'])
   t.equal(
-    await server.ask({ send: 'echo hello\nprimes 1000000\nconstructor\n\n' }),
+    await server.exchange({ send: 'echo hello\nprimes 1000000\nconstructor\n\n' }),
     'hello\n78498 primes\ncommands: help, echo, uptime, primes, or nothing to leave\n',
   )
-  await end(t, server)
+  await stopCleanly(t, server)
 })
 
 t.test('examples/echo: echoes its input, and is what npm start serves', async (t) => {
   const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  t.equal(scripts.start, `node dist/cli/main.js ${handlerOf('echo').join(' ')}`)
-  const server = await start(t, handlerOf('echo'))
+  t.equal(scripts.start, `node dist/cli/main.js ${handlerFlags('echo').join(' ')}`)
+  const server = await startExample(t, handlerFlags('echo'))
   const client = server.client()
   t.match(await client.answered, /^kid \d+ \(pid \d+\) echoes\n$/)
-  client.say('hello\n')
-  await client.heard(/echoes\nhello\n$/)
+  client.send('hello\n')
+  await client.waitFor(/echoes\nhello\n$/)
   await client.end()
-  await end(t, server)
+  await stopCleanly(t, server)
 })
 
 t.test(
   'examples/slow: serves clients in turn, or sheds them with the overload reply',
   async (t) => {
-    const answers = async (server: Run) =>
-      (await Promise.all([1, 2, 3].map(() => server.ask()))).sort()
-    const patient = await start(t, handlerOf('slow'), { SLOW_MS: '200' })
-    t.strictSame(await answers(patient), Array(3).fill('kid 1 took 200 ms\n'))
-    await patient.stop(t)
+    const answers = async (server: CliRun) =>
+      (await Promise.all([1, 2, 3].map(() => server.exchange()))).sort()
+    const queueing = await startExample(t, handlerFlags('slow'), { SLOW_MS: '200' })
+    t.strictSame(await answers(queueing), Array(3).fill('kid 1 took 200 ms\n'))
+    await queueing.stop(t)
 
     const reply = ['--overload-reply', 'busy, come back later\\n']
-    const shedding = [...handlerOf('slow'), '--shed-after', '700ms', ...reply]
-    const server = await start(t, shedding, { SLOW_MS: '1500' })
+    const shedding = [...handlerFlags('slow'), '--shed-after', '700ms', ...reply]
+    const server = await startExample(t, shedding, { SLOW_MS: '1500' })
     const busy = 'busy, come back later\n'
     t.strictSame(await answers(server), [busy, busy, 'kid 1 took 1500 ms\n'])
     await server.logged(/overload is over/)
@@ -132,42 +141,46 @@ t.test(
 
 t.test('examples/http: responds while another kid is blocked', async (t) => {
   const flags = ['--protocol', 'http', '--kids', '2']
-  const server = await start(t, [...handlerOf('http'), ...flags], { SLOW_MS: '300' })
-  const [slow, fast] = await Promise.all([bodyOf(server, '/slow'), bodyOf(server, '/fast')])
+  const server = await startExample(t, [...handlerFlags('http'), ...flags], { SLOW_MS: '300' })
+  const [slow, fast] = await Promise.all([fetchBody(server, '/slow'), fetchBody(server, '/fast')])
   t.match(slow, /^kid \d has slept for 300 ms\n$/)
   t.match(fast, /^kid \d is quick\n$/)
-  t.match(await ask(server, '/other'), { status: 404 })
-  await end(t, server)
+  t.match(await sendRequest(server, '/other'), { status: 404 })
+  await stopCleanly(t, server)
 })
 
 t.test('examples/program: greets the client and logs to stderr', async (t) => {
-  const server = await start(t, ['--program', 'sh examples/program/greet.sh'])
-  const answer = await server.ask({ send: 'Ada\n' })
+  const server = await startExample(t, ['--program', 'sh examples/program/greet.sh'])
+  const answer = await server.exchange({ send: 'Ada\n' })
   t.match(answer, /^Who is it that calls from 127.0.0.1\?\nHello Ada, this is process \d+\.\n$/)
   t.match(await server.logged(/^greeting Ada$/), { kid: 1 })
   await server.stop(t)
-  const [greeting, ...others] = complaintsOf(server)
+  const [greeting, ...others] = problemsLogged(server)
   t.equal(greeting, 'greeting Ada', "the program's stderr is logged")
   t.strictSame(others, [])
 })
 
 t.test('examples/proxy-protocol: reports the client address from the PROXY header', async (t) => {
-  const server = await start(t, [...handlerOf('proxy-protocol'), '--proxy-protocol', 'required'])
-  const answer = await server.ask({ send: 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n' })
+  const server = await startExample(t, [
+    ...handlerFlags('proxy-protocol'),
+    '--proxy-protocol',
+    'required',
+  ])
+  const answer = await server.exchange({ send: 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n' })
   t.equal(answer, '192.0.2.1 port 1234 has called 192.0.2.2 port 80\n')
-  await end(t, server)
+  await stopCleanly(t, server)
 })
 
 t.test(
   'examples/proxy-protocol: haproxy accepts the configuration',
-  { skip: without('haproxy') },
+  { skip: skipIfMissing('haproxy') },
   async (t) => {
-    await run(t, 'haproxy', '-c', '-f', 'examples/proxy-protocol/haproxy.cfg')
+    await runProgram(t, 'haproxy', '-c', '-f', 'examples/proxy-protocol/haproxy.cfg')
   },
 )
 
 /** Opens a WebSocket to the chat, with the sample key from RFC 6455. */
-function guestOf(server: Run): Client {
+function connectChatClient(server: CliRun): Client {
   const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n'
   return server.client({ send: get('/', `Upgrade: websocket\r\nConnection: Upgrade\r\n${key}`) })
 }
@@ -175,90 +188,94 @@ function guestOf(server: Run): Client {
 t.test(
   'examples/chat: serves several WebSockets with one slot, and notifies them on drain',
   async (t) => {
-    const program = await start(t, [...handlerOf('chat'), '--protocol', 'http'])
-    const ann = guestOf(program)
-    await ann.heard(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/)
-    await ann.heard(/guest 1 is here/)
-    const bob = guestOf(program)
-    await ann.heard(/guest 2 is here/)
+    const program = await startExample(t, [...handlerFlags('chat'), '--protocol', 'http'])
+    const ann = connectChatClient(program)
+    await ann.waitFor(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/)
+    await ann.waitFor(/guest 1 is here/)
+    const bob = connectChatClient(program)
+    await ann.waitFor(/guest 2 is here/)
     // A 5-byte text frame. An all-zero mask is valid.
     bob.socket.write('\x81\x85\0\0\0\0hello', 'latin1')
-    await Promise.all([ann, bob].map((guest) => guest.heard(/guest 2: hello/)))
-    const ended = end(t, program)
-    await Promise.all([ann, bob].map((guest) => guest.heard(/drain/)))
+    await Promise.all([ann, bob].map((guest) => guest.waitFor(/guest 2: hello/)))
+    const ended = stopCleanly(t, program)
+    await Promise.all([ann, bob].map((guest) => guest.waitFor(/drain/)))
     for (const { outcome } of [ann, bob]) t.equal((await outcome).result, 'ok')
     await ended
   },
 )
 
 t.test("examples/embed: prints the server's events and stops by itself", async (t) => {
-  const program = await run(t, process.execPath, 'examples/embed/main.js')
+  const program = await runProgram(t, process.execPath, 'examples/embed/main.js')
   const lines = program.stdout.trimEnd().split('\n')
   t.strictSame(lines.slice(0, 2).sort(), ['kid 1 is up', 'kid 2 is up'])
   t.equal(lines.at(-1), '3 accepted, 3 done, 0 lost')
-  const count = (what: RegExp) => lines.filter((line) => what.test(line)).length
+  const count = (pattern: RegExp) => lines.filter((line) => pattern.test(line)).length
   // A busy machine may need more orders, because a late kid causes another to be ordered.
   t.ok(count(/^kid \d is told to accept 1$/) >= 3)
   t.equal(count(/^the client reads: kid \d \(pid \.\.\.\) echoes$/), 3)
   t.equal(count(/^kid \d has finished 1$/), 3)
   t.equal(count(/^kid \d ended with code 0$/), 2)
-  t.strictSame(complaintsOf(program), [])
+  t.strictSame(problemsLogged(program), [])
 })
 
 t.test('examples/rate-limit: counts requests across all kids', async (t) => {
   const flags = ['--messages', 'on', '--kids', '2', '--slots', '4']
-  const server = await start(t, [...handlerOf('rate-limit'), ...flags])
-  const answers = await Promise.all(Array.from({ length: 7 }, () => server.ask()))
+  const server = await startExample(t, [...handlerFlags('rate-limit'), ...flags])
+  const answers = await Promise.all(Array.from({ length: 7 }, () => server.exchange()))
   const calls = answers.map((answer) => answer.replace(/, kid \d/, '')).sort()
   const refused = 'too many calls, wait a moment\n'
   t.strictSame(calls, [...[1, 2, 3, 4, 5].map((call) => `call ${call}\n`), refused, refused])
-  await end(t, server)
+  await stopCleanly(t, server)
 })
 
 t.test('examples/socket.io: broadcasts to the clients of all kids', async (t) => {
   const pool = ['--protocol', 'http', '--kids', '2', '--pick', 'fair', '--messages', 'on']
-  const server = await start(t, [...handlerOf('socket.io'), ...pool])
+  const server = await startExample(t, [...handlerFlags('socket.io'), ...pool])
   const url = `http://127.0.0.1:${portOf(server)}`
   const clients = [1, 2].map(() => io(url, { transports: ['websocket'], forceNew: true }))
   t.teardown(() => clients.map((client) => client.close()))
   const connected = clients.map(
     (client) => new Promise<void>((resolve) => void client.once('connect', resolve)),
   )
-  await within(Promise.all(connected), 'both to connect')
-  const heard = clients.map((client) => {
-    const said: string[] = []
+  await withTimeout(Promise.all(connected), 'both to connect')
+  const received = clients.map((client) => {
+    const messages: string[] = []
     return new Promise<string[]>((resolve) => {
-      client.on('said', (text) => said.push(text) === 2 && resolve(said.sort()))
+      client.on('said', (text) => messages.push(text) === 2 && resolve(messages.sort()))
     })
   })
   for (const client of clients) client.emit('say', 'hi')
-  for (const said of heard) {
-    t.strictSame(await within(said, 'both to be heard'), ['kid 1: hi', 'kid 2: hi'])
+  for (const messages of received) {
+    t.strictSame(await withTimeout(messages, 'both to be heard'), ['kid 1: hi', 'kid 2: hi'])
   }
   t.equal(await clients[0]?.emitWithAck('count'), 2, 'kids answer each other')
   for (const client of clients) client.close()
-  await end(t, server)
+  await stopCleanly(t, server)
 })
 
-const noPython = { skip: without('python3') }
+const skipWithoutPython = { skip: skipIfMissing('python3') }
 
-t.test('examples/ipc: exchanges messages with a short Python program', noPython, async (t) => {
-  const program = await run(t, process.execPath, 'examples/ipc/main.js')
-  const text = readFileSync(join(root, 'examples/ipc/main.js'), 'utf8')
-  const said = text.matchAll(/^\/\/ {3}(.*)$/gm)
-  const lines = [...said].map(([, line]) => `${line}\n`).join('')
-  t.equal(program.stdout.replace(/pid \d+/, 'pid ...'), lines)
-  t.equal(program.stderr, '')
-  t.ok(readFileSync(join(root, 'examples/ipc/peer.py'), 'utf8').split('\n').length < 60)
-})
+t.test(
+  'examples/ipc: exchanges messages with a short Python program',
+  skipWithoutPython,
+  async (t) => {
+    const program = await runProgram(t, process.execPath, 'examples/ipc/main.js')
+    const text = readFileSync(join(root, 'examples/ipc/main.js'), 'utf8')
+    const messages = text.matchAll(/^\/\/ {3}(.*)$/gm)
+    const lines = [...messages].map(([, line]) => `${line}\n`).join('')
+    t.equal(program.stdout.replace(/pid \d+/, 'pid ...'), lines)
+    t.equal(program.stderr, '')
+    t.ok(readFileSync(join(root, 'examples/ipc/peer.py'), 'utf8').split('\n').length < 60)
+  },
+)
 
 t.test(
   'examples/scgi: responds behind nginx with the included configuration',
   {
-    skip: without('nginx'),
+    skip: skipIfMissing('nginx'),
   },
   async (t) => {
-    const directory = shortDirectory(t)
+    const directory = shortTempDirectory(t)
     const socket = join(directory, 'http')
     const conf = readFileSync(join(root, 'examples/scgi/nginx.conf'), 'utf8')
       .replace('127.0.0.1:8080', `unix:${socket}`)
@@ -266,14 +283,14 @@ t.test(
     const file = join(directory, 'nginx.conf')
     writeFileSync(file, conf)
     const listen = ['--protocol', 'scgi', '--listen', `unix:${directory}/scgi`]
-    const server = await start(t, [...handlerOf('scgi'), ...listen])
+    const server = await startExample(t, [...handlerFlags('scgi'), ...listen])
     const nginx = startPeer(t, 'nginx', ['-p', directory, '-c', file, '-e', 'stderr'])
-    await nginx.listens(socket)
-    t.match(await bodyOf(socket, '/env?a=b'), /^CONTENT_LENGTH: "0"\n.*^QUERY_STRING: "a=b"$/ms)
-    t.equal(await bodyOf(socket, { path: '/upper', body: 'hello\n' }), 'HELLO\n')
-    t.match(await ask(socket, '/other'), { status: 404, text: /^no \/other\n$/ })
-    await nginx.endBy('SIGKILL')
-    await end(t, server)
+    await nginx.waitUntilListening(socket)
+    t.match(await fetchBody(socket, '/env?a=b'), /^CONTENT_LENGTH: "0"\n.*^QUERY_STRING: "a=b"$/ms)
+    t.equal(await fetchBody(socket, { path: '/upper', body: 'hello\n' }), 'HELLO\n')
+    t.match(await sendRequest(socket, '/other'), { status: 404, text: /^no \/other\n$/ })
+    await nginx.signalAndWait('SIGKILL')
+    await stopCleanly(t, server)
   },
 )
 
@@ -283,8 +300,8 @@ t.test('docs/scgi.md: the sample handlers respond', async (t) => {
     'hello.mjs': /^Status: 200 OK\r\nX-Kid: 1\r\n.*\r\n\r\nhello\n$/s,
   }
   for (const [file, answer] of Object.entries(answers)) {
-    const path = join(t.testdir({ [file]: codeOn('docs/scgi.md', file) }), file)
-    const serving = await Serving.start(t, scgi((await import(path)).default))
+    const path = join(t.testdir({ [file]: codeSample('docs/scgi.md', file) }), file)
+    const serving = await ScgiTestServer.start(t, scgi((await import(path)).default))
     const bytes = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
     t.match((await serving.ask(bytes)).text, answer, file)
   }
@@ -325,9 +342,11 @@ t.test('examples/systemd: the service unit has valid flags and consistent values
 t.test('examples/systemd: ExecStop stops the server and waits for its exit', async (t) => {
   const [stop = ''] = settings('preforkd.service', 'ExecStop')
   const script = /^\/bin\/sh -c "(.*)"$/.exec(stop)?.[1] ?? ''
-  const server = await start(t, handlerOf('echo'))
-  const stopping = new Run(t, [script], {
-    ...{ node: '/bin/sh', program: '-c', env: { MAINPID: `${server.pid}` } },
+  const server = await startExample(t, handlerFlags('echo'))
+  const stopping = new CliRun(t, [script], {
+    node: '/bin/sh',
+    program: '-c',
+    env: { MAINPID: `${server.pid}` },
   })
   t.equal(await stopping.end(t), 0)
   t.equal(server.process.exitCode, 0)
@@ -337,11 +356,11 @@ t.test('examples/systemd: ExecStop stops the server and waits for its exit', asy
 t.test(
   'examples/systemd: systemd-analyze verify accepts the units',
   {
-    skip: without('systemd-analyze'),
+    skip: skipIfMissing('systemd-analyze'),
   },
   async (t) => {
     const units = ['service', 'socket'].map((kind) => `examples/systemd/preforkd.${kind}`)
-    t.equal((await run(t, 'systemd-analyze', 'verify', ...units)).stderr, '')
+    t.equal((await runProgram(t, 'systemd-analyze', 'verify', ...units)).stderr, '')
   },
 )
 
@@ -361,31 +380,32 @@ t.test('docs/systemd.md: contains the same units as examples/systemd', async (t)
 t.test(
   'examples/systemd: socket activation starts the server for the first client',
   {
-    skip: without('systemd-socket-activate'),
+    skip: skipIfMissing('systemd-socket-activate'),
   },
   async (t) => {
     const port = await freePorts()
     const [name] = settings('preforkd.socket', 'FileDescriptorName')
     const [start = ''] = settings('preforkd.service', 'ExecStart')
     const flags = unitFlags(start)
-    const app = { 'server.mjs': codeOn('README.md', 'server.mjs') }
+    const app = { 'server.mjs': codeSample('README.md', 'server.mjs') }
     flags[flags.indexOf('/srv/preforkd/server.js')] = join(t.testdir(app), 'server.mjs')
-    const control = join(shortDirectory(t), 'control')
+    const control = join(shortTempDirectory(t), 'control')
     flags[flags.indexOf('--control') + 1] = control
-    const handed = ['-l', `127.0.0.1:${port}`, `--fdname=${name}`]
-    const server = new Run(t, [...handed.slice(1), process.execPath, command, ...flags], {
-      ...{ node: 'systemd-socket-activate', program: '-l' },
+    const activateFlags = ['-l', `127.0.0.1:${port}`, `--fdname=${name}`]
+    const server = new CliRun(t, [...activateFlags.slice(1), process.execPath, cliPath, ...flags], {
+      node: 'systemd-socket-activate',
+      program: '-l',
     })
-    await until(() => /Listening on 127/.test(server.stderr), 'systemd to listen')
-    t.match(await bodyOf(port, '/'), /^hello from pid \d+\n$/)
+    await waitUntil(() => /Listening on 127/.test(server.stderr), 'systemd to listen')
+    t.match(await fetchBody(port, '/'), /^hello from pid \d+\n$/)
     t.equal(Number(/\d+$/.exec((await server.ready()).addresses[0] ?? '')), port)
-    await printed(t, ['ctl', '--control', control, 'status'])
+    await runForStdout(t, ['ctl', '--control', control, 'status'])
     await server.stop(t)
   },
 )
 
 /** Extracts the code block that a docs page marks with this file name. */
-function codeOn(page: string, file: string): string {
+function codeSample(page: string, file: string): string {
   const text = readFileSync(join(root, page), 'utf8')
   const marked = text.split(`<!-- file: ${file} -->\n`)[1] ?? ''
   const code = /^```\w+\n(.*?)^```$/ms.exec(marked)?.[1]
@@ -396,30 +416,30 @@ function codeOn(page: string, file: string): string {
 t.test(
   'docs/configuration.md: the library example serves its handler in at most 25 lines',
   async (t) => {
-    const server = codeOn('docs/configuration.md', 'server.mjs')
+    const server = codeSample('docs/configuration.md', 'server.mjs')
     t.ok(server.split('\n').length <= 25, `${server.split('\n').length} lines`)
     // Copy package.json, so that the example can import `preforkd` by self-reference.
     const cwd = t.testdir({
       'package.json': readFileSync(join(root, 'package.json'), 'utf8'),
       dist: t.fixture('symlink', join(root, 'dist')),
-      'h.mjs': codeOn('README.md', 'h.mjs'),
+      'h.mjs': codeSample('README.md', 'h.mjs'),
       'server.mjs': server,
     })
-    const program = new Run(t, [], { cwd, program: 'server.mjs', env: { PORT: '0' } })
+    const program = new CliRun(t, [], { cwd, program: 'server.mjs', env: { PORT: '0' } })
     const listening = /listening on tcp:\/\/127\.0\.0\.1:(\d+)\n/
-    await until(() => listening.test(program.stdout), 'it to listen')
+    await waitUntil(() => listening.test(program.stdout), 'it to listen')
     const port = Number(listening.exec(program.stdout)?.[1])
     const client = new Client(port)
     t.match((await client.outcome).text, /^hello from kid \d, pid \d+\n$/)
-    await end(t, program)
+    await stopCleanly(t, program)
     t.match(program.stdout, /1 accepted, 1 done, 0 lost\n$/)
   },
 )
 
 t.test('docs/handlers.md: the sample handler greets a client and logs its farewell', async (t) => {
-  const file = { 'greeter.mjs': codeOn('docs/handlers.md', 'greeter.mjs') }
-  const server = await serve(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
-  t.equal(await server.ask({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
-  await end(t, server)
+  const file = { 'greeter.mjs': codeSample('docs/handlers.md', 'greeter.mjs') }
+  const server = await startServer(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
+  t.equal(await server.exchange({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
+  await stopCleanly(t, server)
   t.match(server.stderr, '"kid":1,"stream":"stderr","msg":"shutting down"')
 })

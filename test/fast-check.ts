@@ -6,9 +6,9 @@
 
 import fc from 'fast-check'
 
-const wanted = process.env.SEED ?? '20260101'
+const seedSetting = process.env.SEED ?? '20260101'
 fc.configureGlobal({
-  ...(wanted !== 'random' && { seed: Number(wanted) }),
+  ...(seedSetting !== 'random' && { seed: Number(seedSetting) }),
   // Otherwise arrays and strings have at most 10 elements, regardless of `maxLength`.
   defaultSizeToMaxWhenMaxSpecified: true,
 })

@@ -3,10 +3,10 @@
  * CPUs. Together they take as long as all the others. Each covers many variants of something that
  * `npm test` covers once.
  */
-export const long = [
+export const longTests = [
   // Bounded exhaustive exploration of states and interleavings.
-  'test/explore/further.test.ts',
-  'test/core/canary-orders.test.ts',
+  'test/explore/state-spaces.test.ts',
+  'test/core/canary-sequences.test.ts',
   // Traffic spikes, simulated and real.
   'test/tools/simulate/overload.test.ts',
   'test/process/newest-first.test.ts',
@@ -16,7 +16,7 @@ export const long = [
   'test/process/real-cluster.test.ts',
   'test/release/forking.test.ts',
   // Keeps all CPUs busy.
-  'test/kid/kernel/loop/delays.test.ts',
+  'test/kid/runtime/loop/queue-delay.test.ts',
   // Waits for the linger timeout.
   'test/process/overload-reply.test.ts',
   // Waits for samples, which are taken once per second.
@@ -38,8 +38,8 @@ export const long = [
   'test/tools/conform/run.test.ts',
   'test/tools/herd/lab.test.ts',
   'test/process/kids-in-other-languages.test.ts',
-  'test/process/own-settings.test.ts',
-  'test/process/served-and-gone.test.ts',
+  'test/process/server-options.test.ts',
+  'test/process/slot-leaks.test.ts',
   'test/process/servers.test.ts',
   // The status page in a browser, with a few and with hundreds of kids.
   'test/features/admin/page.test.ts',
@@ -47,10 +47,10 @@ export const long = [
   'test/process/cut.test.ts',
   'test/process/distant-clients.test.ts',
   'test/process/gone-clients.test.ts',
-  'test/process/own-ends.test.ts',
+  'test/process/app-shutdown.test.ts',
   'test/process/time-limits.test.ts',
   // Every interface that programs, scripts, monitors and kids of earlier releases rely on.
-  'test/release/offer.test.ts',
+  'test/release/compatibility.test.ts',
   'test/release/frozen.test.ts',
   // These build and run earlier releases.
   'test/release/files.test.ts',
@@ -61,7 +61,7 @@ export const long = [
   'test/process/blocked-kids.test.ts',
   // Repeated reloads under load, with streams, pages and jobs.
   'test/process/leave-timeout.test.ts',
-  'test/cli/one-release.test.ts',
+  'test/cli/atomic-reload.test.ts',
   'test/cli/jobs.test.ts',
   // Programs that take seconds to open a port.
   'test/cli/late-ports.test.ts',
@@ -74,8 +74,8 @@ export const long = [
   'test/cli/reload-check.test.ts',
   'test/cli/canary.test.ts',
   // Apps with background work after their responses, and apps that allow only one instance.
-  'test/process/afterwards.test.ts',
-  'test/cli/runs-once.test.ts',
+  'test/process/pending-work.test.ts',
+  'test/cli/single-instance.test.ts',
   // What users see of a program's output, and of unhealthy servers.
   'test/cli/app-output.test.ts',
   'test/cli/health.test.ts',
@@ -87,7 +87,7 @@ export const long = [
   // The packed package. `npm run installs` also tries it with every package manager.
   'test/package/package.test.ts',
   // Many cases of the resources that kids can cost their parent.
-  'test/parent/costs-of-kids.test.ts',
+  'test/parent/linear-cost.test.ts',
   // All variants of app settings, certificates and waiting requests. The user tests cover each of
   // them once.
   'test/conformance/suites/preloads.test.ts',
@@ -110,17 +110,17 @@ export const long = [
   'test/cli/ctl-inspect.test.ts',
   'test/cli/debugging.test.ts',
   'test/cli/node-flags.test.ts',
-  'test/cli/refusals.test.ts',
+  'test/cli/startup-errors.test.ts',
   'test/cli/several.test.ts',
-  'test/cli/surroundings.test.ts',
+  'test/cli/limited-environment.test.ts',
   'test/cli/terminal.test.ts',
-  'test/process/http-as-elsewhere.test.ts',
+  'test/process/http-compatibility.test.ts',
   'test/process/indexes.test.ts',
   'test/process/programs.test.ts',
   'test/process/proxy-protocol.test.ts',
   'test/process/recycling.test.ts',
   'test/process/secure-apps.test.ts',
   'test/process/waiting-requests.test.ts',
-  'test/process/working-on.test.ts',
+  'test/process/abandoned-requests.test.ts',
   'test/features/service/orphans.test.ts',
 ]

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 
 const versions = process.env.NODES?.split(',') ?? ['20', '22', '24', '26']
-const results = '.tap/nodes'
+const resultsDir = '.tap/nodes'
 
 /**
  * Installs a version from the npm package `node`, outside the project, and returns the path of its
@@ -27,30 +27,30 @@ function install(version) {
 /** Runs all tests, or the named files, under one version. */
 function run(version) {
   const node = install(version)
-  const file = join(results, `${version}.tap`)
+  const file = join(resultsDir, `${version}.tap`)
   const out = openSync(file, 'w')
-  const begun = performance.now()
+  const startedAt = performance.now()
   const named = process.argv.slice(2)
   const files = named.length > 0 ? named : ['--all']
   const { status } = spawnSync(node, ['test/all.mjs', ...files], {
     stdio: ['ignore', out, 'inherit'],
     env: { ...process.env, TAP: '1', PATH: `${dirname(node)}:${process.env.PATH}` },
   })
-  const said = readFileSync(file, 'utf8')
-  const count = (what) =>
-    Number(said.match(new RegExp(`^# \\{.*\\b${what}: (\\d+)`, 'm'))?.[1] ?? 0)
-  const failed = [...said.matchAll(/^not ok \d+ - (\S+)/gm)].map(([, name]) => name)
+  const tapOutput = readFileSync(file, 'utf8')
+  const count = (counter) =>
+    Number(tapOutput.match(new RegExp(`^# \\{.*\\b${counter}: (\\d+)`, 'm'))?.[1] ?? 0)
+  const failed = [...tapOutput.matchAll(/^not ok \d+ - (\S+)/gm)].map(([, name]) => name)
   if (status !== 0) process.exitCode = 1
   return {
     'Node.js': spawnSync(node, ['--version'], { encoding: 'utf8' }).stdout.trim(),
     passed: count('pass'),
     failed: count('fail'),
     skipped: count('skip'),
-    seconds: Math.round((performance.now() - begun) / 1000),
+    seconds: Math.round((performance.now() - startedAt) / 1000),
     'failed files': failed.join(' ') || (status === 0 ? 'none' : `exit code ${status}`),
   }
 }
 
-mkdirSync(results, { recursive: true })
+mkdirSync(resultsDir, { recursive: true })
 console.table(versions.map(run))
-console.log(`What each said is in ${results}.`)
+console.log(`What each said is in ${resultsDir}.`)

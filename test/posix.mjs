@@ -5,12 +5,12 @@
 
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { inCopy, run } from './copy.mjs'
+import { run, withProjectCopy } from './copy.mjs'
 
 /** Tests of kid confinement and tamper detection, much of which needs Linux. */
-const ofLinux = ['hidden-deaths', 'identity', 'inheritance', 'inventory', 'meddling']
+const linuxOnlyTests = ['identity', 'inheritance', 'inventory']
 
-inCopy('posix', (_, copy) => {
+withProjectCopy('posix', (_, copy) => {
   const header = join(copy, 'test/posix-only.h')
   const flags = { ...process.env, CFLAGS: `-DPREFORKD_POSIX_ONLY -include ${header}` }
   run('npm', ['run', '--silent', 'build'], { cwd: copy, env: flags })
@@ -18,7 +18,7 @@ inCopy('posix', (_, copy) => {
   const names = readdirSync(join(copy, 'test/process'))
     .filter((file) => file.endsWith('.test.ts'))
     .map((file) => file.slice(0, -'.test.ts'.length))
-  const all = names.filter((name) => !ofLinux.includes(name))
+  const all = names.filter((name) => !linuxOnlyTests.includes(name))
   const files = named.length > 0 ? named : all.map((name) => `test/process/${name}.test.ts`)
   // Tests that need more than POSIX check this variable (test/harness/posix-only.ts).
   const env = { ...process.env, PREFORKD_POSIX_ONLY: '1' }

@@ -46,7 +46,7 @@ export function readSkipLog(path) {
 }
 
 /** The environment variables that make tap run only the top-level tests with these titles. */
-export function onlyTitles(titles) {
+export function titleFilterEnv(titles) {
   const escaped = titles.map((title) => title.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'))
   return { TAP_GREP: `/^(${escaped.join('|')})$/`, TAP_FILTER_QUIETLY: '1' }
 }

@@ -8,14 +8,14 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { logSkipped, onlyTitles, readSkipLog, watchTests } from './skipped.mjs'
+import { logSkipped, readSkipLog, titleFilterEnv, watchTests } from './skipped.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 /** Files that check for root for a purpose other than skipping a test. */
-const mayAskForRoot: Readonly<Record<string, string>> = {
+const allowedRootChecks: Readonly<Record<string, string>> = {
   'start.mjs': 'root has no use for XDG_RUNTIME_DIR',
-  'faults/needs.ts': 'it decides which fault rows are skipped',
+  'faults/requirements.ts': 'it decides which fault rows are skipped',
   'features/admin/page.test.ts': 'Chromium needs a flag as root',
   'features/logs/log-file.test.ts': 'skips one test as root, and one as another user',
   'compare/proxies.ts': 'a benchmark',
@@ -23,17 +23,17 @@ const mayAskForRoot: Readonly<Record<string, string>> = {
 }
 
 /** Matches a skip reason, or a switch from root to an ordinary user. */
-const isHarmless = /needs root|\? \{ uid: /
+const harmlessPattern = /needs root|\? \{ uid: /
 
 test('skipped tests: a test that does more as root is skipped for other users', async (t) => {
-  const asks =
+  const rootCheckPattern =
     /gete?uid(\?\.|!)?\(\) [!=]== 0|(noOtherUser|notAsRoot) [!=]==|\bif \(!?(noOtherUser|notAsRoot)/
   const found = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-    .filter((file) => /\.(ts|mjs)$/.test(file) && !(file in mayAskForRoot))
+    .filter((file) => /\.(ts|mjs)$/.test(file) && !(file in allowedRootChecks))
     .flatMap((file) =>
       readFileSync(join(root, 'test', file), 'utf8')
         .split('\n')
-        .filter((line) => asks.test(line) && !isHarmless.test(line))
+        .filter((line) => rootCheckPattern.test(line) && !harmlessPattern.test(line))
         .map((line) => `${file}: ${line.trim()}`),
     )
   t.strictSame(found, [], "use { skip: 'needs root' }, or give the reason in allowedRootChecks")
@@ -67,6 +67,6 @@ test('skipped tests: a rerun runs exactly the tests that were skipped', async (t
   logSkipped(log, ['sample'], run({}).skipped)
   const titles = ['a/b (c+) [d] # e', 'outer']
   t.strictSame(readSkipLog(log), [{ files: ['sample'], titles }])
-  const again = run({ PRIVILEGED: '1', ...onlyTitles(titles) })
-  t.strictSame(again, { ran: ['top', 'nested'], reported: new Set(titles), skipped: new Set() })
+  const rerun = run({ PRIVILEGED: '1', ...titleFilterEnv(titles) })
+  t.strictSame(rerun, { ran: ['top', 'nested'], reported: new Set(titles), skipped: new Set() })
 })

@@ -7,19 +7,19 @@ import '../features/in-parent.js'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { UsageError } from '../errors.js'
+import { UsageError } from '../common/errors.js'
 import { isListenerName } from '../options/listen-address.js'
 import {
+  filesCreatedByParent,
+  getOptionRow,
   hookNames,
   type Options,
   optionNames,
-  ownFilesOf,
   type PreforkerOptions,
-  rowOf,
 } from '../options/registry.js'
-import { ofProgram } from '../options/rows/serving.js'
+import { listenByProgram } from '../options/rows/serving.js'
 import { createPreforker } from '../parent/server/create.js'
-import { refuseKidsPlaces } from '../parent/server/kids-places.js'
+import { assertNotKidWritable } from '../parent/server/writable-paths.js'
 import { checkSafely } from '../system/files/safe-files.js'
 
 /**
@@ -28,15 +28,18 @@ import { checkSafely } from '../system/files/safe-files.js'
  * addresses, log or pid file, and calls no hooks.
  * @throws UsageError, KidError
  */
-export async function check(given: PreforkerOptions, options: Options): Promise<string> {
-  refuseKidsPlaces(options)
-  for (const { name, path, type } of ownFilesOf(options)) {
+export async function checkConfiguration(
+  explicitOptions: PreforkerOptions,
+  options: Options,
+): Promise<string> {
+  assertNotKidWritable(options)
+  for (const { name, path, type } of filesCreatedByParent(options)) {
     if (type === 'file') checkSafely(path, `${name} ${path}`)
   }
-  const directory = temporaryDirectory()
+  const directory = createTempDirectory()
   try {
-    const server = createPreforker({ ...given, ...unobtrusive(options, directory) })
-    server.onlyTry()
+    const server = createPreforker({ ...explicitOptions, ...checkOverrides(options, directory) })
+    server.enableTrialMode()
     let pid = 0
     server.on('spawn', (kid) => {
       pid = kid.pid
@@ -51,7 +54,7 @@ export async function check(given: PreforkerOptions, options: Options): Promise<
 }
 
 /** @throws UsageError if the directory cannot be created */
-function temporaryDirectory(): string {
+function createTempDirectory(): string {
   try {
     return mkdtempSync(join(tmpdir(), 'preforkd-check-'))
   } catch (error) {
@@ -65,22 +68,29 @@ function temporaryDirectory(): string {
 /**
  * The option overrides that keep the check away from the real server. Sockets go into `directory`.
  */
-function unobtrusive({ listen }: Options, directory: string): PreforkerOptions {
-  const left = [...hookNames, ...optionNames.filter((name) => rowOf(name).isForServing)]
+function checkOverrides({ listen }: Options, directory: string): PreforkerOptions {
+  const clearedOptions = [
+    ...hookNames,
+    ...optionNames.filter((name) => getOptionRow(name).isIgnoredByCheck),
+  ]
   return {
     // Keep the listener names, because the server's command may refer to them.
     listen:
       listen.length === 0
-        ? ofProgram
+        ? listenByProgram
         : listen.map(({ name, tls }, i) => {
             const address = `unix:${join(directory, `${i}`)}${tls ? '?tls' : ''}`
             return isListenerName(name) ? `${name}=${address}` : address
           }),
-    ...{ kids: 1, startKids: undefined, minSpare: undefined, maxSpare: undefined },
+    kids: 1,
+    startKids: undefined,
+    minSpare: undefined,
+    maxSpare: undefined,
     maxKids: undefined,
     // These two depend on the listeners, and were already validated against the configured ones.
-    ...{ shedAfter: undefined, overloadReply: undefined },
-    ...Object.fromEntries(left.map((name) => [name, undefined])),
+    shedAfter: undefined,
+    overloadReply: undefined,
+    ...Object.fromEntries(clearedOptions.map((name) => [name, undefined])),
     logLevel: 'silent',
   }
 }

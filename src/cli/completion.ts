@@ -1,7 +1,7 @@
 /** Generates shell completion scripts for bash, zsh and fish from the option table. */
 
-import { UsageError } from '../errors.js'
-import { rowOf, textNames } from '../options/registry.js'
+import { UsageError } from '../common/errors.js'
+import { getOptionRow, textOptionNames } from '../options/registry.js'
 import { flagName } from './flag-names.js'
 import { commandFlags } from './flags.js'
 import { subcommands } from './subcommands.js'
@@ -10,20 +10,20 @@ const shells = ['bash', 'zsh', 'fish']
 
 /** All flags with their descriptions. */
 const flags: readonly (readonly [flag: string, meaning: string])[] = [
-  ...textNames.map((name) => [flagName(name), rowOf(name).meaning] as const),
+  ...textOptionNames.map((name) => [flagName(name), getOptionRow(name).meaning] as const),
   ...commandFlags.map(([flag, meaning]) => [flag.split(' ')[0] as string, meaning] as const),
 ]
 
 /** `commands` lists the subcommand names to complete. */
-export function completionFor(shell: string, commands: readonly string[]): string {
+export function completionScript(shell: string, commands: readonly string[]): string {
   const words = [...commands, ...flags.map(([flag]) => flag)].join(' ')
-  const steering = subcommands.flatMap((each) => each.words ?? []).join(' ')
+  const ctlCommands = subcommands.flatMap((each) => each.words ?? []).join(' ')
   switch (shell) {
     case 'bash':
     case 'zsh':
       return `${shell === 'zsh' ? 'autoload -U +X bashcompinit && bashcompinit\n' : ''}_preforkd() {
   local words='${words}'
-  [ "\${COMP_WORDS[1]}" = ctl ] && [ "$COMP_CWORD" = 2 ] && words='${steering}'
+  [ "\${COMP_WORDS[1]}" = ctl ] && [ "$COMP_CWORD" = 2 ] && words='${ctlCommands}'
   COMPREPLY=($(compgen -W "$words" -- "\${COMP_WORDS[COMP_CWORD]}"))
 }
 complete -o default -F _preforkd preforkd
@@ -31,7 +31,7 @@ complete -o default -F _preforkd preforkd
     case 'fish':
       return [
         `complete -c preforkd -n __fish_use_subcommand -a '${commands.join(' ')}'`,
-        `complete -c preforkd -n '__fish_seen_subcommand_from ctl' -f -a '${steering}'`,
+        `complete -c preforkd -n '__fish_seen_subcommand_from ctl' -f -a '${ctlCommands}'`,
         ...flags.map(
           ([flag, meaning]) =>
             `complete -c preforkd -l ${flag.slice(2)} -d ${JSON.stringify(meaning).replaceAll('$', '\\$').replaceAll('`', "'")}`,

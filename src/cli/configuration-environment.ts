@@ -6,22 +6,22 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
-import { readFlags, whyUnfit } from '../options/node-flags.js'
+import { parseNodeFlags, unsupportedFlagReason } from '../options/node-flags.js'
 import { pinVariables } from '../parent/kids/spawn/environment.js'
-import { nodeExecutable } from '../system/processes/node-executable.js'
-import { partOfParent } from './loaded-code.js'
+import { nodeExecutable } from '../system/processes/start-process.js'
+import { parentNodeOptions } from './node-options.js'
 
 /** The original value of each variable that the configuration file has changed. */
-const originals = new Map<string, string | undefined>()
+const originalValues = new Map<string, string | undefined>()
 /** The configuration file that changed the variables. */
-let owner: string | undefined
+let ownerFile: string | undefined
 let areStale = false
 
 /**
  * A script that loads the file in argv[1] and prints the resulting environment between two NUL
  * bytes.
  */
-const printEnvironment = `
+const printEnvironmentScript = `
   const exported = (await import(process.argv[1])).default
   await (typeof exported === 'function' ? exported() : exported)
   process.stdout.write('\\0' + JSON.stringify(process.env) + '\\0', () => process.exit(0))`
@@ -39,15 +39,15 @@ export async function withFreshVariables<T>(
   load: () => Promise<T>,
 ): Promise<T> {
   areStale = false
-  if (owner === file && (originals.size > 0 || (await hasImports(file)))) {
-    await renewVariables(url, timeoutMs)
+  if (ownerFile === file && (originalValues.size > 0 || (await hasImports(file)))) {
+    await refreshVariables(url, timeoutMs)
   }
-  owner = file
+  ownerFile = file
   const before = { ...process.env }
   try {
     return await load()
   } finally {
-    noteChanges(before, process.env)
+    recordChanges(before, process.env)
   }
 }
 
@@ -59,7 +59,7 @@ export function areVariablesStale(): boolean {
 /** A copy of `process.env` without the changes made by the configuration file. */
 export function originalEnvironment(): NodeJS.ProcessEnv {
   const env = { ...process.env }
-  for (const [name, value] of originals) setVariable(env, name, value)
+  for (const [name, value] of originalValues) setVariable(env, name, value)
   return env
 }
 
@@ -70,16 +70,16 @@ async function hasImports(file: string): Promise<boolean> {
   return /\b(import|require|from)\b/.test(await readFile(file, 'utf8'))
 }
 
-async function renewVariables(url: string, timeoutMs: number): Promise<void> {
+async function refreshVariables(url: string, timeoutMs: number): Promise<void> {
   const clean = originalEnvironment()
   // Tracers in NODE_OPTIONS are meant for the kids only.
-  const NODE_OPTIONS = partOfParent(clean.NODE_OPTIONS ?? '') ?? clean.NODE_OPTIONS
+  const NODE_OPTIONS = parentNodeOptions(clean.NODE_OPTIONS ?? '') ?? clean.NODE_OPTIONS
   const fresh = await environmentAfterLoading(url, { ...clean, NODE_OPTIONS }, timeoutMs)
-  areStale = fresh === undefined && originals.size > 0
+  areStale = fresh === undefined && originalValues.size > 0
   if (fresh === undefined) return
   if (fresh.NODE_OPTIONS === NODE_OPTIONS) fresh.NODE_OPTIONS = clean.NODE_OPTIONS
-  noteChanges(clean, fresh)
-  for (const name of originals.keys()) setVariable(process.env, name, fresh[name])
+  recordChanges(clean, fresh)
+  for (const name of originalValues.keys()) setVariable(process.env, name, fresh[name])
 }
 
 /** Returns undefined if the file fails to load. The load in this process then reports the error. */
@@ -89,13 +89,15 @@ async function environmentAfterLoading(
   timeoutMs: number,
 ): Promise<NodeJS.ProcessEnv | undefined> {
   // Pass on Node's flags, because the file may need a loader, e.g. for TypeScript.
-  const flags = readFlags(process.execArgv)
-    .filter((flag) => whyUnfit(flag) === undefined && !flag.name.startsWith('--env-file'))
+  const flags = parseNodeFlags(process.execArgv)
+    .filter(
+      (flag) => unsupportedFlagReason(flag) === undefined && !flag.name.startsWith('--env-file'),
+    )
     .flatMap(({ words }) => words)
   try {
     const { stdout } = await promisify(execFile)(
       nodeExecutable(),
-      [...flags, '--input-type=module', '--eval', printEnvironment, '--', url],
+      [...flags, '--input-type=module', '--eval', printEnvironmentScript, '--', url],
       { env, timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: 16_000_000 },
     )
     return JSON.parse(stdout.split('\0').at(-2) ?? '')
@@ -104,11 +106,12 @@ async function environmentAfterLoading(
   }
 }
 
-function noteChanges(before: NodeJS.ProcessEnv, after: NodeJS.ProcessEnv): void {
+function recordChanges(before: NodeJS.ProcessEnv, after: NodeJS.ProcessEnv): void {
   for (const name of Object.keys({ ...before, ...after })) {
-    if (before[name] !== after[name] && !originals.has(name)) originals.set(name, before[name])
+    if (before[name] !== after[name] && !originalValues.has(name))
+      originalValues.set(name, before[name])
   }
-  pinVariables(originals.keys())
+  pinVariables(originalValues.keys())
 }
 
 function setVariable(env: NodeJS.ProcessEnv, name: string, value: string | undefined): void {

@@ -9,33 +9,33 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { type ParseError, parse, printParseErrorCode } from 'jsonc-parser'
 import pTimeout from 'p-timeout'
-import { followLinkedDirectory } from '../directory.js'
-import { firstLine, UsageError } from '../errors.js'
-import { show } from '../options/kinds.js'
-import { checkOption, unknownOption } from '../options/parse.js'
-import { isOption, type OptionName, rowOf } from '../options/registry.js'
-import { isDirectory, whyUnreadable } from '../system/files/unreadable.js'
+import { followLinkedDirectory } from '../common/directory.js'
+import { summarizeError, UsageError } from '../common/errors.js'
+import { describeValue } from '../options/kinds.js'
+import { checkOption, unknownOptionError } from '../options/parse.js'
+import { getOptionRow, isOption, type OptionName } from '../options/registry.js'
+import { isDirectoryMessage, whyUnreadable } from '../system/files/unreadable.js'
 import { withFreshVariables } from './configuration-environment.js'
 
 /** The default file names, searched in the working directory. */
-const usualNames = ['preforkd.config.mjs', 'preforkd.config.js', 'preforkd.config.json']
+const defaultFileNames = ['preforkd.config.mjs', 'preforkd.config.js', 'preforkd.config.json']
 /**
  * Searched only if no default name exists, because a build may generate the default file from one
  * of these.
  */
-const furtherNames = ['preforkd.config.cjs', 'preforkd.config.mts', 'preforkd.config.ts']
+const fallbackFileNames = ['preforkd.config.cjs', 'preforkd.config.mts', 'preforkd.config.ts']
 /** How long the configuration file may take to load. */
-const loadTimeout = 10_000
+const loadTimeoutMs = 10_000
 
 const require = createRequire(import.meta.url)
-let loads = 0
+let loadCount = 0
 
 /** Returns the configuration file in `directory`, if any. Throws UsageError if there are two. */
 export function findConfigurationFile(directory: string): string | undefined {
-  const those = (names: readonly string[]) =>
+  const existing = (names: readonly string[]) =>
     names.filter((name) => existsSync(resolve(directory, name)))
-  const usual = those(usualNames)
-  const found = usual.length > 0 ? usual : those(furtherNames)
+  const defaults = existing(defaultFileNames)
+  const found = defaults.length > 0 ? defaults : existing(fallbackFileNames)
   const [one, other] = found
   if (one !== undefined && other !== undefined) {
     throw new UsageError(`both ${one} and ${other} exist in ${directory}: choose one with --config`)
@@ -44,7 +44,7 @@ export function findConfigurationFile(directory: string): string | undefined {
 }
 
 /** Thrown if the file defines several servers and --only did not select one. */
-export class SeveralServers extends UsageError {
+export class MultipleServersError extends UsageError {
   readonly file: string
   readonly servers: readonly string[]
 
@@ -56,13 +56,13 @@ export class SeveralServers extends UsageError {
 }
 
 /** Loads a file that exports a list of servers and returns their names. @throws UsageError */
-export async function namesIn(file: string): Promise<readonly string[]> {
-  const exported = await load(file)
-  if (Array.isArray(exported)) return namesOf(exported, file)
+export async function readServerNames(file: string): Promise<readonly string[]> {
+  const exported = await loadExport(file)
+  if (Array.isArray(exported)) return serverNames(exported, file)
   throw new UsageError(`configuration file ${file} no longer exports a list of servers`)
 }
 
-function namesOf(servers: readonly unknown[], file: string): string[] {
+function serverNames(servers: readonly unknown[], file: string): string[] {
   const names = servers.map((server, i) => {
     const name = (server as { name?: unknown } | null)?.name
     if (typeof name !== 'string') {
@@ -73,27 +73,27 @@ function namesOf(servers: readonly unknown[], file: string): string[] {
     checkOption('name', name, `name in ${file}`)
     return name
   })
-  const twice = names.find((name, i) => names.indexOf(name) !== i)
-  if (twice === undefined && names.length > 0) return names
+  const duplicate = names.find((name, i) => names.indexOf(name) !== i)
+  if (duplicate === undefined && names.length > 0) return names
   throw new UsageError(
-    twice === undefined
+    duplicate === undefined
       ? `configuration file ${file} has an empty list of servers`
-      : `configuration file ${file} has two servers named ${show(twice)}`,
+      : `configuration file ${file} has two servers named ${describeValue(duplicate)}`,
   )
 }
 
 /** Returns the options of the server that `only` names, or of the file's single server. */
-function choose(exported: object, only: string | undefined, file: string): object {
+function selectServer(exported: object, only: string | undefined, file: string): object {
   const servers = [exported].flat() as { name?: string }[]
   if (Array.isArray(exported)) {
-    const names = namesOf(exported, file)
-    if (only === undefined) throw new SeveralServers(file, names)
+    const names = serverNames(exported, file)
+    if (only === undefined) throw new MultipleServersError(file, names)
   }
   if (only === undefined) return exported
   const found = servers.find(({ name }) => name === only)
   if (found !== undefined) return found
   const names = servers.map(({ name }) => name ?? 'one without a name').join(', ')
-  throw new UsageError(`${file} has no server ${show(only)}, only ${names}`)
+  throw new UsageError(`${file} has no server ${describeValue(only)}, only ${names}`)
 }
 
 /**
@@ -106,40 +106,41 @@ export async function loadConfigurationFile(
   file: string,
   only?: string,
 ): Promise<Map<OptionName, unknown>> {
-  const exported = choose(await load(file), only, file)
+  const exported = selectServer(await loadExport(file), only, file)
   const options = new Map<OptionName, unknown>()
-  for (const [name, written] of Object.entries(exported)) {
-    if (!isOption(name)) throw unknownOption(name, ` in ${file}`)
+  for (const [name, rawValue] of Object.entries(exported)) {
+    if (!isOption(name)) throw unknownOptionError(name, ` in ${file}`)
     // JSON uses null for an unset option.
-    if (written === undefined || written === null) continue
-    const value = rowOf(name).kind.isVerbatim ? written : trimmed(written)
+    if (rawValue === undefined || rawValue === null) continue
+    const value = getOptionRow(name).kind.isVerbatim ? rawValue : trimStrings(rawValue)
     checkOption(name, value, `${name} in ${file}`)
-    options.set(name, absolute(name, value, dirname(file)))
+    options.set(name, resolvePaths(name, value, dirname(file)))
   }
   return options
 }
 
 /** Strips the stray whitespace that typing and pasting leave around strings. */
-function trimmed(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(trimmed)
+function trimStrings(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(trimStrings)
   return typeof value === 'string' ? value.trim() : value
 }
 
 /**
  * Resolves a path option against `directory`. `file:` URLs and other values are returned unchanged.
  */
-export function absolute(name: OptionName, value: unknown, directory: string): unknown {
-  if (Array.isArray(value)) return value.map((each) => absolute(name, each, directory))
-  const { isPath, words = [] } = rowOf(name).kind
+export function resolvePaths(name: OptionName, value: unknown, directory: string): unknown {
+  if (Array.isArray(value)) return value.map((each) => resolvePaths(name, each, directory))
+  const { isPath, words = [] } = getOptionRow(name).kind
   if (!isPath || typeof value !== 'string' || value.startsWith('file:')) return value
   if (words.includes(value)) return value
   return resolve(directory, value)
 }
 
-async function load(file: string): Promise<object> {
-  const why = whyUnreadable(file)
-  if (why === isDirectory) throw new UsageError(`configuration file ${file} is not a file`)
-  if (why !== undefined) throw new UsageError(`configuration file ${file} ${why}`)
+async function loadExport(file: string): Promise<object> {
+  const reason = whyUnreadable(file)
+  if (reason === isDirectoryMessage)
+    throw new UsageError(`configuration file ${file} is not a file`)
+  if (reason !== undefined) throw new UsageError(`configuration file ${file} ${reason}`)
   let exported: unknown
   try {
     exported = isJson(file) ? await readJson(file) : await runModule(file)
@@ -150,13 +151,13 @@ async function load(file: string): Promise<object> {
         `configuration file ${file} is not JavaScript, which is all that Node.js ${process.version} can run: use 22.18 or later`,
       )
     }
-    throw new UsageError(`configuration file ${file} failed to load: ${firstLine(error)}`, {
-      cause: await placeOf(error, file),
+    throw new UsageError(`configuration file ${file} failed to load: ${summarizeError(error)}`, {
+      cause: await errorLocation(error, file),
     })
   }
   if (typeof exported !== 'object' || exported === null) {
     throw new UsageError(
-      `configuration file ${file} must export an object of options, a list of them, or a function that returns one, not ${show(exported)}`,
+      `configuration file ${file} must export an object of options, a list of them, or a function that returns one, not ${describeValue(exported)}`,
     )
   }
   return exported
@@ -168,25 +169,25 @@ function isJson(file: string): boolean {
 
 /** Allows comments and trailing commas, like tsconfig.json. */
 async function readJson(file: string): Promise<unknown> {
-  const text = textIn(await readFile(file))
+  const text = decodeText(await readFile(file))
   const errors: ParseError[] = []
-  const read: unknown = parse(text, errors, { allowTrailingComma: true })
+  const parsed: unknown = parse(text, errors, { allowTrailingComma: true })
   const [error] = errors
-  if (error === undefined) return read
+  if (error === undefined) return parsed
   const line = text.slice(0, error.offset).split('\n').length
   // Turns a code such as CommaExpected into "Comma expected".
-  const what = printParseErrorCode(error.error).replace(
+  const problem = printParseErrorCode(error.error).replace(
     /(?!^)[A-Z]/g,
     (letter) => ` ${letter.toLowerCase()}`,
   )
-  throw new SyntaxError(`${what} on line ${line}`)
+  throw new SyntaxError(`${problem} on line ${line}`)
 }
 
 /** Windows and PowerShell save files with a byte order mark, and often as UTF-16. */
-function textIn(bytes: Buffer): string {
+function decodeText(bytes: Buffer): string {
   const encodings = { fffe: 'utf-16le', feff: 'utf-16be' } as const
-  const mark = bytes.toString('hex', 0, 2) as keyof typeof encodings
-  return new TextDecoder(encodings[mark] ?? 'utf-8').decode(bytes)
+  const bom = bytes.toString('hex', 0, 2) as keyof typeof encodings
+  return new TextDecoder(encodings[bom] ?? 'utf-8').decode(bytes)
 }
 
 /** Imports the file, and calls its default export if that is a function. */
@@ -194,11 +195,14 @@ async function runModule(file: string): Promise<unknown> {
   // The file may read other files by relative path, such as `.env`.
   followLinkedDirectory()
   // The module loader caches symlink targets, so it would keep loading the first release.
-  const real = await realpath(file)
-  const url = pathToFileURL(real).href
-  return withFreshVariables({ file, url, timeoutMs: loadTimeout }, async () => {
-    const exported = await importAnew(file, real)
-    return inTime(file, Promise.resolve(typeof exported === 'function' ? exported() : exported))
+  const realPath = await realpath(file)
+  const url = pathToFileURL(realPath).href
+  return withFreshVariables({ file, url, timeoutMs: loadTimeoutMs }, async () => {
+    const exported = await importUncached(file, realPath)
+    return withLoadTimeout(
+      file,
+      Promise.resolve(typeof exported === 'function' ? exported() : exported),
+    )
   })
 }
 
@@ -207,11 +211,11 @@ async function runModule(file: string): Promise<unknown> {
  * string makes a new module, so each reload leaks a few kilobytes. The module's own imports are not
  * reloaded.
  */
-async function importAnew(file: string, real: string): Promise<unknown> {
+async function importUncached(file: string, realPath: string): Promise<unknown> {
   // CommonJS modules are cached by path, so a query does not help.
-  delete require.cache[real]
-  const url = `${pathToFileURL(real).href}?preforkd=${++loads}`
-  const module = (await inTime(file, import(url))) as Record<string, unknown>
+  delete require.cache[realPath]
+  const url = `${pathToFileURL(realPath).href}?preforkd=${++loadCount}`
+  const module = (await withLoadTimeout(file, import(url))) as Record<string, unknown>
   if (!('default' in module)) {
     const names = Object.keys(module)
     throw new UsageError(
@@ -222,24 +226,24 @@ async function importAnew(file: string, real: string): Promise<unknown> {
 }
 
 /** Without a timeout, a file that never finishes loading would hang the start with no message. */
-function inTime<T>(file: string, promise: Promise<T>): Promise<T> {
+function withLoadTimeout<T>(file: string, promise: Promise<T>): Promise<T> {
   return pTimeout(promise, {
-    milliseconds: loadTimeout,
+    milliseconds: loadTimeoutMs,
     message: new UsageError(
-      `configuration file ${file} failed to load: timed out after ${loadTimeout / 1_000} s`,
+      `configuration file ${file} failed to load: timed out after ${loadTimeoutMs / 1_000} s`,
     ),
   })
 }
 
 /** The location of the error in the file, as Node.js prints it; empty if unknown. */
-async function placeOf(error: unknown, file: string): Promise<string> {
+async function errorLocation(error: unknown, file: string): Promise<string> {
   if (!(error instanceof SyntaxError)) {
     const frames = error instanceof Error ? (error.stack?.split('\n') ?? []) : []
     return frames.find((frame) => frame.includes(basename(file))) ?? ''
   }
   if (isJson(file)) return ''
   // Node.js reports the line of a SyntaxError only on stderr.
-  const check = promisify(execFile)(process.execPath, ['--check', file], { timeout: loadTimeout })
+  const check = promisify(execFile)(process.execPath, ['--check', file], { timeout: loadTimeoutMs })
   return check.then(
     () => '',
     ({ stderr }: { stderr: string }) => stderr.split('\n\n', 1)[0] ?? '',

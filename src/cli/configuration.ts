@@ -4,24 +4,24 @@
  */
 
 import { resolve } from 'node:path'
-import { reasonOf, UsageError } from '../errors.js'
-import { exclude, servingNames } from '../options/contradictions.js'
+import { reasonOf, UsageError } from '../common/errors.js'
+import { areExclusive, servingNames } from '../options/contradictions.js'
 import { parseOptions } from '../options/parse.js'
 import {
+  getOptionRow,
   type OptionName,
   type Options,
   optionNames,
   type PreforkerOptions,
-  rowOf,
-  textNames,
+  textOptionNames,
 } from '../options/registry.js'
 import type { Values } from '../options/row.js'
-import { variablesOfParent } from '../options/rows/processes.js'
-import { usableCores } from '../system/processes/control-groups.js'
-import { absolute, findConfigurationFile, loadConfigurationFile } from './configuration-file.js'
+import { reservedEnvPattern } from '../options/rows/processes.js'
+import { usableCpus } from '../system/processes/cgroups.js'
+import { findConfigurationFile, loadConfigurationFile, resolvePaths } from './configuration-file.js'
 import { readEnvFiles } from './env-files.js'
 import { flagName, variableName } from './flag-names.js'
-import type { ServerFlags, Texts } from './flags.js'
+import type { OptionTexts, ServerFlags } from './flags.js'
 
 export type Origin = 'flag' | 'environment' | 'file' | 'default'
 
@@ -53,77 +53,83 @@ export interface Configuration {
  */
 export async function readConfiguration(
   { texts, config, only, envFiles }: ServerFlags,
-  ownEnv: NodeJS.ProcessEnv,
+  processEnv: NodeJS.ProcessEnv,
   cwd: string,
-  before?: string,
+  previousFile?: string,
 ): Promise<Configuration> {
   const { paths, variables: added } = readEnvFiles(envFiles, cwd)
-  const env = { ...added, ...ownEnv }
-  const flagged = readTexts(texts, flagName, cwd)
-  const variables = readTexts(textsIn(env), (name) => variableName(name) as string, cwd)
-  const file = fileOf(config, env, cwd)
-  if (file === undefined && before !== undefined) {
-    throw new UsageError(`configuration file ${before} was removed after the server started`)
+  const env = { ...added, ...processEnv }
+  const fromFlags = parseOptionTexts(texts, flagName, cwd)
+  const variables = parseOptionTexts(
+    optionTextsFromEnv(env),
+    (name) => variableName(name) as string,
+    cwd,
+  )
+  const file = resolveConfigFile(config, env, cwd)
+  if (file === undefined && previousFile !== undefined) {
+    throw new UsageError(`configuration file ${previousFile} was removed after the server started`)
   }
-  const filed = file === undefined ? [] : await loadConfigurationFile(file, only)
+  const fromFile = file === undefined ? [] : await loadConfigurationFile(file, only)
   const platform = new Map(env.WEB_CONCURRENCY ? [['kids', env.WEB_CONCURRENCY]] : [])
-  const places: [Origin, Iterable<[OptionName, unknown]>][] = [
-    ['flag', flagged],
+  const sources: [Origin, Iterable<[OptionName, unknown]>][] = [
+    ['flag', fromFlags],
     ['environment', variables],
-    ['file', filed],
-    ['environment', readTexts(platform, () => 'WEB_CONCURRENCY', cwd)],
+    ['file', fromFile],
+    ['environment', parseOptionTexts(platform, () => 'WEB_CONCURRENCY', cwd)],
   ]
   const origins = new Map<OptionName, Origin>(optionNames.map((name) => [name, 'default']))
   const given: Record<string, unknown> = {}
-  let taken: Values = {}
-  for (const [origin, values] of places) {
+  let accepted: Values = {}
+  for (const [origin, values] of sources) {
     // Options from the same source may conflict. That is an error, which parseOptions reports
     // later.
-    const read: Record<string, unknown> = { ...taken }
+    const read: Record<string, unknown> = { ...accepted }
     for (const [name, value] of values) {
-      const own = rowOf(name).kind.read(value, name)
-      if (name in taken || hasRivalIn(taken, name, own)) continue
+      const parsed = getOptionRow(name).kind.read(value, name)
+      if (name in accepted || isOverridden(accepted, name, parsed)) continue
       given[name] = value
-      read[name] = own
+      read[name] = parsed
       origins.set(name, origin)
     }
-    taken = read
+    accepted = read
   }
   // An embedding program can administer the server through the API. CLI users need the control
   // socket.
   given.control ??= 'on'
   const forKids = Object.entries(added).filter(
-    ([name]) => !(name in ownEnv) && !variablesOfParent.test(name),
+    ([name]) => !(name in processEnv) && !reservedEnvPattern.test(name),
   )
   if (forKids.length > 0) given.env = { ...Object.fromEntries(forKids), ...(given.env as object) }
-  return readTogether(given, { origins, file, env, envFiles: paths })
+  return buildConfiguration(given, { origins, file, env, envFiles: paths })
 }
 
 /**
  * Returns the configuration with addresses for the unset `listen` option. Their origin is the
  * environment.
  */
-export function listeningAt(
-  { given, origins, ...where }: Configuration,
+export function withListenAddresses(
+  { given, origins, ...rest }: Configuration,
   listen: readonly string[],
 ): Configuration {
-  const moved = new Map(origins).set('listen', 'environment')
-  return readTogether({ ...given, listen }, { ...where, origins: moved })
+  const newOrigins = new Map(origins).set('listen', 'environment')
+  return buildConfiguration({ ...given, listen }, { ...rest, origins: newOrigins })
 }
 
 /**
  * Whether a source with higher precedence has set an option that excludes this one. An option that
  * selects what to serve (`handler`, `app` ...) can be overridden only by another such option.
  */
-function hasRivalIn(taken: Values, name: OptionName, value: unknown): boolean {
-  const serves = (each: string) => servingNames.some((serving) => serving === each)
-  const all = { ...taken, [name]: value }
-  return Object.keys(taken).some(
-    (other) => exclude(name, other as OptionName, all) && (serves(other) || !serves(name)),
+function isOverridden(accepted: Values, name: OptionName, value: unknown): boolean {
+  const isServingOption = (each: string) => servingNames.some((serving) => serving === each)
+  const all = { ...accepted, [name]: value }
+  return Object.keys(accepted).some(
+    (other) =>
+      areExclusive(name, other as OptionName, all) &&
+      (isServingOption(other) || !isServingOption(name)),
   )
 }
 
-function fileOf(
+function resolveConfigFile(
   flag: string | false | undefined,
   env: NodeJS.ProcessEnv,
   cwd: string,
@@ -134,27 +140,30 @@ function fileOf(
   return given ? resolve(cwd, given) : findConfigurationFile(cwd)
 }
 
-function textsIn(env: NodeJS.ProcessEnv): Texts {
+function optionTextsFromEnv(env: NodeJS.ProcessEnv): OptionTexts {
   const texts = new Map<string, string | string[]>()
-  for (const name of textNames) {
+  for (const name of textOptionNames) {
     const variable = variableName(name)
     const text = variable === undefined ? undefined : env[variable]
     if (!text?.trim()) continue
-    texts.set(name, rowOf(name).kind.isList ? text.split(',').map((each) => each.trim()) : text)
+    texts.set(
+      name,
+      getOptionRow(name).kind.isList ? text.split(',').map((each) => each.trim()) : text,
+    )
   }
   return texts
 }
 
-function readTexts(
-  texts: Texts,
-  called: (name: string) => string,
+function parseOptionTexts(
+  texts: OptionTexts,
+  displayName: (name: string) => string,
   cwd: string,
 ): Map<OptionName, unknown> {
   const values = new Map<OptionName, unknown>()
-  for (const name of textNames) {
+  for (const name of textOptionNames) {
     const text = texts.get(name)
     if (text === undefined) continue
-    values.set(name, absolute(name, convert(name, text, called(name)), cwd))
+    values.set(name, resolvePaths(name, parseOptionText(name, text, displayName(name)), cwd))
   }
   return values
 }
@@ -163,10 +172,14 @@ function readTexts(
  * Converts text to the option's value and validates it. Trims the carriage return that CRLF files
  * leave.
  */
-export function convert(name: OptionName, text: string | string[], called: string): unknown {
-  const { kind } = rowOf(name)
+export function parseOptionText(
+  name: OptionName,
+  text: string | string[],
+  displayName: string,
+): unknown {
+  const { kind } = getOptionRow(name)
   const value = typeof text === 'string' ? (kind.fromText?.(text) ?? text.trim()) : text
-  kind.read(value, called)
+  kind.read(value, displayName)
   return value
 }
 
@@ -174,19 +187,19 @@ export function convert(name: OptionName, text: string | string[], called: strin
  * Validates the options as a whole. Errors name the configuration file, because an option may come
  * from it.
  */
-function readTogether(
+function buildConfiguration(
   given: PreforkerOptions,
-  where: Omit<Configuration, 'given' | 'options'>,
+  rest: Omit<Configuration, 'given' | 'options'>,
 ): Configuration {
-  const { file } = where
+  const { file } = rest
   if (servingNames.every((name) => given[name] === undefined)) {
-    const place = file === undefined ? '' : `; ${file} does not specify one`
+    const fileHint = file === undefined ? '' : `; ${file} does not specify one`
     throw new UsageError(
-      `nothing to serve: run \`preforkd server.js\` for an app that calls listen(), or \`preforkd --handler FILE\` for a handler module${place}`,
+      `nothing to serve: run \`preforkd server.js\` for an app that calls listen(), or \`preforkd --handler FILE\` for a handler module${fileHint}`,
     )
   }
   try {
-    return { ...where, given, options: parseOptions(given, usableCores()) }
+    return { ...rest, given, options: parseOptions(given, usableCpus()) }
   } catch (error) {
     if (!(error instanceof UsageError) || file === undefined) throw error
     throw new UsageError(`${reasonOf(error)} (configuration file: ${file})`)

@@ -3,13 +3,13 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseEnv } from 'node:util'
-import { UsageError } from '../errors.js'
-import { whyUnread } from '../system/files/unreadable.js'
+import { UsageError } from '../common/errors.js'
+import { describeReadError } from '../system/files/unreadable.js'
 
 /** An env file as named on the command line. `isRequired` is false for `--env-file-if-exists`. */
 export interface EnvFile {
   readonly name: string
-  readonly isNeeded: boolean
+  readonly isRequired: boolean
 }
 
 /**
@@ -22,7 +22,7 @@ export function readEnvFiles(files: readonly EnvFile[], cwd: string) {
   }
   const paths: string[] = []
   const variables: Record<string, string> = {}
-  for (const { name, isNeeded } of files) {
+  for (const { name, isRequired } of files) {
     const path = resolve(cwd, name)
     try {
       // A later file overrides an earlier one.
@@ -30,8 +30,8 @@ export function readEnvFiles(files: readonly EnvFile[], cwd: string) {
       paths.push(path)
     } catch (error) {
       const { code = '' } = error as NodeJS.ErrnoException
-      if (code === 'ENOENT' && !isNeeded) continue
-      throw new UsageError(`--env-file ${name} ${whyUnread(code)}`)
+      if (code === 'ENOENT' && !isRequired) continue
+      throw new UsageError(`--env-file ${name} ${describeReadError(code)}`)
     }
   }
   return { paths, variables }

@@ -3,7 +3,7 @@
 import { environmentNames } from '../protocol/limits.js'
 
 /** Variables that the parent sets for kids. They are never read as options. */
-const reserved: ReadonlySet<string> = new Set(Object.values(environmentNames))
+const reservedVariables: ReadonlySet<string> = new Set(Object.values(environmentNames))
 
 /** The flag of an option: `--start-kids` for startKids. */
 export function flagName(name: string): string {
@@ -16,5 +16,5 @@ export function flagName(name: string): string {
  */
 export function variableName(name: string): string | undefined {
   const variable = `PREFORKD_${name.replace(/[A-Z]/g, '_$&').toUpperCase()}`
-  return reserved.has(variable) ? undefined : variable
+  return reservedVariables.has(variable) ? undefined : variable
 }

@@ -3,10 +3,10 @@
  */
 
 import { Command, CommanderError, Option } from 'commander'
-import { UsageError } from '../errors.js'
+import { UsageError } from '../common/errors.js'
+import { version } from '../common/package.js'
 import { servingNames } from '../options/contradictions.js'
-import { defaultText, type OptionName, rowOf, textNames } from '../options/registry.js'
-import { version } from '../package.js'
+import { defaultText, getOptionRow, type OptionName, textOptionNames } from '../options/registry.js'
 import type { EnvFile } from './env-files.js'
 import { flagName } from './flag-names.js'
 import { subcommands } from './subcommands.js'
@@ -15,7 +15,7 @@ import { subcommands } from './subcommands.js'
 export type Flags =
   | { action: 'print'; text: string }
   /** A subcommand, which resolves to the exit code. */
-  | { action: 'run'; does: () => Promise<number> }
+  | { action: 'run'; run: () => Promise<number> }
   | ServerFlags
 
 /** The flags for running, checking or printing a server's configuration. */
@@ -28,13 +28,13 @@ export interface ServerFlags {
   /** Env files for the server and its kids, in command-line order. */
   readonly envFiles: readonly EnvFile[]
   /** The raw option values, not validated yet. */
-  readonly texts: Texts
+  readonly texts: OptionTexts
 }
 
 /**
  * The raw option values from one source, by option name. List options such as `listen` are arrays.
  */
-export type Texts = ReadonlyMap<string, string | string[]>
+export type OptionTexts = ReadonlyMap<string, string | string[]>
 
 /** Flags of the CLI itself, which are not server options. */
 // biome-ignore format: one per line
@@ -63,12 +63,12 @@ export function parseFlags(argv: readonly string[]): Flags {
   for (const flag of ['env-file', 'env-file-if-exists']) {
     // The order across both flags matters, and the parsed options do not preserve it.
     program.on(`option:${flag}`, (name: string) => {
-      envFiles.push({ name, isNeeded: flag === 'env-file' })
+      envFiles.push({ name, isRequired: flag === 'env-file' })
     })
   }
   for (const { create } of subcommands) {
-    for (const command of create((does) => {
-      subcommand = { action: 'run', does }
+    for (const command of create((run) => {
+      subcommand = { action: 'run', run }
     })) {
       program.addCommand(command.copyInheritedSettings(program))
       for (const part of command.commands) part.copyInheritedSettings(program)
@@ -79,20 +79,23 @@ export function parseFlags(argv: readonly string[]): Flags {
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
     if (error.exitCode === 0) return { action: 'print', text: printed }
-    const sentence = oneSentence(error)
+    const sentence = formatCommanderError(error)
     // A flag before the program may be meant for another version of Node.js.
-    const isForeign = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(sentence)
-    const versus = isForeign
+    const mayBeNodeFlag = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(sentence)
+    const nodeHint = mayBeNodeFlag
       ? `: it is not an option of Node.js ${process.versions.node} either`
       : ''
-    throw new UsageError(`${sentence}${versus}`)
+    throw new UsageError(`${sentence}${nodeHint}`)
   }
   if (subcommand !== undefined) return subcommand
-  return flagsOf(program, envFiles)
+  return toServerFlags(program, envFiles)
 }
 
 /** `preforkd server.js a b` is `--app server.js` with the arguments a and b. */
-function appOf([app, ...args]: readonly string[], texts: Texts): [string, string | string[]][] {
+function appOptionTexts(
+  [app, ...args]: readonly string[],
+  texts: OptionTexts,
+): [string, string | string[]][] {
   if (app === undefined) return []
   const serving = servingNames.find((name) => texts.has(name))
   if (serving !== undefined) {
@@ -100,11 +103,11 @@ function appOf([app, ...args]: readonly string[], texts: Texts): [string, string
       `unexpected argument ${JSON.stringify(app)}: an app cannot be combined with ${flagName(serving)}`,
     )
   }
-  const given: [string, string | string[]][] = [['app', app]]
-  return args.length === 0 ? given : [...given, ['appArgs', args]]
+  const appTexts: [string, string | string[]][] = [['app', app]]
+  return args.length === 0 ? appTexts : [...appTexts, ['appArgs', args]]
 }
 
-function flagsOf(program: Command, envFiles: readonly EnvFile[]): Flags {
+function toServerFlags(program: Command, envFiles: readonly EnvFile[]): Flags {
   const {
     config,
     only,
@@ -118,13 +121,13 @@ function flagsOf(program: Command, envFiles: readonly EnvFile[]): Flags {
     throw new UsageError('--check and --print-config cannot be combined')
   }
   if (config === '') throw new UsageError('--config must be the path of a file, not ""')
-  const given = new Map(Object.entries(texts as Record<string, string | string[]>))
+  const flagTexts = new Map(Object.entries(texts as Record<string, string | string[]>))
   return {
     action: check === true ? 'check' : printConfig === true ? 'printConfig' : 'serve',
     config: config as string | false | undefined,
     only: only as string | undefined,
     envFiles,
-    texts: new Map([...given, ...appOf(program.args, given)]),
+    texts: new Map([...flagTexts, ...appOptionTexts(program.args, flagTexts)]),
   }
 }
 
@@ -149,7 +152,7 @@ function createProgram(): Command {
     .helpCommand(false)
     // Without a subcommand preforkd runs a server, so commander must not report an error.
     .action(() => {})
-  for (const name of textNames) program.addOption(createOption(name))
+  for (const name of textOptionNames) program.addOption(createOption(name))
   for (const [flag, meaning] of commandFlags) program.option(flag, meaning)
   return program.addHelpText(
     'after',
@@ -162,25 +165,25 @@ list items with commas. Flags override the environment, which overrides the conf
 }
 
 /** Whether the flag without a value means `on`. Such options have their placeholder in brackets. */
-export function mayStandAlone(name: OptionName): boolean {
-  return rowOf(name).kind.placeholder?.startsWith('[') === true
+export function hasOptionalValue(name: OptionName): boolean {
+  return getOptionRow(name).kind.placeholder?.startsWith('[') === true
 }
 
 function createOption(name: OptionName): Option {
-  const { kind, meaning } = rowOf(name)
-  const standard = defaultText(name)
+  const { kind, meaning } = getOptionRow(name)
+  const defaultValue = defaultText(name)
   const placeholder = kind.placeholder ?? ''
   const option = new Option(
-    `${flagName(name)} ${mayStandAlone(name) ? placeholder : `<${placeholder}>`}`,
-    standard === '' ? meaning : `${meaning} (default: ${standard})`,
+    `${flagName(name)} ${hasOptionalValue(name) ? placeholder : `<${placeholder}>`}`,
+    defaultValue === '' ? meaning : `${meaning} (default: ${defaultValue})`,
   )
-  if (mayStandAlone(name)) option.preset('on')
+  if (hasOptionalValue(name)) option.preset('on')
   return kind.isList
     ? option.argParser((text: string, before: string[] = []) => [...before, text])
     : option
 }
 
-function oneSentence(error: CommanderError): string {
+function formatCommanderError(error: CommanderError): string {
   const missing = /'(--\S+) [^']*' argument missing/.exec(error.message)
   if (missing !== null) return `${missing[1]} requires a value`
   const port = /^error: unknown option '(--port|-p|--bind|-b)(=[^']*)?'/.exec(error.message)?.[1]

@@ -3,9 +3,9 @@
  * option.
  */
 
-import { aligned } from '../columns.js'
+import { alignColumns } from '../common/columns.js'
 
-const text = [
+const commonFlags = [
   ['--handler FILE', 'Serve a handler module; add --protocol http for HTTP.'],
   ['--listen ADDRESS', '8000 (localhost), :8000 (all interfaces), unix:/PATH.'],
   ['--kids N', 'Number of kids (default: scales with the load).'],
@@ -29,14 +29,14 @@ const commands = [
 /** Returns at most 24 lines. */
 export function shortHelp(): string {
   const list = (rows: readonly (readonly [string, string])[]) =>
-    aligned(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)
+    alignColumns(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)
   return [
     'preforkd [options] SERVER.js [arguments]   run an app that calls listen()',
     'preforkd [options] --handler FILE          run a handler module',
     '',
     'A kid is a worker process. The parent process owns the listening sockets.',
     '',
-    ...list(text),
+    ...list(commonFlags),
     '',
     'Commands:',
     ...list(commands),

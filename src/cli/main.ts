@@ -2,15 +2,15 @@
  * The CLI entry point: runs the command and exits with a code that identifies the kind of failure.
  */
 
-import { exitCodes, PreforkdError, reasonOf, SystemError } from '../errors.js'
-import { keepSignals } from '../features/service/signals.js'
-import { startWithoutLoaded } from './without-loaded.js'
+import { exitCodes, PreforkdError, reasonOf, SystemError } from '../common/errors.js'
+import { startBufferingSignals } from '../features/service/signals.js'
+import { reexecWithoutPreloads } from './reexec.js'
 
 async function main(): Promise<number> {
   // Loading the other modules takes a moment, and a script may send SIGHUP right after starting the
   // server.
-  keepSignals()
-  await startWithoutLoaded()
+  startBufferingSignals()
+  await reexecWithoutPreloads()
   const { runCommand } = await import('./run-command.js')
   return runCommand(process.argv.slice(2))
 }
@@ -18,14 +18,14 @@ async function main(): Promise<number> {
 /**
  * If this process is the new parent of an upgrade, reports the startup failure to the old parent.
  */
-async function tellOldParent(why: string): Promise<void> {
+async function reportFailureToOldParent(reason: string): Promise<void> {
   if (process.env.PREFORKD_BEQUEST === undefined) return
   const { Handover } = await import('../features/service/system/handover.js')
-  Handover.take(process.env)?.discard(why)
+  Handover.take(process.env)?.discard(reason)
 }
 
 /** Wraps a failed system call in a SystemError, because its stack trace would not help the user. */
-function refusalOf(error: unknown): SystemError | undefined {
+function toSystemError(error: unknown): SystemError | undefined {
   const { syscall, code, path } = error as NodeJS.ErrnoException
   return syscall === undefined || code === undefined
     ? undefined
@@ -38,15 +38,15 @@ export function command(): void {
     (code) => {
       const { errored } = process.stdout
       // EPIPE is not a failure: a reader such as `head` may close the pipe early.
-      const lost = errored !== null && (errored as NodeJS.ErrnoException).code !== 'EPIPE'
-      if (lost)
+      const isOutputLost = errored !== null && (errored as NodeJS.ErrnoException).code !== 'EPIPE'
+      if (isOutputLost)
         process.stderr.write(`preforkd: cannot write to standard output: ${reasonOf(errored)}\n`)
-      process.exit(lost ? exitCodes.failed : code)
+      process.exit(isOutputLost ? exitCodes.failed : code)
     },
     async (thrown: unknown) => {
-      const error = refusalOf(thrown) ?? thrown
+      const error = toSystemError(thrown) ?? thrown
       if (!(error instanceof PreforkdError)) throw error
-      await tellOldParent(error.message).catch(() => {})
+      await reportFailureToOldParent(error.message).catch(() => {})
       // Print the details first and the summary last, where people read first.
       if (typeof error.cause === 'string' && error.cause !== '')
         process.stderr.write(`${error.cause}\n`)

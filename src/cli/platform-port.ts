@@ -1,6 +1,6 @@
 /** Derives the listen address from the PORT variable if no option sets one. */
 
-import { type Configuration, listeningAt } from './configuration.js'
+import { type Configuration, withListenAddresses } from './configuration.js'
 
 /**
  * Platforms such as Heroku, Railway and Cloud Run set PORT and connect to it from another host.
@@ -8,7 +8,7 @@ import { type Configuration, listeningAt } from './configuration.js'
  *
  * An upgrade keeps the `inherited` addresses, because the old parent may have ignored PORT.
  */
-export function heedPort(
+export function applyPortVariable(
   configuration: Configuration,
   { PORT }: NodeJS.ProcessEnv,
   inherited: readonly string[],
@@ -19,11 +19,12 @@ export function heedPort(
     const note = `PORT does not say where to listen, because ${JSON.stringify(port)} is no port`
     return { note, ...configuration }
   }
-  if (inherited.length > 0) return { ...configuration, ...listeningAt(configuration, inherited) }
+  if (inherited.length > 0)
+    return { ...configuration, ...withListenAddresses(configuration, inherited) }
   const address = `:${port}`
   return {
     note: `listens at ${address}, because PORT is set and nothing else says where`,
     ...configuration,
-    ...listeningAt(configuration, [address]),
+    ...withListenAddresses(configuration, [address]),
   }
 }

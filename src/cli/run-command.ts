@@ -1,13 +1,13 @@
 /** Dispatches the command line to its action. Each action's module is loaded lazily. */
 
 import '../features/options.js'
-import { workingDirectory } from '../directory.js'
-import { exitCodes, UsageError } from '../errors.js'
-import { takeKept } from '../features/service/signals.js'
-import { SeveralServers } from './configuration-file.js'
+import { workingDirectory } from '../common/directory.js'
+import { exitCodes, UsageError } from '../common/errors.js'
+import { takeBufferedSignals } from '../features/service/signals.js'
+import { MultipleServersError } from './configuration-file.js'
 import { parseFlags } from './flags.js'
+import { commands, ctlShortcuts, normalizeArgs } from './normalize-args.js'
 import { runServer } from './run-server.js'
-import { commands, everyday, putRight } from './words.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
 export async function runCommand(argv: readonly string[]): Promise<number> {
@@ -18,31 +18,31 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     throw new UsageError('the working directory no longer exists; change to one that does')
   }
   const env = { ...process.env }
-  const words = putRight(argv, cwd)
-  if (words.length === 1 && (words[0] === '--help' || words[0] === '-h')) {
+  const args = normalizeArgs(argv, cwd)
+  if (args.length === 1 && (args[0] === '--help' || args[0] === '-h')) {
     const { shortHelp } = await import('./help.js')
     process.stdout.write(shortHelp())
     return exitCodes.stopped
   }
-  if (words[0] === 'completion') {
-    const { completionFor } = await import('./completion.js')
-    process.stdout.write(completionFor(words[1] ?? '', [...everyday, ...commands]))
+  if (args[0] === 'completion') {
+    const { completionScript } = await import('./completion.js')
+    process.stdout.write(completionScript(args[1] ?? '', [...ctlShortcuts, ...commands]))
     return exitCodes.stopped
   }
-  const flags = parseFlags(words)
+  const flags = parseFlags(args)
   // Only a server handles the signals that were buffered during startup.
-  if (flags.action !== 'serve') takeKept()
+  if (flags.action !== 'serve') takeBufferedSignals()
   if (flags.action === 'print') {
     process.stdout.write(flags.text)
     return exitCodes.stopped
   }
-  if (flags.action === 'run') return flags.does()
-  const start = { argv: words, env, cwd }
+  if (flags.action === 'run') return flags.run()
+  const start = { argv: args, env, cwd }
   try {
     return await runServer(flags, start)
   } catch (error) {
-    if (!(error instanceof SeveralServers)) throw error
-    const { runSeveral } = await import('./run-several.js')
-    return runSeveral(error, flags, start)
+    if (!(error instanceof MultipleServersError)) throw error
+    const { runMultipleServers } = await import('./run-several.js')
+    return runMultipleServers(error, flags, start)
   }
 }

@@ -1,19 +1,19 @@
 /** Runs one server, checks it, or prints its options, depending on the flags. */
 
-import { exitCodes } from '../errors.js'
-import { inheritedAddresses } from '../features/service/system/testament.js'
+import { exitCodes } from '../common/errors.js'
+import { inheritedAddresses } from '../features/service/system/handover-format.js'
 import { hasClients } from '../options/listen-address.js'
-import { ofProgram } from '../options/rows/serving.js'
-import { refuseTooFewDescriptors } from '../system/processes/limits.js'
-import { type Configuration, listeningAt, readConfiguration } from './configuration.js'
+import { listenByProgram } from '../options/rows/serving.js'
+import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
+import { type Configuration, readConfiguration, withListenAddresses } from './configuration.js'
 import type { ServerFlags } from './flags.js'
-import { heedPort } from './platform-port.js'
+import { applyPortVariable } from './platform-port.js'
 
 /** The margin that the suggested kill timeout adds to the longest possible stop. */
-const toSpare = 5
+const stopMarginSeconds = 5
 
 /** The arguments, environment and working directory with which the CLI was started. */
-export interface Start {
+export interface Invocation {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
@@ -23,20 +23,22 @@ export interface Start {
  * Resolves to the exit code. @throws PreforkdError; MultipleServersError if the configuration file
  * defines several
  */
-export async function runServer(flags: ServerFlags, { env, cwd }: Start): Promise<number> {
-  refuseTooFewDescriptors('server')
+export async function runServer(flags: ServerFlags, { env, cwd }: Invocation): Promise<number> {
+  assertEnoughDescriptors('server')
   // Read these now: the service removes them from the environment, and a reload must keep the same
   // addresses.
   const inherited = flags.action === 'serve' ? inheritedAddresses(env) : []
-  const read = async (before?: string): Promise<Configuration> => {
-    const configuration = await readConfiguration(flags, env, cwd, before)
+  const read = async (previousFile?: string): Promise<Configuration> => {
+    const configuration = await readConfiguration(flags, env, cwd, previousFile)
     const { given, env: known } = configuration
     if (given.listen !== undefined) return configuration
     if (given.app === undefined) {
       // Ignore PORT with --only, because several servers cannot share one port.
-      return flags.only === undefined ? heedPort(configuration, known, inherited) : configuration
+      return flags.only === undefined
+        ? applyPortVariable(configuration, known, inherited)
+        : configuration
     }
-    return listeningAt(configuration, [ofProgram])
+    return withListenAddresses(configuration, [listenByProgram])
   }
   if (flags.action === 'serve') {
     const { serve } = await import('./run-service.js')
@@ -44,8 +46,8 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Start): Promis
   }
   const configuration = await read()
   if (flags.action === 'printConfig') {
-    const { printConfiguration } = await import('./print-config.js')
-    process.stdout.write(printConfiguration(configuration))
+    const { formatConfiguration } = await import('./print-config.js')
+    process.stdout.write(formatConfiguration(configuration))
     return exitCodes.stopped
   }
   if (!hasClients(configuration.options)) {
@@ -53,19 +55,19 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Start): Promis
     process.stderr.write('the app was not started, because it would begin processing jobs\n')
     return exitCodes.stopped
   }
-  const { check } = await import('./check.js')
-  const memory = await check(configuration.given, configuration.options)
+  const { checkConfiguration } = await import('./check.js')
+  const memoryAdvice = await checkConfiguration(configuration.given, configuration.options)
   // Scripts compare this line on stdout. Advice for people goes to stderr.
   process.stdout.write('configuration and handler are valid\n')
   if (configuration.options.listen.length === 0) {
     process.stderr.write('the app was started once in a kid, and then shut down gracefully\n')
   }
-  process.stderr.write(memory)
+  process.stderr.write(memoryAdvice)
   const { stopDelay, stopTimeout } = configuration.options
   if (stopDelay !== undefined) {
-    const longest = (stopDelay + stopTimeout) / 1_000
+    const maxStopSeconds = (stopDelay + stopTimeout) / 1_000
     process.stderr.write(
-      `a stop takes up to ${longest} s: set terminationGracePeriodSeconds (Kubernetes) or TimeoutStopSec (systemd) to ${Math.ceil(longest) + toSpare}\n`,
+      `a stop takes up to ${maxStopSeconds} s: set terminationGracePeriodSeconds (Kubernetes) or TimeoutStopSec (systemd) to ${Math.ceil(maxStopSeconds) + stopMarginSeconds}\n`,
     )
   }
   return exitCodes.stopped

@@ -1,9 +1,9 @@
 /** `preforkd --handler FILE`: runs the server until it is stopped. Resolves to the exit code. */
 
 import '../features/in-parent.js'
-import { exitCodes } from '../errors.js'
-import { type Service, serviceOf } from '../features/service/service.js'
-import { beSupervised } from '../features/service/supervised.js'
+import { exitCodes } from '../common/errors.js'
+import { createServiceFromOptions, type Service } from '../features/service/service.js'
+import { connectToSupervisor } from '../features/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
 import type { Configuration } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
@@ -13,11 +13,11 @@ import { areVariablesStale } from './configuration-environment.js'
  * reload. `previousFile` is the configuration file that was read last.
  */
 export async function serve(
-  read: (before?: string) => Promise<Configuration>,
+  read: (previousFile?: string) => Promise<Configuration>,
   env: NodeJS.ProcessEnv,
 ): Promise<number> {
   let last: Configuration | undefined
-  const readAgain = async () => {
+  const readOptions = async () => {
     last = await read(last?.file)
     if (areVariablesStale()) {
       service.server.log.warn(
@@ -26,7 +26,7 @@ export async function serve(
     }
     return last.options
   }
-  const service: Service = await serviceOf(readAgain, {
+  const service: Service = await createServiceFromOptions(readOptions, {
     files: () => [last?.file ?? [], last?.envFiles ?? []].flat(),
     originOf: (name) => last?.origins.get(name as OptionName) ?? '',
     env,
@@ -34,7 +34,7 @@ export async function serve(
   const { note } = last ?? {}
   if (note !== undefined) service.server.once('ready', () => service.server.log.info(note))
   const stop = () => void service.stop().catch(() => {})
-  service.server.once('ready', beSupervised(process.env, stop))
+  service.server.once('ready', connectToSupervisor(process.env, stop))
   await service.run()
   return exitCodes.stopped
 }

@@ -1,17 +1,17 @@
 /** Runs, checks or prints every server of a configuration file that defines several. */
 
-import { asNamed } from '../directory.js'
-import { exitCodes, PreforkdError, reasonOf, UsageError } from '../errors.js'
-import { namesIn, type SeveralServers } from './configuration-file.js'
+import { toLogicalPath } from '../common/directory.js'
+import { exitCodes, PreforkdError, reasonOf, UsageError } from '../common/errors.js'
+import { type MultipleServersError, readServerNames } from './configuration-file.js'
 import { flagName } from './flag-names.js'
 import type { ServerFlags } from './flags.js'
-import { runServer, type Start } from './run-server.js'
+import { type Invocation, runServer } from './run-server.js'
 
 /** Resolves to the exit code. @throws UsageError */
-export async function runSeveral(
-  { file, servers }: SeveralServers,
+export async function runMultipleServers(
+  { file, servers }: MultipleServersError,
   flags: ServerFlags,
-  start: Start,
+  start: Invocation,
 ): Promise<number> {
   const [flag] = flags.texts.keys()
   if (flag !== undefined) {
@@ -21,11 +21,11 @@ export async function runSeveral(
   }
   if (flags.action === 'serve') {
     const { runServers } = await import('./several/servers.js')
-    const command = [...process.execArgv, asNamed(process.argv[1] as string)]
-    const argumentsOf = (name: string) => [...command, '--only', name, ...start.argv]
-    return runServers(servers, () => namesIn(file), argumentsOf)
+    const command = [...process.execArgv, toLogicalPath(process.argv[1] as string)]
+    const argsForServer = (name: string) => [...command, '--only', name, ...start.argv]
+    return runServers(servers, () => readServerNames(file), argsForServer)
   }
-  let worst: number = exitCodes.stopped
+  let exitCode: number = exitCodes.stopped
   for (const name of servers) {
     process.stdout.write(`${name}:\n`)
     try {
@@ -35,8 +35,8 @@ export async function runSeveral(
     } catch (error) {
       if (!(error instanceof PreforkdError)) throw error
       process.stderr.write(`preforkd: ${name}: ${reasonOf(error)}\n`)
-      worst ||= error.exitCode
+      exitCode ||= error.exitCode
     }
   }
-  return worst
+  return exitCode
 }

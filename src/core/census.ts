@@ -5,9 +5,9 @@
 
 import { isFull, type Kid } from './kids/kid-record.js'
 import { isBlocked } from './kids/kid-states.js'
-import { isOnItsLast } from './kids/recycling.js'
-import type { KeptKids } from './pool/pool.js'
-import type { State } from './scoreboard.js'
+import { isNearConnectionLimit } from './kids/recycling.js'
+import type { PoolCounts } from './pool/pool.js'
+import type { State } from './state.js'
 import { canServe, isWorker } from './units/members.js'
 
 const never = Number.POSITIVE_INFINITY
@@ -20,7 +20,7 @@ export interface Census extends ReturnType<typeof takeCensus> {}
  */
 export interface OpenOrders {
   /** The number of open non-standing orders, and the connections that they reserve. */
-  out: number
+  inFlight: number
   promised: number
   /** The number of connections covered by standing orders, which reserve nothing. */
   standing: number
@@ -31,7 +31,7 @@ export interface OpenOrders {
  */
 export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   const orders: OpenOrders[] = []
-  for (const _ of listeners) orders.push({ out: 0, promised: 0, standing: 0 })
+  for (const _ of listeners) orders.push({ inFlight: 0, promised: 0, standing: 0 })
   // Kids that take orders now or later, that is, all that are not leaving or killed.
   let staying = 0
   // Of the staying, unblocked kids: not up yet, idle, with an open order, and with a late order.
@@ -40,13 +40,19 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   let ordered = 0
   let late = 0
   // Free slots of kids with a late order. They become usable as soon as those kids recover.
-  let lateRoom = 0
+  let lateFreeSlots = 0
   // Kids that are full but may still be ordered.
-  let stretching = 0
+  let overcommittable = 0
   let leaving = 0
-  const kept: KeptKids = { staying: 0, pending: 0, idle: 0, idleSince: never, hasZero: false }
+  const kept: PoolCounts = {
+    staying: 0,
+    pending: 0,
+    idle: 0,
+    idleSince: never,
+    hasIndexZero: false,
+  }
   // Whether a kid is waiting to be replaced. Kids close to `maxConnections` do not count.
-  let hasOutgoing = false
+  let hasKidToReplace = false
   // Parked connections, and requests on them that wait for a slot in their kid.
   let parked = 0
   let waiting = 0
@@ -60,17 +66,18 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
     if (open !== undefined && order !== undefined) {
       if (order.isStanding) open.standing += order.count
       else {
-        open.out++
+        open.inFlight++
         open.promised += order.count
       }
     }
     if (stage === 'killed') continue
     // Fast path: most kids have no connection and no open order.
     const isBusy = order !== undefined || kid.holds.length > 0
-    const next = isBusy ? dueOf(kid) : kid.deadline
+    const next = isBusy ? nextDeadline(kid) : kid.deadline
     if (next < due) due = next
-    const isKept = kid.outgoing === ''
-    if (kid.oldAt < due && (isKept || isOnItsLast(kid)) && !isNewestFirst) due = kid.oldAt
+    const isKept = kid.replaceReason === ''
+    if (kid.expiresAt < due && (isKept || isNearConnectionLimit(kid)) && !isNewestFirst)
+      due = kid.expiresAt
     if (stage === 'leaving') {
       leaving++
       continue
@@ -86,16 +93,16 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
       // A blocked kid offers no capacity, because it may not recover soon.
     } else if (order?.late) {
       late++
-      lateRoom += Math.max(0, kid.slots - kid.held)
+      lateFreeSlots += Math.max(0, kid.slots - kid.held)
     } else if (order?.isStanding === false) ordered++
-    else if (order === undefined && kid.stretches) stretching++
+    else if (order === undefined && kid.canOvercommit) overcommittable++
     if (kid.isCanary || isWorker(kid)) continue
     if (!isKept) {
-      hasOutgoing ||= !isOnItsLast(kid)
+      hasKidToReplace ||= !isNearConnectionLimit(kid)
       continue
     }
     kept.staying++
-    kept.hasZero ||= kid.index === 0
+    kept.hasIndexZero ||= kid.index === 0
     if (stage === 'pending') kept.pending++
     if (!isFree) continue
     kept.idle++
@@ -107,11 +114,11 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
     idle,
     ordered,
     late,
-    lateRoom,
-    stretching,
+    lateFreeSlots,
+    overcommittable,
     leaving,
     kept,
-    hasOutgoing,
+    hasKidToReplace,
     parked,
     waiting,
     orders,
@@ -120,13 +127,19 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
 }
 
 /** A kid's next deadline: its own, that of its oldest connection, or that of its order. */
-export function dueOf({ deadline, holds, order, patience, inspectedAt }: Kid): number {
+export function nextDeadline({
+  deadline,
+  holds,
+  order,
+  timeouts: patience,
+  inspectedAt,
+}: Kid): number {
   // Holds are sorted by the time of the answer, so the first one is the oldest.
   const hold = holds[0]
   let due = deadline
   if (inspectedAt !== undefined) return due
   if (hold !== undefined) due = Math.min(due, hold.due)
   if (order === undefined) return due
-  if (!order.late && !order.isStanding) due = Math.min(due, order.at + patience.late)
+  if (!order.late && !order.isStanding) due = Math.min(due, order.at + patience.lateAfterMs)
   return Math.min(due, order.due)
 }

@@ -1,15 +1,15 @@
 /** Enforces the deadlines of kids, connections and orders. Runs at the start of a turn. */
 
-import { settingsOfKid } from './canary/canary-kids.js'
-import { dueOf } from './census.js'
-import { ping } from './kids/hanging.js'
+import { settingsForKid } from './canary/canary-kids.js'
+import { nextDeadline } from './census.js'
+import { ping } from './kids/blocked-kids.js'
 import type { Kid } from './kids/kid-record.js'
-import { askToEnd, killKid } from './kids/leaving.js'
-import { replaceSoon } from './kids/recycling.js'
+import { markForReplacement } from './kids/recycling.js'
+import { askToEnd, killKid } from './kids/termination.js'
 import type { KidNumber } from './numbers.js'
-import { lapseOrder } from './orders/orders.js'
-import type { State } from './scoreboard.js'
-import { comeUp } from './statuses.js'
+import { markOrderLate } from './orders/orders.js'
+import type { State } from './state.js'
+import { markKidUp } from './statuses.js'
 import type { Step } from './step.js'
 import { isWorker } from './units/members.js'
 
@@ -17,7 +17,7 @@ import { isWorker } from './units/members.js'
  * The start timeout of a kid that has none, once another reload waits for it. Equals the default
  * `readyTimeout`.
  */
-const startsWithin = 10_000
+const fallbackReadyTimeoutMs = 10_000
 
 /**
  * The kids that have missed a deadline at `now`. The parent reads their status pipes again before
@@ -26,36 +26,36 @@ const startsWithin = 10_000
  */
 export function overdueKids({ kids, due }: State, now: number): KidNumber[] {
   if (now < due) return []
-  const isOverdue = (kid: Kid) => kid.stage !== 'killed' && dueOf(kid) <= now
+  const isOverdue = (kid: Kid) => kid.stage !== 'killed' && nextDeadline(kid) <= now
   return [...kids.values()].filter(isOverdue).map(({ number }) => number)
 }
 
 /** Acts on all expired deadlines. Call this once `state.due` has passed. */
-export function expire(step: Step): void {
+export function enforceDeadlines(step: Step): void {
   const { state, now } = step
   for (const kid of state.kids.values()) {
-    if (kid.oldAt <= now && !state.isNewestFirst) replaceSoon(kid, 'maxAge')
+    if (kid.expiresAt <= now && !state.isNewestFirst) markForReplacement(kid, 'maxAge')
   }
-  for (const kid of state.kids.values()) if (kid.stage !== 'killed') expireKid(step, kid)
+  for (const kid of state.kids.values()) if (kid.stage !== 'killed') enforceKidDeadlines(step, kid)
 }
 
-function expireKid(step: Step, kid: Kid): void {
+function enforceKidDeadlines(step: Step, kid: Kid): void {
   const { state, now } = step
   if (kid.deadline <= now) {
-    if (kid.stage === 'pending' && !state.settings.commanded) {
-      comeUp(step, kid, 1)
+    if (kid.stage === 'pending' && !state.settings.takesOrders) {
+      markKidUp(step, kid, 1)
       return
     }
-    const detail = whyOverdue(state, kid, now)
-    const { asksFirst } = settingsOfKid(state, kid)
-    if (asksFirst && kid.stage === 'pending' && !kid.wasAsked && !kid.hungUp) {
+    const detail = describeMissedDeadline(state, kid, now)
+    const { drainsOnReadyTimeout } = settingsForKid(state, kid)
+    if (drainsOnReadyTimeout && kid.stage === 'pending' && !kid.wasAskedToExit && !kid.hungUp) {
       askToEnd(step, kid)
       step.effects.push({ type: 'tooSlow', kid: kid.number, detail })
-    } else killKid(step, kid, kid.overdue, detail)
+    } else killKid(step, kid, kid.deadlineReason, detail)
     return
   }
   if (kid.inspectedAt !== undefined) return
-  const { patience, order } = kid
+  const { timeouts: patience, order } = kid
   const hold = kid.holds[0]
   if (hold !== undefined && hold.due <= now) {
     const age = Math.round(now - hold.since)
@@ -65,9 +65,9 @@ function expireKid(step: Step, kid: Kid): void {
   }
   if (order === undefined) return
   if (order.due <= now) {
-    const { answer } = patience
+    const { answerMs: answer } = patience
     // A queue order goes to a busy kid, which may be serving a blocking request.
-    const mayBlock = patience.mayBlock || (order.isForQueue && kid.takesPings)
+    const mayBlock = patience.mayBlock || (order.isForQueue && kid.supportsPing)
     if (!mayBlock || kid.answeredPing > order.at) {
       killKid(step, kid, 'accept timeout', `did not answer order ${order.seq} within ${answer} ms`)
       return
@@ -77,32 +77,32 @@ function expireKid(step: Step, kid: Kid): void {
     ping(step, kid)
     order.due = now + answer
   }
-  if (order.late || order.isStanding || order.at + patience.late > now) return
-  lapseOrder(state, kid, order, now)
+  if (order.late || order.isStanding || order.at + patience.lateAfterMs > now) return
+  markOrderLate(state, kid, order, now)
 }
 
 /**
  * Another reload is waiting. Gives the default start timeout to starting kids that have none,
  * except those that are ready and only wait for the rest of their generation.
  */
-export function hurry({ state, now }: Step): void {
+export function expediteReload({ state, now }: Step): void {
   const { canary } = state.generations
   if (canary !== undefined) canary.isAwaited = true
   for (const kid of state.kids.values()) {
     const isReady = kid.readySlots > 0 && kid.unit?.hasStarted !== false
     const isStarting = kid.stage === 'pending' && !isReady && !isWorker(kid)
     if (!isStarting || kid.deadline !== Number.POSITIVE_INFINITY) continue
-    kid.deadline = Math.max(now, kid.since + startsWithin)
+    kid.deadline = Math.max(now, kid.since + fallbackReadyTimeoutMs)
     state.due = Math.min(state.due, kid.deadline)
   }
 }
 
-function whyOverdue(state: State, kid: Kid, now: number): string {
+function describeMissedDeadline(state: State, kid: Kid, now: number): string {
   const { ending } = state
-  const { overdue, since } = kid
+  const { deadlineReason: overdue, since } = kid
   if (overdue === 'closed its pipe') return 'it is still running, but the parent cannot reach it'
   if (overdue === 'ready timeout') {
-    const { readyTimeout } = settingsOfKid(state, kid)
+    const { readyTimeout } = settingsForKid(state, kid)
     const limit = Number.isFinite(readyTimeout) ? readyTimeout : Math.round(now - since)
     return `did not start within ${limit} ms`
   }

@@ -1,7 +1,7 @@
 /** The inputs (events) and outputs (actions and notifications) of the step function. */
 
 import type { Status } from '../protocol/statuses.js'
-import type { Evidence, Failure, Responses } from './canary/verdict.js'
+import type { CanaryFailure, ReleaseStats, ResponseCounts } from './canary/verdict.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
 import type { Memory } from './pool/memory.js'
 import type { CoreSettings } from './settings.js'
@@ -48,7 +48,7 @@ export type Event =
    */
   | { type: 'shed'; listener: ListenerNumber; count: number; code?: string }
   /** A kid tampered with a listener. `code` is set if the repair failed. */
-  | ({ type: 'meddled' } & Meddled)
+  | ({ type: 'meddled' } & TamperReport)
   /** A program opened a listener. It gets the next number, or the one that it had before. */
   | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean }
   /**
@@ -69,7 +69,9 @@ export type Event =
     }
   /** A process of a unit has called `process.send('ready')`. */
   | { type: 'programReady'; kid: KidNumber }
-  /** A primary has reaped a worker. `isReplaced`: it has forked another since that one disconnected. */
+  /**
+   * A primary has reaped a worker. `isReplaced`: it has forked another since that one disconnected.
+   */
   | { type: 'workerExit'; kid: KidNumber; isCrash: boolean; isReplaced: boolean }
   /** The latest memory reading; undefined if memory does not limit the pool. */
   | { type: 'memory'; memory: Memory | undefined }
@@ -82,7 +84,7 @@ export type Event =
   /** An operator wants `count` waiting connections closed. */
   | { type: 'turnAway'; listener: ListenerNumber; count: number }
   /** Replace all kids, possibly with new settings. With `check`, a canary runs first. */
-  | { type: 'reload'; settings: CoreSettings; check?: Check | undefined }
+  | { type: 'reload'; settings: CoreSettings; check?: CanaryCheck | undefined }
   /** The response count from the kids' scoreboard. Status lines do not show every request. */
   | { type: 'traffic'; lastAt: number; responses: number }
   /**
@@ -91,8 +93,8 @@ export type Event =
   | {
       type: 'responses'
       generation: number
-      fresh: Responses
-      old: Responses
+      fresh: ResponseCounts
+      old: ResponseCounts
       failingPath: string
       busiestOld: KidNumber | undefined
     }
@@ -132,20 +134,20 @@ export type Event =
   | { type: 'turn'; depths: readonly number[] }
 
 /** How a reload tests its release: with a canary of this duration, or the default check if 0. */
-export interface Check {
+export interface CanaryCheck {
   readonly durationMs: number
 }
 
 /** A listener that a kid has tampered with, and the result of the repair. */
-export interface Meddled {
+export interface TamperReport {
   readonly listener: ListenerNumber
-  readonly done: readonly Meddling[]
+  readonly done: readonly Tampering[]
   /** The errno of a failed repair. */
   readonly code: string | undefined
 }
 
 /** A way in which a kid can tamper with a listener. */
-export type Meddling =
+export type Tampering =
   | 'shut' // no longer listens, or listens on another address
   | 'blocking' // O_NONBLOCK is off, so accept() may block, also in the parent
   | 'backlog' // the backlog limit was changed
@@ -170,13 +172,13 @@ export type KillReason =
   | 'asked' // an operator requested it
 
 /** An output of a step. Effects must be performed and reported in order. */
-export type Effect = Action | News
+export type Effect = Action | Notification
 
 /** An operation for the parent to perform. */
 export type Action =
   /**
-   * `standing`: the kid is busy, and the order is for its next free slot. `forQueue`: the order needs
-   * no slot, because the kid queues the requests.
+   * `standing`: the kid is busy, and the order is for its next free slot. `forQueue`: the order
+   * needs no slot, because the kid queues the requests.
    */
   | {
       type: 'order'
@@ -231,7 +233,7 @@ export type Action =
   | { type: 'again' }
 
 /** An effect that needs no action. It is only reported to the log and to the embedding program. */
-export type News =
+export type Notification =
   | { type: 'up'; kid: KidNumber }
   | { type: 'done' | 'cut' | 'skip'; kid: KidNumber; count: number }
   | { type: 'detached'; kid: KidNumber; id: number; text: string }
@@ -243,7 +245,9 @@ export type News =
   | { type: 'leaving'; kid: KidNumber; reason: string }
   /** The kid missed `readyTimeout` and was asked to exit. */
   | { type: 'tooSlow'; kid: KidNumber; detail: string }
-  /** A primary is asked to end, because this worker or all of them have crashed during the start. */
+  /**
+   * A primary is asked to end, because this worker or all of them have crashed during the start.
+   */
   | { type: 'unitFailed'; kid: KidNumber; worker: KidNumber | undefined }
   /** The kid's event loop has been blocked for `lasted` ms, but it is not killed for that. */
   | { type: 'blocked'; kid: KidNumber; lasted: number }
@@ -256,7 +260,7 @@ export type News =
   /**
    * A kid tampered with a listener. If `code` is set, the repair failed and the server should stop.
    */
-  | ({ type: 'meddled' } & Meddled)
+  | ({ type: 'meddled' } & TamperReport)
   /**
    * Kids keep failing, so spawns back off for `rest` ms. `early`: they died before they were up.
    */
@@ -277,19 +281,19 @@ export type News =
       generation: number
       durationMs: number
       isPromoted: boolean
-    } & Evidence)
+    } & ReleaseStats)
   /**
    * The output of `kid` may explain the failure. Unless `isSideBySide`, the new kids keep serving.
    */
   | {
       type: 'canaryFailed'
       generation: number
-      failure: Failure
-      fresh: Evidence
-      old: Evidence
+      failure: CanaryFailure
+      fresh: ReleaseStats
+      old: ReleaseStats
       failingPath: string
       kid: KidNumber | undefined
-      isBeside: boolean
+      isSideBySide: boolean
     }
   | { type: 'canaryAborted'; generation: number; why: string }
   /** No program listens on this listener any more. */
@@ -302,7 +306,7 @@ export type News =
 /**
  * What the parent's owner receives: all notifications, plus these actions once they have succeeded.
  */
-export type ToldEffect = News | Extract<Action, { type: 'order' | 'kill' | 'unpark' }>
+export type ReportedEffect = Notification | Extract<Action, { type: 'order' | 'kill' | 'unpark' }>
 
 /** One of the oldest open connections, for the overload log line. `age` is in milliseconds. */
 export interface HeldConnection {

@@ -13,7 +13,7 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: Limit<Options[Name]>
    * Whether a kid that misses `readyTimeout` is sent `leave` before SIGKILL, so that its program
    * can clean up.
    */
-  asksFirst: boolean
+  drainsOnReadyTimeout: boolean
   /** Per initial listener: whether the length of its backlog can be read. */
   depthKnown: readonly boolean[]
   /**
@@ -22,7 +22,7 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: Limit<Options[Name]>
    */
   programsListen: boolean
   /** The minimum number of kids: the size of a fixed pool. */
-  leastKids: number
+  minKids: number
   /**
    * Whether the kid runtime enforces `connectionTimeout`, instead of the parent killing the kid.
    */
@@ -32,24 +32,24 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: Limit<Options[Name]>
    * the next order after the whole batch, and each connection's timeout starts when the previous
    * one ends.
    */
-  inTurn: boolean
+  isSequential: boolean
   /** Whether kids may have idle connections, and so need `pressure` notices during an overload. */
   pressure: boolean
   /**
    * False for servers that call accept() themselves: they get no orders, their listeners are not
    * watched, and they count as up after a fixed delay.
    */
-  commanded: boolean
+  takesOrders: boolean
   /** Whether the first kid of a generation starts alone, and the others only once it is up. */
   startsAlone: boolean
   /**
    * Whether the user set acceptTimeout and hangTimeout. If not, their effect depends on the kid's
    * slots: see timeouts.ts.
    */
-  acceptGiven: boolean
-  hangGiven: boolean
+  hasExplicitAcceptTimeout: boolean
+  hasExplicitHangTimeout: boolean
   /** Whether the user set drainGrace. If not, idle connections get less time during a stop. */
-  graceGiven: boolean
+  hasExplicitDrainGrace: boolean
   /** The minimum time between two spawns. */
-  spawnGap: number
+  minSpawnIntervalMs: number
 }

@@ -5,21 +5,21 @@
 
 import { MAX_REPORTED, PARKED_SEQ } from '../protocol/limits.js'
 import { STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
-import { noteKidUp } from './canary/canary.js'
-import { settingsOfKid } from './canary/canary-kids.js'
-import { awaitsOthers, takeOver } from './kids/generations.js'
+import { updateCanaryOnKidUp } from './canary/canary.js'
+import { settingsForKid } from './canary/canary-kids.js'
+import { onSuccessorUp, waitsForGeneration } from './kids/generations.js'
 import { canHold, isFull, type Kid, type Order } from './kids/kid-record.js'
-import { finishSoon, killKid, tellToLeave } from './kids/leaving.js'
-import { forgetParked, freeSlots, holdFor, resumeConnections } from './kids/parking.js'
-import { patienceWith } from './kids/patience.js'
-import { replaceSoon } from './kids/recycling.js'
-import { noteUp } from './kids/restart-budget.js'
-import { enter } from './kids/stages.js'
-import { classOfAcceptError, saysEmpty } from './listeners/accept-errors.js'
+import { markForReplacement } from './kids/recycling.js'
+import { resetBudget } from './kids/restart-budget.js'
+import { freeSlots, occupySlots, removeParked, resumeConnections } from './kids/slot-accounting.js'
+import { enterStage } from './kids/stages.js'
+import { drainKid, killKid, startDrainTimeout } from './kids/termination.js'
+import { kidTimeouts } from './kids/timeouts.js'
+import { classifyAcceptError, meansEmptyBacklog } from './listeners/accept-errors.js'
+import { backOff, beginAttempt } from './listeners/backoff.js'
 import { onOverloadStatus } from './listeners/newest-first.js'
-import { newAttempt, rest } from './listeners/resting.js'
-import { endOrder, spendOrder } from './orders/orders.js'
-import { listenerOf } from './scoreboard.js'
+import { consumeStandingOrder, endOrder } from './orders/orders.js'
+import { getListener } from './state.js'
 import type { Step } from './step.js'
 import { isWorker, leaderOf, workersOf } from './units/members.js'
 
@@ -33,11 +33,11 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
   const isFirst = kid.slots === 0
   if (status.type === 'idle') {
     if (!isFirst || kid.readySlots > 0) return 'sent idle twice'
-    kid.takesStanding = status.next === true
-    kid.tellsClients = status.clients === true
-    kid.takesPings = status.pings === true
-    kid.stretches = status.more === true
-    comeUp(step, kid, status.slots)
+    kid.supportsStanding = status.next === true
+    kid.reportsClients = status.clients === true
+    kid.supportsPing = status.pings === true
+    kid.canOvercommit = status.more === true
+    markKidUp(step, kid, status.slots)
     return undefined
   }
   const mayEnd = kid.readySlots > 0 && (status.type === 'leaving' || status.type === 'shutdown')
@@ -54,22 +54,28 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       if (!order.isForQueue && !canHold(kid, status.count)) {
         return `reported ${status.count} accepted with ${kid.held} of ${kid.slots} slots in use`
       }
-      takeAnswer(step, kid, order, status.count, status.type === 'failed' ? status.code : undefined)
-      if (status.count > 0 && kid.taken >= kid.successorAt) {
-        replaceSoon(kid, 'maxConnections')
-        if (kid.taken >= kid.takesAtMost && kid.stage !== 'leaving') {
-          tellToLeave(step, kid, kid.outgoing)
+      onOrderAnswered(
+        step,
+        kid,
+        order,
+        status.count,
+        status.type === 'failed' ? status.code : undefined,
+      )
+      if (status.count > 0 && kid.taken >= kid.recycleThreshold) {
+        markForReplacement(kid, 'maxConnections')
+        if (kid.taken >= kid.connectionLimit && kid.stage !== 'leaving') {
+          drainKid(step, kid, kid.replaceReason)
         }
       }
-      if (status.type === 'failed') takeFailure(step, kid, order, status.code)
+      if (status.type === 'failed') onAcceptFailed(step, kid, order, status.code)
       return undefined
     }
     case 'done':
     case 'cut':
     case 'skip': {
       const isParked = status.seq === PARKED_SEQ
-      const wrong = isParked ? forgetParked(kid, status) : freeSlots(step, kid, status)
-      if (wrong !== undefined) return wrong
+      const violation = isParked ? removeParked(kid, status) : freeSlots(step, kid, status)
+      if (violation !== undefined) return violation
       if (status.type === 'done') {
         kid.served += status.count
         state.counters.done += status.count
@@ -79,9 +85,9 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return undefined
     }
     case 'park': {
-      const wrong = freeSlots(step, kid, status)
-      if (wrong === undefined) kid.parked += status.count
-      return wrong
+      const violation = freeSlots(step, kid, status)
+      if (violation === undefined) kid.parked += status.count
+      return violation
     }
     case 'resume':
       return resumeConnections(step, kid, status)
@@ -104,8 +110,8 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return undefined
     }
     case 'detach': {
-      const wrong = freeSlots(step, kid, status)
-      if (wrong !== undefined) return wrong
+      const violation = freeSlots(step, kid, status)
+      if (violation !== undefined) return violation
       state.counters.detached += status.count
       kid.detached += status.count
       return undefined
@@ -133,14 +139,15 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       effects.push({ type: 'reported', kid: kid.number, count: status.count })
       return undefined
     case 'pong':
-      return kid.takesPings && kid.ping !== undefined ? undefined : 'sent pong without a ping'
+      return kid.supportsPing && kid.ping !== undefined ? undefined : 'sent pong without a ping'
     case 'leaving':
-      if (kid.saidLeaving) return 'sent leaving twice'
-      kid.saidLeaving = true
+      if (kid.announcedLeaving) return 'sent leaving twice'
+      kid.announcedLeaving = true
       // Not an expected exit: programs send themselves SIGTERM, or close their server, after a
       // fatal error.
-      if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING) kid.isDismissed = true
-      finishSoon(step, kid)
+      if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING)
+        kid.isExitExpected = true
+      startDrainTimeout(step, kid)
       effects.push({ type: 'leaving', kid: kid.number, reason: status.reason })
       return undefined
     case 'shutdown':
@@ -152,7 +159,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
 }
 
 /** Marks a kid as up. Also called for servers without the protocol, after a fixed delay. */
-export function comeUp(step: Step, kid: Kid, slots: number): void {
+export function markKidUp(step: Step, kid: Kid, slots: number): void {
   const { state, now, effects } = step
   const leader = leaderOf(state, kid)
   if (leader?.unit !== undefined && leader.stage === 'pending') {
@@ -163,36 +170,37 @@ export function comeUp(step: Step, kid: Kid, slots: number): void {
       return
     }
   }
-  if (kid.stage === 'pending' && awaitsOthers(state, kid)) {
+  if (kid.stage === 'pending' && waitsForGeneration(state, kid)) {
     kid.readySlots = slots
     kid.deadline = Number.POSITIVE_INFINITY
     state.generations.proven = kid.generation
     return
   }
   kid.slots = slots
-  const settings = settingsOfKid(state, kid)
-  kid.fullAt = settings.inTurn ? 1 : slots
-  kid.patience = patienceWith(settings, slots, kid.takesPings)
+  const settings = settingsForKid(state, kid)
+  kid.fullAt = settings.isSequential ? 1 : slots
+  kid.timeouts = kidTimeouts(settings, slots, kid.supportsPing)
   // A kid that was sent `leave` before it was up keeps draining.
   if (kid.stage === 'pending') {
     kid.deadline = Number.POSITIVE_INFINITY
-    enter(step, kid, 'up')
+    enterStage(step, kid, 'up')
     kid.upAt = now
     kid.lastIdle = ++state.numbers.lastIdle
   }
   for (const worker of workersOf(state, kid)) {
-    if (worker.stage === 'pending' && worker.readySlots > 0) comeUp(step, worker, worker.readySlots)
+    if (worker.stage === 'pending' && worker.readySlots > 0)
+      markKidUp(step, worker, worker.readySlots)
   }
   effects.push({ type: 'up', kid: kid.number })
   if (isWorker(kid)) return
   state.pool.everUp = true
-  noteUp(state.pool.budget)
-  noteKidUp(step, kid)
-  takeOver(step, kid)
+  resetBudget(state.pool.budget)
+  updateCanaryOnKidUp(step, kid)
+  onSuccessorUp(step, kid)
 }
 
 /** Handles the answer to an order. `code` is the errno of the last accept(), if known. */
-function takeAnswer(
+function onOrderAnswered(
   step: Step,
   kid: Kid,
   order: Order,
@@ -202,13 +210,13 @@ function takeAnswer(
   const { state, now } = step
   const { counters } = state
   const { faults } = state.pool
-  const listener = listenerOf(state, order.listener)
+  const listener = getListener(state, order.listener)
   // A standing order stays open while the kid has more to accept.
-  const lasts = order.isStanding && code === undefined && count > 0 && count < order.count
-  if (lasts) spendOrder(state, kid, order, count, now)
+  const staysOpen = order.isStanding && code === undefined && count > 0 && count < order.count
+  if (staysOpen) consumeStandingOrder(state, kid, order, count, now)
   else endOrder(state, kid, order)
   listener.ordersAtOnce = 0
-  listener.findings.lapsed = false
+  listener.findings.hasLateOrder = false
   if (order.late) counters.late++
   if (count > 0) {
     counters.accepted += count
@@ -216,18 +224,18 @@ function takeAnswer(
     listener.taken += count
     listener.toServe -= count
     // If accept() ran out of a resource after some connections, the shortage is not over.
-    newAttempt(listener, code === undefined || classOfAcceptError(code) === 'nothing')
+    beginAttempt(listener, code === undefined || classifyAcceptError(code) === 'nothing')
     kid.emptyAnswers[order.listener] = 0
     kid.atFault = false
     const leader = leaderOf(state, kid)
     if (leader !== undefined) leader.atFault = false
-    if (faults.rest > 0 && kid.number >= faults.newFrom) noteUp(faults)
+    if (faults.backoffMs > 0 && kid.number >= faults.firstNewKid) resetBudget(faults)
     // Queued connections do not count toward maxConnections, so that no kid is recycled in an
     // overload.
     if (order.isForQueue) kid.parked += count
     else {
       kid.taken += count
-      holdFor(step, kid, order.seq, count)
+      occupySlots(step, kid, order.seq, count)
     }
   } else {
     counters.empty++
@@ -238,32 +246,32 @@ function takeAnswer(
       kid.emptyAttempt[order.listener] = listener.attempt
       // The answer says nothing about the backlog if the kid is leaving (it has closed its
       // listeners), a resource was short, or the client aborted.
-      const isEmpty = code === undefined || saysEmpty(code)
+      const isEmpty = code === undefined || meansEmptyBacklog(code)
       // Queue orders ask for more than is waiting, so one kid often leaves nothing for the next.
       const isSuspect = isEmpty && kid.stage !== 'leaving' && !order.isForQueue
-      if (isSuspect) listener.findings.emptied.push(kid.number)
+      if (isSuspect) listener.findings.answeredEmpty.push(kid.number)
     }
   }
   if (kid.stage === 'leaving') return
   kid.hasDeclined = count === 0 && isFull(kid)
-  if (count > 0 && !lasts && !isFull(kid)) kid.lastIdle = ++state.numbers.lastIdle
+  if (count > 0 && !staysOpen && !isFull(kid)) kid.lastIdle = ++state.numbers.lastIdle
 }
 
-function takeFailure(step: Step, kid: Kid, order: Order, code: string): void {
-  const listener = listenerOf(step.state, order.listener)
+function onAcceptFailed(step: Step, kid: Kid, order: Order, code: string): void {
+  const listener = getListener(step.state, order.listener)
   step.state.counters.failed++
-  const concerned = classOfAcceptError(code)
+  const errorClass = classifyAcceptError(code)
   // If the parent itself has closed the listener, the kid is not at fault.
-  if (!listener.open || concerned === 'nothing') return
-  if (concerned === 'system') rest(step, listener, code)
-  else if (concerned === 'kid') {
+  if (!listener.open || errorClass === 'nothing') return
+  if (errorClass === 'system') backOff(step, listener, code)
+  else if (errorClass === 'kid') {
     // An overcommitted or queueing kid has many clients that would have to reconnect, so keep it
     // running.
-    if (kid.stretches || order.isForQueue) rest(step, listener, code)
-    else tellToLeave(step, kid, `accept failed with ${code}`)
+    if (kid.canOvercommit || order.isForQueue) backOff(step, listener, code)
+    else drainKid(step, kid, `accept failed with ${code}`)
   } else if (code === 'EINVAL') {
     // accept() also returns EINVAL if another kid has shut the listener down. The next turn reads
     // the backlog to find out.
-    listener.findings.accused.push(kid.number)
+    listener.findings.gotEinval.push(kid.number)
   } else killKid(step, kid, 'bad listener', `its accept failed with ${code}`)
 }

@@ -2,7 +2,7 @@
 
 import { type Census, takeCensus } from './census.js'
 import type { Effect } from './events.js'
-import type { State } from './scoreboard.js'
+import type { State } from './state.js'
 
 /** The context for handling one event. */
 export interface Step {
@@ -23,7 +23,7 @@ export function newStep(state: State, now: number): Step {
 }
 
 /** Schedules a turn no later than `at`. The request must be repeated in every turn. */
-export function wake(step: Step, at: number): void {
+export function scheduleTurn(step: Step, at: number): void {
   if (at < step.wakeAt) step.wakeAt = at
 }
 

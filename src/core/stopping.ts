@@ -1,10 +1,10 @@
 /** Stopping, parking and handover. A graceful stop serves the backlog, then drains every kid. */
 
-import { giveUpReload } from './kids/generations.js'
-import { partWith, quickTimeout, tellAllToLeave, tellToQuit } from './kids/leaving.js'
-import { unwatch } from './listeners/resting.js'
-import { unansweredOf } from './orders/orders.js'
-import { census, type Step, wake } from './step.js'
+import { cancelReload } from './kids/generations.js'
+import { drainAllKids, markLeaving, quitKid, quitTimeoutMs } from './kids/termination.js'
+import { unwatch } from './listeners/backoff.js'
+import { unansweredAtListener } from './orders/orders.js'
+import { census, type Step, scheduleTurn } from './step.js'
 
 /** Begins a stop. A quick stop overrides a graceful one, but not the other way round. */
 export function beginStop(step: Step, graceful: boolean, depths: readonly number[]): void {
@@ -14,7 +14,7 @@ export function beginStop(step: Step, graceful: boolean, depths: readonly number
     quitAll(step, depths)
     return
   }
-  hurryLeaving(step)
+  applyStopDeadline(step)
   if (state.phase !== 'running' && state.phase !== 'parked') return
   state.phase = 'draining'
   state.generations.reload = undefined
@@ -24,20 +24,20 @@ export function beginStop(step: Step, graceful: boolean, depths: readonly number
   state.listeners.forEach((listener, number) => {
     // An open order may not have taken its connections from the backlog yet, or may have; count
     // them too.
-    listener.toServe = !state.settings.commanded
+    listener.toServe = !state.settings.takesOrders
       ? 0
       : listener.depthKnown
-        ? Math.max(0, depths[number] ?? 0) + unansweredOf(state, number)
+        ? Math.max(0, depths[number] ?? 0) + unansweredAtListener(state, number)
         : Number.POSITIVE_INFINITY
   })
 }
 
 /** Sets the stop's deadline, and applies it to replaced kids, whose drain timeout may be longer. */
-function hurryLeaving(step: Step): void {
+function applyStopDeadline(step: Step): void {
   const { ending, settings, kids } = step.state
   ending.stopBy = Math.min(ending.stopBy, step.now + settings.stopTimeout)
   for (const kid of kids.values()) {
-    if (kid.stage === 'leaving') partWith(step, kid, settings.stopTimeout, 'stop timeout')
+    if (kid.stage === 'leaving') markLeaving(step, kid, settings.stopTimeout, 'stop timeout')
   }
 }
 
@@ -46,18 +46,18 @@ function hurryLeaving(step: Step): void {
  * no kid is left to serve it, or the deadline has passed. A backlog of unknown length counts as
  * served when it has been seen empty.
  */
-export function drainOn(step: Step, depths: readonly number[]): void {
+export function continueDrain(step: Step, depths: readonly number[]): void {
   const { listeners, ending } = step.state
   const { orders, staying } = census(step)
   const taken = listeners.every(
     ({ toServe }, number) =>
-      (toServe <= 0 || (depths[number] ?? 0) <= 0) && orders[number]?.out === 0,
+      (toServe <= 0 || (depths[number] ?? 0) <= 0) && orders[number]?.inFlight === 0,
   )
   if (!taken && staying > 0 && step.now < ending.stopBy) {
-    wake(step, ending.stopBy)
+    scheduleTurn(step, ending.stopBy)
     return
   }
-  tellAllToLeave(step)
+  drainAllKids(step)
   closeListeners(step, depths)
 }
 
@@ -69,8 +69,8 @@ export function park(step: Step): void {
   const { state, effects } = step
   if (state.phase !== 'running') return
   state.phase = 'parked'
-  giveUpReload(state)
-  tellAllToLeave(step)
+  cancelReload(state)
+  drainAllKids(step)
   unwatchAll(step)
   effects.push({ type: 'parked' })
 }
@@ -81,19 +81,19 @@ export function handOver(step: Step): void {
   if (state.phase !== 'running' && state.phase !== 'parked') return
   state.ending.since = now
   state.ending.stopBy = now + state.settings.leaveTimeout
-  tellAllToLeave(step)
+  drainAllKids(step)
   closeListeners(step, [], true)
 }
 
 /** Completes the stop if no kid is left. Call this whenever a kid has exited. */
-export function endStop({ state, effects }: Step): void {
+export function finishStopIfDone({ state, effects }: Step): void {
   if (state.phase !== 'leaving' || state.kids.size > 0) return
   state.phase = 'stopped'
   effects.push({ type: 'stopped' })
 }
 
 /** Stops a server that cannot start, because none of its initial kids came up. */
-export function giveUp(step: Step, depths: readonly number[]): void {
+export function abortStartup(step: Step, depths: readonly number[]): void {
   step.state.ending.gaveUp = true
   quitAll(step, depths)
 }
@@ -102,10 +102,10 @@ function quitAll(step: Step, depths: readonly number[]): void {
   const { state, now } = step
   state.ending.isQuick = true
   state.ending.since = Math.min(state.ending.since, now)
-  state.ending.stopBy = Math.min(state.ending.stopBy, now + quickTimeout)
-  for (const kid of state.kids.values()) tellToQuit(step, kid)
+  state.ending.stopBy = Math.min(state.ending.stopBy, now + quitTimeoutMs)
+  for (const kid of state.kids.values()) quitKid(step, kid)
   closeListeners(step, depths)
-  endStop(step)
+  finishStopIfDone(step)
 }
 
 function unwatchAll(step: Step): void {
@@ -127,5 +127,5 @@ function closeListeners(step: Step, depths: readonly number[], handedOver = fals
     }
     effects.push({ type: 'closeListener', listener: number, handedOver })
   })
-  endStop(step)
+  finishStopIfDone(step)
 }

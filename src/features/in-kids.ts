@@ -3,20 +3,20 @@
  * line and its folder.
  */
 
-import type { KnownFeature } from '../kid/life/live.js'
+import type { FeatureEntry } from '../kid/lifecycle/startup.js'
 import type { KidSettings } from '../protocol/kid-settings.js'
 
-const speaks =
+const usesProtocol =
   (...protocols: readonly string[]) =>
   ({ serves }: KidSettings) =>
     serves.kind === 'handler' && protocols.includes(serves.protocol)
 
 /** Features attach in this order. */
-export const inKids: readonly KnownFeature[] = [
+export const inKids: readonly FeatureEntry[] = [
   [({ preload }) => preload !== 'off', () => import('./preload/in-kids.js')],
   [({ loadedFd }) => loadedFd !== undefined, () => import('./watch/in-kids.js')],
   [({ serves }) => serves.kind !== 'program', () => import('./messages/in-kids.js')],
-  [({ serves }) => serves.kind !== 'program', () => import('./http/older-copies.js')],
+  [({ serves }) => serves.kind !== 'program', () => import('./http/legacy-slot.js')],
   [({ serves }) => serves.kind === 'app', () => import('./programs/in-kids.js')],
   [(settings) => settings.debugger !== undefined, () => import('./stacks/in-kids.js')],
   [({ accessFd }) => accessFd !== undefined, () => import('./access-log/in-kids.js')],
@@ -24,8 +24,8 @@ export const inKids: readonly KnownFeature[] = [
   [({ serves }) => serves.kind === 'program', () => import('./commands/in-kids.js')],
   [({ blocking }) => blocking === 'on', () => import('./blocking/in-kids.js')],
   [({ serves }) => serves.kind === 'handler', () => import('./handlers/in-kids.js')],
-  [speaks('http'), () => import('./http/in-kids.js')],
-  [speaks('scgi'), () => import('./scgi/in-kids.js')],
+  [usesProtocol('http'), () => import('./http/in-kids.js')],
+  [usesProtocol('scgi'), () => import('./scgi/in-kids.js')],
   [({ tlsListeners }) => tlsListeners !== undefined, () => import('./tls/in-kids.js')],
   [({ proxyProtocol }) => proxyProtocol !== 'off', () => import('./proxy-protocol/in-kids.js')],
 ]

@@ -2,22 +2,22 @@
 
 import { isMainThread } from 'node:worker_threads'
 import { environmentNames } from '../protocol/limits.js'
-import { type KnownFeature, live } from './life/live.js'
-import type { Load } from './life/own-kid.js'
+import type { ImportModule } from './lifecycle/kid-process.js'
+import { type FeatureEntry, runKid } from './lifecycle/startup.js'
 
 /**
  * Marks a kid that was started from a descriptor, with the script's normal path as the next
  * argument.
  */
-const flagOfDescriptor = '--preserve-symlinks-main'
+const descriptorStartFlag = '--preserve-symlinks-main'
 
 /**
  * Runs a kid for a handler module or a program per connection. `available` lists the features that
  * it may attach.
  */
-export function main(known: readonly KnownFeature[]): void {
+export function main(available: readonly FeatureEntry[]): void {
   const { argv, execArgv } = process
-  const flag = execArgv.lastIndexOf(flagOfDescriptor)
+  const flag = execArgv.lastIndexOf(descriptorStartFlag)
   if (argv[1]?.startsWith('/proc/self/fd/') && flag >= 0) {
     // Hide how the kid was started: the handler sees the normal path, its child processes do not
     // inherit the flag, and no module mistakes this one for `require.main`.
@@ -25,16 +25,16 @@ export function main(known: readonly KnownFeature[]): void {
     execArgv.splice(flag, 1)
     Reflect.deleteProperty(process, 'mainModule')
   }
-  void live(known)
+  void runKid(available)
 }
 
 /**
  * Preloaded with `--import`; Node.js runs the program when this settles. The program's child
  * processes and worker threads may inherit the flag and get here too, but they are not kids.
  */
-export async function app(known: readonly KnownFeature[], load?: Load): Promise<void> {
+export async function app(available: readonly FeatureEntry[], load?: ImportModule): Promise<void> {
   if (!isMainThread || process.env[environmentNames.protocol] === undefined) return
   // The last flag loads this file, and the program's child processes do not need it.
   process.execArgv.splice(-2)
-  await live(known, load)
+  await runKid(available, load)
 }

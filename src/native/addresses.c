@@ -28,17 +28,17 @@ static napi_value with_address(napi_env env, napi_callback_info info, int (*call
   napi_value values[3];
   int fd, port;
   char host[INET6_ADDRSTRLEN + 1];
-  union address place;
+  union address target;
   CHECK(arguments(env, info, 3, values));
   CHECK(napi_get_value_int32(env, values[0], &fd));
   CHECK(napi_get_value_string_latin1(env, values[1], host, sizeof host, NULL));
   CHECK(napi_get_value_int32(env, values[2], &port));
-  memset(&place, 0, sizeof place);
-  bool is_in4 = inet_pton(AF_INET, host, &place.in4.sin_addr) == 1;
-  if (!is_in4 && inet_pton(AF_INET6, host, &place.in6.sin6_addr) != 1) return number(env, -EINVAL);
-  place.any.sa_family = is_in4 ? AF_INET : AF_INET6;
-  place.in4.sin_port = htons((uint16_t)port);
-  return outcome(env, call(fd, &place.any, is_in4 ? sizeof place.in4 : sizeof place.in6));
+  memset(&target, 0, sizeof target);
+  bool is_in4 = inet_pton(AF_INET, host, &target.in4.sin_addr) == 1;
+  if (!is_in4 && inet_pton(AF_INET6, host, &target.in6.sin6_addr) != 1) return number(env, -EINVAL);
+  target.any.sa_family = is_in4 ? AF_INET : AF_INET6;
+  target.in4.sin_port = htons((uint16_t)port);
+  return outcome(env, call(fd, &target.any, is_in4 ? sizeof target.in4 : sizeof target.in6));
 }
 
 /* bindTcp(fd, host, port) */
@@ -56,8 +56,8 @@ static napi_value connect_tcp(napi_env env, napi_callback_info info) {
  * its port and may listen again.
  */
 static int disconnect(int fd) {
-  struct sockaddr nobody = { .sa_family = AF_UNSPEC };
-  return connect(fd, &nobody, sizeof nobody);
+  struct sockaddr unspecified = { .sa_family = AF_UNSPEC };
+  return connect(fd, &unspecified, sizeof unspecified);
 }
 
 /*
@@ -78,7 +78,10 @@ static napi_status unix_address(napi_env env, napi_value path, struct sockaddr_u
   return status;
 }
 
-/* sendTo(fd, path, buffer): sends one datagram and returns the bytes sent. -EAGAIN if the receiver's queue is full. */
+/*
+ * sendTo(fd, path, buffer): sends one datagram and returns the bytes sent. -EAGAIN if the
+ * receiver's queue is full.
+ */
 static napi_value send_to(napi_env env, napi_callback_info info) {
   napi_value values[3];
   int fd;
@@ -132,14 +135,14 @@ static napi_value name_object(napi_env env, const char *family, const char *host
 }
 
 /* Returns { family, host, port, path } of a socket's own address or of its peer's. */
-static napi_value socket_name(napi_env env, napi_callback_info info, int (*ask)(int, struct sockaddr *, socklen_t *)) {
+static napi_value socket_name(napi_env env, napi_callback_info info, int (*get_name)(int, struct sockaddr *, socklen_t *)) {
   int fd;
   char host[INET6_ADDRSTRLEN] = "";
   union address name;
   socklen_t length = sizeof name;
   CHECK(one_int(env, info, &fd));
   memset(&name, 0, sizeof name);
-  if (ask(fd, &name.any, &length) == -1) return outcome(env, -1);
+  if (get_name(fd, &name.any, &length) == -1) return outcome(env, -1);
 
   bool is_in4 = name.any.sa_family == AF_INET;
   if (is_in4 || name.any.sa_family == AF_INET6) {

@@ -25,9 +25,9 @@ static inline int add_close_on_exec(int fd) {
 static inline int with_flags(int fd) {
   if (fd == -1) return -1;
   if (add_close_on_exec(fd) == -1 || fcntl(fd, F_SETFL, O_NONBLOCK) == -1) {
-    int reason = errno;
+    int saved_errno = errno;
     (void)close(fd);
-    errno = reason;
+    errno = saved_errno;
     return -1;
   }
   return fd;

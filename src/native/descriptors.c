@@ -44,16 +44,16 @@ static int keep_on_exec(int fd) {
  * duplicate(fd, min): copies a descriptor, close-on-exec, to the lowest free number that is at
  * least min.
  */
-static int duplicate_fd(int fd, int least) {
-  return fcntl(fd, F_DUPFD_CLOEXEC, least);
+static int duplicate_fd(int fd, int min_fd) {
+  return fcntl(fd, F_DUPFD_CLOEXEC, min_fd);
 }
 
 /* replace(fd, source): closes `fd` and makes it a close-on-exec copy of `source`. */
-static int replace_fd(int fd, int by) {
+static int replace_fd(int fd, int source) {
 #ifdef HAS_ATOMIC_FLAGS
-  return dup3(by, fd, O_CLOEXEC);
+  return dup3(source, fd, O_CLOEXEC);
 #else
-  return dup2(by, fd) == -1 ? -1 : add_close_on_exec(fd);
+  return dup2(source, fd) == -1 ? -1 : add_close_on_exec(fd);
 #endif
 }
 
@@ -66,10 +66,10 @@ static napi_value new_pipe(napi_env env, napi_callback_info info) {
 #else
   if (pipe(ends) == -1) return outcome(env, -1);
   if (add_close_on_exec(ends[0]) == -1 || add_close_on_exec(ends[1]) == -1) {
-    int reason = errno;
+    int saved_errno = errno;
     (void)close(ends[0]);
     (void)close(ends[1]);
-    return number(env, -(int64_t)reason);
+    return number(env, -(int64_t)saved_errno);
   }
 #endif
   return list(env, (const int64_t[]){ ends[0], ends[1] }, 2);
@@ -88,7 +88,10 @@ static int seal_file(int fd) {
 }
 #endif
 
-/* map(fd, size, offset): a part of a file as an ArrayBuffer, until the process ends. What is written to it is in the file. */
+/*
+ * map(fd, size, offset): a part of a file as an ArrayBuffer, until the process ends. What is
+ * written to it is in the file.
+ */
 static napi_value map_file(napi_env env, napi_callback_info info) {
   napi_value values[3];
   int fd, size, offset;
@@ -128,7 +131,10 @@ static napi_value write_text(napi_env env, napi_callback_info info) {
   return outcome(env, write(fd, text, length));
 }
 
-/* lock(fd): takes an exclusive flock; -EWOULDBLOCK if another process has it. Closing the descriptor releases it. */
+/*
+ * lock(fd): takes an exclusive flock; -EWOULDBLOCK if another process has it. Closing the
+ * descriptor releases it.
+ */
 static int lock_fd(int fd) {
   return flock(fd, LOCK_EX | LOCK_NB);
 }
@@ -153,7 +159,10 @@ static int poll_for(int fd, int events, int milliseconds) {
   return poll(&entry, 1, milliseconds) == -1 ? -1 : entry.revents;
 }
 
-/* pollIn(fd): returns revents, 0 if there is nothing to read. Includes POLLRDHUP if the system has it. Never waits. */
+/*
+ * pollIn(fd): returns revents, 0 if there is nothing to read. Includes POLLRDHUP if the system has
+ * it. Never waits.
+ */
 static int poll_in(int fd) {
   return poll_for(fd, POLLIN | POLLRDHUP, 0);
 }

@@ -17,12 +17,12 @@
 #include <errno.h>
 
 #if defined(__linux__) && defined(__x86_64__)
-#define PROCESSOR AUDIT_ARCH_X86_64
+#define NATIVE_ARCH AUDIT_ARCH_X86_64
 #elif defined(__linux__) && defined(__AARCH64EL__)
-#define PROCESSOR AUDIT_ARCH_AARCH64
+#define NATIVE_ARCH AUDIT_ARCH_AARCH64
 #endif
 
-#ifndef PROCESSOR
+#ifndef NATIVE_ARCH
 
 int refuse_calls(void) {
   errno = ENOSYS;
@@ -135,14 +135,14 @@ enum {
   AND = BPF_ALU | BPF_AND | BPF_K,
   IF_EQUAL = BPF_JMP | BPF_JEQ | BPF_K,
   IF_AT_LEAST = BPF_JMP | BPF_JGE | BPF_K,
-  ANSWER = BPF_RET | BPF_K,
+  RETURN = BPF_RET | BPF_K,
 };
 
 /*
  * Per rule: up to three statements for each condition, two for the call number and one for the
  * result.
  */
-#define MOST_STATEMENTS (RULE_COUNT * 9 + 8)
+#define MAX_STATEMENTS (RULE_COUNT * 9 + 8)
 
 /* Appends a rule at `at`, and returns the new end. */
 static struct sock_filter *add_rule(struct sock_filter *at, const struct rule *rule) {
@@ -157,8 +157,8 @@ static struct sock_filter *add_rule(struct sock_filter *at, const struct rule *r
     *at++ = (struct sock_filter){ AND, 0, 0, each->mask };
     *at++ = (struct sock_filter){ IF_EQUAL, 0, 0, each->value };
   }
-  uint32_t answer = rule->error == KILL ? SECCOMP_RET_KILL_PROCESS : SECCOMP_RET_ERRNO | (uint32_t)rule->error;
-  *at++ = (struct sock_filter){ ANSWER, 0, 0, answer };
+  uint32_t result = rule->error == KILL ? SECCOMP_RET_KILL_PROCESS : SECCOMP_RET_ERRNO | (uint32_t)rule->error;
+  *at++ = (struct sock_filter){ RETURN, 0, 0, result };
   /* A failed comparison jumps to the next rule. */
   for (struct sock_filter *each = first; each < at; each++) {
     if (each->code == IF_EQUAL) each->jf = (uint8_t)(at - each - 1);
@@ -167,19 +167,19 @@ static struct sock_filter *add_rule(struct sock_filter *at, const struct rule *r
 }
 
 int refuse_calls(void) {
-  struct sock_filter statements[MOST_STATEMENTS], *at = statements;
+  struct sock_filter statements[MAX_STATEMENTS], *at = statements;
   /* 32-bit system calls have different numbers, so deny them all. */
   *at++ = (struct sock_filter){ LOAD, 0, 0, offsetof(struct seccomp_data, arch) };
-  *at++ = (struct sock_filter){ IF_EQUAL, 1, 0, PROCESSOR };
-  *at++ = (struct sock_filter){ ANSWER, 0, 0, SECCOMP_RET_ERRNO | ENOSYS };
+  *at++ = (struct sock_filter){ IF_EQUAL, 1, 0, NATIVE_ARCH };
+  *at++ = (struct sock_filter){ RETURN, 0, 0, SECCOMP_RET_ERRNO | ENOSYS };
 #ifdef __x86_64__
   /* The x32 ABI reports the same architecture, but uses call numbers from this value up. */
   *at++ = (struct sock_filter){ LOAD, 0, 0, offsetof(struct seccomp_data, nr) };
   *at++ = (struct sock_filter){ IF_AT_LEAST, 0, 1, 0x40000000U };
-  *at++ = (struct sock_filter){ ANSWER, 0, 0, SECCOMP_RET_ERRNO | ENOSYS };
+  *at++ = (struct sock_filter){ RETURN, 0, 0, SECCOMP_RET_ERRNO | ENOSYS };
 #endif
   for (const struct rule *rule = rules; rule < rules + RULE_COUNT; rule++) at = add_rule(at, rule);
-  *at++ = (struct sock_filter){ ANSWER, 0, 0, SECCOMP_RET_ALLOW };
+  *at++ = (struct sock_filter){ RETURN, 0, 0, SECCOMP_RET_ALLOW };
 
   struct sock_fprog program = { (uint16_t)(at - statements), statements };
   /*

@@ -15,19 +15,20 @@ static void (*open_inspector)(int, siginfo_t *, void *);
 static pid_t parent;
 
 /*
- * Other processes of this user may send the signal too. The kernel says who did, and only kill() may claim SI_USER. The call
- * is safe in a handler.
+ * Other processes of this user may send the signal too. The kernel says who did, and only kill()
+ * may claim SI_USER. The call is safe in a handler.
  */
-static void on_signal_of_parent(int signal, siginfo_t *info, void *context) {
+static void on_inspector_signal(int signal, siginfo_t *info, void *context) {
   (void)signal;
-  int before = errno;
+  int saved_errno = errno;
   if (info->si_code == SI_USER && info->si_pid == parent) open_inspector(SIGUSR1, info, context);
-  errno = before;
+  errno = saved_errno;
 }
 
 /*
- * inspectAt(signal, sender): from now on this signal opens the inspector of Node.js, if the process `sender` has sent it. Call
- * it before anybody listens for SIGUSR1. -ENOENT if Node.js would not open it at SIGUSR1.
+ * inspectAt(signal, sender): from now on this signal opens the inspector of Node.js, if the process
+ * `sender` has sent it. Call it before anybody listens for SIGUSR1. -ENOENT if Node.js would not
+ * open it at SIGUSR1.
  */
 static int inspect_at(int signal, int sender) {
   struct sigaction action;
@@ -35,7 +36,7 @@ static int inspect_at(int signal, int sender) {
   if (action.sa_handler == SIG_DFL || action.sa_handler == SIG_IGN) return fail_with(ENOENT);
   parent = sender;
   open_inspector = action.sa_sigaction;
-  action.sa_sigaction = on_signal_of_parent;
+  action.sa_sigaction = on_inspector_signal;
   action.sa_flags = SA_SIGINFO | SA_RESTART;
   return sigaction(signal, &action, NULL);
 }

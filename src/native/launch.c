@@ -73,12 +73,12 @@ extern char **environ;
  * The largest uid or gid. The next value is -1, which means "no change" and would leave the kid as
  * root.
  */
-#define MOST_ID 4294967294LL
+#define MAX_ID 4294967294LL
 
 /* The prefix by which the parent recognizes a startup error (src/protocol/kid-settings.ts). */
 #define WHY_MARK "preforkd kid: "
 
-static void say(const char *format, ...) {
+static void print_error(const char *format, ...) {
   va_list arguments;
   va_start(arguments, format);
   fputs(WHY_MARK, stderr);
@@ -89,16 +89,16 @@ static void say(const char *format, ...) {
 
 static void fail(const char *what, const char *detail) {
   int error = errno;
-  say("cannot %s%s: %s", what, detail, strerror(error));
+  print_error("cannot %s%s: %s", what, detail, strerror(error));
   exit(CANNOT_LAUNCH);
 }
 
-static long long parse(const char *text, int base, long long most, const char *what) {
+static long long parse_number(const char *text, int base, long long max, const char *what) {
   char *end;
   errno = 0;
   long long value = strtoll(text, &end, base);
-  if (errno != 0 || end == text || *end != '\0' || value < 0 || value > most) {
-    say("cannot be launched: \"%s\" is not a valid %s", text, what);
+  if (errno != 0 || end == text || *end != '\0' || value < 0 || value > max) {
+    print_error("cannot be launched: \"%s\" is not a valid %s", text, what);
     exit(CANNOT_LAUNCH);
   }
   return value;
@@ -135,9 +135,9 @@ static void close_from(int first) {
    * Last resort: try every number. Capped, because a limit of millions would exceed the kid's
    * startup timeout.
    */
-  long most = sysconf(_SC_OPEN_MAX);
-  if (most < 0 || most > 65536) most = 65536;
-  for (int fd = first; fd < most; fd++) (void)close(fd);
+  long max = sysconf(_SC_OPEN_MAX);
+  if (max < 0 || max > 65536) max = 65536;
+  for (int fd = first; fd < max; fd++) (void)close(fd);
 #endif
 }
 
@@ -145,19 +145,19 @@ static void close_from(int first) {
 
 /* Parses a comma-separated list of gids, and stores its length in `*count`. */
 static gid_t *parse_groups(char *text, int *count) {
-  size_t most = 1;
-  for (const char *each = text; *each != '\0'; each++) most += *each == ',';
-  gid_t *groups = calloc(most, sizeof *groups);
+  size_t max = 1;
+  for (const char *each = text; *each != '\0'; each++) max += *each == ',';
+  gid_t *groups = calloc(max, sizeof *groups);
   if (groups == NULL) fail("allocate memory for the supplementary groups", "");
   *count = 0;
   for (char *each = strtok(text, ","); each != NULL; each = strtok(NULL, ",")) {
-    groups[(*count)++] = (gid_t)parse(each, 10, MOST_ID, "group ID");
+    groups[(*count)++] = (gid_t)parse_number(each, 10, MAX_ID, "group ID");
   }
   return groups;
 }
 
 /* Whether the real, effective and saved ids all match this user and group. */
-static bool is_now(uid_t user, gid_t group) {
+static bool has_identity(uid_t user, gid_t group) {
 #ifdef __linux__
   uid_t user_real, user_effective, user_saved;
   gid_t group_real, group_effective, group_saved;
@@ -172,7 +172,7 @@ static bool is_now(uid_t user, gid_t group) {
 }
 
 /* Tries to regain root. Every call must fail. */
-static bool can_get_back(gid_t group) {
+static bool can_regain_root(gid_t group) {
   if (setuid(0) == 0 || seteuid(0) == 0) return true;
   if (group != 0 && (setgid(0) == 0 || setegid(0) == 0)) return true;
   return setgroups(0, NULL) == 0;
@@ -180,7 +180,7 @@ static bool can_get_back(gid_t group) {
 
 #ifdef __linux__
 /* Resets a negative oom_score_adj inherited from the parent. Only root can lower it again. */
-static void forgo_protection(void) {
+static void reset_oom_score(void) {
   FILE *file = fopen("/proc/self/oom_score_adj", "r+");
   if (file == NULL) return; /* /proc is not mounted. */
   int score;
@@ -193,8 +193,8 @@ static void forgo_protection(void) {
 }
 
 /* Gives up the privileges that setuid does not drop. */
-static void leave_behind_root(void) {
-  forgo_protection();
+static void drop_root_extras(void) {
+  reset_oom_score();
   /*
    * Join a new session keyring while still root, so that it counts against root's quota. Other
    * users may have only 200 keys.
@@ -214,11 +214,11 @@ static void leave_behind_root(void) {
 }
 #endif
 
-static void become(uid_t user, gid_t group, char *list) {
+static void drop_privileges(uid_t user, gid_t group, char *list) {
   int count;
   gid_t *groups = parse_groups(list, &count);
 #ifdef __linux__
-  leave_behind_root();
+  drop_root_extras();
 #endif
   if (setgroups((size_t)count, groups) == -1) fail("set the supplementary groups", "");
 #ifdef __linux__
@@ -231,8 +231,8 @@ static void become(uid_t user, gid_t group, char *list) {
 #endif
   free(groups);
   /* The supplementary groups need no check, because setgroups succeeded. */
-  if (!is_now(user, group) || can_get_back(group)) {
-    say("cannot drop root permanently: it can be regained; check the capabilities and securebits");
+  if (!has_identity(user, group) || can_regain_root(group)) {
+    print_error("cannot drop root permanently: it can be regained; check the capabilities and securebits");
     exit(CANNOT_LAUNCH);
   }
 #ifdef __linux__
@@ -244,7 +244,7 @@ static void become(uid_t user, gid_t group, char *list) {
 }
 
 /* Checks only for EACCES. The program reports any other problem with the file. */
-static void may_read(const char *file) {
+static void check_readable(const char *file) {
   if (access(file, R_OK) == 0 || errno != EACCES) return;
   long long user = geteuid();
   /* Resolve a /proc/self/fd path, which would mean nothing to the user. */
@@ -254,7 +254,7 @@ static void may_read(const char *file) {
     name[length] = '\0';
     file = name;
   }
-  say("user %lld cannot read %s; make the file and its directories accessible to that user", user, file);
+  print_error("user %lld cannot read %s; make the file and its directories accessible to that user", user, file);
   exit(CANNOT_LAUNCH);
 }
 
@@ -264,7 +264,7 @@ static void may_read(const char *file) {
  * Keeps only the variables with a colon prefix, because some tools inject their own into every
  * process. If none has the prefix, the parent is a release from November 2026, and all are kept.
  */
-static void take_environment(void) {
+static void unprefix_environment(void) {
   char **kept = environ;
   for (char **each = environ; *each != NULL; each++) {
     if (**each == ':') *kept++ = *each + 1;
@@ -275,7 +275,7 @@ static void take_environment(void) {
 /* ---- Exec ---- */
 
 /* Like execv, for a program given by its descriptor. */
-static void execute_open(int program, char **arguments) {
+static void execute_fd(int program, char **arguments) {
 #ifdef __linux__
   if (fcntl(program, F_SETFD, FD_CLOEXEC) == -1) return;
   /* With AT_EMPTY_PATH, the descriptor alone identifies the file. */
@@ -292,39 +292,42 @@ static void execute_open(int program, char **arguments) {
 int main(int argc, char **argv) {
   long long keep = -1, mask = -1, user = -1, group = -1, parent = -1;
   char *groups = NULL, *directory = NULL;
-  bool no_new_privileges = false, refuses_calls = false, is_open = false;
+  bool no_new_privileges = false, use_seccomp = false, has_program_fd = false;
   int option, file_count = 0;
   /* There cannot be more files than arguments. */
   const char **files = calloc((size_t)argc + 1, sizeof *files);
   if (files == NULL) fail("allocate memory for its arguments", "");
-  /* The + makes glibc stop at the program's name, so that it does not parse the program's own options. */
+  /*
+   * The + makes glibc stop at the program's name, so that it does not parse the program's own
+   * options.
+   */
   while ((option = getopt(argc, argv, "+p:k:m:u:g:G:d:r:nsx")) != -1) {
     switch (option) {
-      case 'p': parent = parse(optarg, 10, 2147483647, "process ID"); break;
-      case 'k': keep = parse(optarg, 10, 2147483647, "descriptors"); break;
-      case 'm': mask = parse(optarg, 8, 0777, "umask"); break;
-      case 'u': user = parse(optarg, 10, MOST_ID, "user ID"); break;
-      case 'g': group = parse(optarg, 10, MOST_ID, "group ID"); break;
+      case 'p': parent = parse_number(optarg, 10, 2147483647, "process ID"); break;
+      case 'k': keep = parse_number(optarg, 10, 2147483647, "descriptors"); break;
+      case 'm': mask = parse_number(optarg, 8, 0777, "umask"); break;
+      case 'u': user = parse_number(optarg, 10, MAX_ID, "user ID"); break;
+      case 'g': group = parse_number(optarg, 10, MAX_ID, "group ID"); break;
       case 'G': groups = optarg; break;
       case 'd': directory = optarg; break;
       case 'r': files[file_count++] = optarg; break;
       case 'n': no_new_privileges = true; break;
-      case 's': refuses_calls = true; break;
-      case 'x': is_open = true; break;
+      case 's': use_seccomp = true; break;
+      case 'x': has_program_fd = true; break;
       default: return CANNOT_LAUNCH; /* getopt has already printed the error. */
     }
   }
-  bool drops = user > 0 && group >= 0 && groups != NULL;
-  if (optind >= argc || parent < 0 || keep < 3 || (!drops && (user >= 0 || group >= 0 || groups != NULL))) {
-    say("cannot be launched: it requires -p, -k and a program, and -u (not 0), -g and -G together");
+  bool changes_user = user > 0 && group >= 0 && groups != NULL;
+  if (optind >= argc || parent < 0 || keep < 3 || (!changes_user && (user >= 0 || group >= 0 || groups != NULL))) {
+    print_error("cannot be launched: it requires -p, -k and a program, and -u (not 0), -g and -G together");
     return CANNOT_LAUNCH;
   }
 
-  close_from((int)keep + is_open);
+  close_from((int)keep + has_program_fd);
   if (mask >= 0) (void)umask((mode_t)mask);
-  if (drops) become((uid_t)user, (gid_t)group, groups);
+  if (changes_user) drop_privileges((uid_t)user, (gid_t)group, groups);
   if (directory != NULL && chdir(directory) == -1) fail("enter the directory ", directory);
-  for (int file = 0; file < file_count; file++) may_read(files[file]);
+  for (int file = 0; file < file_count; file++) check_readable(files[file]);
 #ifdef __linux__
   if (no_new_privileges && prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) == -1) fail("set no_new_privs", "");
   if (prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL, 0UL, 0UL, 0UL) == -1) fail("set the parent death signal", "");
@@ -333,18 +336,18 @@ int main(int argc, char **argv) {
 #endif
   /* If the parent died before the prctl above, no signal will come. */
   if (getppid() != (pid_t)parent) {
-    say("cannot be launched: its parent %lld has exited", parent);
+    print_error("cannot be launched: its parent %lld has exited", parent);
     return CANNOT_LAUNCH;
   }
-  take_environment();
+  unprefix_environment();
   char self[24];
   (void)snprintf(self, sizeof self, "%ld", (long)getpid());
   if (getenv("LISTEN_FDS") != NULL && setenv("LISTEN_PID", self, 1) == -1) fail("set LISTEN_PID", "");
-  if (refuses_calls && refuse_calls() == -1 && errno != ENOSYS) fail("install the system call filter for the option seccomp", "");
+  if (use_seccomp && refuse_calls() == -1 && errno != ENOSYS) fail("install the system call filter for the option seccomp", "");
 
-  if (is_open) execute_open((int)keep, argv + optind);
+  if (has_program_fd) execute_fd((int)keep, argv + optind);
   else execvp(argv[optind], argv + optind);
   int error = errno;
-  say("cannot execute %s: %s", argv[optind], strerror(error));
+  print_error("cannot execute %s: %s", argv[optind], strerror(error));
   return error == ENOENT ? CANNOT_EXECUTE : CANNOT_LAUNCH;
 }

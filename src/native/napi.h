@@ -1,4 +1,4 @@
-/* Node-API helpers for reading arguments and returning results. The lab's addon uses them too. */
+/* Reads arguments and returns results through Node-API. The lab's addon uses it too. */
 
 #pragma once
 
@@ -58,8 +58,8 @@ static inline napi_value refuse(napi_env env) {
 
 /* Missing arguments arrive as undefined, and then fail to convert. */
 static inline napi_status arguments(napi_env env, napi_callback_info info, size_t count, napi_value *values) {
-  size_t given = count;
-  return napi_get_cb_info(env, info, &given, values, NULL, NULL);
+  size_t argc = count;
+  return napi_get_cb_info(env, info, &argc, values, NULL, NULL);
 }
 
 static inline napi_value number(napi_env env, int64_t value) {
@@ -100,30 +100,30 @@ static inline napi_status two_ints(napi_env env, napi_callback_info info, int *f
 /* Calls a table function that takes and returns integers. */
 static inline napi_value with_numbers(napi_env env, napi_callback_info info) {
   napi_value values[3];
-  size_t given = 3;
+  size_t argc = 3;
   void *data;
-  int of[3];
-  CHECK(napi_get_cb_info(env, info, &given, values, NULL, &data));
+  int args[3];
+  CHECK(napi_get_cb_info(env, info, &argc, values, NULL, &data));
   const struct function *function = data;
   size_t count = function->three != NULL ? 3 : function->two != NULL ? 2 : function->one != NULL;
-  for (size_t i = 0; i < count; i++) CHECK(napi_get_value_int32(env, values[i], &of[i]));
-  if (count == 3) return outcome(env, function->three(of[0], of[1], of[2]));
-  if (count == 2) return outcome(env, function->two(of[0], of[1]));
-  if (count == 1) return outcome(env, function->one(of[0]));
+  for (size_t i = 0; i < count; i++) CHECK(napi_get_value_int32(env, values[i], &args[i]));
+  if (count == 3) return outcome(env, function->three(args[0], args[1], args[2]));
+  if (count == 2) return outcome(env, function->two(args[0], args[1]));
+  if (count == 1) return outcome(env, function->one(args[0]));
   return function->none == NULL ? number(env, -ENOTSUP) : outcome(env, function->none());
 }
 
 /* Calls a table function that takes a buffer. */
 static inline napi_value with_buffer(napi_env env, napi_callback_info info) {
   napi_value values[3];
-  size_t given = 3, size;
+  size_t argc = 3, size;
   void *function, *data;
   int fd;
   uint32_t length = UINT32_MAX;
-  CHECK(napi_get_cb_info(env, info, &given, values, NULL, &function));
+  CHECK(napi_get_cb_info(env, info, &argc, values, NULL, &function));
   CHECK(napi_get_value_int32(env, values[0], &fd));
   CHECK(napi_get_buffer_info(env, values[1], &data, &size));
-  if (given > 2) CHECK(napi_get_value_uint32(env, values[2], &length));
+  if (argc > 2) CHECK(napi_get_value_uint32(env, values[2], &length));
   return outcome(env, ((const struct function *)function)->bytes(fd, data, length < size ? length : size));
 }
 

@@ -42,7 +42,7 @@ static const struct option {
 };
 
 /* Looks up an option by name. Sets `*found` to NULL if this system lacks it. */
-static napi_status option_named(napi_env env, napi_value value, const struct option **found) {
+static napi_status find_option(napi_env env, napi_value value, const struct option **found) {
   char name[32];
   napi_status status = napi_get_value_string_latin1(env, value, name, sizeof name, NULL);
   *found = NULL;
@@ -59,7 +59,7 @@ static napi_value set_option(napi_env env, napi_callback_info info) {
   const struct option *found;
   CHECK(arguments(env, info, 3, values));
   CHECK(napi_get_value_int32(env, values[0], &fd));
-  CHECK(option_named(env, values[1], &found));
+  CHECK(find_option(env, values[1], &found));
   CHECK(napi_get_value_int32(env, values[2], &value));
   if (found == NULL) return number(env, -ENOPROTOOPT);
   return outcome(env, setsockopt(fd, found->level, found->option, &value, sizeof value));
@@ -73,7 +73,7 @@ static napi_value get_option(napi_env env, napi_callback_info info) {
   const struct option *found;
   CHECK(arguments(env, info, 2, values));
   CHECK(napi_get_value_int32(env, values[0], &fd));
-  CHECK(option_named(env, values[1], &found));
+  CHECK(find_option(env, values[1], &found));
   if (found == NULL) return number(env, -ENOPROTOOPT);
   return outcome(env, getsockopt(fd, found->level, found->option, &value, &length) == -1 ? -1 : value);
 }
@@ -87,7 +87,7 @@ static napi_value read_option(napi_env env, napi_callback_info info) {
   const struct option *found;
   CHECK(arguments(env, info, 3, values));
   CHECK(napi_get_value_int32(env, values[0], &fd));
-  CHECK(option_named(env, values[1], &found));
+  CHECK(find_option(env, values[1], &found));
   CHECK(napi_get_buffer_info(env, values[2], &data, &size));
   if (found == NULL) return number(env, -ENOPROTOOPT);
   socklen_t length = (socklen_t)size;

@@ -95,7 +95,7 @@ static napi_value wait_for(napi_env env, napi_callback_info info) {
 #endif
 
 /* Builds an argv array from consecutive NUL-terminated strings. Returns NULL if out of memory. */
-static char **list_of(char *texts, size_t size) {
+static char **split_strings(char *texts, size_t size) {
   size_t count = 0;
   for (size_t at = 0; at < size; at++) count += texts[at] == '\0';
   char **list = calloc(count + 1, sizeof *list);
@@ -117,17 +117,17 @@ static napi_value execute(napi_env env, napi_callback_info info) {
   size_t sizes[3];
   CHECK(arguments(env, info, 3, values));
   for (int i = 0; i < 3; i++) CHECK(napi_get_buffer_info(env, values[i], &texts[i], &sizes[i]));
-  char **words = list_of(texts[1], sizes[1]), **variables = list_of(texts[2], sizes[2]);
+  char **argv = split_strings(texts[1], sizes[1]), **variables = split_strings(texts[2], sizes[2]);
   int error = ENOMEM;
-  if (words != NULL && variables != NULL) {
-    sigset_t none, before;
+  if (argv != NULL && variables != NULL) {
+    sigset_t none, saved_mask;
     (void)sigemptyset(&none);
-    (void)pthread_sigmask(SIG_SETMASK, &none, &before);
-    (void)execve(texts[0], words, variables);
+    (void)pthread_sigmask(SIG_SETMASK, &none, &saved_mask);
+    (void)execve(texts[0], argv, variables);
     error = errno;
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    (void)pthread_sigmask(SIG_SETMASK, &saved_mask, NULL);
   }
-  free(words);
+  free(argv);
   free(variables);
   return number(env, -error);
 }

@@ -123,7 +123,10 @@ static int queue_limit(int fd) {
   return listener_info(fd, &state, UP_TO(tcpi_sacked)) == -1 ? -1 : (int)state.tcpi_sacked;
 }
 
-/* Drops the SYN of each new client. Recent kernels allow a filter on a TCP socket only with CAP_NET_ADMIN. */
+/*
+ * Drops the SYN of each new client. Recent kernels allow a filter on a TCP socket only with
+ * CAP_NET_ADMIN.
+ */
 static int drop_syn(int fd) {
   enum { flags = 13, syn = 0x02, ack = 0x10 };
   struct sock_filter code[] = {
@@ -163,14 +166,14 @@ static int refuse_new(int fd) {
 static int any_half_open(int family, uint16_t port) {
   struct {
     struct nlmsghdr head;
-    struct inet_diag_req_v2 wanted;
+    struct inet_diag_req_v2 query;
   } request = {
     .head = {
       .nlmsg_len = sizeof request,
       .nlmsg_type = SOCK_DIAG_BY_FAMILY,
       .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP,
     },
-    .wanted = {
+    .query = {
       .sdiag_family = (uint8_t)family,
       .sdiag_protocol = IPPROTO_TCP,
       .idiag_states = 1U << TCP_SYN_RECV,
@@ -180,35 +183,35 @@ static int any_half_open(int family, uint16_t port) {
   union {
     struct nlmsghdr head;
     char bytes[8192];
-  } answer;
-  int kernel = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-  if (kernel == -1) return -1;
-  ssize_t size = send(kernel, &request, sizeof request, 0);
+  } reply;
+  int netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+  if (netlink == -1) return -1;
+  ssize_t size = send(netlink, &request, sizeof request, 0);
   if (size != -1) {
-    do size = recv(kernel, &answer, sizeof answer, 0);
+    do size = recv(netlink, &reply, sizeof reply, 0);
     while (size == -1 && errno == EINTR);
   }
   int error = size == -1 ? errno : 0;
-  close(kernel);
+  close(netlink);
   if (error != 0) return fail_with(error);
   /* The first message decides: it is a connection, the end of the list, or an error. */
-  if (answer.head.nlmsg_type == NLMSG_DONE) return 0;
+  if (reply.head.nlmsg_type == NLMSG_DONE) return 0;
   if (size < (ssize_t)NLMSG_LENGTH(sizeof(struct nlmsgerr))) return fail_with(EPROTO);
-  if (answer.head.nlmsg_type != NLMSG_ERROR) return 1;
-  return fail_with(-((struct nlmsgerr *)NLMSG_DATA(&answer.head))->error);
+  if (reply.head.nlmsg_type != NLMSG_ERROR) return 1;
+  return fail_with(-((struct nlmsgerr *)NLMSG_DATA(&reply.head))->error);
 }
 
 /* halfOpen(fd): 1 if a handshake is in progress on the port of this TCP listener, otherwise 0. */
 static int half_open(int fd) {
-  struct sockaddr_in6 place = { .sin6_family = AF_UNSPEC };
-  socklen_t length = sizeof place;
-  if (getsockname(fd, (struct sockaddr *)&place, &length) == -1) return -1;
-  if (place.sin6_family != AF_INET && place.sin6_family != AF_INET6) return fail_with(EAFNOSUPPORT);
+  struct sockaddr_in6 address = { .sin6_family = AF_UNSPEC };
+  socklen_t length = sizeof address;
+  if (getsockname(fd, (struct sockaddr *)&address, &length) == -1) return -1;
+  if (address.sin6_family != AF_INET && address.sin6_family != AF_INET6) return fail_with(EAFNOSUPPORT);
   /*
    * The port has the same offset in both families. An IPv6 listener's IPv4 clients are listed under
    * AF_INET6.
    */
-  return any_half_open(place.sin6_family, place.sin6_port);
+  return any_half_open(address.sin6_family, address.sin6_port);
 }
 #endif
 

@@ -1,12 +1,12 @@
 /** Parses and formats durations such as `500ms`, `5s`, `1m30s` and `1h`. */
 
-import { UsageError } from '../errors.js'
+import { UsageError } from '../common/errors.js'
 
 /** 24 days. A Node.js timer of 2^31 ms (24.8 days) or more would fire immediately. */
-export const MAX_DURATION = 24 * 24 * 3_600_000
+export const MAX_DURATION_MS = 24 * 24 * 3_600_000
 
-const milliseconds = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
-type Unit = keyof typeof milliseconds
+const msPerUnit = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
+type Unit = keyof typeof msPerUnit
 
 /** A number and its unit, in the spellings of systemd, nginx, gunicorn and plain English. */
 const PART = /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|msec|sec|min|(?:milli)?seconds?|minutes?|hours?|days?)/
@@ -17,25 +17,27 @@ const PARTS = new RegExp(PART.source, 'gi')
 export const durationExpected = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
 
 /** Parses a duration with units into milliseconds. `label` names the value in error messages. */
-export function parseDuration(text: string, what = 'a duration'): number {
+export function parseDuration(text: string, label = 'a duration'): number {
   // Limit the length first: a hostile string could make the regular expression slow.
   if (text.length > 64 || !DURATION.test(text)) {
     const shown = text.length > 64 ? `${text.slice(0, 61)}...` : text
     const hint = /^\d{1,9}$/.test(text) ? `: add a unit, ${text}s or ${text}ms` : ''
-    throw new UsageError(`${what} must be ${durationExpected}, not ${JSON.stringify(shown)}${hint}`)
+    throw new UsageError(
+      `${label} must be ${durationExpected}, not ${JSON.stringify(shown)}${hint}`,
+    )
   }
   let sum = 0
   for (const [, number, unit = ''] of text.matchAll(PARTS)) {
-    sum += Number(number) * milliseconds[unitOf(unit.toLowerCase())]
+    sum += Number(number) * msPerUnit[normalizeUnit(unit.toLowerCase())]
   }
   const ms = Math.round(sum)
-  if (ms > MAX_DURATION) {
-    throw new UsageError(`${what} must be at most 24 days (576h), not ${JSON.stringify(text)}`)
+  if (ms > MAX_DURATION_MS) {
+    throw new UsageError(`${label} must be at most 24 days (576h), not ${JSON.stringify(text)}`)
   }
   return ms
 }
 
-function unitOf(word: string): Unit {
+function normalizeUnit(word: string): Unit {
   if (word.startsWith('ms') || word.startsWith('milli')) return 'ms'
   return word[0] as Unit
 }
@@ -43,7 +45,7 @@ function unitOf(word: string): Unit {
 /** Formats milliseconds as the shortest string that `parseDuration` accepts. */
 export function formatDuration(ms: number): string {
   for (const unit of ['h', 'm', 's'] as const) {
-    if (ms > 0 && ms % milliseconds[unit] === 0) return `${ms / milliseconds[unit]}${unit}`
+    if (ms > 0 && ms % msPerUnit[unit] === 0) return `${ms / msPerUnit[unit]}${unit}`
   }
   return `${ms}ms`
 }

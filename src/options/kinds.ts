@@ -1,10 +1,10 @@
 /** The value types of options, each with its parser, validator and formatter. */
 
 import { fileURLToPath } from 'node:url'
-import { absolutePath } from '../directory.js'
-import { UsageError } from '../errors.js'
-import { durationExpected, formatDuration, MAX_DURATION, parseDuration } from './durations.js'
-import { formatSize, MAX_SIZE, parseSize, sizeExpected } from './sizes.js'
+import { absolutePath } from '../common/directory.js'
+import { UsageError } from '../common/errors.js'
+import { durationExpected, formatDuration, MAX_DURATION_MS, parseDuration } from './durations.js'
+import { formatSize, MAX_SIZE_BYTES, parseSize, sizeExpected } from './sizes.js'
 
 /**
  * A number of milliseconds, or a string with a unit: `500ms`, `5s`, `2m`, `1h`. From 1 ms to 24
@@ -19,14 +19,14 @@ export type Size = number | string
  * The value type of an option. `Input` is what a user may pass, and `Value` is the validated
  * result.
  */
-export interface Kind<Given, Value> {
+export interface Kind<Input, Value> {
   /**
    * The value's placeholder in `--help`, in brackets if the bare flag means `on`. Undefined if the
    * option can only be set from code.
    */
   readonly placeholder: string | undefined
   /** Validates a value, or throws UsageError. `label` is the option's name as the user wrote it. */
-  read(given: unknown, called: string): Value
+  read(input: unknown, label: string): Value
   /** Formats the value for display. */
   write(value: NonNullable<Value>): string
   /** Converts the string of a flag or environment variable. By default the string is the value. */
@@ -44,7 +44,7 @@ export interface Kind<Given, Value> {
   /** Keywords that are accepted instead of a path. */
   readonly words?: readonly string[]
   /** Phantom member that carries the `Input` type. Never set. */
-  readonly given?: Given
+  readonly given?: Input
 }
 
 /** The lowest RSS limit for a kid, in bytes. A kid in any language needs at least this much. */
@@ -53,7 +53,7 @@ const MIN_RSS = 1_000_000
 const MAX_ID = 2 ** 32 - 2
 
 /** Formats a value for an error message. */
-export function show(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (typeof value === 'string') {
     return JSON.stringify(value.length > 100 ? `${value.slice(0, 97)}...` : value)
   }
@@ -63,30 +63,30 @@ export function show(value: unknown): string {
 }
 
 /** Throws the UsageError for an invalid value. */
-export function refuse(called: string, expected: string, given: unknown): never {
-  throw new UsageError(`${called} must be ${expected}, not ${show(given)}`)
+export function rejectValue(label: string, expected: string, input: unknown): never {
+  throw new UsageError(`${label} must be ${expected}, not ${describeValue(input)}`)
 }
 
 /**
  * The label for a part of an option's value, such as `env.A in FILE`. A flag's label is unchanged.
  */
-export function partOf(called: string, part: string | number): string {
-  return called.replace(/^[a-z]\w*/, (name) => `${name}.${part}`)
+export function labelForPart(label: string, part: string | number): string {
+  return label.replace(/^[a-z]\w*/, (name) => `${name}.${part}`)
 }
 
-function isWithin(value: unknown, least: number, most: number): value is number {
-  return Number.isInteger(value) && Number(value) >= least && Number(value) <= most
+function isIntegerInRange(value: unknown, min: number, max: number): value is number {
+  return Number.isInteger(value) && Number(value) >= min && Number(value) <= max
 }
 
 /** An integer from `min` to `max`. */
-export function integer(least: number, most: number): Kind<number, number> {
+export function integer(min: number, max: number): Kind<number, number> {
   return {
     placeholder: 'N',
-    read(given, called) {
+    read(input, label) {
       // A configuration file may have the number in quotes.
-      const number = typeof given === 'string' && /^-?\d+$/.test(given) ? Number(given) : given
-      if (isWithin(number, least, most)) return number
-      return refuse(called, `a whole number from ${least} to ${most}`, given)
+      const number = typeof input === 'string' && /^-?\d+$/.test(input) ? Number(input) : input
+      if (isIntegerInRange(number, min, max)) return number
+      return rejectValue(label, `a whole number from ${min} to ${max}`, input)
     },
     write: String,
     // Leave a non-numeric string for `read` to reject.
@@ -97,21 +97,21 @@ export function integer(least: number, most: number): Kind<number, number> {
 /** An integer from `min` to `max`, or a keyword. */
 export function integerOr<const Word extends string>(
   word: Word,
-  least: number,
-  most: number,
+  min: number,
+  max: number,
 ): Kind<number | Word, number | Word> {
-  const number = integer(least, most)
+  const number = integer(min, max)
   return {
     ...number,
     placeholder: `N|${word}`,
-    read: (given, called) => (wordIn(given) === word ? word : number.read(given, called)),
+    read: (input, label) => (normalizeKeyword(input) === word ? word : number.read(input, label)),
   }
 }
 
 /** Normalizes a keyword: accepts any letter case, and booleans for `on` and `off`. */
-function wordIn(given: unknown): unknown {
-  if (typeof given === 'boolean') return given ? 'on' : 'off'
-  return typeof given === 'string' ? given.toLowerCase() : given
+function normalizeKeyword(input: unknown): unknown {
+  if (typeof input === 'boolean') return input ? 'on' : 'off'
+  return typeof input === 'string' ? input.toLowerCase() : input
 }
 
 /** One of several keywords. */
@@ -122,20 +122,22 @@ export function choice<const Word extends string>(
   const expected = `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`
   return {
     placeholder,
-    read(given, called) {
-      const word = wordIn(given)
-      return words.find((each) => each === word) ?? refuse(called, expected, given)
+    read(input, label) {
+      const word = normalizeKeyword(input)
+      return words.find((each) => each === word) ?? rejectValue(label, expected, input)
     },
     write: String,
   }
 }
 
 /** A string that matches a pattern. */
-export function text(placeholder: string, expected: string, good: RegExp): Kind<string, string> {
+export function text(placeholder: string, expected: string, pattern: RegExp): Kind<string, string> {
   return {
     placeholder,
-    read: (given, called) =>
-      typeof given === 'string' && good.test(given) ? given : refuse(called, expected, given),
+    read: (input, label) =>
+      typeof input === 'string' && pattern.test(input)
+        ? input
+        : rejectValue(label, expected, input),
     write: (value) => JSON.stringify(value),
   }
 }
@@ -144,14 +146,14 @@ export function text(placeholder: string, expected: string, good: RegExp): Kind<
  * Reads a duration of at least 1 ms, in whole milliseconds. `word` is an alternative keyword to
  * mention in the error.
  */
-function readDuration(given: unknown, called: string, word?: string): number {
-  if (typeof given !== 'number' && typeof given !== 'string') {
+function readDuration(input: unknown, label: string, word?: string): number {
+  if (typeof input !== 'number' && typeof input !== 'string') {
     const or = word === undefined ? '' : `, or ${word}`
-    return refuse(called, `${durationExpected}${or}, or a number of milliseconds`, given)
+    return rejectValue(label, `${durationExpected}${or}, or a number of milliseconds`, input)
   }
-  const ms = typeof given === 'number' ? given : parseDuration(given, called)
-  if (isWithin(ms, 1, MAX_DURATION)) return ms
-  return refuse(called, `from 1 to ${MAX_DURATION} (24 days), in whole milliseconds`, given)
+  const ms = typeof input === 'number' ? input : parseDuration(input, label)
+  if (isIntegerInRange(ms, 1, MAX_DURATION_MS)) return ms
+  return rejectValue(label, `from 1 to ${MAX_DURATION_MS} (24 days), in whole milliseconds`, input)
 }
 
 /** A duration. */
@@ -165,16 +167,16 @@ export const duration: Kind<Duration, number> = {
 export const durationOrOff: Kind<Duration | 'off', number | undefined> = {
   placeholder: 'TIME|off',
   hasOff: true,
-  read: (given, called) =>
-    wordIn(given) === 'off' ? undefined : readDuration(given, called, 'off'),
+  read: (input, label) =>
+    normalizeKeyword(input) === 'off' ? undefined : readDuration(input, label, 'off'),
   write: formatDuration,
 }
 
 /** A duration, or `never`. */
 export const durationOrNever: Kind<Duration | 'never', number | 'never'> = {
   placeholder: 'TIME|never',
-  read: (given, called) =>
-    wordIn(given) === 'never' ? 'never' : readDuration(given, called, 'never'),
+  read: (input, label) =>
+    normalizeKeyword(input) === 'never' ? 'never' : readDuration(input, label, 'never'),
   write: (value) => (value === 'never' ? value : formatDuration(value)),
 }
 
@@ -182,14 +184,18 @@ export const durationOrNever: Kind<Duration | 'never', number | 'never'> = {
 export const sizeOrOff: Kind<Size | 'off', number | undefined> = {
   placeholder: 'SIZE|off',
   hasOff: true,
-  read(given, called) {
-    if (wordIn(given) === 'off') return undefined
-    if (typeof given !== 'number' && typeof given !== 'string') {
-      return refuse(called, `${sizeExpected}, or off, or a number of bytes`, given)
+  read(input, label) {
+    if (normalizeKeyword(input) === 'off') return undefined
+    if (typeof input !== 'number' && typeof input !== 'string') {
+      return rejectValue(label, `${sizeExpected}, or off, or a number of bytes`, input)
     }
-    const size = typeof given === 'number' ? given : parseSize(given, called)
-    if (isWithin(size, MIN_RSS, MAX_SIZE)) return size
-    return refuse(called, `from ${MIN_RSS} (1MB) to ${MAX_SIZE} (1000TB), in whole bytes`, given)
+    const size = typeof input === 'number' ? input : parseSize(input, label)
+    if (isIntegerInRange(size, MIN_RSS, MAX_SIZE_BYTES)) return size
+    return rejectValue(
+      label,
+      `from ${MIN_RSS} (1MB) to ${MAX_SIZE_BYTES} (1000TB), in whole bytes`,
+      input,
+    )
   },
   write: formatSize,
 }
@@ -197,40 +203,42 @@ export const sizeOrOff: Kind<Size | 'off', number | undefined> = {
 /** A percentage, as a number or as a string with an optional `%`. The value is a fraction. */
 export const percentage: Kind<number | string, number> = {
   placeholder: 'N%',
-  read(given, called) {
-    const isText = typeof given === 'string' && /^\d+(\.\d+)?%?$/.test(given)
-    const percent = isText ? Number.parseFloat(given) : given
+  read(input, label) {
+    const isText = typeof input === 'string' && /^\d+(\.\d+)?%?$/.test(input)
+    const percent = isText ? Number.parseFloat(input) : input
     if (typeof percent === 'number' && percent >= 0 && percent <= 100) return percent / 100
-    return refuse(called, 'a percentage from 0% to 100%', given)
+    return rejectValue(label, 'a percentage from 0% to 100%', input)
   },
   // Rounded, because some fractions have no exact binary form.
   write: (value) => `${Number((value * 100).toFixed(6))}%`,
 }
 
 /** A path, made absolute. `description` names the file in error messages. */
-export function path(placeholder: string, what: string): Kind<string, string> {
+export function path(placeholder: string, description: string): Kind<string, string> {
   return {
     placeholder,
     isPath: true,
-    read: (given, called) =>
-      typeof given === 'string' && given.trim() !== '' && !given.includes('\0')
-        ? absolutePath(given)
-        : refuse(called, `the path of ${what}`, given),
+    read: (input, label) =>
+      typeof input === 'string' && input.trim() !== '' && !input.includes('\0')
+        ? absolutePath(input)
+        : rejectValue(label, `the path of ${description}`, input),
     write: (value) => JSON.stringify(value),
   }
 }
 
 /** One or more paths, made absolute. `description` names the files in error messages. */
-export function paths(what: string): Kind<string | readonly string[], readonly string[]> {
-  const { placeholder, read } = path('FILE', what)
-  const expected = `one or more paths of ${what}`
+export function paths(description: string): Kind<string | readonly string[], readonly string[]> {
+  const { placeholder, read } = path('FILE', description)
+  const expected = `one or more paths of ${description}`
   return {
     placeholder,
     isPath: true,
     isList: true,
-    read(given, called) {
-      const all: unknown[] = Array.isArray(given) ? given : [given]
-      return all.length > 0 ? all.map((one) => read(one, called)) : refuse(called, expected, given)
+    read(input, label) {
+      const all: unknown[] = Array.isArray(input) ? input : [input]
+      return all.length > 0
+        ? all.map((one) => read(one, label))
+        : rejectValue(label, expected, input)
     },
     write: (value) => JSON.stringify(value),
   }
@@ -240,17 +248,17 @@ export function paths(what: string): Kind<string | readonly string[], readonly s
 export const module: Kind<string | URL, string> = {
   placeholder: 'FILE',
   isPath: true,
-  read(given, called) {
-    const written = given instanceof URL ? given.href : given
+  read(input, label) {
+    const written = input instanceof URL ? input.href : input
     const expected = 'the path or the file: URL of a module'
     if (typeof written !== 'string' || written.trim() === '' || written.includes('\0')) {
-      return refuse(called, expected, written)
+      return rejectValue(label, expected, written)
     }
     if (!/^(file:|[a-z]+:\/\/)/i.test(written)) return absolutePath(written)
     try {
       return fileURLToPath(written)
     } catch {
-      return refuse(called, expected, written)
+      return rejectValue(label, expected, written)
     }
   },
   write: (value) => JSON.stringify(value),
@@ -259,12 +267,12 @@ export const module: Kind<string | URL, string> = {
 /** A shell command line, or an array of a program and its arguments. */
 export const command: Kind<string | readonly string[], string | readonly string[]> = {
   placeholder: 'COMMAND',
-  read(given, called) {
-    const isGood = (word: unknown): word is string =>
+  read(input, label) {
+    const isValid = (word: unknown): word is string =>
       typeof word === 'string' && word.trim() !== '' && !word.includes('\0')
-    if (isGood(given)) return given
-    if (Array.isArray(given) && given.length > 0 && given.every(isGood)) return [...given]
-    return refuse(called, 'a command line, or a list of a program and its arguments', given)
+    if (isValid(input)) return input
+    if (Array.isArray(input) && input.length > 0 && input.every(isValid)) return [...input]
+    return rejectValue(label, 'a command line, or a list of a program and its arguments', input)
   },
   write: (value) => JSON.stringify(value),
 }
@@ -273,12 +281,12 @@ export const command: Kind<string | readonly string[], string | readonly string[
 export function account(kind: 'user' | 'group'): Kind<string | number, string | number> {
   return {
     placeholder: kind.toUpperCase(),
-    read(given, called) {
-      const id = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given
-      if (isWithin(id, 0, MAX_ID)) return id
+    read(input, label) {
+      const id = typeof input === 'string' && /^\d+$/.test(input) ? Number(input) : input
+      if (isIntegerInRange(id, 0, MAX_ID)) return id
       // Allow the names that useradd accepts, plus the domains and dots of directory services.
       if (typeof id === 'string' && /^\w[\w.@\\-]*\$?$/.test(id)) return id
-      return refuse(called, `the name or ID of a ${kind}`, given)
+      return rejectValue(label, `the name or ID of a ${kind}`, input)
     },
     write: (value) => JSON.stringify(value),
   }
@@ -287,11 +295,12 @@ export function account(kind: 'user' | 'group'): Kind<string | number, string | 
 /** A value that can only be set from code, such as a function. */
 export function codeOnly<Value>(
   expected: string,
-  isGood: (given: unknown) => boolean,
+  isValid: (input: unknown) => boolean,
 ): Kind<Value, Value> {
   return {
     placeholder: undefined,
-    read: (given, called) => (isGood(given) ? (given as Value) : refuse(called, expected, given)),
+    read: (input, label) =>
+      isValid(input) ? (input as Value) : rejectValue(label, expected, input),
     write: () => expected,
   }
 }

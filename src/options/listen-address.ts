@@ -1,7 +1,7 @@
 /** Parses and formats listen addresses. */
 
 import { isIPv4, isIPv6 } from 'node:net'
-import { UsageError } from '../errors.js'
+import { UsageError } from '../common/errors.js'
 
 /** Whether an address uses TLS. */
 interface Encryption {
@@ -51,19 +51,19 @@ const MODE = /^mode=(0?[0-7]{3})$/
 const OWNER = /^(user|group)=((?!-)[\w.@-]{1,64})$/
 const FD = /^fd:(?:\/\/)?(.*)$/s
 const FD_NUMBER = /^\d{1,7}$/
-const HANDED = /^systemd(?::(.*))?$/s
+const SYSTEMD = /^systemd(?::(.*))?$/s
 /** The socket names that systemd allows, and the addresses that Server::Starter uses as names. */
-const HANDED_NAME = /^[ -~]{1,255}$/
+const SYSTEMD_NAME = /^[ -~]{1,255}$/
 
 /**
  * Parses `PORT` (loopback only), `HOST:PORT`, `[IPV6]:PORT`, `:PORT` or `*:PORT` (all addresses),
  * `unix:/PATH?mode=0660&user=NAME&group=NAME`, `fd:N`, `systemd` or `systemd:NAME`. Each may have a
  * `NAME=` prefix and a `?tls` suffix. Throws UsageError, in which `label` names the option.
  */
-export function parseListenAddress(text: string, what = 'a listen address'): ListenAddress {
-  const refuse = (must: string): never => {
+export function parseListenAddress(text: string, label = 'a listen address'): ListenAddress {
+  const refuse = (requirement: string): never => {
     const hint = /\$\{?\w/.test(text) ? ': the variable was not expanded' : ''
-    throw new UsageError(`${what} must ${must}, not ${JSON.stringify(text)}${hint}`)
+    throw new UsageError(`${label} must ${requirement}, not ${JSON.stringify(text)}${hint}`)
   }
   const plain = text.replace(TLS, (_, before: string, after: string) =>
     after === '' ? '' : before,
@@ -79,14 +79,14 @@ function parsePlain(text: string, refuse: Refuse): ListenAddress {
   if (address.startsWith('unix:')) return parseUnix(address.slice('unix:'.length), name, refuse)
   const fd = FD.exec(address)?.[1]
   if (fd !== undefined) return parseFd(fd, name, refuse)
-  if (text === nowhere) return { kind: 'none', name: nowhere }
-  const handed = HANDED.exec(address)
-  if (handed !== null) return parseHanded(handed[1], name, refuse)
+  if (text === offKeyword) return { kind: 'none', name: offKeyword }
+  const systemd = SYSTEMD.exec(address)
+  if (systemd !== null) return parseSystemd(systemd[1], name, refuse)
   return parseTcp(address, name, refuse)
 }
 
 /** The keyword for a server without clients. */
-const nowhere = 'off'
+const offKeyword = 'off'
 
 /** Whether a server has clients. A queue worker or timer process has none. */
 export function hasClients({ listen }: { readonly listen: readonly ListenAddress[] }): boolean {
@@ -98,23 +98,23 @@ export function isListenerName(text: string): boolean {
   return NAMED.exec(`${text}=`)?.[2] === ''
 }
 
-const form = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
+const expectedForms = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 
-type Refuse = (must: string) => never
+type Refuse = (requirement: string) => never
 export type TcpAddress = Extract<ListenAddress, { kind: 'tcp' }>
 export type UnixAddress = Extract<ListenAddress, { kind: 'unix' }>
 
 function parseTcp(address: string, name: string | undefined, refuse: Refuse): ListenAddress {
   const restricted = IPV6_ONLY.exec(address)?.[1]
   const match = PORT.exec(restricted ?? address)
-  if (match === null) return refuse(form)
+  if (match === null) return refuse(expectedForms)
   const port = Number(match[2])
   if (port > 65_535) refuse('have a port from 0 to 65535')
   // Without a host, only clients on this machine can connect.
   if (match[1] === undefined) return { kind: 'loopback', name: name ?? `${port}`, port }
   const host = checkHost(match[1], refuse)
-  const where = { host, port, ...(restricted !== undefined && { ipv6Only: true }) }
-  return { kind: 'tcp', name: name ?? formatTcp(where), ...where }
+  const endpoint = { host, port, ...(restricted !== undefined && { ipv6Only: true }) }
+  return { kind: 'tcp', name: name ?? formatTcp(endpoint), ...endpoint }
 }
 
 /** Validates a host, and returns it without brackets. */
@@ -126,19 +126,19 @@ function checkHost(host: string, refuse: Refuse): string {
   }
   if (isIPv6(host)) refuse('have its IPv6 address in brackets, as in [::1]:8000')
   // Digits and dots must form an IPv4 address, so that a typo is not resolved as a host name.
-  const good = /^[\d.]+$/.test(host) ? isIPv4(host) : HOSTNAME.test(host) && !KEYWORD.test(host)
-  return good ? host : refuse(form)
+  const isValid = /^[\d.]+$/.test(host) ? isIPv4(host) : HOSTNAME.test(host) && !KEYWORD.test(host)
+  return isValid ? host : refuse(expectedForms)
 }
 
 function parseUnix(rest: string, name: string | undefined, refuse: Refuse): ListenAddress {
-  const mark = rest.indexOf('?')
-  const path = mark === -1 ? rest : rest.slice(0, mark)
+  const queryStart = rest.indexOf('?')
+  const path = queryStart === -1 ? rest : rest.slice(0, queryStart)
   if (!path.startsWith('/') || path.endsWith('/') || path.includes('\0')) {
     refuse('have the absolute path of a socket after unix:')
   }
   const address: UnixAddress = { kind: 'unix', name: name ?? `unix:${path}`, path }
-  if (mark === -1) return address
-  for (const setting of rest.slice(mark + 1).split('&')) {
+  if (queryStart === -1) return address
+  for (const setting of rest.slice(queryStart + 1).split('&')) {
     const mode = MODE.exec(setting)?.[1]
     const [, key, owner] = OWNER.exec(setting) ?? []
     if (mode !== undefined && address.mode === undefined) address.mode = Number.parseInt(mode, 8)
@@ -155,13 +155,13 @@ function parseFd(text: string, name: string | undefined, refuse: Refuse): Listen
   return { kind: 'fd', name: name ?? `fd:${fd}`, fd }
 }
 
-function parseHanded(
+function parseSystemd(
   wanted: string | undefined,
   name: string | undefined,
   refuse: Refuse,
 ): ListenAddress {
   if (wanted === undefined) return { kind: 'handed', name: name ?? 'systemd', wanted: 'all' }
-  if (!HANDED_NAME.test(wanted)) refuse('have the name of a socket after systemd:')
+  if (!SYSTEMD_NAME.test(wanted)) refuse('have the name of a socket after systemd:')
   return { kind: 'handed', name: name ?? `systemd:${wanted}`, wanted: { name: wanted } }
 }
 
@@ -178,7 +178,7 @@ function formatTcp({
  * The addresses that a bare port expands to. Unless the port has a name, each is named by its
  * address.
  */
-export function loopbackOf(
+export function expandLoopback(
   address: Extract<ListenAddress, { kind: 'loopback' }>,
 ): readonly TcpAddress[] {
   const { name, port, tls, ipv4Only } = address
@@ -199,15 +199,15 @@ export function isIPv6Only({ host, ipv6Only }: TcpAddress): boolean {
 }
 
 /** Like `formatListenAddress`, plus `?tls` for a TLS listener. */
-export function writeListenAddress(address: ListenAddress): string {
-  const place = formatListenAddress(address)
-  return address.tls ? `${place}${place.includes('?') ? '&' : '?'}tls` : place
+export function formatAddressWithTls(address: ListenAddress): string {
+  const formatted = formatListenAddress(address)
+  return address.tls ? `${formatted}${formatted.includes('?') ? '&' : '?'}tls` : formatted
 }
 
 /** Like `formatAddressWithTls`, plus the `NAME=` prefix if the user has named the listener. */
-export function writeNamedAddress(address: ListenAddress): string {
-  const place = writeListenAddress(address)
-  return isListenerName(address.name) ? `${address.name}=${place}` : place
+export function formatNamedAddress(address: ListenAddress): string {
+  const formatted = formatAddressWithTls(address)
+  return isListenerName(address.name) ? `${address.name}=${formatted}` : formatted
 }
 
 /**
@@ -225,7 +225,7 @@ export function formatListenAddress(address: ListenAddress): string {
     case 'fd':
       return `fd:${address.fd}`
     case 'none':
-      return nowhere
+      return offKeyword
     case 'handed':
       return address.wanted === 'all' ? 'systemd' : `systemd:${address.wanted.name}`
   }

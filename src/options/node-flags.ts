@@ -1,6 +1,6 @@
 /** Parses Node.js command-line flags, and rejects those that kids cannot use. */
 
-import { UsageError } from '../errors.js'
+import { UsageError } from '../common/errors.js'
 
 /** One flag, with its value if it has one. */
 export interface NodeFlag {
@@ -11,32 +11,36 @@ export interface NodeFlag {
   readonly words: readonly string[]
 }
 
-const otherProgram = 'with this flag, Node.js would not run the kid'
+const runsOtherProgram = 'with this flag, Node.js would not run the kid'
 
 /** Flags that kids cannot use, each with the reason. */
 // biome-ignore format: one row a line
-const unfit: readonly { readonly name: RegExp; readonly because: string }[] = [
+const unsupportedFlags: readonly { readonly name: RegExp; readonly because: string }[] = [
   { name: /^--(inspect|debug)(-|$)/, because: 'all kids would use the same port; use inspectKids to give each its own' },
   { name: /^--watch(-|$)/, because: 'use the watch option of preforkd instead' },
-  { name: /^--(experimental-)?test(-|$)/, because: otherProgram },
-  { name: /^(-e|--eval|-p|-pe|--print|-c|--check|-i|--interactive|--input-type|--run)$/, because: otherProgram },
-  { name: /^--(build-snapshot|snapshot-blob|build-sea|experimental-sea-config|prof-process)(-|$)/, because: otherProgram },
-  { name: /^(-h|--help|-v|--version|--v8-options|--completion-bash|-|--)$/, because: otherProgram },
+  { name: /^--(experimental-)?test(-|$)/, because: runsOtherProgram },
+  { name: /^(-e|--eval|-p|-pe|--print|-c|--check|-i|--interactive|--input-type|--run)$/, because: runsOtherProgram },
+  { name: /^--(build-snapshot|snapshot-blob|build-sea|experimental-sea-config|prof-process)(-|$)/, because: runsOtherProgram },
+  { name: /^(-h|--help|-v|--version|--v8-options|--completion-bash|-|--)$/, because: runsOtherProgram },
 ]
 
 /**
  * Parses flags in order. As in Node.js, a value in a separate argument never starts with a dash.
  */
-export function readFlags(words: readonly string[]): NodeFlag[] {
+export function parseNodeFlags(words: readonly string[]): NodeFlag[] {
   const flags: NodeFlag[] = []
   for (let i = 0; i < words.length; i++) {
     const word = words[i] as string
-    const [, written = word, joined] = /^([^=]*)=(.*)$/s.exec(word) ?? []
+    const [, written = word, inlineValue] = /^([^=]*)=(.*)$/s.exec(word) ?? []
     const name = written.startsWith('--') ? written.replaceAll('_', '-') : written
     const next = words[i + 1]
-    const isValue = joined === undefined && next !== undefined && !next.startsWith('-')
+    const isValue = inlineValue === undefined && next !== undefined && !next.startsWith('-')
     if (isValue) i++
-    flags.push({ name, value: isValue ? next : joined, words: isValue ? [word, next] : [word] })
+    flags.push({
+      name,
+      value: isValue ? next : inlineValue,
+      words: isValue ? [word, next] : [word],
+    })
   }
   return flags
 }
@@ -45,40 +49,40 @@ export function readFlags(words: readonly string[]): NodeFlag[] {
  * One word of NODE_OPTIONS, with its quotes. Node.js splits only on spaces, and recognizes
  * backslashes only inside quotes.
  */
-const writtenWord = /(?:"(?:\\.|[^"\\])*"|[^ "])+/gs
+const nodeOptionsWord = /(?:"(?:\\.|[^"\\])*"|[^ "])+/gs
 
-function unquoted(word: string): string {
+function unquote(word: string): string {
   return word.replace(/"((?:\\.|[^"\\])*)"/gs, (_, inner: string) => inner.replace(/\\(.)/gs, '$1'))
 }
 
 /** Parses NODE_OPTIONS. `text` is each flag's original text, including quotes. */
-export function readNodeOptions(nodeOptions: string): (NodeFlag & { readonly text: string })[] {
-  const written = nodeOptions.match(writtenWord) ?? []
-  return readFlags(written.map(unquoted)).map((flag) => ({
+export function parseNodeOptions(nodeOptions: string): (NodeFlag & { readonly text: string })[] {
+  const written = nodeOptions.match(nodeOptionsWord) ?? []
+  return parseNodeFlags(written.map(unquote)).map((flag) => ({
     ...flag,
     text: written.splice(0, flag.words.length).join(' '),
   }))
 }
 
 /** Why kids cannot use a flag; undefined if they can. */
-export function whyUnfit({ name }: NodeFlag): string | undefined {
-  return unfit.find((row) => row.name.test(name))?.because
+export function unsupportedFlagReason({ name }: NodeFlag): string | undefined {
+  return unsupportedFlags.find((row) => row.name.test(name))?.because
 }
 
 /**
  * Throws UsageError for the first argument that is not a valid flag for kids. `label` names the
  * option.
  */
-export function checkFlags(words: readonly string[], called: string): void {
-  for (const flag of readFlags(words)) {
+export function validateNodeFlags(words: readonly string[], label: string): void {
+  for (const flag of parseNodeFlags(words)) {
     const because = !flag.name.startsWith('-')
       ? 'it is not a flag, so Node.js would run it instead of the kid'
       : /\s/.test(flag.name)
         ? 'pass the value as a separate item, or after ='
-        : whyUnfit(flag)
+        : unsupportedFlagReason(flag)
     if (because === undefined) continue
     throw new UsageError(
-      `${called} must contain Node.js flags for kids, not "${flag.words[0]}": ${because}`,
+      `${label} must contain Node.js flags for kids, not "${flag.words[0]}": ${because}`,
     )
   }
 }

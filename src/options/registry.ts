@@ -33,7 +33,7 @@ const rows: Record<string, Row> = {}
 /** All option names, in display order. */
 export const optionNames: OptionName[] = []
 /** The options that can be set from a string (a flag or an environment variable). */
-export const textNames: OptionName[] = []
+export const textOptionNames: OptionName[] = []
 /** Multi-option rules that features have added. */
 export const addedRules: Rule[] = []
 
@@ -45,8 +45,10 @@ export function addOptions(added: Rows, after?: string, rules: readonly Rule[] =
   Object.assign(rows, added)
   const at = optionNames.indexOf(after as OptionName) + 1
   optionNames.splice(at === 0 ? optionNames.length : at, 0, ...(Object.keys(added) as OptionName[]))
-  const ofText = optionNames.filter((name) => rowOf(name).kind.placeholder !== undefined)
-  textNames.splice(0, textNames.length, ...ofText)
+  const withPlaceholder = optionNames.filter(
+    (name) => getOptionRow(name).kind.placeholder !== undefined,
+  )
+  textOptionNames.splice(0, textOptionNames.length, ...withPlaceholder)
   addedRules.push(...rules)
 }
 
@@ -60,17 +62,17 @@ export type { Pool } from './row.js'
 export type OptionName = keyof AllRows
 export type LogLevel = Options['logLevel']
 
-type GivenOf<Each> = Each extends { kind: Kind<infer Given, unknown> } ? Given : never
-type ValueOf<Each extends Row> =
-  | ReturnType<Each['kind']['read']>
-  | (Each extends { default: unknown } ? never : undefined)
+type InputOf<OptionRow> = OptionRow extends { kind: Kind<infer Given, unknown> } ? Given : never
+type ValueOf<OptionRow extends Row> =
+  | ReturnType<OptionRow['kind']['read']>
+  | (OptionRow extends { default: unknown } ? never : undefined)
 
 /**
  * Callbacks that receive the arguments of the event of the same name. If one throws or rejects, the
  * error is logged and ignored. The server does not wait for them.
  */
 export type Hooks = {
-  [Name in keyof typeof hookRows]?: GivenOf<(typeof hookRows)[Name]> | undefined
+  [Name in keyof typeof hookRows]?: InputOf<(typeof hookRows)[Name]> | undefined
 }
 
 /**
@@ -78,17 +80,26 @@ export type Hooks = {
  * required.
  */
 export type PreforkerOptions = {
-  [Name in keyof AllRows]?: GivenOf<AllRows[Name]> | undefined
+  [Name in keyof AllRows]?: InputOf<AllRows[Name]> | undefined
 }
 
 export const hookNames = Object.keys(hookRows) as (keyof Hooks)[]
-const parts = ['handler', 'app', 'appArgs', 'program', 'kid', 'server', 'protocol', 'kids'] as const
+const mergedInputs = [
+  'handler',
+  'app',
+  'appArgs',
+  'program',
+  'kid',
+  'server',
+  'protocol',
+  'kids',
+] as const
 /** Options that are merged into `serves`, the pool limits or `hooks`. */
-export const merged: ReadonlySet<string> = new Set([...parts, ...hookNames])
-type Merged = (typeof parts)[number] | keyof Hooks | keyof Pool
+export const mergedOptionNames: ReadonlySet<string> = new Set([...mergedInputs, ...hookNames])
+type MergedOptionName = (typeof mergedInputs)[number] | keyof Hooks | keyof Pool
 
 type Values = {
-  readonly [Name in keyof AllRows as Exclude<Name, Merged>]: ValueOf<AllRows[Name]>
+  readonly [Name in keyof AllRows as Exclude<Name, MergedOptionName>]: ValueOf<AllRows[Name]>
 }
 
 /**
@@ -122,7 +133,7 @@ export type NamesReadBy<By extends Reader> = {
   [Name in OptionName & keyof Options]: By extends AllRows[Name]['readers'][number] ? Name : never
 }[OptionName & keyof Options]
 
-export function rowOf(name: OptionName): Row {
+export function getOptionRow(name: OptionName): Row {
   return rows[name] as Row
 }
 
@@ -132,19 +143,26 @@ export function isOption(name: string): name is OptionName {
 }
 
 /** Picks the options that a reader uses. */
-export function valuesFor<By extends Reader>(
-  by: By,
+export function pickOptionsFor<By extends Reader>(
+  reader: By,
   options: Options,
 ): Pick<Options, NamesReadBy<By>> {
   const read = Object.entries(options).filter(
-    ([name]) => isOption(name) && rowOf(name).readers.includes(by),
+    ([name]) => isOption(name) && getOptionRow(name).readers.includes(reader),
   )
   return Object.fromEntries(read) as Pick<Options, NamesReadBy<By>>
 }
 
 /** An option's default as a user would write it; empty if there is none. */
 export function defaultText(name: OptionName): string {
-  const { kind, usually, default: standard, plainDefault, appDefault, needs } = rowOf(name)
+  const {
+    kind,
+    defaultDescription: usually,
+    default: standard,
+    plainDefault,
+    appDefault,
+    needs,
+  } = getOptionRow(name)
   if (usually !== undefined) return usually
   const write = (given: unknown) =>
     typeof given === 'string' ? given : kind.write(kind.read(given, name) as NonNullable<unknown>)
@@ -159,25 +177,25 @@ export function defaultText(name: OptionName): string {
  * The changed options that a reload cannot apply, because they need an upgrade or a restart
  * (`requires`).
  */
-export function unchangeable(
-  takes: NonNullable<Row['change']>,
+export function findUnreloadableChanges(
+  requires: NonNullable<Row['change']>,
   before: Options,
   after: Options,
 ): { name: OptionName; from: string; to: string }[] {
-  const written = (name: OptionName, { [name as keyof Options]: value }: Options) =>
-    rowOf(name).kind.write(value ?? 'none')
+  const format = (name: OptionName, { [name as keyof Options]: value }: Options) =>
+    getOptionRow(name).kind.write(value ?? 'none')
   return optionNames
-    .filter((name) => rowOf(name).change === takes)
-    .map((name) => ({ name, from: written(name, before), to: written(name, after) }))
+    .filter((name) => getOptionRow(name).change === requires)
+    .map((name) => ({ name, from: format(name, before), to: format(name, after) }))
     .filter(({ from, to }) => from !== to)
 }
 
 /** The files and sockets that the parent creates, each with the name of its option. */
-export function ownFilesOf(
+export function filesCreatedByParent(
   options: Options,
-): { name: string; path: string; type: NonNullable<Row['makes']> }[] {
+): { name: string; path: string; type: NonNullable<Row['creates']> }[] {
   return Object.entries(options).flatMap(([name, path]) => {
-    const { makes: type, kind } = isOption(name) ? rowOf(name) : {}
+    const { creates: type, kind } = isOption(name) ? getOptionRow(name) : {}
     const isPath = type !== undefined && typeof path === 'string' && !kind?.words?.includes(path)
     return isPath ? [{ name, path, type }] : []
   })

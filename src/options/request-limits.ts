@@ -13,7 +13,7 @@ export const requestLimits = {
  * Unless requestTimeout is set, a request gets one more second per this many bytes received. Apache
  * uses the same value (`MinRate` of mod_reqtimeout).
  */
-export const leastRate = 500
+export const minRequestBytesPerSecond = 500
 
 /** The part of a kid's settings that holds these timeouts. */
 type Limits = { readonly [Name in keyof typeof requestLimits]: number | undefined } & {
@@ -24,6 +24,9 @@ type Limits = { readonly [Name in keyof typeof requestLimits]: number | undefine
  * An explicitly set timeout, or Infinity if it is off. Undefined if it was not set, because the
  * default depends on the app.
  */
-export function givenLimit(limits: Limits, name: keyof typeof requestLimits): number | undefined {
+export function explicitLimit(
+  limits: Limits,
+  name: keyof typeof requestLimits,
+): number | undefined {
   return limits.given.includes(name) ? (limits[name] ?? Number.POSITIVE_INFINITY) : undefined
 }

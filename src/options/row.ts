@@ -25,7 +25,7 @@ export interface Row {
   /** The default for programs that call listen() themselves (`app`). */
   readonly appDefault?: unknown
   /** A description of the default, if it is computed. */
-  readonly usually?: string
+  readonly defaultDescription?: string
   /** The option's help text, in one sentence. */
   readonly meaning: string
   readonly readers: readonly Reader[]
@@ -40,11 +40,11 @@ export interface Row {
     readonly why: string
   }
   /** What the parent creates at the option's path. */
-  readonly makes?: 'file' | 'socket'
+  readonly creates?: 'file' | 'socket'
   /**
    * `--check` ignores this option, because its trial server must not interfere with a running one.
    */
-  readonly isForServing?: true
+  readonly isIgnoredByCheck?: true
   /** Another duration option that must be longer than this one. */
   readonly shorterThan?: { readonly option: string; readonly why: string }
 }
@@ -53,19 +53,19 @@ export interface Row {
 export type Rows = Readonly<Record<string, Row>>
 
 /** Excludes an option unless a handler module or an app serves the connections. */
-export const onlyOfHandlers: Exclusion = {
+export const handlersOnly: Exclusion = {
   options: ['program', 'kid', 'server'],
   why: 'it applies only to connections served by a handler module or an app',
 }
 
 /** Excludes an accept-round option for `server`, which calls accept() itself. */
-export const notOfServers: Exclusion = {
+export const notWithServer: Exclusion = {
   options: ['server'],
   why: 'the parent cannot see connections that a server accepts itself',
 }
 
 /** Excludes an option unless the kids are Node.js processes. */
-export const onlyOfNode: readonly Exclusion[] = [
+export const nodeKidsOnly: readonly Exclusion[] = [
   {
     options: ['kid', 'server'],
     why: 'it applies only to kids that preforkd runs with Node.js',
@@ -92,5 +92,5 @@ export interface Rule {
   /** The rule's description in the docs. */
   readonly rule: string
   /** Returns the error message if the rule is violated. */
-  broken(given: Values, pool: Pool): string | undefined
+  findViolation(values: Values, pool: Pool): string | undefined
 }

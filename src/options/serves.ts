@@ -4,7 +4,7 @@
 export type Protocol = 'tcp' | 'http' | 'scgi'
 
 /** What a handler module exports for each protocol, for error messages. */
-export const whatIs: Readonly<Record<Protocol, string>> = {
+export const exportDescriptions: Readonly<Record<Protocol, string>> = {
   tcp: 'a connection handler',
   http: 'an HTTP app',
   scgi: 'an SCGI handler',
@@ -30,10 +30,10 @@ export type Serves =
 export type OwnServes = Extract<Serves, { kind: 'handler' | 'app' | 'program' }>
 
 /** The properties of a server's kids that the parent depends on. */
-export function traitsOf({ kind }: Serves) {
+export function kidTraits({ kind }: Serves) {
   return {
     /** The kid takes orders through the protocol. Otherwise it is only supervised. */
-    isCommanded: kind !== 'server',
+    takesOrders: kind !== 'server',
     /** The kid may keep idle connections without a slot, and closes some on `pressure`. */
     mayPark: kind !== 'program' && kind !== 'server',
     /** The startup code may have to run in one process at a time, such as a database migration. */
@@ -42,6 +42,6 @@ export function traitsOf({ kind }: Serves) {
 }
 
 /** Whether the kids run preforkd's own kid runtime in Node.js. */
-export function isOwn(serves: Serves): serves is OwnServes {
+export function usesOwnKid(serves: Serves): serves is OwnServes {
   return serves.kind === 'handler' || serves.kind === 'app' || serves.kind === 'program'
 }

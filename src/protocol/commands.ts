@@ -1,6 +1,6 @@
 /** Formats and parses commands: the lines from the parent to a kid. */
 
-import { check, end, number } from './fields.js'
+import { checkRange, fieldEnd, readNumber } from './fields.js'
 import { MAX_COUNT, MAX_SEQ } from './limits.js'
 
 /**
@@ -35,13 +35,13 @@ export interface OrderCommand {
  *   its share of the requests.
  * - `closing`: the server will stop soon, so close each connection after its response.
  */
-const words = [
+const simpleCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
   ...(['closing', 'hurry', 'rebalance', 'lifo', 'fifo'] as const),
 ] as const
 
 /** A command from the parent to a kid. */
-export type Command = OrderCommand | { type: (typeof words)[number] }
+export type Command = OrderCommand | { type: (typeof simpleCommands)[number] }
 
 /**
  * Parses a command line, without its newline. A kid ignores an `unknown` one, which may be from a
@@ -50,12 +50,12 @@ export type Command = OrderCommand | { type: (typeof words)[number] }
 export function parseCommand(line: string): Command | { type: 'unknown' } {
   const type = orderTypeOf(line)
   if (type !== undefined) {
-    const seq = number(line, type.length + 1, MAX_SEQ)
-    const listener = seq >= 0 ? number(line, end + 1, MAX_COUNT) : -1
-    const count = listener >= 0 ? number(line, end + 1, MAX_COUNT) : -1
-    if (count >= 1 && end === line.length) return { type, seq, listener, count }
+    const seq = readNumber(line, type.length + 1, MAX_SEQ)
+    const listener = seq >= 0 ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
+    const count = listener >= 0 ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
+    if (count >= 1 && fieldEnd === line.length) return { type, seq, listener, count }
   }
-  return { type: words.find((word) => word === line) ?? 'unknown' }
+  return { type: simpleCommands.find((word) => word === line) ?? 'unknown' }
 }
 
 function orderTypeOf(line: string): OrderCommand['type'] | undefined {
@@ -68,5 +68,5 @@ function orderTypeOf(line: string): OrderCommand['type'] | undefined {
 export function formatCommand(command: Command): string {
   if (!('seq' in command)) return `${command.type}\n`
   const { type, seq, listener, count } = command
-  return `${type} ${check(seq, 0, MAX_SEQ)} ${check(listener, 0, MAX_COUNT)} ${check(count, 1, MAX_COUNT)}\n`
+  return `${type} ${checkRange(seq, 0, MAX_SEQ)} ${checkRange(listener, 0, MAX_COUNT)} ${checkRange(count, 1, MAX_COUNT)}\n`
 }

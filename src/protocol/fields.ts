@@ -1,7 +1,7 @@
 /** Reads and writes the fields of a protocol line (numbers and free text), for both directions. */
 
-import { InternalError } from '../errors.js'
-import { MAX_LINE } from './limits.js'
+import { InternalError } from '../common/errors.js'
+import { MAX_LINE_BYTES } from './limits.js'
 
 const SPACE = 32
 const ZERO = 48
@@ -14,14 +14,14 @@ const UNPRINTABLE = /[^\x20-\x7e]/gu
  * The offset at which the last number ended. This is a second result of `readNumber`, which avoids
  * allocating an object.
  */
-export let end = 0
+export let fieldEnd = 0
 
 /**
  * Reads a decimal number from offset `at` to the next space or the end of the line. Returns -1
  * unless it is in canonical form and at most `max`. A loop parses the most frequent lines in 56 ns,
  * and a regex in 93 ns (Node 20).
  */
-export function number(line: string, at: number, max: number): number {
+export function readNumber(line: string, at: number, max: number): number {
   let value = 0
   let i = at
   for (; i < line.length; i++) {
@@ -31,7 +31,7 @@ export function number(line: string, at: number, max: number): number {
     if (digit < 0 || digit > 9) return -1
     value = value * 10 + digit
   }
-  end = i
+  fieldEnd = i
   const digits = i - at
   const leadingZero = digits > 1 && line.charCodeAt(at) === ZERO
   return digits === 0 || digits > MAX_DIGITS || leadingZero || value > max ? -1 : value
@@ -40,14 +40,14 @@ export function number(line: string, at: number, max: number): number {
 /**
  * Reads the rest of a line from `at`; undefined if it is empty, unprintable or starts with a space.
  */
-export function text(line: string, at: number): string | undefined {
+export function readText(line: string, at: number): string | undefined {
   const rest = line.slice(at)
   return PRINTABLE.test(rest) ? rest : undefined
 }
 
 /** Makes any line safe for the log: truncated, quoted, and with unprintable characters escaped. */
 export function quoteLine(line: string): string {
-  const cut = line.length < MAX_LINE ? line : `${line.slice(0, MAX_LINE - 4)}...`
+  const cut = line.length < MAX_LINE_BYTES ? line : `${line.slice(0, MAX_LINE_BYTES - 4)}...`
   const safe = cut.replace(/[^\x20-\x7e]|["\\]/g, (char) => {
     if (char === '"' || char === '\\') return `\\${char}`
     const code = char.charCodeAt(0)
@@ -59,13 +59,13 @@ export function quoteLine(line: string): string {
 }
 
 /** Validates an outgoing number, because the parent would kill a healthy kid for an invalid one. */
-export function check(value: number, least: number, most: number): number {
-  if (Number.isInteger(value) && value >= least && value <= most) return value
-  throw new InternalError(`${value} in a protocol line is outside the range ${least} to ${most}`)
+export function checkRange(value: number, min: number, max: number): number {
+  if (Number.isInteger(value) && value >= min && value <= max) return value
+  throw new InternalError(`${value} in a protocol line is outside the range ${min} to ${max}`)
 }
 
 /** Makes free text valid for a line: printable, not empty, and at most `maxBytes` long. */
-export function fit(free: string, room: number): string {
-  const printable = free.trimStart().slice(0, room).replace(UNPRINTABLE, '?')
+export function fitText(freeText: string, maxBytes: number): string {
+  const printable = freeText.trimStart().slice(0, maxBytes).replace(UNPRINTABLE, '?')
   return printable === '' ? '-' : printable
 }

@@ -6,11 +6,13 @@
 import type { NamesReadBy, Options } from '../options/registry.js'
 import type { OwnServes } from '../options/serves.js'
 
-/** The environment variable that holds the settings as JSON. Kids in other languages do not need it. */
-export const kidSettingsName = 'PREFORKD_KID_SETTINGS'
+/**
+ * The environment variable that holds the settings as JSON. Kids in other languages do not need it.
+ */
+export const kidSettingsEnvName = 'PREFORKD_KID_SETTINGS'
 
 /** The launcher sets this variable to the kid's pid, which sd_listen_fds() requires. */
-export const launcherPid = 'LISTEN_PID'
+export const listenPidEnvName = 'LISTEN_PID'
 
 /** A primary of node:cluster sets this to its pid for the workers that it forks as kids. */
 export const primaryPidName = 'PREFORKD_PRIMARY_PID'
@@ -70,7 +72,7 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
 }
 
 /** The prefix of the process titles of a server. */
-export function titleOf(name: string | undefined): string {
+export function processTitlePrefix(name: string | undefined): string {
   return name === undefined ? 'preforkd' : `preforkd ${name}`
 }
 
@@ -83,4 +85,4 @@ export function encodeKidSettings(settings: object): string {
 }
 
 /** The prefix of the stderr line in which a kid explains why it cannot start. */
-export const whyMark = 'preforkd kid: '
+export const startFailurePrefix = 'preforkd kid: '

@@ -8,7 +8,7 @@ export const PROTOCOL_VERSION = '1'
 /**
  * The maximum line length, including the newline. Lines are short enough for atomic pipe writes.
  */
-export const MAX_LINE = 64
+export const MAX_LINE_BYTES = 64
 
 /** The maximum count of connections or slots in a line, and the maximum listener number. */
 export const MAX_COUNT = 65_535

@@ -1,6 +1,6 @@
 /** Splits the data from a pipe into protocol lines. Used by the parent and by kids. */
 
-import { MAX_LINE } from './limits.js'
+import { MAX_LINE_BYTES } from './limits.js'
 
 /** Receives one line, without its newline. Bytes above 127 are decoded as Latin-1. */
 export type OnLine = (line: string) => void
@@ -18,7 +18,7 @@ export class LineSplitter {
    * The incomplete line from the last feed. Always shorter than MAX_LINE_BYTES, and without a
    * newline.
    */
-  #half = ''
+  #partialLine = ''
   #stopped = false
 
   constructor(onLine: OnLine, onTooLong: () => void) {
@@ -31,7 +31,7 @@ export class LineSplitter {
    */
   stop(): void {
     this.#stopped = true
-    this.#half = ''
+    this.#partialLine = ''
   }
 
   /**
@@ -44,13 +44,13 @@ export class LineSplitter {
     // ns per line, against 129 ns with one string per line and 211 ns character by character (Node
     // 20).
     const fed = bytes.toString('latin1', 0, length)
-    const text = this.#half === '' ? fed : this.#half + fed
-    this.#half = ''
+    const text = this.#partialLine === '' ? fed : this.#partialLine + fed
+    this.#partialLine = ''
     let start = 0
     for (;;) {
       const end = text.indexOf(NEWLINE, start)
       if (end === -1) break
-      if (end - start >= MAX_LINE) {
+      if (end - start >= MAX_LINE_BYTES) {
         this.#tooLong()
         return
       }
@@ -60,8 +60,8 @@ export class LineSplitter {
     }
     if (start === text.length) return
     // Reject the line as soon as its newline cannot fit, which bounds the buffered text.
-    if (text.length - start >= MAX_LINE) this.#tooLong()
-    else this.#half = text.slice(start)
+    if (text.length - start >= MAX_LINE_BYTES) this.#tooLong()
+    else this.#partialLine = text.slice(start)
   }
 
   #tooLong(): void {

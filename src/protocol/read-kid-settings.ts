@@ -3,7 +3,7 @@
  * were upgraded.
  */
 
-import { KidError } from '../errors.js'
+import { KidError } from '../common/errors.js'
 import { type KidSettings, settingsVersion } from './kid-settings.js'
 import { environmentNames as names } from './limits.js'
 
@@ -19,12 +19,12 @@ export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): KidSett
       'the files of preforkd were replaced by an earlier release: restart the server, or upgrade it (USR2)',
     )
   }
-  const settings = 'serves' in written ? written : fromFirst(written)
+  const settings = 'serves' in written ? written : upgradeFirstSettings(written)
   return {
-    ...addedLater,
-    given: givenBefore(settings),
+    ...legacyDefaults,
+    given: inferLegacyGiven(settings),
     leaveTimeout: settings.stopTimeout,
-    ...descriptorsOf(settings, env),
+    ...inferLegacyFds(settings, env),
     ...settings,
   }
 }
@@ -33,7 +33,7 @@ export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): KidSett
  * Infers the fds of features, which earlier parents do not pass. They follow the status pipe in
  * this order.
  */
-function descriptorsOf(
+function inferLegacyFds(
   { accessLog, watch, cardFd, messages, tlsListeners }: Record<string, unknown>,
   env: NodeJS.ProcessEnv,
 ): object {
@@ -53,14 +53,14 @@ function descriptorsOf(
  * Infers `given` for earlier parents, which send only `keepAliveGiven`. The other limits count as
  * set.
  */
-function givenBefore({ keepAliveGiven }: { keepAliveGiven?: unknown }): string[] {
-  return [...limits, ...(keepAliveGiven ? ['keepAliveTimeout'] : [])]
+function inferLegacyGiven({ keepAliveGiven }: { keepAliveGiven?: unknown }): string[] {
+  return [...requestTimeoutNames, ...(keepAliveGiven ? ['keepAliveTimeout'] : [])]
 }
 
-const limits = ['headersTimeout', 'requestTimeout', 'sendTimeout']
+const requestTimeoutNames = ['headersTimeout', 'requestTimeout', 'sendTimeout']
 
 /** Defaults for the settings that earlier parents do not send. */
-const addedLater = {
+const legacyDefaults = {
   preload: 'off',
   readyTimeout: 10_000,
   accessLogExclude: [],
@@ -83,7 +83,7 @@ interface FirstKidSettings {
 }
 
 /** Converts the first release's settings. Newer options get the values that match its behavior. */
-function fromFirst(settings: FirstKidSettings): Record<string, unknown> {
+function upgradeFirstSettings(settings: FirstKidSettings): Record<string, unknown> {
   const { handler, program = '', protocol, trustedProxies, yields, ...kept } = settings
   return {
     ...kept,

@@ -1,13 +1,13 @@
 /** Formats and parses statuses: the lines from a kid to the parent. */
 
-import { check, end, fit, number, quoteLine, text } from './fields.js'
-import { MAX_COUNT, MAX_LINE, MAX_SEQ } from './limits.js'
+import { checkRange, fieldEnd, fitText, quoteLine, readNumber, readText } from './fields.js'
+import { MAX_COUNT, MAX_LINE_BYTES, MAX_SEQ } from './limits.js'
 
 /**
  * A kid's optional capabilities: standing orders (`next`), listing its clients in a report
  * (`clients`), answering pings (`pings`), and serving more connections than it has slots (`more`).
  */
-export type Abilities = { readonly [Word in (typeof abilityWords)[number]]?: boolean }
+export type KidCapabilities = { readonly [Word in (typeof capabilityWords)[number]]?: boolean }
 
 /**
  * Whether a kid's clients are giving up in a standing queue. `grow`: they are, and there is CPU for
@@ -17,7 +17,7 @@ export type OverloadLevel = (typeof overloadLevels)[number]
 
 /** A status from a kid to the parent. */
 export type Status =
-  | ({ type: 'idle'; slots: number } & Abilities)
+  | ({ type: 'idle'; slots: number } & KidCapabilities)
   | { type: 'accepted'; seq: number; count: number }
   | { type: 'failed'; seq: number; count: number; code: string }
   | { type: 'done'; seq: number; count: number }
@@ -48,10 +48,10 @@ export const STOPPED_LISTENING = 'recycle: the program has stopped listening'
 
 const ERRNO = /^E[A-Z0-9]{1,15}$/
 /** The words that may follow the slots in `idle`, in this order. */
-const abilityWords = ['next', 'clients', 'pings', 'more'] as const
+const capabilityWords = ['next', 'clients', 'pings', 'more'] as const
 const overloadLevels = ['off', 'on', 'grow'] as const
 
-function refuse(line: string, expected: string): string {
+function syntaxError(line: string, expected: string): string {
   return `${quoteLine(line)} is not ${expected}`
 }
 
@@ -60,7 +60,8 @@ function refuse(line: string, expected: string): string {
  * log. The parser is strict because kids are not trusted: each status has exactly one valid form.
  */
 export function parseStatus(line: string): Status | string {
-  if (line.length >= MAX_LINE) return refuse(line, `a line of at most ${MAX_LINE} bytes`)
+  if (line.length >= MAX_LINE_BYTES)
+    return syntaxError(line, `a line of at most ${MAX_LINE_BYTES} bytes`)
   // The most frequent lines come first.
   if (line.startsWith('done ')) return parseChange(line, 'done', 0, 1)
   if (line.startsWith('accepted ')) return parseChange(line, 'accepted', 0, 0)
@@ -71,32 +72,32 @@ export function parseStatus(line: string): Status | string {
   if (line.startsWith('skip ')) return parseChange(line, 'skip', 0, 1)
   if (line.startsWith('label ')) return parseText(line, 'label')
   if (line.startsWith('idle ')) {
-    const slots = number(line, 5, MAX_COUNT)
-    const words = line.slice(end).split(' ')
-    const able = abilityWords.filter((word) => words.includes(word))
-    if (slots < 1 || line !== ['idle', slots, ...able].join(' ')) {
-      return refuse(line, '"idle SLOTS" with SLOTS at least 1')
+    const slots = readNumber(line, 5, MAX_COUNT)
+    const words = line.slice(fieldEnd).split(' ')
+    const capabilities = capabilityWords.filter((word) => words.includes(word))
+    if (slots < 1 || line !== ['idle', slots, ...capabilities].join(' ')) {
+      return syntaxError(line, '"idle SLOTS" with SLOTS at least 1')
     }
-    return { type: 'idle', slots, ...Object.fromEntries(able.map((word) => [word, true])) }
+    return { type: 'idle', slots, ...Object.fromEntries(capabilities.map((word) => [word, true])) }
   }
   if (line.startsWith('failed ')) {
-    const seq = number(line, 7, MAX_SEQ)
-    const count = seq >= 0 ? number(line, end + 1, MAX_COUNT) : -1
-    const code = count >= 0 ? line.slice(end + 1) : ''
-    if (!ERRNO.test(code)) return refuse(line, '"failed SEQ N ERRNO"')
+    const seq = readNumber(line, 7, MAX_SEQ)
+    const count = seq >= 0 ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
+    const code = count >= 0 ? line.slice(fieldEnd + 1) : ''
+    if (!ERRNO.test(code)) return syntaxError(line, '"failed SEQ N ERRNO"')
     return { type: 'failed', seq, count, code }
   }
   if (line.startsWith('leaving ')) {
-    const reason = text(line, 8)
-    if (reason === undefined) return refuse(line, '"leaving REASON" in printable ASCII')
+    const reason = readText(line, 8)
+    if (reason === undefined) return syntaxError(line, '"leaving REASON" in printable ASCII')
     return { type: 'leaving', reason }
   }
   if (line.startsWith('detach ')) return parseChange(line, 'detach', 0, 1)
   if (line.startsWith('ended ')) return parseCount(line, 'ended', 1)
   if (line.startsWith('detached ')) {
-    const id = number(line, 9, MAX_SEQ)
-    const status = id >= 0 ? text(line, end + 1) : undefined
-    if (status === undefined) return refuse(line, '"detached ID TEXT" in printable ASCII')
+    const id = readNumber(line, 9, MAX_SEQ)
+    const status = id >= 0 ? readText(line, fieldEnd + 1) : undefined
+    if (status === undefined) return syntaxError(line, '"detached ID TEXT" in printable ASCII')
     return { type: 'detached', id, text: status }
   }
   if (line.startsWith('client ')) return parseText(line, 'client')
@@ -105,51 +106,58 @@ export function parseStatus(line: string): Status | string {
   if (line.startsWith('abandoned ')) return parseCount(line, 'abandoned', 1)
   if (line.startsWith('overload ')) {
     const level = overloadLevels.find((word) => word === line.slice(9))
-    return level ? { type: 'overload', level } : refuse(line, '"overload" with off, on or grow')
+    return level
+      ? { type: 'overload', level }
+      : syntaxError(line, '"overload" with off, on or grow')
   }
   if (line.startsWith('queues ')) {
-    const listener = number(line, 7, MAX_COUNT)
-    if (listener >= 0 && end === line.length) return { type: 'queues', listener }
-    return refuse(line, '"queues LISTENER"')
+    const listener = readNumber(line, 7, MAX_COUNT)
+    if (listener >= 0 && fieldEnd === line.length) return { type: 'queues', listener }
+    return syntaxError(line, '"queues LISTENER"')
   }
   if (line === 'pong') return { type: 'pong' }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
-  return refuse(line, 'a valid protocol line')
+  return syntaxError(line, 'a valid protocol line')
 }
 
 /** The statuses of the form `WORD SEQ N`, which change the state of an order's connections. */
-type Change = 'accepted' | 'done' | 'cut' | 'skip' | 'park' | 'resume' | 'detach'
+type ConnectionChange = 'accepted' | 'done' | 'cut' | 'skip' | 'park' | 'resume' | 'detach'
 
 /**
  * Parses `WORD SEQ N`. Order 0 stands for parked connections, and is valid only in some of these
  * lines.
  */
-function parseChange(line: string, type: Change, leastSeq: 0 | 1, least: 0 | 1): Status | string {
-  const seq = number(line, type.length + 1, MAX_SEQ)
-  const count = seq >= leastSeq ? number(line, end + 1, MAX_COUNT) : -1
-  if (count >= least && end === line.length) return { type, seq, count }
-  const bounded = leastSeq === 1 ? 'SEQ and N' : 'N'
-  return refuse(line, `"${type} SEQ N"${least === 1 ? ` with ${bounded} at least 1` : ''}`)
+function parseChange(
+  line: string,
+  type: ConnectionChange,
+  minSeq: 0 | 1,
+  minCount: 0 | 1,
+): Status | string {
+  const seq = readNumber(line, type.length + 1, MAX_SEQ)
+  const count = seq >= minSeq ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
+  if (count >= minCount && fieldEnd === line.length) return { type, seq, count }
+  const bounded = minSeq === 1 ? 'SEQ and N' : 'N'
+  return syntaxError(line, `"${type} SEQ N"${minCount === 1 ? ` with ${bounded} at least 1` : ''}`)
 }
 
 /** Parses `WORD N`. */
 function parseCount(
   line: string,
   type: 'waiting' | 'ended' | 'reported' | 'queued' | 'abandoned',
-  least: 0 | 1,
+  minCount: 0 | 1,
 ): Status | string {
-  const count = number(line, type.length + 1, MAX_COUNT)
-  if (count >= least && end === line.length) return { type, count }
-  return refuse(line, `"${type} N"${least === 1 ? ' with N at least 1' : ''}`)
+  const count = readNumber(line, type.length + 1, MAX_COUNT)
+  if (count >= minCount && fieldEnd === line.length) return { type, count }
+  return syntaxError(line, `"${type} N"${minCount === 1 ? ' with N at least 1' : ''}`)
 }
 
 /** Parses `WORD SEQ TEXT`. */
 function parseText(line: string, type: 'label' | 'client'): Status | string {
-  const seq = number(line, type.length + 1, MAX_SEQ)
-  const said = seq >= 0 ? text(line, end + 1) : undefined
-  if (said === undefined) return refuse(line, `"${type} SEQ TEXT" in printable ASCII`)
-  return { type, seq, text: said }
+  const seq = readNumber(line, type.length + 1, MAX_SEQ)
+  const freeText = seq >= 0 ? readText(line, fieldEnd + 1) : undefined
+  if (freeText === undefined) return syntaxError(line, `"${type} SEQ TEXT" in printable ASCII`)
+  return { type, seq, text: freeText }
 }
 
 /**
@@ -175,27 +183,27 @@ export function formatStatus(status: Status): string {
     case 'park':
     case 'resume':
     case 'detach': {
-      const least = status.type === 'accepted' ? 0 : 1
-      return `${status.type} ${check(status.seq, 0, MAX_SEQ)} ${check(status.count, least, MAX_COUNT)}\n`
+      const minCount = status.type === 'accepted' ? 0 : 1
+      return `${status.type} ${checkRange(status.seq, 0, MAX_SEQ)} ${checkRange(status.count, minCount, MAX_COUNT)}\n`
     }
     case 'failed': {
       const code = ERRNO.test(status.code) ? status.code : 'EUNKNOWN'
-      return `failed ${check(status.seq, 0, MAX_SEQ)} ${check(status.count, 0, MAX_COUNT)} ${code}\n`
+      return `failed ${checkRange(status.seq, 0, MAX_SEQ)} ${checkRange(status.count, 0, MAX_COUNT)} ${code}\n`
     }
     case 'waiting':
     case 'reported':
     case 'queued':
-      return `${status.type} ${check(status.count, 0, MAX_COUNT)}\n`
+      return `${status.type} ${checkRange(status.count, 0, MAX_COUNT)}\n`
     case 'ended':
     case 'abandoned':
-      return `${status.type} ${check(status.count, 1, MAX_COUNT)}\n`
+      return `${status.type} ${checkRange(status.count, 1, MAX_COUNT)}\n`
     case 'overload':
       return `overload ${status.level}\n`
     case 'queues':
-      return `queues ${check(status.listener, 0, MAX_COUNT)}\n`
+      return `queues ${checkRange(status.listener, 0, MAX_COUNT)}\n`
     case 'idle': {
-      const able = abilityWords.filter((word) => status[word] === true)
-      return `${['idle', check(status.slots, 1, MAX_COUNT), ...able].join(' ')}\n`
+      const capabilities = capabilityWords.filter((word) => status[word] === true)
+      return `${['idle', checkRange(status.slots, 1, MAX_COUNT), ...capabilities].join(' ')}\n`
     }
     case 'leaving':
       return formatText('leaving', status.reason)
@@ -205,15 +213,15 @@ export function formatStatus(status: Status): string {
       return `shutdown ${status.graceful ? 'graceful' : 'now'}\n`
     case 'label':
     case 'client':
-      return formatText(`${status.type} ${check(status.seq, 0, MAX_SEQ)}`, status.text)
+      return formatText(`${status.type} ${checkRange(status.seq, 0, MAX_SEQ)}`, status.text)
     case 'detached':
-      return formatText(`detached ${check(status.id, 0, MAX_SEQ)}`, status.text)
+      return formatText(`detached ${checkRange(status.id, 0, MAX_SEQ)}`, status.text)
     default:
       return status satisfies never
   }
 }
 
 /** Appends free text, truncated to the space that is left in the line. */
-function formatText(head: string, free: string): string {
-  return `${head} ${fit(free, MAX_LINE - head.length - 2)}\n`
+function formatText(head: string, freeText: string): string {
+  return `${head} ${fitText(freeText, MAX_LINE_BYTES - head.length - 2)}\n`
 }

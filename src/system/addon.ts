@@ -1,6 +1,6 @@
 /** Loads a native addon: preforkd's own (binding.ts) or the lab's. */
 
-import { PreforkdError, UsageError } from '../errors.js'
+import { PreforkdError, UsageError } from '../common/errors.js'
 import { nativeFailure, nativeFile } from './native-files.js'
 
 /**

@@ -13,39 +13,39 @@ import { Watch } from './watch.js'
  * An Alarm that is set keeps the process alive. Close it when done.
  */
 export class Alarm {
-  readonly #onTime: () => void
+  readonly #callback: () => void
   /** Watches the timerfd, if the system has one. */
   readonly #watch: Watch | undefined
   #timeout: NodeJS.Timeout | undefined
   /** The deadline; Infinity while stopped. */
-  #at = Number.POSITIVE_INFINITY
+  #deadline = Number.POSITIVE_INFINITY
   #closed = false
 
   /**
    * Calls `callback` once for each deadline that is reached.
    * @throws SystemError (EMFILE)
    */
-  constructor(onTime: () => void) {
-    this.#onTime = onTime
+  constructor(callback: () => void) {
+    this.#callback = callback
     const fd = binding.timerOpen()
     if (fd < 0 && errnoName(fd) === 'ENOTSUP') return
     orThrow(fd, 'opening a timer')
-    this.#watch = new Watch(fd, () => this.#ring(fd))
+    this.#watch = new Watch(fd, () => this.#onReadable(fd))
   }
 
   /**
    * Replaces the deadline, given on the `performance.now()` clock. One in the past fires in the
    * next event loop turn. Infinity stops the alarm.
    */
-  set(at: number): void {
-    if (at === this.#at) return
-    this.#at = at
-    const isSet = at !== Number.POSITIVE_INFINITY
-    const milliseconds = Math.min(at - performance.now(), longest)
+  set(deadline: number): void {
+    if (deadline === this.#deadline) return
+    this.#deadline = deadline
+    const isSet = deadline !== Number.POSITIVE_INFINITY
+    const milliseconds = Math.min(deadline - performance.now(), maxDelayMs)
     if (this.#watch === undefined) {
       clearTimeout(this.#timeout)
       if (!isSet) return
-      this.#timeout = setTimeout(() => this.#come(), Math.max(1, Math.ceil(milliseconds)))
+      this.#timeout = setTimeout(() => this.#fire(), Math.max(1, Math.ceil(milliseconds)))
       return
     }
     // 0 disarms the timerfd.
@@ -62,22 +62,22 @@ export class Alarm {
     this.#watch?.close()
     if (this.#watch !== undefined && !this.#closed) close(this.#watch.fd)
     this.#closed = true
-    this.#at = Number.POSITIVE_INFINITY
+    this.#deadline = Number.POSITIVE_INFINITY
   }
 
-  #ring(fd: number): void {
+  #onReadable(fd: number): void {
     // If the alarm was set again after it expired, there is nothing to read.
-    if (read(fd, expirations) > 0 && this.#at !== Number.POSITIVE_INFINITY) this.#come()
+    if (read(fd, expirations) > 0 && this.#deadline !== Number.POSITIVE_INFINITY) this.#fire()
   }
 
-  #come(): void {
-    this.#at = Number.POSITIVE_INFINITY
-    this.#onTime()
+  #fire(): void {
+    this.#deadline = Number.POSITIVE_INFINITY
+    this.#callback()
   }
 }
 
 /** One year. For a later deadline, the alarm is set again when this expires. */
-const longest = 31_536_000_000
+const maxDelayMs = 31_536_000_000
 
 /** Receives the timerfd's expiration count, which is unused but must be read. */
 const expirations = Buffer.alloc(8)

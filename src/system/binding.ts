@@ -61,7 +61,9 @@ export interface Binding {
   listen(fd: number, backlog: number): Result
   getSocketName(fd: number): SocketName | Result
   getPeerName(fd: number): SocketName | Result
-  /** [pid, uid, gid] of the client of a Unix socket. The pid is 0 if the system does not report it. */
+  /**
+   * [pid, uid, gid] of the client of a Unix socket. The pid is 0 if the system does not report it.
+   */
   getPeerCredentials(fd: number): [number, number, number] | Result
   /**
    * Returns the new descriptor, close-on-exec and non-blocking. -EAGAIN (empty backlog),
@@ -89,9 +91,15 @@ export interface Binding {
   memoryFile(): Result
   /** Makes a memfd immutable for every process that has it open. Linux only. */
   seal(fd: number): Result
-  /** A part of a file as memory that is the file, until the process ends. `offset` is a multiple of the page size. */
+  /**
+   * A part of a file as memory that is the file, until the process ends. `offset` is a multiple of
+   * the page size.
+   */
   map(fd: number, size: number, offset: number): ArrayBuffer | Result
-  /** Returns the number of bytes, 0 at the end of file. -EAGAIN if a non-blocking descriptor has nothing to read. */
+  /**
+   * Returns the number of bytes, 0 at the end of file. -EAGAIN if a non-blocking descriptor has
+   * nothing to read.
+   */
   read(fd: number, buffer: Uint8Array): Result
   /**
    * Writes the buffer, or its first `length` bytes. Returns the number written, which may be fewer.
@@ -105,23 +113,26 @@ export interface Binding {
   close(fd: number): Result
   /** Takes an exclusive flock, without waiting. */
   lock(fd: number): Result
-  /** Locks the whole file for writing (1) or reading (0), without waiting. Closing the descriptor releases the lock. */
+  /**
+   * Locks the whole file for writing (1) or reading (0), without waiting. Closing the descriptor
+   * releases the lock.
+   */
   lockRecord(fd: number, forWriting: 0 | 1): Result
   getStatusFlags(fd: number): Result
   setStatusFlags(fd: number, flags: number): Result
   setCloseOnExec(fd: number): Result
   keepOnExec(fd: number): Result
   /** Copies a descriptor, close-on-exec, to the lowest free number that is at least `minFd`. */
-  duplicate(fd: number, least: number): Result
+  duplicate(fd: number, minFd: number): Result
   /** Closes `fd` and makes it a close-on-exec copy of `source`. */
-  replace(fd: number, by: number): Result
+  replace(fd: number, source: number): Result
   /** Linux only. */
   parentDeathSignal(signal: number): Result
   /** Linux only. */
   forbidDump(): Result
   exitAtOnce(code: number): never
   /** Calls execve with NUL-terminated strings. Returns only on failure. */
-  execute(program: Buffer, words: Buffer, variables: Buffer): Result
+  execute(program: Buffer, argv: Buffer, variables: Buffer): Result
   /** The soft RLIMIT_NOFILE, which kids inherit; 2^31 - 1 if it is unlimited. */
   descriptorLimit(): number
   /** The memory page size in bytes: nearly always 4 KiB, but 16 or 64 KiB on some ARM systems. */
@@ -138,8 +149,8 @@ export interface Binding {
    */
   waitFor(type: 0 | 1 | 3, id: number, reap: 0 | 1): [number, number, number] | Result
   /**
-   * From now on this signal opens the inspector of Node.js, if the process `sender` sends it. -ENOENT if Node.js would
-   * not open it at SIGUSR1. Linux only.
+   * From now on this signal opens the inspector of Node.js, if the process `sender` sends it.
+   * -ENOENT if Node.js would not open it at SIGUSR1. Linux only.
    */
   inspectAt(signal: number, sender: number): Result
   ignoreSignal(signal: number): Result
@@ -178,10 +189,10 @@ export function ensureLoaded(): void {
  * Returns the call's result, or `fallback` if the addon did not load. Commands that start no server
  * work without it.
  */
-export function orWithout<Value>(call: () => Value, otherwise: Value): Value {
+export function withAddonFallback<Value>(call: () => Value, fallback: Value): Value {
   try {
     return call()
   } catch {
-    return otherwise
+    return fallback
   }
 }

@@ -5,13 +5,15 @@
 
 import { isIPv6 } from 'node:net'
 import { binding } from './binding.js'
-import { errnoName, negated, orThrow } from './errno.js'
+import { errnoName, negatedErrno, orThrow } from './errno.js'
 import { hasGivenUp } from './tcp-info.js'
 
-const EAGAIN = negated('EAGAIN')
-const EINTR = negated('EINTR')
+const EAGAIN = negatedErrno('EAGAIN')
+const EINTR = negatedErrno('EINTR')
 
-/** Both ends of a pipe, close-on-exec and blocking. The code that opened the pipe must close both. */
+/**
+ * Both ends of a pipe, close-on-exec and blocking. The code that opened the pipe must close both.
+ */
 export type Pipe = ReturnType<typeof openPipe>
 
 /** Opens a pipe. @throws SystemError (EMFILE, ENFILE) */
@@ -56,8 +58,8 @@ export function openMemoryFile(): number | undefined {
 }
 
 /**
- * A part of a file, as memory. What is written to it is in the file at once, also if the process dies. Returns undefined if
- * the system refuses.
+ * A part of a file, as memory. What is written to it is in the file at once, also if the process
+ * dies. Returns undefined if the system refuses.
  */
 export function mapFile(fd: number, size: number, offset = 0): ArrayBuffer | undefined {
   const memory = binding.map(fd, size, offset)
@@ -68,7 +70,7 @@ export function mapFile(fd: number, size: number, offset = 0): ArrayBuffer | und
 export const { accept, poll, read, shutdownWrite, write, writeText } = binding
 
 /** Whether a read that returned no data should be retried. If not, it hit EOF or a real error. */
-export function mayGiveMore(result: number): boolean {
+export function shouldRetryRead(result: number): boolean {
   return result === EAGAIN || result === EINTR
 }
 
@@ -81,7 +83,7 @@ export function peek(fd: number, buffer: Uint8Array): number {
 }
 
 /** PIPE_BUF: writes up to this size are atomic (pipe(7)). */
-export const wholeWrite = 4_096
+export const maxAtomicWriteBytes = 4_096
 
 /**
  * Starts a non-blocking connect to a numeric address. Returns the descriptor or a negated errno.
@@ -119,13 +121,13 @@ export function closeAccepted(fd: number): void {
  * timeout, or `interrupted` by a signal. Only for kids that block on purpose.
  * @throws SystemError
  */
-export function waitUntil(
+export function waitForDescriptor(
   fd: number,
-  what: 'readable' | 'writable',
-  milliseconds: number,
+  direction: 'readable' | 'writable',
+  timeoutMs: number,
 ): 'ready' | 'late' | 'interrupted' {
-  const events = what === 'readable' ? binding.POLLIN : binding.POLLOUT
-  const result = binding.pollFor(fd, events, milliseconds)
+  const events = direction === 'readable' ? binding.POLLIN : binding.POLLOUT
+  const result = binding.pollFor(fd, events, timeoutMs)
   if (result < 0 && errnoName(result) === 'EINTR') return 'interrupted'
   return orThrow(result, 'waiting for a descriptor', `descriptor ${fd}`) === 0 ? 'late' : 'ready'
 }
@@ -135,7 +137,7 @@ export function isReadable(fd: number): boolean {
   return binding.pollIn(fd) > 0
 }
 
-export type ConnectionEnd = 'open' | 'ended' | 'gone'
+export type PeerState = 'open' | 'ended' | 'gone'
 
 /**
  * Polls the state of a connection whose write side is open, even if it has no reader.
@@ -146,7 +148,7 @@ export type ConnectionEnd = 'open' | 'ended' | 'gone'
  *
  * Never blocks or throws.
  */
-export function pollEnd(fd: number): ConnectionEnd {
+export function pollPeerState(fd: number): PeerState {
   const events = binding.pollIn(fd)
   if (events <= 0) return 'open'
   if ((events & (binding.POLLERR | binding.POLLHUP)) !== 0) return 'gone'
@@ -159,11 +161,11 @@ export function pollEnd(fd: number): ConnectionEnd {
  * `hasGivenUp`). False if the system cannot tell. Call it before sending anything. Never blocks or
  * throws.
  */
-export function clientIsGone(fd: number, endCounts: boolean): boolean {
+export function isClientGone(fd: number, countsClose: boolean): boolean {
   const events = binding.pollIn(fd)
   if (events <= 0) return false
   if ((events & binding.POLLERR) !== 0) return true
-  if (!endCounts) return false
+  if (!countsClose) return false
   if ((events & binding.POLLHUP) !== 0) return true
   return (events & binding.POLLRDHUP) !== 0 && hasGivenUp(fd)
 }
@@ -179,14 +181,15 @@ export function close(fd: number): void {
 }
 
 /**
- * Sets or clears O_NONBLOCK. The flag belongs to the open file description, so it changes for every process that shares it.
+ * Sets or clears O_NONBLOCK. The flag belongs to the open file description, so it changes for every
+ * process that shares it.
  * @throws SystemError
  */
 export function setNonBlocking(fd: number, on: boolean): void {
   const flags = orThrow(binding.getStatusFlags(fd), 'reading descriptor flags', `descriptor ${fd}`)
-  const wanted = on ? flags | binding.O_NONBLOCK : flags & ~binding.O_NONBLOCK
-  if (wanted === flags) return
-  orThrow(binding.setStatusFlags(fd, wanted), 'setting descriptor flags', `descriptor ${fd}`)
+  const newFlags = on ? flags | binding.O_NONBLOCK : flags & ~binding.O_NONBLOCK
+  if (newFlags === flags) return
+  orThrow(binding.setStatusFlags(fd, newFlags), 'setting descriptor flags', `descriptor ${fd}`)
 }
 
 /** Whether O_NONBLOCK is set. @throws SystemError */

@@ -1,7 +1,7 @@
 /** Converts the addon's negated errnos to names and errors. */
 
 import { constants } from 'node:os'
-import { SystemError } from '../errors.js'
+import { SystemError } from '../common/errors.js'
 
 // If two names share a number, such as EAGAIN and EWOULDBLOCK, keep the first, which is the common
 // one.
@@ -10,13 +10,16 @@ for (const [name, number] of Object.entries(constants.errno)) {
   if (!names.has(number)) names.set(number, name)
 }
 
-/** The name of a negated errno, such as 'EAGAIN' for -11; 'errno 9999' if the system has no name for it. */
+/**
+ * The name of a negated errno, such as 'EAGAIN' for -11; 'errno 9999' if the system has no name for
+ * it.
+ */
 export function errnoName(result: number): string {
   return names.get(-result) ?? `errno ${-result}`
 }
 
 /** The negated errno for a name, so that hot paths can compare numbers. */
-export function negated(name: keyof typeof constants.errno): number {
+export function negatedErrno(name: keyof typeof constants.errno): number {
   return -constants.errno[name]
 }
 

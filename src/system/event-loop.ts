@@ -53,16 +53,16 @@ export class EventLoopRecorder {
  * yet.
  */
 export function readEventLoopRecord(bytes: Buffer): EventLoopRecord | undefined {
-  const number = (at: number) => {
+  const readNumber = (at: number) => {
     const value = bytes.readDoubleLE(8 * at)
     return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : 0
   }
-  const busy = number(index.busy)
-  const busySince = number(index.busySince)
+  const busy = readNumber(index.busy)
+  const busySince = readNumber(index.busySince)
   if (busy === 0 && busySince === 0) return undefined
   const longest = Array.from({ length: recordedSeconds }, (_, at) => ({
-    second: number(index.longest + 2 * at),
-    turn: number(index.longest + 2 * at + 1),
+    second: readNumber(index.longest + 2 * at),
+    turn: readNumber(index.longest + 2 * at + 1),
   }))
   return { busy, busySince, longest }
 }

@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { SystemError, UsageError } from '../errors.js'
-import { packageFolder } from '../package.js'
+import { SystemError, UsageError } from '../common/errors.js'
+import { packageFolder } from '../common/package.js'
 
 const machine = `${process.platform}-${process.arch}`
 
@@ -14,7 +14,7 @@ const machine = `${process.platform}-${process.arch}`
 const [, program] = /^file:\/\/\/proc\/self\/fd\/(\d+)$/.exec(import.meta.url) ?? []
 /** The descriptor from which this bundle was loaded; undefined if it was loaded by path. */
 export const programFd = program === undefined ? undefined : Number(program)
-const behindProgram = ['preforkd.node', 'launch']
+const filesAfterProgram = ['preforkd.node', 'launch']
 
 /**
  * The warning for systems other than Linux. It is logged at startup, because there is no install
@@ -33,7 +33,7 @@ export function nativeFile(name: string, folder?: string): string {
     throw new UsageError('preforkd does not run on Windows; use WSL')
   }
   if (programFd !== undefined) {
-    return `/proc/self/fd/${programFd + 1 + behindProgram.indexOf(name)}`
+    return `/proc/self/fd/${programFd + 1 + filesAfterProgram.indexOf(name)}`
   }
   const home = folder ?? packageFolder()
   const built = join(home, 'src/native/build/Release', name)
@@ -44,7 +44,7 @@ export function nativeFile(name: string, folder?: string): string {
 }
 
 /** dlopen's errors for a file system that is mounted with noexec. */
-const noExec = /failed to map segment|Operation not permitted/
+const noExecPattern = /failed to map segment|Operation not permitted/
 
 /**
  * Creates the error for native code that is missing or does not load. Its rebuild command works
@@ -52,7 +52,7 @@ const noExec = /failed to map segment|Operation not permitted/
  */
 export function nativeFailure(code: string, cause: unknown, folder = packageFolder()): SystemError {
   const sources = join(folder, 'src/native')
-  const remedy = noExec.test(String((cause as Error | undefined)?.message))
+  const remedy = noExecPattern.test(String((cause as Error | undefined)?.message))
     ? 'its file system is mounted with noexec: install preforkd elsewhere'
     : existsSync(sources)
       ? `build it with \`npx --yes node-gyp rebuild -C ${sources}\`, which needs a C compiler, make and python3`

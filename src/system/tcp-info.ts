@@ -1,7 +1,7 @@
 /** Reads a connection's TCP_INFO. Linux only. Nothing here blocks or throws. */
 
 import { binding } from './binding.js'
-import { negated } from './errno.js'
+import { negatedErrno } from './errno.js'
 
 /** `struct tcp_info` as 32-bit words. Linux only ever appends fields. */
 const words = new Uint32Array(38)
@@ -19,7 +19,7 @@ function tcpInfo(fd: number) {
     received: words[13] as number,
     acknowledged: words[14] as number,
     /** tcpi_min_rtt, in microseconds. The smoothed RTT would include delayed ACKs. */
-    shortestRoundTrip: words[37] as number,
+    minRttUs: words[37] as number,
   }
 }
 
@@ -30,16 +30,16 @@ export function tcpAges(fd: number): { sent: number; received: number } {
 }
 
 /** A shorter round trip means the same data center; a browser is further away. */
-const nearIs = 3_000
+const maxLocalRttUs = 3_000
 
 /**
  * Whether the peer is on this machine or the local network, like a reverse proxy. False if unknown.
  */
-export function isNear(fd: number): boolean {
+export function isLocalPeer(fd: number): boolean {
   const info = tcpInfo(fd)
   // A Unix socket is always local.
-  if (typeof info === 'number') return info === negated('EOPNOTSUPP')
-  return info.shortestRoundTrip < nearIs
+  if (typeof info === 'number') return info === negatedErrno('EOPNOTSUPP')
+  return info.minRttUs < maxLocalRttUs
 }
 
 /**
@@ -47,7 +47,7 @@ export function isNear(fd: number): boolean {
  * its request is still waiting; if that FIN is lost once, it arrives 200 ms and a few round trips
  * later.
  */
-const givesUpAfter = 220
+const giveUpAfterMs = 220
 
 /**
  * Whether a client that has half-closed has given up. Call it before sending anything. False if
@@ -57,6 +57,6 @@ export function hasGivenUp(fd: number): boolean {
   const info = tcpInfo(fd)
   if (typeof info === 'number') return false
   // The FIN carries an ACK, and no other ACK follows until we send data.
-  const silence = info.received - info.acknowledged
-  return silence - (3 * info.shortestRoundTrip) / 1_000 > givesUpAfter
+  const finDelayMs = info.received - info.acknowledged
+  return finDelayMs - (3 * info.minRttUs) / 1_000 > giveUpAfterMs
 }

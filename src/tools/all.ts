@@ -7,6 +7,6 @@ import '../features/options.js'
 
 export { runConform } from './conform/command.js'
 export { runHerd } from './herd/command.js'
-export { runShowing } from './herd/showing.js'
+export { runViewCommand } from './herd/view-commands.js'
 export { runMigrate } from './migrate/command.js'
 export { runSimulate } from './simulate/command.js'

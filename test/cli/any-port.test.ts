@@ -3,18 +3,18 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { bodyOf } from '../clients/http.js'
-import { shortDirectory } from '../harness/places.js'
-import { fixture, freePorts, Run } from '../harness/run.js'
-import { command, Started } from '../harness/started.js'
+import { fetchBody } from '../clients/http.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { CliRun, fixture, freePorts } from '../harness/run.js'
+import { cliPath, TestProcess } from '../harness/test-process.js'
 
 /** A server of two kids, whose program runs in this mode. */
 async function start(t: Test, mode: string) {
-  const modeFile = join(shortDirectory(t), 'mode')
+  const modeFile = join(shortTempDirectory(t), 'mode')
   writeFileSync(modeFile, mode)
   const port = await freePorts()
   const env = { PORT: `${port}`, MODE_FILE: modeFile }
-  const run = new Run(t, ['--kids', '2', fixture('listening/any-port.cjs')], { env })
+  const run = new CliRun(t, ['--kids', '2', fixture('listening/any-port.cjs')], { env })
   let { pid } = await run.ready()
   let reloads = 0
   return {
@@ -44,7 +44,7 @@ test('listen(0): all kids share one port, which survives a reload and an upgrade
   await server.upgrade()
   const [port = 0, ...others] = await server.portsOf('public', 6)
   t.strictSame(others, new Array(5).fill(port))
-  t.equal(await bodyOf(port, '/'), 'public')
+  t.equal(await fetchBody(port, '/'), 'public')
 })
 
 test('listen(0): a private server of a new release does not get the public port', async (t) => {
@@ -52,8 +52,8 @@ test('listen(0): a private server of a new release does not get the public port'
   await server.reload('private')
   const [port = 0] = await server.portsOf('private', 2)
   t.not(port, server.port)
-  t.equal(await bodyOf(port, '/'), 'private')
-  t.equal(await bodyOf(server.port, '/'), 'public')
+  t.equal(await fetchBody(port, '/'), 'private')
+  t.equal(await fetchBody(server.port, '/'), 'public')
   await server.run.stop(t)
 })
 
@@ -71,7 +71,7 @@ test('listen(0): a program can listen on the port that it has found', async (t) 
   await server.run.logged(/^has the found port/, 2)
   t.strictSame(server.run.lines(/^has the found/), new Array(2).fill('has the found port: true'))
   const [port = 0] = await server.portsOf('public', 2)
-  t.equal(await bodyOf(port, '/'), 'public')
+  t.equal(await fetchBody(port, '/'), 'public')
   await server.run.stop(t)
 })
 
@@ -86,8 +86,8 @@ test('listen(0): a kid that has found the public port in use gets that port', as
 async function startWithLimit(t: Test, limit: number, count: number, kids: number) {
   const port = await freePorts()
   const limited = ['sh', '-c', `ulimit -n ${limit} && exec "$@"`, 'sh', process.execPath]
-  const words = [...limited, command, '--kids', `${kids}`, fixture('listening/many-ports.cjs')]
-  const run = new Started(words, { env: { PORT: `${port}`, COUNT: `${count}` } })
+  const words = [...limited, cliPath, '--kids', `${kids}`, fixture('listening/many-ports.cjs')]
+  const run = new TestProcess(words, { env: { PORT: `${port}`, COUNT: `${count}` } })
   t.teardown(() => run.killAll())
   return run
 }
@@ -96,7 +96,7 @@ test('two kids share 32 listeners under a limit of 1024 descriptors', async (t) 
   const run = await startWithLimit(t, 1_024, 32, 2)
   const { addresses, kids } = await run.ready()
   t.strictSame([addresses.length, kids], [32, 2])
-  t.equal(await bodyOf(addresses[31] as string, '/'), '32')
+  t.equal(await fetchBody(addresses[31] as string, '/'), '32')
   t.strictSame(run.lines(/only this kid|EADDRINUSE/), [])
 })
 

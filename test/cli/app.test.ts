@@ -1,25 +1,25 @@
 /**
  * `preforkd server.js` serves a program that listens by itself or exports an app. Errors are in
- * refusals.test.ts.
+ * startup-errors.test.ts.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { ask } from '../clients/http.js'
+import { sendRequest } from '../clients/http.js'
 import { Client } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { fixture, freePorts, Run } from '../harness/run.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { CliRun, fixture, freePorts } from '../harness/run.js'
 
 /** A raw request, because one of the programs does not speak HTTP. */
 const request = { send: 'GET / HTTP/1.0\r\n\r\n' }
-const listens =
+const listeningSource =
   "require('node:http').createServer((q, s) => s.end('by itself')).listen(Number(process.env.PORT))"
 
 /** Program sources by file name. Those that do not call listen export an app or a handler. */
 const programs: Readonly<Record<string, string>> = {
-  'server.js': listens,
-  'folder/index.js': listens,
+  'server.js': listeningSource,
+  'folder/index.js': listeningSource,
   'app.mjs': "export default (req, res) => res.end('exported')",
   'fetch.cjs':
     "exports.fetch = () => {}; exports.listen = () => {}; exports.callback = () => (q, s) => s.end('exported')",
@@ -33,7 +33,7 @@ const programs: Readonly<Record<string, string>> = {
 }
 
 test('app: a program gets the addresses that it opens, its arguments and its child processes', async (t) => {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   mkdirSync(join(directory, 'folder'))
   for (const [name, text] of Object.entries(programs)) writeFileSync(join(directory, name), text)
   const port = `${await freePorts()}`
@@ -42,25 +42,25 @@ test('app: a program gets the addresses that it opens, its arguments and its chi
     [`[::]:${port}`],
     [`127.0.0.1:${port}`, `[::1]:${port}`],
   ]
-  const at = (name: string) => join(directory, name)
+  const pathTo = (name: string) => join(directory, name)
   for (const [args, addresses, answer] of [
     [[fixture('listening/forks.cjs'), '--kids', 'x'], local, /true 0 --kids,x$/],
     [[fixture('listening/asks-first.cjs')], local, /hello back$/],
     [[fixture('listening/localhost.js')], both, /served$/],
     [['--listen', port, fixture('listening/localhost.js')], both, /served$/],
     // The program is resolved the way node resolves it.
-    [[at('server')], all, /by itself$/],
-    [[at('folder')], all, /by itself$/],
-    [[at('late.mjs')], all, /by itself$/],
-    [[at('caught.mjs')], all, /by itself$/],
+    [[pathTo('server')], all, /by itself$/],
+    [[pathTo('folder')], all, /by itself$/],
+    [[pathTo('late.mjs')], all, /by itself$/],
+    [[pathTo('caught.mjs')], all, /by itself$/],
     ...['app.mjs', 'fetch.cjs', 'polka.cjs', 'tcp.cjs'].map(
-      (name) => [[at(name)], all, /exported$/] as const,
+      (name) => [[pathTo(name)], all, /exported$/] as const,
     ),
     ...['polka.cjs', 'tcp.cjs'].map(
-      (name) => [['--listen', port, at(name)], both, /exported$/] as const,
+      (name) => [['--listen', port, pathTo(name)], both, /exported$/] as const,
     ),
   ] as const) {
-    const run = new Run(t, ['--kids', '1', ...args], { env: { PORT: port } })
+    const run = new CliRun(t, ['--kids', '1', ...args], { env: { PORT: port } })
     t.same([...(await run.ready()).addresses].sort(), addresses, args.join(' '))
     for (const address of addresses)
       t.match((await new Client(address, request).outcome).text, answer, address)
@@ -75,10 +75,10 @@ test('app: a program that ignores SIGTERM or loops forever is stopped within sto
   const port = `${await freePorts()}`
   for (const path of ['/', '/busy']) {
     const args = ['--kids', '1', '--stop-timeout', '500ms', fixture('listening/stubborn.cjs')]
-    const run = new Run(t, args, { env: { PORT: port } })
+    const run = new CliRun(t, args, { env: { PORT: port } })
     const { addresses } = await run.ready()
     t.strictSame(addresses, [`127.0.0.1:${port}`], 'an address that it only probed is not listed')
-    const answer = ask(run, path)
+    const answer = sendRequest(run, path)
     if (path === '/') t.match((await answer).text, /served$/)
     else await run.logged(/^busy for ever$/)
     await run.stop(t)

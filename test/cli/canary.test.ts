@@ -1,10 +1,10 @@
 /** `preforkd reload --canary`, and every way in which a canary ends. */
 
 import { type Test, test } from 'tap'
-import { ask } from '../clients/http.js'
+import { sendRequest } from '../clients/http.js'
 import { Traffic } from '../clients/traffic.js'
-import { until } from '../harness/processes.js'
-import { checkRefuses, freePorts, printed, Run } from '../harness/run.js'
+import { waitUntil } from '../harness/processes.js'
+import { assertCheckFails, CliRun, freePorts, runForStdout } from '../harness/run.js'
 import { Site } from './releases.js'
 
 /** A release that responds with its name and instance number. Every `nth` request fails. */
@@ -23,8 +23,8 @@ async function start(t: Test, flags: readonly string[] = []) {
   const control = ['--control', site.path('control')]
   const canary = async (name: string, nth = 0, duration = '10m') => {
     site.link(name, release(name, nth))
-    const command = new Run(t, ['reload', '--canary', duration, ...control])
-    await until(async () => Boolean((await site.status()).canary?.since), 'the canary')
+    const command = new CliRun(t, ['reload', '--canary', duration, ...control])
+    await waitUntil(async () => Boolean((await site.status()).canary?.since), 'the canary')
     return command
   }
   const kids = async () =>
@@ -42,18 +42,21 @@ test('canary: is shown next to the old release, outlives its command, and can be
   t.teardown(() => traffic.stop())
   await traffic.next()
   const command = await canary('two')
-  await until(
+  await waitUntil(
     () => /canary: generation 2 has run for .* left; 0 of/.test(command.stdout),
     'progress',
   )
   command.signal('SIGINT')
   await command.ended
-  await until(
+  await waitUntil(
     async () => ((await site.status()).canary?.new.rssPerKid ?? 0) > 0,
     "the canary's memory to be sampled",
   )
-  await until(() => traffic.texts.includes('two/2'), 'a keep-alive connection to reach the canary')
-  await until(
+  await waitUntil(
+    () => traffic.texts.includes('two/2'),
+    'a keep-alive connection to reach the canary',
+  )
+  await waitUntil(
     () => traffic.texts.at(-1)?.startsWith('one') === true,
     'traffic to reach the old kids again',
   )
@@ -62,14 +65,14 @@ test('canary: is shown next to the old release, outlives its command, and can be
   t.match(status, /^canary +generation 2 has run for \d+s, \d+m left; .*two$/m)
   t.match(status, /^ +new +2 +1 +\d+ +0% +0 +[\d.]+ ms +[\d.]+ ms +[\d.]+[KM]$/im)
   t.match(status, /^ +old +1 +2 +\d+ +0% +0 /m)
-  const { text: metrics } = await ask(port, '/metrics')
+  const { text: metrics } = await sendRequest(port, '/metrics')
   t.match(metrics, /^preforkd_canary_requests_total\{release="new"\} [1-9]/m)
   t.match(metrics, /^preforkd_canary_response_p99_seconds\{release="old"\} /m)
-  const { text: forStrangers } = await ask(port, '/status')
-  t.match(JSON.parse(forStrangers).canary, { new: { generation: 2 }, old: { generation: 1 } })
-  t.notMatch(forStrangers, site.root)
+  const { text: publicStatus } = await sendRequest(port, '/status')
+  t.match(JSON.parse(publicStatus).canary, { new: { generation: 2 }, old: { generation: 1 } })
+  t.notMatch(publicStatus, site.root)
 
-  t.match(await printed(t, ['promote', ...control]), /^promoted/)
+  t.match(await runForStdout(t, ['promote', ...control]), /^promoted/)
   t.same(await kids(), ['2/0', '2/1'])
   t.match(await site.ctl('promote'), /^1: nothing to promote/)
   await traffic.stop()
@@ -104,25 +107,25 @@ test('canary: the option applies to SIGHUP, and the reload completes when its ti
 
 test('canary: a rollback, a new reload and a stop each abort it immediately', async (t) => {
   const { site, run, canary, kids } = await start(t)
-  const isEnded = async (command: Run, why: RegExp) => {
+  const assertAborted = async (command: CliRun, reason: RegExp) => {
     t.equal(await command.end(t), 1)
-    t.match(command.stderr, why)
+    t.match(command.stderr, reason)
   }
   const two = await canary('two')
   t.match(await site.ctl('rollback'), /^ended the canary, and kept .*one; .* still points to .*two/)
-  await isEnded(two, /because a rollback was requested/)
+  await assertAborted(two, /because a rollback was requested/)
   t.same(await kids(), ['1/0', '1/1'])
 
   const three = await canary('three')
   site.link('hotfix', release('hotfix'))
   t.match(await site.ctl('reload'), /^reloaded/)
-  await isEnded(three, /because another reload or an upgrade was requested/)
+  await assertAborted(three, /because another reload or an upgrade was requested/)
   t.same(await kids(), ['4/0', '4/1'])
   t.match(await site.status(), { release: { previous: site.path('one') } })
 
   const five = await canary('five')
   await run.stop(t)
-  await isEnded(five, /the server (is stopping|has stopped)/)
+  await assertAborted(five, /the server (is stopping|has stopped)/)
 })
 
 test('canary: an upgrade aborts it immediately', async (t) => {
@@ -136,19 +139,19 @@ test('canary: an upgrade aborts it immediately', async (t) => {
 
 test('canary: is rejected if two releases cannot share the traffic', async (t) => {
   const { site, run, control } = await start(t, ['--reload-step', 'all'])
-  for (const [flags, code, sentence] of [
+  for (const [flags, code, message] of [
     [['reload', '--canary', '1m'], 1, /canary is not possible: with reloadStep "all"/],
     [['reload', '--canary', 'soon'], 2, /canary must be/],
     [['reload', '--canary', '1m', '--force'], 2, /force and canary cannot be combined/],
     [['stop', '--force'], 2, /--force is only for reload/],
   ] as const) {
-    const command = new Run(t, [...flags, ...control])
+    const command = new CliRun(t, [...flags, ...control])
     t.equal(await command.end(t), code)
-    t.match(command.stderr, sentence)
+    t.match(command.stderr, message)
   }
   await run.stop(t)
   for (const flag of ['--reload-step=0', '--reload-step=all', '--listen=off']) {
     const args = ['--canary=1m', flag, site.path('current', 'server.js')]
-    await checkRefuses(t, args, 2, /^canary is not possible: with /)
+    await assertCheckFails(t, args, 2, /^canary is not possible: with /)
   }
 })

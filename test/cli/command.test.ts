@@ -7,17 +7,23 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { complaints } from '../harness/complaints.js'
-import { fairNow } from '../harness/fair-time.js'
-import { shortDirectory } from '../harness/places.js'
-import { isAlive, lookAt, pass, signal, until } from '../harness/processes.js'
-import { fixture, Run, type RunOptions, serve } from '../harness/run.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { adjustedNow } from '../harness/adjusted-timeout.js'
+import { isAlive, letTimePass, readProcStat, signal, waitUntil } from '../harness/processes.js'
+import { CliRun, fixture, type RunOptions, startServer } from '../harness/run.js'
+import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
 import { noOtherUser } from '../process/another-user.js'
 
 const handler = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 
 test('CLI: gets ready, serves, ignores irrelevant signals, and finishes connections on SIGTERM', async (t) => {
-  const run = await serve(t, [...handler('holds'), '--kids', '2', '--accept-timeout', '600ms'])
+  const run = await startServer(t, [
+    ...handler('holds'),
+    '--kids',
+    '2',
+    '--accept-timeout',
+    '600ms',
+  ])
   const { addresses, kids, pid, msg } = await run.ready()
   t.match(addresses, [/^127\.0\.0\.1:[1-9]\d+$/])
   t.strictSame([pid, kids, run.kids.length], [run.pid, 2, 2])
@@ -34,29 +40,29 @@ test('CLI: gets ready, serves, ignores irrelevant signals, and finishes connecti
   const clients = [run.client(), run.client(), run.client()]
   for (const client of clients) await client.connected
   // Stay stopped for longer than acceptTimeout.
-  await pass(1_000)
+  await letTimePass(1_000)
   await signal(run.pid, 'SIGCONT')
   await Promise.race(clients.map(({ answered }) => answered))
-  t.not(lookAt(run.pid)?.state, 'T')
+  t.not(readProcStat(run.pid)?.state, 'T')
   t.strictSame(run.kids, first, 'no kid is killed because the parent was paused')
 
   // One client is still in the backlog.
   run.signal('SIGTERM')
-  for (const client of clients) client.say('still there')
+  for (const client of clients) client.send('still there')
   for (const client of clients) {
-    await client.heard(/still there/)
+    await client.waitFor(/still there/)
     t.equal((await client.end()).result, 'ok')
   }
   t.equal(await run.end(t), 0)
   t.equal((await run.client().outcome).result, 'refused')
-  t.strictSame(complaints(run.log), [], 'the log has no warnings or errors')
+  t.strictSame(unexpectedWarnings(run.log), [], 'the log has no warnings or errors')
   t.strictSame(run.lines(/debugger/i), [], 'no kid has a debugger')
   t.equal(run.stderr.trimEnd().split('\n').length, run.log.length, 'every line is JSON')
   t.equal(run.stdout, '')
 })
 
 /** A further SIGTERM within this time counts as the same one. */
-const sameTerm = 1_000
+const duplicateTermWindowMs = 1_000
 
 test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIGTERM does not', async (t) => {
   for (const [first, then] of [
@@ -65,16 +71,16 @@ test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIG
     ['SIGTERM', 'SIGINT'],
     ['SIGTERM', 'SIGTERM'],
   ] as const) {
-    const run = await serve(t, [...handler('holds'), '--stop-timeout', '1h'])
+    const run = await startServer(t, [...handler('holds'), '--stop-timeout', '1h'])
     const held = run.client()
     await held.answered
     run.signal(first)
     if (then !== undefined) {
       await run.logged(/^stops gracefully/)
       run.signal('SIGTERM')
-      await pass(sameTerm)
-      held.say('still there')
-      await held.heard(/still there/)
+      await letTimePass(duplicateTermWindowMs)
+      held.send('still there')
+      await held.waitFor(/still there/)
       run.signal(then)
     }
     t.match((await held.outcome).result, /^(ok|reset)$/)
@@ -83,22 +89,22 @@ test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIG
 })
 
 test('CLI: SIGTERM does not speed up a graceful stop that a kid requested', async (t) => {
-  const run = await serve(t, [...handler('shuts-down'), '--kids', '2'])
+  const run = await startServer(t, [...handler('shuts-down'), '--kids', '2'])
   const held = run.client()
   await held.connected
   await run.client({ send: 'shut down' }).answered
   await run.logged(/^stops gracefully/)
   run.signal('SIGTERM')
   // Longer than a quick stop would take.
-  await pass(sameTerm)
-  held.say('still there')
+  await letTimePass(duplicateTermWindowMs)
+  held.send('still there')
   t.equal((await held.outcome).text, 'asked\n')
   t.equal(await run.end(t), 0)
 })
 
 test('CLI: SIGTERM during startup leaves no process behind', async (t) => {
-  const run = new Run(t, [...handler('setup-hangs'), '--kids', '2', '--listen', '127.0.0.1:0'])
-  await until(() => run.kids.length === 2, 'kids to be spawned')
+  const run = new CliRun(t, [...handler('setup-hangs'), '--kids', '2', '--listen', '127.0.0.1:0'])
+  await waitUntil(() => run.kids.length === 2, 'kids to be spawned')
   await run.stop(t)
 })
 
@@ -106,7 +112,7 @@ test('CLI: SIGTERM during startup leaves no process behind', async (t) => {
  * Copies Node.js and gives the copy CAP_NET_BIND_SERVICE; undefined if that is not possible here.
  */
 function privilegedNode(t: Test): string | undefined {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   chmodSync(directory, 0o755)
   const node = join(directory, 'node')
   copyFileSync(process.execPath, node)
@@ -116,22 +122,22 @@ function privilegedNode(t: Test): string | undefined {
 
 type Case = [what: string, args: readonly string[], options?: RunOptions]
 
-async function kidsEndWithKilledParent(t: Test, cases: readonly Case[]): Promise<void> {
-  for (const [what, args, options] of cases) {
-    const run = await serve(t, ['--kids', '2', ...args], options)
+async function assertKidsDieWithParent(t: Test, cases: readonly Case[]): Promise<void> {
+  for (const [label, args, options] of cases) {
+    const run = await startServer(t, ['--kids', '2', ...args], options)
     const { kids } = run
     await run.client().answered
-    const begun = fairNow()
+    const startedAt = adjustedNow()
     await signal(run.pid, 'SIGKILL')
-    await until(() => !kids.some(isAlive), 'the kids to exit')
-    const lasted = fairNow() - begun
-    t.ok(lasted < 1_000, `${what}: ${lasted.toFixed()} ms`)
+    await waitUntil(() => !kids.some(isAlive), 'the kids to exit')
+    const elapsedMs = adjustedNow() - startedAt
+    t.ok(elapsedMs < 1_000, `${label}: ${elapsedMs.toFixed()} ms`)
     t.equal(await run.end(t), 'SIGKILL')
   }
 }
 
 test('CLI: when the parent is killed, idle and busy-looping kids exit', (t) =>
-  kidsEndWithKilledParent(t, [
+  assertKidsDieWithParent(t, [
     ['idle', handler('says-its-pid')],
     ['busy', handler('loops-forever')],
   ]))
@@ -141,11 +147,11 @@ test('CLI: when the parent is killed, kids exit even if the kernel has cleared P
 }, async (t) => {
   // The kernel clears PDEATHSIG for a program with capabilities, and for one that makes any of
   // these calls.
-  const becomes = fixture('listening/becomes-nobody.js')
+  const dropsPrivileges = fixture('listening/becomes-nobody.js')
   const calls = ['setuid', 'seteuid', 'setgid', 'setegid']
-  const cases = calls.map((call): Case => [call, [becomes, call]])
+  const cases = calls.map((call): Case => [call, [dropsPrivileges, call]])
   const node = privilegedNode(t)
   if (node === undefined) t.comment('not tried with capabilities: needs setcap')
   else cases.push(['with capabilities', handler('loops-forever'), { node, uid: 65_534 }])
-  await kidsEndWithKilledParent(t, cases)
+  await assertKidsDieWithParent(t, cases)
 })

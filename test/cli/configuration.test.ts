@@ -8,25 +8,25 @@ import { basename, join } from 'node:path'
 import { type Test, test } from 'tap'
 import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
-import { UsageError } from '../../src/errors.js'
+import { UsageError } from '../../src/common/errors.js'
 
 /** The minimal environment for a valid server. */
 const handler = { PREFORKD_HANDLER: '/h.js' }
 
-interface Place {
+interface Sources {
   argv?: readonly string[]
   env?: NodeJS.ProcessEnv
   /** The files in the working directory. */
   files?: Record<string, string>
 }
 
-const flagsOf = (argv: readonly string[]) => parseFlags(argv) as ServerFlags
+const serverFlags = (argv: readonly string[]) => parseFlags(argv) as ServerFlags
 
-async function configure(t: Test, { argv = [], env = {}, files = {} }: Place) {
+async function configure(t: Test, { argv = [], env = {}, files = {} }: Sources) {
   const cwd = t.testdir(files)
-  const said = (sentence: string) => sentence.replaceAll(cwd, 'CWD')
+  const maskCwd = (message: string) => message.replaceAll(cwd, 'CWD')
   try {
-    const { given: options, origins, file } = await readConfiguration(flagsOf(argv), env, cwd)
+    const { given: options, origins, file } = await readConfiguration(serverFlags(argv), env, cwd)
     // `control` is the only option whose default differs for the CLI.
     if (origins.get('control') === 'default') {
       t.equal(options.control, 'on')
@@ -34,13 +34,13 @@ async function configure(t: Test, { argv = [], env = {}, files = {} }: Place) {
     }
     return { options, origins, file: file && basename(file), cwd }
   } catch (error) {
-    if (error instanceof UsageError) return { refusal: said(error.message), cwd }
+    if (error instanceof UsageError) return { refusal: maskCwd(error.message), cwd }
     throw error
   }
 }
 
 /** Returns the explicit options, or the error message. */
-async function read(
+async function optionsOrError(
   t: Test,
   argv: readonly string[],
   env: NodeJS.ProcessEnv = {},
@@ -52,20 +52,53 @@ async function read(
 test('configuration: every option has a flag, and its value is parsed to the right type', async (t) => {
   /** These values are passed through unchanged. */
   const plain = {
-    ...{ protocol: 'tcp', backlog: 10, startKids: 2, maxKids: 4, pick: 'fair', maxOrders: 1 },
-    ...{ lateAfter: 'never', overload: 'graceful', shedAfter: '1s', acceptTimeout: '2s' },
-    ...{ readyTimeout: '3s', connectionTimeout: 'off', firstByteTimeout: '500ms' },
-    ...{ stopTimeout: '1m', logLevel: 'debug', minSpare: 0, maxSpare: 3, idleTimeout: '9s' },
-    ...{ maxConnections: 7, maxConnectionsJitter: '5%', maxAge: '1h', maxRss: '300MB' },
-    ...{ name: 'shop no. 1', user: 'www-data', group: '33', umask: '027', chdir: '/srv' },
+    protocol: 'tcp',
+    backlog: 10,
+    startKids: 2,
+    maxKids: 4,
+    pick: 'fair',
+    maxOrders: 1,
+    lateAfter: 'never',
+    overload: 'graceful',
+    shedAfter: '1s',
+    acceptTimeout: '2s',
+    readyTimeout: '3s',
+    connectionTimeout: 'off',
+    firstByteTimeout: '500ms',
+    stopTimeout: '1m',
+    logLevel: 'debug',
+    minSpare: 0,
+    maxSpare: 3,
+    idleTimeout: '9s',
+    maxConnections: 7,
+    maxConnectionsJitter: '5%',
+    maxAge: '1h',
+    maxRss: '300MB',
+    name: 'shop no. 1',
+    user: 'www-data',
+    group: '33',
+    umask: '027',
+    chdir: '/srv',
     pidFile: '/run/p',
   }
   const flagOf = (name: string) => `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`
   const argv = [
     ...Object.entries(plain).flatMap(([name, value]) => [flagOf(name), `${value}`]),
-    ...['--handler', 'h.js', '--listen', '8000', '--listen', 'b=9000', '--slots=8'],
-    ...['--overload-reply', 'HTTP/1.1 503\\r\\n\\r\\n\\\\x', '--log-file', 'l.log'],
-    ...['--inspect-kids', '--node-args', '-C', '--node-args=dev'],
+    '--handler',
+    'h.js',
+    '--listen',
+    '8000',
+    '--listen',
+    'b=9000',
+    '--slots=8',
+    '--overload-reply',
+    'HTTP/1.1 503\\r\\n\\r\\n\\\\x',
+    '--log-file',
+    'l.log',
+    '--inspect-kids',
+    '--node-args',
+    '-C',
+    '--node-args=dev',
   ]
   const { options, cwd } = await configure(t, { argv })
   t.strictSame(options, {
@@ -78,7 +111,7 @@ test('configuration: every option has a flag, and its value is parsed to the rig
     inspectKids: 'on',
     nodeArgs: ['-C', 'dev'],
   })
-  t.strictSame(await read(t, ['--kid', 'exec ./kid', '--kids', '3']), {
+  t.strictSame(await optionsOrError(t, ['--kid', 'exec ./kid', '--kids', '3']), {
     kid: 'exec ./kid',
     kids: 3,
   })
@@ -86,25 +119,38 @@ test('configuration: every option has a flag, and its value is parsed to the rig
 
 test('configuration: flags override variables, and variables override WEB_CONCURRENCY', async (t) => {
   const env = { PREFORKD_HANDLER: '/e.js', PREFORKD_SLOTS: '2', WEB_CONCURRENCY: '7' }
-  t.strictSame(await read(t, [], env), { handler: '/e.js', slots: 2, kids: 7 })
-  t.strictSame(await read(t, ['--slots', '3'], env), { handler: '/e.js', slots: 3, kids: 7 })
-  const more = async (argv: string[], variables: NodeJS.ProcessEnv) => {
+  t.strictSame(await optionsOrError(t, [], env), { handler: '/e.js', slots: 2, kids: 7 })
+  t.strictSame(await optionsOrError(t, ['--slots', '3'], env), {
+    handler: '/e.js',
+    slots: 3,
+    kids: 7,
+  })
+  const extraOptions = async (argv: string[], variables: NodeJS.ProcessEnv) => {
     const { options } = await configure(t, { argv, env: { ...handler, ...variables } })
     const { handler: _, ...rest } = options ?? {}
     return rest
   }
-  t.strictSame(await more([], { PREFORKD_LISTEN: '8000,b=unix:/b' }), {
+  t.strictSame(await extraOptions([], { PREFORKD_LISTEN: '8000,b=unix:/b' }), {
     listen: ['8000', 'b=unix:/b'],
   })
-  t.strictSame(await more(['--listen', '1'], { PREFORKD_LISTEN: '80,81' }), { listen: ['1'] })
-  t.strictSame(await more([], { PREFORKD_LATE_AFTER: '9ms' }), { lateAfter: '9ms' })
-  t.strictSame(await more([], { PREFORKD_SLOTS: '', WEB_CONCURRENCY: '' }), {}, 'empty is unset')
+  t.strictSame(await extraOptions(['--listen', '1'], { PREFORKD_LISTEN: '80,81' }), {
+    listen: ['1'],
+  })
+  t.strictSame(await extraOptions([], { PREFORKD_LATE_AFTER: '9ms' }), { lateAfter: '9ms' })
   t.strictSame(
-    await more([], { SLOTS: '5', PREFORKD_OTHER: 'x' }),
+    await extraOptions([], { PREFORKD_SLOTS: '', WEB_CONCURRENCY: '' }),
+    {},
+    'empty is unset',
+  )
+  t.strictSame(
+    await extraOptions([], { SLOTS: '5', PREFORKD_OTHER: 'x' }),
     {},
     'unrelated variables are ignored',
   )
-  t.strictSame(await more([], { PREFORKD_KID: '3', PREFORKD_PROTOCOL: '1', LISTEN_FDS: '1' }), {})
+  t.strictSame(
+    await extraOptions([], { PREFORKD_KID: '3', PREFORKD_PROTOCOL: '1', LISTEN_FDS: '1' }),
+    {},
+  )
 })
 
 test('configuration: variables override the file, and the file overrides WEB_CONCURRENCY', async (t) => {
@@ -115,9 +161,9 @@ test('configuration: variables override the file, and the file overrides WEB_CON
   const { options, origins, file } = await configure(t, { argv: ['--backlog', '5'], env, files })
   t.strictSame(options, { backlog: 5, slots: 3, handler: '/f.js', kids: 2 })
   t.equal(file, 'preforkd.config.mjs')
-  const of = Object.fromEntries(origins ?? [])
-  t.match(of, { backlog: 'flag', slots: 'environment', handler: 'file', kids: 'file' })
-  t.match(of, { listen: 'default', maxRss: 'default', startKids: 'default' })
+  const originByName = Object.fromEntries(origins ?? [])
+  t.match(originByName, { backlog: 'flag', slots: 'environment', handler: 'file', kids: 'file' })
+  t.match(originByName, { listen: 'default', maxRss: 'default', startKids: 'default' })
   const { options: other, origins: others } = await configure(t, {
     env: { WEB_CONCURRENCY: '7' },
     files: { 'preforkd.config.json': '{"handler": "/f.js"}' },
@@ -130,35 +176,35 @@ test('configuration: variables override the file, and the file overrides WEB_CON
 const app = '{"handler": "h.js", "protocol": "http", "maxDetached": 5}'
 
 test('configuration: of two exclusive options, the one from the higher-precedence source wins', async (t) => {
-  t.strictSame(await read(t, ['--kid', 'k'], { PREFORKD_HANDLER: 'h.js' }), { kid: 'k' })
+  t.strictSame(await optionsOrError(t, ['--kid', 'k'], { PREFORKD_HANDLER: 'h.js' }), { kid: 'k' })
   for (const name of ['program', 'server']) {
-    t.strictSame(await read(t, [`--${name}`, 'cat'], handler), { [name]: 'cat' })
-    const places = { argv: [`--${name}`, 'cat'], files: { 'preforkd.config.json': app } }
+    t.strictSame(await optionsOrError(t, [`--${name}`, 'cat'], handler), { [name]: 'cat' })
+    const sources = { argv: [`--${name}`, 'cat'], files: { 'preforkd.config.json': app } }
     t.strictSame(
-      (await configure(t, places)).options,
+      (await configure(t, sources)).options,
       { [name]: 'cat' },
       'options that depend on the overridden one are dropped too',
     )
   }
   t.equal(
-    await read(t, ['--node-args=--no-warnings'], { PREFORKD_SERVER: 's' }),
+    await optionsOrError(t, ['--node-args=--no-warnings'], { PREFORKD_SERVER: 's' }),
     'nodeArgs and server cannot be combined: it applies only to kids that preforkd runs with Node.js',
     'a serving option is overridden only by another serving option',
   )
   const pool = { ...handler, PREFORKD_START_KIDS: '1', PREFORKD_MAX_KIDS: '9' }
-  t.strictSame(await read(t, ['--kids', '3'], pool), { handler: '/h.js', kids: 3 })
-  t.strictSame(await read(t, ['--max-kids', '3'], { ...handler, PREFORKD_KIDS: '9' }), {
+  t.strictSame(await optionsOrError(t, ['--kids', '3'], pool), { handler: '/h.js', kids: 3 })
+  t.strictSame(await optionsOrError(t, ['--max-kids', '3'], { ...handler, PREFORKD_KIDS: '9' }), {
     handler: '/h.js',
     maxKids: 3,
   })
   t.equal(
-    await read(t, [], { ...handler, PREFORKD_KIDS: '9', PREFORKD_MAX_KIDS: '3' }),
+    await optionsOrError(t, [], { ...handler, PREFORKD_KIDS: '9', PREFORKD_MAX_KIDS: '3' }),
     'kids and maxKids cannot be combined: kids sets a fixed pool size, but maxKids is for an autoscaling pool',
     'exclusive options from the same source are an error',
   )
   for (const name of ['KIDS', 'START_KIDS', 'MIN_SPARE', 'MAX_SPARE', 'MAX_KIDS']) {
     const env = { ...handler, [`PREFORKD_${name}`]: '2', WEB_CONCURRENCY: '7' }
-    t.notMatch(await read(t, [], env), { kids: 7 })
+    t.notMatch(await optionsOrError(t, [], env), { kids: 7 })
   }
   const files = { 'preforkd.config.json': '{"kid": "k", "maxKids": 5, "minSpare": 0}' }
   const { options } = await configure(t, { argv: ['--kids', '3'], env: handler, files })
@@ -167,7 +213,7 @@ test('configuration: of two exclusive options, the one from the higher-precedenc
 
 test('configuration: an invalid flag or variable is reported under the name that the user typed', async (t) => {
   const aDuration = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
-  for (const [argv, env, sentence] of [
+  for (const [argv, env, message] of [
     [['--slots', '0'], {}, '--slots must be a whole number from 1 to 10000, not 0'],
     [['--slots='], {}, '--slots must be a whole number from 1 to 10000, not ""'],
     [
@@ -189,7 +235,7 @@ test('configuration: an invalid flag or variable is reported under the name that
       'WEB_CONCURRENCY must be a whole number from 1 to 10000, not "auto"',
     ],
   ] as const) {
-    t.match(await read(t, argv, env), sentence)
+    t.match(await optionsOrError(t, argv, env), message)
   }
 })
 
@@ -234,7 +280,7 @@ test('configuration file: relative paths are resolved against its directory', as
       'url.mjs': 'export default { handler: new URL("../h.js", import.meta.url) }',
     },
   })
-  const first = await readConfiguration(flagsOf(['--config', 'etc/p.json']), {}, cwd)
+  const first = await readConfiguration(serverFlags(['--config', 'etc/p.json']), {}, cwd)
   t.strictSame(first.given, {
     control: 'on',
     handler: join(cwd, 'h.js'),
@@ -242,7 +288,7 @@ test('configuration file: relative paths are resolved against its directory', as
     logFile: join(cwd, 'etc/l'),
     pidFile: '/run/p',
   })
-  const second = await readConfiguration(flagsOf(['--config', 'etc/url.mjs']), {}, cwd)
+  const second = await readConfiguration(serverFlags(['--config', 'etc/url.mjs']), {}, cwd)
   t.match(String(second.given.handler), /^file:\/\/.*\/h\.js$/)
 })
 
@@ -260,7 +306,7 @@ test('configuration file: a module may set hooks, a logger and an environment', 
 })
 
 test('configuration file: invalid contents get a one-sentence error that names the file', async (t) => {
-  for (const [text, sentence] of [
+  for (const [text, message] of [
     ['export const a = 1, b = 2', 'configuration file FILE has no default export; it exports a, b'],
     ['', 'configuration file FILE has no default export; it exports nothing'],
     [
@@ -297,12 +343,13 @@ test('configuration file: invalid contents get a one-sentence error that names t
   ] as const) {
     const files = { 'preforkd.config.mjs': text }
     const { refusal } = await configure(t, { env: handler, files })
-    t.match(refusal?.replaceAll('CWD/preforkd.config.mjs', 'FILE'), sentence, text)
+    t.match(refusal?.replaceAll('CWD/preforkd.config.mjs', 'FILE'), message, text)
   }
 })
 
 test('configuration file: a missing file, a directory, two candidates and bad JSON are errors', async (t) => {
-  const refusal = async (place: Place) => (await configure(t, { env: handler, ...place })).refusal
+  const refusal = async (sources: Sources) =>
+    (await configure(t, { env: handler, ...sources })).refusal
   t.equal(
     await refusal({ argv: ['--config', 'c.mjs'] }),
     'configuration file CWD/c.mjs does not exist',
@@ -320,21 +367,21 @@ test('configuration file: a missing file, a directory, two candidates and bad JS
 
 test('configuration file: each load sees its current contents', async (t) => {
   const cwd = t.testdir({ 'package.json': '{}' })
-  for (const [name, of] of [
+  for (const [name, sourceFor] of [
     ['preforkd.config.mjs', (slots: number) => `export default { slots: ${slots} }`],
     ['preforkd.config.js', (slots: number) => `module.exports = { slots: ${slots} }`],
     ['preforkd.config.json', (slots: number) => `{"slots": ${slots}}`],
   ] as const) {
     for (const slots of [1, 2, 3]) {
-      writeFileSync(join(cwd, name), of(slots))
-      const { options } = await readConfiguration(flagsOf([]), handler, cwd)
+      writeFileSync(join(cwd, name), sourceFor(slots))
+      const { options } = await readConfiguration(serverFlags([]), handler, cwd)
       t.equal(options.slots, slots, name)
     }
     rmSync(join(cwd, name))
   }
   mkdirSync(join(cwd, 'preforkd.config.mjs'))
   await t.rejects(
-    readConfiguration(flagsOf([]), handler, cwd),
+    readConfiguration(serverFlags([]), handler, cwd),
     new UsageError(`configuration file ${join(cwd, 'preforkd.config.mjs')} is not a file`),
   )
 })

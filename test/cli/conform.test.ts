@@ -6,16 +6,16 @@
 import { readFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
-import { UsageError } from '../../src/errors.js'
-import { titles } from '../../src/tools/conform/run.js'
-import { fixture, Run } from '../harness/run.js'
+import { UsageError } from '../../src/common/errors.js'
+import { caseTitles } from '../../src/tools/conform/run.js'
+import { CliRun, fixture } from '../harness/run.js'
 
 /** Generous timeouts, so that a busy machine does not fail the kid. */
-const patient = ['--accept-timeout', '10s', '--done-timeout', '20s', '--ready-timeout', '30s']
+const longTimeouts = ['--accept-timeout', '10s', '--done-timeout', '20s', '--ready-timeout', '30s']
 
 /** Runs `preforkd conform` and returns its output lines and exit code. */
 async function conform(t: Test, args: readonly string[]) {
-  const run = new Run(t, ['conform', ...args], {
+  const run = new CliRun(t, ['conform', ...args], {
     env: { BAD_KIDS: Array.from({ length: 40 }, (_, i) => i + 1).join(',') },
   })
   const code = await run.end(t, 120_000)
@@ -25,14 +25,14 @@ async function conform(t: Test, args: readonly string[]) {
 
 t.test('conform: the built-in kid passes every case', async (t) => {
   const handler = fixture('../../examples/echo/handler.js')
-  const { code, lines } = await conform(t, ['--handler', handler, '--slots', '2', ...patient])
+  const { code, lines } = await conform(t, ['--handler', handler, '--slots', '2', ...longTimeouts])
   t.match(lines[0], /^ok {3}the first line is idle SLOTS \(2 slots, after \d+ ms\)$/)
   t.strictSame(
     lines.map((line) => line.replace(/ \(.*/, '')),
     [
-      ...titles.slice(0, -1).map((title) => `ok   ${title}`),
-      `skip ${titles.at(-1)}: this is preforkd's own kid`,
-      `${titles.length - 1} passed, 0 failed, 1 skipped`,
+      ...caseTitles.slice(0, -1).map((title) => `ok   ${title}`),
+      `skip ${caseTitles.at(-1)}: this is preforkd's own kid`,
+      `${caseTitles.length - 1} passed, 0 failed, 1 skipped`,
     ],
   )
   t.equal(code, 0)
@@ -42,18 +42,18 @@ t.test('conform: stops after a kid fails to come up, and shows its output', asyn
   const kid = `${process.execPath} ${fixture('kids/exits-on-boot.js')}`
   const { code, lines } = await conform(t, ['--kid', kid])
   t.strictSame(lines, [
-    `FAIL ${titles[0]}: expected "idle SLOTS", but it sent nothing, and exited with code 7`,
+    `FAIL ${caseTitles[0]}: expected "idle SLOTS", but it sent nothing, and exited with code 7`,
     '     the kid wrote: I cannot find my socks',
-    `0 passed, 1 failed, 0 skipped, ${titles.length - 1} not run, because the kid does not start`,
+    `0 passed, 1 failed, 0 skipped, ${caseTitles.length - 1} not run, because the kid does not start`,
   ])
   t.equal(code, 1)
 })
 
 /** Returns the usage error for these flags, without starting a kid. */
-async function refusal(...argv: string[]): Promise<string> {
+async function usageError(...argv: string[]): Promise<string> {
   try {
     const flags = parseFlags(['conform', ...argv])
-    if (flags.action === 'run') await flags.does()
+    if (flags.action === 'run') await flags.run()
     return 'nothing'
   } catch (error) {
     if (error instanceof UsageError) return error.message
@@ -66,7 +66,7 @@ t.test('conform: has its own flags, and reports misuse in one sentence', async (
   t.equal(parseFlags(['conform', ...kid, '--send', 'x']).action, 'run')
   const help = parseFlags(['conform', '--help'])
   t.match(help, { action: 'print', text: /^Usage: preforkd conform --kid COMMAND/ })
-  for (const [argv, sentence] of [
+  for (const [argv, message] of [
     [[], 'conform needs a kid to test: --kid COMMAND or --handler FILE'],
     [['--kidd', 'x'], "unknown option '--kidd', did you mean --kid?"],
     [['--kid'], '--kid requires a value'],
@@ -93,7 +93,7 @@ t.test('conform: has its own flags, and reports misuse in one sentence', async (
       '--slots must be a whole number from 1 to 10000, not "many"',
     ],
   ] as const) {
-    t.equal(await refusal(...argv), sentence)
+    t.equal(await usageError(...argv), message)
   }
 })
 

@@ -10,42 +10,42 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { WebSocketServer } from 'ws'
-import { Control } from '../../src/features/admin/ctl/ctl-client.js'
-import { inspect } from '../../src/features/admin/ctl/ctl-inspect.js'
-import { recordedIn } from '../../src/tools/simulate/sizing/load.js'
-import { bodyOf, Connection } from '../clients/http.js'
-import { pass, patience, until } from '../harness/processes.js'
-import { fixture, serve } from '../harness/run.js'
-import { socketPath } from '../harness/served.js'
+import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
+import { withKidInspector } from '../../src/features/admin/ctl/ctl-inspect.js'
+import { readRecordedLoad } from '../../src/tools/simulate/sizing/load.js'
+import { Connection, fetchBody } from '../clients/http.js'
+import { defaultTimeoutMs, letTimePass, waitUntil } from '../harness/processes.js'
+import { fixture, startServer } from '../harness/run.js'
+import { socketPath } from '../harness/test-server.js'
 import { noOtherUser } from '../process/another-user.js'
-import { written } from './steering.js'
+import { ctlOutput } from './ctl-output.js'
 
-const hangs = ['--app', fixture('listening/hangs.js'), '--slots', '2']
+const blockingAppArgs = ['--app', fixture('listening/hangs.js'), '--slots', '2']
 
 test('ctl: stack, profile and heap inspect a kid', async (t) => {
   const path = socketPath(t)
-  const patient = ['--hang-timeout', '5m', '--ready-timeout', '24s']
-  const run = await serve(t, [...hangs, '--control', path, ...patient])
-  const control = new Control(path, patience)
+  const longTimeouts = ['--hang-timeout', '5m', '--ready-timeout', '24s']
+  const run = await startServer(t, [...blockingAppArgs, '--control', path, ...longTimeouts])
+  const control = new ControlClient(path, defaultTimeoutMs)
   t.match(
-    await written(control, 'stack 1'),
+    await ctlOutput(control, 'stack 1'),
     /^not running JavaScript|\(node:/,
     'an idle kid has no app frames',
   )
-  const profile = JSON.parse(await written(control, 'profile 1'))
+  const profile = JSON.parse(await ctlOutput(control, 'profile 1'))
   t.match(profile, { nodes: [{ callFrame: { functionName: '(root)' } }], samples: Array })
-  const heap = JSON.parse(await written(control, 'heap 1'))
+  const heap = JSON.parse(await ctlOutput(control, 'heap 1'))
   t.ok(heap.snapshot.node_count > 1_000)
-  await t.rejects(written(control, 'stack 99'), { message: /^there is no kid 99/ })
+  await t.rejects(ctlOutput(control, 'stack 99'), { message: /^there is no kid 99/ })
 
   await t.test(
     'ctl heap: another user cannot attach to the open inspector',
     { skip: noOtherUser },
     async (t) => {
-      await control.borrow('/kids/1/inspector?for=heap', async (address) => {
+      await control.withEndpoint('/kids/1/inspector?for=heap', async (address) => {
         const { host, pathname } = new URL(address)
-        t.match(await written(control, 'kids'), / late /)
-        await t.rejects(written(control, 'stack 1'), {
+        t.match(await ctlOutput(control, 'kids'), / late /)
+        await t.rejects(ctlOutput(control, 'stack 1'), {
           message: /kid 1 is already being inspected/,
         })
         const program = `
@@ -56,7 +56,10 @@ test('ctl: stack, profile and heap inspect a kid', async (t) => {
         })
         console.log((await Promise.all(answers)).join())`
         const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
-          ...{ uid: 65_534, gid: 65_534, cwd: '/', encoding: 'utf8' },
+          uid: 65_534,
+          gid: 65_534,
+          cwd: '/',
+          encoding: 'utf8',
         })
         t.match(stdout, /\d{3}/, 'the inspector responded')
         t.notOk(stdout.includes(pathname.slice(1)), stdout)
@@ -65,16 +68,16 @@ test('ctl: stack, profile and heap inspect a kid', async (t) => {
   )
 
   const client = new Connection(run)
-  void client.ask({ path: '/loop', timeout: 60_000 })
+  void client.request({ path: '/loop', timeout: 60_000 })
   let shown = ''
-  await until(async () => {
-    shown = await written(control, 'kids')
+  await waitUntil(async () => {
+    shown = await ctlOutput(control, 'kids')
     return shown.includes('blocked')
   }, 'the kid to be reported as blocked')
   t.match(shown, /^ +1 .* blocked for \d+s /m)
-  t.match(await written(control, 'stack 1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)
+  t.match(await ctlOutput(control, 'stack 1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)
   t.notMatch(run.stderr, /debugger|inspector\b(?!\?)/i, 'the log does not mention the inspector')
-  await client.leave()
+  await client.disconnect()
 })
 
 test("ctl stack: explains why a blocked kid's inspector does not open", async (t) => {
@@ -90,20 +93,20 @@ export default (socket) => socket.once('data', () => {
     'loops.mjs',
   )
   const permission = ['--experimental-permission', '--allow-fs-read=*', '--allow-addons']
-  for (const [flags, env, why] of [
+  for (const [flags, env, reason] of [
     [[], { OPENS: '1' }, /it is already open at 127\.0\.0\.1:\d+$/],
     [permission.map((flag) => `--node-args=${flag}`), {}, /Node\.js does not allow it$/],
   ] as const) {
     const path = socketPath(t)
-    const run = await serve(t, ['--handler', handler, ...flags, '--control', path], { env })
-    const control = new Control(path, patience)
+    const run = await startServer(t, ['--handler', handler, ...flags, '--control', path], { env })
+    const control = new ControlClient(path, defaultTimeoutMs)
     const client = run.client({ send: 'loop', timeout: 60_000 })
     await client.connected
     await run.logged(/^loops/)
-    const said = (await written(control, 'stack 1')).trim()
-    t.match(said, /^no stack available, because its inspector did not open: /)
-    t.match(said, why)
-    await t.rejects(written(control, 'profile 1'), { message: why })
+    const output = (await ctlOutput(control, 'stack 1')).trim()
+    t.match(output, /^no stack available, because its inspector did not open: /)
+    t.match(output, reason)
+    await t.rejects(ctlOutput(control, 'profile 1'), { message: reason })
     run.signal('SIGINT')
     await client.outcome
     t.equal(await run.end(t), 0)
@@ -112,26 +115,32 @@ export default (socket) => socket.once('data', () => {
 
 test('ctl record: records request costs, also in kids that start meanwhile', async (t) => {
   const path = socketPath(t)
-  const run = await serve(t, [...hangs, '--control', path])
-  const control = new Control(path, patience)
-  await t.rejects(written(control, 'record'), { message: 'no HTTP request completed within 0.5 s' })
-
-  let isOver = false
-  const recorded = written(control, 'record', { seconds: '6' }).finally(() => {
-    isOver = true
+  const run = await startServer(t, [...blockingAppArgs, '--control', path])
+  const control = new ControlClient(path, defaultTimeoutMs)
+  await t.rejects(ctlOutput(control, 'record'), {
+    message: 'no HTTP request completed within 0.5 s',
   })
-  await written(control, 'recycle 1')
+
+  let isDone = false
+  const recorded = ctlOutput(control, 'record', { seconds: '6' }).finally(() => {
+    isDone = true
+  })
+  await ctlOutput(control, 'recycle 1')
   let sent = 0
-  for (; !isOver; sent++) {
-    await bodyOf(run)
-    await pass(50)
+  for (; !isDone; sent++) {
+    await fetchBody(run)
+    await letTimePass(50)
   }
   const file = join(t.testdir(), 'x.load')
   writeFileSync(file, await recorded)
-  const { count } = recordedIn(file)
+  const { count } = readRecordedLoad(file)
   t.ok(count > 0 && count <= sent, `${count} of ${sent}`)
   t.match(run.stderr, /steered: \/kids\/2\/inspector\?for=record/)
-  t.strictSame(await written(control, 'stack 2').then(Boolean), true, 'the inspector is free again')
+  t.strictSame(
+    await ctlOutput(control, 'stack 2').then(Boolean),
+    true,
+    'the inspector is free again',
+  )
 })
 
 test("ctl: disconnects from the kid's inspector afterwards, even after a failure", async (t) => {
@@ -139,8 +148,8 @@ test("ctl: disconnects from the kid's inspector afterwards, even after a failure
   t.teardown(() => inspector.close())
   await once(inspector, 'listening')
   const address = `ws://127.0.0.1:${(inspector.address() as AddressInfo).port}/`
-  const control = { borrow: (_, act) => act(address) } as Control
-  await inspect(control, '1', 'heap', async () => void t.equal(inspector.clients.size, 1))
-  await t.rejects(inspect(control, '1', 'heap', () => Promise.reject(new Error('gone'))))
-  await until(() => inspector.clients.size === 0, 'the client to disconnect')
+  const control = { withEndpoint: (_, act) => act(address) } as ControlClient
+  await withKidInspector(control, '1', 'heap', async () => void t.equal(inspector.clients.size, 1))
+  await t.rejects(withKidInspector(control, '1', 'heap', () => Promise.reject(new Error('gone'))))
+  await waitUntil(() => inspector.clients.size === 0, 'the client to disconnect')
 })

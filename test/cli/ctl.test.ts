@@ -6,20 +6,24 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { Control } from '../../src/features/admin/ctl/ctl-client.js'
-import { chooseServer, findServers, type Which } from '../../src/features/admin/ctl/ctl-find.js'
-import { ask, Subscription } from '../features/admin/asking.js'
-import { isAlive, patience, until, within } from '../harness/processes.js'
-import { fixture, printed, Run, serve } from '../harness/run.js'
-import { socketPath } from '../harness/served.js'
-import { noTerminal, preforkd, Terminal } from './on-terminal.js'
-import { written } from './steering.js'
+import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
+import {
+  chooseServer,
+  findServers,
+  type ServerSelector,
+} from '../../src/features/admin/ctl/ctl-discovery.js'
+import { ask, Subscription } from '../features/admin/admin-client.js'
+import { defaultTimeoutMs, isAlive, waitUntil, withTimeout } from '../harness/processes.js'
+import { CliRun, fixture, runForStdout, startServer } from '../harness/run.js'
+import { socketPath } from '../harness/test-server.js'
+import { ctlOutput } from './ctl-output.js'
+import { noTerminal, preforkd, Terminal } from './pseudo-terminal.js'
 
 const withoutKids = ['--kid', 'exit 3', '--min-spare', '0', '--listen', '127.0.0.1:0']
 
 /** Returns a command's output, or its exit code and error message. */
-function ctl(control: Control, line: string, json = false): Promise<string> {
-  return written(control, line, { json }).catch(
+function ctl(control: ControlClient, line: string, json = false): Promise<string> {
+  return ctlOutput(control, line, { json }).catch(
     ({ exitCode, message }) => `${exitCode}: ${message}`,
   )
 }
@@ -31,13 +35,13 @@ test('ctl: shows and administers a server through a failed reload, an upgrade an
   const handler = join(directory, 'h.mjs')
   writeFileSync(handler, good)
   const unix = `${path}.served`
-  const places = ['--control', path, '--listen', `unix:${unix}`, '--status', '127.0.0.1:0']
+  const addressFlags = ['--control', path, '--listen', `unix:${unix}`, '--status', '127.0.0.1:0']
   const flags = ['--kids', '2', '--name', 'c', '--messages', 'on']
-  const run = await serve(t, ['--handler', handler, ...places, ...flags])
-  const control = new Control(path, patience)
+  const run = await startServer(t, ['--handler', handler, ...addressFlags, ...flags])
+  const control = new ControlClient(path, defaultTimeoutMs)
   const client = run.client()
   await client.connected
-  await until(() => run.log.length > 0, 'a log')
+  await waitUntil(() => run.log.length > 0, 'a log')
 
   t.match(
     await ctl(control, 'status'),
@@ -45,14 +49,14 @@ test('ctl: shows and administers a server through a failed reload, an upgrade an
   )
   t.match(await ctl(control, 'kids'), /^kid +pid .*\n +1 +\d+ .*\n +2 +\d+ /)
   t.match(JSON.parse(await ctl(control, 'kids', true)), [{ number: 1 }, { number: 2 }])
-  const talk = '0 (0 bytes) from the kid, 0 (0 bytes) to the kid, 0 bytes waiting, 0 lost'
+  const trafficText = '0 (0 bytes) from the kid, 0 (0 bytes) to the kid, 0 bytes waiting, 0 lost'
   t.match(await ctl(control, 'kid 1'), /^kid +pid .*\n +1 +\d+ /)
-  t.match(await ctl(control, 'kid 1'), `messages: ${talk}\n`)
+  t.match(await ctl(control, 'kid 1'), `messages: ${trafficText}\n`)
   t.match(await ctl(control, 'listeners'), /^listener .*\n127\.0\.0\.1:\d+ .* 2048 /)
   t.match(await ctl(control, 'options'), /\nslots +1 +default\n.*\nname +"c" +flag\n/s)
-  const named = `(server c, pid ${run.pid})\n`
-  t.equal(await ctl(control, 'resize +1'), `resized ${named}`)
-  t.equal(await ctl(control, 'resize -1'), `resized ${named}`)
+  const serverSuffix = `(server c, pid ${run.pid})\n`
+  t.equal(await ctl(control, 'resize +1'), `resized ${serverSuffix}`)
+  t.equal(await ctl(control, 'resize -1'), `resized ${serverSuffix}`)
   t.equal(await ctl(control, 'kid 99'), '1: there is no kid 99: it has exited, or never existed')
   t.match(await ctl(control, 'resize'), /^1: by must be 1/)
   t.match(await ctl(control, 'kid'), /^2: expected a kid number/)
@@ -65,7 +69,7 @@ test('ctl: shows and administers a server through a failed reload, an upgrade an
   })
 
   writeFileSync(handler, 'export default 1')
-  const failed = new Run(t, ['ctl', 'reload', '--control', path])
+  const failed = new CliRun(t, ['ctl', 'reload', '--control', path])
   t.equal(await failed.end(t), 1)
   t.match(failed.stderr, /^preforkd: reload failed: .*h\.mjs/)
   t.match(
@@ -75,19 +79,19 @@ test('ctl: shows and administers a server through a failed reload, an upgrade an
   t.ok([unix, path].every(existsSync), 'the old parent keeps its sockets')
   t.match(await ctl(control, 'status'), /; the last reload failed at .*: reload failed: /)
   writeFileSync(handler, good)
-  t.equal(await ctl(control, 'reload'), `reloaded ${named}`)
+  t.equal(await ctl(control, 'reload'), `reloaded ${serverSuffix}`)
 
   const events = new Subscription(path)
   t.equal(await ctl(control, 'upgrade'), `the new parent is up (server c, old pid ${run.pid})\n`)
-  const { json: heir } = await ask(path, '/status')
-  t.not(heir.pid, run.pid, 'the same socket leads to the new parent')
-  t.match(heir, { phase: 'running', name: 'c' })
+  const { json: newParent } = await ask(path, '/status')
+  t.not(newParent.pid, run.pid, 'the same socket leads to the new parent')
+  t.match(newParent, { phase: 'running', name: 'c' })
   await client.drop()
-  await until(() => !isAlive(run.pid), 'the old parent to end')
+  await waitUntil(() => !isAlive(run.pid), 'the old parent to end')
   await events.ended
   t.ok(existsSync(path), 'the old parent did not remove the socket')
-  t.equal(await ctl(control, 'stop now'), `stopped (server c, pid ${heir.pid})\n`)
-  await until(() => run.left().length === 0, 'the new parent to end')
+  t.equal(await ctl(control, 'stop now'), `stopped (server c, pid ${newParent.pid})\n`)
+  await waitUntil(() => run.livePids().length === 0, 'the new parent to end')
   t.notOk(existsSync(path))
   t.match(await ctl(control, 'status'), /^3: no server is listening on the control socket /)
 })
@@ -96,7 +100,10 @@ test('ctl: detects a socket that is unresponsive or is not a control socket', as
   const path = socketPath(t)
   const silent = createServer((socket) => socket.resume()).listen(path)
   await new Promise((resolve) => silent.once('listening', resolve))
-  t.match(await ctl(new Control(path, 50), 'status'), /^3: .* did not respond within 0\.05 s$/)
+  t.match(
+    await ctl(new ControlClient(path, 50), 'status'),
+    /^3: .* did not respond within 0\.05 s$/,
+  )
   silent.removeAllListeners('connection')
   // The previous client may be accepted only now, after it has disconnected.
   silent.on('connection', (socket) =>
@@ -105,30 +112,30 @@ test('ctl: detects a socket that is unresponsive or is not a control socket', as
       .resume()
       .end('220 mail\r\n'),
   )
-  t.match(await ctl(new Control(path), 'status'), /^3: the server at .* did not respond: /)
+  t.match(await ctl(new ControlClient(path), 'status'), /^3: the server at .* did not respond: /)
   await new Promise((resolve) => silent.close(resolve))
   const file = `${path}.file`
   writeFileSync(file, 'text')
   t.match(
-    await ctl(new Control(file), 'status'),
+    await ctl(new ControlClient(file), 'status'),
     /^(2: .* is not a socket|3: the server that created)/,
   )
-  const why = await chooseServer({ pid: '0' }).catch(({ message }) => message)
+  const message = await chooseServer({ pid: '0' }).catch(({ message }) => message)
   // Other tests' servers use the default directory too, and one of them refuses to report its
   // status.
-  t.match(why, /^(no server with pid 0|a different preforkd version was installed)/)
+  t.match(message, /^(no server with pid 0|a different preforkd version was installed)/)
 })
 
 /** The servers and this process must use the same control socket directory. */
 const env = { XDG_RUNTIME_DIR: process.env.XDG_RUNTIME_DIR }
 
 test("list: finds this user's server in the default socket directory", async (t) => {
-  const run = new Run(t, [...withoutKids, '--name', 'found'], { env })
+  const run = new CliRun(t, [...withoutKids, '--name', 'found'], { env })
   await run.ready()
-  const list = JSON.parse(await printed(t, ['list', '--json'], { env }))
+  const list = JSON.parse(await runForStdout(t, ['list', '--json'], { env }))
   const listed = list.find(({ pid }: { pid: number }) => pid === run.pid)
   t.match(listed, { name: 'found', kids: [] })
-  const status = await printed(t, ['ctl', 'status', '--pid', `${run.pid}`], { env })
+  const status = await runForStdout(t, ['ctl', 'status', '--pid', `${run.pid}`], { env })
   t.match(status, /^server +found, /)
   await run.stop(t)
   t.notOk((await findServers()).found.some(({ report }) => report.pid === run.pid))
@@ -137,17 +144,18 @@ test("list: finds this user's server in the default socket directory", async (t)
 test('ctl: a slow server is reported as slow, and its namesake is not selected instead', async (t) => {
   const name = `slow-${process.pid}`
   const flags = [...withoutKids, '--name', name]
-  const [slow, other] = [new Run(t, flags, { env }), new Run(t, flags, { env })]
+  const [slow, other] = [new CliRun(t, flags, { env }), new CliRun(t, flags, { env })]
   await Promise.all([slow.ready(), other.ready()])
-  const why = (which: Which) => chooseServer(which, 500).catch(({ message }) => message)
+  const selectionError = (selector: ServerSelector) =>
+    chooseServer(selector, 500).catch(({ message }) => message)
   slow.signal('SIGSTOP')
   t.match(
-    await why({ pid: `${slow.pid}` }),
+    await selectionError({ pid: `${slow.pid}` }),
     /^the server with pid \d+ is running but not responding: /,
   )
-  t.match(await why({ name }), `${slow.pid} (not responding)`)
+  t.match(await selectionError({ name }), `${slow.pid} (not responding)`)
   t.match(
-    await why({ name: `${name}0` }),
+    await selectionError({ name: `${name}0` }),
     /^no server with the name /,
     'the process title rules out other names',
   )
@@ -158,22 +166,26 @@ test('ctl: a slow server is reported as slow, and its namesake is not selected i
 })
 
 /** Runs a command on a terminal, and types each step's keys once its pattern is shown. */
-async function onTerminal(t: Test, args: string, steps: readonly [shown: RegExp, keys: string][]) {
+async function runOnTerminal(
+  t: Test,
+  args: string,
+  steps: readonly [shown: RegExp, keys: string][],
+) {
   const line = `stty cols 100 rows 30; exec ${preforkd} ${args}`
   const user = new Terminal(t, line)
   for (const [pattern, keys] of steps) {
-    await user.sees(pattern)
+    await user.waitForOutput(pattern)
     user.type(keys)
   }
-  return { code: await within(user.ended, 'the end'), shown: user.shown }
+  return { code: await withTimeout(user.ended, 'the end'), shown: user.shown }
 }
 
 test('ctl and top: the prompt and the screen work on a terminal, and top restores it', {
   skip: noTerminal,
 }, async (t) => {
   const path = socketPath(t)
-  const run = await serve(t, ['--handler', fixture('handlers/holds.js'), '--control', path])
-  const prompt = await onTerminal(t, `ctl --control ${path}`, [
+  const run = await startServer(t, ['--handler', fixture('handlers/holds.js'), '--control', path])
+  const prompt = await runOnTerminal(t, `ctl --control ${path}`, [
     [/preforkd> /, 'liste'],
     [/liste/, '\t'],
     [/ners/, '\r'],
@@ -181,7 +193,7 @@ test('ctl and top: the prompt and the screen work on a terminal, and top restore
     [/has no command "nonsense".*preforkd> /s, 'quit\r'],
   ])
   t.equal(prompt.code, 0)
-  const top = await onTerminal(t, `top --control ${path}`, [
+  const top = await runOnTerminal(t, `top --control ${path}`, [
     [/1 kid of 1.*1 idle/s, '\x1b[B'],
     [/\[7m.* 1 /, 'k'],
     [/kill kid 1 and drop its connections\? y or n/, 'y'],

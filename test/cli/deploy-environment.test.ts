@@ -1,8 +1,8 @@
 /** Environment variables that a configuration file sets (e.g. with dotenv), across reloads. */
 
 import { type Test, test } from 'tap'
-import { withServer } from '../harness/served.js'
-import { app, Site } from './releases.js'
+import { withServer } from '../harness/test-server.js'
+import { appSource, Site } from './releases.js'
 
 /** Loads .env like dotenv, without overwriting existing variables. */
 const loadEnv = `
@@ -11,7 +11,7 @@ const loadEnv = `
     if (name) process.env[name] ??= value
   }`
 const options = `{ app: 'server.js', kids: Number(process.env.KIDS) }`
-const server = app('[process.env.SECRET, process.env.OLD, process.env.NEW, process.env.OWN]')
+const server = appSource('[process.env.SECRET, process.env.OLD, process.env.NEW, process.env.OWN]')
 
 const configurations = {
   'the file itself': ['cjs', `${loadEnv}\nmodule.exports = ${options}`],
@@ -35,10 +35,10 @@ for (const [loader, configuration] of Object.entries(configurations)) {
   void test(`reload: picks up a changed .env that ${loader} loads`, async (t) => {
     const { site, run } = await start(t, configuration)
     t.match(await site.ctl('reload'), /^reloaded/)
-    t.equal(await run.ask(), 'old,old,,own', 'no variable has disappeared')
+    t.equal(await run.exchange(), 'old,old,,own', 'no variable has disappeared')
     site.write('.', { '.env': 'KIDS=2\nSECRET=new\nNEW=new\nOWN=file' })
     t.match(await site.ctl('reload'), /^reloaded/)
-    t.equal(await run.ask(), 'new,,new,own')
+    t.equal(await run.exchange(), 'new,,new,own')
     t.equal((await site.status()).maxKids, 2, 'the file sees the new values too')
     await run.stop(t)
   })
@@ -55,7 +55,7 @@ test('reload: picks up a .env that was empty at startup', async (t) => {
   const run = await site.start([])
   site.write('.', { '.env': 'NEW=new' })
   t.match(await site.ctl('reload'), /^reloaded/)
-  t.equal(await run.ask(), ',,new,')
+  t.equal(await run.exchange(), ',,new,')
   await run.stop(t)
 })
 
@@ -73,7 +73,7 @@ test('reload: keeps the old variables and warns if the file fails in a child pro
   const { site, run } = await start(t, ['mjs', `${text}\n${onlyInParent}`])
   t.match(await site.ctl('reload'), /^reloaded/)
   await run.logged(/^the environment variables that .* sets keep their old values/)
-  t.equal(await run.ask(), 'old,old,,own')
+  t.equal(await run.exchange(), 'old,old,,own')
   await run.stop(t)
 })
 
@@ -85,6 +85,6 @@ withServer(
     process.env.LATE_VARIABLE = 'late'
     process.kill(served.pid(1), 'SIGTERM')
     await served.event('gone')
-    t.equal((await served.ask()).text, 'late')
+    t.equal((await served.exchange()).text, 'late')
   },
 )

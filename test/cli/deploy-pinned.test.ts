@@ -4,11 +4,11 @@
  */
 
 import { test } from 'tap'
-import { until } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
-import { app, Site } from './releases.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
+import { appSource, Site } from './releases.js'
 
-const release = (name: string) => ({ 'server.js': app(`'${name}'`) })
+const release = (name: string) => ({ 'server.js': appSource(`'${name}'`) })
 const broken = { 'server.js': 'this failed to load' }
 const oneKid = ['--kids', '1', 'current/server.js']
 const onDemand = ['--min-spare', '0', '--idle-timeout', '100ms', 'current/server.js']
@@ -29,7 +29,7 @@ test('pinRelease: after a failed reload, replacement kids start from the old rel
 test('pinRelease: SIGHUP logs why it rejects a release that lacks the program', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
-  const run = new Run(t, ['--control', site.path('control'), ...oneKid], { cwd: site.root })
+  const run = new CliRun(t, ['--control', site.path('control'), ...oneKid], { cwd: site.root })
   await run.ready()
   site.link('two', { 'other.js': '' })
   run.signal('SIGHUP')
@@ -45,7 +45,7 @@ test('pinRelease: after a failed upgrade with reloadStep 0, the old release rest
   site.link('two', broken)
   t.match(await site.ctl('upgrade'), /^1: /)
   await run.logged(/^reloaded: /)
-  t.equal(await run.ask(), 'one')
+  t.equal(await run.exchange(), 'one')
   await run.stop(t)
 })
 
@@ -78,10 +78,10 @@ test('pinRelease: an empty on-demand pool follows the symlink, but not to a reje
   site.link('one', release('one'))
   const run = await site.start(onDemand)
   const askEmptyPool = async () => {
-    await until(() => run.kids.length === 0, 'an empty pool')
-    return run.ask()
+    await waitUntil(() => run.kids.length === 0, 'an empty pool')
+    return run.exchange()
   }
-  t.equal(await run.ask(), 'one')
+  t.equal(await run.exchange(), 'one')
   site.link('two', release('two'))
   t.equal(await askEmptyPool(), 'two')
   site.link('three', broken)
@@ -99,7 +99,7 @@ test("pinRelease: in a symlinked directory, argv[1] is the main module's real pa
   })
   const run = await site.start(['--kids', '1', 'server.mjs'], site.inside)
   const main = site.path('one', 'server.mjs')
-  t.equal(await run.ask(), [main, main, site.path('one')].join())
+  t.equal(await run.exchange(), [main, main, site.path('one')].join())
   await run.stop(t)
 })
 
@@ -110,7 +110,7 @@ test('pinRelease: after a failed in-place deploy, the kids are kept until a relo
   site.write('shop', broken)
   t.match(await site.ctl('reload'), /^1: reload failed/)
   await run.logged(/^the code in .*shop was rejected/)
-  for (let request = 0; request < 10; request++) t.equal(await run.ask(), 'one')
+  for (let request = 0; request < 10; request++) t.equal(await run.exchange(), 'one')
   t.equal((await site.status()).counters.spawns, 2, 'only the reload has started a kid')
   t.match(
     await site.ctl('status'),
@@ -121,7 +121,7 @@ test('pinRelease: after a failed in-place deploy, the kids are kept until a relo
   site.write('shop', release('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
   t.match((await site.status()).release, { rejected: false, frozen: false })
-  for (let request = 0; request < 4; request++) t.equal(await run.ask(), 'two')
+  for (let request = 0; request < 4; request++) t.equal(await run.exchange(), 'two')
   await run.logged(/leaves: maxConnections$/)
   await run.stop(t)
 })

@@ -1,38 +1,38 @@
 /** Symlink deploys for every serving mode: three releases, of which the first gets deleted. */
 
 import { type Test, test } from 'tap'
-import { bodyOf } from '../clients/http.js'
-import { Client, placeOf } from '../clients/tcp.js'
-import { until } from '../harness/processes.js'
-import { fixture, Run, type RunOptions } from '../harness/run.js'
-import { app, type Files, Site } from './releases.js'
+import { fetchBody } from '../clients/http.js'
+import { Client, resolveEndpoint } from '../clients/tcp.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun, fixture, type RunOptions } from '../harness/run.js'
+import { appSource, type Files, Site } from './releases.js'
 
-interface Way {
+interface ServingMode {
   readonly files: (release: string) => Files
   readonly args: (site: Site) => string[]
   readonly options?: (site: Site) => RunOptions
   readonly isHttp?: boolean
 }
 
-const program = (release: string): Files => ({ 'server.js': app(`'${release}'`) })
+const program = (release: string): Files => ({ 'server.js': appSource(`'${release}'`) })
 const inside = (site: Site) => site.inside
 const preloaded = (name: string) => (release: string) => ({
-  'server.js': app('globalThis.release'),
+  'server.js': appSource('globalThis.release'),
   [name]: `globalThis.release = '${release}'`,
 })
-const configured = (name: string, exports: string): Way => ({
+const configured = (name: string, exports: string): ServingMode => ({
   files: (release) => ({
-    'server.js': app(`process.env.RELEASE === '${release}' ? '${release}' : 'mixed'`),
+    'server.js': appSource(`process.env.RELEASE === '${release}' ? '${release}' : 'mixed'`),
     [name]: `${exports}{ "app": "./server.js", "env": { "RELEASE": "${release}" } }`,
   }),
   args: ({ current }) => ['--config', `${current}/${name}`],
 })
 
-const ways: Readonly<Record<string, Way>> = {
+const servingModes: Readonly<Record<string, ServingMode>> = {
   'a program': { files: program, args: ({ current }) => [`${current}/server.js`] },
   'a program without .js': { files: program, args: () => ['current/server'] },
   'a directory as the program': {
-    files: (release) => ({ 'index.js': app(`'${release}'`) }),
+    files: (release) => ({ 'index.js': appSource(`'${release}'`) }),
     args: ({ current }) => [current],
   },
   'a program in the working directory': {
@@ -41,7 +41,10 @@ const ways: Readonly<Record<string, Way>> = {
     options: inside,
   },
   'a working directory without PWD, as under systemd': {
-    files: (release) => ({ 'server.js': app("require('fs').readFileSync('name')"), name: release }),
+    files: (release) => ({
+      'server.js': appSource("require('fs').readFileSync('name')"),
+      name: release,
+    }),
     args: ({ current }) => [`${current}/server.js`],
     options: ({ current }) => ({ cwd: current }),
   },
@@ -64,7 +67,7 @@ const ways: Readonly<Record<string, Way>> = {
   },
   'a server that accepts by itself': {
     files: (release) => ({
-      'server.js': app(`'${release}'`).replace('listen(0)', 'listen({ fd: 3 })'),
+      'server.js': appSource(`'${release}'`).replace('listen(0)', 'listen({ fd: 3 })'),
     }),
     args: ({ current }) => ['--server', `${process.execPath} ${current}/server.js`],
   },
@@ -82,7 +85,7 @@ const ways: Readonly<Record<string, Way>> = {
   'a .json configuration': configured('c.json', ''),
   'a configuration that reads a file of the working directory': {
     files: (release) => ({
-      'server.js': app('process.env.RELEASE'),
+      'server.js': appSource('process.env.RELEASE'),
       'preforkd.config.cjs': `module.exports = { app: 'server.js', env: { RELEASE: require('fs').readFileSync('name', 'utf8') } }`,
       name: release,
     }),
@@ -104,19 +107,25 @@ const ways: Readonly<Record<string, Way>> = {
     options: ({ root, current }) => ({ cwd: root, env: { NODE_OPTIONS: `-r ${current}/pre.cjs` } }),
   },
   '--env-file': {
-    files: (release) => ({ 'server.js': app('process.env.RELEASE'), '.env': `RELEASE=${release}` }),
+    files: (release) => ({
+      'server.js': appSource('process.env.RELEASE'),
+      '.env': `RELEASE=${release}`,
+    }),
     args: () => ['--node-args=--env-file=current/.env', 'current/server.js'],
   },
 }
 
-async function deployThree(t: Test, { files, args, options, isHttp }: Way): Promise<void> {
+async function deployThreeReleases(
+  t: Test,
+  { files, args, options, isHttp }: ServingMode,
+): Promise<void> {
   const site = new Site(t)
   site.link('one', files('one'))
   const run = await site.start(['--kids', '1', ...args(site)], options?.(site))
-  const ask = async () => (await (isHttp ? bodyOf(run) : run.ask())).trim()
+  const ask = async () => (await (isHttp ? fetchBody(run) : run.exchange())).trim()
   const reload = async () => {
     t.match(await site.ctl('reload'), /^reloaded/)
-    await until(() => run.kids.length === 1, 'the old kid to exit')
+    await waitUntil(() => run.kids.length === 1, 'the old kid to exit')
   }
   site.link('two', files('two'))
   await site.ctl('kill 1')
@@ -130,8 +139,8 @@ async function deployThree(t: Test, { files, args, options, isHttp }: Way): Prom
   await run.stop(t)
 }
 
-for (const [name, way] of Object.entries(ways)) {
-  void test(`deploy by symlink: ${name}`, (t) => deployThree(t, way))
+for (const [name, mode] of Object.entries(servingModes)) {
+  void test(`deploy by symlink: ${name}`, (t) => deployThreeReleases(t, mode))
 }
 
 test('deploy by symlink: one of several servers restarts in the current release', async (t) => {
@@ -141,13 +150,13 @@ test('deploy by symlink: one of several servers restarts in the current release'
     'preforkd.config.mjs': `export default [{ name: 'a', app: 'server.js', kids: 1, listen: '127.0.0.1:0', control: 'off' }]`,
   })
   site.link('one', files('one'))
-  const run = new Run(t, [], site.inside)
+  const run = new CliRun(t, [], site.inside)
   const { pid } = await run.ready()
   site.link('two', files('two'))
   site.prune('one')
   process.kill(pid, 'SIGKILL')
   const { addresses } = await run.logged(/^ready: /, 2)
-  const { text } = await new Client(placeOf((addresses as string[])[0] ?? '')).outcome
+  const { text } = await new Client(resolveEndpoint((addresses as string[])[0] ?? '')).outcome
   t.equal(text, 'two')
   await run.stop(t)
 })

@@ -9,9 +9,9 @@ import { parseEnv } from 'node:util'
 import { test } from 'tap'
 import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
-import { heedPort } from '../../src/cli/platform-port.js'
-import { bodyOf } from '../clients/http.js'
-import { Run } from '../harness/run.js'
+import { applyPortVariable } from '../../src/cli/platform-port.js'
+import { fetchBody } from '../clients/http.js'
+import { CliRun } from '../harness/run.js'
 
 const skip = parseEnv === undefined && 'this Node.js cannot read such files'
 
@@ -25,7 +25,7 @@ test('--env-file: later files override earlier ones, and the environment overrid
   const read = async (argv: readonly string[], env = {}) => {
     const flags = parseFlags([...argv, '--handler', 'h']) as ServerFlags
     const configuration = await readConfiguration(flags, env, cwd)
-    return heedPort(configuration, configuration.env, [])
+    return applyPortVariable(configuration, configuration.env, [])
   }
   const files = ['--env-file', 'a', '--env-file-if-exists=none', '--env-file-if-exists=b']
   const { given, envFiles, note } = await read(files, { A: '' })
@@ -35,7 +35,10 @@ test('--env-file: later files override earlier ones, and the environment overrid
   t.equal(given.slots, 7)
   t.strictSame(envFiles, [join(cwd, 'a'), join(cwd, 'b')])
   t.strictSame((await read([...files, '--env-file=a'])).given.env, {
-    ...{ A: 'a', B: 'a', C: 'a # b', D: 'b' },
+    A: 'a',
+    B: 'a',
+    C: 'a # b',
+    D: 'b',
     PORT: '3001',
   })
   t.strictSame((await read(files, { PORT: '3002' })).given.listen, [':3002'])
@@ -51,12 +54,12 @@ test('--env-file: kids get the variables, and new values after a reload', {
   const write = (greeting: string) =>
     writeFileSync(join(cwd, '.env'), `GREETING=${greeting}\nPREFORKD_LISTEN=127.0.0.1:0`)
   write('hello')
-  const run = new Run(t, ['--env-file=.env', '--kids', '1', 'server.cjs'], { cwd })
+  const run = new CliRun(t, ['--env-file=.env', '--kids', '1', 'server.cjs'], { cwd })
   await run.ready()
-  t.match(await bodyOf(run), /hello$/)
+  t.match(await fetchBody(run), /hello$/)
   write('good bye')
   run.signal('SIGHUP')
   await run.logged(/^reloaded: /)
-  t.match(await bodyOf(run), /good bye$/)
+  t.match(await fetchBody(run), /good bye$/)
   await run.stop(t)
 })

@@ -4,11 +4,11 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { flagName, variableName } from '../../src/cli/flag-names.js'
 import { commandFlags, parseFlags } from '../../src/cli/flags.js'
-import { UsageError } from '../../src/errors.js'
-import { defaultText, rowOf, textNames } from '../../src/options/registry.js'
+import { UsageError } from '../../src/common/errors.js'
+import { defaultText, getOptionRow, textOptionNames } from '../../src/options/registry.js'
 
 /** Returns the parsed flags, or the usage error's message. */
-function read(...argv: string[]): unknown {
+function parseOrError(...argv: string[]): unknown {
   try {
     const flags = parseFlags(argv)
     return 'texts' in flags ? { ...flags, texts: Object.fromEntries(flags.texts) } : flags
@@ -18,41 +18,47 @@ function read(...argv: string[]): unknown {
   }
 }
 
-const nothing = { action: 'serve', config: undefined, only: undefined, envFiles: [], texts: {} }
+const defaults = { action: 'serve', config: undefined, only: undefined, envFiles: [], texts: {} }
 
 t.test('parseFlags: options are parsed as text, and --listen as a list', async (t) => {
-  t.strictSame(read(), nothing)
-  t.strictSame(read('--start-kids', '2', '--slots=8', '--listen', '1', '--listen', 'b=2'), {
-    ...nothing,
+  t.strictSame(parseOrError(), defaults)
+  t.strictSame(parseOrError('--start-kids', '2', '--slots=8', '--listen', '1', '--listen', 'b=2'), {
+    ...defaults,
     texts: { startKids: '2', slots: '8', listen: ['1', 'b=2'] },
   })
 })
 
 t.test('parseFlags: --inspect-kids without a value means on', async (t) => {
-  t.strictSame(read('--inspect-kids'), { ...nothing, texts: { inspectKids: 'on' } })
-  t.strictSame(read('--inspect-kids', '--kids', '2'), {
-    ...nothing,
+  t.strictSame(parseOrError('--inspect-kids'), { ...defaults, texts: { inspectKids: 'on' } })
+  t.strictSame(parseOrError('--inspect-kids', '--kids', '2'), {
+    ...defaults,
     texts: { inspectKids: 'on', kids: '2' },
   })
-  t.strictSame(read('--inspect-kids=[::1]:9300'), {
-    ...nothing,
+  t.strictSame(parseOrError('--inspect-kids=[::1]:9300'), {
+    ...defaults,
     texts: { inspectKids: '[::1]:9300' },
   })
-  t.strictSame(read('--inspect-kids', '9300'), { ...nothing, texts: { inspectKids: '9300' } })
+  t.strictSame(parseOrError('--inspect-kids', '9300'), {
+    ...defaults,
+    texts: { inspectKids: '9300' },
+  })
 })
 
 t.test("parseFlags: the CLI's own flags are separated from server options", async (t) => {
-  t.strictSame(read('--config', 'c.mjs'), { ...nothing, config: 'c.mjs' })
-  t.strictSame(read('--no-config'), { ...nothing, config: false })
-  t.strictSame(read('--check'), { ...nothing, action: 'check' })
-  t.strictSame(read('--print-config'), { ...nothing, action: 'printConfig' })
-  t.strictSame(read('--watch', '--slots', '2'), {
-    ...nothing,
+  t.strictSame(parseOrError('--config', 'c.mjs'), { ...defaults, config: 'c.mjs' })
+  t.strictSame(parseOrError('--no-config'), { ...defaults, config: false })
+  t.strictSame(parseOrError('--check'), { ...defaults, action: 'check' })
+  t.strictSame(parseOrError('--print-config'), { ...defaults, action: 'printConfig' })
+  t.strictSame(parseOrError('--watch', '--slots', '2'), {
+    ...defaults,
     texts: { watch: ['on'], slots: '2' },
   })
-  t.equal(read('--check', '--print-config'), '--check and --print-config cannot be combined')
-  t.equal(read('--config='), '--config must be the path of a file, not ""')
-  t.equal(read('--config'), '--config requires a value')
+  t.equal(
+    parseOrError('--check', '--print-config'),
+    '--check and --print-config cannot be combined',
+  )
+  t.equal(parseOrError('--config='), '--config must be the path of a file, not ""')
+  t.equal(parseOrError('--config'), '--config requires a value')
 })
 
 t.test('flagName and variableName: derive their names from the option', async (t) => {
@@ -63,12 +69,12 @@ t.test('flagName and variableName: derive their names from the option', async (t
 })
 
 t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) => {
-  const notNodes = `: it is not an option of Node.js ${process.versions.node} either`
-  for (const [argv, sentence] of [
+  const nodeHint = `: it is not an option of Node.js ${process.versions.node} either`
+  for (const [argv, message] of [
     [['--slts', '1'], "unknown option '--slts', did you mean --slots?"],
-    [['--frobnicate', '1'], `unknown option '--frobnicate'${notNodes}`],
-    [['--env', 'a'], `unknown option '--env'${notNodes}`],
-    [['--on-ready', 'a'], `unknown option '--on-ready'${notNodes}`],
+    [['--frobnicate', '1'], `unknown option '--frobnicate'${nodeHint}`],
+    [['--env', 'a'], `unknown option '--env'${nodeHint}`],
+    [['--on-ready', 'a'], `unknown option '--on-ready'${nodeHint}`],
     [['-x'], "unknown option '-x'"],
     [['--slots'], '--slots requires a value'],
     [
@@ -76,36 +82,37 @@ t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) =
       'unexpected argument "h.js": an app cannot be combined with --handler',
     ],
   ] as const) {
-    t.equal(read(...argv), sentence)
+    t.equal(parseOrError(...argv), message)
   }
 })
 
 t.test("--version prints the package's version", async (t) => {
   const file = new URL('../../package.json', import.meta.url)
   const { version } = JSON.parse(readFileSync(file, 'utf8')) as { version: string }
-  t.strictSame(read('--version'), { action: 'print', text: `${version}\n` })
+  t.strictSame(parseOrError('--version'), { action: 'print', text: `${version}\n` })
 })
 
 t.test(
   '--help lists every option with its description and default, even next to invalid values',
   async (t) => {
-    const help = read('--slots', '0', '--help') as { action: string; text: string }
+    const help = parseOrError('--slots', '0', '--help') as { action: string; text: string }
     t.equal(help.action, 'print')
     const plain = help.text.replace(/\s+/g, ' ')
-    for (const name of textNames) {
-      const { kind, meaning } = rowOf(name)
-      const standard = defaultText(name) === '' ? '' : ` (default: ${defaultText(name)})`
+    for (const name of textOptionNames) {
+      const { kind, meaning } = getOptionRow(name)
+      const defaultSuffix = defaultText(name) === '' ? '' : ` (default: ${defaultText(name)})`
       const placeholder = kind.placeholder?.startsWith('[')
         ? kind.placeholder
         : `<${kind.placeholder}>`
-      t.ok(plain.includes(`${flagName(name)} ${placeholder} ${meaning}${standard}`), name)
+      t.ok(plain.includes(`${flagName(name)} ${placeholder} ${meaning}${defaultSuffix}`), name)
     }
     for (const [flag, meaning] of commandFlags) t.ok(plain.includes(`${flag} ${meaning}`), flag)
   },
 )
 
 t.test('ctl COMMAND --help describes that command, with only the flags that apply', async (t) => {
-  const help = (...words: string[]) => (read('ctl', ...words, '--help') as { text: string }).text
+  const help = (...words: string[]) =>
+    (parseOrError('ctl', ...words, '--help') as { text: string }).text
   t.match(help('reload'), /^Usage: preforkd ctl reload .*--pid.*--force.*--canary/s)
   t.notMatch(help('reload'), /--seconds|Commands:/)
   t.match(help('profile'), /^Usage: preforkd ctl profile N .*--seconds/s)

@@ -3,13 +3,13 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { Control } from '../../src/features/admin/ctl/ctl-client.js'
+import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
 import { serversText } from '../../src/features/admin/ctl/ctl-reports.js'
 import type { ServerReport } from '../../src/features/admin/report/report.js'
-import { freePort, shortDirectory } from '../harness/places.js'
-import { patience, signal, until } from '../harness/processes.js'
-import { serve } from '../harness/run.js'
-import { written } from './steering.js'
+import { freePort, shortTempDirectory } from '../harness/addresses.js'
+import { defaultTimeoutMs, signal, waitUntil } from '../harness/processes.js'
+import { startServer } from '../harness/run.js'
+import { ctlOutput } from './ctl-output.js'
 
 const app = `const { existsSync } = require('node:fs')
 if (existsSync(__dirname + '/down')) throw new Error('no database')
@@ -19,22 +19,22 @@ require('node:http').createServer((request, response) => {
 }).listen(0)`
 
 async function start(t: Test, ...flags: string[]) {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   const [program = '', socket = '', down = ''] = ['app.cjs', 'control', 'down'].map((name) =>
     join(directory, name),
   )
   writeFileSync(program, app)
   const status = `127.0.0.1:${await freePort()}`
-  const run = await serve(t, ['--control', socket, '--status', status, ...flags, program])
+  const run = await startServer(t, ['--control', socket, '--status', status, ...flags, program])
   const [address] = (await run.ready()).addresses
   const get = async (url: string) => {
-    const response = await fetch(`http://${url}`, { signal: AbortSignal.timeout(patience) })
+    const response = await fetch(`http://${url}`, { signal: AbortSignal.timeout(defaultTimeoutMs) })
     return `${response.status} ${await response.text()}`
   }
   return {
     run,
     down,
-    control: new Control(socket, patience),
+    control: new ControlClient(socket, defaultTimeoutMs),
     request: (path = '/') => get(`${address}${path}`),
     admin: (path: string) => get(`${status}${path}`),
   }
@@ -42,9 +42,9 @@ async function start(t: Test, ...flags: string[]) {
 
 test('health: ctl shows a crash with its error, which the status address hides', async (t) => {
   const { run, control, request, admin } = await start(t)
-  await written(control, 'reload')
+  await ctlOutput(control, 'reload')
   t.match(
-    await written(control, 'status'),
+    await ctlOutput(control, 'status'),
     /\ncrashes +none\n/,
     'a reload does not count as a crash',
   )
@@ -52,7 +52,7 @@ test('health: ctl shows a crash with its error, which the status address hides',
   await run.logged(/^Node\.js v/)
   t.match(await request(), /^200 /)
   const error = 'TypeError: the order has no total'
-  t.match(await written(control, 'status'), `ended with exit code 1: ${error}\n`)
+  t.match(await ctlOutput(control, 'status'), `ended with exit code 1: ${error}\n`)
   const report = await control.get<ServerReport>('/status')
   t.match(serversText([report]), new RegExp(` 1 +\\d\\d:\\d\\d:\\d\\d ${error}\n`))
   t.match(await admin('/status'), '"crashes":{"count":1,"last":{"at":')
@@ -77,7 +77,7 @@ test('health: a server whose kids cannot start is not ready until one is up agai
 
 test('health: a client is served although every kid is stopped with SIGSTOP', async (t) => {
   const { run, request } = await start(t, '--kids', '2')
-  await until(() => run.kids.length === 2, 'both kids')
+  await waitUntil(() => run.kids.length === 2, 'both kids')
   const stopped = run.kids
   for (const pid of stopped) await signal(pid, 'SIGSTOP')
   const [code, pid] = (await request()).split(' ')

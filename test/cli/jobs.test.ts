@@ -5,8 +5,8 @@
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
-import { isAlive, until } from '../harness/processes.js'
-import { printed, Run } from '../harness/run.js'
+import { isAlive, waitUntil } from '../harness/processes.js'
+import { CliRun, runForStdout } from '../harness/run.js'
 import { Deploy } from '../process/deploy.js'
 
 /** A job worker that must be the only instance. On SIGTERM it finishes its current job. */
@@ -33,26 +33,26 @@ async function work() {
 void work()
 `
 
-const noteRun = `import { appendFileSync } from 'node:fs'
+const recordRunSource = `import { appendFileSync } from 'node:fs'
 appendFileSync('done', 'ran\\n')`
 
 /** Creates a queue directory with `count` jobs. */
-function withJobs(deploy: Deploy, count: number): readonly string[] {
+function createJobs(deploy: Deploy, count: number): readonly string[] {
   mkdirSync(deploy.path('queue'))
   const jobs = Array.from({ length: count }, (_, i) => `${1_000 + i}`)
   for (const job of jobs) writeFileSync(deploy.path(`queue/${job}`), '')
   return jobs
 }
 
-function doneIn(deploy: Deploy): string[] {
+function finishedJobs(deploy: Deploy): string[] {
   const path = deploy.path('done')
   return existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n') : []
 }
 
 test('listen off: each job is done exactly once across reloads, recycling and an upgrade', async (t) => {
   const deploy = new Deploy(t, worker)
-  const jobs = withJobs(deploy, 100)
-  const run = new Run(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
+  const jobs = createJobs(deploy, 100)
+  const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
   await run.logged(/^ready: 1 kid without clients/)
   const parent = run.pid
   for (let times = 1; times <= 5; times++) {
@@ -61,25 +61,25 @@ test('listen off: each job is done exactly once across reloads, recycling and an
   }
   const [kid = 0] = run.kids
   process.kill(kid, 'SIGTERM')
-  await until(() => !isAlive(kid), 'the kid to end')
+  await waitUntil(() => !isAlive(kid), 'the kid to end')
   process.kill(parent, 'SIGUSR2')
-  await until(() => run.lines(/^ready: /).length === 2, 'the new parent')
-  await until(() => !isAlive(parent), 'the old parent to end')
-  await until(() => doneIn(deploy).length >= jobs.length, 'all jobs to be done')
-  t.same(doneIn(deploy), jobs)
+  await waitUntil(() => run.lines(/^ready: /).length === 2, 'the new parent')
+  await waitUntil(() => !isAlive(parent), 'the old parent to end')
+  await waitUntil(() => finishedJobs(deploy).length >= jobs.length, 'all jobs to be done')
+  t.same(finishedJobs(deploy), jobs)
   t.same(run.lines(/EEXIST/), [], 'no two workers ran at once')
-  const heir = Number(/pid (\d+)/.exec(run.lines(/^ready/)[1] ?? '')?.[1])
-  process.kill(heir, 'SIGTERM')
+  const newParent = Number(/pid (\d+)/.exec(run.lines(/^ready/)[1] ?? '')?.[1])
+  process.kill(newParent, 'SIGTERM')
   await run.end(t)
   t.notOk(existsSync(deploy.path('lock')))
 })
 
 test('listen off: --check does not run the program', async (t) => {
   const deploy = new Deploy(t, worker)
-  withJobs(deploy, 1)
+  createJobs(deploy, 1)
   const check = ['--check', '--listen', 'off', deploy.handler]
-  t.equal(await printed(t, check, { cwd: deploy.directory }), 'configuration is valid\n')
-  t.same(doneIn(deploy), [])
+  t.equal(await runForStdout(t, check, { cwd: deploy.directory }), 'configuration is valid\n')
+  t.same(finishedJobs(deploy), [])
 })
 
 for (const [when, work] of [
@@ -87,9 +87,9 @@ for (const [when, work] of [
   ['because its broker is down', "connect('no-broker.sock').on('error', () => {})"],
 ]) {
   test(`listen off: a worker whose event loop is empty ${when} exits and is replaced`, async (t) => {
-    const deploy = new Deploy(t, `import { connect } from 'node:net'\n${noteRun}\n${work}`)
-    const run = new Run(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
-    await until(() => doneIn(deploy).length >= 2, 'the worker to run again')
+    const deploy = new Deploy(t, `import { connect } from 'node:net'\n${recordRunSource}\n${work}`)
+    const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
+    await waitUntil(() => finishedJobs(deploy).length >= 2, 'the worker to run again')
     t.same(run.lines(/has run to its end/), [])
     await run.stop(t)
   })
@@ -98,12 +98,12 @@ for (const [when, work] of [
 test('listen off: a script that finishes while loading runs once per generation', async (t) => {
   const deploy = new Deploy(
     t,
-    `await new Promise((resolve) => setTimeout(resolve, 200))\n${noteRun}`,
+    `await new Promise((resolve) => setTimeout(resolve, 200))\n${recordRunSource}`,
   )
-  const run = new Run(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
+  const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
   await run.logged(/^the program has run to its end/)
   run.signal('SIGHUP')
   await run.logged(/^the program has run to its end/, 2)
   await run.stop(t)
-  t.same(doneIn(deploy), ['ran', 'ran'])
+  t.same(finishedJobs(deploy), ['ran', 'ran'])
 })

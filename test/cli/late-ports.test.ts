@@ -5,16 +5,16 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { ask } from '../clients/http.js'
-import type { Where } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { until } from '../harness/processes.js'
-import { freePorts, printed, Run } from '../harness/run.js'
+import { sendRequest } from '../clients/http.js'
+import type { Target } from '../clients/tcp.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun, freePorts, runForStdout } from '../harness/run.js'
 import { Deploy } from '../process/deploy.js'
 
 /** Sends a request on a new connection. Returns the response body, or the kind of failure. */
-async function says(where: Where, path = '/'): Promise<string> {
-  const { failed, text } = await ask(where, path)
+async function fetchBody(target: Target, path = '/'): Promise<string> {
+  const { failed, text } = await sendRequest(target, path)
   return failed ?? text
 }
 
@@ -26,7 +26,7 @@ ${body}`
 
 async function start(t: Test, body: string, ...flags: string[]) {
   const deploy = new Deploy(t, program(body))
-  const run = new Run(t, [...flags, deploy.handler], { cwd: deploy.directory })
+  const run = new CliRun(t, [...flags, deploy.handler], { cwd: deploy.directory })
   await run.ready()
   return { deploy, run }
 }
@@ -34,8 +34,8 @@ async function start(t: Test, body: string, ...flags: string[]) {
 /** Sends requests until a process other than `pid` responds. Returns all failures on the way. */
 async function failuresUntilReplaced(port: number, pid: string): Promise<string[]> {
   const failures: string[] = []
-  await until(async () => {
-    const answer = await says(port)
+  await waitUntil(async () => {
+    const answer = await fetchBody(port)
     if (/^\d+$/.test(answer)) return answer !== pid
     failures.push(answer)
     return false
@@ -43,11 +43,12 @@ async function failuresUntilReplaced(port: number, pid: string): Promise<string[
   return failures
 }
 
-for (const how of ['by the program', 'by --listen', 'with reloadStep 0']) {
-  test(`app ports: a reload loses no client of a port that is opened late (${how})`, async (t) => {
+for (const variant of ['by the program', 'by --listen', 'with reloadStep 0']) {
+  test(`app ports: a reload loses no client of a port that is opened late (${variant})`, async (t) => {
     const port = await freePorts(2)
     const listen = [port, port + 1].flatMap((each) => ['--listen', `127.0.0.1:${each}`])
-    const flags = { 'by --listen': listen, 'with reloadStep 0': ['--reload-step', '0'] }[how] ?? []
+    const flags =
+      { 'by --listen': listen, 'with reloadStep 0': ['--reload-step', '0'] }[variant] ?? []
     const { deploy, run } = await start(
       t,
       `open(${port}); open(${port + 1})`,
@@ -55,7 +56,7 @@ for (const how of ['by the program', 'by --listen', 'with reloadStep 0']) {
       '1',
       ...flags,
     )
-    const pid = await says(port + 1)
+    const pid = await fetchBody(port + 1)
     deploy.write(program(`open(${port}); setTimeout(open, 3_000, ${port + 1})`))
     run.signal('SIGHUP')
     t.same(await failuresUntilReplaced(port + 1, pid), [])
@@ -69,7 +70,7 @@ test('app ports: clients wait for the successor of a program that closes its ser
   const server = open(${port})
   server.on('request', ({ url }) => url === '/fail' && server.close(() => process.exit(1)))`
   const { run } = await start(t, body, '--kids', '1')
-  t.same(await failuresUntilReplaced(port, await says(port, '/fail')), [])
+  t.same(await failuresUntilReplaced(port, await fetchBody(port, '/fail')), [])
   await run.stop(t)
 })
 
@@ -77,8 +78,8 @@ test("app ports: an on-demand pool opens the program's port and keeps it without
   const port = await freePorts(1)
   const { run } = await start(t, `open(${port})`, '--min-spare', '0', '--idle-timeout', '100ms')
   await run.logged(/^kid 1 leaves: retire/)
-  await until(() => run.kids.length === 0, 'the first kid to end')
-  t.match(await says(port), /^\d+$/)
+  await waitUntil(() => run.kids.length === 0, 'the first kid to end')
+  t.match(await fetchBody(port), /^\d+$/)
   await run.stop(t)
 })
 
@@ -87,10 +88,10 @@ test('app ports: a running program can move its server to another address on the
   const body = `const server = open(${port}, '0.0.0.0')
   server.once('request', () => { server.close(); open(${port}) })`
   const { run } = await start(t, body, '--kids', '1')
-  await says(port)
-  const isNarrow = async () => (await says(`127.0.0.2:${port}`)) === 'refused'
-  await until(isNarrow, 'the wildcard address to be closed')
-  await until(async () => /^\d+$/.test(await says(port)), 'the new address to be open')
+  await fetchBody(port)
+  const isWildcardClosed = async () => (await fetchBody(`127.0.0.2:${port}`)) === 'refused'
+  await waitUntil(isWildcardClosed, 'the wildcard address to be closed')
+  await waitUntil(async () => /^\d+$/.test(await fetchBody(port)), 'the new address to be open')
   t.same(run.lines(/requires a restart/), [])
   await run.stop(t)
 })
@@ -99,12 +100,12 @@ test('a reload says that another address on the same port requires a restart', a
   const port = await freePorts(1)
   // Each kid probes another address first, which must not cause a warning.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
-  const control = ['--control', join(shortDirectory(t), 'control')]
-  const wide = `${probe}; open(${port}, '0.0.0.0')`
-  const { deploy, run } = await start(t, wide, '--kids', '2', ...control)
+  const control = ['--control', join(shortTempDirectory(t), 'control')]
+  const wildcardSource = `${probe}; open(${port}, '0.0.0.0')`
+  const { deploy, run } = await start(t, wildcardSource, '--kids', '2', ...control)
   t.same(run.lines(/requires a restart/), [])
   deploy.write(program(`open(${port})`))
-  const [first, ...others] = (await printed(t, ['reload', ...control])).trimEnd().split('\n')
+  const [first, ...others] = (await runForStdout(t, ['reload', ...control])).trimEnd().split('\n')
   const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: changing the address on the same port requires a restart`
   t.match(first, /^reloaded /)
   t.same(others, [warning], 'the command prints the warning')
@@ -115,31 +116,31 @@ test('a reload says that another address on the same port requires a restart', a
 
 test('app ports: reloaded code can listen on a new port, and on a socket path that it deletes first', async (t) => {
   const port = await freePorts(2)
-  const cwd = shortDirectory(t)
+  const cwd = shortTempDirectory(t)
   const path = join(cwd, 'app.sock')
-  const write = (at: number) =>
+  const write = (appPort: number) =>
     writeFileSync(
       join(cwd, 'server.js'),
       `const { rmSync } = require('node:fs')
       const { createServer } = require('node:http')
       rmSync('app.sock', { force: true })
-      for (const place of ['app.sock', ${at}]) createServer((q, s) => s.end('at ${at}')).listen(place)
+      for (const place of ['app.sock', ${appPort}]) createServer((q, s) => s.end('at ${appPort}')).listen(place)
       process.on('SIGTERM', () => { rmSync('app.sock', { force: true }); process.exit(0) })`,
     )
   write(port)
-  const run = new Run(t, ['--kids', '2', '--ready-timeout', '15s', 'server.js'], { cwd })
+  const run = new CliRun(t, ['--kids', '2', '--ready-timeout', '15s', 'server.js'], { cwd })
   t.same(new Set((await run.ready()).addresses), new Set([`[::]:${port}`, `unix:${path}`]))
-  t.equal(await says(path), `at ${port}`)
+  t.equal(await fetchBody(path), `at ${port}`)
   write(port + 1)
   run.signal('SIGHUP')
   await run.logged(/^the new release does not listen on \[::\]:\d+ after \d+ s/)
   await run.logged(/^reloaded: generation 2/)
-  t.equal(await says(port + 1), `at ${port + 1}`)
-  await until(async () => (await says(port)) === 'refused', 'the old port to be closed')
-  const isThere = async () => (await says(path)) === `at ${port + 1}`
-  await until(isThere, 'the socket path to be restored')
+  t.equal(await fetchBody(port + 1), `at ${port + 1}`)
+  await waitUntil(async () => (await fetchBody(port)) === 'refused', 'the old port to be closed')
+  const isSocketServed = async () => (await fetchBody(path)) === `at ${port + 1}`
+  await waitUntil(isSocketServed, 'the socket path to be restored')
   rmSync(path, { force: true })
-  await until(isThere, 'the socket path to be restored after an outside deletion')
+  await waitUntil(isSocketServed, 'the socket path to be restored after an outside deletion')
   await run.stop(t)
   t.strictSame(readdirSync(cwd), ['server.js'])
 })

@@ -4,13 +4,13 @@
 
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
-import { groupFolders } from '../../src/system/processes/control-groups.js'
-import { until } from '../harness/processes.js'
-import { fixture, Run } from '../harness/run.js'
+import { cgroupDirectories } from '../../src/system/processes/cgroups.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun, fixture } from '../harness/run.js'
 
 /** Creates a child cgroup with this limit in bytes; undefined if that is not permitted. */
-function groupOf(limit: number): string | undefined {
-  const [own] = groupFolders('memory')
+function createCgroup(limit: number): string | undefined {
+  const [own] = cgroupDirectories('memory')
   const group = `${own}/preforkd-test-${process.pid}`
   try {
     mkdirSync(group)
@@ -29,7 +29,7 @@ function groupOf(limit: number): string | undefined {
   return undefined
 }
 
-const group = groupOf(700e6)
+const group = createCgroup(700e6)
 const skip = group === undefined && 'makes no control group: that takes root and a writable /sys'
 
 test('memory: a pool without maxKids stays within its cgroup limit across reloads, and loses no client', {
@@ -37,12 +37,12 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
 }, async (t) => {
   const args = ['--handler', fixture('handlers/is-large.js'), '--listen', '127.0.0.1:0']
   const enter = `echo $$ >'${group}/cgroup.procs' && exec "$@"`
-  const run = new Run(t, args, { node: 'sh', flags: ['-c', enter, 'sh', process.execPath] })
+  const run = new CliRun(t, args, { node: 'sh', flags: ['-c', enter, 'sh', process.execPath] })
   await run.ready()
   const results = new Map<string, number>()
-  let isOver = false
+  let isDone = false
   const clients = Array.from({ length: 40 }, async () => {
-    while (!isOver) {
+    while (!isDone) {
       const { result } = await run.client().outcome
       results.set(result, (results.get(result) ?? 0) + 1)
     }
@@ -52,7 +52,7 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
     run.signal('SIGHUP')
     await run.logged(new RegExp(`^reloaded: generation ${generation} `))
   }
-  isOver = true
+  isDone = true
   await Promise.all(clients)
   t.same([...results.keys()], ['ok'])
   t.equal(run.lines(/^memory allows/).length, 1, 'the limit is logged once')
@@ -65,7 +65,7 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
 })
 
 test("memory: the test's cgroup is removed", { skip }, async () => {
-  await until(() => {
+  await waitUntil(() => {
     try {
       rmdirSync(`${group}`)
       return true

@@ -2,14 +2,15 @@
 
 import { spawnSync } from 'node:child_process'
 import { test } from 'tap'
-import { isAlive, offspring, signal, until } from '../harness/processes.js'
-import { fixture, serve } from '../harness/run.js'
+import { childPids, isAlive, signal, waitUntil } from '../harness/processes.js'
+import { fixture, startServer } from '../harness/run.js'
 
 /** The unshare flags that docs/security.md recommends. */
-const inNamespace = ['--pid', '--fork', '--kill-child', '--mount-proc'] as const
-const skip = spawnSync('unshare', [...inNamespace, 'true']).status !== 0 && 'needs unshare, as root'
+const unshareFlags = ['--pid', '--fork', '--kill-child', '--mount-proc'] as const
+const skip =
+  spawnSync('unshare', [...unshareFlags, 'true']).status !== 0 && 'needs unshare, as root'
 
-for (const [title, how] of [
+for (const [title, signalName] of [
   ["PID namespace: a handler's child process exits when the server stops", 'SIGTERM'],
   ["PID namespace: a handler's child process exits when the parent is killed", 'SIGKILL'],
 ] as const) {
@@ -17,13 +18,13 @@ for (const [title, how] of [
     skip,
   }, async (t) => {
     const handler = fixture('handlers/starts-a-program-at-once.js')
-    const unshared = { node: 'unshare', flags: [...inNamespace, process.execPath] }
-    const outer = await serve(t, ['--handler', handler], unshared)
+    const unshared = { node: 'unshare', flags: [...unshareFlags, process.execPath] }
+    const outer = await startServer(t, ['--handler', handler], unshared)
     const [parent = 0] = outer.kids
-    const [kid = 0] = offspring(parent)
-    const [program = 0] = offspring(kid)
+    const [kid = 0] = childPids(parent)
+    const [program = 0] = childPids(kid)
     t.ok([parent, kid, program].every(isAlive), 'all three processes are running')
-    await signal(parent, how)
-    await until(() => ![parent, kid, program].some(isAlive), 'all three processes to exit')
+    await signal(parent, signalName)
+    await waitUntil(() => ![parent, kid, program].some(isAlive), 'all three processes to exit')
   })
 }

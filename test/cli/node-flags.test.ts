@@ -4,63 +4,69 @@ import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
-import { shortDirectory } from '../harness/places.js'
-import { fixture, Run, serve } from '../harness/run.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { CliRun, fixture, startServer } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
 
 const tsx = fileURLToPath(import.meta.resolve('tsx'))
 
-const tells = `import http from 'node:http'
+const reportingHandler = `import http from 'node:http'
 export default function handle(socket) {
   const { maxHeaderSize } = http
   const marks = globalThis.marks ?? []
   socket.end(JSON.stringify({ execArgv: process.execArgv, maxHeaderSize, marks, cwd: process.cwd() }))
 }`
-const marks = (name: string) => `(globalThis.marks ??= []).push('${name}')\n`
+const markSource = (name: string) => `(globalThis.marks ??= []).push('${name}')\n`
 
 /**
  * Creates a world-readable directory with preload modules that leave marks, and a handler that
  * reports them.
  */
-function place(t: Test): string {
-  const cwd = shortDirectory(t)
+function createAppDirectory(t: Test): string {
+  const cwd = shortTempDirectory(t)
   chmodSync(cwd, 0o755)
-  writeFileSync(join(cwd, 'h.mjs'), tells)
-  writeFileSync(join(cwd, 'a.mjs'), marks('a'))
-  writeFileSync(join(cwd, 'b.cjs'), marks('b'))
+  writeFileSync(join(cwd, 'h.mjs'), reportingHandler)
+  writeFileSync(join(cwd, 'a.mjs'), markSource('a'))
+  writeFileSync(join(cwd, 'b.cjs'), markSource('b'))
   return cwd
 }
 
 test("Node.js flags: a kid gets the parent's flags and nodeArgs, except debugger and test flags", async (t) => {
-  const cwd = place(t)
+  const cwd = createAppDirectory(t)
   const write = (...nodeArgs: string[]) =>
     writeFileSync(join(cwd, 'c.json'), JSON.stringify({ handler: 'h.mjs', nodeArgs }))
   write('--stack-trace-limit=7', '--cpu-prof', '--cpu-prof-dir=p')
-  const ofParent = ['--max-http-header-size=65536', '--import', './a.mjs', '-r', './b.cjs']
-  const unfit = ['--inspect-port', '9230', '--inspect-publish-uid=http', '--test-only']
+  const parentFlags = ['--max-http-header-size=65536', '--import', './a.mjs', '-r', './b.cjs']
+  const notInherited = ['--inspect-port', '9230', '--inspect-publish-uid=http', '--test-only']
   // Preloaded modules are resolved from the parent's starting directory.
-  const it = await serve(t, ['--config', 'c.json', '--chdir', '/usr'], {
+  const server = await startServer(t, ['--config', 'c.json', '--chdir', '/usr'], {
     cwd,
-    flags: [...ofParent, ...unfit],
+    flags: [...parentFlags, ...notInherited],
   })
   const inherited = [
-    ...['--max-http-header-size=65536', '--import', `file://${cwd}/a.mjs`, '-r', `${cwd}/b.cjs`],
+    '--max-http-header-size=65536',
+    '--import',
+    `file://${cwd}/a.mjs`,
+    '-r',
+    `${cwd}/b.cjs`,
   ]
-  t.match(JSON.parse(await it.ask()), {
+  t.match(JSON.parse(await server.exchange()), {
     execArgv: [...inherited, '--stack-trace-limit=7', '--cpu-prof', `--cpu-prof-dir=${cwd}/p`],
-    ...{ maxHeaderSize: 65_536, marks: ['b', 'a'], cwd: '/usr' },
+    maxHeaderSize: 65_536,
+    marks: ['b', 'a'],
+    cwd: '/usr',
   })
   write('--stack-trace-limit=2')
-  it.signal('SIGHUP')
-  await it.logged(/^reloaded: /)
-  const { execArgv } = JSON.parse(await it.ask())
+  server.signal('SIGHUP')
+  await server.logged(/^reloaded: /)
+  const { execArgv } = JSON.parse(await server.exchange())
   t.strictSame(execArgv, [...inherited, '--stack-trace-limit=2'], 'new kids get the new flags')
-  await it.stop(t)
+  await server.stop(t)
   t.match(readdirSync(join(cwd, 'p')), [/\.cpuprofile$/])
 })
 
 test('Node.js flags: reach every kid that preforkd runs with Node.js, and nothing else', async (t) => {
-  const cwd = place(t)
+  const cwd = createAppDirectory(t)
   const files = {
     'server.cjs':
       'require("node:net").createServer((s) => s.end(marks + process.execArgv.at(-1))).listen(0)',
@@ -77,31 +83,36 @@ test('Node.js flags: reach every kid that preforkd runs with Node.js, and nothin
     [['--handler', 'typed.ts', '--chdir', '/usr'], [`--import=${tsx}`], 'typed'],
     [program, ['--import=./says.mjs', '--title=flagged'], '[]'],
   ] as const) {
-    const it = await serve(t, args, { cwd, flags })
-    t.equal(await it.ask(), answer)
-    if (args === program) await it.logged(/^in kid: flagged$/)
-    await it.stop(t)
+    const server = await startServer(t, args, { cwd, flags })
+    t.equal(await server.exchange(), answer)
+    if (args === program) await server.logged(/^in kid: flagged$/)
+    await server.stop(t)
   }
 
   const kid = `${process.execPath} ${fixture('kids/behaves.js')}`
-  const it = await serve(t, ['--kid', kid], { cwd, flags: ['--import=./a.mjs', '--no-warnings'] })
-  const words = readFileSync(`/proc/${it.kids[0]}/cmdline`, 'utf8').split('\0').filter(Boolean)
-  t.equal(words.join(' '), kid, 'a --kid command gets only its own arguments')
-  await it.stop(t)
+  const server = await startServer(t, ['--kid', kid], {
+    cwd,
+    flags: ['--import=./a.mjs', '--no-warnings'],
+  })
+  const commandLine = readFileSync(`/proc/${server.kids[0]}/cmdline`, 'utf8')
+    .split('\0')
+    .filter(Boolean)
+  t.equal(commandLine.join(' '), kid, 'a --kid command gets only its own arguments')
+  await server.stop(t)
 })
 
 test('Node.js flags: kids of another user get them too, and an unreadable module is reported', {
   skip: noOtherUser,
 }, async (t) => {
-  const cwd = place(t)
+  const cwd = createAppDirectory(t)
   const args = ['--handler', 'h.mjs', '--user', 'nobody']
   const options = { cwd, flags: ['--import=./a.mjs', '--max-http-header-size=65536'] }
   for (const name of ['h.mjs', 'a.mjs']) chmodSync(join(cwd, name), 0o644)
-  const it = await serve(t, args, options)
-  t.match(JSON.parse(await it.ask()), { marks: ['a'], maxHeaderSize: 65_536 })
-  await it.stop(t)
+  const server = await startServer(t, args, options)
+  t.match(JSON.parse(await server.exchange()), { marks: ['a'], maxHeaderSize: 65_536 })
+  await server.stop(t)
   chmodSync(join(cwd, 'a.mjs'), 0o600)
-  const fails = new Run(t, [...args, '--listen', '127.0.0.1:0'], options)
+  const fails = new CliRun(t, [...args, '--listen', '127.0.0.1:0'], options)
   t.equal(await fails.end(t), 3)
   t.match(
     fails.stderr,
@@ -112,18 +123,18 @@ test('Node.js flags: kids of another user get them too, and an unreadable module
 test('under the permission model, the error names the flag that a kid lacks', async (t) => {
   const isKnown = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag)
   const model = isKnown('--permission') ? '--permission' : '--experimental-permission'
-  const cwd = shortDirectory(t)
+  const cwd = shortTempDirectory(t)
   const program = 'require("node:net").createServer((s) => s.end("served")).listen(0)'
   writeFileSync(join(cwd, 'server.cjs'), program)
   const always = [model, `--allow-fs-read=${cwd}`, ...['--allow-net'].filter(isKnown)]
   const needed = ['--allow-addons', '--allow-fs-read=/proc/self/fd']
   for (const missing of needed) {
     const flags = [...always, ...needed.filter((flag) => flag !== missing)]
-    const run = new Run(t, ['--kids', '1', ...flags, 'server.cjs'], { cwd })
+    const run = new CliRun(t, ['--kids', '1', ...flags, 'server.cjs'], { cwd })
     t.equal(await run.end(t), 3)
     t.ok(run.stderr.endsWith(`the permission model forbids: add ${missing}\n`), run.stderr)
   }
-  const run = await serve(t, [...always, ...needed, 'server.cjs'], { cwd })
-  t.equal(await run.ask(), 'served')
+  const run = await startServer(t, [...always, ...needed, 'server.cjs'], { cwd })
+  t.equal(await run.exchange(), 'served')
   await run.stop(t)
 })

@@ -6,17 +6,17 @@
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { defaultText, textNames } from '../../src/options/registry.js'
+import { defaultText, textOptionNames } from '../../src/options/registry.js'
 import { Client } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { offspring, signal, until } from '../harness/processes.js'
-import { printed, Run, type RunOptions, refused } from '../harness/run.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { childPids, signal, waitUntil } from '../harness/processes.js'
+import { assertCliFails, CliRun, type RunOptions, runForStdout } from '../harness/run.js'
 
 /**
  * A handler that responds with `word`, after logging a line that claims to come from another
  * server.
  */
-const says = (word: string) => `export default (socket, kid) => {
+const handlerSource = (word: string) => `export default (socket, kid) => {
   kid.log.info({ name: 'other', shoe: 43 }, 'said by the kid')
   console.error('said on standard error')
   socket.end('${word}')
@@ -26,31 +26,31 @@ const says = (word: string) => `export default (socket, kid) => {
  * Creates a directory with a handler that responds `one` and a configuration file with these
  * options.
  */
-function place(t: Test, options: object = {}) {
-  const cwd = shortDirectory(t)
+function createProject(t: Test, options: object = {}) {
+  const cwd = shortTempDirectory(t)
   const at = (name: string) => join(cwd, name)
   const configure = (more: object) =>
     writeFileSync(
       at('preforkd.config.json'),
       JSON.stringify({ handler: 'h.mjs', listen: '127.0.0.1:0', kids: 1, ...options, ...more }),
     )
-  writeFileSync(at('h.mjs'), says('one'))
+  writeFileSync(at('h.mjs'), handlerSource('one'))
   configure({})
-  const run = (args: string[] = [], more: RunOptions = {}) => new Run(t, args, { cwd, ...more })
+  const run = (args: string[] = [], more: RunOptions = {}) => new CliRun(t, args, { cwd, ...more })
   return { cwd, at, configure, run }
 }
 
-function titleOf(pid: number): string {
+function processTitle(pid: number): string {
   return readFileSync(`/proc/${pid}/cmdline`, 'latin1').replace(/\0+$/, '')
 }
 
 test('CLI: serves from the configuration file, and SIGHUP rereads it and logs what it cannot change', async (t) => {
-  const { at, run, configure } = place(t)
-  writeFileSync(at('other.mjs'), says('two'))
-  const it = run()
-  t.match(await it.ready(), { kids: 1 })
-  t.equal(titleOf(it.pid), 'preforkd: parent')
-  t.equal(await it.ask(), 'one')
+  const { at, run, configure } = createProject(t)
+  writeFileSync(at('other.mjs'), handlerSource('two'))
+  const server = run()
+  t.match(await server.ready(), { kids: 1 })
+  t.equal(processTitle(server.pid), 'preforkd: parent')
+  t.equal(await server.exchange(), 'one')
   configure({
     handler: 'other.mjs',
     logLevel: 'debug',
@@ -58,13 +58,13 @@ test('CLI: serves from the configuration file, and SIGHUP rereads it and logs wh
     scheduling: 'normal',
     pidFile: 'p',
   })
-  it.signal('SIGHUP')
-  await it.logged(
+  server.signal('SIGHUP')
+  await server.logged(
     /^a reload does not change backlog, scheduling, pidFile: that requires a restart$/,
   )
-  await it.logged(/^reloaded: generation 2 is serving$/)
-  t.equal(await it.ask(), 'two')
-  for (const [wrong, reason] of [
+  await server.logged(/^reloaded: generation 2 is serving$/)
+  t.equal(await server.exchange(), 'two')
+  for (const [invalidOptions, reason] of [
     [
       { slots: -1 },
       `slots in ${at('preforkd.config.json')} must be a whole number from 1 to 10000, not -1`,
@@ -74,31 +74,31 @@ test('CLI: serves from the configuration file, and SIGHUP rereads it and logs wh
       'a reload cannot change name, from "none" to "shop": that requires a restart or an upgrade',
     ],
   ] as const) {
-    configure(wrong)
-    it.signal('SIGHUP')
+    configure(invalidOptions)
+    server.signal('SIGHUP')
     t.equal(
-      (await it.logged(new RegExp(`^no reload: ${reason.slice(0, 9)}`))).msg,
+      (await server.logged(new RegExp(`^no reload: ${reason.slice(0, 9)}`))).msg,
       `no reload: ${reason}`,
     )
-    t.equal(await it.ask(), 'two')
+    t.equal(await server.exchange(), 'two')
   }
   configure({ logLevel: 'debug' })
-  it.signal('SIGHUP')
-  await it.logged(/^kid \d+ is up$/)
-  await it.stop(t)
-  const named = it.log.filter((line) => 'name' in line)
+  server.signal('SIGHUP')
+  await server.logged(/^kid \d+ is up$/)
+  await server.stop(t)
+  const named = server.log.filter((line) => 'name' in line)
   t.ok(named.length > 0 && named.every(({ name, shoe }) => name === 'other' && shoe === 43))
 })
 
 test('CLI: the pid file blocks a second server, stale files are reused, and a stop removes them', async (t) => {
-  const { at, run, cwd } = place(t, { pidFile: 'p.pid' })
+  const { at, run, cwd } = createProject(t, { pidFile: 'p.pid' })
   const [pidFile, socket] = [at('p.pid'), at('s')]
   const listen = ['--listen', '127.0.0.1:0', '--listen', `unix:${socket}`]
   const first = run(listen)
   await first.ready()
   t.equal(readFileSync(pidFile, 'utf8'), `${first.pid}\n`)
   const config = ['--config', at('preforkd.config.json'), '--listen', '127.0.0.1:0']
-  await refused(
+  await assertCliFails(
     t,
     config,
     2,
@@ -113,7 +113,7 @@ test('CLI: the pid file blocks a second server, stale files are reused, and a st
   await second.stop(t)
   const files = readdirSync(cwd)
   t.strictSame(files.sort(), ['h.mjs', 'preforkd.config.json'])
-  await refused(t, [...config, '--handler', at('nowhere.mjs')], 3, /does not exist$/)
+  await assertCliFails(t, [...config, '--handler', at('nowhere.mjs')], 3, /does not exist$/)
   t.strictSame(
     readdirSync(cwd).sort(),
     files,
@@ -122,8 +122,8 @@ test('CLI: the pid file blocks a second server, stale files are reused, and a st
 })
 
 test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 reopens it", async (t) => {
-  const { at, run, cwd } = place(t, { logFile: 'log', pidFile: 'p', logSeverity: 'on' })
-  const logOf = (name: string) => {
+  const { at, run, cwd } = createProject(t, { logFile: 'log', pidFile: 'p', logSeverity: 'on' })
+  const readLog = (name: string) => {
     const lines = existsSync(at(name))
       ? readFileSync(at(name), 'utf8').split('\n').slice(0, -1)
       : []
@@ -131,19 +131,22 @@ test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 r
     return lines.map((line) => JSON.parse(line))
   }
   const logged = async (pattern: RegExp) => {
-    const find = () => logOf('log').find(({ msg }) => pattern.test(msg))
-    await until(() => find() !== undefined, `a line like ${pattern}`)
+    const find = () => readLog('log').find(({ msg }) => pattern.test(msg))
+    await waitUntil(() => find() !== undefined, `a line like ${pattern}`)
     return find()
   }
-  const it = run(['--name', 'shop no. 1'])
+  const server = run(['--name', 'shop no. 1'])
   const { addresses } = await logged(/^ready/)
-  t.equal(titleOf(it.pid), 'preforkd shop no. 1: parent')
-  const [kid = 0] = offspring(it.pid)
-  await until(() => /^preforkd shop no\. 1: kid 1 (idle|pending)$/.test(titleOf(kid)), 'its title')
+  t.equal(processTitle(server.pid), 'preforkd shop no. 1: parent')
+  const [kid = 0] = childPids(server.pid)
+  await waitUntil(
+    () => /^preforkd shop no\. 1: kid 1 (idle|pending)$/.test(processTitle(kid)),
+    'its title',
+  )
   t.equal((await new Client(addresses[0]).outcome).text, 'one')
   t.match(await logged(/^ready/), { level: 'info', severity: 'INFO', name: 'shop no. 1' })
-  const said = { level: 'info', severity: 'INFO', shoe: 43, kid: 1, name: 'shop no. 1' }
-  t.match(await logged(/^said by the kid/), said)
+  const expectedFields = { level: 'info', severity: 'INFO', shoe: 43, kid: 1, name: 'shop no. 1' }
+  t.match(await logged(/^said by the kid/), expectedFields)
   t.match(await logged(/^said on standard error/), { level: 'warn', severity: 'WARNING' })
 
   t.comment('--check works next to the running server and leaves no files')
@@ -151,28 +154,31 @@ test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 r
   const check = run(['--check', '--listen', addresses[0]])
   t.equal(await check.end(t), 0)
   t.equal(check.stdout, 'configuration and handler are valid\n')
-  const sentence =
+  const advicePattern =
     /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: other processes use \d+ MB of \d+ MB, and each kid may need \d+ MB$/
   const [fitting = '', ...heaps] = check.stderr.trimEnd().split('\n')
-  t.match(fitting, process.platform === 'linux' ? sentence : /^$/)
+  t.match(fitting, process.platform === 'linux' ? advicePattern : /^$/)
   t.ok(heaps.every((line) => line.startsWith('the heaps of')))
   t.strictSame(readdirSync(cwd), before)
 
   renameSync(at('log'), at('log.1'))
-  it.signal('SIGUSR1')
+  server.signal('SIGUSR1')
   await logged(/^reopened log file /)
-  it.signal('SIGTTIN')
+  server.signal('SIGTTIN')
   await logged(/^resized/)
-  await it.stop(t)
+  await server.stop(t)
   await logged(/^stopped$/)
   t.notMatch(
-    logOf('log.1')
+    readLog('log.1')
       .map(({ msg }) => msg)
       .join(),
     'resized',
   )
-  t.strictSame([...new Set([...logOf('log'), ...logOf('log.1')].map(({ pid }) => pid))], [it.pid])
-  t.equal(it.stderr, '', 'nothing is written to stderr, not even by a debugger')
+  t.strictSame(
+    [...new Set([...readLog('log'), ...readLog('log.1')].map(({ pid }) => pid))],
+    [server.pid],
+  )
+  t.equal(server.stderr, '', 'nothing is written to stderr, not even by a debugger')
 
   t.comment('a failed start is logged to the file too')
   writeFileSync(at('h.mjs'), `throw new Error('no socks')`)
@@ -184,7 +190,7 @@ test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 r
 })
 
 test('CLI: hooks run only for the server, and --print-config hides the values of variables', async (t) => {
-  const { at, run, cwd } = place(t)
+  const { at, run, cwd } = createProject(t)
   const names = ['onReady', 'onSpawn', 'onIdle', 'onGone', 'onStop']
   const hooks = names.map((name) => `${name}: (told) => appendFileSync(file, '${name}\\n')`)
   writeFileSync(
@@ -195,65 +201,87 @@ test('CLI: hooks run only for the server, and --print-config hides the values of
       env: { TOKEN: 's3cret' }, onRound() { throw new Error('never mind') }, ${hooks.join(', ')} })`,
   )
   const config = ['--config', 'c.mjs']
-  const shown = await printed(t, ['--print-config', ...config], { cwd })
+  const shown = await runForStdout(t, ['--print-config', ...config], { cwd })
   t.match(shown, /\nenv +\["TOKEN"\] +file\n/)
   t.match(shown, /\nonReady +a function +file\n/)
   t.notMatch(shown, 's3cret')
-  await printed(t, ['--check', ...config], { cwd })
+  await runForStdout(t, ['--check', ...config], { cwd })
   t.notOk(existsSync(at('told')))
-  const it = run(config)
-  await it.ready()
-  await it.stop(t)
+  const server = run(config)
+  await server.ready()
+  await server.stop(t)
   t.strictSame(readFileSync(at('told'), 'utf8').trimEnd().split('\n'), [
-    ...['onSpawn', 'onIdle', 'onReady', 'onGone', 'onStop'],
+    'onSpawn',
+    'onIdle',
+    'onReady',
+    'onGone',
+    'onStop',
   ])
   const failed = { level: 50, msg: 'hook onRound failed', err: { message: 'never mind' } }
   t.match(
-    it.log.find(({ level }) => level === 50),
+    server.log.find(({ level }) => level === 50),
     failed,
   )
 })
 
 test('--print-config shows the effective values and their sources', async (t) => {
-  const { at, run, cwd } = place(t, { maxRss: '300MB', umask: '027', connectionTimeout: 90_000 })
-  const it = run(['--print-config', '--slots', '3', '--overload-reply', 'no\\r\\n'], {
+  const { at, run, cwd } = createProject(t, {
+    maxRss: '300MB',
+    umask: '027',
+    connectionTimeout: 90_000,
+  })
+  const server = run(['--print-config', '--slots', '3', '--overload-reply', 'no\\r\\n'], {
     env: { PREFORKD_OVERLOAD: 'abrupt' },
   })
-  t.equal(await it.end(t), 0)
-  t.equal(it.stderr, '')
-  const [heading, ...lines] = it.stdout.replaceAll(cwd, 'CWD').trimEnd().split('\n')
+  t.equal(await server.end(t), 0)
+  t.equal(server.stderr, '')
+  const [heading, ...lines] = server.stdout.replaceAll(cwd, 'CWD').trimEnd().split('\n')
   t.equal(heading, '# configuration file: CWD/preforkd.config.json')
   const one = '1 file'
-  const given: Readonly<Record<string, string>> = {
-    ...{ handler: '"CWD/h.mjs" file', listen: '["127.0.0.1:0"] file' },
-    ...{ kids: one, startKids: one, minSpare: one, maxSpare: one, maxKids: one },
-    ...{ maxRss: '300MB file', umask: '027 file', connectionTimeout: '90s file' },
-    ...{ slots: '3 flag', overloadReply: '"no\\r\\n" flag', overload: 'abrupt environment' },
+  const explicitValues: Readonly<Record<string, string>> = {
+    handler: '"CWD/h.mjs" file',
+    listen: '["127.0.0.1:0"] file',
+    kids: one,
+    startKids: one,
+    minSpare: one,
+    maxSpare: one,
+    maxKids: one,
+    maxRss: '300MB file',
+    umask: '027 file',
+    connectionTimeout: '90s file',
+    slots: '3 flag',
+    overloadReply: '"no\\r\\n" flag',
+    overload: 'abrupt environment',
   }
   /** The defaults for this kind of server, where the manual lists several. */
-  const chosen: Readonly<Record<string, string>> = {
-    ...{ trustedProxies: '["loopback"]', skipGone: 'off', messages: 'off', control: 'on' },
+  const specificDefaults: Readonly<Record<string, string>> = {
+    trustedProxies: '["loopback"]',
+    skipGone: 'off',
+    messages: 'off',
+    control: 'on',
   }
   // Request timeouts are off for plain connections.
   const isOff = /^((firstByte|headers|request|send|keepAlive)Timeout|drainGrace)$/
   t.strictSame(
     lines.map((line) => line.replaceAll(/ +/g, ' ')),
-    textNames.map((name) => {
-      const standard = isOff.test(name) ? 'off' : (chosen[name] ?? (defaultText(name) || 'none'))
-      return `${name} ${given[name] ?? `${standard} default`}`
+    textOptionNames.map((name) => {
+      const defaultValue = isOff.test(name)
+        ? 'off'
+        : (specificDefaults[name] ?? (defaultText(name) || 'none'))
+      return `${name} ${explicitValues[name] ?? `${defaultValue} default`}`
     }),
   )
-  const columns = it.stdout.trimEnd().split('\n').slice(1)
+  const columns = server.stdout.trimEnd().split('\n').slice(1)
   t.equal(new Set(columns.map((line) => line.search(/\S+$/))).size, 1, 'the columns are aligned')
   const args = ['--print-config', '--no-config', '--kid', 'k', '--min-spare', '0']
-  const other = (await printed(t, args, { cwd: at('.') })).replaceAll(/ +/g, ' ')
+  const other = (await runForStdout(t, args, { cwd: at('.') })).replaceAll(/ +/g, ' ')
   t.match(other, /^# no configuration file was read\nhandler none default\n/)
   t.match(other, '\nkid "k" flag\n')
   t.match(other, '\nstartKids 0 default\nminSpare 0 flag\nmaxSpare 4 default\n')
 })
 
 test("--check warns if V8 may let the kids' heaps outgrow the memory", async (t) => {
-  const { run } = place(t)
+  const { run } = createProject(t)
   const heaps = /^the heaps of 900 kids may each grow to \d+ MB, but total memory is \d+ MB: /m
   // No machine has enough memory for so many kids.
   const larger = ['--node-args', '--max-old-space-size=999']
@@ -261,8 +289,8 @@ test("--check warns if V8 may let the kids' heaps outgrow the memory", async (t)
     [[], heaps],
     [larger, / may each grow to 1\d\d\d MB, /],
   ] as const) {
-    const it = run(['--check', '--kids', '900', ...flags])
-    t.equal(await it.end(t), 0)
-    t.match(it.stderr, process.platform === 'linux' ? warning : /^$/)
+    const server = run(['--check', '--kids', '900', ...flags])
+    t.equal(await server.end(t), 0)
+    t.match(server.stderr, process.platform === 'linux' ? warning : /^$/)
   }
 })

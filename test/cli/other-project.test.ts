@@ -3,11 +3,11 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { shortDirectory } from '../harness/places.js'
-import { printed, Run, serve } from '../harness/run.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { CliRun, runForStdout, startServer } from '../harness/run.js'
 
 test("ctl: refuses to change the only server from another project's directory, unless it is named", async (t) => {
-  const root = shortDirectory(t)
+  const root = shortTempDirectory(t)
   chmodSync(root, 0o777)
   // Root would see other tests' servers too.
   const user = process.geteuid?.() === 0 ? { uid: 65_534 } : {}
@@ -18,20 +18,20 @@ test("ctl: refuses to change the only server from another project's directory, u
     writeFileSync(join(cwd, 'handler.mjs'), "export default (socket) => socket.end('shop')")
     return { cwd, env: { XDG_RUNTIME_DIR: root }, ...user }
   }
-  const shop = await serve(t, ['--name', 'shop'], inProject('shop/releases/1'))
+  const shop = await startServer(t, ['--name', 'shop'], inProject('shop/releases/1'))
   const blog = inProject('blog')
   for (const command of [['stop'], ['ctl', 'kill', '1']]) {
-    const refused = new Run(t, command, blog)
+    const refused = new CliRun(t, command, blog)
     t.equal(await refused.end(t), 3)
     t.match(
       refused.stderr,
       /^preforkd: no server for .*blog was found: the server shop belongs to /,
     )
   }
-  t.equal(await shop.ask(), 'shop')
-  t.match(await printed(t, ['status'], blog), /^server +shop/)
-  const named = `(server shop, pid ${shop.pid})\n`
-  t.equal(await printed(t, ['reload', '--name', 'shop'], blog), `reloaded ${named}`)
-  t.equal(await printed(t, ['stop'], inProject('shop/releases/2')), `stopped ${named}`)
+  t.equal(await shop.exchange(), 'shop')
+  t.match(await runForStdout(t, ['status'], blog), /^server +shop/)
+  const serverSuffix = `(server shop, pid ${shop.pid})\n`
+  t.equal(await runForStdout(t, ['reload', '--name', 'shop'], blog), `reloaded ${serverSuffix}`)
+  t.equal(await runForStdout(t, ['stop'], inProject('shop/releases/2')), `stopped ${serverSuffix}`)
   t.equal(await shop.end(t), 0)
 })

@@ -3,30 +3,30 @@
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
-import { Control } from '../../src/features/admin/ctl/ctl-client.js'
+import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
 import type { ServerReport } from '../../src/features/admin/report/report.js'
-import { shortDirectory } from '../harness/places.js'
-import { patience } from '../harness/processes.js'
-import { Run, type RunOptions } from '../harness/run.js'
-import { written } from './steering.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { defaultTimeoutMs } from '../harness/processes.js'
+import { CliRun, type RunOptions } from '../harness/run.js'
+import { ctlOutput } from './ctl-output.js'
 
 export type Files = Readonly<Record<string, string>>
 
 /** The source of a program that responds to each connection with the value of `expression`. */
-export const app = (expression: string): string =>
+export const appSource = (expression: string): string =>
   `require('node:net').createServer((socket) => socket.end(String(${expression}))).listen(0)`
 
 export class Site {
   readonly root: string
   readonly current: string
   readonly #t: Test
-  readonly #control: Control
+  readonly #control: ControlClient
 
   constructor(t: Test) {
     this.#t = t
-    this.root = shortDirectory(t)
+    this.root = shortTempDirectory(t)
     this.current = this.path('current')
-    this.#control = new Control(this.path('control'), patience)
+    this.#control = new ControlClient(this.path('control'), defaultTimeoutMs)
   }
 
   path(...names: string[]): string {
@@ -58,16 +58,18 @@ export class Site {
     return { cwd: this.current, env: { PWD: this.current } }
   }
 
-  async start(args: readonly string[], options: RunOptions = { cwd: this.root }): Promise<Run> {
-    const own = ['--listen', '127.0.0.1:0', '--control', this.path('control')]
-    const run = new Run(this.#t, [...own, ...args], options)
+  async start(args: readonly string[], options: RunOptions = { cwd: this.root }): Promise<CliRun> {
+    const defaultArgs = ['--listen', '127.0.0.1:0', '--control', this.path('control')]
+    const run = new CliRun(this.#t, [...defaultArgs, ...args], options)
     await run.ready()
     return run
   }
 
   /** Runs a ctl command. Returns its output, or its exit code and error message. */
   ctl(line: string): Promise<string> {
-    return written(this.#control, line).catch(({ exitCode, message }) => `${exitCode}: ${message}`)
+    return ctlOutput(this.#control, line).catch(
+      ({ exitCode, message }) => `${exitCode}: ${message}`,
+    )
   }
 
   status(): Promise<ServerReport> {
@@ -75,9 +77,9 @@ export class Site {
   }
 
   /** Kills every kid and returns a replacement kid's response. */
-  async askReplacement(run: Run): Promise<string> {
+  async askReplacement(run: CliRun): Promise<string> {
     const kids = (await this.status()).kids.map(({ number }) => number)
     for (const kid of kids) await this.ctl(`kill ${kid}`)
-    return run.ask()
+    return run.exchange()
   }
 }

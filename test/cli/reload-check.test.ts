@@ -2,21 +2,21 @@
 
 import { type Test, test } from 'tap'
 import { Traffic } from '../clients/traffic.js'
-import { until } from '../harness/processes.js'
-import { printed, Run } from '../harness/run.js'
-import { app, Site } from './releases.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun, runForStdout } from '../harness/run.js'
+import { appSource, Site } from './releases.js'
 
 const release = (body: string) => ({
   'server.js': `require('node:http').createServer((req, res) => { ${body} }).listen(0)`,
 })
-const good = (name: string) => release(`res.end('${name}')`)
-const bad = release(
+const goodRelease = (name: string) => release(`res.end('${name}')`)
+const badRelease = release(
   "console.error(new Error('no DATABASE_URL')); res.statusCode = 500; res.end('bad')",
 )
 
 async function start(t: Test, flags: readonly string[] = [], keepAlive = false) {
   const site = new Site(t)
-  site.link('one', good('one'))
+  site.link('one', goodRelease('one'))
   const run = await site.start(['--kids', '2', ...flags, 'current/server.js'])
   const traffic = new Traffic(run, { keepAlive })
   t.teardown(() => traffic.stop())
@@ -30,8 +30,8 @@ async function start(t: Test, flags: readonly string[] = [], keepAlive = false) 
 
 test('reloadCheck: rejects a release that responds 500, with evidence; --force deploys it', async (t) => {
   const { site, run, traffic, stop, control } = await start(t)
-  site.link('bad', bad)
-  const reload = new Run(t, ['reload', ...control])
+  site.link('bad', badRelease)
+  const reload = new CliRun(t, ['reload', ...control])
   t.equal(await reload.end(t), 1)
   t.match(
     reload.stderr,
@@ -40,11 +40,11 @@ test('reloadCheck: rejects a release that responds 500, with evidence; --force d
   t.same(await traffic.next(), ['one'])
   t.match(await site.status(), { release: { rejected: true }, counters: { lost: 0 } })
   run.signal('SIGHUP')
-  await until(
+  await waitUntil(
     async () => (await site.status()).reloadsFailed === 2,
     'the SIGHUP reload to fail too',
   )
-  t.match(await printed(t, ['reload', '--force', ...control]), /^reloaded/)
+  t.match(await runForStdout(t, ['reload', '--force', ...control]), /^reloaded/)
   t.same(await traffic.next(), ['bad'])
   t.same([...new Set(traffic.texts)], ['one', 'bad'], 'no request is lost')
   await stop()
@@ -75,29 +75,32 @@ test('reloadCheck: accepts a release that responds 503, and one that is slower t
 
 test('reloadCheck: counts the crashes of a server that does not speak HTTP', async (t) => {
   const site = new Site(t)
-  site.link('one', { 'server.js': app("'one'") })
+  site.link('one', { 'server.js': appSource("'one'") })
   const run = await site.start(['--kids', '1', 'current/server.js'])
-  site.link('two', { 'server.js': app('process.exit(0)') })
-  for (let count = 0; count < 10; count++) await run.ask()
+  site.link('two', { 'server.js': appSource('process.exit(0)') })
+  for (let count = 0; count < 10; count++) await run.exchange()
   let result: string | undefined
   void site.ctl('reload').then((text) => {
     result = text
   })
-  await until(async () => (await run.ask()) === 'one' && result !== undefined, 'the verdict')
+  await waitUntil(
+    async () => (await run.exchange()) === 'one' && result !== undefined,
+    'the verdict',
+  )
   t.match(result, /^1: reload failed: 2 new kids crashed/)
   await run.stop(t)
 })
 
 test('reloadCheck off: deploys a release that responds 500', async (t) => {
   const { site, stop } = await start(t, ['--reload-check', 'off'])
-  site.link('bad', bad)
+  site.link('bad', badRelease)
   t.match(await site.ctl('reload'), /^reloaded/)
   await stop()
 })
 
 test("reloadCheck: a failure with reloadStep 'all' rolls back if possible", async (t) => {
   const { site, traffic, stop } = await start(t, ['--reload-step', 'all'], true)
-  site.link('bad', bad)
+  site.link('bad', badRelease)
   t.match(
     await site.ctl('reload'),
     /^1: reload failed: .*; rolled back to .*one; .* was not changed/,
@@ -110,19 +113,19 @@ test("reloadCheck: a failure with reloadStep 'all' rolls back if possible", asyn
   )
   t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has already been restored$/)
   t.same(await traffic.next(), ['one'])
-  site.link('two', good('two'))
+  site.link('two', goodRelease('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
-  site.write('two', bad)
+  site.write('two', badRelease)
   t.match(await site.ctl('reload'), /; cannot roll back: .* same directory, .* keeps serving$/)
   await stop()
 })
 
 test('reloadCheck: a failure with reloadStep 0 halts the reload and never rolls back', async (t) => {
   const { site, stop } = await start(t, ['--reload-step', '0'])
-  site.link('bad', bad)
+  site.link('bad', badRelease)
   t.match(await site.ctl('reload'), /^1: reload failed: .*; generation 2 keeps serving beside/)
   t.match(await site.status(), { reloading: false, kids: [{ generation: 1 }, { generation: 2 }] })
-  site.link('two', good('two'))
+  site.link('two', goodRelease('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
   t.match(await site.status(), { release: { previous: site.path('one') } })
   await stop()
@@ -130,7 +133,7 @@ test('reloadCheck: a failure with reloadStep 0 halts the reload and never rolls 
 
 test('rollback: never returns to a release that failed its check with reloadStep 0', async (t) => {
   const { site, traffic, stop } = await start(t, ['--reload-step', '0', '--kids', '1'])
-  site.link('bad', bad)
+  site.link('bad', badRelease)
   t.match(await site.ctl('reload'), /^1: reload failed/)
   t.match(await site.ctl('rollback'), /^rolled back to .*one;/)
   t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has already been restored$/)
@@ -140,8 +143,8 @@ test('rollback: never returns to a release that failed its check with reloadStep
 
 test('rollback: refuses the previous release once a reload of it has failed', async (t) => {
   const { site, traffic, stop, control } = await start(t)
-  site.link('bad', bad)
-  t.match(await printed(t, ['reload', '--force', ...control]), /^reloaded/)
+  site.link('bad', badRelease)
+  t.match(await runForStdout(t, ['reload', '--force', ...control]), /^reloaded/)
   t.match(await site.ctl('rollback'), /^rolled back to .*one;/)
   await traffic.next()
   t.match(await site.ctl('reload'), /^1: reload failed/)

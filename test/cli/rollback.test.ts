@@ -2,13 +2,13 @@
 
 import { readlinkSync } from 'node:fs'
 import { test } from 'tap'
-import { ask } from '../clients/http.js'
-import { until } from '../harness/processes.js'
-import { printed, Run } from '../harness/run.js'
-import { withServer } from '../harness/served.js'
-import { app, Site } from './releases.js'
+import { sendRequest } from '../clients/http.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun, runForStdout } from '../harness/run.js'
+import { withServer } from '../harness/test-server.js'
+import { appSource, Site } from './releases.js'
 
-const release = (name: string) => ({ 'server.js': app(`'${name}'`) })
+const release = (name: string) => ({ 'server.js': appSource(`'${name}'`) })
 const oneKid = ['--kids', '1', 'current/server.js']
 
 test('rollback: restores the previous code and settings, and loses no request', async (t) => {
@@ -27,31 +27,31 @@ test('rollback: restores the previous code and settings, and loses no request', 
   t.match(await site.ctl('status'), `release     ${two}; previous: ${one}\n`)
 
   const answers: string[] = []
-  let isOver = false
+  let isDone = false
   t.teardown(() => {
-    isOver = true
+    isDone = true
   })
   const client = (async () => {
-    while (!isOver) {
-      const { failed, text } = await ask(run)
+    while (!isDone) {
+      const { failed, text } = await sendRequest(run)
       answers.push(failed ?? text)
     }
   })()
-  await until(() => answers.length > 0, 'an answer')
+  await waitUntil(() => answers.length > 0, 'an answer')
   t.match(
-    await printed(t, ['rollback', '--control', site.path('control')]),
+    await runForStdout(t, ['rollback', '--control', site.path('control')]),
     `rolled back to ${one}; ${site.current} was not changed and still points to ${two}, which the next reload or restart deploys`,
   )
   const before = answers.length
-  await until(() => answers.length > before + 5, 'more answers')
-  isOver = true
+  await waitUntil(() => answers.length > before + 5, 'more answers')
+  isDone = true
   await client
   t.same([...new Set(answers)], ['two,two,two', 'one,one,one'])
   t.match(await site.status(), { maxKids: 2, release: { current: one, previous: two, next: two } })
   t.equal(readlinkSync(site.current), 'two')
 
   t.match(await site.ctl('reload'), /^reloaded/)
-  t.equal((await ask(run)).text, 'two,two,two', 'the next reload follows the symlink')
+  t.equal((await sendRequest(run)).text, 'two,two,two', 'the next reload follows the symlink')
   await run.stop(t)
 })
 
@@ -66,7 +66,7 @@ test('rollback: fails unless a previous release exists in its own directory', as
   await site.ctl('reload')
   site.prune('one')
   t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one, has been deleted$/)
-  t.equal(await run.ask(), 'two')
+  t.equal(await run.exchange(), 'two')
   await run.stop(t)
 })
 
@@ -86,7 +86,7 @@ test('rollback: during a reload that then fails, does not go back two releases',
   site.write('three', { fail: '' })
   t.match(await reload, /^1: /)
   t.match(await rollback, `rolled back to ${site.path('two')};`)
-  t.equal(await run.ask(), 'two')
+  t.equal(await run.exchange(), 'two')
   await run.stop(t)
 })
 
@@ -95,11 +95,11 @@ test('rollback: during a canary, aborts it and keeps the current release', async
   site.link('one', release('one'))
   const run = await site.start(oneKid)
   site.link('two', release('two'))
-  const reload = new Run(t, ['reload', '--canary', '10m', '--control', site.path('control')])
-  await until(async () => (await site.status()).states.idle === 2, 'the canary to be up')
+  const reload = new CliRun(t, ['reload', '--canary', '10m', '--control', site.path('control')])
+  await waitUntil(async () => (await site.status()).states.idle === 2, 'the canary to be up')
   t.match(await site.ctl('rollback'), `ended the canary, and kept ${site.path('one')};`)
   t.equal(await reload.end(t), 1)
-  await until(() => run.kids.length === 1, 'the canary to end')
+  await waitUntil(() => run.kids.length === 1, 'the canary to end')
   t.equal(await site.askReplacement(run), 'one')
   await run.stop(t)
 })
@@ -115,9 +115,9 @@ withServer(
   async (t, served) => {
     const { server } = served
     await server.reload({ app: site.path('two', 'server.js'), kids: 1, listen: '127.0.0.1:0' })
-    t.equal((await served.ask()).text, 'two')
+    t.equal((await served.exchange()).text, 'two')
     const one = site.path('one')
     t.same(await server.rollback(), { release: one, message: `rolled back to ${one}` })
-    t.equal((await served.ask()).text, 'one')
+    t.equal((await served.exchange()).text, 'one')
   },
 )

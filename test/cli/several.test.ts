@@ -8,15 +8,18 @@ import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { Client } from '../clients/tcp.js'
-import { serviceManager } from '../features/service/service-manager.js'
-import { shortDirectory } from '../harness/places.js'
-import { pass, until } from '../harness/processes.js'
-import { checkRefuses, fixture, Run } from '../harness/run.js'
-import { socketPath } from '../harness/served.js'
+import { fakeServiceManager } from '../features/service/service-manager.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { letTimePass, waitUntil } from '../harness/processes.js'
+import { assertCheckFails, CliRun, fixture } from '../harness/run.js'
+import { socketPath } from '../harness/test-server.js'
 
 const handler = fixture('handlers/says-its-pid.js')
 const server = (name: string, more = {}) => ({
-  ...{ name, handler, listen: '127.0.0.1:0', kids: 1 },
+  name,
+  handler,
+  listen: '127.0.0.1:0',
+  kids: 1,
   ...more,
 })
 
@@ -28,42 +31,43 @@ function configuration(t: Test) {
 }
 
 /** The `ready` log lines of a server so far, with each parent's pid and addresses. */
-function parents({ log }: Run, name: string): { pid: number; addresses: string[] }[] {
+function readyLines({ log }: CliRun, name: string): { pid: number; addresses: string[] }[] {
   const ready = log.filter((line) => line.name === name && line.msg.startsWith('ready: '))
   return ready as unknown as { pid: number; addresses: string[] }[]
 }
 
 /** Waits for a server's `times`-th start and returns its response. */
-async function ask(run: Run, name: string, times = 1): Promise<string> {
-  await until(() => parents(run, name).length >= times, `${name} to be up`)
+async function ask(run: CliRun, name: string, times = 1): Promise<string> {
+  await waitUntil(() => readyLines(run, name).length >= times, `${name} to be up`)
   return (await clientOf(run, name, times).outcome).text
 }
 
-function clientOf(run: Run, name: string, times = 1): Client {
-  return new Client(parents(run, name)[times - 1]?.addresses[0])
+function clientOf(run: CliRun, name: string, times = 1): Client {
+  return new Client(readyLines(run, name)[times - 1]?.addresses[0])
 }
 
 test('several servers: each runs and restarts independently, and a stop ends them all', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('api'), server('bad', { slots: 0 })])
   const path = socketPath(t)
-  const systemd = serviceManager(path)
-  const told: string[] = []
-  const hear = () => {
-    for (let said = systemd.next(); said !== undefined; said = systemd.next()) told.push(said)
+  const systemd = fakeServiceManager(path)
+  const notifications: string[] = []
+  const readNotifications = () => {
+    for (let text = systemd.next(); text !== undefined; text = systemd.next())
+      notifications.push(text)
   }
   // Poll often, because the notify socket holds only a few messages.
-  const hearing = setInterval(hear, 20)
+  const pollTimer = setInterval(readNotifications, 20)
   t.teardown(() => {
-    clearInterval(hearing)
+    clearInterval(pollTimer)
     systemd.close()
   })
-  const run = new Run(t, flags, { env: { NOTIFY_SOCKET: path } })
+  const run = new CliRun(t, flags, { env: { NOTIFY_SOCKET: path } })
   await run.logged(/^up: web, api; not up: bad$/)
   t.match(await ask(run, 'web'), /^\d+\n$/)
   const api = await ask(run, 'api')
 
-  process.kill(parents(run, 'web')[0]?.pid as number, 'SIGKILL')
+  process.kill(readyLines(run, 'web')[0]?.pid as number, 'SIGKILL')
   t.match(await ask(run, 'web', 2), /^\d+\n$/, 'the killed server was restarted')
   t.equal(await ask(run, 'api'), api, 'the other server was not affected')
 
@@ -71,27 +75,35 @@ test('several servers: each runs and restarts independently, and a stop ends the
   run.signal('SIGHUP')
   t.match(await ask(run, 'new'), /^\d+\n$/, 'a reload starts a newly added server')
   t.match(await ask(run, 'bad'), /^\d+\n$/, 'a reload starts a server that was fixed')
-  await until(() => run.log.some((line) => line.name === 'api' && line.msg === 'stopped'), 'a stop')
+  await waitUntil(
+    () => run.log.some((line) => line.name === 'api' && line.msg === 'stopped'),
+    'a stop',
+  )
   await run.logged(/^reloaded: generation 2 is serving$/)
 
-  process.kill(parents(run, 'new')[0]?.pid as number, 'SIGTERM')
+  process.kill(readyLines(run, 'new')[0]?.pid as number, 'SIGTERM')
   await run.logged(/^new was stopped$/)
   const page = readFileSync(new URL('../../docs/configuration.md', import.meta.url), 'utf8')
   const title = new RegExp(/pgrep -f '(.+)'/.exec(page)?.[1] ?? '^preforkd: [0-9]+ servers')
-  const above = execFileSync('ps', ['-o', 'args=', '-p', `${run.pid}`], { encoding: 'utf8' })
-  t.match(above, title, "the manual's pgrep pattern matches the supervisor")
+  const supervisorTitle = execFileSync('ps', ['-o', 'args=', '-p', `${run.pid}`], {
+    encoding: 'utf8',
+  })
+  t.match(supervisorTitle, title, "the manual's pgrep pattern matches the supervisor")
   run.signal('SIGHUP')
   t.match(await ask(run, 'new', 2), /^\d+\n$/, 'a reload restarts a stopped server')
-  await until(() => told.filter((line) => line.startsWith('READY=1')).length === 3, 'the reload')
+  await waitUntil(
+    () => notifications.filter((line) => line.startsWith('READY=1')).length === 3,
+    'the reload',
+  )
 
   await run.stop(t)
-  hear()
-  const states = told
+  readNotifications()
+  const states = notifications
     .filter((line) => !line.startsWith('STATUS='))
     .map((line) => line.split('\n')[0])
   const reload = ['RELOADING=1', 'READY=1']
   t.strictSame(states, ['READY=1', ...reload, ...reload, 'STOPPING=1'])
-  t.ok(told.includes('STATUS=web: up, api: up, bad: failed'))
+  t.ok(notifications.includes('STATUS=web: up, api: up, bad: failed'))
   const last = run.stderr.split('\n').filter((line) => line.startsWith('preforkd: '))
   t.match(
     last,
@@ -104,25 +116,25 @@ test('several servers: SIGTERM to the group drops no client, even of a server th
   const { write, flags } = configuration(t)
   const holds = { handler: fixture('handlers/holds.js') }
   write([server('stays', holds), server('goes', holds)])
-  const run = new Run(t, flags)
+  const run = new CliRun(t, flags)
   await run.logged(/^up: (stays, goes|goes, stays)$/)
   const clients = ['stays', 'goes'].map((name) => clientOf(run, name))
   for (const client of clients) await client.answered
   write([server('stays', holds)])
   run.signal('SIGHUP')
-  await until(
+  await waitUntil(
     () => run.log.some(({ name, msg }) => name === 'goes' && /^stops/.test(msg)),
     'a stop',
   )
   // After this pause a second SIGTERM would force a quick stop, which takes less than a second.
-  await pass(1_000)
+  await letTimePass(1_000)
   for (const name of ['stays', 'goes'])
-    process.kill(parents(run, name)[0]?.pid as number, 'SIGTERM')
+    process.kill(readyLines(run, name)[0]?.pid as number, 'SIGTERM')
   run.signal('SIGTERM')
-  await pass(1_000)
+  await letTimePass(1_000)
   for (const client of clients) {
-    client.say('still there')
-    await client.heard(/still there/)
+    client.send('still there')
+    await client.waitFor(/still there/)
     t.equal((await client.end()).result, 'ok')
   }
   t.equal(await run.end(t), 0)
@@ -131,21 +143,21 @@ test('several servers: SIGTERM to the group drops no client, even of a server th
 test('several servers: reload and stop without a name apply to all of them', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('api')])
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   chmodSync(directory, 0o777)
   // Root would see other tests' servers too.
   const user = process.geteuid?.() === 0 ? { uid: 65_534 } : {}
-  const how = { env: { XDG_RUNTIME_DIR: directory }, ...user }
-  const run = new Run(t, flags, how)
+  const runOptions = { env: { XDG_RUNTIME_DIR: directory }, ...user }
+  const run = new CliRun(t, flags, runOptions)
   await run.logged(/^up: (web, api|api, web)$/)
-  for (const [command, said] of [
+  for (const [command, text] of [
     ['reload', 'reloaded'],
     ['stop', 'stopped'],
   ] as const) {
-    const ctl = new Run(t, [command], how)
+    const ctl = new CliRun(t, [command], runOptions)
     t.equal(await ctl.end(t), 0)
     const lines = ctl.stdout.trim().split('\n').sort()
-    t.match(lines, [`api: ${said} (server api, pid `, `web: ${said} (server web, pid `])
+    t.match(lines, [`api: ${text} (server api, pid `, `web: ${text} (server web, pid `])
   }
   t.equal(await run.end(t), 0)
 })
@@ -153,7 +165,7 @@ test('several servers: reload and stop without a name apply to all of them', asy
 test('several servers: the exit code is that of the first failed server', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('bad', { slots: 0 }), server('gone', { slots: 0 })])
-  const run = new Run(t, flags)
+  const run = new CliRun(t, flags)
   await run.logged(/^up: web; not up: bad, gone$/)
   run.signal('SIGTERM')
   t.equal(await run.end(t), 2)
@@ -162,7 +174,7 @@ test('several servers: the exit code is that of the first failed server', async 
 test('several servers: they stop by themselves if their supervisor is killed', async (t) => {
   const { write, flags } = configuration(t)
   write([server('a'), server('b')])
-  const run = new Run(t, flags)
+  const run = new CliRun(t, flags)
   await run.logged(/^up: a, b$/)
   run.signal('SIGKILL')
   t.equal(await run.end(t), 'SIGKILL')
@@ -171,20 +183,20 @@ test('several servers: they stop by themselves if their supervisor is killed', a
 test('several servers: --only, --check and --print-config work', async (t) => {
   const { file, write, flags } = configuration(t)
   write([server('a'), server('b', { handler: '/nowhere.js' })])
-  const check = new Run(t, [...flags, '--check'])
+  const check = new CliRun(t, [...flags, '--check'])
   t.equal(await check.end(t), 3)
   t.match(check.stdout, /^a:\nconfiguration and handler are valid\n(memory .*\n)?b:\n$/)
   t.match(check.stderr, /^preforkd: b: no kid can start: handler \/nowhere\.js does not exist$/m)
 
-  const one = new Run(t, [...flags, '--only', 'a', '--slots', '2', '--print-config'])
+  const one = new CliRun(t, [...flags, '--only', 'a', '--slots', '2', '--print-config'])
   t.equal(await one.end(t), 0)
   t.match(one.stdout, /\nslots +2 +flag\n.*\nname +"a" +file\n/s)
 
-  const which = 'choose one with --only, a or b'
-  const slots = `--slots applies to one server, but ${file} defines several: ${which}`
-  await checkRefuses(t, [...flags, '--slots', '2'], 2, slots)
-  await checkRefuses(t, [...flags, '--only', 'c'], 2, `${file} has no server "c", only a, b`)
+  const hint = 'choose one with --only, a or b'
+  const slots = `--slots applies to one server, but ${file} defines several: ${hint}`
+  await assertCheckFails(t, [...flags, '--slots', '2'], 2, slots)
+  await assertCheckFails(t, [...flags, '--only', 'c'], 2, `${file} has no server "c", only a, b`)
   write([server('a'), server('a')])
-  const twice = `configuration file ${file} has two servers named "a"`
-  await checkRefuses(t, flags, 2, twice)
+  const duplicateError = `configuration file ${file} has two servers named "a"`
+  await assertCheckFails(t, flags, 2, duplicateError)
 })

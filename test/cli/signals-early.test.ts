@@ -4,11 +4,11 @@
 
 import { existsSync } from 'node:fs'
 import { test } from 'tap'
-import { until } from '../harness/processes.js'
-import { Deploy, Signalled } from '../process/deploy.js'
+import { waitUntil } from '../harness/processes.js'
+import { Deploy, ServerUnderLoad } from '../process/deploy.js'
 
 /** A configuration that keeps loading until the file `go` exists. */
-const slow = `import { existsSync, writeFileSync } from 'node:fs'
+const slowConfiguration = `import { existsSync, writeFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 export default async () => {
   writeFileSync('reading', '')
@@ -18,16 +18,21 @@ export default async () => {
 
 test('signals: those sent while the configuration loads are handled once the server is up', async (t) => {
   const deploy = new Deploy(t)
-  deploy.write(slow, 'preforkd.config.mjs')
-  const server = new Signalled(t, ['--config', deploy.path('preforkd.config.mjs')], undefined, {
-    cwd: deploy.directory,
-  })
-  await until(() => existsSync(deploy.path('reading')), 'the configuration to be read')
+  deploy.write(slowConfiguration, 'preforkd.config.mjs')
+  const server = new ServerUnderLoad(
+    t,
+    ['--config', deploy.path('preforkd.config.mjs')],
+    undefined,
+    {
+      cwd: deploy.directory,
+    },
+  )
+  await waitUntil(() => existsSync(deploy.path('reading')), 'the configuration to be read')
   for (const name of ['SIGUSR1', 'SIGHUP', 'SIGTTIN'] as const) server.signal(name, server.run.pid)
   deploy.write('', 'go')
   // Any thread may receive a signal, so they can arrive in any order.
-  await server.said(/^reloaded: generation 2 is serving/)
-  await server.said(/^resized: at most 2 kids/)
+  await server.waitForLog(/^reloaded: generation 2 is serving/)
+  await server.waitForLog(/^resized: at most 2 kids/)
   t.notMatch(server.run.stderr, /Debugger/)
   t.match(await server.ask(), /^one /)
   await server.end(t)
@@ -35,9 +40,9 @@ test('signals: those sent while the configuration loads are handled once the ser
 
 test('signals: SIGTERM ends the CLI while its configuration loads', async (t) => {
   const deploy = new Deploy(t)
-  deploy.write(slow, 'preforkd.config.mjs')
-  const server = new Signalled(t, [], undefined, { cwd: deploy.directory })
-  await until(() => existsSync(deploy.path('reading')), 'the configuration to be read')
+  deploy.write(slowConfiguration, 'preforkd.config.mjs')
+  const server = new ServerUnderLoad(t, [], undefined, { cwd: deploy.directory })
+  await waitUntil(() => existsSync(deploy.path('reading')), 'the configuration to be read')
   server.signal('SIGTERM', server.run.pid)
   t.equal(await server.run.end(t), 'SIGTERM')
 })

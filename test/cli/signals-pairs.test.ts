@@ -2,15 +2,19 @@
 
 import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
-import { actionOn, type Signal, signals } from '../../src/features/service/meaning.js'
-import type { Doing } from '../../src/parent/server/life.js'
-import { doingAfter } from '../features/service/doing-after.js'
-import { isAlive, until } from '../harness/processes.js'
+import {
+  actionForSignal,
+  handledSignals,
+  type Signal,
+} from '../../src/features/service/signal-actions.js'
+import type { RunState } from '../../src/parent/server/lifecycle.js'
+import { stateAfterAction } from '../features/service/state-after-signal.js'
+import { isAlive, waitUntil } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
-import { Signalled } from '../process/deploy.js'
+import { ServerUnderLoad } from '../process/deploy.js'
 
 /** How many servers run concurrently. */
-const atOnce = 4
+const concurrency = 4
 /** A shell script as the kid, because the test starts hundreds. */
 const kid = `sh ${fixture('kids/counts.sh')}`
 
@@ -27,18 +31,24 @@ function isPending(pid: number): boolean {
  * The documented outcome of two signals: the server's state, its number of kids, and whether it was
  * upgraded.
  */
-function documented(pair: readonly Signal[]): { doing: Doing; kids: number; upgraded: boolean } {
-  let doing: Doing = 'running'
+function documentedOutcome(pair: readonly Signal[]): {
+  doing: RunState
+  kids: number
+  upgraded: boolean
+} {
+  let doing: RunState = 'running'
   let kids = 2
   let upgraded = false
   for (const signal of pair) {
     const facts = {
-      ...{ isAwaited: false, onTerminal: false },
-      ...{ sinceTerm: undefined, sinceTerminal: undefined },
+      isAwaited: false,
+      onTerminal: false,
+      sinceTerm: undefined,
+      sinceTerminal: undefined,
     }
     const situation = { doing, upgrading: upgraded, ...facts }
-    const action = actionOn(signal, situation)
-    doing = doingAfter(action, doing)
+    const action = actionForSignal(signal, situation)
+    doing = stateAfterAction(action, doing)
     if (action === 'more') kids++
     if (action === 'fewer') kids = Math.max(1, kids - 1)
     if (action === 'reload') kids = 2
@@ -54,33 +64,34 @@ function documented(pair: readonly Signal[]): { doing: Doing; kids: number; upgr
 
 type Pair = readonly [Signal, Signal]
 
-async function tryEach(t: Test, open: Pair[]): Promise<void> {
-  for (let pair = open.shift(); pair !== undefined; pair = open.shift()) {
+async function runPairs(t: Test, remaining: Pair[]): Promise<void> {
+  for (let pair = remaining.shift(); pair !== undefined; pair = remaining.shift()) {
     const [first, second] = pair
     await t.test(`signals: ${first} followed by ${second}`, async (t) => {
-      const server = new Signalled(t, ['--kid', kid, '--kids', '2', '--stop-timeout', '20s'])
-      await server.said(/^ready: 2 kids/)
+      const server = new ServerUnderLoad(t, ['--kid', kid, '--kids', '2', '--stop-timeout', '20s'])
+      await server.waitForLog(/^ready: 2 kids/)
       const old = server.parent
       server.signal(first)
       // The kernel delivers pending signals in numeric order and merges duplicates, so wait for the
       // first.
-      await until(() => !isPending(old), `${first} to be delivered`)
+      await waitUntil(() => !isPending(old), `${first} to be delivered`)
       if (isAlive(old)) server.signal(second)
-      const { doing, kids, upgraded } = documented([first, second])
+      const { doing, kids, upgraded } = documentedOutcome([first, second])
       if (doing === 'draining' || doing === 'quitting') {
         t.equal(await server.run.end(t), 0, 'the server exits cleanly')
         return
       }
       if (upgraded) {
-        await server.said(/^ready: 2 kids/, 2)
-        await until(() => !isAlive(old), 'the old parent to end')
+        await server.waitForLog(/^ready: 2 kids/, 2)
+        await waitUntil(() => !isAlive(old), 'the old parent to end')
       }
-      if (doing === 'parked') await server.said(/^parked/)
+      if (doing === 'parked') await server.waitForLog(/^parked/)
       if ([first, second].includes('SIGHUP') && !upgraded && doing === 'running') {
-        await server.said(/^(reloaded: |no reload: )/)
+        await server.waitForLog(/^(reloaded: |no reload: )/)
       }
-      const exactly = () => server.kids.length === kids && server.run.left().length === kids + 1
-      await until(exactly, `${kids} kids and no other process`)
+      const hasExpectedProcesses = () =>
+        server.kids.length === kids && server.run.livePids().length === kids + 1
+      await waitUntil(hasExpectedProcesses, `${kids} kids and no other process`)
       t.same(server.lines(/defect|debugger/i), [])
       t.notMatch(server.run.stderr, /Debugger listening/)
       await server.end(t)
@@ -92,15 +103,17 @@ async function tryEach(t: Test, open: Pair[]): Promise<void> {
  * Tests every third pair, or all with ALL=1. The pure state machine is tested with all triples
  * anyway.
  */
-const isTried = (first: number, second: number) =>
+const isSelected = (first: number, second: number) =>
   process.env.ALL === '1' || (first + second) % 3 === 0
 
 test('signals: each has its documented effect, whatever the previous signal started', {
-  jobs: atOnce,
+  jobs: concurrency,
 }, async (t) => {
-  const open = signals.flatMap((first, at) =>
-    signals.filter((_, other) => isTried(at, other)).map((second): Pair => [first, second]),
+  const remaining = handledSignals.flatMap((first, index) =>
+    handledSignals
+      .filter((_, other) => isSelected(index, other))
+      .map((second): Pair => [first, second]),
   )
-  await Promise.all(Array.from({ length: atOnce }, () => tryEach(t, open)))
-  t.same(open, [])
+  await Promise.all(Array.from({ length: concurrency }, () => runPairs(t, remaining)))
+  t.same(remaining, [])
 })

@@ -4,12 +4,12 @@
  */
 
 import { test } from 'tap'
-import { Deploy, Signalled, version } from '../process/deploy.js'
+import { Deploy, handlerSource, ServerUnderLoad } from '../process/deploy.js'
 
-const configured = 'export default { kids: 2, readyTimeout: "4s" }\n'
+const validConfiguration = 'export default { kids: 2, readyTimeout: "4s" }\n'
 
 /** Broken deploys: the file, its contents, and the expected log line. */
-const broken: readonly [name: string, text: string, reason: RegExp][] = [
+const brokenDeploys: readonly [name: string, text: string, reason: RegExp][] = [
   [
     'handler.mjs',
     "throw new Error('I am broken')\n",
@@ -34,30 +34,30 @@ const broken: readonly [name: string, text: string, reason: RegExp][] = [
 
 test('SIGHUP: serves the new handler, a broken deploy keeps the old kids, and no client fails', async (t) => {
   const deploy = new Deploy(t)
-  deploy.write(configured, 'preforkd.config.mjs')
+  deploy.write(validConfiguration, 'preforkd.config.mjs')
   const config = ['--config', deploy.path('preforkd.config.mjs')]
-  const server = new Signalled(t, ['--handler', deploy.handler, ...config])
-  await server.said(/^ready: 2 kids/)
+  const server = new ServerUnderLoad(t, ['--handler', deploy.handler, ...config])
+  await server.waitForLog(/^ready: 2 kids/)
   server.clients.begin(8)
   let [serves, reloads] = ['one', 0]
-  for (const [name, text, reason] of broken) {
+  for (const [name, text, reason] of brokenDeploys) {
     const old = server.kids.sort()
     deploy.write(text, name)
     server.signal('SIGHUP')
-    await server.said(reason)
-    await server.haveKids(2)
+    await server.waitForLog(reason)
+    await server.waitForKids(2)
     t.same(server.kids.sort(), old, 'only the old kids are running')
-    await server.clients.more(20)
+    await server.clients.waitForMore(20)
     t.match(await server.ask(), new RegExp(`^${serves} `))
     t.equal(server.lines(reason).length, 1, 'the reason is logged once')
 
     serves = `after ${name} ${reloads}`
-    deploy.write(version(serves))
-    deploy.write(configured, 'preforkd.config.mjs')
+    deploy.write(handlerSource(serves))
+    deploy.write(validConfiguration, 'preforkd.config.mjs')
     server.signal('SIGHUP')
-    await server.said(/^reloaded: generation \d is serving$/, ++reloads)
-    await server.serves(serves)
-    await server.haveKids(2)
+    await server.waitForLog(/^reloaded: generation \d is serving$/, ++reloads)
+    await server.waitForVersion(serves)
+    await server.waitForKids(2)
     t.notOk(
       server.kids.some((pid) => old.includes(pid)),
       'all kids are new',
@@ -67,16 +67,16 @@ test('SIGHUP: serves the new handler, a broken deploy keeps the old kids, and no
 
   t.comment('a hundred SIGHUPs in a row create only a few generations')
   const before = server.lines(/^reloads: /).length
-  deploy.write(version('last'))
+  deploy.write(handlerSource('last'))
   for (let i = 0; i < 100; i++) {
     server.signal('SIGHUP')
     // Yield between signals, so that the kernel merges as few as possible.
     await new Promise((resolve) => setImmediate(resolve))
   }
-  await server.said(/^reloaded: /, reloads + 1)
-  await server.serves('last')
-  await server.clients.more(20)
-  await server.haveKids(2)
+  await server.waitForLog(/^reloaded: /, reloads + 1)
+  await server.waitForVersion('last')
+  await server.clients.waitForMore(20)
+  await server.waitForKids(2)
   const generations = server.lines(/^reloads: /).length - before
   t.ok(generations <= 10, `${generations} generations`)
   await server.end(t)

@@ -6,62 +6,70 @@ import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { Client } from '../clients/tcp.js'
-import { heirOf, isAlive, until } from '../harness/processes.js'
+import { isAlive, waitForNewParent, waitUntil } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
-import { socketPath } from '../harness/served.js'
-import { Deploy, pidIn, Signalled, version } from '../process/deploy.js'
+import { socketPath } from '../harness/test-server.js'
+import { Deploy, handlerSource, readPidFile, ServerUnderLoad } from '../process/deploy.js'
 
 const flags = (deploy: Deploy) => [
-  ...['--handler', deploy.handler, '--kids', '2', '--pid-file', deploy.path('pid')],
-  ...['--messages', 'on', '--ready-timeout', '4s'],
+  '--handler',
+  deploy.handler,
+  '--kids',
+  '2',
+  '--pid-file',
+  deploy.path('pid'),
+  '--messages',
+  'on',
+  '--ready-timeout',
+  '4s',
 ]
 
 /** Polls the pid file. Returns a function that lists every pid read from it that was not alive. */
 function watchPid(t: Test, deploy: Deploy): () => number[] {
-  const wrong: number[] = []
+  const deadPids: number[] = []
   const timer = setInterval(() => {
-    const pid = pidIn(deploy.path('pid'))
-    if (!isAlive(pid)) wrong.push(pid)
+    const pid = readPidFile(deploy.path('pid'))
+    if (!isAlive(pid)) deadPids.push(pid)
   }, 2)
   t.teardown(() => clearInterval(timer))
   return () => {
     clearInterval(timer)
-    return wrong
+    return deadPids
   }
 }
 
 /** A handler that responds with the first parent's pid, which it keeps in the shared store. */
-const remembers = (name: string) => `export default async (socket, { store }) => {
+const storeHandler = (name: string) => `export default async (socket, { store }) => {
   socket.on('error', () => {})
   await store.compareAndSet('first', undefined, process.ppid, { expires: 3_600_000 })
   socket.end('${name} ' + (await store.get('first')))
 }\n`
 
 test('SIGUSR2: a new parent takes over, or the old one continues, and no client fails', async (t) => {
-  const deploy = new Deploy(t, remembers('one'))
+  const deploy = new Deploy(t, storeHandler('one'))
   const [socket, pidFile] = [deploy.path('socket'), deploy.path('pid')]
-  const server = new Signalled(t, flags(deploy), socket)
-  await server.said(/^ready: 2 kids/)
+  const server = new ServerUnderLoad(t, flags(deploy), socket)
+  await server.waitForLog(/^ready: 2 kids/)
   const first = server.parent
-  const wrongPids = watchPid(t, deploy)
+  const getDeadPids = watchPid(t, deploy)
   server.clients.begin(6)
 
   for (const [upgrades, name] of ['two', 'three'].entries()) {
-    await server.clients.more(30)
+    await server.clients.waitForMore(30)
     const old = server.parent
-    deploy.write(remembers(name))
+    deploy.write(storeHandler(name))
     server.signal('SIGUSR2')
-    await server.said(/^upgrade: starting a new parent/, upgrades + 1)
+    await server.waitForLog(/^upgrade: starting a new parent/, upgrades + 1)
     // A second signal joins the same upgrade.
     server.signal('SIGUSR2')
-    await server.said(/^ready: 2 kids/, upgrades + 2)
-    await until(() => !isAlive(old), 'the old parent to end')
+    await server.waitForLog(/^ready: 2 kids/, upgrades + 2)
+    await waitUntil(() => !isAlive(old), 'the old parent to end')
     t.not(server.parent, old)
     t.ok(existsSync(socket), 'the socket file still exists')
-    await server.serves(name)
+    await server.waitForVersion(name)
     t.equal(await server.ask(), `${name} ${first}`, 'the shared store survives the upgrade')
   }
-  await until(() => server.run.process.exitCode !== null, 'its exit code')
+  await waitUntil(() => server.run.process.exitCode !== null, 'its exit code')
   t.equal(server.run.process.exitCode, 0, 'the first parent exited cleanly')
   t.equal(server.lines(/^upgrade: starting/).length, 2)
 
@@ -71,37 +79,40 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
   for (const [failures, [text, signal, reason]] of (
     [
       [broken, undefined, /exit code 3 before it was up: no kid can start: .*; this parent keeps/],
-      [remembers('four'), 'SIGKILL', /ended by SIGKILL before it was up/],
-      [remembers('four'), 'SIGSTOP', /did not start within 9000 ms; this parent keeps serving/],
+      [storeHandler('four'), 'SIGKILL', /ended by SIGKILL before it was up/],
+      [storeHandler('four'), 'SIGSTOP', /did not start within 9000 ms; this parent keeps serving/],
     ] as const
   ).entries()) {
     deploy.write(text)
     server.signal('SIGUSR2')
-    if (signal !== undefined) process.kill(await heirOf(parent), signal)
-    t.match(await server.said(/^upgrade failed: /, failures + 1), reason)
-    await until(() => server.run.left().length === 3, "all of the new parent's processes to exit")
-    t.equal(pidIn(pidFile), parent)
+    if (signal !== undefined) process.kill(await waitForNewParent(parent), signal)
+    t.match(await server.waitForLog(/^upgrade failed: /, failures + 1), reason)
+    await waitUntil(
+      () => server.run.livePids().length === 3,
+      "all of the new parent's processes to exit",
+    )
+    t.equal(readPidFile(pidFile), parent)
     t.notOk(existsSync(`${pidFile}.old`), 'the pid file has its original name again')
     t.same(server.kids.sort(), kids)
-    await server.clients.more(20)
+    await server.clients.waitForMore(20)
   }
   t.match(server.run.stderr, /preforkd: no kid can start: .*I am broken/)
 
   server.signal('SIGUSR2')
-  await server.serves('four')
-  await until(() => !isAlive(parent), 'the old parent to end')
-  t.equal(pidIn(pidFile), server.parent)
-  t.same(wrongPids(), [], 'the pid file always named a live process')
+  await server.waitForVersion('four')
+  await waitUntil(() => !isAlive(parent), 'the old parent to end')
+  t.equal(readPidFile(pidFile), server.parent)
+  t.same(getDeadPids(), [], 'the pid file always named a live process')
   await server.end(t, [socket, pidFile, `${pidFile}.old`])
 })
 
 for (const name of ['SIGTERM', 'SIGINT'] as const) {
   test(`upgrade: ${name} in the middle stops both parents`, async (t) => {
     const deploy = new Deploy(t)
-    const server = new Signalled(t, flags(deploy))
-    await server.said(/^ready: 2 kids/)
+    const server = new ServerUnderLoad(t, flags(deploy))
+    await server.waitForLog(/^ready: 2 kids/)
     server.signal('SIGUSR2')
-    await server.said(/^upgrade: starting/)
+    await server.waitForLog(/^upgrade: starting/)
     server.signal(name)
     t.equal(await server.run.end(t), 0)
     t.notOk(existsSync(deploy.path('pid')))
@@ -115,7 +126,7 @@ for (const name of ['SIGTERM', 'SIGINT'] as const) {
 }
 
 /** Of two kids, one comes up immediately and the other never does. */
-const halfUp = `export const setup = (kid) => kid.index === 1 ? new Promise(() => {}) : undefined
+const halfUpHandler = `export const setup = (kid) => kid.index === 1 ? new Promise(() => {}) : undefined
 export default (socket) => {
   socket.on('error', () => {})
   socket.write('two ')
@@ -124,9 +135,9 @@ export default (socket) => {
 
 test('upgrade: a stop lets a new parent that is not up yet finish its connections', async (t) => {
   const deploy = new Deploy(t)
-  const server = new Signalled(t, flags(deploy))
-  await server.said(/^ready: 2 kids/)
-  deploy.write(halfUp)
+  const server = new ServerUnderLoad(t, flags(deploy))
+  await server.waitForLog(/^ready: 2 kids/)
+  deploy.write(halfUpHandler)
   server.signal('SIGUSR2')
   let client = new Client(server.clients.address())
   while ((await client.answered) !== 'two ') client = new Client(server.clients.address())
@@ -139,17 +150,19 @@ test('SIGUSR2: under nodemon it stops the server, which nodemon then restarts', 
   const deploy = new Deploy(t)
   const socket = socketPath(t)
   const program = fixture('supervisors/nodemon.js')
-  const server = new Signalled(t, ['--handler', deploy.handler, '--kids', '1'], socket, { program })
+  const server = new ServerUnderLoad(t, ['--handler', deploy.handler, '--kids', '1'], socket, {
+    program,
+  })
   for (const [times, name] of ['one', 'two', 'three'].entries()) {
     if (times > 0) {
-      deploy.write(version(name))
+      deploy.write(handlerSource(name))
       process.kill(server.run.pid, 'SIGHUP')
     }
-    await server.said(/^ready: 1 kid/, times + 1)
+    await server.waitForLog(/^ready: 1 kid/, times + 1)
     t.match(await server.ask(), RegExp(`^${name} `))
   }
   t.same(server.lines(/^upgrade|already listens/), [])
   process.kill(server.run.pid, 'SIGTERM')
-  await until(() => server.run.left().length === 0, 'everything to end')
+  await waitUntil(() => server.run.livePids().length === 0, 'everything to end')
   t.notOk(existsSync(socket))
 })

@@ -3,42 +3,46 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { shortDirectory } from '../harness/places.js'
-import { printed, Run, refused } from '../harness/run.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { assertCliFails, CliRun, runForStdout } from '../harness/run.js'
 
 const load = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--clients', '2000']
 
 test('simulate: --compare prints one row per combination, and --out draws a chart', async (t) => {
-  const cwd = shortDirectory(t)
+  const cwd = shortTempDirectory(t)
   const choices = ['--compare', 'kids=2,4', '--compare', 'slots=1,8', '--out', 'a.svg']
-  const table = await printed(t, ['simulate', ...load, '--cores', '2', ...choices], { cwd })
+  const table = await runForStdout(t, ['simulate', ...load, '--cores', '2', ...choices], { cwd })
   const lines = table.trimEnd().split('\n')
   t.notMatch(table, /.{81}/)
   t.match(lines[0], /wait, ms +latency, ms +busy, %/)
   const names = lines.slice(2, 6).map((line) => line.split(/ {2,}/)[0])
   t.strictSame(names, ['kids 2, slots 1', 'kids 2, slots 8', 'kids 4, slots 1', 'kids 4, slots 8'])
   t.match(lines[6], /^kids 2, slots 1: too few slots/)
-  const picture = readFileSync(join(cwd, 'a.svg'), 'utf8')
-  t.match(picture, /^<svg .*How long clients waited.*kids 4, slots 8.*<\/svg>$/s)
+  const svg = readFileSync(join(cwd, 'a.svg'), 'utf8')
+  t.match(svg, /^<svg .*How long clients waited.*kids 4, slots 8.*<\/svg>$/s)
 })
 
 test('simulate: --target finds the smallest pool and its memory', async (t) => {
-  const cwd = shortDirectory(t)
+  const cwd = shortTempDirectory(t)
   writeFileSync(join(cwd, 'c.json'), '{ "handler": "h.js", "slots": 8, "maxAge": "1h" }')
   const target = ['--target', 'p99 wait < 5ms']
-  const found = await printed(t, ['simulate', ...load, ...target, '--memory', '60MB'], { cwd })
+  const found = await runForStdout(t, ['simulate', ...load, ...target, '--memory', '60MB'], { cwd })
   const [, kids = ''] = /^(\d+) kids are enough; their memory use is \d+MB$/m.exec(found) ?? []
   t.ok(Number(kids) > 2 && Number(kids) < 9, found)
-  const filed = await printed(t, ['simulate', ...load, ...target, '--config', 'c.json'], { cwd })
-  t.match(filed, /^2 kids are enough; pass --memory to estimate their memory use$/m)
+  const withConfigFile = await runForStdout(
+    t,
+    ['simulate', ...load, ...target, '--config', 'c.json'],
+    { cwd },
+  )
+  t.match(withConfigFile, /^2 kids are enough; pass --memory to estimate their memory use$/m)
   const busy = ['--rate', '900/s', '--service', '3ms cpu', '--cores', '2', '--clients', '2000']
-  const never = new Run(t, ['simulate', ...busy, '--target', 'p99 wait < 5ms'], { cwd })
-  t.equal(await never.end(t), 1)
-  t.match(never.stdout, /too few cores: more kids would not help/)
+  const unreachable = new CliRun(t, ['simulate', ...busy, '--target', 'p99 wait < 5ms'], { cwd })
+  t.equal(await unreachable.end(t), 1)
+  t.match(unreachable.stdout, /too few cores: more kids would not help/)
 })
 
 test('simulate: invalid input gets a one-sentence error', async (t) => {
-  for (const [argv, sentence] of [
+  for (const [argv, message] of [
     [[], "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE"],
     [[...load, '--from', 'x'], '--from and --rate cannot be combined: the file defines the load'],
     [
@@ -55,6 +59,6 @@ test('simulate: invalid input gets a one-sentence error', async (t) => {
     ],
     [[...load, '--cores', '0'], '--cores must be a whole number from 1 to 1024, not "0"'],
   ] as const) {
-    await refused(t, ['simulate', ...argv], 2, sentence)
+    await assertCliFails(t, ['simulate', ...argv], 2, message)
   }
 })

@@ -6,50 +6,54 @@
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
-import { ask } from '../clients/http.js'
-import { pass, until } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
-import { Deploy, Signalled } from '../process/deploy.js'
+import { sendRequest } from '../clients/http.js'
+import { letTimePass, waitUntil } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
+import { Deploy, ServerUnderLoad } from '../process/deploy.js'
 
 const app = `export default (request, response) => response.end(String(process.pid))`
 
-async function serve(t: Test, ...more: string[]) {
+async function serve(t: Test, ...extraFlags: string[]) {
   const deploy = new Deploy(t, app)
   const [status, agent] = [deploy.path('status'), deploy.path('agent')]
-  const places = ['--status', `unix:${status}`, '--agent', `unix:${agent}`]
+  const addressFlags = ['--status', `unix:${status}`, '--agent', `unix:${agent}`]
   const pool = ['--protocol', 'http', '--kids', '2']
-  const server = await Signalled.ready(t, [
+  const server = await ServerUnderLoad.ready(t, [
     '--handler',
     deploy.handler,
     ...pool,
-    ...places,
-    ...more,
+    ...addressFlags,
+    ...extraFlags,
   ])
   return { server, status, agent }
 }
 
 /** Sends one request with `Connection: keep-alive`. */
-const get = ({ run }: Signalled) => ask(run, { path: '/', headers: { Connection: 'keep-alive' } })
+const get = ({ run }: ServerUnderLoad) =>
+  sendRequest(run, { path: '/', headers: { Connection: 'keep-alive' } })
 
 test('stopDelay: after SIGTERM the server reports not ready but keeps serving', async (t) => {
   const { server, status, agent } = await serve(t, '--stop-delay', '1h')
-  t.match(await ask(status, '/readyz'), { status: 200 })
+  t.match(await sendRequest(status, '/readyz'), { status: 200 })
   t.equal((await get(server)).headers.connection, 'keep-alive')
   server.signal('SIGTERM')
-  t.match(await server.said(/stopDelay/), /^goes on for 3600 s before it stops, /)
-  t.match(await ask(status, '/readyz'), { status: 503, text: /is stopping/ })
+  t.match(await server.waitForLog(/stopDelay/), /^goes on for 3600 s before it stops, /)
+  t.match(await sendRequest(status, '/readyz'), { status: 503, text: /is stopping/ })
   t.equal(await text(connect(agent)), 'drain\n')
   t.match(await get(server), { status: 200, headers: { connection: 'close' } })
 
   t.comment('a kid that dies is replaced, and its successor also closes connections')
   const before = server.kids
   for (const pid of before) process.kill(pid, 'SIGKILL')
-  await until(() => server.kids.every((pid) => !before.includes(pid)), 'the old kids to be gone')
-  await server.haveKids(2)
+  await waitUntil(
+    () => server.kids.every((pid) => !before.includes(pid)),
+    'the old kids to be gone',
+  )
+  await server.waitForKids(2)
   t.match(await get(server), { status: 200, headers: { connection: 'close' } })
 
   t.comment('neither another SIGTERM nor a SIGHUP changes anything')
-  await pass(1_001)
+  await letTimePass(1_001)
   server.signal('SIGTERM')
   server.signal('SIGHUP')
   t.match(await get(server), { status: 200, headers: { connection: 'close' } })
@@ -62,12 +66,12 @@ test('stopDelay: after SIGTERM the server reports not ready but keeps serving', 
 
 test('stopDelay: afterwards the server stops gracefully, with the full stopTimeout', async (t) => {
   const { server } = await serve(t, '--stop-delay', '400ms', '--stop-timeout', '20s')
-  const begun = performance.now()
+  const startedAt = performance.now()
   server.signal('SIGTERM')
-  await server.said(/stopDelay/)
+  await server.waitForLog(/stopDelay/)
   t.match(await get(server), { status: 200 })
-  await server.said(/^stops gracefully/)
-  t.ok(performance.now() - begun >= 399)
+  await server.waitForLog(/^stops gracefully/)
+  t.ok(performance.now() - startedAt >= 399)
   t.equal(await server.run.end(t), 0)
   t.same(
     server.lines(/^(goes on|stop)/).map((line) => line.split(/[ :]/)[0]),
@@ -77,8 +81,8 @@ test('stopDelay: afterwards the server stops gracefully, with the full stopTimeo
 
 test('stopDelay: --check prints the grace period that a supervisor must allow', async (t) => {
   const { handler } = new Deploy(t, app)
-  const times = ['--stop-delay', '10s', '--stop-timeout', '20s']
-  const run = new Run(t, ['--handler', handler, '--protocol', 'http', ...times, '--check'])
+  const timeFlags = ['--stop-delay', '10s', '--stop-timeout', '20s']
+  const run = new CliRun(t, ['--handler', handler, '--protocol', 'http', ...timeFlags, '--check'])
   t.equal(await run.end(t), 0)
   t.match(run.stderr, /^(memory .*\n)?a stop takes up to 30 s: .* to 35\n$/)
 })

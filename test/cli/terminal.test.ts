@@ -8,10 +8,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { Client } from '../clients/tcp.js'
-import { isAlive, lookAt, offspring, until, within } from '../harness/processes.js'
+import { childPids, isAlive, readProcStat, waitUntil, withTimeout } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
-import { sessionOf } from '../process/kernel.js'
-import { noTerminal, preforkd, Terminal } from './on-terminal.js'
+import { sessionOf } from '../process/procfs.js'
+import { noTerminal, preforkd, Terminal } from './pseudo-terminal.js'
 
 const controlC = '\x03'
 
@@ -19,7 +19,7 @@ const controlC = '\x03'
  * Runs a shell command line on a terminal. `{}` in it stands for a server that logs to a file, and
  * `{2}` for two servers.
  */
-class OnTerminal {
+class TerminalSession {
   readonly #log: string
   readonly terminal: Terminal
   #port = 0
@@ -42,7 +42,7 @@ class OnTerminal {
       .replace('{2}', configured('two.json', servers))
     this.terminal = new Terminal(t, run, directory)
     t.teardown(async () => {
-      const pid = this.#said(/pid (\d+)/)
+      const pid = this.#findInLog(/pid (\d+)/)
       if (pid !== undefined && isAlive(Number(pid))) process.kill(Number(pid), 'SIGKILL')
       rmSync(directory, { recursive: true })
     })
@@ -56,15 +56,15 @@ class OnTerminal {
   }
 
   async logged(pattern: RegExp): Promise<string> {
-    await until(() => this.#said(pattern) !== undefined, `a log line like ${pattern}`)
-    return this.#said(pattern) as string
+    await waitUntil(() => this.#findInLog(pattern) !== undefined, `a log line like ${pattern}`)
+    return this.#findInLog(pattern) as string
   }
 
   client(): Client {
     return new Client(this.#port)
   }
 
-  #said(pattern: RegExp): string | undefined {
+  #findInLog(pattern: RegExp): string | undefined {
     if (!existsSync(this.#log)) return undefined
     const [whole, part] = pattern.exec(readFileSync(this.#log, 'utf8')) ?? []
     return part ?? whole
@@ -80,46 +80,46 @@ for (const [how, line] of [
   test(`terminal hangup: a server started ${how} stops gracefully and drops no client`, {
     skip: noTerminal,
   }, async (t) => {
-    const user = new OnTerminal(t, line)
-    const pid = await user.ready()
-    const above = lookAt(pid)?.parent as number
+    const session = new TerminalSession(t, line)
+    const pid = await session.ready()
+    const parentPid = readProcStat(pid)?.parent as number
     process.kill(pid, 'SIGHUP')
-    await user.logged(/reloaded: generation 2/)
-    const client = user.client()
+    await session.logged(/reloaded: generation 2/)
+    const client = session.client()
     await client.answered
-    user.terminal.hangUp()
-    await user.logged(/stops gracefully/)
-    client.say('still there')
-    await client.heard(/still there/)
+    session.terminal.hangUp()
+    await session.logged(/stops gracefully/)
+    client.send('still there')
+    await client.waitFor(/still there/)
     t.equal((await client.end()).result, 'ok')
-    await until(() => !isAlive(pid), 'the server to end')
-    await user.logged(/"stopped"/)
+    await waitUntil(() => !isAlive(pid), 'the server to end')
+    await session.logged(/"stopped"/)
     // That is the shell or the multi-server supervisor.
-    await until(() => !isAlive(above), "the server's parent process to exit")
+    await waitUntil(() => !isAlive(parentPid), "the server's parent process to exit")
   })
 }
 
 test('Ctrl-C: drops no client until it is pressed again', { skip: noTerminal }, async (t) => {
-  for (const isPatient of [true, false]) {
-    const user = new OnTerminal(t, 'exec {}')
-    const pid = await user.ready()
-    const client = user.client()
+  for (const waitsForClient of [true, false]) {
+    const session = new TerminalSession(t, 'exec {}')
+    const pid = await session.ready()
+    const client = session.client()
     await client.answered
-    const begun = performance.now()
-    user.terminal.type(controlC)
-    await user.logged(/stops gracefully/)
-    if (isPatient) {
-      client.say('still there')
-      await client.heard(/still there/)
+    const startedAt = performance.now()
+    session.terminal.type(controlC)
+    await session.logged(/stops gracefully/)
+    if (waitsForClient) {
+      client.send('still there')
+      await client.waitFor(/still there/)
       t.equal((await client.end()).result, 'ok')
     } else {
       // A second SIGINT within a second counts as the same one, because npm forwards what the group
       // already got.
-      await until(() => performance.now() - begun > 1_100, 'a second to pass')
-      user.terminal.type(controlC)
+      await waitUntil(() => performance.now() - startedAt > 1_100, 'a second to pass')
+      session.terminal.type(controlC)
     }
     // After a second Ctrl-C, the server exits although its client is still connected.
-    await until(() => !isAlive(pid), 'the server to end')
+    await waitUntil(() => !isAlive(pid), 'the server to end')
     await client.outcome
   }
 })
@@ -128,16 +128,16 @@ for (const line of ['nohup {}', 'setsid -w {}']) {
   test(`with ${line.split(' ')[0]}, a server outlives its terminal, and HUP reloads it`, {
     skip: noTerminal,
   }, async (t) => {
-    const user = new OnTerminal(t, line)
-    const pid = await user.ready()
-    user.terminal.hangUp()
+    const session = new TerminalSession(t, line)
+    const pid = await session.ready()
+    session.terminal.hangUp()
     process.kill(pid, 'SIGHUP')
-    await user.logged(/reloaded: generation 2/)
-    const client = user.client()
+    await session.logged(/reloaded: generation 2/)
+    const client = session.client()
     await client.answered
     await client.end()
     process.kill(pid, 'SIGTERM')
-    await until(() => !isAlive(pid), 'the server to end')
+    await waitUntil(() => !isAlive(pid), 'the server to end')
   })
 }
 
@@ -146,17 +146,17 @@ test('Ctrl-C: stops the server, its kids and their child processes; kids have no
 }, async (t) => {
   const handler = fixture('handlers/starts-a-program-at-once.js')
   const line = `exec ${preforkd} --handler '${handler}' --listen 127.0.0.1:0 --kids 1`
-  const user = new Terminal(t, line)
-  await user.sees(/ready: 1 kid/)
-  const [parent = 0] = offspring(user.process.pid as number)
-  const [kid = 0] = offspring(parent)
-  const [program = 0] = offspring(kid)
+  const session = new Terminal(t, line)
+  await session.waitForOutput(/ready: 1 kid/)
+  const [parent = 0] = childPids(session.process.pid as number)
+  const [kid = 0] = childPids(parent)
+  const [program = 0] = childPids(kid)
   t.ok([parent, kid, program].every(isAlive), 'all three processes are running')
   t.not(sessionOf(parent).terminal, 0, 'the parent is on the terminal')
   t.equal(sessionOf(kid).terminal, 0)
 
-  user.type(controlC)
-  t.equal(await within(user.ended, 'the server to end'), 0, user.shown)
-  t.match(user.shown, /stops gracefully/)
-  await until(() => ![kid, program].some(isAlive), 'kid and program to be gone')
+  session.type(controlC)
+  t.equal(await withTimeout(session.ended, 'the server to end'), 0, session.shown)
+  t.match(session.shown, /stops gracefully/)
+  await waitUntil(() => ![kid, program].some(isAlive), 'kid and program to be gone')
 })

@@ -6,9 +6,9 @@ import { createServer as createHttpServer, type RequestListener } from 'node:htt
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
-import { ask, bodyOf, Connection } from './http.js'
+import { Connection, fetchBody, sendRequest } from './http.js'
 
-async function listening(t: Test, server: Server): Promise<number> {
+async function listen(t: Test, server: Server): Promise<number> {
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => server.close())
@@ -17,16 +17,16 @@ async function listening(t: Test, server: Server): Promise<number> {
 
 const app = (listener: RequestListener) => createHttpServer(listener)
 /** A server that answers any data with `reply`, and then ends the connection with `end`. */
-function saying(words: string, end = (socket: Socket): unknown => socket.end()): Server {
+function replyingServer(reply: string, end = (socket: Socket): unknown => socket.end()): Server {
   return createServer((socket) => {
     socket.on('error', () => {})
-    socket.once('data', () => socket.write(words, () => end(socket)))
+    socket.once('data', () => socket.write(reply, () => end(socket)))
   })
 }
-const sumOf = (words: string) => createHash('sha1').update(words).digest('hex')
+const sha1 = (content: string) => createHash('sha1').update(content).digest('hex')
 
 test('HTTP test client: sends sequential and pipelined requests on a keep-alive connection', async (t) => {
-  const place = await listening(
+  const port = await listen(
     t,
     app(async (request, response) => {
       response.setHeader('X-Asked', request.url ?? '')
@@ -34,30 +34,34 @@ test('HTTP test client: sends sequential and pipelined requests on a keep-alive 
       response.end(await text(request))
     }),
   )
-  const connection = new Connection(place)
+  const connection = new Connection(port)
   async function* parts() {
     yield 'one '
     yield Buffer.from('two')
   }
-  const first = await connection.ask({ path: '/1', body: parts() })
+  const first = await connection.request({ path: '/1', body: parts() })
   t.match(first, { status: 200, before: 0, text: 'POST one two', size: 12, failed: undefined })
-  t.match(first, { sum: sumOf('POST one two'), headers: { 'x-asked': '/1' } })
+  t.match(first, { sum: sha1('POST one two'), headers: { 'x-asked': '/1' } })
   const { askedAt, sentAt = 0, wholeAt = 0, answeredAt = 0, endedAt } = first
   t.ok(askedAt <= sentAt && sentAt <= wholeAt && wholeAt <= answeredAt && answeredAt <= endedAt)
   const more = await Promise.all([
-    connection.ask({ path: '/2', body: 'three' }),
-    connection.ask({ path: '/3', method: 'HEAD' }),
-    connection.ask({ path: '/4', headers: { Connection: 'close' } }),
+    connection.request({ path: '/2', body: 'three' }),
+    connection.request({ path: '/3', method: 'HEAD' }),
+    connection.request({ path: '/4', headers: { Connection: 'close' } }),
   ])
   t.match(more, [{ text: 'POST three', before: 1 }, { text: '', before: 2 }, { text: 'GET ' }])
-  t.notOk(connection.isKept)
+  t.notOk(connection.isReusable)
   await connection.closed
-  t.match(await connection.ask({ path: '/5' }), { failed: 'closed', status: 0, sentAt: undefined })
+  t.match(await connection.request({ path: '/5' }), {
+    failed: 'closed',
+    status: 0,
+    sentAt: undefined,
+  })
 })
 
 test('HTTP test client: can read a response slowly', async (t) => {
   const body = 'x'.repeat(3_000_000)
-  const place = await listening(
+  const port = await listen(
     t,
     app((_, response) => response.end(body)),
   )
@@ -66,62 +70,65 @@ test('HTTP test client: can read a response slowly', async (t) => {
     parts++
     await new Promise((resolve) => setImmediate(resolve))
   }
-  const answer = await ask(place, { path: '/', taking })
-  t.match(answer, { size: body.length, sum: sumOf(body), failed: undefined })
+  const answer = await sendRequest(port, { path: '/', onBodyPart: taking })
+  t.match(answer, { size: body.length, sum: sha1(body), failed: undefined })
   t.ok(parts > 1 && answer.text.length === 65_536)
 })
 
 const head = 'HTTP/1.1 200 OK\r\n'
-for (const [title, server, wanted] of [
+for (const [title, server, expected] of [
   [
     'closes without a response',
-    () => saying(''),
+    () => replyingServer(''),
     { failed: 'closed', status: 0, answeredAt: undefined },
   ],
   [
     'closes in the middle of the body',
-    () => saying(`${head}Content-Length: 4\r\n\r\nab`),
+    () => replyingServer(`${head}Content-Length: 4\r\n\r\nab`),
     { failed: 'closed', text: 'ab' },
   ],
   [
     'closes in the middle of a chunk',
-    () => saying(`${head}Transfer-Encoding: chunked\r\n\r\n4\r\nab`),
+    () => replyingServer(`${head}Transfer-Encoding: chunked\r\n\r\n4\r\nab`),
     { failed: 'closed' },
   ],
   [
     'sends a body without Content-Length',
-    () => saying(`${head}\r\nabc`),
+    () => replyingServer(`${head}\r\nabc`),
     { failed: undefined, text: 'abc' },
   ],
-  ['does not send HTTP', () => saying('hello\r\n'), { failed: 'malformed' }],
+  ['does not send HTTP', () => replyingServer('hello\r\n'), { failed: 'malformed' }],
   [
     'resets the connection',
-    () => saying('', (socket) => socket.resetAndDestroy()),
+    () => replyingServer('', (socket) => socket.resetAndDestroy()),
     { failed: 'reset' },
   ],
-  ['silence', () => saying('', () => {}), { failed: 'timeout', status: 0 }],
+  ['silence', () => replyingServer('', () => {}), { failed: 'timeout', status: 0 }],
   [
     'sends 103 Early Hints first',
-    () => saying(`HTTP/1.1 103 Early Hints\r\n\r\n${head}\r\n`),
+    () => replyingServer(`HTTP/1.1 103 Early Hints\r\n\r\n${head}\r\n`),
     { status: 200 },
   ],
 ] as const) {
   test(`HTTP test client: handles the server case "${title}"`, async (t) => {
-    const place = await listening(t, server())
-    t.match(await ask(place, { path: '/', timeout: title === 'silence' ? 50 : 10_000 }), wanted)
+    const port = await listen(t, server())
+    t.match(
+      await sendRequest(port, { path: '/', timeout: title === 'silence' ? 50 : 10_000 }),
+      expected,
+    )
   })
 }
 
 test('HTTP test client: reports its own disconnect and a refused connection', async (t) => {
-  const place = await listening(
+  const port = await listen(
     t,
-    saying('', () => {}),
+    replyingServer('', () => {}),
   )
-  const connection = new Connection(place)
-  const answer = connection.ask({ path: '/' })
+  const connection = new Connection(port)
+  const answer = connection.request({ path: '/' })
   await connection.connected
-  await connection.leave('reset')
+  await connection.disconnect('reset')
   t.match(await answer, { failed: 'left' })
-  t.match(await ask('/nowhere/at/all'), { failed: 'refused', sentAt: undefined })
-  await t.rejects(bodyOf('unix:/nowhere/at/all'), /has failed \(refused\)/)
+  t.match(await sendRequest('/nowhere/at/all'), { failed: 'refused', sentAt: undefined })
+  await t.rejects(fetchBody('unix:/nowhere/at/all'), /has failed \(refused\)/)
 })

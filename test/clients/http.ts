@@ -12,16 +12,16 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { afterFairTime } from '../harness/fair-time.js'
+import { setAdjustedTimeout } from '../harness/adjusted-timeout.js'
 import { ResponseReader } from './response.js'
-import { connectTo, type Place, placeOf, type Where } from './tcp.js'
+import { connectTo, type Endpoint, resolveEndpoint, type Target } from './tcp.js'
 
-export type { Place }
+export type { Endpoint }
 
 /** The default timeout of a whole request, in CPU-adjusted time (see adjusted-timeout.ts). */
-const patience = 20_000
+const defaultTimeoutMs = 20_000
 /** How many bytes of a body are kept as text by default. */
-const usualText = 64 * 1024
+const defaultMaxTextBytes = 64 * 1024
 
 /** Milliseconds on a monotonic clock that all processes on this machine share. */
 export function now(): number {
@@ -41,11 +41,11 @@ export interface Request {
   /**
    * Called with each part of the response body. Reading pauses until the returned promise settles.
    */
-  readonly taking?: (part: Buffer) => Promise<void> | undefined
+  readonly onBodyPart?: (part: Buffer) => Promise<void> | undefined
   /** Called when the response headers have arrived, for a body that may never end. */
-  readonly begun?: (headers: Answer['headers']) => void
+  readonly onHeaders?: (headers: HttpResult['headers']) => void
   readonly timeout?: number
-  readonly mostText?: number
+  readonly maxTextBytes?: number
 }
 
 /**
@@ -53,13 +53,13 @@ export interface Request {
  * connection before the response was complete; a reset right after data looks like a close.
  * `malformed`: not HTTP. `timeout`: its `timeout` expired. `left`: the client disconnected.
  */
-export type Failure = 'refused' | 'reset' | 'closed' | 'malformed' | 'timeout' | 'left'
+export type RequestFailure = 'refused' | 'reset' | 'closed' | 'malformed' | 'timeout' | 'left'
 
 /**
  * The result of a request. Times come from `now()`, and are undefined for a stage that was not
  * reached.
  */
-export interface Answer {
+export interface HttpResult {
   readonly method: string
   readonly path: string
   /** The number of the connection within this process, starting at 1. */
@@ -87,41 +87,41 @@ export interface Answer {
   /** SHA-1 of the whole body, in hexadecimal. */
   readonly sum: string
   /** Undefined if the response is complete. */
-  readonly failed: Failure | undefined
+  readonly failed: RequestFailure | undefined
 }
 
 /** A request, or the path of a plain GET. */
-export type Asked = Request | string
+export type RequestOrPath = Request | string
 
-function requestOf(asked: Asked): Request {
-  return typeof asked === 'string' ? { path: asked } : asked
+function toRequest(input: RequestOrPath): Request {
+  return typeof input === 'string' ? { path: input } : input
 }
 
 /** Sends one request on a new connection. Never rejects. */
-export function ask(where: Where, asked: Asked = '/'): Promise<Answer> {
-  const connection = new Connection(where)
-  const request = requestOf(asked)
+export function sendRequest(target: Target, input: RequestOrPath = '/'): Promise<HttpResult> {
+  const connection = new Connection(target)
+  const request = toRequest(input)
   const headers = { Connection: 'close', ...request.headers }
-  return connection.ask({ ...request, headers }).finally(() => connection.leave())
+  return connection.request({ ...request, headers }).finally(() => connection.disconnect())
 }
 
 /** Sends one request, and returns its body. Rejects unless the response is a complete 200. */
-export async function bodyOf(where: Where, asked?: Asked): Promise<string> {
-  const { path, failed, status, text } = await ask(where, asked)
+export async function fetchBody(target: Target, input?: RequestOrPath): Promise<string> {
+  const { path, failed, status, text } = await sendRequest(target, input)
   if (failed === undefined && status === 200) return text
   throw new Error(`the request for ${path} has failed (${failed ?? status}): ${text}`)
 }
 
 /** Like `fetchBody`, but parses the body as JSON. */
-export async function jsonOf<Told>(where: Where, asked?: Asked): Promise<Told> {
-  return JSON.parse(await bodyOf(where, asked))
+export async function fetchJson<Body>(target: Target, input?: RequestOrPath): Promise<Body> {
+  return JSON.parse(await fetchBody(target, input))
 }
 
 /** A request whose response is not complete yet. */
-interface Open {
-  readonly noted: { -readonly [Name in keyof Answer]: Answer[Name] }
+interface PendingRequest {
+  readonly result: { -readonly [Name in keyof HttpResult]: HttpResult[Name] }
   readonly reader: ResponseReader
-  readonly settle: (failed?: Failure) => void
+  readonly settle: (failed?: RequestFailure) => void
 }
 
 let connections = 0
@@ -136,30 +136,30 @@ export class Connection {
   readonly connected: Promise<void>
   /** Settles when the connection is closed. */
   readonly closed: Promise<void>
-  readonly #open: Open[] = []
-  #asked = 0
+  readonly #pending: PendingRequest[] = []
+  #requestCount = 0
   #isKept = true
   /** The failure to report for pending requests when the connection closes. */
-  #failure: Failure = 'closed'
+  #failure: RequestFailure = 'closed'
   /** Serializes the sending of requests. */
   #sending = Promise.resolve()
 
-  constructor(where: Where) {
-    const place = placeOf(where)
-    const socket = connectTo(place)
+  constructor(target: Target) {
+    const endpoint = resolveEndpoint(target)
+    const socket = connectTo(endpoint)
     this.socket = socket
     socket.setNoDelay()
     this.closed = new Promise((resolve) => socket.once('close', () => resolve()))
-    const isThere = new Promise<void>((resolve) =>
-      socket.once(place.secure ? 'secureConnect' : 'connect', () => {
+    const established = new Promise<void>((resolve) =>
+      socket.once(endpoint.secure ? 'secureConnect' : 'connect', () => {
         this.connectedAt = now()
         resolve()
       }),
     )
-    this.connected = Promise.race([isThere, this.closed])
-    socket.on('data', (data) => this.#take(data))
+    this.connected = Promise.race([established, this.closed])
+    socket.on('data', (data) => this.#onData(data))
     socket.on('end', () => {
-      if (this.#open[0]?.reader.untilEnd) this.#settleFirst()
+      if (this.#pending[0]?.reader.endsAtClose) this.#settleFirst()
       this.#isKept = false
     })
     socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => {
@@ -168,60 +168,72 @@ export class Connection {
     })
     socket.on('close', () => {
       this.#isKept = false
-      for (const { settle } of this.#open.splice(0)) settle(this.#failure)
+      for (const { settle } of this.#pending.splice(0)) settle(this.#failure)
     })
   }
 
   /**
    * Whether the connection can be reused: neither side has closed it or sent `Connection: close`.
    */
-  get isKept(): boolean {
+  get isReusable(): boolean {
     return this.#isKept
   }
 
   /**
    * Sends a request, and settles with its result; never rejects. Concurrent calls are pipelined.
    */
-  ask(asked: Asked = '/'): Promise<Answer> {
-    const request = requestOf(asked)
-    const { mostText = usualText, timeout = patience } = request
+  request(input: RequestOrPath = '/'): Promise<HttpResult> {
+    const request = toRequest(input)
+    const { maxTextBytes = defaultMaxTextBytes, timeout = defaultTimeoutMs } = request
     const method = request.method ?? (request.body === undefined ? 'GET' : 'POST')
     const hash = createHash('sha1')
     const kept: Buffer[] = []
-    const noted: Open['noted'] = {
-      ...{ method, path: request.path, connection: this.number, before: this.#asked++ },
-      ...{ askedAt: now(), sentAt: undefined, wholeAt: undefined, answeredAt: undefined },
-      ...{ endedAt: 0, status: 0, headers: {}, text: '', size: 0, sum: '', failed: undefined },
+    const result: PendingRequest['result'] = {
+      method,
+      path: request.path,
+      connection: this.number,
+      before: this.#requestCount++,
+      askedAt: now(),
+      sentAt: undefined,
+      wholeAt: undefined,
+      answeredAt: undefined,
+      endedAt: 0,
+      status: 0,
+      headers: {},
+      text: '',
+      size: 0,
+      sum: '',
+      failed: undefined,
     }
     const reader = new ResponseReader(method, {
       head: (status, headers) => {
-        Object.assign(noted, { status, headers })
+        Object.assign(result, { status, headers })
         if (/close/i.test(headers.connection ?? '')) this.#isKept = false
-        request.begun?.(headers)
+        request.onHeaders?.(headers)
       },
       body: (part) => {
         hash.update(part)
-        if (noted.size < mostText) kept.push(part)
-        noted.size += part.length
-        const taken = request.taking?.(part)
+        if (result.size < maxTextBytes) kept.push(part)
+        result.size += part.length
+        const taken = request.onBodyPart?.(part)
         if (taken === undefined) return
         this.socket.pause()
         void taken.finally(() => this.socket.resume())
       },
     })
     return new Promise((resolve) => {
-      const over = afterFairTime(timeout, () => this.#end('timeout'))
-      const settle = (failed?: Failure) => {
-        over()
-        const text = Buffer.concat(kept).toString('utf8', 0, mostText)
-        resolve(Object.assign(noted, { endedAt: now(), text, sum: hash.digest('hex'), failed }))
+      const cancelTimeout = setAdjustedTimeout(timeout, () => this.#end('timeout'))
+      const settle = (failed?: RequestFailure) => {
+        cancelTimeout()
+        const text = Buffer.concat(kept).toString('utf8', 0, maxTextBytes)
+        resolve(Object.assign(result, { endedAt: now(), text, sum: hash.digest('hex'), failed }))
       }
       if (this.socket.closed) {
         settle(this.#failure)
         return
       }
-      this.#open.push({ noted, reader, settle })
-      this.#sending = this.#sending.then(() => this.#send(request, noted))
+      this.#pending.push({ result, reader, settle })
+      this.#sending = this.#sending.then(() => this.#send(request, result))
     })
   }
 
@@ -229,29 +241,32 @@ export class Connection {
    * Closes the connection immediately, like a client that gives up. A reset also discards unread
    * data.
    */
-  leave(how: 'close' | 'reset' = 'close'): Promise<void> {
-    this.#end('left', how)
+  disconnect(mode: 'close' | 'reset' = 'close'): Promise<void> {
+    this.#end('left', mode)
     return this.closed
   }
 
-  #end(why: Failure, how: 'close' | 'reset' = 'close'): void {
+  #end(why: RequestFailure, mode: 'close' | 'reset' = 'close'): void {
     if (this.socket.destroyed) return
     this.#failure = why
-    if (how === 'reset' && !('encrypted' in this.socket)) this.socket.resetAndDestroy()
+    if (mode === 'reset' && !('encrypted' in this.socket)) this.socket.resetAndDestroy()
     else this.socket.destroy()
   }
 
-  async #send({ path, headers = {}, body }: Request, noted: Open['noted']): Promise<void> {
+  async #send(
+    { path, headers = {}, body }: Request,
+    result: PendingRequest['result'],
+  ): Promise<void> {
     await this.connected
     if (this.connectedAt === undefined) return
     const isWhole = body === undefined || typeof body === 'string' || Buffer.isBuffer(body)
-    const ofBody = isWhole
+    const bodyHeaders = isWhole
       ? { 'Content-Length': `${Buffer.byteLength(body ?? '')}` }
       : { 'Transfer-Encoding': 'chunked' }
-    const all = { Host: 'localhost', ...(body === undefined ? {} : ofBody), ...headers }
+    const all = { Host: 'localhost', ...(body === undefined ? {} : bodyHeaders), ...headers }
     const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`)
-    noted.sentAt = now()
-    this.socket.write(`${noted.method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`)
+    result.sentAt = now()
+    this.socket.write(`${result.method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`)
     if (!isWhole) {
       for await (const part of body) {
         await this.#write(`${Buffer.byteLength(part).toString(16)}\r\n`)
@@ -262,7 +277,7 @@ export class Connection {
       }
       await this.#write('0\r\n\r\n')
     } else if (body !== undefined) await this.#write(body)
-    if (!this.socket.destroyed) noted.wholeAt = now()
+    if (!this.socket.destroyed) result.wholeAt = now()
   }
 
   async #write(part: string | Buffer): Promise<void> {
@@ -270,14 +285,14 @@ export class Connection {
     await Promise.race([once(this.socket, 'drain').catch(() => {}), this.closed])
   }
 
-  #take(data: Buffer): void {
+  #onData(data: Buffer): void {
     for (let rest: Buffer | undefined = data; rest !== undefined && rest.length > 0; ) {
-      const first = this.#open[0]
+      const first = this.#pending[0]
       // After an Upgrade, the test reads the socket itself.
       if (first === undefined) return
-      first.noted.answeredAt ??= now()
+      first.result.answeredAt ??= now()
       try {
-        rest = first.reader.take(rest)
+        rest = first.reader.feed(rest)
       } catch {
         this.#end('malformed')
         return
@@ -287,6 +302,6 @@ export class Connection {
   }
 
   #settleFirst(): void {
-    this.#open.shift()?.settle()
+    this.#pending.shift()?.settle()
   }
 }

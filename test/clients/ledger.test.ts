@@ -1,7 +1,7 @@
 /** Tests the ledger: each entry ends once, and each loss has one reason. */
 
 import { test } from 'tap'
-import { Ledger, twice } from './ledger.js'
+import { findDuplicates, Ledger } from './ledger.js'
 
 test('Ledger: counts outcomes, and separates explained from unexplained losses', async (t) => {
   const ledger = new Ledger<{ kid: number }>()
@@ -14,17 +14,20 @@ test('Ledger: counts outcomes, and separates explained from unexplained losses',
   fifth?.end('lost', 'closed')
   t.throws(() => third?.end('answered'), /it was lost, and now answered/)
   t.equal(
-    ledger.explain('killed', ({ told }) => told.kid === 1),
+    ledger.explain('killed', ({ data: told }) => told.kid === 1),
     1,
     'explain() counts only lost entries',
   )
   t.equal(
-    ledger.explain('shed', ({ told }) => told.kid === 2, 1),
+    ledger.explain('shed', ({ data: told }) => told.kid === 2, 1),
     1,
     'explain() stops at the given maximum',
   )
   t.strictSame(ledger.sums, {
-    ...{ sent: 6, answered: 1, left: 1, open: 1 },
+    sent: 6,
+    answered: 1,
+    left: 1,
+    open: 1,
     explained: { killed: 1, shed: 1 },
     unexplained: { closed: 1 },
   })
@@ -36,5 +39,5 @@ test('Ledger: counts outcomes, and separates explained from unexplained losses',
     [5, sums],
     'forgotten entries still count in the totals',
   )
-  t.strictSame(twice([1, 2, 1, 3, 1]), [1])
+  t.strictSame(findDuplicates([1, 2, 1, 3, 1]), [1])
 })

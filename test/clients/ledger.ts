@@ -12,29 +12,29 @@
 import { now } from './http.js'
 
 /** `answered`: correctly; `left`: the client disconnected on its own; `lost`: anything else. */
-export type End = 'answered' | 'left' | 'lost'
+export type EntryOutcome = 'answered' | 'left' | 'lost'
 
 /** One request. `data` is whatever the test knows about it. */
-export class Entry<Told> {
-  readonly told: Told
+export class Entry<Data> {
+  readonly data: Data
   /** Times come from `now()`. */
   readonly sentAt: number
   endedAt: number | undefined
-  became: End | undefined
+  outcome: EntryOutcome | undefined
   /** A short description of the loss, by which losses are grouped. */
   how = ''
   /** Why it was lost, if that is known. */
   reason: string | undefined
 
-  constructor(told: Told, sentAt: number) {
-    this.told = told
+  constructor(data: Data, sentAt: number) {
+    this.data = data
     this.sentAt = sentAt
   }
 
   /** @throws Error if the entry has already ended */
-  end(became: End, how = '', endedAt = now()): void {
-    if (this.became !== undefined) throw new Error(`it was ${this.became}, and now ${became}`)
-    Object.assign(this, { became, how, endedAt })
+  end(outcome: EntryOutcome, how = '', endedAt = now()): void {
+    if (this.outcome !== undefined) throw new Error(`it was ${this.outcome}, and now ${outcome}`)
+    Object.assign(this, { outcome, how, endedAt })
   }
 
   /** The duration in milliseconds; undefined while the entry is open. */
@@ -43,7 +43,7 @@ export class Entry<Told> {
   }
 }
 
-export interface Sums {
+export interface LedgerTotals {
   readonly sent: number
   readonly answered: number
   readonly left: number
@@ -55,12 +55,12 @@ export interface Sums {
   readonly open: number
 }
 
-export class Ledger<Told> {
-  entries: Entry<Told>[] = []
+export class Ledger<Data> {
+  entries: Entry<Data>[] = []
   #forgotten = 0
 
-  send(told: Told, sentAt = now()): Entry<Told> {
-    const entry = new Entry(told, sentAt)
+  send(data: Data, sentAt = now()): Entry<Data> {
+    const entry = new Entry(data, sentAt)
     this.entries.push(entry)
     return entry
   }
@@ -73,56 +73,57 @@ export class Ledger<Told> {
   /** Drops the answered entries and keeps only their count, because a long run has millions. */
   forgetAnswered(): void {
     const { sent } = this
-    this.entries = this.entries.filter(({ became }) => became !== 'answered')
+    this.entries = this.entries.filter(({ outcome }) => outcome !== 'answered')
     this.#forgotten = sent - this.entries.length
   }
 
   /** The losses that have no reason yet. */
-  get unexplained(): Entry<Told>[] {
-    return this.entries.filter(({ became, reason }) => became === 'lost' && reason === undefined)
+  get unexplained(): Entry<Data>[] {
+    return this.entries.filter(({ outcome, reason }) => outcome === 'lost' && reason === undefined)
   }
 
   /**
    * Assigns a reason to up to `max` unexplained losses that match, for example as many as a counter
    * accounts for. Returns how many were assigned.
    */
-  explain(reason: string, isSo: (entry: Entry<Told>) => boolean, most = Infinity): number {
-    const some = this.unexplained.filter(isSo).slice(0, most)
-    for (const entry of some) entry.reason = reason
-    return some.length
+  explain(reason: string, matches: (entry: Entry<Data>) => boolean, max = Infinity): number {
+    const matching = this.unexplained.filter(matches).slice(0, max)
+    for (const entry of matching) entry.reason = reason
+    return matching.length
   }
 
-  get sums(): Sums {
-    const ended = (end: End | undefined) => this.entries.filter(({ became }) => became === end)
+  get sums(): LedgerTotals {
+    const ended = (end: EntryOutcome | undefined) =>
+      this.entries.filter(({ outcome }) => outcome === end)
     const lost = ended('lost')
     return {
       sent: this.sent,
       answered: ended('answered').length + this.#forgotten,
       left: ended('left').length,
-      explained: countsOf(lost.flatMap(({ reason }) => reason ?? [])),
-      unexplained: countsOf(this.unexplained.map(({ how }) => how)),
+      explained: countOccurrences(lost.flatMap(({ reason }) => reason ?? [])),
+      unexplained: countOccurrences(this.unexplained.map(({ how }) => how)),
       open: ended(undefined).length,
     }
   }
 
   /** The durations of the answered entries in milliseconds, in ascending order. */
   get waits(): number[] {
-    const answered = this.entries.filter(({ became }) => became === 'answered')
+    const answered = this.entries.filter(({ outcome }) => outcome === 'answered')
     return answered.map(({ took = 0 }) => took).sort((a, b) => a - b)
   }
 }
 
 /** Counts how often each string occurs. */
-export function countsOf(words: Iterable<string>): Record<string, number> {
+export function countOccurrences(words: Iterable<string>): Record<string, number> {
   const counts: Record<string, number> = {}
   for (const word of words) counts[word] = (counts[word] ?? 0) + 1
   return counts
 }
 
 /** The IDs that occur more than once, such as requests that handlers started twice. */
-export function twice<Id extends string | number>(begun: Iterable<Id>): Id[] {
+export function findDuplicates<Id extends string | number>(ids: Iterable<Id>): Id[] {
   const seen = new Set<Id>()
-  const again = new Set<Id>()
-  for (const id of begun) (seen.has(id) ? again : seen).add(id)
-  return [...again]
+  const duplicates = new Set<Id>()
+  for (const id of ids) (seen.has(id) ? duplicates : seen).add(id)
+  return [...duplicates]
 }

@@ -1,60 +1,60 @@
 /** An incremental parser for HTTP/1.1 responses. */
 
 /** Callbacks for the parts of a response. */
-export interface Hearer {
+export interface ResponseCallbacks {
   head(status: number, headers: Readonly<Record<string, string>>): void
   body(part: Buffer): void
 }
 
 /** What the parser needs next: a whole line, or up to this many bytes. */
-type Wanted = 'line' | number
+type NextInput = 'line' | number
 
 /** A longer line is treated as malformed. */
-const longestLine = 100_000
+const maxLineBytes = 100_000
 
 /** Parses one response. @throws Error if it is malformed */
 export class ResponseReader {
   /** The body is delimited by the end of the connection. */
-  untilEnd = false
+  endsAtClose = false
   readonly #steps
-  #wanted: Wanted | undefined
+  #nextInput: NextInput | undefined
   #rest: Buffer = Buffer.alloc(0)
 
-  constructor(method: string, hearer: Hearer) {
-    this.#steps = this.#read(method, hearer)
-    this.#wanted = this.#steps.next().value as Wanted
+  constructor(method: string, callbacks: ResponseCallbacks) {
+    this.#steps = this.#read(method, callbacks)
+    this.#nextInput = this.#steps.next().value as NextInput
   }
 
   /**
    * Consumes data. Returns the leftover bytes once the response is complete, and undefined until
    * then.
    */
-  take(data: Buffer): Buffer | undefined {
+  feed(data: Buffer): Buffer | undefined {
     this.#rest = this.#rest.length === 0 ? data : Buffer.concat([this.#rest, data])
-    for (let piece = this.#cut(); piece !== undefined; piece = this.#cut()) {
+    for (let piece = this.#takeNextInput(); piece !== undefined; piece = this.#takeNextInput()) {
       const { value, done } = this.#steps.next(piece)
       if (done) return this.#rest
-      this.#wanted = value
+      this.#nextInput = value
     }
     return undefined
   }
 
   /** Removes the next input from the buffer, if it has arrived. */
-  #cut(): Buffer | undefined {
+  #takeNextInput(): Buffer | undefined {
     const rest = this.#rest
-    if (this.#wanted !== 'line') {
+    if (this.#nextInput !== 'line') {
       if (rest.length === 0) return undefined
-      this.#rest = rest.subarray(this.#wanted)
-      return rest.subarray(0, this.#wanted)
+      this.#rest = rest.subarray(this.#nextInput)
+      return rest.subarray(0, this.#nextInput)
     }
     const end = rest.indexOf('\r\n')
-    if (end < 0 && rest.length > longestLine) throw new Error('a line has no end')
+    if (end < 0 && rest.length > maxLineBytes) throw new Error('a line has no end')
     if (end < 0) return undefined
     this.#rest = rest.subarray(end + 2)
     return rest.subarray(0, end)
   }
 
-  *#read(method: string, hearer: Hearer): Generator<Wanted, void, Buffer> {
+  *#read(method: string, callbacks: ResponseCallbacks): Generator<NextInput, void, Buffer> {
     let status: number
     let headers: Record<string, string>
     // Skip 1xx informational responses.
@@ -71,28 +71,28 @@ export class ResponseReader {
       }
     } while (status < 200 && status !== 101)
     const { 'content-length': length, 'transfer-encoding': coding } = headers
-    this.untilEnd = length === undefined && coding === undefined
-    const isBare = method === 'HEAD' || [101, 204, 304].includes(status)
-    if (isBare) this.untilEnd = false
-    hearer.head(status, headers)
-    if (isBare) return
-    if (coding !== undefined) yield* this.#readChunks(hearer)
-    else yield* this.#readBytes(length === undefined ? Infinity : Number(length), hearer)
+    this.endsAtClose = length === undefined && coding === undefined
+    const hasNoBody = method === 'HEAD' || [101, 204, 304].includes(status)
+    if (hasNoBody) this.endsAtClose = false
+    callbacks.head(status, headers)
+    if (hasNoBody) return
+    if (coding !== undefined) yield* this.#readChunks(callbacks)
+    else yield* this.#readBytes(length === undefined ? Infinity : Number(length), callbacks)
   }
 
-  *#readBytes(count: number, hearer: Hearer): Generator<Wanted, void, Buffer> {
+  *#readBytes(count: number, callbacks: ResponseCallbacks): Generator<NextInput, void, Buffer> {
     for (let left = count; left > 0; ) {
       const part = yield left
       left -= part.length
-      hearer.body(part)
+      callbacks.body(part)
     }
   }
 
-  *#readChunks(hearer: Hearer): Generator<Wanted, void, Buffer> {
+  *#readChunks(callbacks: ResponseCallbacks): Generator<NextInput, void, Buffer> {
     for (;;) {
       const size = Number.parseInt(String(yield 'line'), 16)
       if (Number.isNaN(size)) throw new Error('a chunk has no size')
-      yield* this.#readBytes(size, hearer)
+      yield* this.#readBytes(size, callbacks)
       // Trailers may follow the last chunk.
       while (String(yield 'line') !== '') if (size > 0) throw new Error('a chunk is too long')
       if (size === 0) return

@@ -6,14 +6,14 @@
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectSecurely } from 'node:tls'
 import type { SocketAddress } from 'preforkd'
-import { afterFairTime } from '../harness/fair-time.js'
-import { patience } from '../harness/processes.js'
+import { setAdjustedTimeout } from '../harness/adjusted-timeout.js'
+import { defaultTimeoutMs } from '../harness/processes.js'
 
 /**
  * A server's address. With `secure`, clients use TLS with the `handshake` options, and by default
  * accept any certificate.
  */
-export type Place = SocketAddress & {
+export type Endpoint = SocketAddress & {
   readonly secure?: boolean
   readonly handshake?: ConnectionOptions
 }
@@ -22,53 +22,53 @@ export type Place = SocketAddress & {
  * Anything that identifies a server: an endpoint, a port on 127.0.0.1, a socket path, an address
  * from the log, an in-process test server, or a CLI run that is ready.
  */
-export type Where =
-  | Place
+export type Target =
+  | Endpoint
   | number
   | string
   | { readonly server: { readonly addresses: readonly SocketAddress[] } }
   | { readonly log: readonly Readonly<Record<string, unknown>>[] }
 
 /** @throws Error if the server has no such listener */
-export function placeOf(where: Where | undefined, listener = 0): Place {
-  if (where === undefined) throw new Error('the server has no address')
-  if (typeof where === 'number') return { kind: 'tcp', name: '', host: '127.0.0.1', port: where }
-  if (typeof where === 'string') {
-    const [, host, port] = /^\[?([^/\]]*)\]?:(\d+)$/.exec(where) ?? []
-    if (host === undefined) return { kind: 'unix', name: '', path: where.replace(/^unix:/, '') }
+export function resolveEndpoint(target: Target | undefined, listener = 0): Endpoint {
+  if (target === undefined) throw new Error('the server has no address')
+  if (typeof target === 'number') return { kind: 'tcp', name: '', host: '127.0.0.1', port: target }
+  if (typeof target === 'string') {
+    const [, host, port] = /^\[?([^/\]]*)\]?:(\d+)$/.exec(target) ?? []
+    if (host === undefined) return { kind: 'unix', name: '', path: target.replace(/^unix:/, '') }
     return { kind: 'tcp', name: '', host, port: Number(port) }
   }
-  if ('kind' in where) return where
-  if ('server' in where) return placeOf(where.server.addresses[listener])
-  const ready = where.log.find(({ msg }) => String(msg).startsWith('ready: '))
-  return placeOf((ready?.addresses as string[] | undefined)?.[listener])
+  if ('kind' in target) return target
+  if ('server' in target) return resolveEndpoint(target.server.addresses[listener])
+  const ready = target.log.find(({ msg }) => String(msg).startsWith('ready: '))
+  return resolveEndpoint((ready?.addresses as string[] | undefined)?.[listener])
 }
 
 /** The TCP port of a server, for third-party clients. */
-export function portOf(where: Where, listener = 0): number {
-  const place = placeOf(where, listener)
-  if (place.kind !== 'tcp') throw new Error('the server has no port')
-  return place.port
+export function portOf(target: Target, listener = 0): number {
+  const endpoint = resolveEndpoint(target, listener)
+  if (endpoint.kind !== 'tcp') throw new Error('the server has no port')
+  return endpoint.port
 }
 
 export function connectTo(
-  place: Place,
+  endpoint: Endpoint,
   options: { allowHalfOpen?: boolean; localAddress?: string } = {},
 ): Socket {
   const to: NetConnectOpts =
-    place.kind === 'unix'
-      ? { path: place.path, ...options }
-      : { host: place.host, port: place.port, ...options }
-  if (!place.secure) return connect(to)
-  return connectSecurely({ ...to, rejectUnauthorized: false, ...place.handshake })
+    endpoint.kind === 'unix'
+      ? { path: endpoint.path, ...options }
+      : { host: endpoint.host, port: endpoint.port, ...options }
+  if (!endpoint.secure) return connect(to)
+  return connectSecurely({ ...to, rejectUnauthorized: false, ...endpoint.handshake })
 }
 
 /** `ok`: a response and a clean close; `closed`: a clean close without a response. */
-export type Result = 'ok' | 'reset' | 'closed' | 'refused' | 'timeout'
+export type ConnectionResult = 'ok' | 'reset' | 'closed' | 'refused' | 'timeout'
 
 /** How a connection ended. Durations are in milliseconds since connect(). */
-export interface Outcome {
-  readonly result: Result
+export interface ConnectionOutcome {
+  readonly result: ConnectionResult
   readonly text: string
   /** Time until the first byte; undefined if none arrived. */
   readonly answeredAfter: number | undefined
@@ -89,7 +89,7 @@ export interface ClientOptions {
 export class Client {
   readonly socket: Socket
   /** Settles when the connection is closed for any reason; never rejects. */
-  readonly outcome: Promise<Outcome>
+  readonly outcome: Promise<ConnectionOutcome>
   /** Settles when the connection is in the server's backlog, or closed. */
   readonly connected: Promise<void>
   /** Resolves with the first data; rejects if the connection closes without any. */
@@ -97,12 +97,12 @@ export class Client {
   #text = ''
   #waiting: { pattern: RegExp; resolve: () => void }[] = []
 
-  constructor(where: Where | undefined, options: ClientOptions = {}) {
-    const begun = performance.now()
-    const { send, timeout = patience, halfClose = false } = options
-    const socket = connectTo(placeOf(where))
+  constructor(target: Target | undefined, options: ClientOptions = {}) {
+    const startedAt = performance.now()
+    const { send, timeout = defaultTimeoutMs, halfClose = false } = options
+    const socket = connectTo(resolveEndpoint(target))
     this.socket = socket
-    let result: Result = 'closed'
+    let result: ConnectionResult = 'closed'
     let answeredAfter: number | undefined
     this.connected = new Promise((resolve) => {
       socket.once('connect', () => resolve())
@@ -116,7 +116,7 @@ export class Client {
     this.answered.catch(() => {})
     socket.setEncoding('utf8')
     socket.prependListener('data', (text: string) => {
-      answeredAfter ??= performance.now() - begun
+      answeredAfter ??= performance.now() - startedAt
       this.#text += text
       this.#waiting = this.#waiting.filter(({ pattern, resolve }) => {
         if (!pattern.test(this.#text)) return true
@@ -127,20 +127,20 @@ export class Client {
     socket.on('error', (error: NodeJS.ErrnoException) => {
       result = ['ECONNREFUSED', 'ENOENT'].includes(error.code ?? '') ? 'refused' : 'reset'
     })
-    const over = afterFairTime(timeout, () => {
+    const cancelTimeout = setAdjustedTimeout(timeout, () => {
       result = 'timeout'
       socket.destroy()
     })
     this.outcome = new Promise((resolve) => {
       socket.once('close', () => {
-        over()
+        cancelTimeout()
         const endedAt = performance.now()
         if (result === 'closed' && this.#text !== '') result = 'ok'
         resolve({
           result,
           text: this.#text,
           answeredAfter,
-          endedAfter: endedAt - begun,
+          endedAfter: endedAt - startedAt,
           endedAt,
         })
       })
@@ -150,7 +150,7 @@ export class Client {
   }
 
   /** Resolves when the data received so far matches `pattern`. */
-  heard(pattern: RegExp): Promise<void> {
+  waitFor(pattern: RegExp): Promise<void> {
     if (pattern.test(this.#text)) return Promise.resolve()
     return new Promise((resolve, reject) => {
       const fail = () => reject(new Error(`never heard ${pattern}: ${this.#text}`))
@@ -164,18 +164,18 @@ export class Client {
     })
   }
 
-  say(text: string): void {
+  send(text: string): void {
     this.socket.write(text)
   }
 
   /** Half-closes the connection. Settles when the server has closed its side. */
-  end(): Promise<Outcome> {
+  end(): Promise<ConnectionOutcome> {
     this.socket.end()
     return this.outcome
   }
 
   /** Destroys the socket. */
-  drop(): Promise<Outcome> {
+  drop(): Promise<ConnectionOutcome> {
     this.socket.destroy()
     return this.outcome
   }

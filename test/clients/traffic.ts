@@ -1,19 +1,19 @@
 /** A client that sends HTTP requests sequentially until it is stopped, and records every result. */
 
-import { until } from '../harness/processes.js'
-import { type Answer, ask, Connection } from './http.js'
-import type { Where } from './tcp.js'
+import { waitUntil } from '../harness/processes.js'
+import { Connection, type HttpResult, sendRequest } from './http.js'
+import type { Target } from './tcp.js'
 
 const maxRequests = 200_000
 
 export class Traffic {
-  readonly answers: Answer[] = []
+  readonly answers: HttpResult[] = []
   readonly #done: Promise<void>
   #isStopped = false
 
   /** With `keepAlive`, it reuses one connection until the server closes it, as a proxy does. */
-  constructor(where: Where, { keepAlive = false } = {}) {
-    this.#done = this.#run(where, keepAlive)
+  constructor(target: Target, { keepAlive = false } = {}) {
+    this.#done = this.#run(target, keepAlive)
   }
 
   /** The body of each response, or the failure of its request. */
@@ -25,7 +25,7 @@ export class Traffic {
   async next(count = 12): Promise<string[]> {
     // Skip the request in flight, which was sent before this call.
     const from = this.answers.length + 1
-    await until(() => this.answers.length >= from + count, `${count} more answers`)
+    await waitUntil(() => this.answers.length >= from + count, `${count} more answers`)
     return [...new Set(this.texts.slice(from))].sort()
   }
 
@@ -34,12 +34,12 @@ export class Traffic {
     return this.#done
   }
 
-  async #run(where: Where, keepAlive: boolean): Promise<void> {
+  async #run(target: Target, keepAlive: boolean): Promise<void> {
     let connection: Connection | undefined
     while (!this.#isStopped && this.answers.length < maxRequests) {
-      if (keepAlive && !connection?.isKept) connection = new Connection(where)
-      this.answers.push(await (connection?.ask('/cart') ?? ask(where, '/cart')))
+      if (keepAlive && !connection?.isReusable) connection = new Connection(target)
+      this.answers.push(await (connection?.request('/cart') ?? sendRequest(target, '/cart')))
     }
-    connection?.leave()
+    connection?.disconnect()
   }
 }

@@ -23,20 +23,20 @@ export const usage = `npm run compare -- BENCH [OPTIONS]
   --preforkd 'FLAGS' further flags of preforkd
 `
 
-export interface Arguments {
+export interface BenchOptions {
   readonly bench: string
   readonly dist: string
   /** Runs only benchmarks whose title contains this text. Empty to run all. */
   readonly only: string
   readonly rounds: number
   readonly seconds: number
-  readonly warmUp: number
+  readonly warmUpSeconds: number
   readonly app: 'express' | 'next'
   readonly flags: readonly string[]
 }
 
 /** @throws Error that names the invalid option */
-export function readArguments(args: readonly string[]): Arguments {
+export function parseBenchOptions(args: readonly string[]): BenchOptions {
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,
@@ -54,17 +54,19 @@ export function readArguments(args: readonly string[]): Arguments {
   const { app, dist, only, preforkd } = values
   if (app !== 'express' && app !== 'next')
     throw new Error(`--app must be express or next, not ${app}`)
-  const count = (name: 'rounds' | 'seconds' | 'warm-up', least: number) => {
+  const parseInteger = (name: 'rounds' | 'seconds' | 'warm-up', min: number) => {
     const number = Number(values[name])
-    if (Number.isInteger(number) && number >= least) return number
-    throw new Error(`--${name} must be a whole number of at least ${least}, not ${values[name]}`)
+    if (Number.isInteger(number) && number >= min) return number
+    throw new Error(`--${name} must be a whole number of at least ${min}, not ${values[name]}`)
   }
   return {
     bench: values.help || positionals.length > 1 ? '' : (positionals[0] ?? ''),
-    ...{ dist: resolve(dist), only, app },
-    rounds: count('rounds', 1),
-    seconds: count('seconds', 1),
-    warmUp: count('warm-up', 0),
+    dist: resolve(dist),
+    only,
+    app,
+    rounds: parseInteger('rounds', 1),
+    seconds: parseInteger('seconds', 1),
+    warmUpSeconds: parseInteger('warm-up', 0),
     flags: preforkd.split(/\s+/).filter(Boolean),
   }
 }

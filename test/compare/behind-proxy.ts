@@ -3,38 +3,38 @@
  * while its processes are replaced.
  */
 
-import { placeOf } from '../clients/tcp.js'
-import { pass } from '../harness/processes.js'
-import { Clients } from '../outside/clients.js'
-import type { Arguments } from './arguments.js'
-import { again, askKept, closing, wrk } from './clients.js'
-import { type Contestant, hold } from './contest.js'
+import { resolveEndpoint } from '../clients/tcp.js'
+import { letTimePass } from '../harness/processes.js'
+import { LoadClients } from '../outside/clients.js'
+import type { BenchOptions } from './arguments.js'
+import { connectionCloseFlags, measureKeepAlive, rewarmSeconds, wrk } from './clients.js'
+import { type Candidate, runComparison } from './comparison.js'
+import { processManagers, type RunningApp } from './process-managers.js'
 import { type ProxyName, startProxy } from './proxies.js'
-import type { Running } from './servers.js'
-import { type Up, unchanged } from './unchanged.js'
+import type { RunningServer } from './servers.js'
 
 /** If one request in ten blocks, this rate keeps one of the four processes busy with those. */
-const rate = 200
+const requestsPerSecond = 200
 /**
  * Initial time that is not measured, in which preforkd adapts the number of keep-alive connections.
  */
-const settle = 5
+const settleSeconds = 5
 /** The number of reloads per round. Each takes about two seconds. */
-const times = 5
-const between = 3_000
+const reloadsPerRound = 5
+const reloadIntervalMs = 3_000
 
 /** A server behind a proxy. */
-interface Served {
-  readonly app: Up
-  readonly front: Running
+interface ProxiedApp {
+  readonly app: RunningApp
+  readonly front: RunningServer
   stop(): Promise<void>
 }
 
-function contestantsBehind(
+function candidatesBehindProxy(
   proxy: ProxyName,
-  starts: ReturnType<typeof unchanged>,
+  starts: ReturnType<typeof processManagers>,
   workers?: number,
-): Contestant<Served>[] {
+): Candidate<ProxiedApp>[] {
   return Object.entries(starts).map(([name, startApp]) => ({
     name,
     async start() {
@@ -50,28 +50,33 @@ function contestantsBehind(
   }))
 }
 
-export async function behindProxy(given: Arguments): Promise<void> {
-  const { seconds, warmUp } = given
-  const starts = unchanged(given)
+export async function benchBehindProxy(options: BenchOptions): Promise<void> {
+  const { seconds, warmUpSeconds } = options
+  const starts = processManagers(options)
   // Each nginx worker has its own pool of keep-alive connections.
   for (const workers of [1, 4]) {
-    await hold(given, {
-      title: `${given.app} behind nginx with ${workers} workers, ${rate} requests/s`,
-      contestants: contestantsBehind('nginx', starts, workers),
-      warmUp: ({ front }) => wrk(front, warmUp),
+    await runComparison(options, {
+      title: `${options.app} behind nginx with ${workers} workers, ${requestsPerSecond} requests/s`,
+      candidates: candidatesBehindProxy('nginx', starts, workers),
+      warmUp: ({ front }) => wrk(front, warmUpSeconds),
       async measure({ app, front }) {
         const figures: Record<string, number> = {}
         for (const slow of [0, 0.1]) {
-          const found = await askKept(front, { rate, slow, seconds, settle })
+          const found = await measureKeepAlive(front, {
+            rate: requestsPerSecond,
+            slow,
+            seconds,
+            settle: settleSeconds,
+          })
           for (const [name, value] of Object.entries(found))
             figures[`${100 * slow} % block 50 ms: ${name}`] = value
         }
         const direct = { port: app.ports[0] as number }
         for (const [name, served, flags] of [
           ['requests/s', front, []],
-          ['without nginx, new connections: requests/s', direct, closing],
+          ['without nginx, new connections: requests/s', direct, connectionCloseFlags],
         ] as const) {
-          await wrk(served, again, flags)
+          await wrk(served, rewarmSeconds, flags)
           figures[name] = (await wrk(served, seconds, flags)).perSecond
         }
         return figures
@@ -80,26 +85,26 @@ export async function behindProxy(given: Arguments): Promise<void> {
   }
 }
 
-export async function reloads(given: Arguments): Promise<void> {
-  const all = Object.entries(unchanged(given))
+export async function benchReloads(options: BenchOptions): Promise<void> {
+  const all = Object.entries(processManagers(options))
   const starts = Object.fromEntries(all.filter(([name]) => /preforkd|cluster|pm2/.test(name)))
   for (const proxy of ['nginx', 'haproxy'] as const) {
-    await hold(given, {
-      title: `POST requests to ${given.app} behind ${proxy}`,
-      contestants: contestantsBehind(proxy, starts),
-      async measure({ app: { reload, endOne }, front }) {
+    await runComparison(options, {
+      title: `POST requests to ${options.app} behind ${proxy}`,
+      candidates: candidatesBehindProxy(proxy, starts),
+      async measure({ app: { reload, terminateOne }, front }) {
         const figures: Record<string, number> = {}
         for (const [name, act] of [
-          [`${times} reloads`, reload],
-          [`${times} processes told to end`, endOne],
+          [`${reloadsPerRound} reloads`, reload],
+          [`${reloadsPerRound} processes told to end`, terminateOne],
         ] as const) {
-          const plan = { rate: 100, seconds: 120, keeps: true, posts: 1 }
-          const clients = new Clients({ to: [placeOf(front.port)], ...plan })
-          for (let i = 0; i < times; i++) {
-            await pass(between)
+          const plan = { rate: 100, seconds: 120, keepAlive: true, postEvery: 1 }
+          const clients = new LoadClients({ to: [resolveEndpoint(front.port)], ...plan })
+          for (let i = 0; i < reloadsPerRound; i++) {
+            await letTimePass(reloadIntervalMs)
             await act?.()
           }
-          await pass(between)
+          await letTimePass(reloadIntervalMs)
           await clients.end()
           const { sent, answered } = clients.ledger.sums
           figures[`${name}: requests`] = sent

@@ -9,22 +9,22 @@ import { ClientProcess } from '../../src/tools/herd/lab/client-process.js'
 import type { LabLoad, LabLoadResult, Requests } from '../../src/tools/herd/lab/lab-load.js'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { now } from '../clients/http.js'
-import { placeOf } from '../clients/tcp.js'
-import { Clients, type Plan } from '../outside/clients.js'
-import type { Figures } from './contest.js'
-import type { Size } from './servers.js'
+import { resolveEndpoint } from '../clients/tcp.js'
+import { LoadClients, type LoadPlan } from '../outside/clients.js'
+import type { Measurements } from './comparison.js'
+import type { ServerSize } from './servers.js'
 
 const run = promisify(execFile)
 
 /** How long wrk or ab may run beyond the measurement time. */
-const patience = 20_000
+const extraTimeoutMs = 20_000
 
 /** The number of concurrent connections for wrk and ab. */
-export const many = 32
+export const concurrency = 32
 
-export const closing = ['-H', 'Connection: close']
+export const connectionCloseFlags = ['-H', 'Connection: close']
 
-interface Served {
+interface Target {
   readonly port: number
   readonly path?: string
 }
@@ -39,56 +39,56 @@ export interface Throughput {
  * A short warm-up before each measurement, because V8 discards code that went unused while other
  * servers were measured.
  */
-export const again = 3
+export const rewarmSeconds = 3
 
 export async function wrk(
-  served: Served,
+  target: Target,
   seconds: number,
   flags: readonly string[] = [],
 ): Promise<Throughput> {
-  const words = ['-d', `${seconds}s`, '-t', '1', '-c', `${many}`, ...flags, urlOf(served)]
-  const { stdout } = await run('wrk', words, { timeout: seconds * 1000 + patience })
-  return readWrk(stdout)
+  const args = ['-d', `${seconds}s`, '-t', '1', '-c', `${concurrency}`, ...flags, urlOf(target)]
+  const { stdout } = await run('wrk', args, { timeout: seconds * 1000 + extraTimeoutMs })
+  return parseWrkOutput(stdout)
 }
 
-export function readWrk(printed: string): Throughput {
-  const errors = /Socket errors: (.+)/.exec(printed)?.[1] ?? ''
+export function parseWrkOutput(output: string): Throughput {
+  const errors = /Socket errors: (.+)/.exec(output)?.[1] ?? ''
   const counts = [...errors.matchAll(/\d+/g)].map(Number)
-  const others = Number(/Non-2xx or 3xx responses: (\d+)/.exec(printed)?.[1] ?? 0)
+  const others = Number(/Non-2xx or 3xx responses: (\d+)/.exec(output)?.[1] ?? 0)
   return {
-    perSecond: numberIn(printed, /^Requests\/sec: +([\d.]+)/m),
+    perSecond: matchNumber(output, /^Requests\/sec: +([\d.]+)/m),
     failed: counts.reduce((sum, count) => sum + count, others),
   }
 }
 
 /** Runs ab. With the flag -k it uses keep-alive. */
 export async function ab(
-  served: Served,
+  target: Target,
   seconds: number,
   flags: readonly string[] = [],
 ): Promise<Throughput> {
   // With -r, a connection reset is counted instead of ending the run. The large -n is needed
   // because `-t` alone implies 50,000 requests.
-  const words = ['-q', '-r', '-t', `${seconds}`, '-n', '10000000', '-c', `${many}`, ...flags]
-  const { stdout } = await run('ab', [...words, urlOf(served)], {
-    timeout: seconds * 1000 + patience,
+  const args = ['-q', '-r', '-t', `${seconds}`, '-n', '10000000', '-c', `${concurrency}`, ...flags]
+  const { stdout } = await run('ab', [...args, urlOf(target)], {
+    timeout: seconds * 1000 + extraTimeoutMs,
   })
-  return readAb(stdout)
+  return parseAbOutput(stdout)
 }
 
-export function readAb(printed: string): Throughput {
-  const others = Number(/^Non-2xx responses: +(\d+)/m.exec(printed)?.[1] ?? 0)
+export function parseAbOutput(output: string): Throughput {
+  const others = Number(/^Non-2xx responses: +(\d+)/m.exec(output)?.[1] ?? 0)
   return {
-    perSecond: numberIn(printed, /^Requests per second: +([\d.]+)/m),
-    failed: numberIn(printed, /^Failed requests: +(\d+)/m) + others,
+    perSecond: matchNumber(output, /^Requests per second: +([\d.]+)/m),
+    failed: matchNumber(output, /^Failed requests: +(\d+)/m) + others,
   }
 }
 
-function urlOf({ port, path = '/fast' }: Served): string {
+function urlOf({ port, path = '/fast' }: Target): string {
   return `http://127.0.0.1:${port}${path}`
 }
 
-function numberIn(text: string, pattern: RegExp): number {
+function matchNumber(text: string, pattern: RegExp): number {
   const found = pattern.exec(text)?.[1]
   if (found === undefined) throw new Error(`no ${pattern} in ${text}`)
   return Number(found)
@@ -96,51 +96,57 @@ function numberIn(text: string, pattern: RegExp): number {
 
 /** Clients that reconnect as soon as they are served. No request blocks. */
 export const closedLoop = {
-  arrivals: { kind: 'loop', clients: many, gapUs: 0 },
-  workPart: 0,
+  arrivals: { kind: 'loop', clients: concurrency, gapUs: 0 },
+  heavyFraction: 0,
 } as const
 
 /** Poisson arrivals, of which a fraction blocks the serving process. */
-export function atRate(rate: number, workPart = 0) {
-  return { arrivals: { kind: 'poisson', rate }, workPart } as const
+export function poissonLoad(rate: number, heavyFraction = 0) {
+  return { arrivals: { kind: 'poisson', rate }, heavyFraction } as const
 }
 
 const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: compare\r\nConnection: close\r\n\r\n`
 
-const requests: Readonly<Record<Size['protocol'], Requests>> = {
-  tcp: { light: 'l', works: 'b' },
-  http: { light: get('/fast'), works: get('/slow') },
+const requests: Readonly<Record<ServerSize['protocol'], Requests>> = {
+  tcp: { light: 'l', heavy: 'b' },
+  http: { light: get('/fast'), heavy: get('/slow') },
 }
 
 /**
  * The lab's load client. It opens a new connection for each request, and uses little CPU compared
  * with the server.
  */
-export class NewConnections {
+export class NewConnectionClient {
   readonly #requests: Requests
   readonly #client = new ClientProcess()
 
-  constructor(protocol: Size['protocol']) {
+  constructor(protocol: ServerSize['protocol']) {
     this.#requests = requests[protocol]
   }
 
-  make(
-    { port }: Served,
-    load: Pick<LabLoad, 'arrivals' | 'workPart'>,
+  generateLoad(
+    { port }: Target,
+    load: Pick<LabLoad, 'arrivals' | 'heavyFraction'>,
     seconds: number,
     seed = 1,
   ): Promise<LabLoadResult> {
     const milliseconds = seconds * 1000
-    return this.#client.make({ ...load, port, requests: this.#requests, milliseconds, seed })
+    return this.#client.generateLoad({
+      ...load,
+      port,
+      requests: this.#requests,
+      milliseconds,
+      seed,
+    })
   }
 
   /**
    * Warms up the JIT, before which a connection costs three times as much. Then sends connections
    * at a moderate rate, to also warm up the code for sleeping and waking.
    */
-  async warmUp(served: Served, seconds: number): Promise<void> {
-    await this.make(served, closedLoop, seconds)
-    await this.make(served, atRate(2_000), seconds)
+  async warmUp(target: Target, seconds: number): Promise<void> {
+    await this.generateLoad(target, closedLoop, seconds)
+    await this.generateLoad(target, poissonLoad(2_000), seconds)
   }
 
   stop(): Promise<void> {
@@ -149,7 +155,7 @@ export class NewConnections {
 }
 
 /** Extracts p50 and p99 in milliseconds, and the failure count. */
-export function latenciesOf({ latencyUs: { p50, p99 }, failed }: LabLoadResult): Figures {
+export function latenciesOf({ latencyUs: { p50, p99 }, failed }: LabLoadResult): Measurements {
   return { 'p50 ms': (p50 ?? Number.NaN) / 1000, 'p99 ms': (p99 ?? Number.NaN) / 1000, failed }
 }
 
@@ -157,23 +163,25 @@ export function latenciesOf({ latencyUs: { p50, p99 }, failed }: LabLoadResult):
  * Measures the latency of light requests on keep-alive connections, ignoring the first `settle`
  * seconds.
  */
-export async function askKept(
-  served: Served,
-  { seconds, settle, ...plan }: Pick<Plan, 'rate' | 'seconds' | 'slow'> & { settle: number },
-): Promise<Figures> {
-  const begun = now()
-  const to = [placeOf(served.port)]
-  const clients = new Clients({ ...plan, to, seconds: settle + seconds, keeps: true })
+export async function measureKeepAlive(
+  target: Target,
+  { seconds, settle, ...plan }: Pick<LoadPlan, 'rate' | 'seconds' | 'slow'> & { settle: number },
+): Promise<Measurements> {
+  const startedAt = now()
+  const to = [resolveEndpoint(target.port)]
+  const clients = new LoadClients({ ...plan, to, seconds: settle + seconds, keepAlive: true })
   await clients.finish()
   const { entries } = clients.ledger
-  const late = entries.filter(({ sentAt }) => sentAt > begun + settle * 1_000)
-  const answered = late.filter(({ became }) => became === 'answered')
-  const light = answered.flatMap(({ told, took = 0 }) => (told.path === '/fast' ? [took] : []))
+  const measured = entries.filter(({ sentAt }) => sentAt > startedAt + settle * 1_000)
+  const answered = measured.filter(({ outcome: became }) => became === 'answered')
+  const light = answered.flatMap(({ data: told, took = 0 }) =>
+    told.path === '/fast' ? [took] : [],
+  )
   return {
     'p50 ms': percentile(light, 0.5),
     'p90 ms': percentile(light, 0.9),
     'p99 ms': percentile(light, 0.99),
-    'kept %': (100 * answered.filter(({ told }) => told.isKept).length) / answered.length,
-    failed: late.length - answered.length,
+    'kept %': (100 * answered.filter(({ data: told }) => told.isKept).length) / answered.length,
+    failed: measured.length - answered.length,
   }
 }

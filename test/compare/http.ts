@@ -3,60 +3,75 @@
  * under wrk and ab.
  */
 
-import type { Arguments } from './arguments.js'
-import { ab, askKept, atRate, closing, latenciesOf, NewConnections, wrk } from './clients.js'
-import { type Figures, hold } from './contest.js'
-import { cpuOf, type Running, usualContestants } from './servers.js'
+import type { BenchOptions } from './arguments.js'
+import {
+  ab,
+  connectionCloseFlags,
+  latenciesOf,
+  measureKeepAlive,
+  NewConnectionClient,
+  poissonLoad,
+  wrk,
+} from './clients.js'
+import { type Measurements, runComparison } from './comparison.js'
+import { cpuTimeUs, type RunningServer, standardCandidates } from './servers.js'
 
 const rate = 300
 /** The fraction of requests that block their process. */
-const slow = 0.1
+const slowFraction = 0.1
 
-export async function http(given: Arguments): Promise<void> {
-  const { seconds, warmUp } = given
-  const client = new NewConnections('http')
+export async function benchHttp(options: BenchOptions): Promise<void> {
+  const { seconds, warmUpSeconds } = options
+  const client = new NewConnectionClient('http')
   try {
-    await hold(given, {
+    await runComparison(options, {
       title: '8 kids x 1 slot, 300 requests/s, 10 % block 50 ms',
-      contestants: usualContestants(given, { protocol: 'http', kids: 8, slots: 1 }),
-      warmUp: (server) => client.warmUp(server, warmUp),
-      async measure(server: Running, round) {
-        const fresh = latenciesOf(await client.make(server, atRate(rate, slow), seconds, round))
+      candidates: standardCandidates(options, { protocol: 'http', kids: 8, slots: 1 }),
+      warmUp: (server) => client.warmUp(server, warmUpSeconds),
+      async measure(server: RunningServer, round) {
+        const fresh = latenciesOf(
+          await client.generateLoad(server, poissonLoad(rate, slowFraction), seconds, round),
+        )
         return {
-          ...named('new', fresh),
-          ...named('kept', await askKept(server, { rate, slow, seconds, settle: 1 })),
+          ...withPrefix('new', fresh),
+          ...withPrefix(
+            'kept',
+            await measureKeepAlive(server, { rate, slow: slowFraction, seconds, settle: 1 }),
+          ),
         }
       },
     })
     for (const slots of [8, 1]) {
-      await hold(given, {
+      await runComparison(options, {
         title: `4 kids x ${slots} slots, 32 clients in a closed loop`,
-        contestants: usualContestants(given, { protocol: 'http', kids: 4, slots }),
+        candidates: standardCandidates(options, { protocol: 'http', kids: 4, slots }),
         async warmUp(server) {
-          await wrk(server, warmUp)
-          await wrk(server, warmUp, closing)
+          await wrk(server, warmUpSeconds)
+          await wrk(server, warmUpSeconds, connectionCloseFlags)
         },
-        async measure(server: Running, round) {
+        async measure(server: RunningServer, round) {
           const figures: Record<string, number> = {}
           for (const [name, load, flags] of [
             ['ab', ab, []],
             ['ab -k', ab, ['-k']],
-            ['wrk, new', wrk, closing],
+            ['wrk, new', wrk, connectionCloseFlags],
             ['wrk, kept', wrk, []],
           ] as const) {
-            const before = cpuOf(server)
+            const before = cpuTimeUs(server)
             const { perSecond, failed } = await load(server, seconds, flags)
-            const after = cpuOf(server)
+            const after = cpuTimeUs(server)
             figures[`${name}: requests/s`] = perSecond
             figures[`${name}: us of CPU, parent`] =
               (after.parent - before.parent) / perSecond / seconds
             figures[`${name}: us of CPU, all`] = (after.all - before.all) / perSecond / seconds
             figures[`${name}: failed`] = failed
           }
-          const beside = wrk(server, seconds)
-          const newcomers = latenciesOf(await client.make(server, atRate(20), seconds, round))
-          await beside
-          return { ...figures, ...named('new beside kept', newcomers) }
+          const backgroundLoad = wrk(server, seconds)
+          const newcomers = latenciesOf(
+            await client.generateLoad(server, poissonLoad(20), seconds, round),
+          )
+          await backgroundLoad
+          return { ...figures, ...withPrefix('new beside kept', newcomers) }
         },
       })
     }
@@ -65,8 +80,8 @@ export async function http(given: Arguments): Promise<void> {
   }
 }
 
-function named(what: string, figures: Figures): Figures {
+function withPrefix(prefix: string, figures: Measurements): Measurements {
   return Object.fromEntries(
-    Object.entries(figures).map(([name, value]) => [`${what}: ${name}`, value]),
+    Object.entries(figures).map(([name, value]) => [`${prefix}: ${name}`, value]),
   )
 }

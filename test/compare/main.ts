@@ -3,32 +3,38 @@
  * resource use.
  */
 
-import { type Arguments, readArguments, usage } from './arguments.js'
-import { behindProxy, reloads } from './behind-proxy.js'
-import { connections } from './connections.js'
-import { machine } from './contest.js'
-import { costs } from './costs.js'
-import { http } from './http.js'
-import { messages } from './messages.js'
-import { overload } from './overload/bench.js'
-import { peers } from './peers.js'
-import { watched } from './watched.js'
+import { type BenchOptions, parseBenchOptions, usage } from './arguments.js'
+import { benchBehindProxy, benchReloads } from './behind-proxy.js'
+import { describeMachine } from './comparison.js'
+import { benchConnections } from './connections.js'
+import { benchCosts } from './costs.js'
+import { benchHttp } from './http.js'
+import { benchMessages } from './messages.js'
+import { benchMonitoring } from './monitoring.js'
+import { benchOverload } from './overload/bench.js'
+import { benchPeers } from './peers.js'
 
-const benches: Readonly<Record<string, (given: Arguments) => Promise<void>>> = {
-  ...{ connections, http, peers, 'behind-proxy': behindProxy, reloads },
-  ...{ messages, watched, costs },
+const benches: Readonly<Record<string, (options: BenchOptions) => Promise<void>>> = {
+  connections: benchConnections,
+  http: benchHttp,
+  peers: benchPeers,
+  'behind-proxy': benchBehindProxy,
+  reloads: benchReloads,
+  messages: benchMessages,
+  watched: benchMonitoring,
+  costs: benchCosts,
 }
 
 async function run(args: readonly string[]): Promise<void> {
-  if (args[0] === 'overload') return overload(args.slice(1))
-  const given = readArguments(args)
-  const bench = benches[given.bench]
+  if (args[0] === 'overload') return benchOverload(args.slice(1))
+  const options = parseBenchOptions(args)
+  const bench = benches[options.bench]
   if (bench === undefined) {
     process.stderr.write(usage)
     process.exit(2)
   }
-  console.log(`${machine()}\n${given.dist}`)
-  await bench(given)
+  console.log(`${describeMachine()}\n${options.dist}`)
+  await bench(options)
 }
 
 try {

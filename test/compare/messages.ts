@@ -3,14 +3,14 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
-import { within } from '../harness/processes.js'
-import type { Arguments } from './arguments.js'
-import { hold } from './contest.js'
-import { beside } from './servers.js'
+import { withTimeout } from '../harness/processes.js'
+import type { BenchOptions } from './arguments.js'
+import { runComparison } from './comparison.js'
+import { siblingPath } from './servers.js'
 
 const kids = 4
 
-interface Found {
+interface MessageStats {
   readonly perSecond: number
   readonly lost: number
   /** The round-trip time of each request, in microseconds. */
@@ -19,13 +19,15 @@ interface Found {
 
 /** Starts served/messages.mjs and its kids. */
 async function start(kind: string, dist: string) {
-  const program = fork(beside('./served/messages.mjs'), [kind, dist, `${kids}`], { execArgv: [] })
-  await within(once(program, 'message'), `${kind} to start`)
+  const program = fork(siblingPath('./served/messages.mjs'), [kind, dist, `${kids}`], {
+    execArgv: [],
+  })
+  await withTimeout(once(program, 'message'), `${kind} to start`)
   return {
-    async measure(seconds: number): Promise<Found> {
+    async measure(seconds: number): Promise<MessageStats> {
       const answer = once(program, 'message')
       program.send(seconds * 1_000)
-      return (await within(answer, 'the figures', (2 * seconds + 60) * 1_000))[0]
+      return (await withTimeout(answer, 'the figures', (2 * seconds + 60) * 1_000))[0]
     },
     async stop() {
       const exit = once(program, 'exit')
@@ -35,17 +37,17 @@ async function start(kind: string, dist: string) {
   }
 }
 
-export function messages(given: Arguments): Promise<void> {
+export function benchMessages(options: BenchOptions): Promise<void> {
   const kinds = { preforkd: 'preforkd', 'node:cluster, round-robin': 'rr', SCHED_NONE: 'none' }
-  return hold(given, {
+  return runComparison(options, {
     title: `messages of ${kids} kids, and questions one after another`,
-    contestants: Object.entries(kinds).map(([name, kind]) => ({
+    candidates: Object.entries(kinds).map(([name, kind]) => ({
       name,
-      start: () => start(kind, given.dist),
+      start: () => start(kind, options.dist),
     })),
-    warmUp: (program) => program.measure(given.warmUp / 10),
+    warmUp: (program) => program.measure(options.warmUpSeconds / 10),
     async measure(program) {
-      const { perSecond, lost, times } = await program.measure(given.seconds)
+      const { perSecond, lost, times } = await program.measure(options.seconds)
       return {
         'messages/s': perSecond,
         lost,

@@ -7,55 +7,61 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { without } from '../process/peers.js'
-import type { Arguments } from './arguments.js'
-import { again, closing, wrk } from './clients.js'
-import { hold } from './contest.js'
-import { beside, type Running, startPreforkd, startProgram, usualContestants } from './servers.js'
+import { skipIfMissing } from '../process/peers.js'
+import type { BenchOptions } from './arguments.js'
+import { connectionCloseFlags, rewarmSeconds, wrk } from './clients.js'
+import { runComparison } from './comparison.js'
+import {
+  type RunningServer,
+  siblingPath,
+  standardCandidates,
+  startPreforkd,
+  startProgram,
+} from './servers.js'
 
 const processes = 4
 
-const wsgi = `def application(environ, start_response):
+const wsgiApp = `def application(environ, start_response):
     start_response('200 OK', [('Content-Length', '1'), ('Connection', 'close')])
     return [b'x']
 `
 
-export async function peers(given: Arguments): Promise<void> {
+export async function benchPeers(options: BenchOptions): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-peers-'))
-  const blocking = ['--blocking', 'on', '--handler', beside('./served/blocks.mjs')]
+  const blocking = ['--blocking', 'on', '--handler', siblingPath('./served/blocks.mjs')]
   const size = ['--listen', '127.0.0.1:0', '--kids', `${processes}`, '--slots', '8']
   try {
-    await hold(given, {
+    await runComparison(options, {
       title: `requests/s, ${processes} processes`,
-      contestants: [
-        ...usualContestants(given, { protocol: 'http', kids: processes, slots: 8 }),
+      candidates: [
+        ...standardCandidates(options, { protocol: 'http', kids: processes, slots: 8 }),
         {
           name: 'preforkd, blocking',
-          start: () => startPreforkd(given.dist, [...blocking, ...size, ...given.flags]),
+          start: () => startPreforkd(options.dist, [...blocking, ...size, ...options.flags]),
         },
         {
           name: 'kids in C that block',
           async start() {
-            if (without('cc')) return undefined
+            if (skipIfMissing('cc')) return undefined
             const program = join(folder, 'accepts')
-            execFileSync('cc', ['-O2', '-o', program, beside('./served/accepts.c')])
+            execFileSync('cc', ['-O2', '-o', program, siblingPath('./served/accepts.c')])
             return startProgram((port) => [program, `${port}`, `${processes}`])
           },
         },
         {
           name: 'gunicorn, sync',
           async start() {
-            if (without('gunicorn')) return undefined
-            writeFileSync(join(folder, 'app.py'), wsgi)
+            if (skipIfMissing('gunicorn')) return undefined
+            writeFileSync(join(folder, 'app.py'), wsgiApp)
             const flags = ['-w', `${processes}`, '--chdir', folder, 'app']
             return startProgram((port) => ['gunicorn', '-b', `127.0.0.1:${port}`, ...flags])
           },
         },
       ],
-      warmUp: (server) => wrk(server, given.warmUp, closing),
-      async measure(server: Running) {
-        await wrk(server, again, closing)
-        const { perSecond, failed } = await wrk(server, given.seconds, closing)
+      warmUp: (server) => wrk(server, options.warmUpSeconds, connectionCloseFlags),
+      async measure(server: RunningServer) {
+        await wrk(server, rewarmSeconds, connectionCloseFlags)
+        const { perSecond, failed } = await wrk(server, options.seconds, connectionCloseFlags)
         return { 'requests/s': perSecond, failed }
       },
     })

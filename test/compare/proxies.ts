@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Running, startProgram } from './servers.js'
+import { type RunningServer, startProgram } from './servers.js'
 
 export type ProxyName = 'nginx' | 'haproxy'
 
@@ -19,16 +19,19 @@ type Upstream = number | string
  */
 export async function startProxy(
   name: ProxyName,
-  to: readonly Upstream[],
+  upstreams: readonly Upstream[],
   workers = 1,
-): Promise<Running> {
+): Promise<RunningServer> {
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-proxy-'))
   const file = join(folder, 'proxy.conf')
   const remove = () => rmSync(folder, { recursive: true, force: true })
   try {
     const proxy = await startProgram((port) => {
       const isNginx = name === 'nginx'
-      writeFileSync(file, isNginx ? nginx(folder, port, to, workers) : haproxy(port, to))
+      writeFileSync(
+        file,
+        isNginx ? nginxConfig(folder, port, upstreams, workers) : haproxyConfig(port, upstreams),
+      )
       return isNginx ? ['nginx', '-c', file, '-p', folder] : ['haproxy', '-db', '-f', file]
     })
     const stop = () => proxy.stop().finally(remove)
@@ -44,8 +47,13 @@ function addressOf(upstream: Upstream, unixPrefix: string): string {
   return typeof upstream === 'number' ? `127.0.0.1:${upstream}` : `${unixPrefix}${upstream}`
 }
 
-function nginx(folder: string, port: number, to: readonly Upstream[], workers: number): string {
-  const places = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+function nginxConfig(
+  folder: string,
+  port: number,
+  upstreams: readonly Upstream[],
+  workers: number,
+): string {
+  const tempPaths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   // As root, nginx would run its workers as a user who cannot connect to the Unix socket.
   const user = process.getuid?.() === 0 ? 'user root;\n' : ''
   return `${user}daemon off;
@@ -55,10 +63,10 @@ error_log ${folder}/error.log error;
 events { worker_connections 4096; }
 http {
   access_log off;
-  ${places.map((name) => `${name}_temp_path ${folder}/${name};`).join('\n  ')}
+  ${tempPaths.map((name) => `${name}_temp_path ${folder}/${name};`).join('\n  ')}
   upstream app {
     least_conn;
-    ${to.map((each) => `server ${addressOf(each, 'unix:')};`).join(' ')}
+    ${upstreams.map((each) => `server ${addressOf(each, 'unix:')};`).join(' ')}
     keepalive 32;
     keepalive_timeout 2s;
   }
@@ -75,7 +83,7 @@ http {
 `
 }
 
-function haproxy(port: number, to: readonly Upstream[]): string {
+function haproxyConfig(port: number, upstreams: readonly Upstream[]): string {
   return `defaults
   mode http
   timeout connect 5s
@@ -87,6 +95,6 @@ frontend web
 backend app
   http-reuse always
   default-server pool-purge-delay 1s
-${to.map((each, i) => `  server app${i} ${addressOf(each, 'unix@')}`).join('\n')}
+${upstreams.map((each, i) => `  server app${i} ${addressOf(each, 'unix@')}`).join('\n')}
 `
 }

@@ -11,16 +11,16 @@ import {
   launchArguments,
   launchEnvironment,
 } from '../../src/system/processes/launcher.js'
-import { costOfAll } from '../../src/tools/herd/counters.js'
+import { totalCost } from '../../src/tools/herd/counters.js'
 import { portOf } from '../clients/tcp.js'
-import { freePort } from '../harness/places.js'
-import { isAlive, killAll, until } from '../harness/processes.js'
-import { Started } from '../harness/started.js'
-import type { Arguments } from './arguments.js'
-import type { Contestant } from './contest.js'
+import { freePort } from '../harness/addresses.js'
+import { isAlive, killAll, waitUntil } from '../harness/processes.js'
+import { TestProcess } from '../harness/test-process.js'
+import type { BenchOptions } from './arguments.js'
+import type { Candidate } from './comparison.js'
 
 /** A running server. */
-export interface Running {
+export interface RunningServer {
   readonly port: number
   readonly pid: number
   /** The pids of its kids or cluster workers. */
@@ -31,12 +31,12 @@ export interface Running {
 }
 
 /** How long a server may take to start or to stop. */
-const patience = 60_000
+const startStopTimeoutMs = 60_000
 
-export const beside = (file: string) => fileURLToPath(new URL(file, import.meta.url))
+export const siblingPath = (file: string) => fileURLToPath(new URL(file, import.meta.url))
 
 /** Distributions install servers in sbin, which is not in every user's PATH. */
-const usual = { PATH: `${process.env.PATH}:/usr/sbin:/usr/local/sbin` }
+const baseEnv = { PATH: `${process.env.PATH}:/usr/sbin:/usr/local/sbin` }
 
 /**
  * Starts the CLI of a built preforkd.
@@ -46,7 +46,7 @@ export async function startPreforkd(
   dist: string,
   flags: readonly string[],
   env: NodeJS.ProcessEnv = {},
-): Promise<Running> {
+): Promise<RunningServer> {
   const command = join(dist, 'cli/main.js')
   if (!existsSync(command)) throw new Error(`there is no built preforkd in ${dist}`)
   return startCommand(
@@ -64,33 +64,36 @@ export async function startPreforkd(
  * @throws Error if it does not listen
  */
 export async function startProgram(
-  wordsFor: (port: number) => readonly string[],
+  buildCommand: (port: number) => readonly string[],
   env: NodeJS.ProcessEnv = {},
-): Promise<Running> {
+): Promise<RunningServer> {
   const port = await freePort()
-  return startCommand(wordsFor(port), { ...env, PORT: `${port}` }, async (started) => {
-    await started.listens(port)
+  return startCommand(buildCommand(port), { ...env, PORT: `${port}` }, async (started) => {
+    await started.waitUntilListening(port)
     return port
   })
 }
 
-export interface Size {
+export interface ServerSize {
   readonly protocol: 'tcp' | 'http'
   readonly kids: number
   readonly slots: number
 }
 
 /** preforkd and both node:cluster modes, all with the same handler. */
-export function usualContestants(given: Arguments, size: Size): Contestant<Running>[] {
+export function standardCandidates(
+  options: BenchOptions,
+  size: ServerSize,
+): Candidate<RunningServer>[] {
   const { protocol, kids, slots } = size
   const flags = ['--listen', '127.0.0.1:0', '--kids', `${kids}`, '--slots', `${slots}`]
-  const handler = ['--protocol', protocol, '--handler', beside(`./served/${protocol}.mjs`)]
+  const handler = ['--protocol', protocol, '--handler', siblingPath(`./served/${protocol}.mjs`)]
   const cluster = (policy: string) => () =>
-    startCluster(policy, kids, beside('./served/listens.mjs'), { PROTOCOL: protocol })
+    startCluster(policy, kids, siblingPath('./served/listens.mjs'), { PROTOCOL: protocol })
   return [
     {
       name: 'preforkd',
-      start: () => startPreforkd(given.dist, [...handler, ...flags, ...given.flags]),
+      start: () => startPreforkd(options.dist, [...handler, ...flags, ...options.flags]),
     },
     { name: 'node:cluster, round-robin', start: cluster('rr') },
     { name: 'node:cluster, SCHED_NONE', start: cluster('none') },
@@ -103,15 +106,21 @@ export function startCluster(
   processes: number,
   program: string,
   env?: NodeJS.ProcessEnv,
-): Promise<Running> {
-  const words = [process.execPath, beside('./served/cluster.mjs'), policy, `${processes}`, program]
-  return startProgram(() => words, env)
+): Promise<RunningServer> {
+  const argv = [
+    process.execPath,
+    siblingPath('./served/cluster.mjs'),
+    policy,
+    `${processes}`,
+    program,
+  ]
+  return startProgram(() => argv, env)
 }
 
 /** CPU time so far in microseconds: of the parent or primary, and of all processes together. */
-export function cpuOf({ pid, kids }: Running): { parent: number; all: number } {
-  const of = (pids: readonly number[]) => (costOfAll(pids, 'all').cpuNs ?? 0) / 1_000
-  return { parent: of([pid]), all: of([pid, ...kids()]) }
+export function cpuTimeUs({ pid, kids }: RunningServer): { parent: number; all: number } {
+  const sumUs = (pids: readonly number[]) => (totalCost(pids, 'all').cpuNs ?? 0) / 1_000
+  return { parent: sumUs([pid]), all: sumUs([pid, ...kids()]) }
 }
 
 /**
@@ -121,29 +130,45 @@ export function cpuOf({ pid, kids }: Running): { parent: number; all: number } {
 export async function startCommand(
   [program = '', ...args]: readonly string[],
   env: NodeJS.ProcessEnv,
-  up: (started: Started) => Promise<number>,
-): Promise<Running> {
+  waitUntilUp: (started: TestProcess) => Promise<number>,
+): Promise<RunningServer> {
   const launch = {
-    ...{ descriptors: 3, umask: undefined, chdir: undefined },
-    ...{ reads: [], identity: undefined },
+    descriptors: 3,
+    umask: undefined,
+    chdir: undefined,
+    reads: [],
+    identity: undefined,
   }
-  const words = [findLauncher(), ...launchArguments(launch, program, args)]
-  const started = new Started(words, { env: launchEnvironment({ ...usual, ...env }), patience })
+  const argv = [findLauncher(), ...launchArguments(launch, program, args)]
+  const started = new TestProcess(argv, {
+    env: launchEnvironment({ ...baseEnv, ...env }),
+    timeoutMs: startStopTimeoutMs,
+  })
   const stop = async () => {
     started.signal('SIGTERM')
     // Wait for the exit, not for the output to close: other servers may leave processes behind that
     // hold it open.
-    const ended = until(() => started.exit !== undefined, `${program} to end`, patience)
+    const ended = waitUntil(
+      () => started.exit !== undefined,
+      `${program} to end`,
+      startStopTimeoutMs,
+    )
     await ended.finally(() => started.killAll())
   }
   const kill = async () => {
     // Kill the supervisor first, so that it cannot restart the others.
     const pids = started.exit === undefined ? [started.pid, ...started.kids] : []
     killAll(pids)
-    await until(() => !pids.some(isAlive), `${program} to end`, patience)
+    await waitUntil(() => !pids.some(isAlive), `${program} to end`, startStopTimeoutMs)
   }
   try {
-    return { port: await up(started), pid: started.pid, kids: () => started.kids, stop, kill }
+    return {
+      port: await waitUntilUp(started),
+      pid: started.pid,
+      kids: () => started.kids,
+      stop,
+      kill,
+    }
   } catch (error) {
     await stop()
     throw error

@@ -1,8 +1,8 @@
 /** Compares an app under plain Node.js with the same app under preforkd. */
 
-import { compare, type Difference, defectsAmong } from './compare.js'
+import { compare, type Difference, unexplainedDifferences } from './compare.js'
 import type { Probe } from './probe.js'
-import { type AppName, Served, withBoth } from './servers.js'
+import { type AppName, AppServer, withServers } from './servers.js'
 import { shrink } from './shrink.js'
 
 export interface Comparison {
@@ -14,9 +14,9 @@ export interface Comparison {
 }
 
 export function compareApp(app: AppName, probes: readonly Probe[]): Promise<Comparison> {
-  return withBoth([Served.plain(app), Served.preforkd(app)], async (plain, ours) => {
+  return withServers([AppServer.plain(app), AppServer.preforkd(app)], async (plain, ours) => {
     const differences = await compare(probes, plain.port, ours.port)
-    const defects = defectsAmong(differences)
+    const defects = unexplainedDifferences(differences)
     const [first] = defects
     const shortest = first && (await shrink(first, plain.port, ours.port))
     return { differences, defects, shortest }

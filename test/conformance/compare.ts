@@ -2,12 +2,12 @@
 
 import { type Exception, explain } from './exceptions.js'
 import type { Probe } from './probe.js'
-import { type Answer, sendAll } from './send.js'
+import { type ProbeResponse, sendAll } from './send.js'
 
 export interface Difference {
   readonly probe: Probe
-  readonly plain: Answer
-  readonly ours: Answer
+  readonly plain: ProbeResponse
+  readonly ours: ProbeResponse
   /** The known exception that explains the difference, if any. */
   readonly exception: Exception | undefined
 }
@@ -23,13 +23,13 @@ export async function compare(
     sendAll(probes, oursPort),
   ])
   return probes.flatMap((probe, i) => {
-    const [plain, ours] = [plainAnswers[i] as Answer, ourAnswers[i] as Answer]
+    const [plain, ours] = [plainAnswers[i] as ProbeResponse, ourAnswers[i] as ProbeResponse]
     if (plain.text === ours.text && plain.end === ours.end) return []
     return [{ probe, plain, ours, exception: explain(probe, plain, ours) }]
   })
 }
 
 /** The differences that no known exception explains. */
-export function defectsAmong(differences: readonly Difference[]): Difference[] {
+export function unexplainedDifferences(differences: readonly Difference[]): Difference[] {
   return differences.filter(({ exception }) => exception === undefined)
 }

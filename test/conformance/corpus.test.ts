@@ -7,11 +7,11 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { checkApps } from './check-apps.js'
-import { readCorpus, withoutCorpus } from './corpus.js'
+import { corpusSkipReason, readCorpus } from './corpus.js'
 
 t.test(
   'HTTP conformance: responses match plain Node.js for the public corpus',
-  { skip: withoutCorpus },
+  { skip: corpusSkipReason },
   (t) => checkApps(t, readCorpus()),
 )
 

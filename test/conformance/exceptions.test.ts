@@ -2,13 +2,13 @@
 
 import t from 'tap'
 import { explain } from './exceptions.js'
-import type { Answer } from './send.js'
+import type { ProbeResponse } from './send.js'
 
 t.test(
   "conformance exceptions: cover preforkd's intentional 400 responses and nothing else",
   async (t) => {
-    const served: Answer = { text: 'HTTP/1.1 200 OK\r\n\r\nserved', end: 'open' }
-    const refused: Answer = { text: 'HTTP/1.1 400 Bad Request\r\n\r\n', end: 'closed' }
+    const served: ProbeResponse = { text: 'HTTP/1.1 200 OK\r\n\r\nserved', end: 'open' }
+    const refused: ProbeResponse = { text: 'HTTP/1.1 400 Bad Request\r\n\r\n', end: 'closed' }
     const explained = (text: string, ours = refused) => {
       const probe = { source: 'here', name: 'made up', parts: [Buffer.from(text, 'latin1')] }
       return explain(probe, served, ours)?.name

@@ -3,12 +3,12 @@
  * with its reason.
  */
 
-import { type Probe, textOf } from './probe.js'
-import type { Answer } from './send.js'
+import { type Probe, probeText } from './probe.js'
+import type { ProbeResponse } from './send.js'
 
 export interface Exception {
   readonly name: string
-  readonly why: string
+  readonly reason: string
   /** Whether the exception applies to this probe. */
   readonly covers: (probe: Probe) => boolean
 }
@@ -17,14 +17,15 @@ export interface Exception {
 export const exceptions: readonly Exception[] = [
   {
     name: 'two Host headers',
-    why: 'RFC 9112, 3.2, has a server refuse them: a proxy may have believed the other one',
+    reason: 'RFC 9112, 3.2, has a server refuse them: a proxy may have believed the other one',
     covers: (probe) =>
       headsOf(probe).some((head) => [...head.matchAll(/\r\nHost[ \t]*:/gi)].length > 1),
   },
   {
     name: 'HTTP/0.9',
-    why: 'a request line without a version, or with this one: its answer has no head, and nobody speaks it',
-    covers: (probe) => /^[^\s:]+ \S+ *(HTTP\/0\.9)?\r?$/m.test(textOf(probe)),
+    reason:
+      'a request line without a version, or with this one: its answer has no head, and nobody speaks it',
+    covers: (probe) => /^[^\s:]+ \S+ *(HTTP\/0\.9)?\r?$/m.test(probeText(probe)),
   },
 ]
 
@@ -32,26 +33,30 @@ export const exceptions: readonly Exception[] = [
  * Only the status line is fixed. A framework that handles `clientError` supplies the headers and
  * body.
  */
-const refusal = 'HTTP/1.1 400 Bad Request\r\n'
+const badRequestLine = 'HTTP/1.1 400 Bad Request\r\n'
 
 /**
  * Returns the exception that explains a difference, or undefined if it is a defect. Only a
  * rejection can be explained: preforkd must have responded like plain Node.js up to that point, and
  * then closed the connection.
  */
-export function explain(probe: Probe, plain: Answer, ours: Answer): Exception | undefined {
-  const at = ours.text.lastIndexOf(refusal)
+export function explain(
+  probe: Probe,
+  plain: ProbeResponse,
+  ours: ProbeResponse,
+): Exception | undefined {
+  const at = ours.text.lastIndexOf(badRequestLine)
   // Node.js sends no 400 while a response is in progress, because the client would read it as part
   // of that response.
   const isSilent = at === -1 && ours.text !== ''
   const before = isSilent ? ours.text : ours.text.slice(0, at)
   if (ours.end !== 'closed' || (at === -1 && !isSilent)) return undefined
   if (!plain.text.startsWith(before)) return undefined
-  if (ours.text.includes('HTTP/1.', before.length + refusal.length)) return undefined
+  if (ours.text.includes('HTTP/1.', before.length + badRequestLine.length)) return undefined
   return exceptions.find(({ covers }) => covers(probe))
 }
 
 /** Splits a probe at empty lines, into pieces that may be request heads. */
 function headsOf(probe: Probe): string[] {
-  return textOf(probe).split(/(?:\r\n){2,}/)
+  return probeText(probe).split(/(?:\r\n){2,}/)
 }

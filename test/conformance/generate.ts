@@ -3,33 +3,33 @@
  * yields the same probe.
  */
 
-import { randomFrom } from '../../src/tools/herd/statistics/random.js'
-import { between, oneOf, type Random } from '../faults/words.js'
-import { changed } from './changes.js'
-import { request } from './grammar.js'
+import { seededRandom } from '../../src/tools/herd/statistics/random.js'
+import { oneOf, type Random, randomInt } from '../faults/random-lines.js'
+import { randomRequest } from './grammar.js'
+import { mutate } from './mutations.js'
 import type { Probe } from './probe.js'
 
 /** Generates `count` probes from consecutive seeds. */
-export function generate(seed: number, count: number): Probe[] {
-  return Array.from({ length: count }, (_, i) => probeOf(seed + i))
+export function generateProbes(seed: number, count: number): Probe[] {
+  return Array.from({ length: count }, (_, i) => probeFromSeed(seed + i))
 }
 
-function probeOf(seed: number): Probe {
-  const random = randomFrom(seed)
+function probeFromSeed(seed: number): Probe {
+  const random = seededRandom(seed)
   let text = ''
-  for (let left = oneOf(random, [1, 1, 1, 2, 3]); left > 0; left--) text += request(random)
+  for (let left = oneOf(random, [1, 1, 1, 2, 3]); left > 0; left--) text += randomRequest(random)
   const changes = oneOf(random, [0, 0, 1, 1, 2, 3])
-  for (let left = changes; left > 0; left--) text = changed(random, text)
+  for (let left = changes; left > 0; left--) text = mutate(random, text)
   const source = changes === 0 ? 'lawful' : 'changed'
-  return { source, name: `--seed ${seed} --count 1`, parts: cut(random, text) }
+  return { source, name: `--seed ${seed} --count 1`, parts: splitIntoParts(random, text) }
 }
 
 /** Splits some probes into parts that are sent separately. */
-function cut(random: Random, text: string): Buffer[] {
+function splitIntoParts(random: Random, text: string): Buffer[] {
   const parts: Buffer[] = []
   let rest = Buffer.from(text, 'latin1')
   for (let cuts = oneOf(random, [0, 0, 0, 1, 2]); cuts > 0 && rest.length > 1; cuts--) {
-    const at = between(random, 1, rest.length - 1)
+    const at = randomInt(random, 1, rest.length - 1)
     parts.push(rest.subarray(0, at))
     rest = rest.subarray(at)
   }

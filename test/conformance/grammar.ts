@@ -4,37 +4,52 @@
  */
 
 import { shuffle } from '../../src/tools/herd/statistics/random.js'
-import { between, oneOf, type Random } from '../faults/words.js'
+import { oneOf, type Random, randomInt } from '../faults/random-lines.js'
 
 /** Generates one request as a latin1 string. */
-export function request(random: Random): string {
+export function randomRequest(random: Random): string {
   const [method, target] =
-    random() < 0.95 ? [oneOf(random, methods), path(random)] : special(random)
+    random() < 0.95 ? [oneOf(random, methods), randomPath(random)] : randomSpecialTarget(random)
   const version = random() < 0.85 ? '1.1' : '1.0'
-  const { fields, text } = body(random)
+  const { fields, text } = randomBody(random)
   const all = [
     ...(version === '1.1' || random() < 0.5 ? ['Host: a.example'] : []),
-    ...(random() < 0.4 ? connection(random) : []),
-    ...(random() < 0.3 ? [oneOf(random, others)] : []),
+    ...(random() < 0.4 ? randomConnectionHeaders(random) : []),
+    ...(random() < 0.3 ? [oneOf(random, miscHeaders)] : []),
     ...fields,
   ]
-  const head = shuffle(all, random).map((field) => `${spaced(random, field)}\r\n`)
+  const head = shuffle(all, random).map((field) => `${varyWhitespace(random, field)}\r\n`)
   // A server should ignore an empty line before a request.
   const before = random() < 0.03 ? '\r\n' : ''
   return `${before}${method} ${target} HTTP/${version}\r\n${head.join('')}\r\n${text}`
 }
 
 const methods = [
-  ...['GET', 'GET', 'GET', 'GET', 'POST', 'POST', 'POST', 'HEAD', 'PUT', 'DELETE', 'OPTIONS'],
-  ...['PATCH', 'TRACE', 'PROPFIND', 'QUERY', 'get', 'NONE'],
+  'GET',
+  'GET',
+  'GET',
+  'GET',
+  'POST',
+  'POST',
+  'POST',
+  'HEAD',
+  'PUT',
+  'DELETE',
+  'OPTIONS',
+  'PATCH',
+  'TRACE',
+  'PROPFIND',
+  'QUERY',
+  'get',
+  'NONE',
 ]
 
-function path(random: Random): string {
+function randomPath(random: Random): string {
   return oneOf(random, ['/', '/', '/a/b', '/?a=b&c', '/%00', '//a', '/a;b', 'http://a.example/b'])
 }
 
 /** Methods with a special form of request target. */
-function special(random: Random): readonly [method: string, target: string] {
+function randomSpecialTarget(random: Random): readonly [method: string, target: string] {
   return oneOf(random, [
     ['OPTIONS', '*'],
     ['CONNECT', 'a.example:443'],
@@ -42,7 +57,7 @@ function special(random: Random): readonly [method: string, target: string] {
 }
 
 /** Headers that control keep-alive and protocol upgrades. */
-function connection(random: Random): readonly string[] {
+function randomConnectionHeaders(random: Random): readonly string[] {
   return oneOf(random, [
     ['Connection: close'],
     ['Connection: Close'],
@@ -58,7 +73,7 @@ function connection(random: Random): readonly string[] {
   ])
 }
 
-const others = [
+const miscHeaders = [
   'Accept: */*',
   'User-Agent: a (b "c")',
   'X-Empty:',
@@ -75,44 +90,45 @@ interface Body {
   readonly text: string
 }
 
-function body(random: Random): Body {
-  const way = random()
-  if (way < 0.4) return { fields: [], text: '' }
+function randomBody(random: Random): Body {
+  const roll = random()
+  if (roll < 0.4) return { fields: [], text: '' }
   const expect = random() < 0.15 ? ['Expect: 100-continue'] : []
-  const size = between(random, 0, 20)
-  if (way < 0.7) return { fields: [`Content-Length: ${size}`, ...expect], text: data(random, size) }
+  const size = randomInt(random, 0, 20)
+  if (roll < 0.7)
+    return { fields: [`Content-Length: ${size}`, ...expect], text: randomData(random, size) }
   const trailers = random() < 0.2 ? ['X-Sum: 1'] : []
-  const named = trailers.length > 0 && random() < 0.5 ? ['Trailer: X-Sum'] : []
+  const trailerHeader = trailers.length > 0 && random() < 0.5 ? ['Trailer: X-Sum'] : []
   const coding = random() < 0.9 ? 'chunked' : oneOf(random, ['Chunked', 'gzip, chunked'])
   return {
-    fields: [`Transfer-Encoding: ${coding}`, ...named, ...expect],
-    text: `${chunks(random)}${trailers.map((field) => `${field}\r\n`).join('')}\r\n`,
+    fields: [`Transfer-Encoding: ${coding}`, ...trailerHeader, ...expect],
+    text: `${randomChunks(random)}${trailers.map((field) => `${field}\r\n`).join('')}\r\n`,
   }
 }
 
 /** A chunked body, including the final empty chunk. */
-function chunks(random: Random): string {
+function randomChunks(random: Random): string {
   let text = ''
-  for (let left = between(random, 0, 3); left > 0; left--) {
-    const size = between(random, 1, 20)
+  for (let left = randomInt(random, 0, 3); left > 0; left--) {
+    const size = randomInt(random, 1, 20)
     const hex = random() < 0.5 ? size.toString(16) : size.toString(16).toUpperCase()
-    text += `${random() < 0.1 ? '00' : ''}${hex}${extension(random)}\r\n${data(random, size)}\r\n`
+    text += `${random() < 0.1 ? '00' : ''}${hex}${randomChunkExtension(random)}\r\n${randomData(random, size)}\r\n`
   }
-  return `${text}${random() < 0.1 ? '000' : '0'}${extension(random)}\r\n`
+  return `${text}${random() < 0.1 ? '000' : '0'}${randomChunkExtension(random)}\r\n`
 }
 
-function extension(random: Random): string {
+function randomChunkExtension(random: Random): string {
   return random() < 0.9 ? '' : oneOf(random, [';a', ';a=b', ';a="b c"', ';a;b="\\""', ' ; a = b'])
 }
 
 /** Body data of the given size. Some of it looks like request framing. */
-function data(random: Random, size: number): string {
-  const whole = oneOf(random, ['x', '\r\n', '0\r\n\r\n', 'GET / HTTP/1.1\r\n\r\n', '\0\xff'])
-  return whole.repeat(size).slice(0, size)
+function randomData(random: Random, size: number): string {
+  const pattern = oneOf(random, ['x', '\r\n', '0\r\n\r\n', 'GET / HTTP/1.1\r\n\r\n', '\0\xff'])
+  return pattern.repeat(size).slice(0, size)
 }
 
 /** Sometimes varies the whitespace around a header value. */
-function spaced(random: Random, field: string): string {
+function varyWhitespace(random: Random, field: string): string {
   if (random() < 0.9) return field
   const [before, after] = [oneOf(random, ['', ' ', '\t', '  ']), oneOf(random, ['', ' ', '\t'])]
   return field.replace(/: ?/, `:${before}`) + after

@@ -5,9 +5,9 @@
 
 import { parseArgs } from 'node:util'
 import { compareApp } from './compare-app.js'
-import { readCorpus, withoutCorpus } from './corpus.js'
-import { generate } from './generate.js'
-import { describe, exceptionsOf, tableOf } from './report.js'
+import { corpusSkipReason, readCorpus } from './corpus.js'
+import { generateProbes } from './generate.js'
+import { formatDifference, formatExceptionCounts, formatSummaryTable } from './report.js'
 import { type AppName, appNames } from './servers.js'
 import { runSuites } from './suites/run.js'
 
@@ -44,26 +44,28 @@ for (const name of apps) {
     process.exit(2)
   }
 }
-const probes = generate(Number(values.seed), Number(values.count))
+const probes = generateProbes(Number(values.seed), Number(values.count))
 let unexplained = 0
 
-async function tryApp(app: AppName): Promise<void> {
-  const begun = performance.now()
+async function reportApp(app: AppName): Promise<void> {
+  const startedAt = performance.now()
   const { differences, defects, shortest } = await compareApp(app, probes)
-  const seconds = ((performance.now() - begun) / 1_000).toFixed(0)
-  console.log(`${app}, plain against preforkd, ${seconds} s\n${tableOf(probes, differences)}`)
-  console.log(exceptionsOf(differences))
-  for (const difference of defects) console.log(describe(difference))
-  if (shortest !== undefined) console.log(`the first, made shorter: ${describe(shortest)}`)
+  const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0)
+  console.log(
+    `${app}, plain against preforkd, ${seconds} s\n${formatSummaryTable(probes, differences)}`,
+  )
+  console.log(formatExceptionCounts(differences))
+  for (const difference of defects) console.log(formatDifference(difference))
+  if (shortest !== undefined) console.log(`the first, made shorter: ${formatDifference(shortest)}`)
   console.log(`not explained: ${defects.length}\n`)
   unexplained += defects.length
 }
 
 if (apps.length > 0) {
   console.log(`${values.count} generated probes, --seed ${values.seed}`)
-  if (withoutCorpus) console.log(`skipped: ${withoutCorpus}`)
+  if (corpusSkipReason) console.log(`skipped: ${corpusSkipReason}`)
   else probes.push(...readCorpus())
 }
-for (const app of apps) await tryApp(app as AppName)
+for (const app of apps) await reportApp(app as AppName)
 unexplained += await runSuites(values.suites, values.by)
 process.exitCode = unexplained > 0 ? 1 : 0

@@ -5,23 +5,23 @@ import { createServer } from 'node:http'
 import { pathToFileURL } from 'node:url'
 
 const { default: app } = await import(pathToFileURL(process.argv[2]).href)
-const where = { port: 0, host: '127.0.0.1' }
+const listenOptions = { port: 0, host: '127.0.0.1' }
 let server
 if (typeof app === 'function') {
-  server = createServer(app).listen(where, ready)
+  server = createServer(app).listen(listenOptions, logReady)
 } else if (typeof app.callback === 'function') {
-  server = app.listen(where, ready)
+  server = app.listen(listenOptions, logReady)
 } else {
-  await app.listen(where)
+  await app.listen(listenOptions)
   server = app.server
-  ready()
+  logReady()
 }
 
-function ready() {
+function logReady() {
   // The same value as servers.ts gives preforkd. On a busy machine, some probes take longer than
   // the default of 5 s.
   server.keepAliveTimeout = 60_000
-  const addresses = [`${where.host}:${server.address().port}`]
+  const addresses = [`${listenOptions.host}:${server.address().port}`]
   console.error(JSON.stringify({ level: 30, msg: `ready: ${addresses}`, addresses }))
 }
 

@@ -10,6 +10,6 @@ export interface Probe {
 }
 
 /** The whole probe as a latin1 string. */
-export function textOf(probe: Probe): string {
+export function probeText(probe: Probe): string {
   return Buffer.concat(probe.parts).toString('latin1')
 }

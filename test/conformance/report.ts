@@ -6,13 +6,16 @@
 import type { Difference } from './compare.js'
 import { exceptions } from './exceptions.js'
 import type { Probe } from './probe.js'
-import type { Answer } from './send.js'
+import type { ProbeResponse } from './send.js'
 
 /** Longer text is truncated. This fits two requests or their responses. */
-const longest = 600
+const maxShownChars = 600
 
 /** Formats a table of the probe counts for each source. */
-export function tableOf(probes: readonly Probe[], differences: readonly Difference[]): string {
+export function formatSummaryTable(
+  probes: readonly Probe[],
+  differences: readonly Difference[],
+): string {
   const sources = new Map<string, { probes: number; different: number }>()
   const rowOf = (source: string) => {
     const row = sources.get(source) ?? { probes: 0, different: 0 }
@@ -33,31 +36,33 @@ export function tableOf(probes: readonly Probe[], differences: readonly Differen
 }
 
 /** Formats one difference: the probe, and each server's response. */
-export function describe({ probe, plain, ours }: Difference): string {
-  const sent = probe.parts.map((part) => shown(part.toString('latin1'))).join(' then ')
+export function formatDifference({ probe, plain, ours }: Difference): string {
+  const sent = probe.parts.map((part) => quoteTruncated(part.toString('latin1'))).join(' then ')
   return [
     `${probe.source} ${probe.name}`,
     `  sent      ${sent}`,
-    `  Node.js   ${heard(plain)}`,
-    `  preforkd  ${heard(ours)}`,
+    `  Node.js   ${formatResponse(plain)}`,
+    `  preforkd  ${formatResponse(ours)}`,
   ].join('\n')
 }
 
 /** Lists how often each exception applied. */
-export function exceptionsOf(differences: readonly Difference[]): string {
+export function formatExceptionCounts(differences: readonly Difference[]): string {
   return exceptions
-    .map(({ name, why }) => {
+    .map(({ name, reason }) => {
       const count = differences.filter(({ exception }) => exception?.name === name).length
-      return `on purpose: ${count} of ${name} (${why})`
+      return `on purpose: ${count} of ${name} (${reason})`
     })
     .join('\n')
 }
 
-function heard({ text, end }: Answer): string {
-  return `${end}, ${text === '' ? 'nothing' : shown(text)}`
+function formatResponse({ text, end }: ProbeResponse): string {
+  return `${end}, ${text === '' ? 'nothing' : quoteTruncated(text)}`
 }
 
-function shown(text: string): string {
+function quoteTruncated(text: string): string {
   const all = JSON.stringify(text)
-  return all.length > longest ? `${all.slice(0, longest)}... (${text.length} bytes)` : all
+  return all.length > maxShownChars
+    ? `${all.slice(0, maxShownChars)}... (${text.length} bytes)`
+    : all
 }

@@ -2,12 +2,12 @@
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { ask } from '../clients/http.js'
-import { placeOf } from '../clients/tcp.js'
+import { sendRequest } from '../clients/http.js'
+import { resolveEndpoint } from '../clients/tcp.js'
 import type { Probe } from './probe.js'
 
 /** A server's response to a probe. */
-export interface Answer {
+export interface ProbeResponse {
   /** Everything that the server sent, as latin1, with Date headers normalized. */
   readonly text: string
   /**
@@ -21,25 +21,25 @@ export interface Answer {
  * Must be below the kid's slot count. A full kid sends `Connection: close` while others wait, which
  * a plain server never does.
  */
-const atOnce = 200
+const batchSize = 200
 /**
  * The server is done once it has served this many other requests in a row without sending anything
  * to the probes.
  */
-const turns = 3
+const quietTurnsNeeded = 3
 /** Limits the wait for a server that never stops sending. */
-const mostTurns = 1_000
+const maxTurns = 1_000
 /** Generous, because a client that gave up early would mistake a busy server for a silent one. */
-const patience = 600_000
+const requestTimeoutMs = 600_000
 
 /**
  * Returns the responses in the order of the probes. Rejects if a connection fails, which means that
  * the server is down.
  */
-export async function sendAll(probes: readonly Probe[], port: number): Promise<Answer[]> {
-  const answers: Answer[] = []
-  for (let i = 0; i < probes.length; i += atOnce) {
-    answers.push(...(await sendTogether(probes.slice(i, i + atOnce), port)))
+export async function sendAll(probes: readonly Probe[], port: number): Promise<ProbeResponse[]> {
+  const answers: ProbeResponse[] = []
+  for (let i = 0; i < probes.length; i += batchSize) {
+    answers.push(...(await sendBatch(probes.slice(i, i + batchSize), port)))
   }
   return answers
 }
@@ -48,18 +48,18 @@ export async function sendAll(probes: readonly Probe[], port: number): Promise<A
  * Sends the first part of every probe, then the second parts once the server has read the first,
  * and so on.
  */
-async function sendTogether(probes: readonly Probe[], port: number): Promise<Answer[]> {
+async function sendBatch(probes: readonly Probe[], port: number): Promise<ProbeResponse[]> {
   const clients = probes.map(() => new Client(port))
   try {
     await Promise.all(clients.map((client) => client.connected))
-    const most = Math.max(...probes.map(({ parts }) => parts.length))
-    for (let i = 0; i < most; i++) {
+    const maxParts = Math.max(...probes.map(({ parts }) => parts.length))
+    for (let i = 0; i < maxParts; i++) {
       for (const [n, { parts }] of probes.entries()) clients[n]?.send(parts[i])
-      await silence(clients, port)
+      await waitUntilQuiet(clients, port)
     }
     return clients.map((client) => client.answer)
   } finally {
-    for (const client of clients) client.leave()
+    for (const client of clients) client.reset()
   }
 }
 
@@ -68,34 +68,34 @@ async function sendTogether(probes: readonly Probe[], port: number): Promise<Ans
  * But a server handles clients in turn, so once it has served a later request, it has read the
  * earlier data.
  */
-async function silence(clients: readonly Client[], port: number): Promise<void> {
-  const heard = () => clients.reduce((sum, client) => sum + client.heard, 0)
+async function waitUntilQuiet(clients: readonly Client[], port: number): Promise<void> {
+  const eventCount = () => clients.reduce((sum, client) => sum + client.eventCount, 0)
   let silent = 0
-  for (let turn = 0; turn < mostTurns && silent < turns; turn++) {
-    const before = heard()
-    await ask(placeOf(port), { path: '/', timeout: patience })
-    silent = heard() === before ? silent + 1 : 0
+  for (let turn = 0; turn < maxTurns && silent < quietTurnsNeeded; turn++) {
+    const before = eventCount()
+    await sendRequest(resolveEndpoint(port), { path: '/', timeout: requestTimeoutMs })
+    silent = eventCount() === before ? silent + 1 : 0
   }
 }
 
 class Client {
   readonly connected: Promise<unknown>
   /** The number of data and close events so far. */
-  heard = 0
+  eventCount = 0
   readonly #socket: Socket
   readonly #received: Buffer[] = []
-  #end: Answer['end'] = 'open'
+  #end: ProbeResponse['end'] = 'open'
 
   constructor(port: number) {
     // Half-open, so that the client can keep sending after the server's FIN.
     this.#socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true, noDelay: true })
     this.connected = once(this.#socket, 'connect')
     this.#socket.on('data', (data) => {
-      this.heard++
+      this.eventCount++
       this.#received.push(data)
     })
     const closed = () => {
-      this.heard++
+      this.eventCount++
       this.#end = 'closed'
     }
     this.#socket.on('end', closed).on('error', closed)
@@ -105,13 +105,13 @@ class Client {
     if (part !== undefined && this.#end === 'open') this.#socket.write(part)
   }
 
-  get answer(): Answer {
+  get answer(): ProbeResponse {
     const text = Buffer.concat(this.#received).toString('latin1')
     return { text: text.replace(/^Date: [^\r\n]*/gim, 'Date: (now)'), end: this.#end }
   }
 
   /** Closes with an RST, so that unread data does not keep the server busy. */
-  leave(): void {
+  reset(): void {
     this.#socket.resetAndDestroy()
   }
 }

@@ -2,31 +2,31 @@
 
 import { fileURLToPath } from 'node:url'
 import { portOf } from '../clients/tcp.js'
-import { wrongWithStop } from '../harness/at-the-end.js'
-import { command, Started } from '../harness/started.js'
+import { stopAndCheck } from '../harness/final-checks.js'
+import { cliPath, TestProcess } from '../harness/test-process.js'
 
 export const appNames = ['function', 'early', 'express', 'fastify', 'koa'] as const
 export type AppName = (typeof appNames)[number]
 
-const plain = fileURLToPath(new URL('plain.js', import.meta.url))
+const plainScript = fileURLToPath(new URL('plain.js', import.meta.url))
 /**
  * One kid, so that clients are served in turn, with enough slots for a whole batch of probes (see
  * send.ts).
  */
-const room = ['--kids', '1', '--slots', '256']
+const poolFlags = ['--kids', '1', '--slots', '256']
 /** The same timeout as in plain.js. */
-const patience = ['--keep-alive-timeout', '60s']
+const keepAliveFlags = ['--keep-alive-timeout', '60s']
 
-export class Served extends Started {
+export class AppServer extends TestProcess {
   /** Starts the app standalone. */
-  static plain(app: AppName): Served {
-    return new Served([process.execPath, plain, pathOf(app)], { inherits: { 3: 'ipc' } })
+  static plain(app: AppName): AppServer {
+    return new AppServer([process.execPath, plainScript, appPath(app)], { inherits: { 3: 'ipc' } })
   }
 
   /** Starts the app under preforkd. */
-  static preforkd(app: AppName): Served {
-    const args = ['--protocol', 'http', '--handler', pathOf(app), '--listen', '127.0.0.1:0']
-    return new Served([process.execPath, command, ...args, ...room, ...patience])
+  static preforkd(app: AppName): AppServer {
+    const args = ['--protocol', 'http', '--handler', appPath(app), '--listen', '127.0.0.1:0']
+    return new AppServer([process.execPath, cliPath, ...args, ...poolFlags, ...keepAliveFlags])
   }
 
   get port(): number {
@@ -38,25 +38,25 @@ export class Served extends Started {
    * cause a log line.
    */
   async stop(): Promise<void> {
-    const wrong = await wrongWithStop(this)
-    if (wrong.length > 0)
-      throw new Error([this.process.spawnargs.join(' '), ...wrong, this.lastWords].join('\n'))
+    const problems = await stopAndCheck(this)
+    if (problems.length > 0)
+      throw new Error([this.process.spawnargs.join(' '), ...problems, this.outputTail].join('\n'))
   }
 }
 
 /** Waits until both servers are ready, calls `use`, and always stops both. */
-export async function withBoth<T>(
-  both: readonly [Served, Served],
-  use: (one: Served, other: Served) => Promise<T>,
+export async function withServers<T>(
+  both: readonly [AppServer, AppServer],
+  use: (one: AppServer, other: AppServer) => Promise<T>,
 ): Promise<T> {
   try {
-    for (const served of both) await served.ready()
+    for (const server of both) await server.ready()
     return await use(...both)
   } finally {
-    await Promise.all(both.map((served) => served.stop()))
+    await Promise.all(both.map((server) => server.stop()))
   }
 }
 
-function pathOf(app: AppName): string {
+function appPath(app: AppName): string {
   return fileURLToPath(new URL(`apps/${app}.js`, import.meta.url))
 }

@@ -3,7 +3,7 @@
  * understand.
  */
 
-import { compare, type Difference, defectsAmong } from './compare.js'
+import { compare, type Difference, unexplainedDifferences } from './compare.js'
 import type { Probe } from './probe.js'
 
 /** Repeatedly takes the shortest reduction that still differs, until there is none. */
@@ -14,29 +14,31 @@ export async function shrink(
 ): Promise<Difference> {
   let shortest = difference
   for (;;) {
-    const left = defectsAmong(await compare(shorter(shortest.probe), plainPort, oursPort))
-    const [next] = left.sort((a, b) => lengthOf(a.probe) - lengthOf(b.probe))
+    const left = unexplainedDifferences(
+      await compare(reductions(shortest.probe), plainPort, oursPort),
+    )
+    const [next] = left.sort((a, b) => probeCost(a.probe) - probeCost(b.probe))
     if (next === undefined) return shortest
     shortest = next
   }
 }
 
 /** The length penalty for each part, because a probe in one part is easier to understand. */
-const pause = 10
+const partPenalty = 10
 
-function lengthOf({ parts }: Probe): number {
-  return parts.reduce((sum, part) => sum + part.length + pause, 0)
+function probeCost({ parts }: Probe): number {
+  return parts.reduce((sum, part) => sum + part.length + partPenalty, 0)
 }
 
 /**
  * All reductions of a probe: with its parts joined, or with a slice removed from one part (all of
  * it, a half, a quarter, down to one byte).
  */
-function shorter({ parts, ...rest }: Probe): Probe[] {
+function reductions({ parts, ...rest }: Probe): Probe[] {
   const found: Buffer[][] = parts.length > 1 ? [[Buffer.concat(parts)]] : []
   for (const [i, part] of parts.entries()) {
     const [before, after] = [parts.slice(0, i), parts.slice(i + 1)]
-    for (const piece of without(part)) {
+    for (const piece of withSliceRemoved(part)) {
       const left = piece.length > 0 ? [piece] : []
       found.push([...before, ...left, ...after])
     }
@@ -45,7 +47,7 @@ function shorter({ parts, ...rest }: Probe): Probe[] {
 }
 
 /** Every way to remove one slice from the bytes, for slices of each size. */
-function without(bytes: Buffer): Buffer[] {
+function withSliceRemoved(bytes: Buffer): Buffer[] {
   const found: Buffer[] = []
   for (let size = bytes.length; size > 0; size = size > 1 ? Math.ceil(size / 2) : 0) {
     for (let at = 0; at < bytes.length; at += size) {

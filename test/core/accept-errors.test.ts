@@ -1,7 +1,7 @@
 /** Tests the classification of accept() errors. */
 
 import t from 'tap'
-import { classOfAcceptError, mayAcceptAgain } from '../../src/core/listeners/accept-errors.js'
+import { canRetryAccept, classifyAcceptError } from '../../src/core/listeners/accept-errors.js'
 
 const classes = {
   nothing:
@@ -17,14 +17,14 @@ for (const [name, codes] of Object.entries(classes)) {
     `accept errors: the errnos of class "${name}" are classified and retried correctly`,
     async (t) => {
       for (const code of codes.split(' ')) {
-        t.equal(classOfAcceptError(code), name, code)
+        t.equal(classifyAcceptError(code), name, code)
         const again = name === 'nothing' && code !== 'EAGAIN' && code !== 'EWOULDBLOCK'
-        t.equal(mayAcceptAgain(code), again, `whether accept() is retried after ${code}`)
+        t.equal(canRetryAccept(code), again, `whether accept() is retried after ${code}`)
       }
     },
   )
 }
 
 t.test('accept errors: an unknown errno counts as a system error', async (t) => {
-  t.equal(classOfAcceptError('ECONSTRUCTOR'), 'system')
+  t.equal(classifyAcceptError('ECONSTRUCTOR'), 'system')
 })

@@ -3,12 +3,12 @@
 import t from 'tap'
 import { newKid, type Order } from '../../src/core/kids/kid-record.js'
 import type { KidState } from '../../src/core/kids/kid-states.js'
-import { shareOut } from '../../src/core/orders/choose.js'
-import { listenerOf, newState, type State } from '../../src/core/scoreboard.js'
+import { assignConnections } from '../../src/core/orders/choose.js'
 import type { CoreSettings } from '../../src/core/settings.js'
+import { getListener, newState, type State } from '../../src/core/state.js'
 import { newStep } from '../../src/core/step.js'
 import fc from '../fast-check.js'
-import { settingsWith } from './scene.js'
+import { settingsWith } from './scenario.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -25,7 +25,7 @@ const order: Order = {
 }
 
 /** A short description of a kid. In a list, later kids became idle more recently. */
-interface Cast {
+interface KidSketch {
   held?: number
   parked?: number
   detached?: number
@@ -35,9 +35,9 @@ interface Cast {
   empty?: boolean
 }
 
-function stateWith(cast: readonly Cast[], changes: Partial<CoreSettings> = {}): State {
+function stateWith(sketches: readonly KidSketch[], changes: Partial<CoreSettings> = {}): State {
   const state = newState(settingsWith(changes))
-  cast.forEach(
+  sketches.forEach(
     (
       { held = 0, parked = 0, slots = 1, detached = 0, state: name = 'idle', suspect, empty },
       at,
@@ -63,54 +63,72 @@ function stateWith(cast: readonly Cast[], changes: Partial<CoreSettings> = {}): 
 }
 
 /** The assignments, formatted as `KIDxCOUNT`. */
-function shares(state: State, waiting: number, least = 0, most = never): string {
-  return shareOut(newStep(state, 0), listenerOf(state, 0), waiting, least, most)
+function assignments(state: State, waiting: number, minKids = 0, maxKids = never): string {
+  return assignConnections(newStep(state, 0), getListener(state, 0), waiting, minKids, maxKids)
     .map(({ kid, count }) => `${kid.number}x${count}`)
     .join(' ')
 }
 
-const three: Cast[] = [{}, {}, {}]
-const roomy: Cast[] = [
+const threeIdle: KidSketch[] = [{}, {}, {}]
+const unevenlyLoaded: KidSketch[] = [
   { slots: 4, held: 2 },
   { slots: 4, held: 0 },
   { slots: 4, held: 1 },
 ]
-const one = (cast: Cast): Cast[] => [{}, {}, cast]
-const table: [string, Cast[], Partial<CoreSettings>, number, string][] = [
-  ['pick warm: a single connection goes to the most recently idle kid', three, {}, 1, '3x1'],
+const twoIdleAnd = (sketches: KidSketch): KidSketch[] => [{}, {}, sketches]
+const table: [string, KidSketch[], Partial<CoreSettings>, number, string][] = [
+  ['pick warm: a single connection goes to the most recently idle kid', threeIdle, {}, 1, '3x1'],
   [
     'pick fair: a single connection goes to the longest-idle kid',
-    three,
+    threeIdle,
     { pick: 'fair' },
     1,
     '1x1',
   ],
-  ['pick warm: two connections go to the two most recently idle kids', three, {}, 2, '3x1 2x1'],
+  ['pick warm: two connections go to the two most recently idle kids', threeIdle, {}, 2, '3x1 2x1'],
   [
     'pick fair: two connections go to the two longest-idle kids',
-    three,
+    threeIdle,
     { pick: 'fair' },
     2,
     '1x1 2x1',
   ],
   [
     'assignment: connections beyond the free slots stay in the backlog',
-    three,
+    threeIdle,
     {},
     9,
     '3x1 2x1 1x1',
   ],
-  ['assignment: the least loaded kid comes before the most recently idle one', roomy, {}, 1, '2x1'],
+  [
+    'assignment: the least loaded kid comes before the most recently idle one',
+    unevenlyLoaded,
+    {},
+    1,
+    '2x1',
+  ],
   [
     'assignment: every idle kid gets one connection before any gets two',
-    roomy,
+    unevenlyLoaded,
     {},
     3,
     '2x1 3x1 1x1',
   ],
-  ['assignment: an extra connection goes to the least loaded kid', roomy, {}, 4, '2x2 3x1 1x1'],
-  ['assignment: further connections fill the kids level by level', roomy, {}, 6, '2x3 3x2 1x1'],
-  ['assignment: no kid gets more than its free slots', roomy, {}, 99, '2x4 3x3 1x2'],
+  [
+    'assignment: an extra connection goes to the least loaded kid',
+    unevenlyLoaded,
+    {},
+    4,
+    '2x2 3x1 1x1',
+  ],
+  [
+    'assignment: further connections fill the kids level by level',
+    unevenlyLoaded,
+    {},
+    6,
+    '2x3 3x2 1x1',
+  ],
+  ['assignment: no kid gets more than its free slots', unevenlyLoaded, {}, 99, '2x4 3x3 1x2'],
   [
     'assignment: kids with different slot counts are filled to the same level',
     [{ slots: 2 }, { slots: 8 }],
@@ -127,7 +145,7 @@ const table: [string, Cast[], Partial<CoreSettings>, number, string][] = [
   ],
   [
     'pick fair: a suspected kid comes first among equally loaded kids',
-    one({ suspect: true }),
+    twoIdleAnd({ suspect: true }),
     { pick: 'fair' },
     1,
     '3x1',
@@ -141,25 +159,32 @@ const table: [string, Cast[], Partial<CoreSettings>, number, string][] = [
   ],
   [
     'assignment: a kid that answered 0 in this attempt is skipped',
-    one({ empty: true }),
+    twoIdleAnd({ empty: true }),
     {},
     3,
     '2x1 1x1',
   ],
   ['assignment: no kid is ordered if all have answered 0', [{ empty: true }], {}, 1, ''],
-  ['assignment: no kid is ordered if the backlog is empty', three, {}, 0, ''],
-  ['assignment: no kid is ordered if none is idle', one({ state: 'busy' }).slice(2), {}, 1, ''],
+  ['assignment: no kid is ordered if the backlog is empty', threeIdle, {}, 0, ''],
+  [
+    'assignment: no kid is ordered if none is idle',
+    twoIdleAnd({ state: 'busy' }).slice(2),
+    {},
+    1,
+    '',
+  ],
 ]
-for (const [sentence, cast, changes, waiting, expected] of table) {
-  t.test(sentence, async (t) => {
-    t.equal(shares(stateWith(cast, changes), waiting), expected)
+for (const [title, sketches, changes, waiting, expected] of table) {
+  t.test(title, async (t) => {
+    t.equal(assignments(stateWith(sketches, changes), waiting), expected)
   })
 }
 
 t.test(
   'assignment: among equals, fewer parked connections come first, in steps of 20%',
   async (t) => {
-    const order = (...parked: number[]) => shares(stateWith(parked.map((n) => ({ parked: n }))), 9)
+    const order = (...parked: number[]) =>
+      assignments(stateWith(parked.map((n) => ({ parked: n }))), 9)
     t.equal(order(0, 1, 2), '1x1 2x1 3x1', '0 parked comes before 1, and 1 before 2')
     t.equal(order(3, 2, 1), '3x1 2x1 1x1')
     t.equal(
@@ -169,47 +194,51 @@ t.test(
     )
     t.equal(order(128, 150, 127), '3x1 2x1 1x1', '128 and 150 are in the same bucket')
     t.equal(order(128, 153), '1x1 2x1')
-    const long: Cast[] = [{ detached: 2 }, { parked: 99, detached: 1 }, { slots: 2, held: 1 }]
+    const long: KidSketch[] = [{ detached: 2 }, { parked: 99, detached: 1 }, { slots: 2, held: 1 }]
     t.equal(
-      shares(stateWith(long), 9),
+      assignments(stateWith(long), 9),
       '2x1 1x1 3x1',
       'detached connections count before parked ones',
     )
-    const loaded: Cast[] = [{ slots: 2, held: 1 }, { parked: 99 }]
-    t.equal(shares(stateWith(loaded), 1), '2x1', 'connections in slots count first')
-    const suspect: Cast[] = [{ suspect: true, parked: 1 }, {}]
-    t.equal(shares(stateWith(suspect), 1), '2x1', 'suspicion counts after parked connections')
+    const loaded: KidSketch[] = [{ slots: 2, held: 1 }, { parked: 99 }]
+    t.equal(assignments(stateWith(loaded), 1), '2x1', 'connections in slots count first')
+    const suspect: KidSketch[] = [{ suspect: true, parked: 1 }, {}]
+    t.equal(assignments(stateWith(suspect), 1), '2x1', 'suspicion counts after parked connections')
   },
 )
 
 for (const state of ['pending', 'ordered', 'late', 'busy', 'leaving', 'killed'] as const) {
   t.test(`assignment: a kid that is ${state} is never chosen`, async (t) => {
-    t.equal(shares(stateWith([{ state, slots: 9 }, {}]), 5), '2x1')
+    t.equal(assignments(stateWith([{ state, slots: 9 }, {}]), 5), '2x1')
   })
 }
 
 t.test('assignment: after late orders, more kids are ordered than connections wait', async (t) => {
-  t.equal(shares(stateWith(three), 1, 2), '3x1 2x1')
-  t.equal(shares(stateWith(three), 1, 8), '3x1 2x1 1x1', 'limited by the number of idle kids')
+  t.equal(assignments(stateWith(threeIdle), 1, 2), '3x1 2x1')
+  t.equal(
+    assignments(stateWith(threeIdle), 1, 8),
+    '3x1 2x1 1x1',
+    'limited by the number of idle kids',
+  )
 })
 
 t.test('assignment: while an order is late, no kid gets more than one connection', async (t) => {
-  const late: Cast = { state: 'late', slots: 8 }
-  t.equal(shares(stateWith([late, { slots: 8 }, { slots: 8 }]), 9), '3x1 2x1')
+  const late: KidSketch = { state: 'late', slots: 8 }
+  t.equal(assignments(stateWith([late, { slots: 8 }, { slots: 8 }]), 9), '3x1 2x1')
 })
 
 t.test('assignment: no more kids are ordered than maxOrders allows', async (t) => {
-  t.equal(shares(stateWith(three), 3, 0, 2), '3x1 2x1')
-  t.equal(shares(stateWith(three), 3, 0, 1), '3x1')
-  t.equal(shares(stateWith(three), 3, 0, 0), '')
+  t.equal(assignments(stateWith(threeIdle), 3, 0, 2), '3x1 2x1')
+  t.equal(assignments(stateWith(threeIdle), 3, 0, 1), '3x1')
+  t.equal(assignments(stateWith(threeIdle), 3, 0, 0), '')
 })
 
 t.test(
   'assignment: with maxOrders, no kid gets two connections while another is idle',
   async (t) => {
-    const cast: Cast[] = [{ slots: 4 }, { slots: 4 }, { slots: 4 }, { slots: 4 }]
-    t.equal(shares(stateWith(cast), 4, 0, 2), '4x1 3x1')
-    t.equal(shares(stateWith(cast), 8, 0, 2), '4x2 3x2')
+    const sketches: KidSketch[] = [{ slots: 4 }, { slots: 4 }, { slots: 4 }, { slots: 4 }]
+    t.equal(assignments(stateWith(sketches), 4, 0, 2), '4x1 3x1')
+    t.equal(assignments(stateWith(sketches), 8, 0, 2), '4x2 3x2')
   },
 )
 
@@ -221,20 +250,20 @@ t.test('assignment: for any pool, counts fit the slots, spread first and stay le
       empty: fc.boolean(),
     })
     .map(({ slots, taken, empty }) => ({ slots, held: Math.min(taken, slots - 1), empty }))
-  const run = (cast: Cast[], waiting: number, pick: 'warm' | 'fair') => {
-    const state = stateWith(cast, { pick })
-    const given = shareOut(newStep(state, 0), listenerOf(state, 0), waiting, 0, never)
-    const able = [...state.kids.values()].filter(({ emptyAttempt }) => emptyAttempt[0] !== 0)
-    const room = able.reduce((sum, { slots, held }) => sum + slots - held, 0)
-    const sum = given.reduce((total, { count }) => total + count, 0)
-    const level = ({ kid, count }: (typeof given)[number]) => kid.held + count
-    const lowest = Math.min(never, ...given.filter((s) => level(s) < s.kid.slots).map(level))
+  const run = (sketches: KidSketch[], waiting: number, pick: 'warm' | 'fair') => {
+    const state = stateWith(sketches, { pick })
+    const assigned = assignConnections(newStep(state, 0), getListener(state, 0), waiting, 0, never)
+    const candidates = [...state.kids.values()].filter(({ emptyAttempt }) => emptyAttempt[0] !== 0)
+    const room = candidates.reduce((sum, { slots, held }) => sum + slots - held, 0)
+    const sum = assigned.reduce((total, { count }) => total + count, 0)
+    const level = ({ kid, count }: (typeof assigned)[number]) => kid.held + count
+    const lowest = Math.min(never, ...assigned.filter((s) => level(s) < s.kid.slots).map(level))
     return (
       sum === Math.min(waiting, room) &&
-      given.length === Math.min(waiting, able.length) &&
-      given.every(({ kid, count }) => count >= 1 && kid.held + count <= kid.slots) &&
+      assigned.length === Math.min(waiting, candidates.length) &&
+      assigned.every(({ kid, count }) => count >= 1 && kid.held + count <= kid.slots) &&
       // A kid that got several connections ends at most one level above the lowest kid with room.
-      given.every((s) => s.count === 1 || level(s) <= lowest + 1)
+      assigned.every((s) => s.count === 1 || level(s) <= lowest + 1)
     )
   }
   fc.assert(

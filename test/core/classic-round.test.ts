@@ -4,27 +4,26 @@
  */
 
 import t from 'tap'
-import { testRules } from './rules.js'
+import { classic, effectTypes, orders, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
-import { classic, names, orders, Scene } from './scene.js'
-
-const ready = (changes = {}) => Scene.ready({ startKids: 3, ...classic, ...changes })
+const ready = (changes = {}) => Scenario.ready({ startKids: 3, ...classic, ...changes })
 
 t.test(
   'classic round: a kid that breaks the protocol, hangs up or leaves holds its order until reaped',
   async (t) => {
-    const ways: [string, (scene: Scene) => unknown][] = [
-      ['nonsense', (scene) => scene.says(3, 'nonsense')],
-      ['hangup', (scene) => scene.feed({ type: 'hangup', kid: 3 })],
-      ['leaving', (scene) => scene.says(3, 'leaving tired')],
+    const failures: [string, (scenario: Scenario) => unknown][] = [
+      ['nonsense', (scenario) => scenario.receiveLine(3, 'nonsense')],
+      ['hangup', (scenario) => scenario.dispatch({ type: 'hangup', kid: 3 })],
+      ['leaving', (scenario) => scenario.receiveLine(3, 'leaving tired')],
     ]
-    for (const [name, go] of ways) {
-      const scene = ready()
-      scene.rush()
-      go(scene)
-      t.strictSame(orders(scene.turn()), [], name)
-      scene.reaped(3)
-      t.strictSame(orders(scene.turn()), ['2 x 1'], name)
+    for (const [name, fail] of failures) {
+      const scenario = ready()
+      scenario.arriveAndTurn()
+      fail(scenario)
+      t.strictSame(orders(scenario.turn()), [], name)
+      scenario.reap(3)
+      t.strictSame(orders(scenario.turn()), ['2 x 1'], name)
     }
   },
 )
@@ -32,17 +31,17 @@ t.test(
 t.test(
   'classic round: the listener is watched again only when the backlog is empty and the order answered',
   async (t) => {
-    const scene = ready()
-    scene.rush()
-    scene.queues[0] = 0
-    t.strictSame(names(scene.turn()), [], 'the kid has accepted but not reported it yet')
-    scene.queues[0] = 1
-    scene.answers(3, 1)
-    t.strictSame(names(scene.turn()), ['watch'])
+    const scenario = ready()
+    scenario.arriveAndTurn()
+    scenario.backlogs[0] = 0
+    t.strictSame(effectTypes(scenario.turn()), [], 'the kid has accepted but not reported it yet')
+    scenario.backlogs[0] = 1
+    scenario.answerOrder(3, 1)
+    t.strictSame(effectTypes(scenario.turn()), ['watch'])
   },
 )
 
-testRules({
+testScripts({
   'classic round: only one order is open, however many connections wait': [
     { startKids: 3, ...classic },
     `

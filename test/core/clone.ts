@@ -3,7 +3,7 @@
  * the explorer makes many copies.
  */
 
-import type { State } from '../../src/core/scoreboard.js'
+import type { State } from '../../src/core/state.js'
 
 /** A deep copy that shares only the settings with the original. */
 export function cloneState(state: State): State {
@@ -18,7 +18,7 @@ export function cloneState(state: State): State {
       reporting: kid.reporting && { ...kid.reporting },
       queuesAt: [...kid.queuesAt],
       emptyAnswers: [...kid.emptyAnswers],
-      acceptedThen: [...kid.acceptedThen],
+      acceptedAtLastEmpty: [...kid.acceptedAtLastEmpty],
       emptyAttempt: [...kid.emptyAttempt],
     })
   }
@@ -28,17 +28,17 @@ export function cloneState(state: State): State {
     listeners: state.listeners.map((listener) => ({
       ...listener,
       findings: {
-        lapsed: listener.findings.lapsed,
-        emptied: [...listener.findings.emptied],
-        accused: [...listener.findings.accused],
+        hasLateOrder: listener.findings.hasLateOrder,
+        answeredEmpty: [...listener.findings.answeredEmpty],
+        gotEinval: [...listener.findings.gotEinval],
       },
-      tail: listener.tail.map((sample) => ({ ...sample })),
+      arrivals: listener.arrivals.map((sample) => ({ ...sample })),
     })),
     numbers: { ...state.numbers },
     pool: {
       ...state.pool,
-      rhythm: { ...state.pool.rhythm },
-      lull: { ...state.pool.lull },
+      spawnRate: { ...state.pool.spawnRate },
+      idleLowWater: { ...state.pool.idleLowWater },
       budget: { ...state.pool.budget, deaths: [...state.pool.budget.deaths] },
       faults: { ...state.pool.faults, deaths: [...state.pool.faults.deaths] },
     },

@@ -1,55 +1,55 @@
 /** Tests the timeouts of kids, orders and connections. */
 
 import t from 'tap'
-import { testRules } from './rules.js'
-import { ofType, Scene } from './scene.js'
+import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 const never = Number.POSITIVE_INFINITY
 
 /** A pool of one kid that has an open order. */
-function ordered(changes = {}): Scene {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1, ...changes })
-  scene.rush()
-  return scene
+function withOpenOrder(changes = {}): Scenario {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
+  scenario.arriveAndTurn()
+  return scenario
 }
 
 t.test('deadlines: an idle server has none', async (t) => {
-  const scene = Scene.ready()
-  scene.pass(20_000)
-  t.equal(scene.state.due, never)
+  const scenario = Scenario.ready()
+  scenario.advance(20_000)
+  t.equal(scenario.state.due, never)
 })
 
 t.test('deadlines: an order that is answered in time leaves no wakeup behind', async (t) => {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1, connectionTimeout: 60_000 })
-  scene.pass(2_000)
-  scene.rush()
-  t.ok(scene.state.due <= scene.now + 5, 'a wakeup is scheduled while the order is open')
-  scene.answers(1, 1)
-  scene.turn()
-  t.equal(scene.state.due, scene.now + 60_000, 'the next deadline is the connection timeout')
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, connectionTimeout: 60_000 })
+  scenario.advance(2_000)
+  scenario.arriveAndTurn()
+  t.ok(scenario.state.due <= scenario.now + 5, 'a wakeup is scheduled while the order is open')
+  scenario.answerOrder(1, 1)
+  scenario.turn()
+  t.equal(scenario.state.due, scenario.now + 60_000, 'the next deadline is the connection timeout')
 })
 
 t.test(
   'deadlines: overdue kids are listed before they are killed, so that their pipes can be read',
   async (t) => {
-    const scene = ordered()
-    scene.now += 1_000
-    t.strictSame(scene.overdue(), [1])
-    scene.answers(1, 1)
-    t.strictSame(scene.overdue(), [])
-    t.strictSame(ofType(scene.turn(), 'kill'), [], 'a pending answer saves the kid')
+    const scenario = withOpenOrder()
+    scenario.now += 1_000
+    t.strictSame(scenario.overdue(), [1])
+    scenario.answerOrder(1, 1)
+    t.strictSame(scenario.overdue(), [])
+    t.strictSame(ofType(scenario.turn(), 'kill'), [], 'a pending answer saves the kid')
   },
 )
 
 t.test('deadlines: a killed kid is no longer overdue', async (t) => {
-  const scene = ordered()
-  scene.says(1, 'nonsense')
-  scene.now += 60_000
-  t.strictSame(scene.overdue(), [])
-  t.strictSame(ofType(scene.turn(), 'kill'), [])
+  const scenario = withOpenOrder()
+  scenario.receiveLine(1, 'nonsense')
+  scenario.now += 60_000
+  t.strictSame(scenario.overdue(), [])
+  t.strictSame(ofType(scenario.turn(), 'kill'), [])
 })
 
-testRules({
+testScripts({
   'readyTimeout: a kid that is not up in time is killed': [
     { readyTimeout: 10000 },
     'begin; turn: watch, spawn 1; pass 9999; pass 1: kill 1 for ready timeout',

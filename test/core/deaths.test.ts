@@ -1,35 +1,38 @@
 /** Tests the deaths of kids: counting lost connections, and restarting with backoff. */
 
 import t from 'tap'
-import { testRules } from './rules.js'
-import { ofType, Scene } from './scene.js'
+import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 t.test('restart: kids that die after accepting are always replaced immediately', async (t) => {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1 })
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   for (let kid = 1; kid <= 20; kid++) {
-    scene.rush()
-    scene.answers(kid, 1)
-    scene.reaped(kid)
-    t.equal(ofType(scene.turn(), 'spawn').length, 1)
-    scene.says(kid + 1, 'idle 1')
-    scene.turn()
+    scenario.arriveAndTurn()
+    scenario.answerOrder(kid, 1)
+    scenario.reap(kid)
+    t.equal(ofType(scenario.turn(), 'spawn').length, 1)
+    scenario.receiveLine(kid + 1, 'idle 1')
+    scenario.turn()
   }
 })
 
 /** Ways in which a kid can fail after it is up, and the backoffs that eight such failures cause. */
-const faults: Record<string, [(scene: Scene, kid: number) => unknown, number[]]> = {
+const faults: Record<string, [(scenario: Scenario, kid: number) => unknown, number[]]> = {
   'die before they accept anything': [() => {}, [1_000, 2_000, 4_000, 8_000]],
-  'break the protocol': [(scene, kid) => scene.says(kid, 'nonsense'), [1_000, 2_000, 4_000, 8_000]],
+  'break the protocol': [
+    (scenario, kid) => scenario.receiveLine(kid, 'nonsense'),
+    [1_000, 2_000, 4_000, 8_000],
+  ],
   'do not read their commands': [
-    (scene, kid) => scene.feed({ type: 'unsent', kid, why: 'full' }),
+    (scenario, kid) => scenario.dispatch({ type: 'unsent', kid, why: 'full' }),
     [1_000, 2_000, 4_000, 8_000],
   ],
   // The seventh kid is spawned after the backoff, so its accept resets the budget.
   'break the protocol after they have accepted': [
-    (scene, kid) => {
-      scene.rush()
-      scene.answers(kid, 1)
-      scene.says(kid, 'nonsense')
+    (scenario, kid) => {
+      scenario.arriveAndTurn()
+      scenario.answerOrder(kid, 1)
+      scenario.receiveLine(kid, 'nonsense')
     },
     [1_000],
   ],
@@ -37,17 +40,17 @@ const faults: Record<string, [(scene: Scene, kid: number) => unknown, number[]]>
 
 for (const [name, [misbehave, expected]] of Object.entries(faults)) {
   t.test(`restart backoff: grows for kids that ${name}`, async (t) => {
-    const scene = Scene.ready({ startKids: 1, maxKids: 1 })
-    const rests: number[] = []
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    const backoffs: number[] = []
     for (let kid = 1; kid <= 8; kid++) {
-      misbehave(scene, kid)
-      rests.push(...ofType(scene.reaped(kid), 'spawnsRest').map(({ rest }) => rest))
+      misbehave(scenario, kid)
+      backoffs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
       // The successor of a killed kid is spawned before that kid is reaped.
-      if (!scene.state.kids.has(kid + 1)) scene.pass(rests.at(-1) ?? 0)
-      scene.says(kid + 1, 'idle 1')
-      scene.turn()
+      if (!scenario.state.kids.has(kid + 1)) scenario.advance(backoffs.at(-1) ?? 0)
+      scenario.receiveLine(kid + 1, 'idle 1')
+      scenario.turn()
     }
-    t.strictSame(rests, expected)
+    t.strictSame(backoffs, expected)
   })
 }
 
@@ -55,7 +58,10 @@ for (const [name, [misbehave, expected]] of Object.entries(faults)) {
  * The first kid was up. Each case has: whether the others come up before they die, how long after
  * the backoff each dies, and the resulting backoffs.
  */
-const rests: Record<string, readonly [isUp: boolean, after: readonly number[], rests: string]> = {
+const backoffCases: Record<
+  string,
+  readonly [isUp: boolean, after: readonly number[], rests: string]
+> = {
   'doubles up to 30 s': [
     false,
     new Array(12).fill(0),
@@ -70,15 +76,15 @@ const rests: Record<string, readonly [isUp: boolean, after: readonly number[], r
   ],
 }
 
-for (const [rule, [isUp, after, expected]] of Object.entries(rests)) {
+for (const [rule, [isUp, after, expected]] of Object.entries(backoffCases)) {
   t.test(`restart backoff: ${rule}`, async (t) => {
-    const scene = Scene.ready({ startKids: 2, maxKids: 2 })
+    const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
     const found = after.map((milliseconds, at) => {
       const kid = at + 2
-      if (isUp && at > 0) scene.says(kid, 'idle 1')
-      scene.pass(milliseconds)
-      const [{ rest } = { rest: 0 }] = ofType(scene.reaped(kid), 'spawnsRest')
-      scene.pass(rest)
+      if (isUp && at > 0) scenario.receiveLine(kid, 'idle 1')
+      scenario.advance(milliseconds)
+      const [{ rest } = { rest: 0 }] = ofType(scenario.reap(kid), 'spawnsRest')
+      scenario.advance(rest)
       return rest
     })
     t.equal(found.join(' '), expected)
@@ -86,32 +92,32 @@ for (const [rule, [isUp, after, expected]] of Object.entries(rests)) {
 }
 
 t.test('restart backoff: is not reset by an older kid that keeps serving', async (t) => {
-  const scene = Scene.ready({ startKids: 2, maxKids: 2 })
-  const rests: number[] = []
+  const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
+  const backoffs: number[] = []
   for (let kid = 2; kid <= 8; kid++) {
-    rests.push(...ofType(scene.reaped(kid), 'spawnsRest').map(({ rest }) => rest))
-    scene.rush()
-    scene.answers(1, 1)
-    scene.finishes(1)
-    scene.pass(rests.at(-1) ?? 0)
-    scene.says(kid + 1, 'idle 1')
+    backoffs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
+    scenario.arriveAndTurn()
+    scenario.answerOrder(1, 1)
+    scenario.finishConnection(1)
+    scenario.advance(backoffs.at(-1) ?? 0)
+    scenario.receiveLine(kid + 1, 'idle 1')
   }
-  t.strictSame(rests, [1_000, 2_000, 4_000])
+  t.strictSame(backoffs, [1_000, 2_000, 4_000])
 })
 
 t.test('restart backoff: is not triggered by kids that are killed for being slow', async (t) => {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1, connectionTimeout: 100 })
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, connectionTimeout: 100 })
   for (let kid = 1; kid <= 20; kid++) {
-    scene.rush()
-    scene.answers(kid, 1)
-    t.match(ofType(scene.pass(100), 'kill'), [{ reason: 'connection timeout' }])
-    t.strictSame(ofType(scene.reaped(kid), 'spawnsRest'), [])
-    scene.says(kid + 1, 'idle 1')
-    scene.turn()
+    scenario.arriveAndTurn()
+    scenario.answerOrder(kid, 1)
+    t.match(ofType(scenario.advance(100), 'kill'), [{ reason: 'connection timeout' }])
+    t.strictSame(ofType(scenario.reap(kid), 'spawnsRest'), [])
+    scenario.receiveLine(kid + 1, 'idle 1')
+    scenario.turn()
   }
 })
 
-testRules({
+testScripts({
   "death: a kid's connections count as lost, and its open order as unanswered": [
     { startKids: 1, maxKids: 1, slots: 8 },
     `

@@ -5,17 +5,17 @@
 
 import t from 'tap'
 import { MAX_REPORTED } from '../../src/protocol/limits.js'
-import { testRules } from './rules.js'
-import { names, Scene } from './scene.js'
+import { effectTypes, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 /** A one-slot kid that has detached its only connection. */
-function detached(changes: ConstructorParameters<typeof Scene>[0] = {}): Scene {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1, ...changes })
-  scene.rush()
-  scene.answers(1, 1)
-  scene.turn()
-  scene.says(1, 'detach 1 1')
-  return scene
+function withDetachedConnection(changes: ConstructorParameters<typeof Scenario>[0] = {}): Scenario {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
+  scenario.arriveAndTurn()
+  scenario.answerOrder(1, 1)
+  scenario.turn()
+  scenario.receiveLine(1, 'detach 1 1')
+  return scenario
 }
 
 for (const [line, detail] of [
@@ -26,39 +26,44 @@ for (const [line, detail] of [
   ['reported 1', 'sent reported without a report request'],
 ] as const) {
   t.test(`detached connections: the line "${line}" is a protocol violation`, async (t) => {
-    const scene = detached()
-    t.match(scene.says(1, line), [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
+    const scenario = withDetachedConnection()
+    t.match(scenario.receiveLine(1, line), [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
   })
 }
 
 t.test('report: a kid that supports `clients` is asked only while it has clients', async (t) => {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1 }, ' clients')
-  t.strictSame(names(scene.feed({ type: 'ask', kid: 1 })), [], 'no report without clients')
-  scene.rush()
-  scene.answers(1, 1)
-  t.strictSame(names(scene.feed({ type: 'ask', kid: 1 })), ['report'])
-  t.strictSame(scene.says(1, 'client 1 10.0.0.2:5'), [
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1 }, ' clients')
+  t.strictSame(
+    effectTypes(scenario.dispatch({ type: 'ask', kid: 1 })),
+    [],
+    'no report without clients',
+  )
+  scenario.arriveAndTurn()
+  scenario.answerOrder(1, 1)
+  t.strictSame(effectTypes(scenario.dispatch({ type: 'ask', kid: 1 })), ['report'])
+  t.strictSame(scenario.receiveLine(1, 'client 1 10.0.0.2:5'), [
     { type: 'client', kid: 1, seq: 1, text: '10.0.0.2:5' },
   ])
-  scene.says(1, 'reported 0')
-  const plain = Scene.ready({ startKids: 1, maxKids: 1 })
-  plain.rush()
-  plain.answers(1, 1)
+  scenario.receiveLine(1, 'reported 0')
+  const plain = Scenario.ready({ startKids: 1, maxKids: 1 })
+  plain.arriveAndTurn()
+  plain.answerOrder(1, 1)
   t.strictSame(
-    names(plain.feed({ type: 'ask', kid: 1 })),
+    effectTypes(plain.dispatch({ type: 'ask', kid: 1 })),
     [],
     'no report from a kid without the capability',
   )
 })
 
 t.test('report: a kid that lists more than MAX_REPORTED connections is killed', async (t) => {
-  const scene = detached()
-  scene.feed({ type: 'ask', kid: 1 })
-  for (let i = 0; i < MAX_REPORTED; i++) t.same(scene.says(1, `detached ${i} x`).length, 1)
-  t.match(scene.says(1, 'detached 0 x'), [{ type: 'kill', reason: 'protocol' }])
+  const scenario = withDetachedConnection()
+  scenario.dispatch({ type: 'ask', kid: 1 })
+  for (let i = 0; i < MAX_REPORTED; i++)
+    t.same(scenario.receiveLine(1, `detached ${i} x`).length, 1)
+  t.match(scenario.receiveLine(1, 'detached 0 x'), [{ type: 'kill', reason: 'protocol' }])
 })
 
-testRules({
+testScripts({
   'detach: frees the slot immediately, but the connection still counts as held': [
     { startKids: 1, maxKids: 1 },
     `
@@ -79,13 +84,13 @@ testRules({
       1 says ended 1: done 1 1; 1 ask; 99 ask (a kid that is gone)`,
   ],
   'detach: a surplus kid is not retired while it has detached connections': [
-    { startKids: 1, maxKids: 4, leastKids: 0, maxSpare: 0, minSpare: 0, idleTimeout: 100 },
+    { startKids: 1, maxKids: 4, minKids: 0, maxSpare: 0, minSpare: 0, idleTimeout: 100 },
     `
       1 serves; 1 says detach 1 1; pass 5000; 1 says ended 1: done 1 1;
       pass 5000: leaving 1 retire, leave 1`,
   ],
   'detach: of two surplus kids, the one without detached connections retires': [
-    { startKids: 3, maxKids: 4, leastKids: 0, minSpare: 1, maxSpare: 2 },
+    { startKids: 3, maxKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
     '3 takes; 3 says detach 1 1; pass 21000: watch, leaving 2 retire, leave 2',
   ],
   'detach: a draining kid stays until its detached connections end or its timeout expires': [

@@ -2,124 +2,126 @@
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { permanentKids } from './invariants.js'
-import { testRules } from './rules.js'
-import { ofType, Scene } from './scene.js'
+import { countPoolMembers } from './invariants.js'
+import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 const never = Number.POSITIVE_INFINITY
 
 function elastic(changes: Partial<CoreSettings> = {}): Partial<CoreSettings> {
-  return { leastKids: 0, minSpare: 1, maxSpare: 4, maxKids: 64, ...changes }
+  return { minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 64, ...changes }
 }
 
-function staying(scene: Scene): number {
-  return permanentKids(scene.state)
+function poolSize(scenario: Scenario): number {
+  return countPoolMembers(scenario.state)
 }
 
 /** Brings all pending kids up, and runs a turn. Returns how many there were. */
-function comeUp(scene: Scene): number {
-  const pending = scene.those('pending')
-  for (const number of pending) scene.says(number, `idle ${scene.state.settings.slots}`)
-  scene.turn()
+function startPendingKids(scenario: Scenario): number {
+  const pending = scenario.kidsInState('pending')
+  for (const number of pending)
+    scenario.receiveLine(number, `idle ${scenario.state.settings.slots}`)
+  scenario.turn()
   return pending.length
 }
 
 /** Reaps all kids that are leaving or killed. */
-function letGo(scene: Scene): void {
-  for (const number of [...scene.those('leaving'), ...scene.those('killed')]) scene.reaped(number)
+function reapExitingKids(scenario: Scenario): void {
+  for (const number of [...scenario.kidsInState('leaving'), ...scenario.kidsInState('killed')])
+    scenario.reap(number)
 }
 
 t.test(
   'minSpare: while spares are missing, the pool grows by 1, 2, 4 ... kids per second',
   async (t) => {
-    const scene = Scene.ready(elastic({ startKids: 1, minSpare: 20, maxSpare: 20 }))
+    const scenario = Scenario.ready(elastic({ startKids: 1, minSpare: 20, maxSpare: 20 }))
     // The first spare was spawned right after the initial kid.
-    const grown = [comeUp(scene)]
+    const grown = [startPendingKids(scenario)]
     for (let second = 0; second < 5; second++) {
-      const before = scene.counters.spawns
-      scene.now = Math.max(scene.now + 1, scene.state.pool.rhythm.ends)
-      while (scene.turn().some(({ type }) => type === 'again'));
-      comeUp(scene)
-      grown.push(scene.counters.spawns - before)
+      const before = scenario.counters.spawns
+      scenario.now = Math.max(scenario.now + 1, scenario.state.pool.spawnRate.endsAt)
+      while (scenario.turn().some(({ type }) => type === 'again'));
+      startPendingKids(scenario)
+      grown.push(scenario.counters.spawns - before)
     }
     t.same(grown, [1, 2, 4, 8, 4, 0])
-    t.equal(scene.census.idle, 20, 'the pool stops growing at minSpare')
+    t.equal(scenario.census.idle, 20, 'the pool stops growing at minSpare')
   },
 )
 
 t.test('minSpare: a spare that is used within an interval is replaced at its end', async (t) => {
-  const scene = Scene.ready(elastic({ startKids: 1 }))
-  scene.pass(2_000)
-  t.equal(scene.census.idle, 1)
+  const scenario = Scenario.ready(elastic({ startKids: 1 }))
+  scenario.advance(2_000)
+  t.equal(scenario.census.idle, 1)
   // This turn begins an interval in which no spare is missing.
-  scene.turn()
-  scene.rush()
-  t.same(ofType(scene.answers(1, 1), 'spawn'), [])
-  t.same(ofType(scene.turn(), 'spawn'), [])
-  t.ok(scene.state.due <= scene.now + 1_000, 'the core schedules a wakeup')
+  scenario.turn()
+  scenario.arriveAndTurn()
+  t.same(ofType(scenario.answerOrder(1, 1), 'spawn'), [])
+  t.same(ofType(scenario.turn(), 'spawn'), [])
+  t.ok(scenario.state.due <= scenario.now + 1_000, 'the core schedules a wakeup')
   t.equal(
-    ofType(scene.pass(1_001), 'spawn').length,
+    ofType(scenario.advance(1_001), 'spawn').length,
     1,
     'a spare is spawned without any other event',
   )
 })
 
 t.test('maxSpare: surplus kids retire one per second, the longest idle first', async (t) => {
-  const scene = Scene.ready(elastic({ startKids: 8, maxSpare: 4 }))
-  t.equal(staying(scene), 8)
-  const left: number[] = []
+  const scenario = Scenario.ready(elastic({ startKids: 8, maxSpare: 4 }))
+  t.equal(poolSize(scenario), 8)
+  const retired: number[] = []
   for (let second = 0; second < 24; second++) {
-    left.push(...ofType(scene.pass(1_000), 'leave').map(({ kid }) => kid))
-    letGo(scene)
+    retired.push(...ofType(scenario.advance(1_000), 'leave').map(({ kid }) => kid))
+    reapExitingKids(scenario)
   }
-  t.same(left, [2, 3, 4, 5], 'the kid with index 0 stays')
-  t.equal(scene.census.idle, 4)
-  t.equal(scene.state.due, never, 'no further wakeup is scheduled')
+  t.same(retired, [2, 3, 4, 5], 'the kid with index 0 stays')
+  t.equal(scenario.census.idle, 4)
+  t.equal(scenario.state.due, never, 'no further wakeup is scheduled')
 })
 
 t.test('maxSpare: kids that become idle are retired without any further event', async (t) => {
-  const scene = Scene.ready(elastic({ startKids: 6, maxSpare: 2 }))
-  scene.rush(6)
-  for (let kid = 1; kid <= 6; kid++) scene.answers(kid, 1)
+  const scenario = Scenario.ready(elastic({ startKids: 6, maxSpare: 2 }))
+  scenario.arriveAndTurn(6)
+  for (let kid = 1; kid <= 6; kid++) scenario.answerOrder(kid, 1)
   for (let i = 0; i < 3; i++) {
-    scene.pass(1_000)
-    comeUp(scene)
+    scenario.advance(1_000)
+    startPendingKids(scenario)
   }
-  scene.pass(1_500)
-  for (let kid = 1; kid <= 6; kid++) scene.finishes(kid)
-  scene.turn()
-  t.ok(scene.state.due <= scene.now + 1_000, 'the core schedules a wakeup')
-  const effects = scene.pass(20_000)
+  scenario.advance(1_500)
+  for (let kid = 1; kid <= 6; kid++) scenario.finishConnection(kid)
+  scenario.turn()
+  t.ok(scenario.state.due <= scenario.now + 1_000, 'the core schedules a wakeup')
+  const effects = scenario.advance(20_000)
   t.ok(ofType(effects, 'leave').length > 0, 'a kid retires without any other event')
 })
 
 t.test('resize: a fixed pool that is enlarged spawns a kid immediately', async (t) => {
-  const scene = Scene.ready({ startKids: 2, maxKids: 2, leastKids: 2 })
-  scene.feed({ type: 'resize', by: 1 })
-  t.equal(ofType(scene.turn(), 'spawn').length, 1)
-  t.equal(scene.state.settings.leastKids, 3)
+  const scenario = Scenario.ready({ startKids: 2, maxKids: 2, minKids: 2 })
+  scenario.dispatch({ type: 'resize', by: 1 })
+  t.equal(ofType(scenario.turn(), 'spawn').length, 1)
+  t.equal(scenario.state.settings.minKids, 3)
 })
 
 t.test('resize: a fixed pool that is shrunk retires a kid within a second', async (t) => {
-  const scene = Scene.ready({ startKids: 3, maxKids: 3, leastKids: 3 })
-  scene.pass(3_000)
-  scene.turn()
-  scene.pass(300)
-  scene.feed({ type: 'resize', by: -1 })
-  scene.turn()
-  t.ok(scene.state.due <= scene.now + 1_000, 'the core schedules a wakeup')
+  const scenario = Scenario.ready({ startKids: 3, maxKids: 3, minKids: 3 })
+  scenario.advance(3_000)
+  scenario.turn()
+  scenario.advance(300)
+  scenario.dispatch({ type: 'resize', by: -1 })
+  scenario.turn()
+  t.ok(scenario.state.due <= scenario.now + 1_000, 'the core schedules a wakeup')
   t.same(
-    ofType(scene.pass(1_001), 'leaving').map(({ reason }) => reason),
+    ofType(scenario.advance(1_001), 'leaving').map(({ reason }) => reason),
     ['retire'],
   )
-  letGo(scene)
-  scene.pass(10_000)
-  t.equal(staying(scene), 2)
+  reapExitingKids(scenario)
+  scenario.advance(10_000)
+  t.equal(poolSize(scenario), 2)
 })
 
-testRules({
+testScripts({
   'minSpare: a starting kid counts as a spare, so a burst does not spawn one kid per connection': [
-    { leastKids: 0, minSpare: 2, maxSpare: 4, maxKids: 64, startKids: 2, slots: 4 },
+    { minKids: 0, minSpare: 2, maxSpare: 4, maxKids: 64, startKids: 2, slots: 4 },
     `
       pass 2000; come 8: unwatch, order 2 x 4, order 1 x 4; 1 accepts 4; 2 accepts 4;
       pass 1001: watch, spawn 3; turn; turn; turn; turn; turn;
@@ -129,13 +131,13 @@ testRules({
       kids: busy, busy, pending, pending (for the fifth there is another)`,
   ],
   'on demand: no kid is spawned until a client connects': [
-    { startKids: 0, leastKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
+    { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
       begin; turn: watch; pass 10000; come 1: unwatch, spawn 1; 1 says idle 1: up 1;
       turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; turn: watch; kids: idle`,
   ],
   'on demand: a kid retires after idleTimeout': [
-    { startKids: 0, leastKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
+    { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
       begin; come 1: spawn 1; turn; 1 says idle 1: up 1; turn: order 1 x 1; 1 accepts 1;
       pass 90000: watch; 1 finishes: done 1 1; turn; pass 59000 (not before);
@@ -143,7 +145,7 @@ testRules({
       come 1: unwatch, spawn 2 (and the next connection starts another)`,
   ],
   'on demand: the server does not give up when its first kid fails to start': [
-    { startKids: 0, leastKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
+    { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
       begin; turn: watch; come 1: unwatch, spawn 1; 1 dies: gone 1; turn: spawn 2;
       2 dies: gone 2; turn: spawn 3; 3 dies: gone 3; turn: spawn 4; 4 dies: gone 4;
@@ -151,19 +153,19 @@ testRules({
       pass 999: overloadBegan (after five there is rest); pass 2: spawn 6`,
   ],
   'poolFull: is reported once, and only together with an overload': [
-    { leastKids: 0, minSpare: 1, maxSpare: 2, maxKids: 2, startKids: 2 },
+    { minKids: 0, minSpare: 1, maxSpare: 2, maxKids: 2, startKids: 2 },
     `
       come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1;
       come 3 (not at once); pass 5000: overloadBegan, poolFull 2; come 1; pass 5000`,
   ],
   'poolFull: is never reported for a fixed pool': [
-    { startKids: 2, maxKids: 2, leastKids: 2 },
+    { startKids: 2, maxKids: 2, minKids: 2 },
     `
       come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1; come 3;
       pass 5000: overloadBegan`,
   ],
   'resize: a pool never shrinks below one kid': [
-    { startKids: 3, maxKids: 3, leastKids: 3 },
+    { startKids: 3, maxKids: 3, minKids: 3 },
     `
       resize -1: resized 2; resize -1: resized 1; resize -1: resized 1; resize -1: resized 1;
       resize -1: resized 1; resize -1: resized 1; resize -1: resized 1; resize -1: resized 1;
@@ -173,7 +175,7 @@ testRules({
       turn: spawn 4 (and it grows again from there)`,
   ],
   'resize: changes the maximum of an elastic pool, which spawns kids only on demand': [
-    { leastKids: 0, minSpare: 1, maxSpare: 4, maxKids: 2, startKids: 2 },
+    { minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 2, startKids: 2 },
     `
       come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1; come 1;
       pass 3000: overloadBegan, poolFull 2; resize 1: resized 3;

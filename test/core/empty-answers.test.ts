@@ -3,75 +3,74 @@
  */
 
 import t from 'tap'
-import { testRules } from './rules.js'
-
-import { names, ofType, orders, Scene } from './scene.js'
+import { effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 t.test('empty answers: a kid that accepts in between is not killed', async (t) => {
-  const scene = Scene.ready({ startKids: 2, maxKids: 2 })
+  const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
   for (let round = 1; round <= 9; round++) {
-    scene.rush()
-    const honest = round % 3 === 0
-    t.equal(scene.does(2), 'ordered')
-    scene.answers(2, honest ? 1 : 0)
-    t.strictSame(ofType(scene.turn(), 'kill'), [])
-    if (!honest) scene.answers(1, 1)
-    scene.finishes(honest ? 2 : 1)
-    scene.turn()
+    scenario.arriveAndTurn()
+    const accepts = round % 3 === 0
+    t.equal(scenario.kidState(2), 'ordered')
+    scenario.answerOrder(2, accepts ? 1 : 0)
+    t.strictSame(ofType(scenario.turn(), 'kill'), [])
+    if (!accepts) scenario.answerOrder(1, 1)
+    scenario.finishConnection(accepts ? 2 : 1)
+    scenario.turn()
   }
-  t.match(scene.counters, { accepted: 9, empty: 6 })
+  t.match(scenario.counters, { accepted: 9, empty: 6 })
 })
 
 t.test(
   'empty answers: a kid whose accepts only fail with ECONNABORTED is not killed',
   async (t) => {
-    const scene = Scene.ready({ startKids: 2, maxKids: 2 })
+    const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
     for (let round = 1; round <= 9; round++) {
-      scene.rush()
-      const asked = scene.kid(1).order === undefined ? 2 : 1
-      scene.fails(asked, 'ECONNABORTED')
-      t.strictSame(ofType(scene.turn(), 'kill'), [])
-      const other = 3 - asked
-      scene.answers(other, 1)
-      scene.finishes(other)
-      scene.turn()
+      scenario.arriveAndTurn()
+      const orderedKid = scenario.kid(1).order === undefined ? 2 : 1
+      scenario.failOrder(orderedKid, 'ECONNABORTED')
+      t.strictSame(ofType(scenario.turn(), 'kill'), [])
+      const other = 3 - orderedKid
+      scenario.answerOrder(other, 1)
+      scenario.finishConnection(other)
+      scenario.turn()
     }
-    t.match(scene.counters, { accepted: 9, empty: 9, kills: {} })
+    t.match(scenario.counters, { accepted: 9, empty: 9, kills: {} })
   },
 )
 
 t.test(
   'empty answers: if all kids answer 0, the listener backs off from 1 to 100 ms, and no kid is killed',
   async (t) => {
-    const scene = Scene.ready({ startKids: 2, maxKids: 2 })
-    scene.rush(2)
-    const rests = []
-    let told = 0
+    const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
+    scenario.arriveAndTurn(2)
+    const delays = []
+    let reports = 0
     for (let step = 1; step <= 9; step++) {
-      for (const kid of [1, 2]) scene.answers(kid, 0)
-      told += ofType(scene.turn(), 'listenerRests').length
-      rests.push(scene.listener().retryAt - scene.now)
-      t.strictSame(orders(scene.turn()), [], 'no busy loop')
-      t.equal(orders(scene.pass(rests.at(-1) ?? 0)).length, 2)
+      for (const kid of [1, 2]) scenario.answerOrder(kid, 0)
+      reports += ofType(scenario.turn(), 'listenerRests').length
+      delays.push(scenario.listener().retryAt - scenario.now)
+      t.strictSame(orders(scenario.turn()), [], 'no busy loop')
+      t.equal(orders(scenario.advance(delays.at(-1) ?? 0)).length, 2)
     }
-    t.strictSame(rests, [1, 2, 4, 8, 16, 32, 64, 100, 100])
-    t.equal(told, 1)
-    scene.answers(1, 1)
-    scene.answers(2, 0)
-    scene.turn()
-    t.strictSame(scene.counters.kills, {}, 'no kill even after another kid accepts again')
+    t.strictSame(delays, [1, 2, 4, 8, 16, 32, 64, 100, 100])
+    t.equal(reports, 1)
+    scenario.answerOrder(1, 1)
+    scenario.answerOrder(2, 0)
+    scenario.turn()
+    t.strictSame(scenario.counters.kills, {}, 'no kill even after another kid accepts again')
   },
 )
 
 t.test(
   'empty answers: do not count against a kid if the backlog has emptied meanwhile',
   async (t) => {
-    const scene = Scene.ready({ startKids: 2 })
-    scene.rush()
-    scene.queues[0] = 0
-    scene.answers(2, 0)
-    t.strictSame(names(scene.turn()), ['watch'])
-    t.equal(scene.kid(2).emptyAnswers[0], 0)
+    const scenario = Scenario.ready({ startKids: 2 })
+    scenario.arriveAndTurn()
+    scenario.backlogs[0] = 0
+    scenario.answerOrder(2, 0)
+    t.strictSame(effectTypes(scenario.turn()), ['watch'])
+    t.equal(scenario.kid(2).emptyAnswers[0], 0)
   },
 )
 
@@ -85,42 +84,42 @@ for (const [code, state] of shortages) {
   t.test(
     `accept error ${code}: pauses the listener for 100 ms, is reported once, and kills no kid`,
     async (t) => {
-      const scene = Scene.ready({ startKids: 2, maxKids: 2 })
-      scene.rush()
-      t.strictSame(scene.fails(2, code), [{ type: 'listenerRests', listener: 0, code }])
-      t.equal(scene.does(2), state)
-      t.strictSame(names(scene.pass(99)), [])
-      t.strictSame(orders(scene.pass(1)), ['1 x 1'])
-      t.strictSame(scene.fails(1, code), [], 'reported only once until a kid accepts')
+      const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
+      scenario.arriveAndTurn()
+      t.strictSame(scenario.failOrder(2, code), [{ type: 'listenerRests', listener: 0, code }])
+      t.equal(scenario.kidState(2), state)
+      t.strictSame(effectTypes(scenario.advance(99)), [])
+      t.strictSame(orders(scenario.advance(1)), ['1 x 1'])
+      t.strictSame(scenario.failOrder(1, code), [], 'reported only once until a kid accepts')
       for (let again = 1; again <= 5; again++) {
-        scene.pass(200)
-        for (const kid of [1, 2]) if (scene.kid(kid).order) scene.fails(kid, code)
+        scenario.advance(200)
+        for (const kid of [1, 2]) if (scenario.kid(kid).order) scenario.failOrder(kid, code)
       }
-      t.strictSame(scene.counters.kills, {})
+      t.strictSame(scenario.counters.kills, {})
     },
   )
 }
 
 for (const code of ['EBADF', 'ENOTSOCK']) {
   t.test(`accept error ${code}: kills the kid, whose fd is no longer a listener`, async (t) => {
-    const scene = Scene.ready()
-    scene.rush()
-    t.match(ofType(scene.fails(2, code), 'kill'), [{ kid: 2, reason: 'bad listener' }])
+    const scenario = Scenario.ready()
+    scenario.arriveAndTurn()
+    t.match(ofType(scenario.failOrder(2, code), 'kill'), [{ kid: 2, reason: 'bad listener' }])
   })
 }
 
 t.test(
   'backoff: a listener whose backlog length is unreadable is paused, then retried',
   async (t) => {
-    const scene = Scene.ready()
-    scene.arrive()
-    t.strictSame(scene.feed({ type: 'turn', depths: [-22] }), [])
-    t.strictSame(scene.feed({ type: 'turn', depths: [1] }), [])
-    t.strictSame(orders(scene.pass(100)), ['2 x 1'])
+    const scenario = Scenario.ready()
+    scenario.arrive()
+    t.strictSame(scenario.dispatch({ type: 'turn', depths: [-22] }), [])
+    t.strictSame(scenario.dispatch({ type: 'turn', depths: [1] }), [])
+    t.strictSame(orders(scenario.advance(100)), ['2 x 1'])
   },
 )
 
-testRules({
+testScripts({
   'empty answers: a kid that answered 0 is skipped until another has accepted': [
     { startKids: 3 },
     `

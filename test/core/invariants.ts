@@ -5,36 +5,36 @@
 import { isDeepStrictEqual } from 'node:util'
 import { takeCensus } from '../../src/core/census.js'
 import type { Effect, Event } from '../../src/core/events.js'
-import { noteSleep } from '../../src/core/kids/clock.js'
-import { stays } from '../../src/core/kids/indexes.js'
+import { compensateForSuspend } from '../../src/core/kids/deadline-clock.js'
+import { isPoolMember } from '../../src/core/kids/indexes.js'
 import { isFull, type Kid } from '../../src/core/kids/kid-record.js'
-import { isGoing, isIdle, type KidState, stateOf } from '../../src/core/kids/kid-states.js'
-import { type State, wantsDepth } from '../../src/core/scoreboard.js'
+import { getKidState, isExiting, isIdle, type KidState } from '../../src/core/kids/kid-states.js'
+import { needsBacklogDepth, type State } from '../../src/core/state.js'
 import { cloneState } from './clone.js'
-import { keepingFaults } from './keeping-faults.js'
-import { isLawful } from './lawful.js'
+import { keepAliveViolations } from './keep-alive-invariants.js'
+import { isAllowedStatus } from './protocol-oracle.js'
 
 const never = Number.POSITIVE_INFINITY
 /** A lazily built message, because an exploration runs a million checks. */
-type Sentence = () => string
+type LazyMessage = () => string
 
 /** The invariants that a state violates. */
-export function stateFaults(state: State): string[] {
-  const faults: string[] = []
-  const expect = (holds: boolean, sentence: Sentence) => {
-    if (!holds) faults.push(sentence())
+export function stateViolations(state: State): string[] {
+  const violations: string[] = []
+  const expect = (holds: boolean, message: LazyMessage) => {
+    if (!holds) violations.push(message())
   }
   const { counters, listeners, settings } = state
   const { orders } = takeCensus(state)
   const indexes = new Set<number>()
   let held = 0
   for (const [number, kid] of state.kids) {
-    if (stays(kid)) indexes.add(kid.index)
+    if (isPoolMember(kid)) indexes.add(kid.index)
     held += kid.held + kid.parked + kid.detached
     expect(kid.number === number, () => `kid ${number} is stored under its own number`)
-    for (const sentence of kidFaults(kid)) faults.push(`kid ${number} ${sentence}`)
+    for (const message of kidViolations(kid)) violations.push(`kid ${number} ${message}`)
   }
-  expect(indexes.size === permanentKids(state), () => 'no two pool members share an index')
+  expect(indexes.size === countPoolMembers(state), () => 'no two pool members share an index')
   const { accepted, done, cut, skipped, lost, lostIdle } = counters
   expect(
     accepted === done + cut + skipped + held + lost,
@@ -47,7 +47,7 @@ export function stateFaults(state: State): string[] {
   )
   const closed = state.phase === 'leaving' || state.phase === 'stopped'
   listeners.forEach((listener, number) => {
-    const out = orders[number]?.out ?? never
+    const out = orders[number]?.inFlight ?? never
     expect(out <= settings.maxOrders, () => `listener ${number} has at most maxOrders open orders`)
     expect(!(listener.watched && out > 0), () => `watched listener ${number} has no open order`)
     expect(
@@ -61,16 +61,16 @@ export function stateFaults(state: State): string[] {
     )
   })
   expect(state.phase !== 'stopped' || state.kids.size === 0, () => 'a stopped server has no kids')
-  return faults
+  return violations
 }
 
 /** The invariants that a kid's record violates. */
-export function kidFaults(kid: Kid): string[] {
-  const faults: string[] = []
-  const expect = (holds: boolean, sentence: Sentence) => {
-    if (!holds) faults.push(sentence())
+export function kidViolations(kid: Kid): string[] {
+  const violations: string[] = []
+  const expect = (holds: boolean, message: LazyMessage) => {
+    if (!holds) violations.push(message())
   }
-  const { holds, order, slots, stage, stretches } = kid
+  const { holds, order, slots, stage, canOvercommit: stretches } = kid
   const sum = holds.reduce((total, hold) => total + hold.count, 0)
   expect(kid.held === sum, () => 'holds the sum of its holds')
   expect(
@@ -85,7 +85,7 @@ export function kidFaults(kid: Kid): string[] {
     () => 'is excused for an order that finds it full',
   )
   expect(
-    kid.taken + (order?.isForQueue === false ? order.count : 0) <= kid.takesAtMost,
+    kid.taken + (order?.isForQueue === false ? order.count : 0) <= kid.connectionLimit,
     () => 'is never ordered more than it may take',
   )
   expect((stage === 'pending') <= (slots === 0), () => 'is pending until it says its slots')
@@ -96,55 +96,55 @@ export function kidFaults(kid: Kid): string[] {
       () => 'has time to answer a standing order from when a slot is free',
     )
   }
-  return faults
+  return violations
 }
 
 /** The number of pool members: kids that are neither exiting nor marked for replacement. */
-export function permanentKids(state: State): number {
-  return [...state.kids.values()].filter(stays).length
+export function countPoolMembers(state: State): number {
+  return [...state.kids.values()].filter(isPoolMember).length
 }
 
 /** The earliest deadline, computed independently of the core. */
-function firstDue(state: State, now: number): number {
+function earliestDeadline(state: State, now: number): number {
   const { settings } = state
-  const dues: number[] = []
+  const deadlines: number[] = []
   for (const kid of state.kids.values()) {
     if (kid.stage === 'killed') continue
-    dues.push(kid.deadline)
+    deadlines.push(kid.deadline)
     if (kid.order !== undefined) {
-      dues.push(kid.order.due)
+      deadlines.push(kid.order.due)
       const { late, isStanding } = kid.order
-      if (!late && !isStanding) dues.push(kid.order.at + settings.lateAfter)
+      if (!late && !isStanding) deadlines.push(kid.order.at + settings.lateAfter)
     }
-    for (const hold of kid.holds) dues.push(hold.due)
+    for (const hold of kid.holds) deadlines.push(hold.due)
   }
-  const ahead = (at: number) => dues.push(at > now ? at : never)
+  const addIfFuture = (at: number) => deadlines.push(at > now ? at : never)
   for (const listener of state.listeners) {
     // No kid accepts while the server is parked.
     if (!listener.open || state.phase === 'parked') continue
-    ahead(listener.restUntil)
-    ahead(listener.retryAt)
+    addIfFuture(listener.backoffUntil)
+    addIfFuture(listener.retryAt)
   }
   if (state.phase === 'running') {
     const { announced, began, hadRoom, lastSeen } = state.overload
-    if (began !== undefined && announced === undefined) ahead(began + 100)
-    if (began === undefined && announced !== undefined && hadRoom) ahead(lastSeen + 1_000)
+    if (began !== undefined && announced === undefined) addIfFuture(began + 100)
+    if (began === undefined && announced !== undefined && hadRoom) addIfFuture(lastSeen + 1_000)
   }
-  if (state.phase === 'draining') dues.push(state.ending.stopBy)
-  return Math.min(never, ...dues)
+  if (state.phase === 'draining') deadlines.push(state.ending.stopBy)
+  return Math.min(never, ...deadlines)
 }
 
 /** The invariants that a step from `before` to `after` violates. */
-export function stepFaults(
+export function stepViolations(
   before: State,
   event: Event,
   now: number,
   effects: readonly Effect[],
   after: State,
 ): string[] {
-  const faults: string[] = []
-  const expect = (holds: boolean, sentence: Sentence) => {
-    if (!holds) faults.push(sentence())
+  const violations: string[] = []
+  const expect = (holds: boolean, message: LazyMessage) => {
+    if (!holds) violations.push(message())
   }
   // Programs fork their workers when they like.
   const spawns = event.type === 'fork' ? 0 : effects.filter(({ type }) => type === 'spawn').length
@@ -155,26 +155,27 @@ export function stepFaults(
     (effect) => effect.type === 'spawn' && after.kids.get(effect.kid)?.isCanary,
   )
   expect(
-    spawns === 0 || isCanarySpawned || permanentKids(after) <= after.settings.maxKids,
+    spawns === 0 || isCanarySpawned || countPoolMembers(after) <= after.settings.maxKids,
     () => 'no spawn beyond maxKids',
   )
   const { reload } = after.generations
   if (spawns > 0 && reload !== undefined) {
     const { kept, staying } = takeCensus(after)
     expect(
-      kept.pending <= reload.most || staying <= after.settings.maxKids,
+      kept.pending <= reload.maxStarting || staying <= after.settings.maxKids,
       () => 'a reload starts no more kids at once than it may',
     )
   }
-  if (after.settings.reloadStep === 'all') faults.push(...switchFaults(effects, after))
-  if (after.settings.reloadStep === 0) faults.push(...placeFaults(before, event, effects, after))
+  if (after.settings.reloadStep === 'all') violations.push(...switchoverViolations(effects, after))
+  if (after.settings.reloadStep === 0)
+    violations.push(...inPlaceViolations(before, event, effects, after))
   if (event.type === 'turn' && before.phase === 'running' && after.phase === 'running') {
-    const grown = permanentKids(after) - permanentKids(before)
+    const grown = countPoolMembers(after) - countPoolMembers(before)
     expect(grown <= spawns, () => 'the pool grows by spawns only')
   }
   if (effects.some(({ type }) => type === 'reloaded')) {
     const old = [...after.kids.values()].filter(
-      (kid) => kid.generation !== after.generations.current && !isGoing(kid),
+      (kid) => kid.generation !== after.generations.current && !isExiting(kid),
     )
     expect(old.length === 0, () => 'a reload that has succeeded leaves no older kid')
     expect(after.phase === 'running', () => 'a reload succeeds only while the server runs')
@@ -194,9 +195,9 @@ export function stepFaults(
     } else if (effect.type === 'order') {
       const { standing } = effect
       expect(event.type === 'turn', () => 'orders go out in a turn')
-      const was = doing(before, effect.kid)
+      const was = stateOfKid(before, effect.kid)
       const kid = after.kids.get(effect.kid)
-      const stretches = kid?.stretches === true && was === 'busy'
+      const stretches = kid?.canOvercommit === true && was === 'busy'
       // A switchover brings ready kids up and orders them in the same turn.
       const isSwitched = (before.kids.get(effect.kid)?.readySlots ?? 0) > 0 && was === 'pending'
       expect(
@@ -209,9 +210,9 @@ export function stepFaults(
       )
       // A standing order is for the next free slots, so it may be for more connections than slots.
       const free = stretches ? 1 : (kid?.slots ?? 0) - (kid?.held ?? 0)
-      const most = standing ? Math.max(8, kid?.slots ?? 0) : free
-      expect(effect.count <= most, () => `kid ${effect.kid} has slots for what it is ordered`)
-      if (standing) faults.push(...standingFaults(after, effect.kid, was))
+      const maxCount = standing ? Math.max(8, kid?.slots ?? 0) : free
+      expect(effect.count <= maxCount, () => `kid ${effect.kid} has slots for what it is ordered`)
+      if (standing) violations.push(...standingOrderViolations(after, effect.kid, was))
       expect(!ordered.has(effect.kid), () => `kid ${effect.kid} got one order`)
       ordered.add(effect.kid)
       expect(
@@ -220,18 +221,19 @@ export function stepFaults(
       )
     }
     if (effect.type === 'kill') {
-      expect(doing(before, effect.kid) !== 'killed', () => `kid ${effect.kid} is killed once`)
-      expect(doing(after, effect.kid) === 'killed', () => `kid ${effect.kid} is killed`)
+      expect(stateOfKid(before, effect.kid) !== 'killed', () => `kid ${effect.kid} is killed once`)
+      expect(stateOfKid(after, effect.kid) === 'killed', () => `kid ${effect.kid} is killed`)
     }
   }
-  if (event.type === 'turn') faults.push(...turnFaults(before, event.depths, now, effects, after))
-  faults.push(...keepingFaults(before, event, now, effects, after))
-  if (event.type === 'status') faults.push(...statusFaults(before, event, effects, after))
-  return faults
+  if (event.type === 'turn')
+    violations.push(...turnViolations(before, event.depths, now, effects, after))
+  violations.push(...keepAliveViolations(before, event, now, effects, after))
+  if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))
+  return violations
 }
 
 /** Checks that two releases never serve at the same time (`reloadStep: 'all'`). */
-function switchFaults(effects: readonly Effect[], after: State): string[] {
+function switchoverViolations(effects: readonly Effect[], after: State): string[] {
   const { reload, current } = after.generations
   const ordered = effects.flatMap((effect) => (effect.type === 'order' ? [effect.kid] : []))
   const generations = ordered.map((kid) => after.kids.get(kid)?.generation ?? current)
@@ -242,42 +244,43 @@ function switchFaults(effects: readonly Effect[], after: State): string[] {
 }
 
 /** Checks that no kid runs at the same time as its successor (`reloadStep: 0`). */
-function placeFaults(
+function inPlaceViolations(
   before: State,
   event: Event,
   effects: readonly Effect[],
   after: State,
 ): string[] {
-  const faults: string[] = []
+  const violations: string[] = []
   const processes = after.kids.size
   const spawns = event.type !== 'fork' && effects.some(({ type }) => type === 'spawn')
   if (spawns && processes > after.settings.maxKids) {
-    faults.push('a kid has its successor beside it')
+    violations.push('a kid has its successor beside it')
   }
   const leaves = effects.filter(({ type }) => type === 'leaving').length
-  const wasLeaving = [...before.kids.values()].some(isGoing)
+  const wasLeaving = [...before.kids.values()].some(isExiting)
   // Other pools may drain surplus kids, which get no successor.
-  const isFixed = after.settings.leastKids >= Math.max(permanentKids(before), permanentKids(after))
+  const isFixed =
+    after.settings.minKids >= Math.max(countPoolMembers(before), countPoolMembers(after))
   if (isFixed && event.type === 'turn' && leaves > (wasLeaving ? 0 : 1)) {
-    faults.push('kids are replaced one at a time')
+    violations.push('kids are replaced one at a time')
   }
-  return faults
+  return violations
 }
 
-function doing({ kids }: State, number: number): KidState | undefined {
+function stateOfKid({ kids }: State, number: number): KidState | undefined {
   const kid = kids.get(number)
-  return kid && stateOf(kid)
+  return kid && getKidState(kid)
 }
 
 /** Checks a standing order that was given in a turn. */
-function standingFaults(
+function standingOrderViolations(
   { phase, settings, kids }: State,
   number: number,
   before: KidState | undefined,
 ): string[] {
-  const faults: string[] = []
-  const expect = (holds: boolean, sentence: Sentence) => {
-    if (!holds) faults.push(sentence())
+  const violations: string[] = []
+  const expect = (holds: boolean, message: LazyMessage) => {
+    if (!holds) violations.push(message())
   }
   const kid = kids.get(number)
   expect(phase === 'running', () => 'a standing order is given while the server runs')
@@ -285,72 +288,78 @@ function standingFaults(
     before === 'idle' || ![...kids.values()].some(isIdle),
     () => 'a busy kid gets a standing order while no kid is idle',
   )
-  expect(kid?.takesStanding === true, () => `kid ${number} takes standing orders`)
+  expect(kid?.supportsStanding === true, () => `kid ${number} takes standing orders`)
   expect(kid?.waiting === 0, () => `no request waits in kid ${number}`)
   const isClassic = settings.maxOrders === 1
   const sheds = settings.overload === 'abrupt' || settings.shedAfter !== never
   expect(settings.standingOrders === 'on', () => 'standing orders are on')
   expect(!isClassic && !sheds, () => 'no standing orders in the classic round, nor with shedding')
-  return faults
+  return violations
 }
 
-function turnFaults(
+function turnViolations(
   before: State,
   depths: readonly number[],
   now: number,
   effects: readonly Effect[],
   after: State,
 ): string[] {
-  const faults: string[] = []
+  const violations: string[] = []
   const { idle, orders } = takeCensus(after)
-  if (after.due > firstDue(after, now)) faults.push('the next turn is too late for what is due')
+  if (after.due > earliestDeadline(after, now))
+    violations.push('the next turn is too late for what is due')
   after.listeners.forEach((listener, number) => {
-    const { out, promised, standing } = orders[number] ?? { out: 0, promised: 0, standing: 0 }
+    const {
+      inFlight: out,
+      promised,
+      standing,
+    } = orders[number] ?? { inFlight: 0, promised: 0, standing: 0 }
     const was = before.listeners[number]
     const depth = depths[number] ?? 0
     const sent = effects.filter(
       (effect) => effect.type === 'order' && effect.listener === number && !effect.standing,
     )
-    const lapsed = [...after.kids.values()].some(
+    const hasLateOrder = [...after.kids.values()].some(
       ({ number: kid, order }) =>
         order?.listener === number && order.late && before.kids.get(kid)?.order?.late === false,
     )
-    const isDue = was?.findings.lapsed === true || lapsed
+    const isDue = was?.findings.hasLateOrder === true || hasLateOrder
     if (sent.length > 0 && !isDue && promised > depth && !after.isNewestFirst) {
-      faults.push(`listener ${number} has promised ${promised} of ${depth}`)
+      violations.push(`listener ${number} has promised ${promised} of ${depth}`)
     }
-    const ahead = effects.some(
+    const hasStandingOrder = effects.some(
       (effect) => effect.type === 'order' && effect.listener === number && effect.standing,
     )
-    if (ahead && promised + standing > depth) {
-      faults.push(`listener ${number} has more standing orders than connections`)
+    if (hasStandingOrder && promised + standing > depth) {
+      violations.push(`listener ${number} has more standing orders than connections`)
     }
     const watched = effects.some((effect) => effect.type === 'watch' && effect.listener === number)
-    if (watched && depth !== 0) faults.push(`listener ${number} is watched and not dry`)
+    if (watched && depth !== 0) violations.push(`listener ${number} is watched and not dry`)
     // No starvation: waiting connections are ordered if a kid is idle and the listener is not
     // backing off.
     const waits = Math.min(depth, listener.toServe) > 0
-    const asked = was !== undefined && wantsDepth(before, number, now) && now >= was.restUntil
-    const rests = listener.retryAt > now && listener.retryAt !== never
+    const wasPolled =
+      was !== undefined && needsBacklogDepth(before, number, now) && now >= was.backoffUntil
+    const isBackingOff = listener.retryAt > now && listener.retryAt !== never
     if (
       waits &&
-      asked &&
+      wasPolled &&
       listener.open &&
       idle > 0 &&
       out === 0 &&
-      !rests &&
+      !isBackingOff &&
       !after.isNewestFirst
     ) {
-      faults.push(`listener ${number} starves while a kid is idle`)
+      violations.push(`listener ${number} starves while a kid is idle`)
     }
   })
-  return faults
+  return violations
 }
 
 /**
  * Checks that an invalid status only kills its kid, and that a killed kid's status changes nothing.
  */
-function statusFaults(
+function statusViolations(
   before: State,
   { kid: number, status }: Extract<Event, { type: 'status' }>,
   effects: readonly Effect[],
@@ -360,13 +369,13 @@ function statusFaults(
   if (kid === undefined) return [`kid ${number} is not in the table`]
   const expected = cloneState(before)
   // Every step advances the clock and may detect a suspension, whatever the status is.
-  noteSleep(expected, after.lastStep)
+  compensateForSuspend(expected, after.lastStep)
   expected.lastStep = after.lastStep
   if (kid.stage === 'killed') {
     const same = effects.length === 0 && isDeepStrictEqual(expected, after)
     return same ? [] : [`killed kid ${number} was listened to`]
   }
-  if (isLawful(kid, status)) return []
+  if (isAllowedStatus(kid, status)) return []
   const dead = expected.kids.get(number)
   if (dead !== undefined) {
     dead.stage = 'killed'

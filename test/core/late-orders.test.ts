@@ -1,8 +1,8 @@
 /** Tests unanswered orders: other kids are ordered, twice as many each time. */
 
-import { testRules } from './rules.js'
+import { testScripts } from './scripts.js'
 
-testRules({
+testScripts({
   'late orders: 1, 2, 4 ... other kids are ordered': [
     { startKids: 9 },
     `

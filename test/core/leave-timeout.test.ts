@@ -1,82 +1,84 @@
 /** Tests `leaveTimeout` for replaced kids, and how a stop or a memory shortage shortens it. */
 
 import t from 'tap'
-import { ofType, Scene } from './scene.js'
+import { ofType, Scenario } from './scenario.js'
 
 /** Two kids, one of which has an endless connection. `leaveTimeout` is ten times `stopTimeout`. */
-function streaming(): Scene {
-  const sizes = { startKids: 2, maxKids: 2, leastKids: 2, reloadStep: 2 }
-  const scene = Scene.ready({ ...sizes, stopTimeout: 30_000, leaveTimeout: 300_000 })
-  scene.rush()
-  scene.answers(scene.those('ordered')[0] ?? 0, 1)
-  return scene
+function withEndlessConnection(): Scenario {
+  const sizes = { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 }
+  const scenario = Scenario.ready({ ...sizes, stopTimeout: 30_000, leaveTimeout: 300_000 })
+  scenario.arriveAndTurn()
+  scenario.answerOrder(scenario.kidsInState('ordered')[0] ?? 0, 1)
+  return scenario
 }
 
 /** Replaces all kids. Returns the draining kids that still have a connection. */
-function reload(scene: Scene): number[] {
-  scene.feed({ type: 'reload', settings: scene.state.settings })
-  while (scene.turn().some(({ type }) => type === 'again'));
-  for (const kid of scene.those('pending')) scene.says(kid, 'idle 1')
-  for (const kid of scene.those('leaving')) if (scene.kid(kid).held === 0) scene.reaped(kid)
-  return scene.those('leaving')
+function reload(scenario: Scenario): number[] {
+  scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+  while (scenario.turn().some(({ type }) => type === 'again'));
+  for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
+  for (const kid of scenario.kidsInState('leaving'))
+    if (scenario.kid(kid).held === 0) scenario.reap(kid)
+  return scenario.kidsInState('leaving')
 }
 
 /** Advances time, and returns each killed kid with the elapsed milliseconds. */
-function killedWithin(scene: Scene, milliseconds: number): number[][] {
-  const begun = scene.now
+function killedWithin(scenario: Scenario, milliseconds: number): number[][] {
+  const startedAt = scenario.now
   const killed: number[][] = []
-  while (scene.now < begun + milliseconds) {
-    const effects = scene.pass(1_000)
-    killed.push(...ofType(effects, 'kill').map(({ kid }) => [kid, scene.now - begun]))
+  while (scenario.now < startedAt + milliseconds) {
+    const effects = scenario.advance(1_000)
+    killed.push(...ofType(effects, 'kill').map(({ kid }) => [kid, scenario.now - startedAt]))
   }
   return killed
 }
 
 t.test('leaveTimeout: a replaced kid is killed only after it expires', async (t) => {
-  const scene = streaming()
-  const [old = 0] = reload(scene)
-  t.same(killedWithin(scene, 299_000), [])
-  t.same(killedWithin(scene, 2_000), [[old, 1_000]])
+  const scenario = withEndlessConnection()
+  const [old = 0] = reload(scenario)
+  t.same(killedWithin(scenario, 299_000), [])
+  t.same(killedWithin(scenario, 2_000), [[old, 1_000]])
 })
 
 t.test('leaveTimeout: a stop shortens it to the full stopTimeout', async (t) => {
-  const scene = streaming()
-  const [old = 0] = reload(scene)
-  scene.pass(60_000)
-  scene.rush()
-  const [serving = 0] = scene.those('ordered')
-  scene.answers(serving, 1)
-  scene.stop()
-  t.same(killedWithin(scene, 29_000), [])
-  const killed = killedWithin(scene, 2_000).map(([kid]) => kid)
+  const scenario = withEndlessConnection()
+  const [old = 0] = reload(scenario)
+  scenario.advance(60_000)
+  scenario.arriveAndTurn()
+  const [serving = 0] = scenario.kidsInState('ordered')
+  scenario.answerOrder(serving, 1)
+  scenario.stop()
+  t.same(killedWithin(scenario, 29_000), [])
+  const killed = killedWithin(scenario, 2_000).map(([kid]) => kid)
   t.same([killed.includes(old), killed.includes(serving)], [true, true])
 })
 
 t.test('leaveTimeout: a stop after a handover shortens it too', async (t) => {
-  const scene = streaming()
-  scene.feed({ type: 'handOver' })
-  t.same(killedWithin(scene, 60_000), [])
-  scene.stop()
-  t.equal(killedWithin(scene, 31_000).length, 2)
+  const scenario = withEndlessConnection()
+  scenario.dispatch({ type: 'handOver' })
+  t.same(killedWithin(scenario, 60_000), [])
+  scenario.stop()
+  t.equal(killedWithin(scenario, 31_000).length, 2)
 })
 
 t.test(
   'leaveTimeout: if memory is short, the oldest draining kid quits first, but not before stopTimeout',
   async (t) => {
-    const scene = streaming()
-    const [first = 0] = reload(scene)
-    scene.rush()
-    scene.answers(scene.those('ordered')[0] ?? 0, 1)
-    scene.pass(10_000)
-    const [, second = 0] = reload(scene)
-    const crowded = () => ofType(scene.feed({ type: 'crowded' }), 'quit').map(({ kid }) => kid)
-    t.same(crowded(), [])
-    scene.pass(20_000)
-    t.same(crowded(), [first])
-    t.same(crowded(), [], 'one at a time')
-    scene.reaped(first)
-    t.same(crowded(), [])
-    scene.pass(10_000)
-    t.same(crowded(), [second])
+    const scenario = withEndlessConnection()
+    const [first = 0] = reload(scenario)
+    scenario.arriveAndTurn()
+    scenario.answerOrder(scenario.kidsInState('ordered')[0] ?? 0, 1)
+    scenario.advance(10_000)
+    const [, second = 0] = reload(scenario)
+    const quitsOnMemoryShortage = () =>
+      ofType(scenario.dispatch({ type: 'crowded' }), 'quit').map(({ kid }) => kid)
+    t.same(quitsOnMemoryShortage(), [])
+    scenario.advance(20_000)
+    t.same(quitsOnMemoryShortage(), [first])
+    t.same(quitsOnMemoryShortage(), [], 'one at a time')
+    scenario.reap(first)
+    t.same(quitsOnMemoryShortage(), [])
+    scenario.advance(10_000)
+    t.same(quitsOnMemoryShortage(), [second])
   },
 )

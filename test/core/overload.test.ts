@@ -2,45 +2,45 @@
 
 import t from 'tap'
 import { timeOverloaded } from '../../src/core/listeners/overload.js'
-import { testRules } from './rules.js'
-import { names, ofType, Scene } from './scene.js'
+import { effectTypes, ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 /** One busy one-slot kid, with `waiting` more connections in the backlog. */
-function full(waiting: number, changes = {}): Scene {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1, ...changes })
-  scene.rush()
-  scene.answers(1, 1)
-  scene.turn()
-  scene.rush(waiting)
-  return scene
+function saturated(waiting: number, changes = {}): Scenario {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
+  scenario.arriveAndTurn()
+  scenario.answerOrder(1, 1)
+  scenario.turn()
+  scenario.arriveAndTurn(waiting)
+  return scenario
 }
 
 t.test('graceful overload: the listener is not watched, and no kid is ordered', async (t) => {
-  const scene = full(50)
-  t.notOk(scene.listener().watched)
-  t.strictSame(names(scene.turn()), [])
-  scene.pass(50)
-  t.equal(scene.state.due, scene.now + 50, 'the only wakeup is for reporting the overload')
+  const scenario = saturated(50)
+  t.notOk(scenario.listener().watched)
+  t.strictSame(effectTypes(scenario.turn()), [])
+  scenario.advance(50)
+  t.equal(scenario.state.due, scenario.now + 50, 'the only wakeup is for reporting the overload')
 })
 
 t.test(
   'pressure: a silent kid gets at most 100 notices, and more after its next status',
   async (t) => {
-    const scene = Scene.ready({ startKids: 2, maxKids: 2, pressure: true })
-    scene.rush(2)
-    scene.answers(1, 1)
-    scene.answers(2, 1)
+    const scenario = Scenario.ready({ startKids: 2, maxKids: 2, pressure: true })
+    scenario.arriveAndTurn(2)
+    scenario.answerOrder(1, 1)
+    scenario.answerOrder(2, 1)
     const pressed = new Map<number, number>()
     const overloads = (times: number) => {
       for (let i = 0; i < times; i++) {
-        const effects = [...scene.rush(), ...scene.pass(10)]
+        const effects = [...scenario.arriveAndTurn(), ...scenario.advance(10)]
         for (const { kid } of ofType(effects, 'pressure')) {
           pressed.set(kid, (pressed.get(kid) ?? 0) + 1)
         }
-        scene.finishes(2)
-        scene.turn()
-        scene.answers(2, 1)
-        scene.turn()
+        scenario.finishConnection(2)
+        scenario.turn()
+        scenario.answerOrder(2, 1)
+        scenario.turn()
       }
     }
     overloads(150)
@@ -51,25 +51,29 @@ t.test(
         [2, 150],
       ],
     )
-    scene.says(1, `label ${scene.kid(1).holds[0]?.seq} at work`)
+    scenario.receiveLine(1, `label ${scenario.kid(1).holds[0]?.seq} at work`)
     overloads(1)
     t.equal(pressed.get(1), 101)
   },
 )
 
 t.test('overload: one that recurs within a second is reported as the same', async (t) => {
-  const scene = full(1)
-  scene.pass(100)
-  scene.finishes(1)
-  scene.turn()
-  scene.answers(1, 1)
-  scene.pass(500)
-  t.strictSame(names(scene.rush()), ['unwatch'])
-  t.strictSame(names(scene.pass(900)), [])
-  t.equal(timeOverloaded(scene.state, scene.now), 1_000, 'the gaps do not count as overload time')
+  const scenario = saturated(1)
+  scenario.advance(100)
+  scenario.finishConnection(1)
+  scenario.turn()
+  scenario.answerOrder(1, 1)
+  scenario.advance(500)
+  t.strictSame(effectTypes(scenario.arriveAndTurn()), ['unwatch'])
+  t.strictSame(effectTypes(scenario.advance(900)), [])
+  t.equal(
+    timeOverloaded(scenario.state, scenario.now),
+    1_000,
+    'the gaps do not count as overload time',
+  )
 })
 
-testRules({
+testScripts({
   'overload: is reported once, after 100 ms': [
     { startKids: 1, maxKids: 1 },
     `

@@ -1,23 +1,23 @@
 /** Tests parked connections: slot accounting, races with orders, timeouts and deaths. */
 
 import t from 'tap'
-import { testRules } from './rules.js'
-import { ofType, Scene } from './scene.js'
+import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 /** One kid with `count` parked connections, each from its own order. */
-function parked(count = 1, changes: ConstructorParameters<typeof Scene>[0] = {}): Scene {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1, ...changes })
-  for (let i = 1; i <= count; i++) park(scene, 1)
-  return scene
+function withParked(count = 1, changes: ConstructorParameters<typeof Scenario>[0] = {}): Scenario {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
+  for (let i = 1; i <= count; i++) park(scenario, 1)
+  return scenario
 }
 
 /** Has a kid accept one more connection and park it. Returns the order number. */
-function park(scene: Scene, kid: number): number {
-  scene.rush()
-  const seq = scene.kid(kid).order?.seq ?? 0
-  scene.answers(kid, 1)
-  scene.says(kid, `park ${seq} 1`)
-  scene.turn()
+function park(scenario: Scenario, kid: number): number {
+  scenario.arriveAndTurn()
+  const seq = scenario.kid(kid).order?.seq ?? 0
+  scenario.answerOrder(kid, 1)
+  scenario.receiveLine(kid, `park ${seq} 1`)
+  scenario.turn()
   return seq
 }
 
@@ -26,10 +26,10 @@ for (const [line, counted] of [
   ['cut 0 1', { done: 0, cut: 1 }],
 ] as const) {
   t.test(`parking: "${line}" ends a parked connection`, async (t) => {
-    const scene = parked(2)
-    t.match(ofType(scene.says(1, line), 'lost'), [])
-    t.match(scene.seen(1), { state: 'idle', held: 0, parked: 1 })
-    t.match(scene.counters, { accepted: 2, ...counted })
+    const scenario = withParked(2)
+    t.match(ofType(scenario.receiveLine(1, line), 'lost'), [])
+    t.match(scenario.kidSnapshot(1), { state: 'idle', held: 0, parked: 1 })
+    t.match(scenario.counters, { accepted: 2, ...counted })
   })
 }
 
@@ -39,40 +39,40 @@ for (const [line, counted] of [
   ['skip 1 1', { done: 0, cut: 0, skipped: 1 }],
 ] as const) {
   t.test(`parking: "${line}" ends a connection in a slot, and frees the slot`, async (t) => {
-    const scene = Scene.ready({ startKids: 1, maxKids: 1 })
-    scene.rush()
-    scene.answers(1, 1)
-    t.equal(scene.does(1), 'busy')
-    scene.says(1, line)
-    t.match(scene.seen(1), { state: 'idle', held: 0, served: counted.done })
-    t.match(scene.counters, { accepted: 1, ...counted })
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arriveAndTurn()
+    scenario.answerOrder(1, 1)
+    t.equal(scenario.kidState(1), 'busy')
+    scenario.receiveLine(1, line)
+    t.match(scenario.kidSnapshot(1), { state: 'idle', held: 0, served: counted.done })
+    t.match(scenario.counters, { accepted: 1, ...counted })
   })
 }
 
 t.test(
   'parking: a kid whose slot was taken by a resume is never killed for empty answers',
   async (t) => {
-    const scene = Scene.ready({ startKids: 2, maxKids: 2 })
-    park(scene, 2)
+    const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
+    park(scenario, 2)
     for (let round = 1; round <= 9; round++) {
-      scene.rush(2)
-      t.match(scene.does(2), 'ordered')
-      scene.says(2, 'resume 1 1')
-      scene.answers(2, 0)
-      scene.answers(1, 1)
-      t.strictSame(ofType(scene.turn(), 'kill'), [])
-      scene.finishes(1)
-      scene.turn()
-      scene.answers(1, 1)
-      scene.finishes(1)
-      scene.says(2, 'park 1 1')
-      scene.turn()
+      scenario.arriveAndTurn(2)
+      t.match(scenario.kidState(2), 'ordered')
+      scenario.receiveLine(2, 'resume 1 1')
+      scenario.answerOrder(2, 0)
+      scenario.answerOrder(1, 1)
+      t.strictSame(ofType(scenario.turn(), 'kill'), [])
+      scenario.finishConnection(1)
+      scenario.turn()
+      scenario.answerOrder(1, 1)
+      scenario.finishConnection(1)
+      scenario.receiveLine(2, 'park 1 1')
+      scenario.turn()
     }
-    t.match(scene.counters, { empty: 9, kills: {} })
+    t.match(scenario.counters, { empty: 9, kills: {} })
   },
 )
 
-testRules({
+testScripts({
   'park: frees the slot immediately, but the connection still counts as held': [
     { startKids: 1, maxKids: 1 },
     `

@@ -3,23 +3,28 @@
 import t from 'tap'
 import {
   type Demand,
-  type KeptKids,
-  needOf,
-  newLull,
-  newRhythm,
-  noteIdle,
+  getPoolNeed,
+  newIdleLowWater,
+  newSpawnRate,
+  type PoolCounts,
   type PoolLimits,
-  type PoolRhythm,
-  wantsFewer,
+  recordIdleKids,
+  type SpawnRate,
+  shouldShrink,
 } from '../../src/core/pool/pool.js'
 
-const calm: KeptKids & Demand = {
-  ...{ pending: 0, idle: 2, staying: 2, idleSince: 0, hasZero: true },
-  ...{ unserved: 0, first: 0 },
+const steady: PoolCounts & Demand = {
+  pending: 0,
+  idle: 2,
+  staying: 2,
+  idleSince: 0,
+  hasIndexZero: true,
+  unserved: 0,
+  initial: 0,
 }
 const never = Number.POSITIVE_INFINITY
 const fixed: PoolLimits = {
-  leastKids: 2,
+  minKids: 2,
   minSpare: 0,
   maxSpare: never,
   maxKids: 4,
@@ -27,7 +32,7 @@ const fixed: PoolLimits = {
   idleTimeout: never,
 }
 const elastic: PoolLimits = {
-  leastKids: 0,
+  minKids: 0,
   minSpare: 2,
   maxSpare: 4,
   maxKids: 64,
@@ -35,7 +40,7 @@ const elastic: PoolLimits = {
   idleTimeout: never,
 }
 const onDemand: PoolLimits = {
-  leastKids: 0,
+  minKids: 0,
   minSpare: 0,
   maxSpare: 4,
   maxKids: 4,
@@ -43,7 +48,7 @@ const onDemand: PoolLimits = {
   idleTimeout: 60_000,
 }
 
-const table: [string, PoolLimits, Partial<KeptKids & Demand>, boolean][] = [
+const table: [string, PoolLimits, Partial<PoolCounts & Demand>, boolean][] = [
   ['no connection waits and the pool is complete', fixed, {}, false],
   ['the pool is one short', fixed, { staying: 1 }, true],
   ['the pool is empty', fixed, { staying: 0 }, true],
@@ -88,27 +93,32 @@ const table: [string, PoolLimits, Partial<KeptKids & Demand>, boolean][] = [
   ],
   ['an on-demand pool has no clients', onDemand, { staying: 0, idle: 0 }, false],
   ['an on-demand pool gets a client', onDemand, { staying: 0, idle: 0, unserved: 1 }, true],
-  ['no kid has index 0', elastic, { idle: 3, staying: 3, hasZero: false }, true],
+  ['no kid has index 0', elastic, { idle: 3, staying: 3, hasIndexZero: false }, true],
   [
     'no kid has index 0, but the pool is at maxKids',
     elastic,
-    { staying: 64, hasZero: false },
+    { staying: 64, hasIndexZero: false },
     false,
   ],
-  ['initial kids of a generation are still to be spawned', elastic, { first: 1, staying: 9 }, true],
+  [
+    'initial kids of a generation are still to be spawned',
+    elastic,
+    { initial: 1, staying: 9 },
+    true,
+  ],
 ]
 
-function wantsKid(limits: PoolLimits, counts: KeptKids & Demand, rhythm: PoolRhythm): boolean {
-  return needOf(limits, counts, counts, rhythm) === 'kid'
+function wantsKid(limits: PoolLimits, counts: PoolCounts & Demand, spawnRate: SpawnRate): boolean {
+  return getPoolNeed(limits, counts, counts, spawnRate) === 'kid'
 }
 
-for (const [when, limits, changes, wanted] of table) {
-  t.test(`pool: ${wanted ? 'grows' : 'does not grow'} when ${when}`, async (t) => {
-    t.equal(wantsKid(limits, { ...calm, ...changes }, newRhythm()), wanted)
+for (const [when, limits, changes, expected] of table) {
+  t.test(`pool: ${expected ? 'grows' : 'does not grow'} when ${when}`, async (t) => {
+    t.equal(wantsKid(limits, { ...steady, ...changes }, newSpawnRate()), expected)
   })
 }
 
-const shrinking: [string, PoolLimits, Partial<KeptKids>, boolean, longestIdle?: number][] = [
+const shrinking: [string, PoolLimits, Partial<PoolCounts>, boolean, longestIdle?: number][] = [
   ['it has exactly maxSpare idle kids', elastic, { idle: 4, staying: 9 }, false],
   ['it has one idle kid more than maxSpare', elastic, { idle: 5, staying: 9 }, true],
   [
@@ -123,22 +133,22 @@ const shrinking: [string, PoolLimits, Partial<KeptKids>, boolean, longestIdle?: 
   ['no on-demand kid has reached idleTimeout', onDemand, { idle: 4 }, false, 59_999],
 ]
 
-for (const [when, limits, changes, wanted, longestIdle = 0] of shrinking) {
-  t.test(`pool: ${wanted ? 'shrinks' : 'does not shrink'} when ${when}`, async (t) => {
-    const idle = changes.idle ?? calm.idle
-    const lull = { ends: 0, fewest: idle, before: idle }
-    t.equal(wantsFewer(limits, { ...calm, ...changes }, lull, longestIdle), wanted)
+for (const [when, limits, changes, expected, longestIdleMs = 0] of shrinking) {
+  t.test(`pool: ${expected ? 'shrinks' : 'does not shrink'} when ${when}`, async (t) => {
+    const idle = changes.idle ?? steady.idle
+    const lowWater = { endsAt: 0, currentMin: idle, previousMin: idle }
+    t.equal(shouldShrink(limits, { ...steady, ...changes }, lowWater, longestIdleMs), expected)
   })
 }
 
 t.test(
   'pool: shrinks by the low-water mark of idle kids over 10 s, not by a momentary count',
   async (t) => {
-    const lull = newLull()
-    const many = { ...calm, idle: 9, staying: 9 }
+    const lowWater = newIdleLowWater()
+    const many = { ...steady, idle: 9, staying: 9 }
     const shrinksAt = (now: number, idle = 9) => {
-      noteIdle(lull, idle, now)
-      return wantsFewer(elastic, many, lull, 0)
+      recordIdleKids(lowWater, idle, now)
+      return shouldShrink(elastic, many, lowWater, 0)
     }
     t.notOk(shrinksAt(0), 'the pool has just started')
     t.notOk(shrinksAt(9_999))

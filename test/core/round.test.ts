@@ -4,23 +4,23 @@
  */
 
 import t from 'tap'
-import { wantsDepth } from '../../src/core/scoreboard.js'
-import { testRules } from './rules.js'
-import { names, ofType, Scene } from './scene.js'
+import { needsBacklogDepth } from '../../src/core/state.js'
+import { effectTypes, ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 t.test(
   'round: the backlog is measured after each answer, and watched only when it is empty',
   async (t) => {
-    const scene = Scene.ready({ startKids: 1, maxKids: 1 })
-    scene.rush(2)
-    t.notOk(scene.listener().watched)
-    scene.answers(1, 1)
-    scene.finishes(1)
-    t.strictSame(names(scene.turn()), ['order'])
-    scene.answers(1, 1)
-    t.ok(wantsDepth(scene.state, 0, scene.now))
-    t.strictSame(names(scene.turn()), ['watch'])
-    t.notOk(wantsDepth(scene.state, 0, scene.now), 'the poller takes over from here')
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arriveAndTurn(2)
+    t.notOk(scenario.listener().watched)
+    scenario.answerOrder(1, 1)
+    scenario.finishConnection(1)
+    t.strictSame(effectTypes(scenario.turn()), ['order'])
+    scenario.answerOrder(1, 1)
+    t.ok(needsBacklogDepth(scenario.state, 0, scenario.now))
+    t.strictSame(effectTypes(scenario.turn()), ['watch'])
+    t.notOk(needsBacklogDepth(scenario.state, 0, scenario.now), 'the poller takes over from here')
   },
 )
 
@@ -29,17 +29,17 @@ t.test('round: an order that could not be written is not counted', async (t) => 
     ['gone', 'leaving', undefined],
     ['full', 'killed', 'reads nothing'],
   ] as const) {
-    const scene = Scene.ready({ startKids: 1 })
-    scene.rush()
-    const effects = scene.feed({ type: 'unsent', kid: 1, why, seq: 1 })
-    t.equal(scene.does(1), state)
+    const scenario = Scenario.ready({ startKids: 1 })
+    scenario.arriveAndTurn()
+    const effects = scenario.dispatch({ type: 'unsent', kid: 1, why, seq: 1 })
+    t.equal(scenario.kidState(1), state)
     t.equal(ofType(effects, 'kill')[0]?.reason, reason)
-    t.match(scene.counters, { orders: 0, unanswered: 0 })
-    t.strictSame(ofType(scene.reaped(1), 'lost'), [])
+    t.match(scenario.counters, { orders: 0, unanswered: 0 })
+    t.strictSame(ofType(scenario.reap(1), 'lost'), [])
   }
 })
 
-testRules({
+testScripts({
   'round: one connection orders exactly one kid': [
     { startKids: 4 },
     'arrive 1: unwatch; turn: order 4 x 1; turn (and a second turn orders nobody else)',

@@ -1,8 +1,8 @@
 /** Tests that several listeners are served fairly and independently. */
 
-import { testRules } from './rules.js'
+import { testScripts } from './scripts.js'
 
-testRules({
+testScripts({
   'several listeners: one kid alternates between two busy listeners': [
     { startKids: 1, maxKids: 1, depthKnown: [true, true] },
     `

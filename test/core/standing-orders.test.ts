@@ -5,43 +5,43 @@
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { testRules } from './rules.js'
-import { names, ofType, orders, Scene } from './scene.js'
+import { effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 /** A connection that holds a slot for this long is not quick. */
-const quick = 5
+const quickMs = 5
 
 /** Kids that are up and support standing orders, each with `taken` connections. */
-function busyKids(changes: Partial<CoreSettings> = {}, taken = 1): Scene {
-  const scene = new Scene({ startKids: 1, maxKids: changes.startKids ?? 1, ...changes })
-  const { startKids, slots } = scene.state.settings
-  for (let kid = 1; kid <= startKids; kid++) scene.turn()
-  for (let kid = 1; kid <= startKids; kid++) scene.says(kid, `idle ${slots} next`)
-  scene.turn()
-  if (taken === 0) return scene
-  scene.rush(startKids * taken)
-  for (let kid = 1; kid <= startKids; kid++) scene.answers(kid, taken)
-  scene.turn()
-  return scene
+function busyKids(changes: Partial<CoreSettings> = {}, taken = 1): Scenario {
+  const scenario = new Scenario({ startKids: 1, maxKids: changes.startKids ?? 1, ...changes })
+  const { startKids, slots } = scenario.state.settings
+  for (let kid = 1; kid <= startKids; kid++) scenario.turn()
+  for (let kid = 1; kid <= startKids; kid++) scenario.receiveLine(kid, `idle ${slots} next`)
+  scenario.turn()
+  if (taken === 0) return scenario
+  scenario.arriveAndTurn(startKids * taken)
+  for (let kid = 1; kid <= startKids; kid++) scenario.answerOrder(kid, taken)
+  scenario.turn()
+  return scenario
 }
 
 /** The standing orders among the effects, formatted as `KID x COUNT`. */
-function standing(effects: ReturnType<Scene['turn']>): string[] {
+function standingOrders(effects: ReturnType<Scenario['turn']>): string[] {
   return orders(effects.filter((effect) => effect.type === 'order' && effect.standing))
 }
 
 t.test(
   'standing orders: an empty answer is not a fault, and the kid is ordered again immediately',
   async (t) => {
-    const scene = busyKids()
+    const scenario = busyKids()
     for (let i = 0; i < 4; i++) {
-      scene.rush()
-      scene.finishes(1)
-      scene.answers(1, 0)
-      t.strictSame(orders(scene.turn()), ['1 x 1'])
-      scene.answers(1, 1)
+      scenario.arriveAndTurn()
+      scenario.finishConnection(1)
+      scenario.answerOrder(1, 0)
+      t.strictSame(orders(scenario.turn()), ['1 x 1'])
+      scenario.answerOrder(1, 1)
     }
-    t.equal(scene.kid(1).emptyAnswers[0], 0)
+    t.equal(scenario.kid(1).emptyAnswers[0], 0)
   },
 )
 
@@ -49,22 +49,22 @@ t.test(
   "standing orders: a kid that finds nothing because of another's is not suspected",
   async (t) => {
     for (const first of [1, 2]) {
-      const scene = busyKids({ startKids: 2 })
-      scene.rush(2)
-      scene.finishes(2)
-      scene.answers(2, 1)
-      scene.finishes(2)
-      t.strictSame(orders(scene.turn()), ['2 x 1'])
+      const scenario = busyKids({ startKids: 2 })
+      scenario.arriveAndTurn(2)
+      scenario.finishConnection(2)
+      scenario.answerOrder(2, 1)
+      scenario.finishConnection(2)
+      t.strictSame(orders(scenario.turn()), ['2 x 1'])
       // The first kid accepts the connection that the second was ordered for.
-      scene.finishes(1)
-      const answers = [() => scene.answers(1, 1), () => scene.answers(2, 0)]
+      scenario.finishConnection(1)
+      const answers = [() => scenario.answerOrder(1, 1), () => scenario.answerOrder(2, 0)]
       for (const answer of first === 1 ? answers : answers.reverse()) answer()
       t.strictSame(
-        orders(scene.rush()),
+        orders(scenario.arriveAndTurn()),
         ['2 x 1'],
         'the kid is ordered immediately for the next client',
       )
-      t.equal(scene.kid(2).emptyAnswers[0], 0)
+      t.equal(scenario.kid(2).emptyAnswers[0], 0)
     }
   },
 )
@@ -72,46 +72,50 @@ t.test(
 t.test(
   'standing orders: a kid with several slots gets its share, within maxConnections',
   async (t) => {
-    const scene = busyKids({ startKids: 2, slots: 3, maxConnections: 5 }, 3)
-    t.strictSame(standing(scene.rush(4)), ['1 x 2', '2 x 2'])
+    const scenario = busyKids({ startKids: 2, slots: 3, maxConnections: 5 }, 3)
+    t.strictSame(standingOrders(scenario.arriveAndTurn(4)), ['1 x 2', '2 x 2'])
     const last = busyKids({ slots: 3, maxConnections: 4 }, 3)
-    t.strictSame(standing(last.rush(9)), ['1 x 1'])
+    t.strictSame(standingOrders(last.arriveAndTurn(9)), ['1 x 1'])
   },
 )
 
 t.test('standing orders: a quick kid gets one for several sequential connections', async (t) => {
-  const scene = busyKids({ startKids: 2 })
+  const scenario = busyKids({ startKids: 2 })
   for (const kid of [1, 2]) {
-    scene.finishes(kid)
-    scene.rush()
-    scene.answers(kid, 1)
+    scenario.finishConnection(kid)
+    scenario.arriveAndTurn()
+    scenario.answerOrder(kid, 1)
   }
-  t.strictSame(standing(scene.rush(13)), ['1 x 3', '2 x 3'], 'half of its share')
+  t.strictSame(standingOrders(scenario.arriveAndTurn(13)), ['1 x 3', '2 x 3'], 'half of its share')
   for (let i = 0; i < 2; i++) {
-    scene.finishes(1)
-    scene.answers(1, 1)
-    t.equal(scene.does(1), 'booked', 'the order stays open')
-    t.strictSame(ofType(scene.pass(60_000), 'kill'), [], 'the order waits for the next free slot')
+    scenario.finishConnection(1)
+    scenario.answerOrder(1, 1)
+    t.equal(scenario.kidState(1), 'booked', 'the order stays open')
+    t.strictSame(
+      ofType(scenario.advance(60_000), 'kill'),
+      [],
+      'the order waits for the next free slot',
+    )
   }
-  scene.finishes(1)
-  scene.answers(1, 1)
-  t.equal(scene.does(1), 'busy')
-  scene.finishes(2)
-  scene.answers(2, 1)
-  scene.answers(2, 0)
-  t.equal(scene.does(2), 'busy', 'an empty answer ends the order')
-  t.match(scene.census.orders, [{ standing: 0, promised: 0, out: 0 }])
+  scenario.finishConnection(1)
+  scenario.answerOrder(1, 1)
+  t.equal(scenario.kidState(1), 'busy')
+  scenario.finishConnection(2)
+  scenario.answerOrder(2, 1)
+  scenario.answerOrder(2, 0)
+  t.equal(scenario.kidState(2), 'busy', 'an empty answer ends the order')
+  t.match(scenario.census.orders, [{ standing: 0, promised: 0, inFlight: 0 }])
 })
 
 t.test('standing orders: alternate between listeners', async (t) => {
-  const scene = busyKids({ depthKnown: [true, true] })
+  const scenario = busyKids({ depthKnown: [true, true] })
   const listeners: number[] = []
-  scene.arrive(9, 0)
-  scene.arrive(9, 1)
+  scenario.arrive(9, 0)
+  scenario.arrive(9, 1)
   for (let i = 0; i < 6; i++) {
-    listeners.push(...ofType(scene.pass(quick), 'order').map(({ listener }) => listener))
-    scene.finishes(1)
-    scene.answers(1, 1)
+    listeners.push(...ofType(scenario.advance(quickMs), 'order').map(({ listener }) => listener))
+    scenario.finishConnection(1)
+    scenario.answerOrder(1, 1)
   }
   t.strictSame(listeners.sort(), [0, 0, 0, 1, 1, 1])
   const both = busyKids({ startKids: 2, depthKnown: [true, true] })
@@ -121,38 +125,38 @@ t.test('standing orders: alternate between listeners', async (t) => {
   t.strictSame(ahead.sort(), [0, 1], 'also if several kids are ordered at once')
 })
 
-const without: Record<string, Partial<CoreSettings>> = {
+const disablingSettings: Record<string, Partial<CoreSettings>> = {
   'with standingOrders off': { standingOrders: 'off' },
   'in the classic round': { maxOrders: 1, lateAfter: Number.POSITIVE_INFINITY },
   'with shedAfter': { shedAfter: 1_000 },
   'with abrupt overload': { overload: 'abrupt' },
 }
 
-for (const [when, changes] of Object.entries(without)) {
+for (const [when, changes] of Object.entries(disablingSettings)) {
   t.test(`standing orders: none are given ${when}`, async (t) => {
-    t.strictSame(standing(busyKids(changes).rush(3)), [])
+    t.strictSame(standingOrders(busyKids(changes).arriveAndTurn(3)), [])
   })
 }
 
 t.test('standing orders: neither hide an overload nor keep the pool from growing', async (t) => {
-  const scene = busyKids()
-  scene.rush(3)
-  t.equal(ofType(scene.pass(200), 'overloadBegan').length, 1)
+  const scenario = busyKids()
+  scenario.arriveAndTurn(3)
+  t.equal(ofType(scenario.advance(200), 'overloadBegan').length, 1)
   const growing = busyKids({ maxKids: 2 })
-  t.strictSame(names(growing.rush(1)), ['unwatch', 'order', 'spawn'])
+  t.strictSame(effectTypes(growing.arriveAndTurn(1)), ['unwatch', 'order', 'spawn'])
 })
 
 t.test('standing orders: all orders together cover no more connections than wait', async (t) => {
-  const scene = busyKids({ startKids: 3, slots: 4 }, 3)
-  for (let i = 0; i < 3; i++) scene.finishes(1)
-  for (const number of [2, 3]) scene.kid(number).isQuick = true
-  const given = ofType(scene.rush(6), 'order')
+  const scenario = busyKids({ startKids: 3, slots: 4 }, 3)
+  for (let i = 0; i < 3; i++) scenario.finishConnection(1)
+  for (const number of [2, 3]) scenario.kid(number).isQuick = true
+  const given = ofType(scenario.arriveAndTurn(6), 'order')
   const sum = given.reduce((total, { count }) => total + count, 0)
   t.equal(given.length, 3)
   t.equal(sum, 6, JSON.stringify(given.map(({ kid, count }) => [kid, count])))
 })
 
-testRules({
+testScripts({
   'standing orders: a busy kid gets exactly one when connections wait': [
     { startKids: 1, maxKids: 1 },
     `

@@ -2,54 +2,55 @@
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { testRules } from './rules.js'
-import { ofType, Scene } from './scene.js'
+import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
-function begin(kids: number, changes: Partial<CoreSettings> = {}): Scene {
-  const sizes = { startKids: kids, maxKids: kids, leastKids: kids }
-  const scene = new Scene({ ...sizes, startsAlone: true, ...changes })
-  turns(scene)
-  return scene
+function startPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
+  const sizes = { startKids: kids, maxKids: kids, minKids: kids }
+  const scenario = new Scenario({ ...sizes, startsAlone: true, ...changes })
+  runTurns(scenario)
+  return scenario
 }
 
-function turns(scene: Scene): void {
-  while (scene.turn().some(({ type }) => type === 'again'));
+function runTurns(scenario: Scenario): void {
+  while (scenario.turn().some(({ type }) => type === 'again'));
 }
 
 /** Brings all pending kids up. */
-function come(scene: Scene): void {
-  for (const kid of scene.those('pending')) scene.says(kid, 'idle 1')
-  turns(scene)
+function startPendingKids(scenario: Scenario): void {
+  for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
+  runTurns(scenario)
 }
 
 t.test('startsAlone: the first kid of a reload starts alone, whatever reloadStep is', async (t) => {
-  const scene = begin(4, { reloadStep: 4 })
-  come(scene)
-  come(scene)
+  const scenario = startPool(4, { reloadStep: 4 })
+  startPendingKids(scenario)
+  startPendingKids(scenario)
   for (const first of [5, 9]) {
-    scene.feed({ type: 'reload', settings: scene.state.settings })
-    turns(scene)
-    t.same(scene.those('pending'), [first])
-    scene.rush(8)
-    t.same(scene.those('pending'), [first], 'also if connections wait')
-    while (scene.queues[0] !== 0) {
-      for (const kid of scene.those('ordered')) scene.answers(kid, scene.kid(kid).order?.count ?? 0)
-      for (const kid of scene.those('busy')) scene.finishes(kid)
-      turns(scene)
+    scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+    runTurns(scenario)
+    t.same(scenario.kidsInState('pending'), [first])
+    scenario.arriveAndTurn(8)
+    t.same(scenario.kidsInState('pending'), [first], 'also if connections wait')
+    while (scenario.backlogs[0] !== 0) {
+      for (const kid of scenario.kidsInState('ordered'))
+        scenario.answerOrder(kid, scenario.kid(kid).order?.count ?? 0)
+      for (const kid of scenario.kidsInState('busy')) scenario.finishConnection(kid)
+      runTurns(scenario)
     }
-    come(scene)
-    come(scene)
-    t.equal(ofType(scene.turn(), 'spawn').length, 0)
-    for (const kid of scene.those('leaving')) {
-      while (scene.kid(kid).held > 0) scene.finishes(kid)
-      scene.reaped(kid)
+    startPendingKids(scenario)
+    startPendingKids(scenario)
+    t.equal(ofType(scenario.turn(), 'spawn').length, 0)
+    for (const kid of scenario.kidsInState('leaving')) {
+      while (scenario.kid(kid).held > 0) scenario.finishConnection(kid)
+      scenario.reap(kid)
     }
   }
 })
 
-testRules({
+testScripts({
   'startsAlone: at startup, the other kids wait for the first': [
-    { startKids: 4, maxKids: 4, leastKids: 4, startsAlone: true },
+    { startKids: 4, maxKids: 4, minKids: 4, startsAlone: true },
     `
       begin; turn: watch, spawn 1; kids: pending; pass 5000;
       kids: pending (however long it takes); 1 says idle 1: up 1; turn: spawn 2;
@@ -57,21 +58,21 @@ testRules({
       kids: idle, pending, pending, pending (and then start together)`,
   ],
   'startsAlone: each retry starts alone too, and the server gives up after three': [
-    { startKids: 64, maxKids: 64, leastKids: 64, startsAlone: true },
+    { startKids: 64, maxKids: 64, minKids: 64, startsAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; kids: pending;
       2 dies: gone 2; turn: spawn 3; kids: pending; 3 dies: gone 3;
       turn: unwatch, closeListener, stopped`,
   ],
   'startsAlone: the whole pool starts once a retry comes up': [
-    { startKids: 4, maxKids: 4, leastKids: 4, startsAlone: true },
+    { startKids: 4, maxKids: 4, minKids: 4, startsAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
       turn: spawn 3; turn: spawn 4; turn: spawn 5; 3 says idle 1: up 3; 4 says idle 1: up 4;
       5 says idle 1: up 5; turn; kids: idle, idle, idle, idle`,
   ],
   'startsAlone: after a failed reload, dead kids are replaced concurrently': [
-    { startKids: 4, maxKids: 4, leastKids: 4, startsAlone: true },
+    { startKids: 4, maxKids: 4, minKids: 4, startsAlone: true },
     `
       begin; turn: watch, spawn 1; 1 says idle 1: up 1; turn: spawn 2; turn: spawn 3;
       turn: spawn 4; 2 says idle 1: up 2; 3 says idle 1: up 3; 4 says idle 1: up 4; turn;
@@ -79,7 +80,7 @@ testRules({
       turn: spawn 6; turn: spawn 7; kids: idle, idle, pending, pending`,
   ],
   'startsAlone: an on-demand pool starts only one kid until that is up': [
-    { startKids: 0, maxKids: 4, leastKids: 0, startsAlone: true },
+    { startKids: 0, maxKids: 4, minKids: 0, startsAlone: true },
     `
       begin; turn: watch; come 3: unwatch, spawn 1; turn; kids: pending; 1 says idle 1: up 1;
       turn: order 1 x 1; 1 accepts 1; turn: spawn 2; turn: spawn 3;

@@ -1,59 +1,59 @@
 /** Tests every status line in every kid state: which are allowed, and which kill the kid. */
 
 import t from 'tap'
-import { names, ofType, Scene } from './scene.js'
+import { effectTypes, ofType, Scenario } from './scenario.js'
 
 /**
  * A scenario for each state of kid 1. Where possible, it holds connections of order 1 and has order
  * 2 open.
  */
-const stages: Record<string, () => Scene> = {
+const setups: Record<string, () => Scenario> = {
   pending: () => {
-    const scene = new Scene()
-    scene.turn()
-    return scene
+    const scenario = new Scenario()
+    scenario.turn()
+    return scenario
   },
-  idle: () => holding(),
-  ordered: () => ordered(),
+  idle: () => withTwoConnections(),
+  ordered: () => withOpenOrder(),
   late: () => {
-    const scene = ordered()
-    scene.pass(5)
-    return scene
+    const scenario = withOpenOrder()
+    scenario.advance(5)
+    return scenario
   },
   busy: () => {
-    const scene = holding()
-    scene.rush()
-    scene.answers(1, 1)
-    return scene
+    const scenario = withTwoConnections()
+    scenario.arriveAndTurn()
+    scenario.answerOrder(1, 1)
+    return scenario
   },
   leaving: () => {
-    const scene = ordered()
-    scene.stop()
-    scene.state.ending.stopBy = scene.now
-    scene.turn()
-    return scene
+    const scenario = withOpenOrder()
+    scenario.stop()
+    scenario.state.ending.stopBy = scenario.now
+    scenario.turn()
+    return scenario
   },
   killed: () => {
-    const scene = ordered()
-    scene.says(1, 'nonsense')
-    return scene
+    const scenario = withOpenOrder()
+    scenario.receiveLine(1, 'nonsense')
+    return scenario
   },
 }
 
 /** One kid with three slots that holds two connections of order 1. */
-function holding(): Scene {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1, slots: 3 })
-  scene.rush(2)
-  scene.answers(1, 2)
-  scene.turn()
-  return scene
+function withTwoConnections(): Scenario {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, slots: 3 })
+  scenario.arriveAndTurn(2)
+  scenario.answerOrder(1, 2)
+  scenario.turn()
+  return scenario
 }
 
 /** The same, with order 2 open for one more connection. */
-function ordered(): Scene {
-  const scene = holding()
-  scene.rush()
-  return scene
+function withOpenOrder(): Scenario {
+  const scenario = withTwoConnections()
+  scenario.arriveAndTurn()
+  return scenario
 }
 
 /*
@@ -121,17 +121,22 @@ for (const row of rows) {
   const cells = row.slice(22).trim().split(/\s+/)
   t.test(`status "${line}": has the expected result in every kid state`, async (t) => {
     for (const [column, state] of columns.entries()) {
-      const then = cells[column]
-      const scene = stages[state]?.()
-      if (scene === undefined || then === undefined) throw new Error(`no ${state} for ${line}`)
-      t.equal(scene.does(1), state, 'the scenario starts in the right state')
-      const effects = scene.says(1, line)
-      t.equal(scene.does(1), then === '!' ? 'killed' : then, `of a kid that is ${state}`)
-      const reason = line.endsWith('EBADF') && scene.kid(1).order === undefined
-      if (then === '!' && !reason) t.equal(ofType(effects, 'kill')[0]?.reason, 'protocol')
+      const expected = cells[column]
+      const scenario = setups[state]?.()
+      if (scenario === undefined || expected === undefined)
+        throw new Error(`no ${state} for ${line}`)
+      t.equal(scenario.kidState(1), state, 'the scenario starts in the right state')
+      const effects = scenario.receiveLine(1, line)
+      t.equal(
+        scenario.kidState(1),
+        expected === '!' ? 'killed' : expected,
+        `of a kid that is ${state}`,
+      )
+      const reason = line.endsWith('EBADF') && scenario.kid(1).order === undefined
+      if (expected === '!' && !reason) t.equal(ofType(effects, 'kill')[0]?.reason, 'protocol')
     }
-    const scene = stages.killed?.()
-    t.strictSame(scene?.says(1, line), [], 'the lines of a killed kid are ignored')
+    const scenario = setups.killed?.()
+    t.strictSame(scenario?.receiveLine(1, line), [], 'the lines of a killed kid are ignored')
   })
 }
 
@@ -148,61 +153,67 @@ const details: [string, string, string][] = [
 ]
 for (const [state, line, detail] of details) {
   t.test(`status "${line}" from a kid that is ${state}: is logged as: ${detail}`, async (t) => {
-    const effects = stages[state]?.().says(1, line) ?? []
+    const effects = setups[state]?.().receiveLine(1, line) ?? []
     t.strictSame(effects, [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
   })
 }
 
 // As a double, the third number is indistinguishable from the second.
 for (const seq of ['9007199254740991', '9007199254740992', '9007199254740993', '2e0', '0x2']) {
-  for (const [state, stage] of Object.entries(stages)) {
+  for (const [state, setup] of Object.entries(setups)) {
     if (state === 'killed') continue
     t.test(`status: an answer to order ${seq} kills a kid that is ${state}`, async (t) => {
-      const scene = stage()
-      t.match(scene.says(1, `accepted ${seq} 0`), [{ type: 'kill', reason: 'protocol' }])
-      t.match(scene.counters, { kills: { protocol: 1 } })
+      const scenario = setup()
+      t.match(scenario.receiveLine(1, `accepted ${seq} 0`), [{ type: 'kill', reason: 'protocol' }])
+      t.match(scenario.counters, { kills: { protocol: 1 } })
     })
   }
 }
 
 t.test('status leaving: is allowed only once', async (t) => {
-  const scene = holding()
-  t.strictSame(scene.says(1, 'leaving tired'), [{ type: 'leaving', kid: 1, reason: 'tired' }])
-  t.match(scene.says(1, 'leaving tired'), [{ type: 'kill', detail: 'sent leaving twice' }])
+  const scenario = withTwoConnections()
+  t.strictSame(scenario.receiveLine(1, 'leaving tired'), [
+    { type: 'leaving', kid: 1, reason: 'tired' },
+  ])
+  t.match(scenario.receiveLine(1, 'leaving tired'), [
+    { type: 'kill', detail: 'sent leaving twice' },
+  ])
 })
 
 t.test('status leaving: is allowed after the kid was sent `leave`', async (t) => {
-  const scene = stages.leaving?.()
-  t.strictSame(names(scene?.says(1, 'leaving tired') ?? []), ['leaving'])
+  const scenario = setups.leaving?.()
+  t.strictSame(effectTypes(scenario?.receiveLine(1, 'leaving tired') ?? []), ['leaving'])
 })
 
 t.test(
   'status idle: a kid that was sent `leave` while pending may come up, and keeps draining',
   async (t) => {
-    const scene = new Scene()
-    scene.turn()
-    scene.stop()
-    scene.turn()
-    t.equal(scene.does(1), 'leaving')
-    t.strictSame(names(scene.says(1, 'idle 3')), ['up'])
-    t.equal(scene.does(1), 'leaving')
+    const scenario = new Scenario()
+    scenario.turn()
+    scenario.stop()
+    scenario.turn()
+    t.equal(scenario.kidState(1), 'leaving')
+    t.strictSame(effectTypes(scenario.receiveLine(1, 'idle 3')), ['up'])
+    t.equal(scenario.kidState(1), 'leaving')
   },
 )
 
 t.test(
   'status label: is stored with its connections, and reported when they are lost',
   async (t) => {
-    const scene = holding()
-    scene.says(1, 'label 1 GET /slow')
-    t.match(scene.reaped(1), [{ type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' }, {}])
+    const scenario = withTwoConnections()
+    scenario.receiveLine(1, 'label 1 GET /slow')
+    t.match(scenario.reap(1), [{ type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' }, {}])
   },
 )
 
 t.test('status shutdown: is reported, but does not stop the core', async (t) => {
-  const scene = holding()
-  t.strictSame(scene.says(1, 'shutdown graceful'), [
+  const scenario = withTwoConnections()
+  t.strictSame(scenario.receiveLine(1, 'shutdown graceful'), [
     { type: 'shutdownAsked', kid: 1, graceful: true },
   ])
-  t.strictSame(scene.says(1, 'shutdown now'), [{ type: 'shutdownAsked', kid: 1, graceful: false }])
-  t.equal(scene.state.phase, 'running')
+  t.strictSame(scenario.receiveLine(1, 'shutdown now'), [
+    { type: 'shutdownAsked', kid: 1, graceful: false },
+  ])
+  t.equal(scenario.state.phase, 'running')
 })

@@ -1,35 +1,35 @@
 /** Tests graceful and quick stops in various states of the server. */
 
 import t from 'tap'
-import { testRules } from './rules.js'
-import { names, Scene } from './scene.js'
+import { effectTypes, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 const never = Number.POSITIVE_INFINITY
 
 t.test('graceful stop: a second one changes nothing', async (t) => {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1 })
-  scene.rush(2)
-  scene.stop()
-  const { stopBy } = scene.state.ending
-  scene.now += 10
-  scene.arrive(5)
-  t.strictSame(scene.stop(), [])
-  t.equal(scene.state.ending.stopBy, stopBy)
-  t.equal(scene.listener().toServe, 3)
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+  scenario.arriveAndTurn(2)
+  scenario.stop()
+  const { stopBy } = scenario.state.ending
+  scenario.now += 10
+  scenario.arrive(5)
+  t.strictSame(scenario.stop(), [])
+  t.equal(scenario.state.ending.stopBy, stopBy)
+  t.equal(scenario.listener().toServe, 3)
 })
 
 t.test('graceful stop: a pending kid without clients has 1 s to exit', async (t) => {
-  const scene = Scene.ready({ startKids: 1, maxKids: 2 })
-  scene.rush()
-  scene.answers(1, 1)
-  scene.rush()
-  t.strictSame(scene.states(), ['busy', 'pending'])
-  scene.queues[0] = 0
-  scene.stop()
-  t.strictSame(names(scene.turn()), ['leave', 'leave', 'closeListener'])
-  t.strictSame(names(scene.pass(999)), [])
-  t.match(scene.pass(1), [{ type: 'kill', kid: 2, reason: 'stop timeout' }])
-  t.strictSame(names(scene.pass(10_000)), [], 'the busy kid keeps its client')
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 2 })
+  scenario.arriveAndTurn()
+  scenario.answerOrder(1, 1)
+  scenario.arriveAndTurn()
+  t.strictSame(scenario.states(), ['busy', 'pending'])
+  scenario.backlogs[0] = 0
+  scenario.stop()
+  t.strictSame(effectTypes(scenario.turn()), ['leave', 'leave', 'closeListener'])
+  t.strictSame(effectTypes(scenario.advance(999)), [])
+  t.match(scenario.advance(1), [{ type: 'kill', kid: 2, reason: 'stop timeout' }])
+  t.strictSame(effectTypes(scenario.advance(10_000)), [], 'the busy kid keeps its client')
 })
 
 t.test('stop: the kill message gives the time since the stop began', async (t) => {
@@ -37,45 +37,45 @@ t.test('stop: the kill message gives the time since the stop began', async (t) =
     [true, 3_000],
     [false, 1_000],
   ] as const) {
-    const scene = Scene.ready({ startKids: 1, maxKids: 1, stopTimeout: 3_000 })
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1, stopTimeout: 3_000 })
     // In a graceful stop the kid gets `leave` only at the end, because a client waits for its slot.
-    scene.rush(2)
-    scene.answers(1, 1)
-    scene.stop(graceful)
-    const kill = [...scene.pass(time), ...scene.turn()].find(({ type }) => type === 'kill')
+    scenario.arriveAndTurn(2)
+    scenario.answerOrder(1, 1)
+    scenario.stop(graceful)
+    const kill = [...scenario.advance(time), ...scenario.turn()].find(({ type }) => type === 'kill')
     t.match(kill, { detail: `did not exit within ${(time / 1_000).toFixed(1)} s` })
   }
 })
 
 t.test('graceful stop: a kid that is drained with an open order can still accept', async (t) => {
-  const scene = Scene.ready({ startKids: 1, maxKids: 1 })
-  scene.rush()
-  scene.pass(5)
-  scene.queues[0] = 0
-  scene.stop()
-  t.strictSame(names(scene.turn()), ['leave', 'closeListener'])
-  scene.queues[0] = 1
-  scene.answers(1, 1)
-  t.equal(scene.does(1), 'leaving')
-  scene.finishes(1)
-  t.strictSame(names(scene.reaped(1)), ['gone', 'stopped'])
-  t.match(scene.counters, { accepted: 1, done: 1, lost: 0 })
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+  scenario.arriveAndTurn()
+  scenario.advance(5)
+  scenario.backlogs[0] = 0
+  scenario.stop()
+  t.strictSame(effectTypes(scenario.turn()), ['leave', 'closeListener'])
+  scenario.backlogs[0] = 1
+  scenario.answerOrder(1, 1)
+  t.equal(scenario.kidState(1), 'leaving')
+  scenario.finishConnection(1)
+  t.strictSame(effectTypes(scenario.reap(1)), ['gone', 'stopped'])
+  t.match(scenario.counters, { accepted: 1, done: 1, lost: 0 })
 })
 
 t.test(
   'graceful stop: EBADF after the parent closed the listener does not kill the kid',
   async (t) => {
-    const scene = Scene.ready({ startKids: 1, maxKids: 1 })
-    scene.rush()
-    scene.pass(5)
-    scene.queues[0] = 0
-    scene.stop()
-    scene.turn()
-    t.strictSame(names(scene.fails(1, 'EBADF')), [])
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arriveAndTurn()
+    scenario.advance(5)
+    scenario.backlogs[0] = 0
+    scenario.stop()
+    scenario.turn()
+    t.strictSame(effectTypes(scenario.failOrder(1, 'EBADF')), [])
   },
 )
 
-testRules({
+testScripts({
   'graceful stop: an idle server drains all kids in the next turn': [
     {},
     `

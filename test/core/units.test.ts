@@ -5,19 +5,25 @@ import type { Effect } from '../../src/core/events.js'
 import { primaryOf } from '../../src/core/kids/primary.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import type { StartRules } from '../../src/core/units/unit-record.js'
-import { ofType, Scene } from './scene.js'
+import { ofType, Scenario } from './scenario.js'
 
 const never = Number.POSITIVE_INFINITY
 const kidsOf = (effects: Effect[], type: 'up' | 'leave' | 'spawn' | 'kill' | 'order') =>
   ofType(effects, type).map(({ kid }) => kid)
 
 /** A server with two listeners, and a pool of three for a program that does not fork. */
-class UnitScene extends Scene {
+class UnitScene extends Scenario {
   rules: StartRules = { hasClients: true, awaitsReady: false, isTrial: false }
 
   constructor(changes: Partial<CoreSettings> = {}) {
-    const pool = { startKids: 3, maxKids: 3, leastKids: 3, depthKnown: [true, true] }
-    super({ ...pool, startsAlone: true, asksFirst: true, readyTimeout: never, ...changes })
+    const pool = { startKids: 3, maxKids: 3, minKids: 3, depthKnown: [true, true] }
+    super({
+      ...pool,
+      startsAlone: true,
+      drainsOnReadyTimeout: true,
+      readyTimeout: never,
+      ...changes,
+    })
     this.turn()
   }
 
@@ -25,7 +31,7 @@ class UnitScene extends Scene {
   static running(changes?: Partial<CoreSettings>): UnitScene {
     const scene = new UnitScene(changes)
     for (const worker of scene.fork(1, 2)) scene.listen(worker)
-    scene.pass(200)
+    scene.advance(200)
     return scene
   }
 
@@ -34,31 +40,31 @@ class UnitScene extends Scene {
     const { rules } = this
     const isFirst = this.kid(kid).unit === undefined
     const workers = Array.from({ length: count }, (_, index) =>
-      kidsOf(this.feed({ type: 'fork', kid, index, listeners: [], rules }), 'spawn'),
+      kidsOf(this.dispatch({ type: 'fork', kid, index, listeners: [], rules }), 'spawn'),
     )
     if (isFirst && this.kid(kid).slots === 0) this.load(kid)
     return workers.flat()
   }
 
   load(kid: number): Effect[] {
-    return this.says(kid, 'idle 10 pings')
+    return this.receiveLine(kid, 'idle 10 pings')
   }
 
   listen(kid: number, listener = 0): Effect[] {
-    this.feed({ type: 'listens', kid, listener, on: true })
+    this.dispatch({ type: 'listens', kid, listener, on: true })
     return [...(this.kid(kid).readySlots > 0 ? [] : this.load(kid)), ...this.turn()]
   }
 
   exit(kid: number, isCrash = true): Effect[] {
     return [
-      ...this.feed({ type: 'workerExit', kid, isCrash, isReplaced: false }),
-      ...this.reaped(kid),
+      ...this.dispatch({ type: 'workerExit', kid, isCrash, isReplaced: false }),
+      ...this.reap(kid),
     ]
   }
 
   /** Returns the number of the first new kid. */
   reload(): number {
-    this.feed({ type: 'reload', settings: this.state.settings })
+    this.dispatch({ type: 'reload', settings: this.state.settings })
     return kidsOf(this.turn(), 'spawn')[0] as number
   }
 }
@@ -67,11 +73,15 @@ t.test('a unit comes up as a whole, and the pool starts no other kid', async (t)
   const scene = new UnitScene()
   scene.fork(1, 2)
   scene.listen(2)
-  t.same(kidsOf([...scene.rush(), ...scene.pass(5_000)], 'order'), [], 'worker 3 still loads')
+  t.same(
+    kidsOf([...scene.arriveAndTurn(), ...scene.advance(5_000)], 'order'),
+    [],
+    'worker 3 still loads',
+  )
   scene.listen(3)
-  t.same(kidsOf(scene.pass(100), 'up'), [2, 3, 1])
-  t.equal(scene.those('ordered').length, 1)
-  t.equal(scene.does(1), 'idle', 'the primary listens nowhere, and gets no order')
+  t.same(kidsOf(scene.advance(100), 'up'), [2, 3, 1])
+  t.equal(scene.kidsInState('ordered').length, 1)
+  t.equal(scene.kidState(1), 'idle', 'the primary listens nowhere, and gets no order')
   t.equal(scene.counters.spawns, 3)
   t.equal(primaryOf(scene.state), undefined, 'the parent relays no messages to it')
 })
@@ -81,7 +91,7 @@ t.test('a unit that listens nowhere is never up, unless it has no clients', asyn
     const scene = new UnitScene()
     scene.rules = { ...scene.rules, hasClients }
     scene.load(scene.fork(1, 1)[0] as number)
-    t.same(kidsOf(scene.pass(600_000), 'up'), hasClients ? [] : [2, 1])
+    t.same(kidsOf(scene.advance(600_000), 'up'), hasClients ? [] : [2, 1])
   }
 })
 
@@ -98,8 +108,8 @@ for (const [title, listeners, waitMs] of [
       if (listeners[i] === undefined) scene.load(worker)
       else scene.listen(worker, listeners[i])
     }
-    t.same(kidsOf(scene.pass(waitMs - 1), 'leave'), [])
-    const effects = scene.pass(1)
+    t.same(kidsOf(scene.advance(waitMs - 1), 'leave'), [])
+    const effects = scene.advance(1)
     t.same(kidsOf(effects, 'leave'), [2, 3, 1])
     t.equal(ofType(effects, 'reloaded').length, 1)
   })
@@ -108,7 +118,7 @@ for (const [title, listeners, waitMs] of [
 t.test('a unit that drops a worker is up within readyTimeout', async (t) => {
   const scene = UnitScene.running({ readyTimeout: 4_000 })
   scene.listen(scene.fork(scene.reload(), 1)[0] as number)
-  t.equal(ofType(scene.pass(3_000), 'reloaded').length, 1)
+  t.equal(ofType(scene.advance(3_000), 'reloaded').length, 1)
 })
 
 t.test(
@@ -118,10 +128,10 @@ t.test(
     const [, second] = scene.fork(scene.reload(), 2)
     t.same(kidsOf(scene.exit(second as number), 'leave').slice(0, 2), [4, 5])
     scene.listen(5)
-    t.same(kidsOf(scene.pass(1_000), 'up'), [])
+    t.same(kidsOf(scene.advance(1_000), 'up'), [])
     scene.exit(5, false)
-    t.match(ofType(scene.reaped(4), 'reloadFailed'), [{ kid: 4 }])
-    t.same(kidsOf(scene.pass(60_000), 'spawn'), [], 'generation 1 is known to fork')
+    t.match(ofType(scene.reap(4), 'reloadFailed'), [{ kid: 4 }])
+    t.same(kidsOf(scene.advance(60_000), 'spawn'), [], 'generation 1 is known to fork')
     t.same(scene.states(), ['idle', 'idle', 'idle'])
   },
 )
@@ -131,7 +141,7 @@ t.test('a worker that ends as intended during the start fails nothing', async (t
   const [once, ...others] = scene.fork(scene.reload(), 3)
   scene.exit(once as number, false)
   for (const worker of others) scene.listen(worker)
-  t.equal(ofType(scene.pass(100), 'reloaded').length, 1)
+  t.equal(ofType(scene.advance(100), 'reloaded').length, 1)
 })
 
 t.test('the first start survives three crashes of a worker, and a trial none', async (t) => {
@@ -139,7 +149,7 @@ t.test('the first start survives three crashes of a worker, and a trial none', a
     const scene = new UnitScene()
     scene.rules = { ...scene.rules, isTrial }
     let crashes = 0
-    while (!scene.kid(1).wasAsked && crashes < 10) {
+    while (!scene.kid(1).wasAskedToExit && crashes < 10) {
       scene.exit(scene.fork(1, 1)[0] as number)
       crashes++
     }
@@ -151,28 +161,28 @@ t.test('a crash replaces the unit after 5 s, unless the primary forks again', as
   for (const reforks of [true, false]) {
     const scene = UnitScene.running()
     scene.exit(2)
-    t.same(kidsOf(scene.pass(4_999), 'spawn'), [])
+    t.same(kidsOf(scene.advance(4_999), 'spawn'), [])
     if (reforks) scene.fork(1, 1)
-    t.same(kidsOf(scene.pass(1), 'spawn'), reforks ? [] : [4])
-    t.equal(scene.does(3), 'idle', 'the old unit serves meanwhile')
+    t.same(kidsOf(scene.advance(1), 'spawn'), reforks ? [] : [4])
+    t.equal(scene.kidState(3), 'idle', 'the old unit serves meanwhile')
   }
 })
 
 t.test('a limit of one worker replaces the whole unit, once the next is up', async (t) => {
   const scene = UnitScene.running()
-  scene.feed({ type: 'recycle', kid: 3, reason: 'maxRss' })
-  t.same(kidsOf(scene.pass(20_000), 'spawn'), [4])
-  t.same(scene.those('leaving'), [])
+  scene.dispatch({ type: 'recycle', kid: 3, reason: 'maxRss' })
+  t.same(kidsOf(scene.advance(20_000), 'spawn'), [4])
+  t.same(scene.kidsInState('leaving'), [])
   for (const worker of scene.fork(4, 2)) scene.listen(worker)
-  t.match(ofType(scene.pass(100), 'leaving'), [{ kid: 1, reason: 'maxRss (its worker kid 3)' }])
-  t.same(scene.those('leaving'), [1, 2, 3])
+  t.match(ofType(scene.advance(100), 'leaving'), [{ kid: 1, reason: 'maxRss (its worker kid 3)' }])
+  t.same(scene.kidsInState('leaving'), [1, 2, 3])
 })
 
 t.test('maxAge starts one successor for the whole unit', async (t) => {
   const scene = UnitScene.running({ maxAge: 60_000 })
-  t.same(kidsOf(scene.pass(59_000), 'spawn'), [])
-  t.same(kidsOf(scene.pass(30_000), 'spawn'), [4])
-  t.same(scene.those('leaving'), [])
+  t.same(kidsOf(scene.advance(59_000), 'spawn'), [])
+  t.same(kidsOf(scene.advance(30_000), 'spawn'), [4])
+  t.same(scene.kidsInState('leaving'), [])
 })
 
 t.test('a unit leaves only when the whole pool that replaces it is up', async (t) => {
@@ -187,11 +197,11 @@ t.test(
   async (t) => {
     const scene = UnitScene.running({ reloadStep: 0 })
     t.equal(scene.reload(), undefined)
-    t.same(scene.those('leaving'), [1, 2, 3])
-    scene.reaped(1)
-    scene.reaped(2)
-    t.same(kidsOf(scene.pass(2_000), 'spawn'), [])
-    scene.reaped(3)
+    t.same(scene.kidsInState('leaving'), [1, 2, 3])
+    scene.reap(1)
+    scene.reap(2)
+    t.same(kidsOf(scene.advance(2_000), 'spawn'), [])
+    scene.reap(3)
     t.same(kidsOf(scene.turn(), 'spawn'), [4])
   },
 )
@@ -200,5 +210,5 @@ t.test('a worker that is forked while its unit drains is told to leave at once',
   const scene = UnitScene.running()
   scene.stop()
   scene.turn()
-  t.equal(scene.does(scene.fork(1, 1)[0] as number), 'leaving')
+  t.equal(scene.kidState(scene.fork(1, 1)[0] as number), 'leaving')
 })

@@ -2,8 +2,12 @@
 
 import { test } from 'tap'
 import { fisherExact } from '../../src/core/canary/fisher.js'
-import { type Evidence, type Facts, judgeRelease } from '../../src/core/canary/verdict.js'
-import { randomFrom } from '../../src/tools/herd/statistics/random.js'
+import {
+  judgeRelease,
+  type ReleaseStats,
+  type VerdictInput,
+} from '../../src/core/canary/verdict.js'
+import { seededRandom } from '../../src/tools/herd/statistics/random.js'
 import fc from '../fast-check.js'
 
 function choose(n: number, k: number): bigint {
@@ -37,61 +41,81 @@ test('fisherExact: gives a probability for empty and for huge samples', async (t
   t.ok(p > 0.49 && p < 0.51, `${p}`)
 })
 
-const of = (status500: number, requests: number, more: Partial<Evidence> = {}): Evidence => ({
+const stats = (
+  status500: number,
+  requests: number,
+  overrides: Partial<ReleaseStats> = {},
+): ReleaseStats => ({
   requests,
   status500,
   errors: status500,
   crashes: 0,
-  ...more,
+  ...overrides,
 })
 
-function factsOf(fresh: Evidence, old: Evidence, more: Partial<Facts> = {}): Facts {
-  const { ageMs = 100 } = more
+function verdictInput(
+  fresh: ReleaseStats,
+  old: ReleaseStats,
+  overrides: Partial<VerdictInput> = {},
+): VerdictInput {
+  const { ageMs = 100 } = overrides
   const attempt = { ageMs, goodResponses: fresh.requests - fresh.status500 }
-  return { fresh, old, durationMs: 0, ageMs, attempt, isQuiet: false, ...more }
+  return { fresh, old, durationMs: 0, ageMs, attempt, isQuiet: false, ...overrides }
 }
 
 test('judgeRelease: thresholds', async (t) => {
   const long = { durationMs: 600_000, ageMs: 60_000 }
   const crashed = { attempt: undefined }
-  const table: [string, Evidence, Evidence, Partial<Facts>, string][] = [
-    ['19 good responses', of(0, 19), of(0, 19), {}, 'wait'],
-    ['20 good responses', of(0, 20), of(0, 19), {}, 'pass'],
-    ['3 s without a response', of(0, 0), of(0, 9), { ageMs: 3_000 }, 'pass'],
-    ['no more traffic', of(0, 0), of(0, 0), { isQuiet: true }, 'pass'],
-    ['10 of 10 against 0 of 7', of(10, 10), of(0, 7), {}, 'status500'],
-    ['10 of 10 against 0 of 6', of(10, 10), of(0, 6), {}, 'wait'],
-    ['9 of 9 after 3 s', of(9, 9), of(0, 500), { ageMs: 3_000 }, 'pass'],
-    ['exactly half are 500', of(30, 60), of(0, 500), {}, 'pass'],
-    ['most are 500, despite many good responses', of(300, 500), of(0, 500), {}, 'status500'],
-    ['as bad as the old release', of(90, 90), of(90, 90), { ageMs: 3_000 }, 'pass'],
-    ['502 in the default check', of(0, 20, { errors: 20 }), of(0, 20), {}, 'pass'],
-    ['one crash', of(0, 0, { crashes: 1 }), of(0, 9), { ...crashed, ageMs: 9_000 }, 'wait'],
-    ['two crashes', of(0, 0, { crashes: 2 }), of(0, 0), crashed, 'crashes'],
-    ['both releases crash', of(0, 9, { crashes: 2 }), of(0, 9, { crashes: 1 }), crashed, 'pass'],
+  const table: [string, ReleaseStats, ReleaseStats, Partial<VerdictInput>, string][] = [
+    ['19 good responses', stats(0, 19), stats(0, 19), {}, 'wait'],
+    ['20 good responses', stats(0, 20), stats(0, 19), {}, 'pass'],
+    ['3 s without a response', stats(0, 0), stats(0, 9), { ageMs: 3_000 }, 'pass'],
+    ['no more traffic', stats(0, 0), stats(0, 0), { isQuiet: true }, 'pass'],
+    ['10 of 10 against 0 of 7', stats(10, 10), stats(0, 7), {}, 'status500'],
+    ['10 of 10 against 0 of 6', stats(10, 10), stats(0, 6), {}, 'wait'],
+    ['9 of 9 after 3 s', stats(9, 9), stats(0, 500), { ageMs: 3_000 }, 'pass'],
+    ['exactly half are 500', stats(30, 60), stats(0, 500), {}, 'pass'],
+    ['most are 500, despite many good responses', stats(300, 500), stats(0, 500), {}, 'status500'],
+    ['as bad as the old release', stats(90, 90), stats(90, 90), { ageMs: 3_000 }, 'pass'],
+    ['502 in the default check', stats(0, 20, { errors: 20 }), stats(0, 20), {}, 'pass'],
+    ['one crash', stats(0, 0, { crashes: 1 }), stats(0, 9), { ...crashed, ageMs: 9_000 }, 'wait'],
+    ['two crashes', stats(0, 0, { crashes: 2 }), stats(0, 0), crashed, 'crashes'],
+    [
+      'both releases crash',
+      stats(0, 9, { crashes: 2 }),
+      stats(0, 9, { crashes: 1 }),
+      crashed,
+      'pass',
+    ],
     [
       'the old release crashes only rarely',
-      of(0, 0, { crashes: 2 }),
-      of(0, 99, { crashes: 1 }),
+      stats(0, 0, { crashes: 2 }),
+      stats(0, 99, { crashes: 1 }),
       crashed,
       'crashes',
     ],
-    ['a canary before its duration is over', of(0, 900), of(0, 900), long, 'wait'],
+    ['a canary before its duration is over', stats(0, 900), stats(0, 900), long, 'wait'],
     [
       'a canary at the end of its duration',
-      of(0, 900),
-      of(0, 900),
+      stats(0, 900),
+      stats(0, 900),
       { ...long, ageMs: 600_000 },
       'pass',
     ],
-    ['a canary with 5 % against 0.1 %', of(25, 500), of(2, 2_000), long, 'errorRate'],
-    ['a canary that answers 502', of(0, 500, { errors: 25 }), of(2, 2_000), long, 'errorRate'],
-    ['a canary with 9 errors', of(9, 9), of(0, 9_000), long, 'wait'],
-    ['a canary, significant but small', of(14_000, 1e7), of(10_000, 1e7), long, 'wait'],
-    ['a canary, large but not significant', of(12, 500), of(20, 2_000), long, 'wait'],
+    ['a canary with 5 % against 0.1 %', stats(25, 500), stats(2, 2_000), long, 'errorRate'],
+    [
+      'a canary that answers 502',
+      stats(0, 500, { errors: 25 }),
+      stats(2, 2_000),
+      long,
+      'errorRate',
+    ],
+    ['a canary with 9 errors', stats(9, 9), stats(0, 9_000), long, 'wait'],
+    ['a canary, significant but small', stats(14_000, 1e7), stats(10_000, 1e7), long, 'wait'],
+    ['a canary, large but not significant', stats(12, 500), stats(20, 2_000), long, 'wait'],
   ]
-  for (const [title, fresh, old, more, verdict] of table) {
-    t.equal(judgeRelease(factsOf(fresh, old, more)), verdict, title)
+  for (const [title, fresh, old, overrides, verdict] of table) {
+    t.equal(judgeRelease(verdictInput(fresh, old, overrides)), verdict, title)
   }
 })
 
@@ -101,21 +125,21 @@ test('judgeRelease: thresholds', async (t) => {
 function tryRelease(
   random: () => number,
   rates: { fresh: number; old: number },
-  more: Partial<Facts>,
+  overrides: Partial<VerdictInput>,
 ) {
   const fails = (rate: number) => Number(random() < rate)
-  let [fresh, old] = [of(0, 0), of(0, 0)]
+  let [fresh, old] = [stats(0, 0), stats(0, 0)]
   while (fresh.requests < 5_000) {
-    fresh = of(fresh.status500 + fails(rates.fresh), fresh.requests + 1)
-    old = of(old.status500 + fails(rates.old), old.requests + 1)
-    const verdict = judgeRelease(factsOf(fresh, old, more))
+    fresh = stats(fresh.status500 + fails(rates.fresh), fresh.requests + 1)
+    old = stats(old.status500 + fails(rates.old), old.requests + 1)
+    const verdict = judgeRelease(verdictInput(fresh, old, overrides))
     if (verdict !== 'wait') return { verdict, requests: fresh.requests }
   }
   return { verdict: 'wait', requests: fresh.requests }
 }
 
 test('judgeRelease: refuses at most 1 of 1,000 reloads of an unchanged app', async (t) => {
-  const random = randomFrom(1)
+  const random = seededRandom(1)
   for (const rate of [0, 0.01, 0.1, 0.5]) {
     const runs = Array.from({ length: 1_000 }, () =>
       tryRelease(random, { fresh: rate, old: rate }, {}),
@@ -126,14 +150,14 @@ test('judgeRelease: refuses at most 1 of 1,000 reloads of an unchanged app', asy
 })
 
 test('judgeRelease: ends a canary with 5 % errors against 0.1 % within 1,000 requests', async (t) => {
-  const random = randomFrom(1)
+  const random = seededRandom(1)
   const long = { durationMs: 600_000, ageMs: 60_000 }
   const runs = Array.from({ length: 200 }, () =>
     tryRelease(random, { fresh: 0.05, old: 0.001 }, long),
   )
   t.same([...new Set(runs.map(({ verdict }) => verdict))], ['errorRate'])
-  const most = Math.max(...runs.map(({ requests }) => requests))
-  t.ok(most <= 1_000, `the slowest took ${most} requests`)
+  const slowest = Math.max(...runs.map(({ requests }) => requests))
+  t.ok(slowest <= 1_000, `the slowest took ${slowest} requests`)
   for (const rate of [0.001, 0.05, 0.5]) {
     const same = Array.from({ length: 10 }, () =>
       tryRelease(random, { fresh: rate, old: rate }, long),

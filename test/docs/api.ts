@@ -3,14 +3,14 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
-import { exitCodes } from '../../src/errors.js'
-import { type Declared, isHidden, Sources } from './exports.js'
-import { table, wrapped } from './text.js'
+import { exitCodes } from '../../src/common/errors.js'
+import { type Declaration, isHidden, SourceIndex } from './exports.js'
+import { markdownTable, wrapText } from './markdown.js'
 
 /** The types whose members the page lists, in this order. Other types are only named. */
-const listed: readonly string[] = ['Preforker', 'Kid', 'Counters']
+const typesWithMembers: readonly string[] = ['Preforker', 'Kid', 'Counters']
 /** How many sentences of each doc comment the page includes. */
-const sentences = 2
+const maxSentences = 2
 
 const intro = `
 # API
@@ -28,7 +28,7 @@ const errorsIntro = `
 
 /** Generates the page. Throws if an export or one of its members has no doc comment. */
 export function apiDoc(root: string): string {
-  const sources = new Sources(root)
+  const sources = new SourceIndex(root)
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   const shown = new Set<string>()
   let page = intro
@@ -42,10 +42,10 @@ export function apiDoc(root: string): string {
   return page
 }
 
-function entryDoc(sources: Sources, entry: string, exported: readonly Declared[]): string {
-  const errors = exported.filter(({ path }) => path === 'src/errors.ts')
+function entryDoc(sources: SourceIndex, entry: string, exported: readonly Declaration[]): string {
+  const errors = exported.filter(({ path }) => path === 'src/common/errors.ts')
   const rest = exported.filter((each) => !errors.includes(each))
-  const objects = listed.flatMap((name) => rest.filter((each) => each.name === name))
+  const objects = typesWithMembers.flatMap((name) => rest.filter((each) => each.name === name))
   const events = rest.filter(({ name }) => name === 'PreforkerEvents')
   const others = rest.filter((each) => ![...objects, ...events].includes(each))
   const values = others.filter(({ node }) => !isType(node))
@@ -53,16 +53,16 @@ function entryDoc(sources: Sources, entry: string, exported: readonly Declared[]
   for (const each of types) {
     // These comments are not on the page, but must exist because editors show them.
     const members = ts.isInterfaceDeclaration(each.node) ? [each.node, ...each.node.members] : []
-    for (const member of members) docOf(each, member)
+    for (const member of members) docSummary(each, member)
   }
   const names = types.map(({ name }) => `\`${name}\``).join(', ')
   return [
     `\n## ${entry}\n\n`,
-    ...values.map((each) => wrapped(`\`${headOf(each)}\`: ${docOf(each)}`, '- ')),
+    ...values.map((each) => wrapText(`\`${headOf(each)}\`: ${docSummary(each)}`, '- ')),
     ...objects.map((each) => membersDoc(sources, each)),
     ...events.map((each) => eventsDoc(sources, each)),
     errors.length === 0 ? '' : errorsDoc(errors),
-    names === '' ? '' : `\n${wrapped(`Types: ${names}.`)}`,
+    names === '' ? '' : `\n${wrapText(`Types: ${names}.`)}`,
   ].join('')
 }
 
@@ -71,41 +71,47 @@ function isType(node: ts.Node): boolean {
 }
 
 /** The signature of a function, or the name of a class. */
-function headOf({ name, node }: Declared): string {
+function headOf({ name, node }: Declaration): string {
   return ts.isClassDeclaration(node) ? `class ${name}` : signatureOf(node)
 }
 
 /** Documents a class or interface and its public members. */
-function membersDoc(sources: Sources, declared: Declared): string {
+function membersDoc(sources: SourceIndex, declared: Declaration): string {
   const { members } = declared.node as ts.ClassDeclaration | ts.InterfaceDeclaration
-  const items = [...members, ...sources.addedTo(declared.name)]
+  const items = [...members, ...sources.augmentedMembers(declared.name)]
     .filter((member) => !isHidden(member))
-    .map((member) => wrapped(`\`${signatureOf(member)}\`: ${docOf(declared, member)}`, '- '))
-  return `\n### ${declared.name}\n\n${wrapped(docOf(declared))}\n${items.join('')}`
+    .map((member) => wrapText(`\`${signatureOf(member)}\`: ${docSummary(declared, member)}`, '- '))
+  return `\n### ${declared.name}\n\n${wrapText(docSummary(declared))}\n${items.join('')}`
 }
 
-function eventsDoc(sources: Sources, declared: Declared): string {
+function eventsDoc(sources: SourceIndex, declared: Declaration): string {
   const { members } = declared.node as ts.InterfaceDeclaration
-  const rows = [...members, ...sources.addedTo(declared.name)].map((member) => {
-    const [, name = '', told = ''] = /^(\w+): \[ ?(.*?),? ?\]$/.exec(signatureOf(member)) ?? []
+  const rows = [...members, ...sources.augmentedMembers(declared.name)].map((member) => {
+    const [, name = '', payload = ''] = /^(\w+): \[ ?(.*?),? ?\]$/.exec(signatureOf(member)) ?? []
     // List only the field names; editors show their types.
-    const names = told.startsWith('{') ? [...told.matchAll(/(\w+):/g)].map(([, each]) => each) : []
-    return [`\`${name}\``, names.map((each) => `\`${each}\``).join(', '), docOf(declared, member)]
+    const names = payload.startsWith('{')
+      ? [...payload.matchAll(/(\w+):/g)].map(([, each]) => each)
+      : []
+    return [
+      `\`${name}\``,
+      names.map((each) => `\`${each}\``).join(', '),
+      docSummary(declared, member),
+    ]
   })
-  return `\n### Events\n\n${table(['event', 'carries', 'when'], rows)}`
+  return `\n### Events\n\n${markdownTable(['event', 'carries', 'when'], rows)}`
 }
 
-function errorsDoc(errors: readonly Declared[]): string {
+function errorsDoc(errors: readonly Declaration[]): string {
   const rows = errors.map((declared) => {
     const code = /exitCode = exitCodes\.(\w+)/.exec(declared.node.getText())?.[1]
     const number = exitCodes[code as keyof typeof exitCodes]
-    return [`\`${declared.name}\``, `${number ?? ''}`, docOf(declared)]
+    return [`\`${declared.name}\``, `${number ?? ''}`, docSummary(declared)]
   })
-  return `${errorsIntro}${table(['class', '`exitCode`', 'whose fault'], rows)}`
+  return `${errorsIntro}${markdownTable(['class', '`exitCode`', 'whose fault'], rows)}`
 }
 
 /** The first sentences of a declaration's doc comment. */
-function docOf({ name, path, node }: Declared, member: ts.Node = node): string {
+function docSummary({ name, path, node }: Declaration, member: ts.Node = node): string {
   const doc = (member as { jsDoc?: ts.JSDoc[] }).jsDoc?.at(-1)
   const text = ts.getTextOfJSDocComment(doc?.comment)
   if (text === undefined) {
@@ -113,7 +119,7 @@ function docOf({ name, path, node }: Declared, member: ts.Node = node): string {
   }
   const all = text.replaceAll(/\s+/g, ' ').split(/(?<=\.) (?=[A-Z`])/)
   return all
-    .slice(0, sentences)
+    .slice(0, maxSentences)
     .join(' ')
     .replaceAll(/docs\/(\w+\.md)/g, '[$1]($1)')
 }

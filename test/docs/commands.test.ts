@@ -6,20 +6,20 @@
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { shortDirectory } from '../harness/places.js'
-import { within } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { withTimeout } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
 import { pages, root } from './pages.js'
 
 /** How many blocks run concurrently. */
-const atOnce = 3
-const patience = 60_000
+const concurrency = 3
+const blockTimeoutMs = 60_000
 
 /**
  * Blocks whose first line matches one of these patterns are skipped for the given reason. All
  * others are run.
  */
-const notRun: readonly [beginning: RegExp, why: string][] = [
+const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
   // Sample output and file contents, not commands.
   [
     /^(# configuration file|# HELP|kids cannot|killed kid|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00)/,
@@ -71,7 +71,7 @@ function blocksOf(page: string): Block[] {
 }
 
 /** The example files that are marked in a page, the README or the protocol page, by file name. */
-function filesOf(page: string): Map<string, string> {
+function exampleFiles(page: string): Map<string, string> {
   const text = ['README.md', 'docs/protocol.md', page].map((each) =>
     readFileSync(join(root, each), 'utf8'),
   )
@@ -80,8 +80,8 @@ function filesOf(page: string): Map<string, string> {
 }
 
 /** Creates a project folder like a reader's, with preforkd installed. */
-function folderFor(t: Test, page: string): string {
-  const folder = shortDirectory(t)
+function createProjectFolder(t: Test, page: string): string {
+  const folder = shortTempDirectory(t)
   const srv = join(folder, 'srv')
   mkdirSync(join(srv, 'node_modules/.bin'), { recursive: true })
   symlinkSync(join(root, 'node_modules/tsx'), join(srv, 'node_modules/tsx'))
@@ -97,9 +97,9 @@ function folderFor(t: Test, page: string): string {
     `#!/usr/bin/env node\nprocess.argv.splice(2, 0, '--check')\nimport(${main})\n`,
   )
   chmodSync(command, 0o755)
-  for (const [name, text] of filesOf(page)) writeFileSync(join(srv, name), text)
-  const listens = "import { createServer } from 'node:http'\ncreateServer().listen(3000)\n"
-  writeFileSync(join(srv, 'server.js'), listens)
+  for (const [name, text] of exampleFiles(page)) writeFileSync(join(srv, name), text)
+  const serverSource = "import { createServer } from 'node:http'\ncreateServer().listen(3000)\n"
+  writeFileSync(join(srv, 'server.js'), serverSource)
   for (const name of ['.env', 'tracing.cjs']) writeFileSync(join(srv, name), '')
   const handler = join(srv, 'h.mjs')
   for (const name of ['handler.mjs', 'app.mjs', 'h.ts']) cpSync(handler, join(srv, name))
@@ -118,20 +118,20 @@ function folderFor(t: Test, page: string): string {
   return folder
 }
 
-async function run(t: Test, { page, text }: Block): Promise<string> {
-  const folder = folderFor(t, page)
+async function runBlock(t: Test, { page, text }: Block): Promise<string> {
+  const folder = createProjectFolder(t, page)
   const srv = join(folder, 'srv')
   // Redirect absolute paths such as /srv into the temporary folder.
-  const moved = text.replaceAll(/(?<![\w.])\/(srv|etc|run|var)\//g, `${folder}/$1/`)
+  const relocated = text.replaceAll(/(?<![\w.])\/(srv|etc|run|var)\//g, `${folder}/$1/`)
   // Redirect the output of the background process, or the test would wait for it to close.
-  const script = `set -e\nsleep 1000 > /dev/null 2>&1 & PID=$!\ntrap 'kill "$PID" 2> /dev/null || true' EXIT\n${moved}`
+  const script = `set -e\nsleep 1000 > /dev/null 2>&1 & PID=$!\ntrap 'kill "$PID" 2> /dev/null || true' EXIT\n${relocated}`
   const env = {
     ...process.env,
     PATH: `${srv}/node_modules/.bin:${process.env.PATH}`,
     NODE_OPTIONS: '',
   }
-  const shell = new Run(t, [script], { node: 'sh', program: '-c', cwd: srv, env })
-  const code = await within(shell.ended, 'the block to end', patience).catch(String)
+  const shell = new CliRun(t, [script], { node: 'sh', program: '-c', cwd: srv, env })
+  const code = await withTimeout(shell.ended, 'the block to end', blockTimeoutMs).catch(String)
   return code === 0 ? 'runs' : `${code}: ${shell.stdout}${shell.stderr}`
 }
 
@@ -139,19 +139,19 @@ t.test('docs: every shell command block runs as written', async (t) => {
   const blocks = pages.flatMap(blocksOf)
   const used = new Set<RegExp>()
   const firstLine = ({ text }: Block) => text.split('\n', 1)[0] ?? ''
-  const left = blocks.filter((block) => {
-    const row = notRun.find(([beginning]) => beginning.test(firstLine(block)))
+  const remaining = blocks.filter((block) => {
+    const row = skippedBlocks.find(([pattern]) => pattern.test(firstLine(block)))
     if (row !== undefined) used.add(row[0])
     return row === undefined
   })
-  t.ok(left.length >= 10, `${left.length} of ${blocks.length} blocks are run`)
-  for (const [beginning] of notRun) {
-    if (!used.has(beginning)) t.comment(`no block begins like this any more: ${beginning}`)
+  t.ok(remaining.length >= 10, `${remaining.length} of ${blocks.length} blocks are run`)
+  for (const [pattern] of skippedBlocks) {
+    if (!used.has(pattern)) t.comment(`no block begins like this any more: ${pattern}`)
   }
   await Promise.all(
-    Array.from({ length: atOnce }, async () => {
-      for (let block = left.shift(); block !== undefined; block = left.shift()) {
-        t.equal(await run(t, block), 'runs', `${block.page}: ${firstLine(block)}`)
+    Array.from({ length: concurrency }, async () => {
+      for (let block = remaining.shift(); block !== undefined; block = remaining.shift()) {
+        t.equal(await runBlock(t, block), 'runs', `${block.page}: ${firstLine(block)}`)
       }
     }),
   )

@@ -8,14 +8,14 @@ import { dirname, join } from 'node:path'
 import ts from 'typescript'
 
 /** An exported name and the statement that declares it. */
-export interface Declared {
+export interface Declaration {
   readonly name: string
   /** The declaring file, relative to the package root. */
   readonly path: string
   readonly node: ts.DeclarationStatement
 }
 
-export class Sources {
+export class SourceIndex {
   readonly #root: string
   readonly #files = new Map<string, ts.SourceFile>()
 
@@ -24,7 +24,7 @@ export class Sources {
   }
 
   /** The exports of a file in source order, following re-exports. */
-  exportsOf(path: string): Declared[] {
+  exportsOf(path: string): Declaration[] {
     return this.#file(path).statements.flatMap((statement) => {
       if (!ts.isExportDeclaration(statement) || !statement.exportClause) return []
       if (!ts.isNamedExports(statement.exportClause)) return []
@@ -33,7 +33,7 @@ export class Sources {
   }
 
   /** The members that features add to a type through module augmentation. */
-  addedTo(name: string): ts.Node[] {
+  augmentedMembers(name: string): ts.Node[] {
     const features = readdirSync(join(this.#root, 'src/features'), { recursive: true }) as string[]
     return features
       .filter((path) => path.endsWith('offered.ts'))
@@ -54,21 +54,22 @@ export class Sources {
       })
   }
 
-  #find(name: string, path: string): Declared {
+  #find(name: string, path: string): Declaration {
     const declared = this.#lookUp(name, path)
     if (declared === undefined) throw new Error(`${path} has no ${name}`)
     return declared
   }
 
   /** Finds the declaration of a name in a file, following relative imports and re-exports. */
-  #lookUp(name: string, path: string): Declared | undefined {
+  #lookUp(name: string, path: string): Declaration | undefined {
     for (const statement of this.#file(path).statements) {
       if (nameOf(statement) === name)
         return { name, path, node: statement as ts.DeclarationStatement }
-      const isLink = ts.isImportDeclaration(statement) || ts.isExportDeclaration(statement)
-      if (!isLink || !statement.moduleSpecifier) continue
+      const isImportOrExport =
+        ts.isImportDeclaration(statement) || ts.isExportDeclaration(statement)
+      if (!isImportOrExport || !statement.moduleSpecifier) continue
       const from = (statement.moduleSpecifier as ts.StringLiteral).text
-      if (from.startsWith('.') && linksOf(statement).includes(name)) {
+      if (from.startsWith('.') && namedBindings(statement).includes(name)) {
         return this.#lookUp(name, join(dirname(path), from.replace(/\.js$/, '.ts')))
       }
     }
@@ -100,7 +101,7 @@ function nameOf(statement: ts.Statement): string | undefined {
   return (statement as { name?: ts.Identifier }).name?.text
 }
 
-function linksOf(statement: ts.ImportDeclaration | ts.ExportDeclaration): string[] {
+function namedBindings(statement: ts.ImportDeclaration | ts.ExportDeclaration): string[] {
   const names = ts.isImportDeclaration(statement)
     ? statement.importClause?.namedBindings
     : statement.exportClause

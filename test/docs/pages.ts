@@ -14,12 +14,12 @@ function pagesIn(folder: string): string[] {
 }
 
 /** The manual's pages, relative to the project root, such as `docs/http.md`. */
-export const manual: readonly string[] = pagesIn('docs')
+export const manualPages: readonly string[] = pagesIn('docs')
 
 /** All pages for users and developers. */
 export const pages: readonly string[] = [
   'README.md',
   'CHANGELOG.md',
-  ...manual,
+  ...manualPages,
   ...pagesIn('examples'),
 ]

@@ -4,10 +4,10 @@
  */
 
 import t from 'tap'
-import { planOf } from './plan.js'
+import { randomPlan } from './plan.js'
 import { explore } from './search.js'
+import { runSimulation } from './simulation.js'
 import { spaces } from './spaces.js'
-import { play } from './story.js'
 import { walk } from './walk.js'
 
 /** The number of random walks and simulations. Use RUNS=5000 for an overnight run. */
@@ -31,8 +31,8 @@ t.test('random walks: no invariant is violated in larger configurations', async 
 t.test('fault injection: a simulated server keeps its guarantees', async (t) => {
   let clients = 0
   for (let seed = 1; seed <= runs; seed++) {
-    const plan = planOf(seed, 200)
-    const { faults, connections } = play(plan, { isThorough: true })
+    const plan = randomPlan(seed, 200)
+    const { faults, connections } = runSimulation(plan, { isThorough: true })
     clients += connections
     t.strictSame(faults.slice(0, 3), [], `seed ${seed}, with ${plan.faults.join(', ')}`)
   }
@@ -40,7 +40,7 @@ t.test('fault injection: a simulated server keeps its guarantees', async (t) => 
 })
 
 t.test('simulation: the same seed gives the same trace', async (t) => {
-  const traceOf = (seed: number) => play(planOf(seed, 200), { isTraced: true }).trace
+  const traceOf = (seed: number) => runSimulation(randomPlan(seed, 200), { isTraced: true }).trace
   t.strictSame(traceOf(1), traceOf(1))
   t.notSame(traceOf(1), traceOf(2))
 })

@@ -29,41 +29,39 @@ export interface Conditions {
   /** Kids whose accept() always fails, with the errno. */
   readonly failing: Map<Kid, string>
   /** The numbers of the kids that have violated the protocol on purpose. */
-  readonly guilty: Set<number>
+  readonly misbehaving: Set<number>
 }
 
-export const fair: Omit<Conditions, 'failing' | 'guilty'> = {
-  ...{
-    acceptFails: undefined,
-    load: 30,
-    impatient: 0,
-    slow: 0,
-    burst: 1,
-    heldUntil: 0,
-    starvedUntil: 0,
-  },
+export const normalConditions: Omit<Conditions, 'failing' | 'misbehaving'> = {
+  acceptFails: undefined,
+  load: 30,
+  impatient: 0,
+  slow: 0,
+  burst: 1,
+  heldUntil: 0,
+  starvedUntil: 0,
 }
 
 /** Another program that occupies a CPU, possibly without being preempted. */
-class Hog extends Process {
-  override isFirst = false
+class CpuHog extends Process {
+  override hasPriority = false
   left = 0
-  act(): number {
+  runStep(): number {
     return --this.left < 0 ? asleep : 4
   }
 }
 
-export interface Story {
+export interface Simulation {
   /** No more faults are injected. */
   isOver: boolean
   readonly server: Server
-  readonly now: Conditions
+  readonly conditions: Conditions
 }
 
-type Happening = (story: Story, random: Random, kid: Kid | undefined) => void
+type FaultAction = (simulation: Simulation, random: Random, kid: Kid | undefined) => void
 
 /** Stops a process for `milliseconds`. */
-function stop(
+function pauseProcess(
   { clock, machine }: Server,
   process: Process | undefined,
   milliseconds: number,
@@ -74,21 +72,27 @@ function stop(
 }
 
 /** Changes conditions for `milliseconds`. */
-function change({ server, now }: Story, milliseconds: number, changes: Partial<Conditions>): void {
+function changeConditions(
+  { server, conditions: now }: Simulation,
+  milliseconds: number,
+  changes: Partial<Conditions>,
+): void {
   Object.assign(now, changes)
-  const names = Object.keys(changes) as (keyof typeof fair)[]
-  const before = Object.fromEntries(names.map((name) => [name, fair[name]]))
+  const names = Object.keys(changes) as (keyof typeof normalConditions)[]
+  const before = Object.fromEntries(names.map((name) => [name, normalConditions[name]]))
   server.clock.after(milliseconds, () => void Object.assign(now, before))
 }
 
-const hasKid = (happening: (story: Story, random: Random, kid: Kid) => void): Happening => {
-  return (story, random, kid) => kid && happening(story, random, kid)
+const withKid = (
+  action: (simulation: Simulation, random: Random, kid: Kid) => void,
+): FaultAction => {
+  return (simulation, random, kid) => kid && action(simulation, random, kid)
 }
 
 /**
  * Invalid statuses: for orders that the kid never had, or with counts that exceed what it holds.
  */
-export function nonsense(record: KidRecord | undefined): Status[] {
+export function invalidStatuses(record: KidRecord | undefined): Status[] {
   const seqs = [1e9, record?.order?.seq ?? 1e9, record?.holds[0]?.seq ?? 1e9, PARKED_SEQ]
   // Add a margin, because the kid may have a few more by the time the parent reads this.
   const count = (record?.held ?? 0) + (record?.parked ?? 0) + (record?.detached ?? 0) + 300
@@ -105,175 +109,184 @@ export function nonsense(record: KidRecord | undefined): Status[] {
 
 /** Each fault's mean interval in milliseconds, and its action. */
 export const faults = {
-  'kids die': [400, hasKid((_story, _random, kid) => kid.die())],
+  'kids die': [400, withKid((_simulation, _random, kid) => kid.die())],
   'kids talk nonsense': [
     200,
-    hasKid(({ server, now }, random, kid) => {
-      if (!kid.isUp || kid.world.statuses.isEnded) return
-      now.guilty.add(kid.number)
-      const said = random.of(nonsense(server.parent.state.kids.get(kid.number)))
-      kid.world.writeText(fds.statuses, formatStatus(said))
+    withKid(({ server, conditions: now }, random, kid) => {
+      if (!kid.isUp || kid.world.statuses.isClosed) return
+      now.misbehaving.add(kid.number)
+      const status = random.pick(invalidStatuses(server.parent.state.kids.get(kid.number)))
+      kid.world.writeText(fds.statuses, formatStatus(status))
     }),
   ],
   'kids close their pipes': [
     400,
-    hasKid(({ server, now }, _random, kid) => {
+    withKid(({ server, conditions: now }, _random, kid) => {
       const { orders, statuses } = kid.world
-      if (statuses.isEnded) return
-      now.guilty.add(kid.number)
-      orders.isEnded = true
-      statuses.isEnded = true
-      kid.world.hear = undefined
-      server.wrote(kid.number)
+      if (statuses.isClosed) return
+      now.misbehaving.add(kid.number)
+      orders.isClosed = true
+      statuses.isClosed = true
+      kid.world.onCommandsReadable = undefined
+      server.onKidWrote(kid.number)
     }),
   ],
   'kids cannot accept': [
     500,
-    hasKid(({ now }, random, kid) => {
-      now.guilty.add(kid.number)
-      now.failing.set(kid, random.of(['EAGAIN', 'EBADF', 'EINVAL', 'EMFILE']))
+    withKid(({ conditions: now }, random, kid) => {
+      now.misbehaving.add(kid.number)
+      now.failing.set(kid, random.pick(['EAGAIN', 'EBADF', 'EINVAL', 'EMFILE']))
     }),
   ],
   'kids answer late': [
     20,
-    hasKid(({ server }, random, kid) =>
-      stop(server, server.processes.get(kid), random.between(1, 60)),
+    withKid(({ server }, random, kid) =>
+      pauseProcess(server, server.processes.get(kid), random.between(1, 60)),
     ),
   ],
   'kids are stopped': [
     2_000,
-    hasKid(({ server }, random, kid) => {
-      stop(server, server.processes.get(kid), random.of([500, 1_500, 6_000, 40_000]))
+    withKid(({ server }, random, kid) => {
+      pauseProcess(server, server.processes.get(kid), random.pick([500, 1_500, 6_000, 40_000]))
     }),
   ],
   'kids block': [
     100,
-    hasKid(({ server }, random, kid) => {
+    withKid(({ server }, random, kid) => {
       server.processes.get(kid)?.events.push(() => {
         const process = server.processes.get(kid)
-        if (process !== undefined) process.standsFor = random.of([3, 20, 300, 1_200])
+        if (process !== undefined) process.blockForMs = random.pick([3, 20, 300, 1_200])
         return tick
       })
-      server.told(kid.number)
+      server.wakeKid(kid.number)
     }),
   ],
   'kids start slowly': [
     3_000,
-    (story, random) => change(story, 2_000, { load: random.of([500, 3_000, 11_000]) }),
+    (simulation, random) =>
+      changeConditions(simulation, 2_000, { load: random.pick([500, 3_000, 11_000]) }),
   ],
-  'kids do not start': [5_000, (story) => change(story, 1_000, { load: undefined })],
+  'kids do not start': [
+    5_000,
+    (simulation) => changeConditions(simulation, 1_000, { load: undefined }),
+  ],
   'the parent is held up': [
     300,
-    ({ server }, random) => stop(server, server.process, random.of([2, 20, 200, 1_500])),
+    ({ server }, random) => pauseProcess(server, server.process, random.pick([2, 20, 200, 1_500])),
   ],
   'the machine sleeps': [
     5_000,
     ({ server }, random) => {
-      const sleep = random.of([150, 3_000, 60_000])
+      const sleep = random.pick([150, 3_000, 60_000])
       for (const process of [server.process, ...server.processes.values()])
-        stop(server, process, sleep)
+        pauseProcess(server, process, sleep)
     },
   ],
   'others take the cores': [
     1_000,
     ({ server }, random) => {
-      const hog = new Hog(server.machine)
+      const hog = new CpuHog(server.machine)
       hog.left = random.upTo(500)
-      server.machine.stir(hog)
+      server.machine.wake(hog)
     },
   ],
   'kids have no core': [
     600,
-    ({ server, now }, random) => {
+    ({ server, conditions: now }, random) => {
       // Leave kids equally long to work between two periods of starvation.
       if (server.now < now.starvedUntil) return
-      const lasts = random.of([100, 1_000, 4_000])
+      const lasts = random.pick([100, 1_000, 4_000])
       now.starvedUntil = server.now + 2 * lasts
-      for (let core = 0; core < server.place.cores; core++) {
-        const hog = new Hog(server.machine)
-        hog.isFirst = true
+      for (let core = 0; core < server.environment.cores; core++) {
+        const hog = new CpuHog(server.machine)
+        hog.hasPriority = true
         hog.left = lasts / 4
-        server.machine.stir(hog)
+        server.machine.wake(hog)
       }
     },
   ],
   'pipes are small': [
     100,
-    hasKid(({ server }, random, kid) => {
+    withKid(({ server }, random, kid) => {
       // Room for at least one line, so that an order fits into an empty pipe.
-      kid.world.orders.size = random.of([20, 30, 60, 4_000])
-      kid.world.statuses.size = random.of([10, 100, 800])
+      kid.world.orders.size = random.pick([20, 30, 60, 4_000])
+      kid.world.statuses.size = random.pick([10, 100, 800])
       // The pipe may have room again now.
-      server.told(kid.number)
+      server.wakeKid(kid.number)
     }),
   ],
   'accepts fail': [
     1_000,
-    (story, random) => {
-      const code = random.of(['EMFILE', 'ENFILE', 'ECONNABORTED', 'ENOMEM', 'EPERM'])
-      change(story, random.of([5, 200]), {
-        acceptFails: { code, percent: random.of([5, 50, 100]) },
+    (simulation, random) => {
+      const code = random.pick(['EMFILE', 'ENFILE', 'ECONNABORTED', 'ENOMEM', 'EPERM'])
+      changeConditions(simulation, random.pick([5, 200]), {
+        acceptFails: { code, percent: random.pick([5, 50, 100]) },
       })
     },
   ],
   'the database is held up': [
     300,
-    (story, random) => {
+    (simulation, random) => {
       const lasts = random.upTo(200)
-      change(story, lasts, { heldUntil: story.server.now + lasts })
+      changeConditions(simulation, lasts, { heldUntil: simulation.server.now + lasts })
     },
   ],
   'clients come in bursts': [
     200,
-    (story, random) => change(story, 50, { burst: random.between(2, 60) }),
+    (simulation, random) => changeConditions(simulation, 50, { burst: random.between(2, 60) }),
   ],
   'clients go while they wait': [
     500,
-    (story, random) => change(story, 300, { impatient: random.of([5, 100]) }),
+    (simulation, random) => changeConditions(simulation, 300, { impatient: random.pick([5, 100]) }),
   ],
-  'clients send half a request': [500, (story) => change(story, 300, { slow: 30 })],
+  'clients send half a request': [
+    500,
+    (simulation) => changeConditions(simulation, 300, { slow: 30 }),
+  ],
   reloads: [
     1_500,
-    ({ server: { parent } }) => parent.tell({ type: 'reload', settings: parent.state.settings }),
+    ({ server: { parent } }) =>
+      parent.dispatch({ type: 'reload', settings: parent.state.settings }),
   ],
   'the pool is resized': [
     500,
-    ({ server: { parent } }, random) => parent.tell({ type: 'resize', by: random.of([1, -1]) }),
+    ({ server: { parent } }, random) =>
+      parent.dispatch({ type: 'resize', by: random.pick([1, -1]) }),
   ],
   'the server is parked': [
     4_000,
     ({ server: { parent, clock } }, random) => {
-      parent.tell({ type: 'park' })
+      parent.dispatch({ type: 'park' })
       const { settings } = parent.state
-      clock.after(random.upTo(300), () => parent.tell({ type: 'reload', settings }))
+      clock.after(random.upTo(300), () => parent.dispatch({ type: 'reload', settings }))
     },
   ],
   'an operator meddles': [
     300,
     ({ server }, random, kid) => {
-      const type = random.of(['recycle', 'kill', 'ask', 'fat', 'turnAway'] as const)
-      if (type === 'turnAway') server.parent.tell({ type, listener: 0, count: random.upTo(5) })
+      const type = random.pick(['recycle', 'kill', 'ask', 'fat', 'turnAway'] as const)
+      if (type === 'turnAway') server.parent.dispatch({ type, listener: 0, count: random.upTo(5) })
       else if (kid === undefined || !server.parent.state.kids.has(kid.number)) return
       else if (type === 'kill') server.parent.kill(kid.number)
-      else if (type !== 'fat') server.parent.tell({ type, kid: kid.number })
+      else if (type !== 'fat') server.parent.dispatch({ type, kid: kid.number })
       else if (kid.isUp) {
-        server.parent.tell({ type: 'recycle', kid: kid.number, reason: 'maxRss: 300 MB' })
+        server.parent.dispatch({ type: 'recycle', kid: kid.number, reason: 'maxRss: 300 MB' })
       }
     },
   ],
-} satisfies Record<string, readonly [number, Happening]>
+} satisfies Record<string, readonly [number, FaultAction]>
 
 export type Fault = keyof typeof faults
 
 /** Injects one kind of fault repeatedly until the simulation is over. */
-export function begin(fault: Fault, story: Story, random: Random): void {
-  const [every, happen]: readonly [number, Happening] = faults[fault]
-  const { clock, kids, parent } = story.server
+export function scheduleFault(fault: Fault, simulation: Simulation, random: Random): void {
+  const [meanIntervalMs, inject]: readonly [number, FaultAction] = faults[fault]
+  const { clock, kids, parent } = simulation.server
   const next = () => {
-    clock.after(random.between(1, 2 * every), () => {
-      if (story.isOver || parent.state.phase === 'stopped') return
-      happen(
-        story,
+    clock.after(random.between(1, 2 * meanIntervalMs), () => {
+      if (simulation.isOver || parent.state.phase === 'stopped') return
+      inject(
+        simulation,
         random,
         [...kids.values()].filter(({ isAlive }) => isAlive)[random.upTo(kids.size)],
       )

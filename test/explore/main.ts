@@ -14,18 +14,18 @@
 
 import { parseArgs } from 'node:util'
 import { writeResult } from '../faults/results.js'
-import { planOf } from './plan.js'
+import { randomPlan } from './plan.js'
 import { explore } from './search.js'
 import { shrink } from './shrink.js'
+import { runSimulation } from './simulation.js'
 import { spaces } from './spaces.js'
-import { play } from './story.js'
 import { walk } from './walk.js'
 
 /** How many lines of a trace are shown, and after how many failing seeds the search stops. */
-const shown = 40
-const enough = 5
+const shownTraceLines = 40
+const maxFailures = 5
 /** More states do not fit into the memory of a typical machine. */
-const mostStates = 3_000_000
+const maxStates = 3_000_000
 
 if (process.argv[2] === 'real') {
   await import('../tools/simulate/real.js')
@@ -47,12 +47,12 @@ if (seed !== undefined && !Number.isSafeInteger(seed))
   throw new Error('--seed must be a whole number')
 
 /** Runs the exhaustive search, with an equal share of the time for each state space. */
-function tryOrders(): number {
+function searchSpaces(): number {
   const chosen = spaces.filter(({ name }) => name.includes(values.only))
   const total = { states: 0, steps: 0, exhausted: 0, most: 0, wrong: 0 }
   for (const { name, settings, scope } of chosen) {
     const end = performance.now() + (minutes * 60_000) / chosen.length
-    const isEnough = (states: number) => states > mostStates || performance.now() > end
+    const isEnough = (states: number) => states > maxStates || performance.now() > end
     const { states, steps, isCut, faults } = explore(settings, scope, isEnough)
     console.log(`${name}: ${states} states, ${steps} steps${isCut ? ', cut off' : ''}`)
     for (const fault of faults) console.log(`  ${fault}`)
@@ -79,45 +79,45 @@ function tryOrders(): number {
 }
 
 /** Tries consecutive seeds, or only the requested one. Returns the number of failures. */
-async function trySeeds(what: string, tryOne: (seed: number) => string[]): Promise<number> {
+async function trySeeds(label: string, tryOne: (seed: number) => string[]): Promise<number> {
   const first = seed ?? Date.now() % 2 ** 31
   const end = performance.now() + minutes * 60_000
-  let [next, wrong] = [first, 0]
+  let [next, failures] = [first, 0]
   do {
     const lines = tryOne(next)
     // The promises of dead kids settle only in a later event loop turn.
     await new Promise((resolve) => setImmediate(resolve))
     if (lines.length > 0) {
-      wrong++
+      failures++
       console.log(`\nseed ${next}: ${lines.join('\n')}\n`)
     }
     next++
-  } while (seed === undefined && wrong < enough && performance.now() < end)
-  console.log(`${next - first} ${what} from seed ${first}: ${wrong} wrong`)
-  return wrong
+  } while (seed === undefined && failures < maxFailures && performance.now() < end)
+  console.log(`${next - first} ${label} from seed ${first}: ${failures} wrong`)
+  return failures
 }
 
-function tellStory(seed: number): string[] {
-  const plan = planOf(seed)
+function simulateSeed(seed: number): string[] {
+  const plan = randomPlan(seed)
   // Check every tenth simulation after each step, which takes five times as long.
-  const how = { isThorough: values.seed !== undefined || seed % 10 === 0 }
-  if (play(plan, how).faults.length === 0) return []
-  const smallest = shrink(plan, (smaller) => play(smaller, how).faults.length > 0)
-  const { faults, trace } = play(smallest, { ...how, isTraced: true })
+  const options = { isThorough: values.seed !== undefined || seed % 10 === 0 }
+  if (runSimulation(plan, options).faults.length === 0) return []
+  const smallest = shrink(plan, (smaller) => runSimulation(smaller, options).faults.length > 0)
+  const { faults, trace } = runSimulation(smallest, { ...options, isTraced: true })
   const what = smallest.faults.join(', ') || 'nothing that goes wrong'
-  const length = `${smallest.clients} clients in ${smallest.lasts} ms, with ${what}`
-  return [length, ...trace.slice(-shown), ...new Set(faults)]
+  const length = `${smallest.clients} clients in ${smallest.durationMs} ms, with ${what}`
+  return [length, ...trace.slice(-shownTraceLines), ...new Set(faults)]
 }
 
-const kinds: Readonly<Record<string, () => number | Promise<number>>> = {
-  orders: tryOrders,
+const modes: Readonly<Record<string, () => number | Promise<number>>> = {
+  orders: searchSpaces,
   walks: () => trySeeds('walks', (seed) => walk(seed, 1_000)),
-  stories: () => trySeeds('stories', tellStory),
+  stories: () => trySeeds('stories', simulateSeed),
 }
 
 const [kind] = positionals
-for (const run of kind === undefined ? Object.values(kinds) : [kinds[kind]]) {
+for (const run of kind === undefined ? Object.values(modes) : [modes[kind]]) {
   if (run === undefined)
-    throw new Error(`${kind} is none of ${Object.keys(kinds).join(', ')}, real`)
+    throw new Error(`${kind} is none of ${Object.keys(modes).join(', ')}, real`)
   if ((await run()) > 0) process.exitCode = 1
 }

@@ -1,7 +1,7 @@
 /** The plan of a simulation. It determines the whole run, so a failing plan can be shrunk. */
 
 import type { CoreSettings } from '../../src/core/settings.js'
-import { classic, settingsWith } from '../core/scene.js'
+import { classic, settingsWith } from '../core/scenario.js'
 import { type Fault, faults } from './faults.js'
 import { Random } from './random.js'
 
@@ -11,44 +11,48 @@ export interface Plan {
   readonly seed: number
   /** The number of clients, and for how long faults are injected. */
   readonly clients: number
-  readonly lasts: number
+  readonly durationMs: number
   readonly faults: readonly Fault[]
 }
 
 /** A plan with up to five kinds of faults. One plan in five has none. */
-export function planOf(seed: number, clients = 1_000): Plan {
+export function randomPlan(seed: number, clients = 1_000): Plan {
   const random = new Random(seed, 'plan')
   const kinds = Object.keys(faults) as Fault[]
   const count = random.chance(20) ? 0 : random.between(1, 5)
-  const chosen = new Set(Array.from({ length: count }, () => random.of(kinds)))
-  return { seed, clients, lasts: 60_000, faults: [...chosen] }
+  const chosen = new Set(Array.from({ length: count }, () => random.pick(kinds)))
+  return { seed, clients, durationMs: 60_000, faults: [...chosen] }
 }
 
 /** Random kid settings that the core does not know about. */
-export function ownOf(seed: number): { maxParked?: number } {
+export function randomKidSettings(seed: number): { maxParked?: number } {
   const random = new Random(seed, 'kids')
-  return random.chance(30) ? { maxParked: random.of([1, 3, 10]) } : {}
+  return random.chance(30) ? { maxParked: random.pick([1, 3, 10]) } : {}
 }
 
 /** Random core settings, covering all kinds of servers. */
-export function settingsOf(seed: number): CoreSettings {
+export function randomSettings(seed: number): CoreSettings {
   const random = new Random(seed, 'settings')
   const kids = random.between(1, 8)
-  const slots = random.of([1, 1, 2, 3, 4, 8, 100])
+  const slots = random.pick([1, 1, 2, 3, 4, 8, 100])
   const isKnown = random.chance(80)
   const minSpare = random.upTo(3)
   const maxKids = Math.max(minSpare, kids) + random.upTo(4)
   const pool = random.chance(50)
-    ? { startKids: kids, leastKids: kids, maxKids: kids }
+    ? { startKids: kids, minKids: kids, maxKids: kids }
     : {
-        ...{ startKids: minSpare > 0 ? kids : 0, leastKids: 0, maxKids, minSpare },
-        ...{ maxSpare: Math.max(1, minSpare + random.upTo(3)), idleTimeout: 3_000 },
+        startKids: minSpare > 0 ? kids : 0,
+        minKids: 0,
+        maxKids,
+        minSpare,
+        maxSpare: Math.max(1, minSpare + random.upTo(3)),
+        idleTimeout: 3_000,
       }
-  const overload = random.of([
+  const overload = random.pick([
     {},
     {},
     { overload: 'abrupt' as const },
-    isKnown ? { shedAfter: random.of([20, 1_000]) } : {},
+    isKnown ? { shedAfter: random.pick([20, 1_000]) } : {},
   ])
   const pressure = random.chance(50)
   const inTurn = !pressure && random.chance(30)
@@ -56,17 +60,18 @@ export function settingsOf(seed: number): CoreSettings {
     ...pool,
     ...overload,
     slots,
-    depthKnown: Array.from({ length: random.of([1, 1, 2, 3]) }, () => isKnown),
-    pick: random.of(['warm', 'fair']),
-    standingOrders: random.of(['on', 'on', 'off']),
-    ...random.of([{}, {}, {}, classic, { maxOrders: 2 }]),
-    ...{ pressure, inTurn },
-    maxConnections: random.of([never, never, 1, 3, 50]),
-    maxConnectionsJitter: random.of([0, 0.1]),
-    maxAge: random.of([never, never, 2_500]),
-    connectionTimeout: random.of([never, never, 2_000]),
+    depthKnown: Array.from({ length: random.pick([1, 1, 2, 3]) }, () => isKnown),
+    pick: random.pick(['warm', 'fair']),
+    standingOrders: random.pick(['on', 'on', 'off']),
+    ...random.pick([{}, {}, {}, classic, { maxOrders: 2 }]),
+    pressure,
+    isSequential: inTurn,
+    maxConnections: random.pick([never, never, 1, 3, 50]),
+    maxConnectionsJitter: random.pick([0, 0.1]),
+    maxAge: random.pick([never, never, 2_500]),
+    connectionTimeout: random.pick([never, never, 2_000]),
     kidEndsConnections: slots > 1 && !inTurn,
-    stopTimeout: random.of([30_000, 5_000]),
+    stopTimeout: random.pick([30_000, 5_000]),
     ...(random.chance(30) && { acceptTimeout: 1_000 }),
     ...(random.chance(30) && { hangTimeout: 4_000 }),
   })

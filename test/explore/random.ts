@@ -1,6 +1,6 @@
 /** Seeded random integers for simulations, identical on every machine. */
 
-import { randomFrom } from '../../src/tools/herd/statistics/random.js'
+import { seededRandom } from '../../src/tools/herd/statistics/random.js'
 
 export class Random {
   readonly #next: () => number
@@ -11,19 +11,19 @@ export class Random {
     for (let at = 0; at < subject.length; at++) {
       mixed = Math.imul(mixed ^ subject.charCodeAt(at), 0x01000193)
     }
-    this.#next = randomFrom(mixed)
+    this.#next = seededRandom(mixed)
   }
 
   /** An integer from 0 to `max`, inclusive. */
-  upTo(most: number): number {
-    return Math.floor(this.#next() * (most + 1))
+  upTo(max: number): number {
+    return Math.floor(this.#next() * (max + 1))
   }
 
-  between(least: number, most: number): number {
-    return least + this.upTo(most - least)
+  between(min: number, max: number): number {
+    return min + this.upTo(max - min)
   }
 
-  of<T>(values: readonly T[]): T {
+  pick<T>(values: readonly T[]): T {
     return values[this.upTo(values.length - 1)] as T
   }
 

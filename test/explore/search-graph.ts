@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 
 /** A growable Int32Array, which takes a tenth of the memory of an array of pairs. */
-class Integers {
+class IntList {
   #values = new Int32Array(1_024)
   length = 0
 
@@ -31,17 +31,17 @@ export class SearchGraph {
   readonly #moves = new Map<string, number>()
   readonly #moveNames: string[] = []
   /** For each state: the state from which it was first reached, and by which move. */
-  readonly #parents = new Integers()
-  readonly #by = new Integers()
+  readonly #parents = new IntList()
+  readonly #viaMove = new IntList()
   /** The free (non-external) transitions, as pairs of states. */
-  readonly #honest = new Integers()
+  readonly #freeEdges = new IntList()
 
   get size(): number {
     return this.#parents.length
   }
 
   /** Adds a state that is reached from `parent`. Returns its number, and whether it is new. */
-  enter(key: string, parent: number, move: string): { id: number; isNew: boolean } {
+  addState(key: string, parent: number, move: string): { id: number; isNew: boolean } {
     // With 96 bits, a collision among ten million states is practically impossible.
     const digest = createHash('md5').update(key).digest('base64').slice(0, 16)
     const ids = this.#ids[digest.charCodeAt(0) & 15] as Map<string, number>
@@ -50,28 +50,28 @@ export class SearchGraph {
     const id = this.size
     ids.set(digest, id)
     this.#parents.push(parent)
-    this.#by.push(this.#moveNumber(move))
+    this.#viaMove.push(this.#moveNumber(move))
     return { id, isNew: true }
   }
 
   /** Records a transition that the system makes without external input. */
   link(from: number, to: number): void {
-    this.#honest.push(from)
-    this.#honest.push(to)
+    this.#freeEdges.push(from)
+    this.#freeEdges.push(to)
   }
 
   /** The moves by which a state was first reached. */
   pathTo(id: number): string {
     const path: string[] = []
     for (let at = id; at > 0; at = this.#parents.at(at)) {
-      path.unshift(this.#moveNames[this.#by.at(at)] ?? '?')
+      path.unshift(this.#moveNames[this.#viaMove.at(at)] ?? '?')
     }
     return path.join(', ')
   }
 
   /** Up to five states from which no chain of free moves leads to a settled state. */
-  unreached(settled: readonly number[]): number[] {
-    const { starts, sources } = this.#backwards()
+  findStuckStates(settled: readonly number[]): number[] {
+    const { starts, sources } = this.#reverseEdges()
     const good = new Uint8Array(this.size)
     for (const id of settled) good[id] = 1
     const open = [...settled]
@@ -91,20 +91,20 @@ export class SearchGraph {
   /**
    * The free transitions by target: the sources of state n are at starts[n] up to starts[n + 1].
    */
-  #backwards(): { starts: Int32Array; sources: Int32Array } {
+  #reverseEdges(): { starts: Int32Array; sources: Int32Array } {
     const starts = new Int32Array(this.size + 2)
-    for (let i = 1; i < this.#honest.length; i += 2) {
-      const to = this.#honest.at(i) + 2
+    for (let i = 1; i < this.#freeEdges.length; i += 2) {
+      const to = this.#freeEdges.at(i) + 2
       starts[to] = (starts[to] ?? 0) + 1
     }
     for (let i = 1; i < starts.length; i++) starts[i] = (starts[i] ?? 0) + (starts[i - 1] ?? 0)
     // starts[n + 1] is the next write position for state n, and ends up as the end of its range.
-    const sources = new Int32Array(this.#honest.length / 2)
-    for (let i = 0; i < this.#honest.length; i += 2) {
-      const to = this.#honest.at(i + 1) + 1
-      const place = starts[to] ?? 0
-      sources[place] = this.#honest.at(i)
-      starts[to] = place + 1
+    const sources = new Int32Array(this.#freeEdges.length / 2)
+    for (let i = 0; i < this.#freeEdges.length; i += 2) {
+      const to = this.#freeEdges.at(i + 1) + 1
+      const position = starts[to] ?? 0
+      sources[position] = this.#freeEdges.at(i)
+      starts[to] = position + 1
     }
     return { starts, sources }
   }

@@ -4,13 +4,13 @@
  */
 
 import type { CoreSettings } from '../../src/core/settings.js'
-import { faultsBetween } from './beliefs.js'
-import { keyOf } from './keys.js'
-import { isSettled, type Left, type Move, movesOf } from './moves.js'
+import { consistencyViolations } from './consistency.js'
+import { isSettled, listMoves, type Move, type MoveBudget } from './moves.js'
 import { SearchGraph } from './search-graph.js'
+import { stateKey } from './state-key.js'
 import { World } from './world.js'
 
-export interface Found {
+export interface SearchResult {
   states: number
   steps: number
   isCut: boolean
@@ -20,7 +20,7 @@ export interface Found {
 
 interface Node {
   readonly id: number
-  readonly left: Left
+  readonly budget: MoveBudget
   /**
    * The path to this node. The loops cannot be cloned, so a world is rebuilt by replaying the
    * moves.
@@ -30,63 +30,63 @@ interface Node {
 }
 
 /** The search stops after this many violations. */
-const enoughFaults = 3
+const maxFaults = 3
 
 /** Explores all states that are reachable within `scope`. `isEnough` ends the search early. */
 export function explore(
   settings: CoreSettings,
-  scope: Left,
+  scope: MoveBudget,
   isEnough: (states: number) => boolean,
-): Found {
+): SearchResult {
   const arePinged = scope.looks > 0
   const worldAt = (node: Node): World => {
     const moves: Move[] = []
     for (let at: Node | undefined = node; at?.move !== undefined; at = at.before)
       moves.push(at.move)
     const world = new World(settings, arePinged)
-    for (let at = moves.length - 1; at >= 0; at--) moves[at]?.make(world)
+    for (let at = moves.length - 1; at >= 0; at--) moves[at]?.apply(world)
     world.isChecked = true
     return world
   }
-  const first: Node = { id: 0, left: scope, before: undefined, move: undefined }
+  const first: Node = { id: 0, budget: scope, before: undefined, move: undefined }
   const graph = new SearchGraph()
-  graph.enter(keyOfNode(scope, worldAt(first)), 0, 'start')
-  const found: Found = { states: 1, steps: 0, isCut: false, faults: [] }
+  graph.addState(keyOfNode(scope, worldAt(first)), 0, 'start')
+  const result: SearchResult = { states: 1, steps: 0, isCut: false, faults: [] }
   const settled: number[] = []
   let layer = [first]
-  while (layer.length > 0 && found.faults.length < enoughFaults && !found.isCut) {
+  while (layer.length > 0 && result.faults.length < maxFaults && !result.isCut) {
     const next: Node[] = []
     for (const node of layer) {
       let world: World | undefined = worldAt(node)
       if (isSettled(world)) settled.push(node.id)
-      for (const move of movesOf(world, node.left)) {
+      for (const move of listMoves(world, node.budget)) {
         world ??= worldAt(node)
-        if (!move.make(world)) continue
-        found.steps++
-        for (const fault of [...world.faults, ...faultsBetween(world)]) {
-          found.faults.push(`${fault}: ${graph.pathTo(node.id)}, ${move.name}`)
+        if (!move.apply(world)) continue
+        result.steps++
+        for (const fault of [...world.faults, ...consistencyViolations(world)]) {
+          result.faults.push(`${fault}: ${graph.pathTo(node.id)}, ${move.name}`)
         }
         const { costs } = move
-        const left =
-          costs === undefined ? node.left : { ...node.left, [costs]: node.left[costs] - 1 }
-        const { id, isNew } = graph.enter(keyOfNode(left, world), node.id, move.name)
-        if (isNew) next.push({ id, left, before: node, move })
+        const budget =
+          costs === undefined ? node.budget : { ...node.budget, [costs]: node.budget[costs] - 1 }
+        const { id, isNew } = graph.addState(keyOfNode(budget, world), node.id, move.name)
+        if (isNew) next.push({ id, budget, before: node, move })
         if (costs === undefined) graph.link(node.id, id)
         world = undefined
       }
-      found.isCut ||= isEnough(graph.size)
-      if (found.isCut || found.faults.length >= enoughFaults) break
+      result.isCut ||= isEnough(graph.size)
+      if (result.isCut || result.faults.length >= maxFaults) break
     }
     layer = next
   }
-  found.states = graph.size
-  if (found.isCut || found.faults.length > 0) return found
-  for (const id of graph.unreached(settled)) {
-    found.faults.push(`nobody serves what waits: ${graph.pathTo(id)}`)
+  result.states = graph.size
+  if (result.isCut || result.faults.length > 0) return result
+  for (const id of graph.findStuckStates(settled)) {
+    result.faults.push(`nobody serves what waits: ${graph.pathTo(id)}`)
   }
-  return found
+  return result
 }
 
-function keyOfNode(left: Left, world: World): string {
-  return `${Object.values(left).join(' ')} ${keyOf(world)}`
+function keyOfNode(budget: MoveBudget, world: World): string {
+  return `${Object.values(budget).join(' ')} ${stateKey(world)}`
 }

@@ -5,12 +5,12 @@
 
 import type { Plan } from './plan.js'
 
-export function shrink(plan: Plan, isWrong: (plan: Plan) => boolean): Plan {
+export function shrink(plan: Plan, fails: (plan: Plan) => boolean): Plan {
   let smallest = plan
   for (let isSmaller = true; isSmaller; ) {
     isSmaller = false
     for (const next of smallerThan(smallest)) {
-      if (!isWrong(next)) continue
+      if (!fails(next)) continue
       smallest = next
       isSmaller = true
       break
@@ -20,10 +20,11 @@ export function shrink(plan: Plan, isWrong: (plan: Plan) => boolean): Plan {
 }
 
 function* smallerThan(plan: Plan): Generator<Plan> {
-  const { faults, clients, lasts } = plan
-  for (const left of faults) yield { ...plan, faults: faults.filter((fault) => fault !== left) }
-  for (const part of [0.1, 0.5, 0.9]) {
-    if (clients > 1) yield { ...plan, clients: Math.floor(clients * part) }
-    if (lasts > 1) yield { ...plan, lasts: Math.floor(lasts * part) }
+  const { faults, clients, durationMs: lasts } = plan
+  for (const omitted of faults)
+    yield { ...plan, faults: faults.filter((fault) => fault !== omitted) }
+  for (const fraction of [0.1, 0.5, 0.9]) {
+    if (clients > 1) yield { ...plan, clients: Math.floor(clients * fraction) }
+    if (lasts > 1) yield { ...plan, durationMs: Math.floor(lasts * fraction) }
   }
 }

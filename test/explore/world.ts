@@ -5,34 +5,34 @@
 import type { Socket } from 'node:net'
 import type { Effect, Event, KillReason } from '../../src/core/events.js'
 import { step } from '../../src/core/round.js'
-import type { State } from '../../src/core/scoreboard.js'
 import type { CoreSettings } from '../../src/core/settings.js'
+import type { State } from '../../src/core/state.js'
 import {
-  type Held,
-  type HeldEvents,
+  type ConnectionEvents,
+  type ServedConnection,
   type Slot,
   slotOf,
   Work,
-} from '../../src/kid/kernel/contract.js'
-import type { Kid as Handle } from '../../src/kid/kernel/handler/handler.js'
+} from '../../src/kid/runtime/contract.js'
+import type { Kid as Handle } from '../../src/kid/runtime/handler/handler.js'
 import type { Client } from '../../src/tools/simulate/client.js'
 import { Kid, type Protocol } from '../../src/tools/simulate/kid.js'
 import type { Kernel as KidKernel, KidWorld, Timer } from '../../src/tools/simulate/kid-world.js'
 import { Parent } from '../../src/tools/simulate/parent.js'
 import type { Kernel as ParentKernel } from '../../src/tools/simulate/parent-world.js'
 import { cloneState } from '../core/clone.js'
-import { stateFaults, stepFaults } from '../core/invariants.js'
+import { stateViolations, stepViolations } from '../core/invariants.js'
 
 /** Each ever-growing number starts in its own range, so that state-key.ts can tell them apart. */
-export const starts = { seq: 1_000, time: 1_000_000, fresh: 1e9, step: 2e9 }
+export const rangeStarts = { seq: 1_000, time: 1_000_000, fresh: 1e9, step: 2e9 }
 
 /** Kill reasons that must never hit a well-behaved kid, however slow it is. */
-const blames: ReadonlySet<KillReason> = new Set<KillReason>([
+const misbehaviorReasons: ReadonlySet<KillReason> = new Set<KillReason>([
   ...(['protocol', 'accepts nothing', 'bad listener', 'closed its pipe'] as const),
 ])
 
 /** Kill reasons that are caused by an operator or by slow clients. */
-const asked: ReadonlySet<KillReason> = new Set<KillReason>([
+const externalReasons: ReadonlySet<KillReason> = new Set<KillReason>([
   ...(['asked', 'failed reload', 'quick stop', 'stop timeout', 'connection timeout'] as const),
 ])
 
@@ -40,10 +40,10 @@ const asked: ReadonlySet<KillReason> = new Set<KillReason>([
  * A client's behavior: its connection stays open, ends as soon as a kid starts it, or was closed
  * while waiting.
  */
-export type Manner = 'stays' | 'is served at once' | 'has gone'
+export type ClientBehavior = 'stays' | 'is served at once' | 'has gone'
 
 /** A fake connection that the search controls. It starts out working in a slot. */
-export class Guest implements Held {
+export class FakeConnection implements ServedConnection {
   readonly client = ''
   readonly writableLength = 0
   destroyed = false
@@ -53,7 +53,7 @@ export class Guest implements Held {
   readonly #kid: Kid
   readonly #slot: Slot
   readonly #isBrief: boolean
-  #events: HeldEvents | undefined
+  #events: ConnectionEvents | undefined
   /**
    * The pending work, oldest first. Every connection starts with an entry that is not a request.
    */
@@ -71,7 +71,7 @@ export class Guest implements Held {
     return this as unknown as Socket
   }
 
-  start(events: HeldEvents): void {
+  start(events: ConnectionEvents): void {
     this.#events = events
     this.#slot.onUnpark(this.#kid.unpark)
     if (this.#isBrief) this.destroy()
@@ -115,7 +115,7 @@ export class Guest implements Held {
 }
 
 export class World implements KidKernel, ParentKernel, Protocol {
-  now = starts.time
+  now = rangeStarts.time
   readonly backlogs: Client[][]
   readonly kids = new Map<number, Kid>()
   readonly parent: Parent
@@ -125,7 +125,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
   readonly faults: string[] = []
   /** Kids that are stopped until continued, that have misbehaved, and whose next accept() fails. */
   readonly stopped = new Set<number>()
-  readonly guilty = new Set<number>()
+  readonly misbehaving = new Set<number>()
   readonly failing = new Map<number, string>()
   /** Timeouts are legitimate, because a kid was stopped or time passed while work was pending. */
   isLate = false
@@ -139,30 +139,33 @@ export class World implements KidKernel, ParentKernel, Protocol {
     this.backlogs = settings.depthKnown.map(() => [])
     this.parent = new Parent(settings, this, this.#step)
     const { state } = this.parent
-    state.numbers.nextSeq = starts.seq
-    state.numbers.lastIdle = starts.fresh
-    state.lastStep = starts.time
-    for (const listener of state.listeners) listener.attempt = starts.step
-    this.parent.ask()
+    state.numbers.nextSeq = rangeStarts.seq
+    state.numbers.lastIdle = rangeStarts.fresh
+    state.lastStep = rangeStarts.time
+    for (const listener of state.listeners) listener.attempt = rangeStarts.step
+    this.parent.requestTurn()
   }
 
   readonly #step = (state: State, event: Event, now: number): Effect[] => {
     const before = this.isChecked ? cloneState(state) : undefined
     const effects = step(state, event, now)
     if (before !== undefined) {
-      this.faults.push(...stateFaults(state), ...stepFaults(before, event, now, effects, state))
+      this.faults.push(
+        ...stateViolations(state),
+        ...stepViolations(before, event, now, effects, state),
+      )
     }
     for (const effect of effects) {
-      if (effect.type !== 'kill' || this.#isRight(effect.kid, effect.reason)) continue
+      if (effect.type !== 'kill' || this.#isJustifiedKill(effect.kid, effect.reason)) continue
       this.faults.push(`an honest kid was killed: ${effect.detail}`)
     }
     return effects
   }
 
-  #isRight(number: number, reason: KillReason): boolean {
+  #isJustifiedKill(number: number, reason: KillReason): boolean {
     const kid = this.kids.get(number)
-    if (kid?.isAlive !== true || this.guilty.has(number)) return true
-    return !blames.has(reason) && (this.isLate || asked.has(reason))
+    if (kid?.isAlive !== true || this.misbehaving.has(number)) return true
+    return !misbehaviorReasons.has(reason) && (this.isLate || externalReasons.has(reason))
   }
 
   /** The total number of waiting clients. */
@@ -171,19 +174,19 @@ export class World implements KidKernel, ParentKernel, Protocol {
   }
 
   /** Connects a client. Returns false if the listener is closed. */
-  connect(listener: number, manner: Manner = 'stays'): boolean {
+  connect(listener: number, behavior: ClientBehavior = 'stays'): boolean {
     if (this.parent.state.listeners[listener]?.open !== true) return false
-    const isGone = manner === 'has gone'
-    const number = manner === 'is served at once' ? 1 : 0
-    const client = { number, listener, cameAt: this.now, requests: [], isGone, saidAt: 0 }
+    const isGone = behavior === 'has gone'
+    const number = behavior === 'is served at once' ? 1 : 0
+    const client = { number, listener, arrivedAt: this.now, requests: [], isGone, lastSentAt: 0 }
     this.backlogs[listener]?.push(client)
     return true
   }
 
   /** One turn of the parent's event loop. */
   turn(): boolean {
-    this.parent.around.poll()
-    return this.parent.check()
+    this.parent.simulatedWorld.poll()
+    return this.parent.runImmediates()
   }
 
   /**
@@ -191,11 +194,11 @@ export class World implements KidKernel, ParentKernel, Protocol {
    * nothing here.
    */
   timersOf(kid: number): { readonly timer: Timer; readonly at: number }[] {
-    this.timers = this.timers.filter(({ timer }) => timer.act !== undefined && !timer.isUnref)
+    this.timers = this.timers.filter(({ timer }) => timer.callback !== undefined && !timer.isUnref)
     return this.timers.filter((each) => each.kid === kid)
   }
 
-  set(kid: number, timer: Timer, milliseconds: number): void {
+  scheduleTimer(kid: number, timer: Timer, milliseconds: number): void {
     this.timers.push({ kid, timer, at: this.now + Math.max(0, milliseconds + this.slip()) })
   }
 
@@ -249,12 +252,12 @@ export class World implements KidKernel, ParentKernel, Protocol {
     this.stopped.delete(kid)
   }
 
-  serve(kid: Kid, fd: number, handle: Handle): Guest {
-    return new Guest(kid, handle, kid.world.clients.get(fd)?.number === 1)
+  serve(kid: Kid, fd: number, handle: Handle): FakeConnection {
+    return new FakeConnection(kid, handle, kid.world.clients.get(fd)?.number === 1)
   }
 
   unpark({ connections }: Kid): void {
-    for (const { held, works, waits } of [...connections]) {
+    for (const { served: held, runningWork: works, waitingWork: waits } of [...connections]) {
       if (works === 0 && waits.length === 0) held?.destroy()
     }
   }
@@ -262,7 +265,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
   /** Does nothing: parked connections end when their clients leave, or on `unpark`. */
   drain(): void {}
 
-  starved(): number {
+  takeStarvedMs(): number {
     return 0
   }
 
@@ -274,16 +277,16 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return 0
   }
 
-  coreWait(): number {
+  cpuWaitMs(): number {
     return 0
   }
 
   // These take no time here, or are separate moves.
-  told(): void {}
-  wrote(): void {}
-  asked(): void {}
-  wake(): void {}
+  wakeKid(): void {}
+  onKidWrote(): void {}
+  wakeParent(): void {}
+  wakeParentAt(): void {}
   ended(): void {}
-  skipped(): void {}
-  gone(): void {}
+  onSkipped(): void {}
+  onKidExit(): void {}
 }

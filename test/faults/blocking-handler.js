@@ -3,24 +3,24 @@
 
 import { appendFileSync } from 'node:fs'
 
-let last
+let previousConnection
 
 export default function handle(connection) {
-  const [id = '', what = ''] = connection.readLine()?.split(' ') ?? []
+  const [id = '', command = ''] = connection.readLine()?.split(' ') ?? []
   appendFileSync(process.env.FAULTS_LEDGER, `${id} ${process.pid}\n`)
-  deeds[what]?.(connection)
-  last = connection
+  commands[command]?.(connection)
+  previousConnection = connection
   connection.write(`${id} ${process.pid}\n`)
 }
 
-const deeds = {
+const commands = {
   /** Reads until EOF. */
   listen(connection) {
     while (connection.read().length > 0);
   },
   silent(connection) {
     connection.timeout = 200
-    deeds.listen(connection)
+    commands.listen(connection)
   },
   exactly: (connection) => connection.readExactly(20),
   flood(connection) {
@@ -29,5 +29,5 @@ const deeds = {
   throw() {
     throw new Error('as it was asked to')
   },
-  stale: () => last.write('to a client that has gone'),
+  stale: () => previousConnection.write('to a client that has gone'),
 }

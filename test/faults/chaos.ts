@@ -1,17 +1,17 @@
 /** The faults that the soak test injects at random, one at a time. Most are from groups A and F. */
 
-import { lookAt } from '../harness/processes.js'
-import type { Bed } from './bed.js'
+import { readProcStat } from '../harness/processes.js'
 import type { Server } from './server.js'
+import type { TestBed } from './test-bed.js'
 
-type Fault = (server: Server, bed: Bed) => unknown
+type Fault = (server: Server, testBed: TestBed) => unknown
 
 /**
  * Signals a process only if it is still a live child of the parent, because its pid may have been
  * reused.
  */
-function toOurs(server: Server, pid: number | undefined, name: NodeJS.Signals): void {
-  const found = pid === undefined ? undefined : lookAt(pid)
+function signalIfOurKid(server: Server, pid: number | undefined, name: NodeJS.Signals): void {
+  const found = pid === undefined ? undefined : readProcStat(pid)
   if (found?.parent !== server.pid || found.state === 'Z') return
   try {
     process.kill(pid as number, name)
@@ -20,73 +20,73 @@ function toOurs(server: Server, pid: number | undefined, name: NodeJS.Signals): 
   }
 }
 
-const toKid =
+const signalRandomKid =
   (name: NodeJS.Signals): Fault =>
   (server, { random }) => {
     const { kids } = server
-    toOurs(server, kids[Math.floor(random() * kids.length)], name)
+    signalIfOurKid(server, kids[Math.floor(random() * kids.length)], name)
   }
 
-const toParent =
+const signalParent =
   (...names: NodeJS.Signals[]): Fault =>
   (server) => {
     for (const name of names) server.signal(name)
   }
 
 /** Sends SIGSTOP to these kids, and SIGCONT after a random time of at most `maxMs`. */
-function stop(server: Server, bed: Bed, pids: readonly number[], most: number): void {
-  for (const pid of pids) toOurs(server, pid, 'SIGSTOP')
-  const go = () => pids.forEach((pid) => void toOurs(server, pid, 'SIGCONT'))
-  setTimeout(go, bed.between(50, most))
-  bed.finally(go)
+function pauseKids(server: Server, testBed: TestBed, pids: readonly number[], maxMs: number): void {
+  for (const pid of pids) signalIfOurKid(server, pid, 'SIGSTOP')
+  const resume = () => pids.forEach((pid) => void signalIfOurKid(server, pid, 'SIGCONT'))
+  setTimeout(resume, testBed.randomInt(50, maxMs))
+  testBed.finally(resume)
 }
 
 /** Signals the parent after a delay, if it is still running. */
-function later(server: Server, name: NodeJS.Signals, milliseconds: number): void {
-  setTimeout(() => server.runs && server.signal(name), milliseconds)
+function signalLater(server: Server, name: NodeJS.Signals, delayMs: number): void {
+  setTimeout(() => server.isRunning && server.signal(name), delayMs)
 }
 
 /** A fault made of clients whose command kills their kid or occupies its slot. */
-const ask =
-  (what: string, count = 1): Fault =>
+const sendCommand =
+  (command: string, count = 1): Fault =>
   (server) => {
-    for (let i = 0; i < count; i++) server.client(what)
+    for (let i = 0; i < count; i++) server.client(command)
   }
 
-export const chaos: Readonly<Record<string, Fault>> = {
-  'kid killed': toKid('SIGKILL'),
-  'kid segfaults': toKid('SIGSEGV'),
-  'kid told to leave': toKid('SIGTERM'),
-  'kid told to quit': toKid('SIGQUIT'),
-  'kid stopped': (server, bed) => stop(server, bed, server.kids.slice(0, 1), 5_000),
-  'all kids stopped': (server, bed) => stop(server, bed, server.kids, 5_000),
+export const chaosFaults: Readonly<Record<string, Fault>> = {
+  'kid killed': signalRandomKid('SIGKILL'),
+  'kid segfaults': signalRandomKid('SIGSEGV'),
+  'kid told to leave': signalRandomKid('SIGTERM'),
+  'kid told to quit': signalRandomKid('SIGQUIT'),
+  'kid stopped': (server, testBed) => pauseKids(server, testBed, server.kids.slice(0, 1), 5_000),
+  'all kids stopped': (server, testBed) => pauseKids(server, testBed, server.kids, 5_000),
   'half of the kids killed': (server) =>
     server.kids.forEach((pid, i) => {
-      if (i % 2 === 0) toOurs(server, pid, 'SIGKILL')
+      if (i % 2 === 0) signalIfOurKid(server, pid, 'SIGKILL')
     }),
-  'parent stopped': (server, bed) => {
+  'parent stopped': (server, testBed) => {
     server.signal('SIGSTOP')
-    later(server, 'SIGCONT', bed.between(50, 1_200))
+    signalLater(server, 'SIGCONT', testBed.randomInt(50, 1_200))
   },
-  reload: toParent('SIGHUP'),
-  'three reloads at once': toParent('SIGHUP', 'SIGHUP', 'SIGHUP'),
+  reload: signalParent('SIGHUP'),
+  'three reloads at once': signalParent('SIGHUP', 'SIGHUP', 'SIGHUP'),
   // Send both, so that the pool size ends up unchanged.
-  'one kid more, one less': toParent('SIGTTIN', 'SIGTTOU'),
-  'parked and brought back': (server, bed) => {
+  'one kid more, one less': signalParent('SIGTTIN', 'SIGTTOU'),
+  'parked and brought back': (server, testBed) => {
     server.signal('SIGWINCH')
-    later(server, 'SIGHUP', bed.between(50, 400))
+    signalLater(server, 'SIGHUP', testBed.randomInt(50, 400))
   },
-  'log opened anew': toParent('SIGUSR1'),
-  'clients that go at once': async (server, bed) => {
+  'log opened anew': signalParent('SIGUSR1'),
+  'clients that go at once': async (server, testBed) => {
     for (let i = 0; i < 30; i++) {
-      const client = server.client('', { silent: bed.random() < 0.5 })
-      void client.connected.then(() => client.drop(bed.random() < 0.5))
+      const client = server.client('', { silent: testBed.random() < 0.5 })
+      void client.connected.then(() => client.drop(testBed.random() < 0.5))
     }
   },
-  overload: ask('hold 100', 150),
-  'handler exits': ask('exit 1'),
-  'handler aborts': ask('abort'),
-  'handler throws': ask('throw'),
-  'handler never returns to its loop': ask('spin'),
-  'handler never settles': ask('never'),
+  overload: sendCommand('hold 100', 150),
+  'handler exits': sendCommand('exit 1'),
+  'handler aborts': sendCommand('abort'),
+  'handler throws': sendCommand('throw'),
+  'handler never returns to its loop': sendCommand('spin'),
+  'handler never settles': sendCommand('never'),
 }

@@ -6,44 +6,58 @@
 import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
 import { makeCertificate } from '../process/certificates.js'
-import type { Bed } from './bed.js'
-import type { Need } from './needs.js'
-import type { Launch } from './server.js'
+import type { Requirement } from './requirements.js'
+import type { LaunchOptions } from './server.js'
+import type { TestBed } from './test-bed.js'
 
 export const columns = ['plain', 'TLS', 'program', 'reload', 'upgrade'] as const
 
 export type Column = (typeof columns)[number]
 
 /** The system requirements of each column. */
-export const needsOf: Partial<Record<Column, readonly Need[]>> = { TLS: ['openssl'] }
+export const columnRequirements: Partial<Record<Column, readonly Requirement[]>> = {
+  TLS: ['openssl'],
+}
 
 const program = fileURLToPath(new URL('./program.js', import.meta.url))
 
 /** Adapts a server launch to a column. */
-export function inColumn(launch: Launch, column: Column, bed: Bed): Launch {
+export function adaptToColumn(
+  launch: LaunchOptions,
+  column: Column,
+  testBed: TestBed,
+): LaunchOptions {
   switch (column) {
     case 'plain':
       return launch
     case 'TLS':
-      return { ...withTls(launch, bed.directory), secure: true }
+      return { ...withTls(launch, testBed.directory), secure: true }
     case 'program':
       return withProgram(launch)
     case 'reload':
-      return { ...launch, meanwhile: column }
+      return { ...launch, concurrentChange: column }
     case 'upgrade':
-      return { ...launch, meanwhile: column, gate: bed.path(`gate-${bed.servers.length}`) }
+      return {
+        ...launch,
+        concurrentChange: column,
+        gateFile: testBed.path(`gate-${testBed.servers.length}`),
+      }
   }
 }
 
-function withTls(launch: Launch, directory: string): Launch {
+function withTls(launch: LaunchOptions, directory: string): LaunchOptions {
   const { cert, key } = makeCertificate(directory)
-  const secure = (place: unknown) => `${place}${String(place).includes('?') ? '&' : '?'}tls`
+  const withTlsParameter = (address: unknown) =>
+    `${address}${String(address).includes('?') ? '&' : '?'}tls`
   const { args, options } = launch
   if (args !== undefined) {
-    const listen = replaced(args, '--listen', (place) => ['--listen', secure(place)])
+    const listen = replaceFlag(args, '--listen', (address) => [
+      '--listen',
+      withTlsParameter(address),
+    ])
     return { ...launch, args: [...listen, '--tls-cert', cert, '--tls-key', key] }
   }
-  const listen = [options?.listen ?? usualPlace].flat().map(secure)
+  const listen = [options?.listen ?? defaultAddress].flat().map(withTlsParameter)
   return { ...launch, options: { ...options, listen, tlsCert: cert, tlsKey: key } }
 }
 
@@ -51,37 +65,42 @@ function withTls(launch: Launch, directory: string): Launch {
  * Wraps the handler in a program that calls listen(). It chooses its own address unless the row
  * sets one.
  */
-function withProgram(launch: Launch): Launch {
+function withProgram(launch: LaunchOptions): LaunchOptions {
   const { args, options } = launch
   // Rows rely on kids becoming busy, which a program's kids do only with a slot limit.
   if (args !== undefined) {
-    const placed = replaced(args, '--listen', (place) => [
+    const withListen = replaceFlag(args, '--listen', (address) => [
       '--listen',
-      place === usualPlace ? 'program' : place,
+      address === defaultAddress ? 'program' : address,
     ])
-    const own = replaced(placed, '--handler', (path) => ['--app', program, '--app-args', path])
-    return { ...launch, args: ['--slots', '1', ...own] }
+    const programSettings = replaceFlag(withListen, '--handler', (path) => [
+      '--app',
+      program,
+      '--app-args',
+      path,
+    ])
+    return { ...launch, args: ['--slots', '1', ...programSettings] }
   }
   const { handler, protocol = 'tcp', listen, ...others } = options as PreforkerOptions
-  const own = {
+  const programSettings = {
     app: program,
     appArgs: [String(handler), protocol],
-    listen: listen === usualPlace ? 'program' : listen,
+    listen: listen === defaultAddress ? 'program' : listen,
   }
-  return { ...launch, options: { slots: 1, ...others, ...own } as PreforkerOptions }
+  return { ...launch, options: { slots: 1, ...others, ...programSettings } as PreforkerOptions }
 }
 
 /** The listen address of a server unless its row sets one. */
-export const usualPlace = '127.0.0.1:0'
+export const defaultAddress = '127.0.0.1:0'
 
 /** Replaces a flag and its value in an argument list. */
-function replaced(
+function replaceFlag(
   args: readonly string[],
   flag: string,
-  by: (value: string) => readonly string[],
+  replacement: (value: string) => readonly string[],
 ): string[] {
   const at = args.indexOf(flag)
   return at < 0
     ? [...args]
-    : [...args.slice(0, at), ...by(args[at + 1] ?? ''), ...args.slice(at + 2)]
+    : [...args.slice(0, at), ...replacement(args[at + 1] ?? ''), ...args.slice(at + 2)]
 }

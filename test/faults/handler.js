@@ -8,15 +8,15 @@ export default function handle(socket, kid) {
   socket.on('error', () => {})
   socket.once('data', async (data) => {
     const [line = '', more = ''] = String(data).split('\n')
-    const [id = '', what = '', argument = ''] = line.split(' ')
-    kid.label(`${id} ${what}`)
+    const [id = '', command = '', argument = ''] = line.split(' ')
+    kid.label(`${id} ${command}`)
     appendFileSync(process.env.FAULTS_LEDGER, `${id} ${process.pid}\n`)
-    await deeds[what]?.(argument, socket, more)
+    await commands[command]?.(argument, socket, more)
     socket.end(`${id} ${process.pid}\n`)
   })
 }
 
-const deeds = {
+const commands = {
   /** Holds the connection for the given milliseconds. */
   hold: (ms, socket) => {
     socket.write('')
@@ -44,15 +44,15 @@ const deeds = {
     setImmediate(() => {
       throw new Error('as it was asked to')
     })
-    return deeds.never()
+    return commands.never()
   },
   /** Uses as much CPU as it can from now on, in slices of one millisecond. */
   compute: () => {
     const end = performance.now() + 1
     while (performance.now() < end);
-    setImmediate(deeds.compute)
+    setImmediate(commands.compute)
   },
-  meddle: async (how) => (await import('./meddle.js')).meddle(how),
+  meddle: async (actions) => (await import('./meddle.js')).meddle(actions),
   exit: (code) => process.exit(Number(code)),
   leak: () => {
     const kept = []

@@ -7,28 +7,31 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
-import { fixture } from '../harness/started.js'
-import type { Bed } from './bed.js'
+import { fixture } from '../harness/test-process.js'
+import type { TestBed } from './test-bed.js'
 
 /** The path of an HTTP handler. */
-export const web = fileURLToPath(new URL('./web.js', import.meta.url))
+export const httpHandlerPath = fileURLToPath(new URL('./web.js', import.meta.url))
 
-const player = fileURLToPath(new URL('./kid.pl', import.meta.url))
-const behaves = [process.execPath, fixture('kids/behaves.js')]
+const scriptRunnerPath = fileURLToPath(new URL('./kid.pl', import.meta.url))
+const goodKidCommand = [process.execPath, fixture('kids/behaves.js')]
 
 /**
  * Runs a fixture as the first kid, with the given interpreter. It gets the command for well-behaved
  * kids as its arguments.
  */
-export function foreign(interpreter: string, name: string): PreforkerOptions {
-  return { kid: [interpreter, fixture(`kids/${name}`), ...behaves] }
+export function foreignKidOptions(interpreter: string, name: string): PreforkerOptions {
+  return { kid: [interpreter, fixture(`kids/${name}`), ...goodKidCommand] }
 }
 
 /**
  * Runs a Node.js fixture as the kids. Those listed in BAD_KIDS misbehave, by default only the
  * first.
  */
-export function hostile(name: string, env: Record<string, string> = {}): PreforkerOptions {
+export function hostileKidOptions(
+  name: string,
+  env: Record<string, string> = {},
+): PreforkerOptions {
   return { kid: [process.execPath, fixture(`kids/${name}.js`)], env }
 }
 
@@ -36,17 +39,20 @@ export function hostile(name: string, env: Record<string, string> = {}): Prefork
  * Runs one script per kid, starting with kid 1. A script is a semicolon-separated list of kid.pl
  * commands. Kids without one behave correctly.
  */
-export function played(bed: Bed, scripts: readonly (string | undefined)[]): PreforkerOptions {
-  const directory = bed.path('scripts')
+export function scriptedKidOptions(
+  testBed: TestBed,
+  scripts: readonly (string | undefined)[],
+): PreforkerOptions {
+  const directory = testBed.path('scripts')
   mkdirSync(directory)
   for (const [i, script] of scripts.entries()) {
     if (script === undefined) continue
     writeFileSync(join(directory, String(i + 1)), `${script.replaceAll('; ', '\n')}\n`)
   }
-  return { kid: ['perl', player, directory, ...behaves] }
+  return { kid: ['perl', scriptRunnerPath, directory, ...goodKidCommand] }
 }
 
 /** Hex-encodes a latin1 string, for the `write` and `stderr` commands of kid.pl. */
-export function hex(text: string): string {
+export function toHex(text: string): string {
   return Buffer.from(text, 'latin1').toString('hex')
 }

@@ -1,29 +1,34 @@
 /** Background load for rows that inject a fault under traffic: clients that reconnect in a loop. */
 
 import assert from 'node:assert/strict'
-import { pass, until } from '../harness/processes.js'
-import type { AskedEnd } from './asked.js'
+import { letTimePass, waitUntil } from '../harness/processes.js'
+import type { ClientOutcome } from './fault-client.js'
 import type { Server } from './server.js'
 
-export interface Load {
+export interface BackgroundLoad {
   /** Resolves once this many more clients have been served. */
-  serves(more: number): Promise<void>
+  waitForServed(more: number): Promise<void>
   /** Stops the load, waits for the open connections, and returns the count of each outcome. */
-  stop(): Promise<Record<AskedEnd, number>>
+  stop(): Promise<Record<ClientOutcome, number>>
   /**
    * Stops the load, and asserts that no client failed and more than `moreThan` were served. Returns
    * their number.
    */
-  servedAll(moreThan: number): Promise<number>
+  stopAndAssertAllServed(moreThan: number): Promise<number>
 }
 
 /**
  * Starts `count` client loops. Each sends `command`, and pauses for up to `maxThinkMs` between
  * connections.
  */
-export function load(server: Server, count: number, what = '', thinks = 0): Load {
-  let over = false
-  const ends: Record<AskedEnd, number> = {
+export function startLoad(
+  server: Server,
+  count: number,
+  command = '',
+  maxThinkMs = 0,
+): BackgroundLoad {
+  let stopped = false
+  const outcomes: Record<ClientOutcome, number> = {
     ok: 0,
     rst: 0,
     eof: 0,
@@ -32,27 +37,27 @@ export function load(server: Server, count: number, what = '', thinks = 0): Load
     dropped: 0,
   }
   const loops = Array.from({ length: count }, async () => {
-    while (!over && !server.isOver) {
-      const end = await server.client(what).ended
-      ends[end]++
+    while (!stopped && !server.isOver) {
+      const end = await server.client(command).ended
+      outcomes[end]++
       // Avoid a busy loop while nothing is listening.
-      if (end === 'refused') await pass(10)
-      if (thinks > 0) await pass(Math.random() * thinks)
+      if (end === 'refused') await letTimePass(10)
+      if (maxThinkMs > 0) await letTimePass(Math.random() * maxThinkMs)
     }
   })
-  const serves = (more: number) => {
-    const wanted = ends.ok + more
-    return until(() => ends.ok >= wanted, `${more} clients to be served`)
+  const waitForServed = (more: number) => {
+    const target = outcomes.ok + more
+    return waitUntil(() => outcomes.ok >= target, `${more} clients to be served`)
   }
   const stop = async () => {
-    over = true
+    stopped = true
     await Promise.all(loops)
-    return ends
+    return outcomes
   }
-  const servedAll = async (moreThan: number) => {
+  const stopAndAssertAllServed = async (moreThan: number) => {
     const { ok, ...others } = await stop()
-    assert.ok(ok > moreThan && !Object.values(others).some(Boolean), JSON.stringify(ends))
+    assert.ok(ok > moreThan && !Object.values(others).some(Boolean), JSON.stringify(outcomes))
     return ok
   }
-  return { serves, stop, servedAll }
+  return { waitForServed, stop, stopAndAssertAllServed }
 }

@@ -6,10 +6,10 @@
 import { parseArgs } from 'node:util'
 import { type Column, columns } from './columns.js'
 import { writeResult } from './results.js'
-import { type BuiltRow, titleOf, whyNot } from './row.js'
-import { longRuns } from './rows/long-runs.js'
+import { type RunnableRow, rowTitle, skipReason } from './row.js'
+import { soakRows } from './rows/soak.js'
 import { rows } from './rows.js'
-import { runRow, seedOf, seedOfRun } from './run-row.js'
+import { deriveSeed, runRow, runSeed } from './run-row.js'
 import { Tally } from './tally.js'
 
 const usage = `npm run faults [-- OPTIONS]
@@ -42,24 +42,24 @@ if (values.help) {
 }
 
 /** Whether a number is in a list of ranges such as `1,5,20-30`. */
-function isAmong(wanted: string, number: number): boolean {
-  return wanted.split(',').some((range) => {
+function isInRanges(ranges: string, number: number): boolean {
+  return ranges.split(',').some((range) => {
     const [from = Number.NaN, to = from] = range.split('-').map(Number)
     return number >= from && number <= to
   })
 }
 
-const seed = values.seed === undefined ? seedOfRun() : Number(values.seed)
+const seed = values.seed === undefined ? runSeed() : Number(values.seed)
 const repeats = Number(values.repeats)
 const seconds = values.minutes === undefined ? undefined : Number(values.minutes) * 60
-const wantedRows = seconds === undefined ? values.rows : String(longRuns[0]?.number)
-const chosen = rows.filter(
+const rowRanges = seconds === undefined ? values.rows : String(soakRows[0]?.number)
+const selectedRows = rows.filter(
   (row) =>
-    (wantedRows === undefined || isAmong(wantedRows, row.number)) &&
+    (rowRanges === undefined || isInRanges(rowRanges, row.number)) &&
     (!values.quick || ('quick' in row && row.quick === true)),
 )
-const wanted = values.columns.split(',') as Column[]
-const unknown = wanted.filter((column) => !columns.includes(column))
+const selectedColumns = values.columns.split(',') as Column[]
+const unknown = selectedColumns.filter((column) => !columns.includes(column))
 if (unknown.length > 0) {
   process.stderr.write(`faults: there is no column ${unknown.join()}\n${usage}`)
   process.exit(2)
@@ -67,25 +67,25 @@ if (unknown.length > 0) {
 const tally = new Tally()
 
 interface Cell {
-  readonly row: BuiltRow
+  readonly row: RunnableRow
   readonly column: Column
 }
 
 async function runRepeatedly({ row, column }: Cell): Promise<void> {
   const times = Math.min(repeats, row.repeats ?? repeats)
-  const title = titleOf(row, column)
-  const begun = performance.now()
+  const title = rowTitle(row, column)
+  const startedAt = performance.now()
   for (let repeat = 0; repeat < times; repeat++) {
-    const ran = await runRow(row, seedOf(seed, row.number, repeat), column, seconds)
-    tally.ran(row, column, ran)
-    if (ran.wrong.length === 0) continue
-    const how = `--rows ${row.number} --columns ${column} --seed ${seed}, repeat ${repeat}, seed of the row ${ran.seed}`
-    console.log(`FAILED ${title} (${how})`)
-    for (const sentence of ran.wrong) console.log(`  ${sentence}`)
-    console.log(ran.lastWords)
+    const result = await runRow(row, deriveSeed(seed, row.number, repeat), column, seconds)
+    tally.record(row, column, result)
+    if (result.violations.length === 0) continue
+    const reproduction = `--rows ${row.number} --columns ${column} --seed ${seed}, repeat ${repeat}, seed of the row ${result.seed}`
+    console.log(`FAILED ${title} (${reproduction})`)
+    for (const violation of result.violations) console.log(`  ${violation}`)
+    console.log(result.logTail)
   }
-  const took = ((performance.now() - begun) / 1000).toFixed(1)
-  console.log(`${title}: ${times} times in ${took} s`)
+  const elapsedSeconds = ((performance.now() - startedAt) / 1000).toFixed(1)
+  console.log(`${title}: ${times} times in ${elapsedSeconds} s`)
 }
 
 console.log(`seed ${seed}`)
@@ -100,19 +100,19 @@ async function runAll(cells: readonly Cell[], jobs: number): Promise<void> {
 }
 
 const cells: Cell[] = []
-for (const row of chosen) {
-  for (const column of wanted) {
-    const why = whyNot(row, column)
-    if (why !== undefined) tally.skip(row, column, why)
-    else cells.push({ row: row as BuiltRow, column })
+for (const row of selectedRows) {
+  for (const column of selectedColumns) {
+    const reason = skipReason(row, column)
+    if (reason !== undefined) tally.skip(row, column, reason)
+    else cells.push({ row: row as RunnableRow, column })
   }
 }
-const isAlone = ({ row }: Cell) => row.alone === true
+const isExclusive = ({ row }: Cell) => row.exclusive === true
 await runAll(
-  cells.filter((cell) => !isAlone(cell)),
+  cells.filter((cell) => !isExclusive(cell)),
   Number(values.jobs),
 )
-await runAll(cells.filter(isAlone), 1)
+await runAll(cells.filter(isExclusive), 1)
 console.log(`\n${tally}`)
 const figures = { seed, ...tally.figures() }
 const args = process.argv.slice(2).filter((arg) => arg !== '--keep')

@@ -2,7 +2,7 @@
 
 import { binding } from '../../.tap/src/system/binding.js'
 
-const meddlings = {
+const tamperActions = {
   blocking: (fd) => binding.setStatusFlags(fd, binding.getStatusFlags(fd) & ~binding.O_NONBLOCK),
   shut: (fd) => binding.shutdownRead(fd),
   backlog: (fd) => binding.listen(fd, 0),
@@ -18,8 +18,8 @@ const meddlings = {
   },
 }
 
-export function meddle(how) {
+export function meddle(actions) {
   let listener = 3
   while (binding.getOption(listener, 'SO_ACCEPTCONN') !== 1) if (++listener > 100) return
-  for (const one of how.split(',')) meddlings[one](listener)
+  for (const action of actions.split(',')) tamperActions[action](listener)
 }

@@ -5,20 +5,20 @@ import { writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { signal } from '../harness/processes.js'
 import { columns } from './columns.js'
-import { type BuiltRow, titleOf, whyNot } from './row.js'
+import { type RunnableRow, rowTitle, skipReason } from './row.js'
 import { rows } from './rows.js'
-import { runRow, seedOf, seedOfRun } from './run-row.js'
+import { deriveSeed, runRow, runSeed } from './run-row.js'
 
-const seed = seedOfRun()
+const seed = runSeed()
 
 void test('fault matrix: the invariant checks report violations after a failing row', async (t) => {
-  const row: BuiltRow = {
+  const row: RunnableRow = {
     number: 0,
     group: 'A',
     fault: 'a row that violates the invariants',
     inject: 'a handler that closes without a response and records its client twice',
-    async run(bed) {
-      const path = bed.path('handler.mjs')
+    async run(testBed) {
+      const path = testBed.path('handler.mjs')
       writeFileSync(
         path,
         `import { appendFileSync } from 'node:fs'
@@ -27,14 +27,14 @@ void test('fault matrix: the invariant checks report violations after a failing 
           socket.destroy()
         })`,
       )
-      const server = await bed.serve({ handler: path, kids: 1 })
+      const server = await testBed.serve({ handler: path, kids: 1 })
       assert.equal(await server.client().ended, 'eof')
       await signal(server.pid, 'SIGKILL')
     },
   }
-  const { wrong, clients, again } = await runRow(row, seed)
-  for (const [i, what] of ['T1: ended by itself with SIGKILL', 'T8', 'T5', 'T6'].entries()) {
-    t.ok(wrong[i]?.startsWith(what), `${what}: ${wrong[i]}`)
+  const { violations, clients, servedTwice: again } = await runRow(row, seed)
+  for (const [i, prefix] of ['T1: ended by itself with SIGKILL', 'T8', 'T5', 'T6'].entries()) {
+    t.ok(violations[i]?.startsWith(prefix), `${prefix}: ${violations[i]}`)
   }
   t.match({ ...clients, again }, { sent: 1, answered: 0, unexplained: { eof: 1 }, again: 1 })
 })
@@ -43,7 +43,7 @@ void test('fault matrix: the invariant checks report violations after a failing 
  * The rows that run in every column: a kid dies, a kid tampers with the listener, and the parent
  * runs out of file descriptors.
  */
-const everywhere = [2, 39, 46]
+const allColumnRows = [2, 39, 46]
 
 // Rows mostly wait for processes, so run three at a time, unless `npm run mutants` needs to know
 // which row is running.
@@ -52,13 +52,13 @@ void test('fault matrix: quick rows', {
 }, async (t) => {
   for (const row of rows) {
     if (!('run' in row) || !row.quick) continue
-    for (const column of everywhere.includes(row.number) ? columns : (['plain'] as const)) {
-      const skip = whyNot(row, column) ?? false
-      void t.test(titleOf(row, column), { skip, buffered: true }, async (t) => {
-        const own = seedOf(seed, row.number, 0)
-        const { wrong, lastWords } = await runRow(row, own, column)
-        t.strictSame(wrong, [], `row ${row.number} passes, SEED=${seed}`)
-        if (wrong.length > 0) t.comment(`seed of the row ${own}\n${lastWords}`)
+    for (const column of allColumnRows.includes(row.number) ? columns : (['plain'] as const)) {
+      const skip = skipReason(row, column) ?? false
+      void t.test(rowTitle(row, column), { skip, buffered: true }, async (t) => {
+        const rowSeed = deriveSeed(seed, row.number, 0)
+        const { violations, logTail } = await runRow(row, rowSeed, column)
+        t.strictSame(violations, [], `row ${row.number} passes, SEED=${seed}`)
+        if (violations.length > 0) t.comment(`seed of the row ${rowSeed}\n${logTail}`)
       })
     }
   }

@@ -1,8 +1,8 @@
 /** The types for a row of the fault matrix: one fault, how to inject it, and what to assert. */
 
-import type { Bed } from './bed.js'
-import { type Column, needsOf } from './columns.js'
-import { missing, type Need } from './needs.js'
+import { type Column, columnRequirements } from './columns.js'
+import { missingRequirements, type Requirement } from './requirements.js'
+import type { TestBed } from './test-bed.js'
 
 /** The groups of the matrix, in order. */
 export const groups = {
@@ -17,7 +17,7 @@ export const groups = {
 
 export type Group = keyof typeof groups
 
-interface About {
+interface RowInfo {
   /** The row's number in the matrix. */
   readonly number: number
   readonly group: Group
@@ -29,46 +29,51 @@ interface About {
   readonly part?: string
 }
 
-export type Without = Readonly<Partial<Record<Column, string>>>
+export type SkippedColumns = Readonly<Partial<Record<Column, string>>>
 
 /** A row that has an implementation. */
-export interface BuiltRow extends About {
+export interface RunnableRow extends RowInfo {
   /** System requirements. If one is missing, the row is counted as skipped. */
-  readonly needs?: readonly Need[]
+  readonly needs?: readonly Requirement[]
   /** The columns to skip, with the reasons. The row runs in all others. */
-  readonly without?: Without
+  readonly skipColumns?: SkippedColumns
   /** Included in `npm run test:all`. */
   readonly quick?: true
   /** The row suspends the parent, so its event loop stalls must not be attributed to preforkd. */
-  readonly halts?: true
+  readonly suspendsParent?: true
   /** The row changes machine-wide state, so no other row may run concurrently. */
-  readonly alone?: true
+  readonly exclusive?: true
   /** Caps the number of repeats for a slow row. */
   readonly repeats?: number
   /**
    * Starts a server, injects the fault and makes the row's own assertions. The invariants common to
    * all rows are checked afterwards.
    */
-  run(bed: Bed): Promise<void>
+  run(testBed: TestBed): Promise<void>
 }
 
 /** A row about a feature that preforkd does not have. */
-export interface UnbuiltRow extends About {
+export interface UnimplementedRow extends RowInfo {
   /** Why the row has no implementation. */
   readonly notBuilt: string
 }
 
-export type Row = BuiltRow | UnbuiltRow
+export type Row = RunnableRow | UnimplementedRow
 
 /** The display title of a row in a column. */
-export function titleOf({ number, part, fault }: Row, column: Column = 'plain'): string {
-  const words = [...(part === undefined ? [] : [part]), ...(column === 'plain' ? [] : [column])]
-  return `row ${number}${words.length === 0 ? '' : ` (${words.join('; ')})`}: ${fault}`
+export function rowTitle({ number, part, fault }: Row, column: Column = 'plain'): string {
+  const qualifiers = [
+    ...(part === undefined ? [] : [part]),
+    ...(column === 'plain' ? [] : [column]),
+  ]
+  return `row ${number}${qualifiers.length === 0 ? '' : ` (${qualifiers.join('; ')})`}: ${fault}`
 }
 
 /** Returns why a row is skipped in a column on this machine, or undefined if it runs. */
-export function whyNot(row: Row, column: Column): string | undefined {
+export function skipReason(row: Row, column: Column): string | undefined {
   if ('notBuilt' in row) return `not built: ${row.notBuilt}`
-  const lacks = missing([...(row.needs ?? []), ...(needsOf[column] ?? [])])
-  return row.without?.[column] ?? (lacks.length > 0 ? `without ${lacks.join(' and ')}` : undefined)
+  const unmet = missingRequirements([...(row.needs ?? []), ...(columnRequirements[column] ?? [])])
+  return (
+    row.skipColumns?.[column] ?? (unmet.length > 0 ? `without ${unmet.join(' and ')}` : undefined)
+  )
 }

@@ -3,54 +3,54 @@
  */
 
 import type { Row } from './row.js'
-import { acceptErrors } from './rows/accept-errors.js'
-import { activation } from './rows/activation.js'
-import { badHttpAndScgi } from './rows/bad-requests.js'
-import { blockingHandlers } from './rows/blocking-handlers.js'
-import { clients } from './rows/clients.js'
-import { control } from './rows/control.js'
-import { deaths } from './rows/deaths.js'
-import { encryption } from './rows/encryption.js'
-import { files } from './rows/files.js'
-import { hiddenDeaths } from './rows/hidden-deaths.js'
-import { hostileLines } from './rows/hostile-lines.js'
-import { identity } from './rows/identity.js'
-import { oneLie } from './rows/lies.js'
-import { longRuns } from './rows/long-runs.js'
-import { processesAround } from './rows/processes-around.js'
-import { restarts } from './rows/restarts.js'
-import { sharedListeners } from './rows/shared-listeners.js'
-import { signals } from './rows/signals.js'
-import { sockets } from './rows/sockets.js'
-import { standingOrders } from './rows/standing-orders.js'
-import { stoppedKids } from './rows/stopped-kids.js'
-import { randomStreams } from './rows/streams.js'
-import { systemErrors } from './rows/system-errors.js'
-import { time } from './rows/time.js'
+import { acceptErrorRows } from './rows/accept-errors.js'
+import { activationRows } from './rows/activation.js'
+import { badRequestRows } from './rows/bad-requests.js'
+import { blockingHandlerRows } from './rows/blocking-handlers.js'
+import { clientRows } from './rows/clients.js'
+import { controlRows } from './rows/control.js'
+import { deathRows } from './rows/deaths.js'
+import { fileRows } from './rows/files.js'
+import { fuzzingRows } from './rows/fuzzing.js'
+import { hiddenDeathRows } from './rows/hidden-deaths.js'
+import { hostileLineRows } from './rows/hostile-lines.js'
+import { identityRows } from './rows/identity.js'
+import { misbehaviorRows } from './rows/misbehaving-kids.js'
+import { restartRows } from './rows/restarts.js'
+import { sharedListenerRows } from './rows/shared-listeners.js'
+import { signalRows } from './rows/signals.js'
+import { soakRows } from './rows/soak.js'
+import { unixSocketRows } from './rows/sockets.js'
+import { standingOrderRows } from './rows/standing-orders.js'
+import { stoppedKidRows } from './rows/stopped-kids.js'
+import { strayProcessRows } from './rows/stray-processes.js'
+import { systemErrorRows } from './rows/system-errors.js'
+import { timeRows } from './rows/time.js'
+import { tlsRows } from './rows/tls.js'
 
 export const rows: readonly Row[] = [
-  ...deaths,
-  ...stoppedKids,
-  ...standingOrders,
-  ...hiddenDeaths,
-  ...processesAround,
-  ...oneLie,
-  ...hostileLines,
-  ...randomStreams,
-  ...sharedListeners,
-  ...acceptErrors,
-  ...systemErrors,
-  ...clients,
-  ...blockingHandlers,
-  ...badHttpAndScgi,
-  ...encryption,
-  ...signals,
-  ...time,
-  ...restarts,
-  ...activation,
-  ...sockets,
-  ...files,
-  ...identity,
-  ...control,
-  ...longRuns,
+  ...deathRows,
+  ...stoppedKidRows,
+  ...standingOrderRows,
+  ...hiddenDeathRows,
+  ...strayProcessRows,
+  ...misbehaviorRows,
+  ...hostileLineRows,
+  ...fuzzingRows,
+  ...sharedListenerRows,
+  ...acceptErrorRows,
+  ...systemErrorRows,
+  ...clientRows,
+  ...blockingHandlerRows,
+  ...badRequestRows,
+  ...tlsRows,
+  ...signalRows,
+  ...timeRows,
+  ...restartRows,
+  ...activationRows,
+  ...unixSocketRows,
+  ...fileRows,
+  ...identityRows,
+  ...controlRows,
+  ...soakRows,
 ].sort((a, b) => a.number - b.number)

@@ -1,43 +1,44 @@
 /** Runs one row once in one column, in a fresh TestBed, and then checks the invariants. */
 
-import { type After, lookAfter } from './after.js'
-import { Bed } from './bed.js'
 import type { Column } from './columns.js'
-import type { BuiltRow } from './row.js'
+import { checkInvariants, type InvariantReport } from './invariants.js'
+import type { RunnableRow } from './row.js'
+import { TestBed } from './test-bed.js'
 
-export interface Ran extends After {
+export interface RowResult extends InvariantReport {
   readonly seed: number
   /** The last log lines of the row's servers, if the row failed. */
-  readonly lastWords: string
+  readonly logTail: string
 }
 
 /** Never rejects. An error that the row throws becomes the first violation. */
 export async function runRow(
-  row: BuiltRow,
+  row: RunnableRow,
   seed: number,
   column?: Column,
   seconds?: number,
-): Promise<Ran> {
-  const bed = new Bed(seed, column, seconds)
+): Promise<RowResult> {
+  const testBed = new TestBed(seed, column, seconds)
   const thrown: string[] = []
   try {
-    await row.run(bed)
+    await row.run(testBed)
   } catch (error) {
     thrown.push((error as Error).stack ?? String(error))
   }
-  const after = await lookAfter(bed)
-  const wrong = [...thrown, ...after.wrong]
-  const lastWords = wrong.length === 0 ? '' : bed.servers.map((each) => each.lastWords).join('\n')
-  await bed.clear().catch((error: Error) => wrong.push(`afterwards: ${error.message}`))
-  return { ...after, wrong, seed, lastWords }
+  const after = await checkInvariants(testBed)
+  const violations = [...thrown, ...after.violations]
+  const logTail =
+    violations.length === 0 ? '' : testBed.servers.map((each) => each.outputTail).join('\n')
+  await testBed.cleanUp().catch((error: Error) => violations.push(`afterwards: ${error.message}`))
+  return { ...after, violations, seed, logTail }
 }
 
 /** Derives the seed for one repeat of one row from the seed of the run. */
-export function seedOf(run: number, row: number, repeat: number): number {
+export function deriveSeed(run: number, row: number, repeat: number): number {
   return (run + row * 1_000 + repeat) % 2 ** 31
 }
 
 /** The seed of a run: SEED, or else the current time. */
-export function seedOfRun(): number {
+export function runSeed(): number {
   return process.env.SEED === undefined ? Date.now() % 2 ** 31 : Number(process.env.SEED)
 }

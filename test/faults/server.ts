@@ -8,18 +8,18 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { PreforkerEvents, PreforkerOptions, ServerStatus } from 'preforkd'
-import type { Place } from '../clients/tcp.js'
-import { lasting } from '../harness/at-the-end.js'
-import { isAlive, isHeir, until, within } from '../harness/processes.js'
-import { command, type Exit, Started } from '../harness/started.js'
-import { Asked, type AskedOptions, type Clients } from './asked.js'
-import { type Change, changes, complete } from './meanwhile.js'
+import type { Endpoint } from '../clients/tcp.js'
+import { pollUntilEmpty } from '../harness/final-checks.js'
+import { isAlive, isNewParent, waitUntil, withTimeout } from '../harness/processes.js'
+import { cliPath, type ExitStatus, TestProcess } from '../harness/test-process.js'
+import { type ConcurrentChange, concurrentChanges, waitForChange } from './concurrent-change.js'
+import { type ClientLedger, FaultClient, type FaultClientOptions } from './fault-client.js'
 
-const library = fileURLToPath(new URL('./server-process.js', import.meta.url))
-const heirWaits = new URL('./heir-waits.js', import.meta.url).href
+const libraryScript = fileURLToPath(new URL('./server-process.js', import.meta.url))
+const holdNewParentPreload = new URL('./heir-waits.js', import.meta.url).href
 
 /** How to start a server. */
-export interface Launch {
+export interface LaunchOptions {
   /** Options for the library. Set `args` instead to use the CLI. */
   readonly options?: PreforkerOptions
   readonly args?: readonly string[]
@@ -34,12 +34,12 @@ export interface Launch {
    * Events to record in addition to the default ones. 'order', 'done' and 'round' fire for every
    * connection.
    */
-  readonly tell?: readonly (keyof PreforkerEvents)[]
+  readonly extraEvents?: readonly (keyof PreforkerEvents)[]
   /**
    * The exit codes or signals with which the server may exit by itself. By default it must survive
    * the row.
    */
-  readonly mayEnd?: readonly (number | NodeJS.Signals)[]
+  readonly allowedExits?: readonly (number | NodeJS.Signals)[]
   /** The row leaves connections or orders that will never finish. */
   readonly unfinished?: boolean
   /** Skip the check that the server still serves clients after the row. */
@@ -47,9 +47,9 @@ export interface Launch {
   /** Clients connect with TLS. */
   readonly secure?: boolean
   /** A reload or upgrade that starts with the first client. */
-  readonly meanwhile?: Change
+  readonly concurrentChange?: ConcurrentChange
   /** The new parent of an upgrade waits until this file exists. */
-  readonly gate?: string
+  readonly gateFile?: string
 }
 
 /**
@@ -64,45 +64,50 @@ export interface Stalls {
 export type Status = ServerStatus & { readonly descriptors: number; readonly stalls: Stalls }
 
 /** The last message of a library server. `extra` lists the leaked file descriptors. */
-export interface End {
+export interface FinalReport {
   readonly status: ServerStatus
   readonly extra: readonly string[]
   readonly stalls: Stalls
 }
 
-export type Told<Name extends keyof PreforkerEvents> = {
+export type RecordedEvent<Name extends keyof PreforkerEvents> = {
   readonly at: number
-} & (PreforkerEvents[Name] extends [infer What] ? What : unknown)
+} & (PreforkerEvents[Name] extends [infer Payload] ? Payload : unknown)
 
 /** How long to wait after the process exits: for stderr to close, and for its IPC messages. */
-const hearFor = 500
-const tellFor = 10_000
+const stderrWaitMs = 500
+const ipcWaitMs = 10_000
 
-export class Server extends Started {
-  readonly launch: Launch
+export class Server extends TestProcess {
+  readonly launch: LaunchOptions
   /** The row has ended, so background load must stop. */
   isOver = false
   /**
    * Resolves when the first process has exited and its output has been read. A new parent may still
    * be running.
    */
-  override readonly ended: Promise<Exit>
-  end: End | undefined
-  readonly #ledger: Clients
+  override readonly ended: Promise<ExitStatus>
+  end: FinalReport | undefined
+  readonly #ledger: ClientLedger
   /** Clients whose connections are still open. */
-  readonly #open = new Set<Asked>()
+  readonly #openClients = new Set<FaultClient>()
   readonly #events: { event: string; at: number; told: object }[] = []
-  readonly #asked = new Map<number, (answer: { value?: unknown; error?: string }) => void>()
-  #hasBegun = false
-  #questions = 0
+  readonly #pendingReplies = new Map<
+    number,
+    (answer: { value?: unknown; error?: string }) => void
+  >()
+  #changeStarted = false
+  #requestCount = 0
 
-  constructor(launch: Launch, ledger: Clients) {
-    const { options, args, prefix = [], env, cwd, tell = [], gate } = launch
-    const waits = gate === undefined ? [] : ['--import', heirWaits]
+  constructor(launch: LaunchOptions, ledger: ClientLedger) {
+    const { options, args, prefix = [], env, cwd, extraEvents = [], gateFile } = launch
+    const preloadFlags = gateFile === undefined ? [] : ['--import', holdNewParentPreload]
     const program =
-      args === undefined ? [library, JSON.stringify({ options, tell })] : [command, ...args]
-    super([...prefix, process.execPath, ...waits, ...program], {
-      env: { ...env, FAULTS_GATE: gate },
+      args === undefined
+        ? [libraryScript, JSON.stringify({ options, tell: extraEvents })]
+        : [cliPath, ...args]
+    super([...prefix, process.execPath, ...preloadFlags, ...program], {
+      env: { ...env, FAULTS_GATE: gateFile },
       cwd,
       inherits: args === undefined ? { 3: 'ipc' } : {},
     })
@@ -116,10 +121,10 @@ export class Server extends Started {
     this.ended = once(this.process, 'exit').then(async () => {
       // Output may still be in flight. A surviving process can hold stderr open forever, so wait
       // only briefly for it. No other process has the IPC channel, so wait longer for that.
-      const heard = within(closed, 'stderr to close', hearFor)
-      const told = within(disconnected, 'the IPC channel to close', tellFor)
-      await Promise.allSettled([heard, told])
-      return this.exit as Exit
+      const stderrClosed = withTimeout(closed, 'stderr to close', stderrWaitMs)
+      const told = withTimeout(disconnected, 'the IPC channel to close', ipcWaitMs)
+      await Promise.allSettled([stderrClosed, told])
+      return this.exit as ExitStatus
     })
     this.ended.catch(() => {})
   }
@@ -136,14 +141,14 @@ export class Server extends Started {
 
   /** The pids of the current kids, according to /proc. */
   override get kids(): number[] {
-    return super.kids.filter((pid) => !isHeir(pid))
+    return super.kids.filter((pid) => !isNewParent(pid))
   }
 
   /**
    * The listen address. Every client calls this, so it also starts the concurrent reload or
    * upgrade.
    */
-  override address(listener = 0): Place {
+  override address(listener = 0): Endpoint {
     this.#beginChange()
     return { ...super.address(listener), secure: this.launch.secure ?? false }
   }
@@ -152,29 +157,33 @@ export class Server extends Started {
    * Opens a connection that sends `command` to the handler (see handler.js). Without a command the
    * handler just responds.
    */
-  client(what = '', options: AskedOptions = {}): Asked {
-    const client = new Asked(this.address(options.listener), this.#ledger, what, options)
-    this.#open.add(client)
-    void client.ended.then(() => this.#open.delete(client))
+  client(command = '', options: FaultClientOptions = {}): FaultClient {
+    const client = new FaultClient(this.address(options.listener), this.#ledger, command, options)
+    this.#openClients.add(client)
+    void client.ended.then(() => this.#openClients.delete(client))
     return client
   }
 
   /** Sends clients one at a time until one is served, or the timeout expires. */
-  servesAgain(limit: number): Promise<void> {
-    return until(async () => (await this.client().ended) === 'ok', 'a client to be served', limit)
+  waitUntilServing(timeoutMs: number): Promise<void> {
+    return waitUntil(
+      async () => (await this.client().ended) === 'ok',
+      'a client to be served',
+      timeoutMs,
+    )
   }
 
   /** Waits until a kid holds a connection, and returns its pid. */
   async busyKid(): Promise<number> {
-    const { kids } = await this.statusIs(({ states }) => states.busy === 1, 'a busy kid')
+    const { kids } = await this.waitForStatus(({ states }) => states.busy === 1, 'a busy kid')
     return kids.find(({ held }) => held === 1)?.pid as number
   }
 
   /**
    * Waits until no connection is open, and asserts that the original kids are all still running.
    */
-  async hasKept(kids: readonly number[]): Promise<void> {
-    const { counters } = await this.statusIs(
+  async assertKidsSurvived(kids: readonly number[]): Promise<void> {
+    const { counters } = await this.waitForStatus(
       ({ counters }) => counters.held === 0,
       'no open connections',
     )
@@ -184,60 +193,60 @@ export class Server extends Started {
 
   /** Closes all clients that are still open. */
   async dropClients(): Promise<void> {
-    for (const client of this.#open) await client.drop()
+    for (const client of this.#openClients) await client.drop()
   }
 
   /** The events of this name that the library server has emitted so far. */
-  events<Name extends keyof PreforkerEvents>(name: Name): Told<Name>[] {
+  events<Name extends keyof PreforkerEvents>(name: Name): RecordedEvent<Name>[] {
     return this.#events
       .filter(({ event }) => event === name)
-      .map(({ at, told }) => ({ at, ...told }) as unknown as Told<Name>)
+      .map(({ at, told }) => ({ at, ...told }) as unknown as RecordedEvent<Name>)
   }
 
   /** Waits until `count` events of this name match, including past ones, and returns the last. */
-  async event<Name extends keyof PreforkerEvents>(
+  async waitForEvent<Name extends keyof PreforkerEvents>(
     name: Name,
-    matches: (told: Told<Name>) => boolean = () => true,
+    matches: (told: RecordedEvent<Name>) => boolean = () => true,
     count = 1,
-    limit?: number,
-  ): Promise<Told<Name>> {
+    timeoutMs?: number,
+  ): Promise<RecordedEvent<Name>> {
     const found = () => this.events(name).filter(matches)
-    await until(() => found().length >= count, `${count} events '${name}'`, limit)
-    return found()[count - 1] as Told<Name>
+    await waitUntil(() => found().length >= count, `${count} events '${name}'`, timeoutMs)
+    return found()[count - 1] as RecordedEvent<Name>
   }
 
   /** The server's status and counters. Library servers only. */
   status(): Promise<Status> {
-    return this.ask('status') as Promise<Status>
+    return this.sendCommand('status') as Promise<Status>
   }
 
   /** Polls until the status satisfies the predicate, and returns it. */
-  async statusIs(wanted: (status: Status) => boolean, what: string): Promise<Status> {
+  async waitForStatus(predicate: (status: Status) => boolean, what: string): Promise<Status> {
     let status: Status | undefined
     const unwanted = async () => {
       status = await this.status()
-      return wanted(status) ? [] : [JSON.stringify(status)]
+      return predicate(status) ? [] : [JSON.stringify(status)]
     }
-    const [last] = await lasting(unwanted, 10_000)
+    const [last] = await pollUntilEmpty(unwanted, 10_000)
     if (last !== undefined) throw new Error(`timed out waiting for ${what}: ${last}`)
     return status as Status
   }
 
   /** Sends a command to a library server: see server-process.js. */
-  ask(
+  sendCommand(
     deed: 'status' | 'stop' | 'reload' | 'resize' | 'hold',
     argument?: unknown,
   ): Promise<unknown> {
-    const number = ++this.#questions
+    const number = ++this.#requestCount
     const answer = new Promise<unknown>((resolve, reject) => {
-      this.#asked.set(number, ({ value, error }) =>
+      this.#pendingReplies.set(number, ({ value, error }) =>
         error === undefined ? resolve(value) : reject(new Error(error)),
       )
       this.process.send({ number, deed, argument }, (error) => {
         if (error) reject(new Error(`the server cannot be asked for '${deed}': ${error.message}`))
       })
     })
-    return within(answer, `the server's answer to '${deed}'`, 40_000)
+    return withTimeout(answer, `the server's answer to '${deed}'`, 40_000)
   }
 
   override signal(name: NodeJS.Signals): void {
@@ -245,45 +254,46 @@ export class Server extends Started {
   }
 
   /** Whether the current parent, original or upgraded, is running. */
-  get runs(): boolean {
+  get isRunning(): boolean {
     return isAlive(this.pid)
   }
 
   #beginChange(): void {
-    const { meanwhile } = this.launch
-    if (meanwhile === undefined || this.#hasBegun || !this.runs) return
-    this.#hasBegun = true
-    this.signal(changes[meanwhile].signal)
+    const { concurrentChange } = this.launch
+    if (concurrentChange === undefined || this.#changeStarted || !this.isRunning) return
+    this.#changeStarted = true
+    this.signal(concurrentChanges[concurrentChange].signal)
   }
 
   /** Called after the row: lets the concurrent reload or upgrade finish, and waits for it. */
   async completeChange(): Promise<void> {
-    const { meanwhile, gate } = this.launch
-    if (meanwhile === undefined) return
+    const { concurrentChange, gateFile } = this.launch
+    if (concurrentChange === undefined) return
     this.#beginChange()
-    if (gate !== undefined) writeFileSync(gate, '')
-    await complete(this, meanwhile)
-    if (meanwhile === 'upgrade') await within(this.ended, 'the old parent to end')
+    if (gateFile !== undefined) writeFileSync(gateFile, '')
+    await waitForChange(this, concurrentChange)
+    if (concurrentChange === 'upgrade') await withTimeout(this.ended, 'the old parent to end')
   }
 
   /** Stops the server and waits for its process to exit. */
   async stop(graceful = true): Promise<void> {
     // The process may exit before it replies. After an upgrade there is no IPC channel, so use a
     // signal.
-    if (this.isLibrary && this.exit === undefined) void this.ask('stop', graceful).catch(() => {})
+    if (this.isLibrary && this.exit === undefined)
+      void this.sendCommand('stop', graceful).catch(() => {})
     else this.signal(graceful ? 'SIGTERM' : 'SIGINT')
-    await within(this.ended, 'the server to end', 40_000)
-    await until(() => !this.runs, 'the last parent to end')
+    await withTimeout(this.ended, 'the server to end', 40_000)
+    await waitUntil(() => !this.isRunning, 'the last parent to end')
   }
 
   #onMessage(message: Message): void {
     if ('event' in message) this.#events.push(message)
     else if ('end' in message) this.end = message.end
-    else this.#asked.get(message.number)?.(message)
+    else this.#pendingReplies.get(message.number)?.(message)
   }
 }
 
 type Message =
   | { event: string; at: number; told: object }
-  | { end: End }
+  | { end: FinalReport }
   | { number: number; value?: unknown; error?: string }

@@ -10,25 +10,25 @@ export interface Sample {
 }
 
 /** A fitted regression line. */
-export interface Line {
+export interface LinearFit {
   /** The growth per hour. */
   readonly perHour: number
   /** The standard error of `perHour`. */
   readonly error: number
 }
 
-export interface Slope extends Line {
+export interface Slope extends LinearFit {
   /** The fit of the second half only, which a step in the first half does not affect. */
-  readonly secondHalf: Line
+  readonly secondHalf: LinearFit
   /** Whether the growth is statistically significant. */
   readonly grows: boolean
 }
 
 /** The number of blocks into which the samples are averaged. */
-const blocks = 24
+const blockCount = 24
 /** How many standard errors the slope must exceed: overall, and in each half. */
-const certain = 4
-const certainOfHalf = 2
+const minSigmas = 4
+const minSigmasPerHalf = 2
 
 /**
  * Fits a least-squares line through block means, because consecutive samples are correlated and
@@ -36,35 +36,38 @@ const certainOfHalf = 2
  * widens the error, as for an AR(1) process. A single step, such as one heap expansion, also
  * produces a slope, so each half must grow on its own too.
  */
-export function slopeOf(samples: readonly Sample[]): Slope {
+export function estimateSlope(samples: readonly Sample[]): Slope {
   const means = blockMeans(samples)
   const { perHour, error } = fit(means)
   const half = Math.floor(means.length / 2)
   const [first, secondHalf] = [fit(means.slice(0, half)), fit(means.slice(half))]
-  const inBoth = [first, secondHalf].every((each) => each.perHour > certainOfHalf * each.error)
-  return { perHour, error, secondHalf, grows: perHour > certain * error && inBoth }
+  const inBoth = [first, secondHalf].every((each) => each.perHour > minSigmasPerHalf * each.error)
+  return { perHour, error, secondHalf, grows: perHour > minSigmas * error && inBoth }
 }
 
 function blockMeans(samples: readonly Sample[]): Sample[] {
-  const size = samples.length / blocks
-  if (size < 2) throw new Error(`${samples.length} samples are too few for ${blocks} blocks`)
-  return Array.from({ length: blocks }, (_, i) => {
+  const size = samples.length / blockCount
+  if (size < 2) throw new Error(`${samples.length} samples are too few for ${blockCount} blocks`)
+  return Array.from({ length: blockCount }, (_, i) => {
     const block = samples.slice(Math.round(i * size), Math.round((i + 1) * size))
     return { at: mean(block.map(({ at }) => at)), value: mean(block.map(({ value }) => value)) }
   })
 }
 
-function fit(points: readonly Sample[]): Line {
+function fit(points: readonly Sample[]): LinearFit {
   const [at, value] = [mean(points.map((each) => each.at)), mean(points.map((each) => each.value))]
   const spread = sum(points.map((each) => (each.at - at) ** 2))
   const slope = sum(points.map((each) => (each.at - at) * (each.value - value))) / spread
-  const rests = points.map((each) => each.value - value - slope * (each.at - at))
-  const square = sum(rests.map((rest) => rest ** 2))
-  const beside = sum(rests.slice(1).map((rest, i) => rest * (rests[i] as number)))
+  const residuals = points.map((each) => each.value - value - slope * (each.at - at))
+  const sumOfSquares = sum(residuals.map((residual) => residual ** 2))
+  const lagOneSum = sum(
+    residuals.slice(1).map((residual, i) => residual * (residuals[i] as number)),
+  )
   // A perfect fit has no residuals.
-  const likeness = square === 0 ? 0 : Math.min(0.9, Math.max(0, beside / square))
-  const widened = Math.sqrt((1 + likeness) / (1 - likeness))
-  const error = Math.sqrt(square / (points.length - 2) / spread) * widened
+  const autocorrelation =
+    sumOfSquares === 0 ? 0 : Math.min(0.9, Math.max(0, lagOneSum / sumOfSquares))
+  const errorFactor = Math.sqrt((1 + autocorrelation) / (1 - autocorrelation))
+  const error = Math.sqrt(sumOfSquares / (points.length - 2) / spread) * errorFactor
   return { perHour: slope * 3_600, error: error * 3_600 }
 }
 

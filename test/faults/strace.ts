@@ -4,8 +4,8 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { Started } from '../harness/started.js'
-import type { Bed } from './bed.js'
+import { TestProcess } from '../harness/test-process.js'
+import type { TestBed } from './test-bed.js'
 
 /** The output of strace. */
 export interface Trace {
@@ -14,7 +14,7 @@ export interface Trace {
 }
 
 /** The strace flags for an injection such as `accept4:error=EMFILE:when=1`. */
-function expressions(inject: string): string[] {
+function injectionFlags(inject: string): string[] {
   const calls = inject.split(':')[0] ?? ''
   return ['-e', `trace=${calls}`, '-e', `inject=${inject}`, '-e', 'signal=none']
 }
@@ -23,32 +23,44 @@ function expressions(inject: string): string[] {
  * Returns a command prefix that injects the fault into a server and all its kids from the start.
  * Each process counts its own calls.
  */
-export function tampered(bed: Bed, inject: string): { prefix: string[]; trace: Trace } {
-  const out = bed.path(`strace-${bed.servers.length}`)
+export function injectFromStart(
+  testBed: TestBed,
+  inject: string,
+): { prefix: string[]; trace: Trace } {
+  const out = testBed.path(`strace-${testBed.servers.length}`)
   // --seccomp-bpf keeps the other system calls fast, and -D lets the server keep the pid that was
   // spawned.
-  const prefix = ['strace', '-D', '-f', '--seccomp-bpf', '-qq', '-o', out, ...expressions(inject)]
-  return { prefix, trace: traceIn(out) }
+  const prefix = [
+    'strace',
+    '-D',
+    '-f',
+    '--seccomp-bpf',
+    '-qq',
+    '-o',
+    out,
+    ...injectionFlags(inject),
+  ]
+  return { prefix, trace: traceFromFile(out) }
 }
 
 /**
  * Injects the fault into one running process until `stop`, so that a row can also test the
  * recovery.
  */
-export async function tamper(
-  bed: Bed,
+export async function injectIntoProcess(
+  testBed: TestBed,
   pid: number,
   inject: string,
 ): Promise<Trace & { stop(): Promise<void> }> {
-  const out = bed.path(`strace-of-${pid}-${Math.round(performance.now())}`)
-  const args = ['-o', out, '-p', String(pid), ...expressions(inject)]
-  const strace = new Started(['strace', ...args])
-  bed.finally(() => strace.killAll())
-  await strace.prints('attached')
-  return { ...traceIn(out), stop: async () => void (await strace.endBy('SIGINT')) }
+  const out = testBed.path(`strace-of-${pid}-${Math.round(performance.now())}`)
+  const args = ['-o', out, '-p', String(pid), ...injectionFlags(inject)]
+  const strace = new TestProcess(['strace', ...args])
+  testBed.finally(() => strace.killAll())
+  await strace.waitForOutput('attached')
+  return { ...traceFromFile(out), stop: async () => void (await strace.signalAndWait('SIGINT')) }
 }
 
-function traceIn(path: string): Trace {
+function traceFromFile(path: string): Trace {
   return {
     lines: (pattern = /\(INJECTED\)|\(DELAYED\)/) =>
       readFileSync(path, 'latin1')

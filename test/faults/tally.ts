@@ -5,7 +5,7 @@
 
 import { type Column, columns } from './columns.js'
 import { groups, type Row } from './row.js'
-import type { Ran } from './run-row.js'
+import type { RowResult } from './run-row.js'
 import { sum } from './slope.js'
 
 /**
@@ -23,7 +23,7 @@ interface Cell {
 export const tableHead = ['group', 'faults', ...columns, 'runs'] as const
 
 /** The measurements that are counts, not durations. */
-const counts: ReadonlySet<string> = new Set([
+const countMeasurements: ReadonlySet<string> = new Set([
   'false kills',
   'generations of 1000 HUPs',
   'log lines dropped',
@@ -37,25 +37,25 @@ export class Tally {
   readonly #values = new Map<string, number[]>()
   readonly #cells: Cell[] = []
 
-  skip(row: Row, column: Column, why: string): void {
-    this.#cells.push({ row, column, injected: 0, survived: 0, skipped: why })
+  skip(row: Row, column: Column, reason: string): void {
+    this.#cells.push({ row, column, injected: 0, survived: 0, skipped: reason })
   }
 
-  ran(row: Row, column: Column, { wrong, clients, again, figures }: Ran): void {
+  record(row: Row, column: Column, { violations, clients, servedTwice, figures }: RowResult): void {
     let cell = this.#cells.find((each) => each.row === row && each.column === column)
     if (cell === undefined) {
       cell = { row, column, injected: 0, survived: 0 }
       this.#cells.push(cell)
     }
     cell.injected++
-    if (wrong.length === 0) cell.survived++
+    if (violations.length === 0) cell.survived++
     const connections = {
       offered: clients.sent,
       ok: clients.answered,
       'dropped by the test itself': clients.left,
       'lost, explained': sum(Object.values(clients.explained)),
       'lost, unexplained': sum(Object.values(clients.unexplained)),
-      'served twice': again,
+      'served twice': servedTwice,
     }
     for (const [what, count] of Object.entries(connections)) {
       const name = `connections ${what}`
@@ -63,9 +63,10 @@ export class Tally {
     }
     // In the other columns, durations include the cost of a reload or of TLS.
     if (column !== 'plain') return
-    const isHeldUp = 'run' in row && (row.halts || row.needs?.includes('strace'))
+    const hasArtificialStalls =
+      'run' in row && (row.suspendsParent || row.needs?.includes('strace'))
     for (const [name, value] of Object.entries(figures)) {
-      if (isHeldUp && name.startsWith('largest stall')) continue
+      if (hasArtificialStalls && name.startsWith('largest stall')) continue
       this.#values.set(name, [...(this.#values.get(name) ?? []), value])
     }
   }
@@ -82,27 +83,31 @@ export class Tally {
     const letters = [...Object.keys(groups), 'all']
     const lines = letters.map((letter) => {
       const cells = this.#cells.filter(({ row }) => letter === 'all' || row.group === letter)
-      const numbers = (some: readonly Cell[]) => new Set(some.map(({ row }) => row.number)).size
+      const countFaults = (some: readonly Cell[]) => new Set(some.map(({ row }) => row.number)).size
       const shares = columns.map((column) => {
-        const own = cells.filter((cell) => cell.column === column && cell.injected > 0)
-        const failed = numbers(own.filter(({ survived, injected }) => survived < injected))
-        return `${numbers(own) - failed} of ${numbers(own)}`
+        const columnCells = cells.filter((cell) => cell.column === column && cell.injected > 0)
+        const failed = countFaults(
+          columnCells.filter(({ survived, injected }) => survived < injected),
+        )
+        return `${countFaults(columnCells) - failed} of ${countFaults(columnCells)}`
       })
       const runs = sum(cells.map(({ injected }) => injected))
-      return [letter, `${numbers(cells)}`, ...shares, `${runs}`]
+      return [letter, `${countFaults(cells)}`, ...shares, `${runs}`]
     })
     return [[...tableHead], ...lines]
   }
 
   /** The numbers of the skipped rows, by column and reason. */
-  absent(): Record<string, string> {
+  skippedRows(): Record<string, string> {
     const rows = new Map<string, Set<number>>()
     for (const { row, column, skipped } of this.#cells) {
       if (skipped === undefined) continue
-      const why = `${column}: ${skipped}`
-      rows.set(why, (rows.get(why) ?? new Set()).add(row.number))
+      const reason = `${column}: ${skipped}`
+      rows.set(reason, (rows.get(reason) ?? new Set()).add(row.number))
     }
-    return Object.fromEntries([...rows].map(([why, numbers]) => [why, [...numbers].join(' ')]))
+    return Object.fromEntries(
+      [...rows].map(([reason, numbers]) => [reason, [...numbers].join(' ')]),
+    )
   }
 
   toString(): string {
@@ -112,8 +117,12 @@ export class Tally {
     ])
     const widths = tableHead.map((_, i) => Math.max(...cells.map((row) => row[i]?.length ?? 0)))
     const table = cells.map((row) => row.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join('  '))
-    const absent = Object.entries(this.absent()).map(([why, numbers]) => `${why}: ${numbers}`)
-    return [...table, ...(absent.length > 0 ? ['', 'not run:', ...absent] : [])].join('\n')
+    const skippedRows = Object.entries(this.skippedRows()).map(
+      ([reason, numbers]) => `${reason}: ${numbers}`,
+    )
+    return [...table, ...(skippedRows.length > 0 ? ['', 'not run:', ...skippedRows] : [])].join(
+      '\n',
+    )
   }
 
   /** All results as name-value pairs for docs/performance.md: see results.ts. */
@@ -129,11 +138,12 @@ export class Tally {
       if (name === 'restarts') figures['kids that died of it, and were replaced'] = sum(values)
       else {
         const at = (share: number) => values[Math.floor((values.length - 1) * share)]?.toFixed(0)
-        const unit = counts.has(name) ? '' : ' ms'
+        const unit = countMeasurements.has(name) ? '' : ' ms'
         figures[name] = `${at(0.5)}${unit}, at most ${at(1)}${unit}`
       }
     }
-    for (const [why, numbers] of Object.entries(this.absent())) figures[`not run, ${why}`] = numbers
+    for (const [reason, numbers] of Object.entries(this.skippedRows()))
+      figures[`not run, ${reason}`] = numbers
     return figures
   }
 }

@@ -3,10 +3,10 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { until } from '../harness/processes.js'
+import { waitUntil } from '../harness/processes.js'
 
 /** The total CPU time of all its threads. */
-export function cpuOf(pid: number): number {
+export function cpuTimeMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
   // The command name in parentheses may contain spaces. utime and stime are the 12th and 13th
   // fields after it, in ticks of 10 ms.
@@ -15,12 +15,12 @@ export function cpuOf(pid: number): number {
 }
 
 /** The resident set size. */
-export function memoryOf(pid: number): number {
+export function residentKiB(pid: number): number {
   return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1])
 }
 
 /** The Node.js flags that a kid needs for `measureHeapBytes`. */
-export const weighable = [
+export const heapProbeFlags = [
   '--expose-gc',
   `--require=${fileURLToPath(new URL('./weighs.cjs', import.meta.url))}`,
 ]
@@ -29,18 +29,18 @@ export const weighable = [
  * The bytes of a kid's live objects and buffers after garbage collection. `folder` is its
  * FAULTS_WEIGHTS. RSS is too noisy for this: with TLS it swings between 70 and 100 MB.
  */
-export async function weightOf(kid: number, folder: string): Promise<number> {
+export async function measureHeapBytes(kid: number, folder: string): Promise<number> {
   const file = join(folder, `${kid}`)
   rmSync(file, { force: true })
   process.kill(kid, 'SIGURG')
-  await until(() => existsSync(file), `the heap size of kid ${kid}`)
+  await waitUntil(() => existsSync(file), `the heap size of kid ${kid}`)
   return Number(readFileSync(file, 'latin1'))
 }
 
 /**
  * The main thread's CPU time in milliseconds (`ran`) and its voluntary context switches (`slept`).
  */
-export function activityOf(pid: number): { ran: number; slept: number } {
+export function readActivity(pid: number): { ran: number; slept: number } {
   const [ran] = readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')
   const status = readFileSync(`/proc/${pid}/status`, 'latin1')
   const slept = Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1])

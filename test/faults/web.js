@@ -1,8 +1,8 @@
 // The handler for HTTP fault tests. It responds with its pid, or with 10 MB for /much.
 
-const much = Buffer.alloc(10_000_000, 'x')
+const largeBody = Buffer.alloc(10_000_000, 'x')
 
 export default function handle(request, response) {
-  if (request.url === '/much') response.end(much)
+  if (request.url === '/much') response.end(largeBody)
   else request.resume().on('end', () => response.end(`pid ${process.pid}`))
 }

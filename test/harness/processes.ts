@@ -2,31 +2,31 @@
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import pTimeout from 'p-timeout'
-import { afterFairTime, fairNow } from './fair-time.js'
+import { adjustedNow, setAdjustedTimeout } from './adjusted-timeout.js'
 
 /**
  * The default timeout of any wait. It is far more than a busy machine needs, and less than the 30 s
  * after which a server's own timeouts fire.
  */
-export const patience = 25_000
+export const defaultTimeoutMs = 25_000
 
 /** Awaits a promise with a load-adjusted timeout. `what` names the awaited thing in the error. */
-export async function within<T>(
+export async function withTimeout<T>(
   promise: Promise<T>,
   what: string,
-  milliseconds = patience,
+  milliseconds = defaultTimeoutMs,
 ): Promise<T> {
-  const late = new AbortController()
-  const done = afterFairTime(milliseconds, () =>
-    late.abort(new Error(`waited ${milliseconds} ms in vain for ${what}`)),
+  const timeout = new AbortController()
+  const cancelTimeout = setAdjustedTimeout(milliseconds, () =>
+    timeout.abort(new Error(`waited ${milliseconds} ms in vain for ${what}`)),
   )
   try {
     return await pTimeout(promise, {
       milliseconds: Number.POSITIVE_INFINITY,
-      signal: late.signal,
+      signal: timeout.signal,
     })
   } finally {
-    done()
+    cancelTimeout()
   }
 }
 
@@ -34,7 +34,7 @@ export async function within<T>(
  * A process's name, state, parent and scheduling policy from /proc/PID/stat; undefined if it does
  * not exist. Policy 0 is SCHED_OTHER, and 3 is SCHED_BATCH.
  */
-export function lookAt(pid: number) {
+export function readProcStat(pid: number) {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
     // The name in parentheses may itself contain parentheses and spaces.
@@ -49,7 +49,7 @@ export function lookAt(pid: number) {
 
 /** Whether a process exists and is not a zombie. */
 export function isAlive(pid: number): boolean {
-  const found = lookAt(pid)
+  const found = readProcStat(pid)
   return found !== undefined && !['Z', 'X'].includes(found.state)
 }
 
@@ -58,18 +58,18 @@ export function isAlive(pid: number): boolean {
  */
 export function zombies(parent = process.pid, among: readonly number[] = allPids()): string[] {
   return among.flatMap((pid) => {
-    const found = lookAt(pid)
+    const found = readProcStat(pid)
     return found?.state === 'Z' && found.parent === parent ? `${pid} ${found.name} is a zombie` : []
   })
 }
 
 /** The live child processes of `parent`. */
-export function offspring(parent: number): number[] {
-  return allPids().filter((pid) => lookAt(pid)?.parent === parent && isAlive(pid))
+export function childPids(parent: number): number[] {
+  return allPids().filter((pid) => readProcStat(pid)?.parent === parent && isAlive(pid))
 }
 
 /** The live processes whose environment contains `mark`, even if they were reparented. */
-export function withEnvironment(mark: string): number[] {
+export function pidsWithEnv(mark: string): number[] {
   return allPids().filter((pid) => hasInEnvironment(pid, mark))
 }
 
@@ -93,7 +93,7 @@ function hasInEnvironment(pid: number, mark: string): boolean {
 }
 
 /** Whether a process is the new parent of an upgrade. */
-export function isHeir(pid: number): boolean {
+export function isNewParent(pid: number): boolean {
   return hasInEnvironment(pid, 'PREFORKD_BEQUEST=')
 }
 
@@ -101,10 +101,10 @@ export function isHeir(pid: number): boolean {
  * Waits until the new parent of an upgrade has called exec(), and returns its pid. It must not be
  * stopped earlier, because the old parent blocks in spawn until then.
  */
-export async function heirOf(old: number): Promise<number> {
-  const heir = () => offspring(old).find(isHeir)
-  await until(() => heir() !== undefined, 'the new parent')
-  return heir() as number
+export async function waitForNewParent(old: number): Promise<number> {
+  const findNewParent = () => childPids(old).find(isNewParent)
+  await waitUntil(() => findNewParent() !== undefined, 'the new parent')
+  return findNewParent() as number
 }
 
 function allPids(): number[] {
@@ -114,7 +114,7 @@ function allPids(): number[] {
 }
 
 /** The open file descriptors of a process, each with its target. */
-export function descriptorsOf(pid: number | 'self' = 'self'): string[] {
+export function listOpenFds(pid: number | 'self' = 'self'): string[] {
   const found: string[] = []
   for (const fd of readdirSync(`/proc/${pid}/fd`)) {
     try {
@@ -127,7 +127,7 @@ export function descriptorsOf(pid: number | 'self' = 'self'): string[] {
 }
 
 /** The fds of an idle kid with one listener: stdio, the listener and its two pipes. */
-export const descriptorsOfKid = [
+export const idleKidFds = [
   /^0 -> \/dev\/null$/,
   /^1 -> /,
   /^2 -> /,
@@ -141,16 +141,17 @@ export const descriptorsOfKid = [
  * state. It polls every millisecond at first and less often later, because polling takes CPU from
  * the awaited process.
  */
-export async function until(
+export async function waitUntil(
   done: () => boolean | Promise<boolean>,
   what: string,
-  limit = patience,
+  timeoutMs = defaultTimeoutMs,
 ): Promise<void> {
-  const begun = performance.now()
-  const fairly = fairNow()
+  const startedAt = performance.now()
+  const adjustedStart = adjustedNow()
   while (!(await done())) {
-    const waited = performance.now() - begun
-    if (fairNow() - fairly > limit) throw new Error(`waited ${limit} ms in vain for ${what}`)
+    const waited = performance.now() - startedAt
+    if (adjustedNow() - adjustedStart > timeoutMs)
+      throw new Error(`waited ${timeoutMs} ms in vain for ${what}`)
     await new Promise((resolve) => setTimeout(resolve, Math.min(waited / 20, 20)))
   }
 }
@@ -164,12 +165,12 @@ export async function signal(pid: number, name: NodeJS.Signals): Promise<void> {
   if (!(pid > 0)) throw new Error(`${pid} is no process`)
   process.kill(pid, name)
   if (name === 'SIGSTOP')
-    await until(() => lookAt(pid)?.state === 'T', `process ${pid} to be stopped`)
-  if (name === 'SIGKILL') await until(() => !isAlive(pid), `process ${pid} to be gone`)
+    await waitUntil(() => readProcStat(pid)?.state === 'T', `process ${pid} to be stopped`)
+  if (name === 'SIGKILL') await waitUntil(() => !isAlive(pid), `process ${pid} to be gone`)
 }
 
 /** Blocks this process's event loop, as other work in an embedding program might. */
-export function hold(milliseconds: number): void {
+export function blockEventLoop(milliseconds: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds)
 }
 
@@ -177,6 +178,6 @@ export function hold(milliseconds: number): void {
  * Sleeps, to check that nothing happens meanwhile or that something can wait. Never use it to wait
  * for an event.
  */
-export function pass(milliseconds: number): Promise<void> {
+export function letTimePass(milliseconds: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, milliseconds))
 }

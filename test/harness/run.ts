@@ -4,12 +4,12 @@ import { PreforkdError } from 'preforkd'
 import type { Test } from 'tap'
 import { runCommand } from '../../src/cli/run-command.js'
 import { Client, type ClientOptions } from '../clients/tcp.js'
-import { leftOf } from './at-the-end.js'
-import { offspring, patience, within } from './processes.js'
-import { command, type Exit, Started, type StartOptions } from './started.js'
+import { findLeftoverProcesses } from './final-checks.js'
+import { childPids, defaultTimeoutMs, withTimeout } from './processes.js'
+import { cliPath, type ExitStatus, type StartOptions, TestProcess } from './test-process.js'
 
-export { freePorts } from './places.js'
-export { fixture, type Ready } from './started.js'
+export { freePorts } from './addresses.js'
+export { fixture, type ReadyLogLine } from './test-process.js'
 
 export interface RunOptions extends StartOptions {
   /** Flags for Node.js itself. */
@@ -20,9 +20,9 @@ export interface RunOptions extends StartOptions {
   readonly node?: string
 }
 
-export class Run extends Started {
+export class CliRun extends TestProcess {
   constructor(t: Test, args: readonly string[], options: RunOptions = {}) {
-    const { flags = [], program = command, node = process.execPath } = options
+    const { flags = [], program = cliPath, node = process.execPath } = options
     super([node, ...flags, program, ...args], options)
     t.teardown(() => this.killAll())
   }
@@ -33,7 +33,7 @@ export class Run extends Started {
   }
 
   /** Opens a connection, and returns the text that the server sends. */
-  async ask(options?: ClientOptions): Promise<string> {
+  async exchange(options?: ClientOptions): Promise<string> {
     return (await this.client(options).outcome).text
   }
 
@@ -44,27 +44,31 @@ export class Run extends Started {
   }
 
   /** Waits for the exit, and asserts that no process is left. Returns the exit code or signal. */
-  async end(t: Test, limit = patience): Promise<Exit> {
-    const code = await within(this.ended, 'the command to end', limit)
-    t.strictSame(await leftOf(this), [], 'nothing is left running')
+  async end(t: Test, timeoutMs = defaultTimeoutMs): Promise<ExitStatus> {
+    const code = await withTimeout(this.ended, 'the command to end', timeoutMs)
+    t.strictSame(await findLeftoverProcesses(this), [], 'nothing is left running')
     return code
   }
 }
 
 /** Starts a server and waits until it is ready. By default it has one kid and an ephemeral port. */
-export async function serve(t: Test, args: readonly string[], options?: RunOptions): Promise<Run> {
-  const run = new Run(t, ['--listen', '127.0.0.1:0', '--kids', '1', ...args], options)
+export async function startServer(
+  t: Test,
+  args: readonly string[],
+  options?: RunOptions,
+): Promise<CliRun> {
+  const run = new CliRun(t, ['--listen', '127.0.0.1:0', '--kids', '1', ...args], options)
   await run.ready()
   return run
 }
 
 /** Runs the CLI, asserts exit code 0, and returns its stdout. */
-export async function printed(
+export async function runForStdout(
   t: Test,
   args: readonly string[],
   options?: RunOptions,
 ): Promise<string> {
-  const run = new Run(t, args, options)
+  const run = new CliRun(t, args, options)
   t.equal(await run.end(t), 0, run.stderr)
   return run.stdout
 }
@@ -73,20 +77,20 @@ export async function printed(
  * Runs the CLI, and asserts that it fails with `code`. `message` is the last line of stderr without
  * the `preforkd: ` prefix.
  */
-export async function refused(
+export async function assertCliFails(
   t: Test,
   args: string[],
   code: number,
-  sentence: RegExp | string,
-): Promise<Run> {
-  const run = new Run(t, args)
+  message: RegExp | string,
+): Promise<CliRun> {
+  const run = new CliRun(t, args)
   t.equal(await run.end(t), code, 'exit code')
   const lines = run.stderr.trimEnd().split('\n')
   const last = lines.at(-1) ?? ''
   t.ok(last.startsWith('preforkd: '), last)
-  const said = last.slice('preforkd: '.length)
-  if (typeof sentence === 'string') t.equal(said, sentence)
-  else t.match(said, sentence)
+  const actual = last.slice('preforkd: '.length)
+  if (typeof message === 'string') t.equal(actual, message)
+  else t.match(actual, message)
   t.equal(run.stdout, '', 'stdout is empty')
   t.notMatch(run.stderr, /(src|dist)\/(cli|parent|preforker|options)/, 'no stack trace of ours')
   return run
@@ -96,16 +100,16 @@ export async function refused(
  * Like `assertCliFails`, for tables of cases: runs `--check` in this process, which saves a Node.js
  * start per row. The error carries the message and the exit code that the CLI would use.
  */
-export async function checkRefuses(
+export async function assertCheckFails(
   t: Test,
   args: readonly string[],
   exitCode: number,
-  sentence: RegExp | string,
+  message: RegExp | string,
 ): Promise<void> {
-  const before = offspring(process.pid)
+  const before = childPids(process.pid)
   const error = await runCommand(['--check', ...args]).catch((error: unknown) => error)
   if (!(error instanceof PreforkdError)) throw error
-  t.match(error, { exitCode, message: sentence })
+  t.match(error, { exitCode, message: message })
   t.notMatch(error.message, '\n', 'one line')
-  t.strictSame(offspring(process.pid), before, 'nothing is left running')
+  t.strictSame(childPids(process.pid), before, 'nothing is left running')
 }

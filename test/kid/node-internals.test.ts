@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { nodeInternals } from '../../src/kid/life/node-internals.js'
-import { shortDirectory } from '../harness/places.js'
-import { serve } from '../harness/run.js'
+import { nodeInternals } from '../../src/kid/lifecycle/node-internals.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { startServer } from '../harness/run.js'
 
 test('node internals: the table names every private member that the source uses', async (t) => {
   const source = fileURLToPath(new URL('../../src', import.meta.url))
@@ -22,14 +22,14 @@ test('node internals: the table names every private member that the source uses'
 })
 
 test('node internals: on an untested release, a kid warns of exactly what has changed', async (t) => {
-  const cwd = shortDirectory(t)
+  const cwd = shortTempDirectory(t)
   const preload = `
     Object.defineProperty(process.versions, 'node', { value: process.versions.node.replace(/\\..*/, '.999.0') })
     delete process._debugEnd`
   writeFileSync(join(cwd, 'future.cjs'), preload)
   writeFileSync(join(cwd, 'handler.mjs'), "export default (socket) => socket.end('served')")
-  const run = await serve(t, ['-r', './future.cjs', '--handler', 'handler.mjs'], { cwd })
-  t.equal(await run.ask(), 'served')
+  const run = await startServer(t, ['-r', './future.cjs', '--handler', 'handler.mjs'], { cwd })
+  t.equal(await run.exchange(), 'served')
   await run.stop(t)
   const warnings = run.lines(/^untested Node\.js/)
   t.equal(warnings.length, 1, warnings.join('\n'))

@@ -3,10 +3,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path/posix'
 import ts from 'typescript'
-import { randomFrom, shuffle } from '../../src/tools/herd/statistics/random.js'
-import { type Break, breaksOf, broken } from './breaks.js'
+import { seededRandom, shuffle } from '../../src/tools/herd/statistics/random.js'
+import { applyEdit, findMutations, type Mutation } from './mutations.js'
 
-export interface Chosen extends Break {
+export interface ChosenMutation extends Mutation {
   readonly file: string
   readonly line: number
   /** The original source text. */
@@ -14,7 +14,7 @@ export interface Chosen extends Break {
 }
 
 /** Mutations are taken from these areas in rotation. */
-const parts = [
+const sourceAreas = [
   /^src\/core\//,
   /^src\/features\//,
   /^src\/kid\//,
@@ -24,20 +24,20 @@ const parts = [
 ]
 
 /** Returns a function that checks whether a file still compiles with different content. */
-function compiler(): (file: string, text: string) => boolean {
+function createCompileCheck(): (file: string, text: string) => boolean {
   const { config } = ts.readConfigFile('tsconfig.json', ts.sys.readFile)
-  const whole = { ...config, include: ['src'] }
-  const { options, fileNames } = ts.parseJsonConfigFileContent(whole, ts.sys, process.cwd())
+  const srcConfig = { ...config, include: ['src'] }
+  const { options, fileNames } = ts.parseJsonConfigFileContent(srcConfig, ts.sys, process.cwd())
   const host = ts.createCompilerHost(options)
   const read = host.getSourceFile
-  const known = new Map<string, ts.SourceFile | undefined>()
+  const sourceCache = new Map<string, ts.SourceFile | undefined>()
   let program: ts.Program | undefined
   return (file, text) => {
     const changed = resolve(file)
-    host.getSourceFile = (name, how) => {
-      if (name === changed) return ts.createSourceFile(name, text, how)
-      if (!known.has(name)) known.set(name, read(name, how))
-      return known.get(name)
+    host.getSourceFile = (name, languageVersion) => {
+      if (name === changed) return ts.createSourceFile(name, text, languageVersion)
+      if (!sourceCache.has(name)) sourceCache.set(name, read(name, languageVersion))
+      return sourceCache.get(name)
     }
     program = ts.createProgram(fileNames, options, host, program)
     const source = program.getSourceFile(changed)
@@ -47,30 +47,34 @@ function compiler(): (file: string, text: string) => boolean {
 }
 
 /** Picks `count` mutations in files whose path starts with `only`, at most one per file. */
-export function choose(seed: number, count: number, only: string): Chosen[] {
-  const random = randomFrom(seed)
+export function chooseMutations(seed: number, count: number, only: string): ChosenMutation[] {
+  const random = seededRandom(seed)
   const files = readdirSync('src', { recursive: true, encoding: 'utf8' })
     .map((file) => join('src', file))
     .filter((file) => file.endsWith('.ts') && file.startsWith(only))
     .sort()
-  const compiles = compiler()
-  const left = parts.map((part) =>
+  const compiles = createCompileCheck()
+  const remainingFiles = sourceAreas.map((part) =>
     shuffle(
       files.filter((file) => part.test(file)),
       random,
     ),
   )
-  const chosen: Chosen[] = []
-  for (let turn = 0; chosen.length < count && left.some((files) => files.length > 0); turn++) {
-    const file = left[turn % left.length]?.pop()
+  const chosen: ChosenMutation[] = []
+  for (
+    let turn = 0;
+    chosen.length < count && remainingFiles.some((files) => files.length > 0);
+    turn++
+  ) {
+    const file = remainingFiles[turn % remainingFiles.length]?.pop()
     if (file === undefined) continue
     const source = readFileSync(file, 'utf8')
-    const one = shuffle(breaksOf(source), random).find((each) =>
-      compiles(file, broken(source, each)),
+    const mutation = shuffle(findMutations(source), random).find((each) =>
+      compiles(file, applyEdit(source, each)),
     )
-    if (one === undefined) continue
-    const line = source.slice(0, one.start).split('\n').length
-    chosen.push({ ...one, file, line, before: source.slice(one.start, one.end) })
+    if (mutation === undefined) continue
+    const line = source.slice(0, mutation.start).split('\n').length
+    chosen.push({ ...mutation, file, line, before: source.slice(mutation.start, mutation.end) })
   }
   return chosen
 }

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
-import { killAll, withEnvironment } from '../harness/processes.js'
+import { killAll, pidsWithEnv } from '../harness/processes.js'
 
 /** main.mjs creates the copies, in folders with numeric names. */
 const copies = readdirSync('..')
@@ -15,30 +15,30 @@ const copies = readdirSync('..')
   .map((name) => resolve('..', name))
 
 /** A test that prints nothing for this long counts as hung. */
-const silence = 90_000
+const maxSilenceMs = 90_000
 
 /**
  * Selects tests of a file by their titles, one list per nesting level. An empty list selects all.
  */
-export interface Tests {
+export interface TestSelection {
   readonly file: string
   readonly titles: readonly (readonly string[])[]
 }
 
 /** Calls `work` for each item, in whichever copy is free. */
-export async function inCopies<T>(
+export async function forEachInCopies<T>(
   all: readonly T[],
   work: (each: T, copy: string) => Promise<void>,
 ): Promise<void> {
   const left = [...all]
-  const workOff = async (copy: string) => {
+  const processQueue = async (copy: string) => {
     for (let each = left.shift(); each !== undefined; each = left.shift()) await work(each, copy)
   }
-  await Promise.all(copies.map(workOff))
+  await Promise.all(copies.map(processQueue))
 }
 
-export function inEveryCopy(work: (copy: string) => Promise<void>): Promise<void> {
-  return inCopies(copies, work)
+export function forEveryCopy(work: (copy: string) => Promise<void>): Promise<void> {
+  return forEachInCopies(copies, work)
 }
 
 let runs = 0
@@ -47,55 +47,55 @@ let runs = 0
  * Runs a command and returns its first failure: a failed assertion, a hang or a non-zero exit. It
  * is killed at the first failed assertion, unless `onLine` is given.
  */
-function failureOf(
+function runAndGetFailure(
   copy: string,
   [command = '', ...args]: readonly string[],
-  more: NodeJS.ProcessEnv = {},
-  hear?: (line: string) => void,
+  extraEnv: NodeJS.ProcessEnv = {},
+  onLine?: (line: string) => void,
 ): Promise<string | undefined> {
   // Mark the processes through PATH, the only variable that tests pass on to their servers.
   const mark = `:/nowhere/${process.pid}/${++runs}/`
-  const env = { ...process.env, ...more, PATH: process.env.PATH + mark, TAP_TIMEOUT: '1200' }
+  const env = { ...process.env, ...extraEnv, PATH: process.env.PATH + mark, TAP_TIMEOUT: '1200' }
   const child = spawn(command, args, { cwd: copy, env, stdio: ['ignore', 'pipe', 'ignore'] })
-  const endAll = () => killAll(withEnvironment(mark))
+  const killProcesses = () => killAll(pidsWithEnv(mark))
   let failure: string | undefined
-  const hangs = setTimeout(() => {
+  const hangTimer = setTimeout(() => {
     failure ??= 'hangs'
-    endAll()
-  }, silence)
+    killProcesses()
+  }, maxSilenceMs)
   createInterface(child.stdout).on('line', (line) => {
-    hangs.refresh()
-    hear?.(line)
+    hangTimer.refresh()
+    onLine?.(line)
     if (failure !== undefined || !/^ *not ok (?!.*# (TODO|SKIP))/.test(line)) return
     failure = line.trim()
-    if (hear === undefined) endAll()
+    if (onLine === undefined) killProcesses()
   })
-  child.on('exit', endAll)
+  child.on('exit', killProcesses)
   return new Promise((done) => {
     child.on('close', (code) => {
-      clearTimeout(hangs)
+      clearTimeout(hangTimer)
       done(failure ?? (code === 0 ? undefined : `ends with ${code}`))
     })
   })
 }
 
 /** Builds a copy without type checking, and returns the failure, if any. */
-export async function failureOfBuild(copy: string): Promise<string | undefined> {
+export async function buildCopy(copy: string): Promise<string | undefined> {
   return (
-    (await failureOf(copy, [process.execPath, 'src/build.mjs'])) ??
-    (await failureOf(copy, [process.execPath, 'test/modules.mjs']))
+    (await runAndGetFailure(copy, [process.execPath, 'src/build.mjs'])) ??
+    (await runAndGetFailure(copy, [process.execPath, 'test/modules.mjs']))
   )
 }
 
-export async function failureOfTests(
+export async function runTests(
   copy: string,
-  { file, titles }: Tests,
-  hear?: (line: string) => void,
+  { file, titles }: TestSelection,
+  onLine?: (line: string) => void,
 ): Promise<string | undefined> {
   const { compile, commandFor } = await import(join(copy, 'test/compile.mjs'))
   // TAP escapes some characters with a backslash, so match each special character with a dot.
   const pattern = (title: string) => title.replace(/\\[\\#]|[^\w ]/g, '.')
   const levels = titles.map((level) => `/^(${level.map(pattern).join('|')})$/`)
   const env = { ONE_BY_ONE: '1', ...(levels.length > 0 && { TAP_GREP: levels.join('\n') }) }
-  return failureOf(copy, commandFor(await compile(`${file}.${++runs}`, [file])), env, hear)
+  return runAndGetFailure(copy, commandFor(await compile(`${file}.${++runs}`, [file])), env, onLine)
 }

@@ -6,9 +6,9 @@
 
 import { chmodSync, cpSync, mkdirSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { inCopy, run } from '../copy.mjs'
+import { run, withProjectCopy } from '../copy.mjs'
 
-inCopy('mutants', (folder, copy) => {
+withProjectCopy('mutants', (folder, copy) => {
   for (const built of ['dist', '.tap/src', 'src/native/build']) {
     cpSync(built, join(copy, built), { recursive: true })
   }

@@ -4,42 +4,44 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { writeResult } from '../faults/results.js'
-import { broken } from './breaks.js'
-import { choose } from './choose.js'
-import { failureOfBuild, failureOfTests, inCopies } from './copies.js'
-import { findReaching, type Reaching } from './reaching.js'
+import { chooseMutations } from './choose.js'
+import { buildCopy, forEachInCopies, runTests } from './copies.js'
+import { type CoveringTests, findCoveringTests } from './coverage.js'
+import { applyEdit } from './mutations.js'
 
 /**
  * The cost of starting a test file. `budgetMs` caps the test time per mutant, because some are
  * reached by every test.
  */
-const start = 2_000
-const most = 240_000
+const startupCostMs = 2_000
+const budgetMs = 240_000
 
 /** The words in a path, without those that most paths share. */
-function wordsOf(file: string): string[] {
-  const general = ['features', 'kid', 'kids', 'parent', 'process', 'system', 'test', 'ts']
-  return file.split(/\W+/).filter((word) => !general.includes(word))
+function pathKeywords(file: string): string[] {
+  const commonWords = ['features', 'kid', 'kids', 'parent', 'process', 'system', 'test', 'ts']
+  return file.split(/\W+/).filter((word) => !commonWords.includes(word))
 }
 
 /**
  * Returns the first test that detects a mutant, and its failure. Tries fast tests first, and those
  * with a name like the mutated file's.
  */
-async function noticed(copy: string, file: string, reaching: readonly Reaching[]) {
-  const alike = (test: string) => wordsOf(test).filter((word) => wordsOf(file).includes(word))
-  const cost = (each: Reaching) => (start + each.takes) / (1 + 10 * alike(each.file).length)
-  const unbuilt = await failureOfBuild(copy)
-  if (unbuilt !== undefined) return `the build ${unbuilt}`
+async function findKillingTest(copy: string, file: string, reaching: readonly CoveringTests[]) {
+  const sharedKeywords = (test: string) =>
+    pathKeywords(test).filter((word) => pathKeywords(file).includes(word))
+  const cost = (each: CoveringTests) =>
+    (startupCostMs + each.durationMs) / (1 + 10 * sharedKeywords(each.file).length)
+  const buildFailure = await buildCopy(copy)
+  if (buildFailure !== undefined) return `the build ${buildFailure}`
   let spent = 0
   for (const tests of [...reaching].sort((one, other) => cost(one) - cost(other))) {
-    if (spent > most) break
-    spent += start + tests.takes
-    const failure = await failureOfTests(copy, tests)
+    if (spent > budgetMs) break
+    spent += startupCostMs + tests.durationMs
+    const failure = await runTests(copy, tests)
     if (failure === undefined) continue
     // A test that also fails without the mutation, for example on a busy machine, does not count.
-    const isSound = (await failureOfTests(process.cwd(), tests)) === undefined
-    if (isSound) return `${tests.file}: ${failure}`
+    const passesUnmutated = (await runTests(process.cwd(), tests)) === undefined
+    if (passesUnmutated) return `${tests.file}: ${failure}`
   }
   return undefined
 }
@@ -51,25 +53,25 @@ const { values } = parseArgs({
     only: { type: 'string', default: 'src/' },
   },
 })
-const chosen = choose(Number(values.seed), Number(values.count), values.only)
+const chosen = chooseMutations(Number(values.seed), Number(values.count), values.only)
 console.log(`${chosen.length} breaks by seed ${values.seed}`)
 
-const brief = (text: string) => text.replace(/\s+/g, ' ').slice(0, 100)
+const abbreviate = (text: string) => text.replace(/\s+/g, ' ').slice(0, 100)
 const survivors: string[] = []
-const reachingOf = await findReaching(chosen)
+const coveringTestsByFile = await findCoveringTests(chosen)
 
-await inCopies(chosen, async (each, copy) => {
+await forEachInCopies(chosen, async (each, copy) => {
   const { file, line, kind, before, text } = each
-  const what = `${file}:${line} ${kind}: ${brief(before)} → ${brief(text)}`
-  const reaching = reachingOf.get(file) ?? []
+  const description = `${file}:${line} ${kind}: ${abbreviate(before)} → ${abbreviate(text)}`
+  const reaching = coveringTestsByFile.get(file) ?? []
   const source = readFileSync(file, 'utf8')
-  writeFileSync(join(copy, file), broken(source, each))
-  const by = reaching.length === 0 ? undefined : await noticed(copy, file, reaching)
+  writeFileSync(join(copy, file), applyEdit(source, each))
+  const killedBy = reaching.length === 0 ? undefined : await findKillingTest(copy, file, reaching)
   writeFileSync(join(copy, file), source)
-  if (by === undefined) survivors.push(what)
+  if (killedBy === undefined) survivors.push(description)
   const reached = `reached by ${reaching.length}: ${reaching.map(({ file }) => file).join(' ')}`
-  console.log(`${by === undefined ? 'SURVIVED' : 'found   '} ${what}`)
-  console.log(`         ${brief(by === undefined ? reached : `by ${by}`)}`)
+  console.log(`${killedBy === undefined ? 'SURVIVED' : 'found   '} ${description}`)
+  console.log(`         ${abbreviate(killedBy === undefined ? reached : `by ${killedBy}`)}`)
 })
 console.log(
   `${chosen.length - survivors.length} of ${chosen.length} breaks found, seed ${values.seed}`,

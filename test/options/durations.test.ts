@@ -1,9 +1,9 @@
 /** Tests parsing and formatting durations, and the error messages. */
 
 import t from 'tap'
-import { formatDuration, MAX_DURATION, parseDuration } from '../../src/options/durations.js'
+import { formatDuration, MAX_DURATION_MS, parseDuration } from '../../src/options/durations.js'
 import fc from '../fast-check.js'
-import { refusal } from './refusal.js'
+import { usageErrorOf } from './usage-error.js'
 
 t.test('parseDuration: accepts every unit and common spelling', async (t) => {
   for (const [text, ms] of [
@@ -13,8 +13,8 @@ t.test('parseDuration: accepts every unit and common spelling', async (t) => {
     ['1h', 3_600_000],
     ['0ms', 0],
     ['007s', 7_000],
-    ['576h', MAX_DURATION],
-    [`${MAX_DURATION}ms`, MAX_DURATION],
+    ['576h', MAX_DURATION_MS],
+    [`${MAX_DURATION_MS}ms`, MAX_DURATION_MS],
     // The spellings of people, systemd and other servers.
     ['1d', 86_400_000],
     ['1m30s', 90_000],
@@ -32,7 +32,7 @@ t.test('parseDuration: accepts every unit and common spelling', async (t) => {
 t.test('parseDuration: rejects invalid strings', async (t) => {
   for (const text of ['', '-5s', '+5s', 's', '1e3s', 'never', '5x', '5s x', '1.s', '.5s']) {
     t.equal(
-      refusal(() => parseDuration(text)),
+      usageErrorOf(() => parseDuration(text)),
       `a duration must be a duration with a unit, such as 500ms, 5s, 2m or 1h, not "${text}"`,
       text,
     )
@@ -51,7 +51,7 @@ t.test('formatDuration: uses the largest unit that is exact', async (t) => {
 t.test('formatDuration: round-trips through parseDuration', async () => {
   fc.assert(
     fc.property(
-      fc.integer({ min: 0, max: MAX_DURATION }),
+      fc.integer({ min: 0, max: MAX_DURATION_MS }),
       (ms) => parseDuration(formatDuration(ms)) === ms,
     ),
   )

@@ -1,10 +1,10 @@
 /** Tests parsing listen addresses, and the error messages. */
 
 import t from 'tap'
-import { UsageError } from '../../src/errors.js'
+import { UsageError } from '../../src/common/errors.js'
 import { formatListenAddress, parseListenAddress } from '../../src/options/listen-address.js'
 import fc from '../fast-check.js'
-import { refusal } from './refusal.js'
+import { usageErrorOf } from './usage-error.js'
 
 const tcp = (name: string, host: string, port: number) => ({ kind: 'tcp', name, host, port })
 
@@ -71,16 +71,41 @@ t.test(
   },
 )
 
-const form = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
+const expectedForms = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 
 /** Each requirement in an error message, with the addresses that violate it. */
-const bad: Readonly<Record<string, readonly string[]>> = {
-  [form]: [
-    ...['', 'foo', '[::]:80?ipv6only=0', '[::1]:80?ipv6only=1', '0.0.0.0:443&tls'],
-    ...['0.0.0.0:443?tls=0', 'foo:', 'foo:http', 'foo:-1', '-1', '80 00', 'a b:80', '-x:80'],
-    ...['**:80', 'a:b:80', '1.2.3:80', '999.1.1.1:80', '1:80', 'FD:3', 'fd', 'Systemd'],
-    ...['systemd ', '=8000', '1web=8000', 'web=', 'web=x=8000', 'http://a:80', '8000\n'],
-    ...['[::1', '[::1]'],
+const invalidAddresses: Readonly<Record<string, readonly string[]>> = {
+  [expectedForms]: [
+    '',
+    'foo',
+    '[::]:80?ipv6only=0',
+    '[::1]:80?ipv6only=1',
+    '0.0.0.0:443&tls',
+    '0.0.0.0:443?tls=0',
+    'foo:',
+    'foo:http',
+    'foo:-1',
+    '-1',
+    '80 00',
+    'a b:80',
+    '-x:80',
+    '**:80',
+    'a:b:80',
+    '1.2.3:80',
+    '999.1.1.1:80',
+    '1:80',
+    'FD:3',
+    'fd',
+    'Systemd',
+    'systemd ',
+    '=8000',
+    '1web=8000',
+    'web=',
+    'web=x=8000',
+    'http://a:80',
+    '8000\n',
+    '[::1',
+    '[::1]',
   ],
   'have a port from 0 to 65535': ['65536', 'localhost:99999'],
   'have an IPv6 address in the brackets': ['[foo]:80', '[127.0.0.1]:80'],
@@ -93,14 +118,27 @@ const bad: Readonly<Record<string, readonly string[]>> = {
     'unix:/x\0',
   ],
   'have only mode=0660, user=NAME and group=NAME after ?, joined by &': [
-    ...['unix:/x?', 'unix:/x?mode=', 'unix:/x?mode=0888', 'unix:/x?mode=1777', 'unix:/x?user='],
-    ...['unix:/x?user=-me', 'unix:/x?user=a b', `unix:/x?user=${'x'.repeat(65)}`],
-    ...['unix:/x?user=a&user=b', 'unix:/x?mode=0660&mode=0660', 'unix:/x?mode=0660&'],
-    ...['unix:/x?owner=me'],
+    'unix:/x?',
+    'unix:/x?mode=',
+    'unix:/x?mode=0888',
+    'unix:/x?mode=1777',
+    'unix:/x?user=',
+    'unix:/x?user=-me',
+    'unix:/x?user=a b',
+    `unix:/x?user=${'x'.repeat(65)}`,
+    'unix:/x?user=a&user=b',
+    'unix:/x?mode=0660&mode=0660',
+    'unix:/x?mode=0660&',
+    'unix:/x?owner=me',
   ],
   'have a file descriptor number after fd:, from 0 to 1048575': [
-    ...['fd:', 'fd:-1', 'fd:x', 'fd:3:localhost:8080', 'fd:///3', 'fd:1048576'],
-    ...['fd:99999999999'],
+    'fd:',
+    'fd:-1',
+    'fd:x',
+    'fd:3:localhost:8080',
+    'fd:///3',
+    'fd:1048576',
+    'fd:99999999999',
   ],
   'have the name of a socket after systemd:': [
     'systemd:',
@@ -112,15 +150,15 @@ const bad: Readonly<Record<string, readonly string[]>> = {
 t.test(
   'parseListenAddress: the error quotes an invalid address and states what was expected',
   async (t) => {
-    for (const [must, texts] of Object.entries(bad)) {
+    for (const [requirement, texts] of Object.entries(invalidAddresses)) {
       for (const text of texts) {
-        const said = refusal(() => parseListenAddress(text, '--listen'))
-        t.equal(said, `--listen must ${must}, not ${JSON.stringify(text)}`)
+        const message = usageErrorOf(() => parseListenAddress(text, '--listen'))
+        t.equal(message, `--listen must ${requirement}, not ${JSON.stringify(text)}`)
       }
     }
     t.equal(
-      refusal(() => parseListenAddress('foo')),
-      `a listen address must ${form}, not "foo"`,
+      usageErrorOf(() => parseListenAddress('foo')),
+      `a listen address must ${expectedForms}, not "foo"`,
     )
   },
 )

@@ -1,11 +1,11 @@
 /** Tests parsing Node.js flags, and which of them kids cannot use. */
 
 import t from 'tap'
-import { readFlags, whyUnfit } from '../../src/options/node-flags.js'
+import { parseNodeFlags, unsupportedFlagReason } from '../../src/options/node-flags.js'
 
 t.test('Node.js flags: a value follows an = or is the next argument', async (t) => {
   t.strictSame(
-    readFlags([
+    parseNodeFlags([
       '--import',
       './a.mjs',
       '-r',
@@ -23,32 +23,75 @@ t.test('Node.js flags: a value follows an = or is the next argument', async (t) 
       { name: '-pe', value: '1=1', words: ['-pe', '1=1'] },
     ],
   )
-  t.strictSame(readFlags(['--import=data:text/javascript,a=1\n2']), [
+  t.strictSame(parseNodeFlags(['--import=data:text/javascript,a=1\n2']), [
     {
       name: '--import',
       value: 'data:text/javascript,a=1\n2',
       words: ['--import=data:text/javascript,a=1\n2'],
     },
   ])
-  t.strictSame(readFlags([]), [])
+  t.strictSame(parseNodeFlags([]), [])
 })
 
 t.test('Node.js flags: those that run no kid or share one port are unsupported', async (t) => {
-  const fit = (word: string) => readFlags([word]).every((flag) => whyUnfit(flag) === undefined)
+  const isSupported = (word: string) =>
+    parseNodeFlags([word]).every((flag) => unsupportedFlagReason(flag) === undefined)
   for (const word of [
-    ...['--inspect', '--inspect=9229', '--inspect-brk', '--inspect_brk', '--inspect-port=1'],
-    ...['--inspect-wait', '--inspect-publish-uid=http', '--debug-port=1', '--watch', '-i'],
-    ...['--watch-path=.', '--watch-preserve-output', '--eval', '-e', '--print', '-p', '-pe'],
-    ...['-c', '--check', '--interactive', '--test', '--test-reporter=tap', '--test-only'],
-    ...['--input-type=module', '--run', '--build-snapshot', '--snapshot-blob=a', '--version'],
-    ...['--help', '-h', '-v', '--', '-'],
+    '--inspect',
+    '--inspect=9229',
+    '--inspect-brk',
+    '--inspect_brk',
+    '--inspect-port=1',
+    '--inspect-wait',
+    '--inspect-publish-uid=http',
+    '--debug-port=1',
+    '--watch',
+    '-i',
+    '--watch-path=.',
+    '--watch-preserve-output',
+    '--eval',
+    '-e',
+    '--print',
+    '-p',
+    '-pe',
+    '-c',
+    '--check',
+    '--interactive',
+    '--test',
+    '--test-reporter=tap',
+    '--test-only',
+    '--input-type=module',
+    '--run',
+    '--build-snapshot',
+    '--snapshot-blob=a',
+    '--version',
+    '--help',
+    '-h',
+    '-v',
+    '--',
+    '-',
   ])
-    t.notOk(fit(word), word)
+    t.notOk(isSupported(word), word)
   for (const word of [
-    ...['--import', '--require', '-r', '-C', '--conditions', '--max-http-header-size=1'],
-    ...['--max-old-space-size=1', '--enable-source-maps', '--experimental-loader', '--loader'],
-    ...['--cpu-prof', '--heap-prof', '--title=a', '--no-warnings', '--stack-trace-limit=1'],
-    ...['--check-headers', '--experimental-vm-modules', '--trace-warnings', '--node-snapshot'],
+    '--import',
+    '--require',
+    '-r',
+    '-C',
+    '--conditions',
+    '--max-http-header-size=1',
+    '--max-old-space-size=1',
+    '--enable-source-maps',
+    '--experimental-loader',
+    '--loader',
+    '--cpu-prof',
+    '--heap-prof',
+    '--title=a',
+    '--no-warnings',
+    '--stack-trace-limit=1',
+    '--check-headers',
+    '--experimental-vm-modules',
+    '--trace-warnings',
+    '--node-snapshot',
   ])
-    t.ok(fit(word), word)
+    t.ok(isSupported(word), word)
 })

@@ -5,31 +5,44 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { pino } from 'pino'
 import t, { type Test } from 'tap'
-import { MAX_DURATION } from '../../src/options/durations.js'
+import { MAX_DURATION_MS } from '../../src/options/durations.js'
 import { checkOption, parseOptions } from '../../src/options/parse.js'
 import {
   defaultText,
+  getOptionRow,
   hookNames,
   type OptionName,
   type Options,
   optionNames,
   type PreforkerOptions,
-  rowOf,
 } from '../../src/options/registry.js'
-import { needsMore, withoutLacking } from './left-out.js'
-import { refusal } from './refusal.js'
+import { needsMissingFeature, withoutMissingOptions } from './missing-features.js'
+import { usageErrorOf } from './usage-error.js'
 
-const cores = availableParallelism()
+const cpus = availableParallelism()
 
-const refused = (input: unknown) => refusal(() => parseOptions(input as PreforkerOptions))
+const errorFor = (input: unknown) => usageErrorOf(() => parseOptions(input as PreforkerOptions))
 
 /** The defaults for a plain TCP handler, where the manual gives a description or several values. */
-const inWords: Partial<Options> = {
+const computedDefaults: Partial<Options> = {
   serves: { kind: 'handler', path: resolve('h.js'), protocol: 'tcp' },
-  ...{ startKids: Math.min(cores, 4), maxSpare: 4, maxKids: Math.max(16, 2 * cores), fixed: false },
-  ...{ slots: 1, acceptTimeout: 1_000, hangTimeout: 30_000, leaveTimeout: 30_000 },
-  ...{ skipGone: 'off', messages: 'off', nodeArgs: [], accessLogExclude: [], statusHosts: [] },
-  ...{ env: {}, hooks: {}, given: ['handler'], keepAliveGiven: false },
+  startKids: Math.min(cpus, 4),
+  maxSpare: 4,
+  maxKids: Math.max(16, 2 * cpus),
+  fixed: false,
+  slots: 1,
+  acceptTimeout: 1_000,
+  hangTimeout: 30_000,
+  leaveTimeout: 30_000,
+  skipGone: 'off',
+  messages: 'off',
+  nodeArgs: [],
+  accessLogExclude: [],
+  statusHosts: [],
+  env: {},
+  hooks: {},
+  given: ['handler'],
+  keepAliveGiven: false,
 }
 const unset: readonly OptionName[] = [
   ...(['reloadStep', 'maxOrders', 'overloadReply', 'firstByteTimeout', 'headersTimeout'] as const),
@@ -46,18 +59,21 @@ const unset: readonly OptionName[] = [
 
 t.test('parseOptions: the defaults match the manual', async (t) => {
   const options: Record<string, unknown> = { ...parseOptions({ handler: 'h.js' }) }
-  const ofManual = optionNames.filter((name) => name in options && !(name in inWords))
-  const wanted = ofManual.map((name) => {
+  const documented = optionNames.filter((name) => name in options && !(name in computedDefaults))
+  const expected = documented.map((name) => {
     const text = unset.includes(name) ? '' : defaultText(name)
-    return [name, text === '' ? undefined : rowOf(name).kind.read(text, name)]
+    return [name, text === '' ? undefined : getOptionRow(name).kind.read(text, name)]
   })
   // The server has these options even without their features.
   const always = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' }
-  t.strictSame(options, withoutLacking({ ...always, ...Object.fromEntries(wanted), ...inWords }))
+  t.strictSame(
+    options,
+    withoutMissingOptions({ ...always, ...Object.fromEntries(expected), ...computedDefaults }),
+  )
 })
 
 t.test('parseOptions: accepts and normalizes valid values', async (t) => {
-  const asTheyAre: PreforkerOptions[] = [
+  const unchanged: PreforkerOptions[] = [
     { maxConnections: 1_000_000_000 },
     { maxConnectionsJitter: 0 },
     { maxRss: 2 ** 30 },
@@ -73,15 +89,15 @@ t.test('parseOptions: accepts and normalizes valid values', async (t) => {
     { umask: 0o77 },
     { startKids: 2, maxKids: 2 },
     { slots: 10_000, backlog: 65_535 },
-    { stopTimeout: MAX_DURATION },
+    { stopTimeout: MAX_DURATION_MS },
     { lateAfter: 'never', maxOrders: 1 },
     { firstByteTimeout: 30_000 },
     { overload: 'abrupt', overloadReply: 'no' },
     { pick: 'fair', logLevel: 'silent' },
     { env: { A: '', B: 'b=c' } },
   ]
-  const good: [PreforkerOptions, object][] = [
-    ...asTheyAre.map((input): [PreforkerOptions, object] => [input, input]),
+  const validCases: [PreforkerOptions, object][] = [
+    ...unchanged.map((input): [PreforkerOptions, object] => [input, input]),
     [{ handler: '/a/h.js' }, { serves: { kind: 'handler', path: '/a/h.js' } }],
     [{ handler: pathToFileURL('/a/h h.js') }, { serves: { path: '/a/h h.js' } }],
     [{ handler: 'file:///a/h%20h.js' }, { serves: { path: '/a/h h.js' } }],
@@ -154,8 +170,8 @@ t.test('parseOptions: accepts and normalizes valid values', async (t) => {
     [{ slots: undefined, listen: undefined }, { slots: 1 }],
     [{ overloadReply: 'x'.repeat(4096), overload: 'abrupt' }, { overload: 'abrupt' }],
   ]
-  for (const [input, output] of good) {
-    if (needsMore(input)) continue
+  for (const [input, output] of validCases) {
+    if (needsMissingFeature(input)) continue
     const source = 'kid' in input || 'handler' in input ? {} : { handler: 'h.js' }
     t.match(parseOptions({ ...source, ...input }), output, JSON.stringify(input))
   }
@@ -197,7 +213,7 @@ const anAddress = '8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix
 const aVariable = 'must be a valid environment variable, without = in its name and without NUL'
 
 /** Each option, what its error says it must be, and invalid values, which the error quotes. */
-const mustBe: readonly (readonly [option: string, expected: string, ...bad: unknown[]])[] = [
+const invalidValues: readonly (readonly [option: string, expected: string, ...bad: unknown[]])[] = [
   [
     'handler',
     'the path or the file: URL of a module',
@@ -236,7 +252,13 @@ const mustBe: readonly (readonly [option: string, expected: string, ...bad: unkn
   ['pick', 'warm or fair', 'x'],
   ['logLevel', 'trace, debug, info, warn, error, fatal or silent', 'loud'],
   ['acceptTimeout', aDuration, '-5s'],
-  ['readyTimeout', 'at most 24 days (576h)', `${MAX_DURATION + 1}ms`, '577h', `${'9'.repeat(40)}s`],
+  [
+    'readyTimeout',
+    'at most 24 days (576h)',
+    `${MAX_DURATION_MS + 1}ms`,
+    '577h',
+    `${'9'.repeat(40)}s`,
+  ],
   ['readyTimeout', wholeMs, '0s'],
   ['stopTimeout', wholeMs, -1, 0.5, 2 ** 31],
   ['stopTimeout', aDuration, 'off'],
@@ -246,29 +268,45 @@ const mustBe: readonly (readonly [option: string, expected: string, ...bad: unkn
   [
     'name',
     '1 to 32 printable characters, with no leading or trailing space',
-    ...['', ' a', 'a ', ' ', 'a\nb', 'a\tb', 'a\u200b', 'x'.repeat(33), 5],
+    '',
+    ' a',
+    'a ',
+    ' ',
+    'a\nb',
+    'a\tb',
+    'a\u200b',
+    'x'.repeat(33),
+    5,
   ],
   ['nodeArgs', 'a list of Node.js flags', '--a'],
   [
     'inspectKids',
     'on, off, a port from 1024 to 65535, or HOST:PORT with such a port',
-    ...[true, '', 80, '1023', 65_536, 9_229.5, 'localhost', 'a b:9229', '::1:9229'],
+    true,
+    '',
+    80,
+    '1023',
+    65_536,
+    9_229.5,
+    'localhost',
+    'a b:9229',
+    '::1:9229',
   ],
 ]
 
 /** Asserts the error for one option. Adds a handler unless the input sets `kid`. */
-function isRefused(t: Test, input: object, sentence: string): void {
-  if (needsMore(input)) return
-  t.equal(refused('kid' in input ? input : { handler: 'h.js', ...input }), sentence)
+function assertRejected(t: Test, input: object, message: string): void {
+  if (needsMissingFeature(input)) return
+  t.equal(errorFor('kid' in input ? input : { handler: 'h.js', ...input }), message)
 }
 
 t.test(
   'parseOptions: the error for an invalid value names the option, the expectation and the value',
   async (t) => {
-    for (const [option, expected, ...values] of mustBe) {
+    for (const [option, expected, ...values] of invalidValues) {
       for (const value of values) {
         const quoted = typeof value === 'number' ? value : JSON.stringify(value)
-        isRefused(t, { [option]: value }, `${option} must be ${expected}, not ${quoted}`)
+        assertRejected(t, { [option]: value }, `${option} must be ${expected}, not ${quoted}`)
       }
     }
     for (const [nodeArgs, word, why] of [
@@ -286,8 +324,8 @@ t.test(
       [['main.js'], 0, 'it is not a flag, so Node.js would run it instead of the kid'],
       [['--import ./a.mjs'], 0, 'pass the value as a separate item, or after ='],
     ] as const) {
-      const sentence = `nodeArgs must contain Node.js flags for kids, not "${nodeArgs[word]}": ${why}`
-      isRefused(t, { nodeArgs }, sentence)
+      const message = `nodeArgs must contain Node.js flags for kids, not "${nodeArgs[word]}": ${why}`
+      assertRejected(t, { nodeArgs }, message)
     }
     const networks = 'must contain only addresses, networks such as 10.0.0.0/8, loopback or unix'
     for (const [trustedProxies, bad] of [
@@ -296,11 +334,11 @@ t.test(
       ['', ''],
     ]) {
       const input = { proxyProtocol: 'required', trustedProxies }
-      isRefused(t, input, `trustedProxies ${networks}, not "${bad}"`)
+      assertRejected(t, input, `trustedProxies ${networks}, not "${bad}"`)
     }
-    t.equal(refused(null), 'options must be an object, not null')
-    t.equal(refused('h.js'), 'options must be an object, not "h.js"')
-    for (const [input, sentence] of [
+    t.equal(errorFor(null), 'options must be an object, not null')
+    t.equal(errorFor('h.js'), 'options must be an object, not "h.js"')
+    for (const [input, message] of [
       [{ kid: [] }, `kid must be ${aKid}, not an empty list`],
       [{ kid: ['a', 1] }, `kid must be ${aKid}, not a list`],
       [{ listen: [] }, 'listen must be an address or a list of addresses, not an empty list'],
@@ -339,11 +377,11 @@ t.test(
       [{ 'max-kids': 1 }, 'unknown option "max-kids", did you mean maxKids?'],
       [{ workers: 1 }, 'unknown option "workers"'],
     ] as const) {
-      isRefused(t, input, sentence)
+      assertRejected(t, input, message)
     }
     for (const name of ['PREFORKD_KID', 'LISTEN_FDS']) {
-      const sentence = `env.${name} is reserved: preforkd sets it for each kid`
-      isRefused(t, { env: { [name]: '1' } }, sentence)
+      const message = `env.${name} is reserved: preforkd sets it for each kid`
+      assertRejected(t, { env: { [name]: '1' } }, message)
     }
   },
 )
@@ -355,11 +393,11 @@ t.test('parseOptions: keeps hooks as they are, and accepts only functions', asyn
   t.strictSame(parseOptions({ handler: 'h', onReady }).hooks, { onReady })
   t.notOk(Object.isFrozen(onReady), "the caller's function is not frozen")
   for (const name of hookNames)
-    t.equal(refused({ handler: 'h', [name]: 1 }), `${name} must be a function, not 1`)
+    t.equal(errorFor({ handler: 'h', [name]: 1 }), `${name} must be a function, not 1`)
 })
 
 /** Conflicting options, written as `name=value`, and the expected error. */
-const contradictory: Readonly<Record<string, string>> = {
+const conflicts: Readonly<Record<string, string>> = {
   '': 'one of these options is required: handler (a module that serves connections), app (a Node.js app that calls listen()), program (a command to run per connection), kid (a command that implements the kid protocol) or server (a command that accepts connections itself)',
   'handler=h kid=k':
     'handler and kid cannot be combined: only one of them can serve the connections',
@@ -428,7 +466,7 @@ const contradictory: Readonly<Record<string, string>> = {
     'startKids (0) must be at least 1 unless minSpare is 0: minSpare (1) requires idle kids at startup',
   'handler=h startKids=4 maxKids=3':
     'startKids (4) must be at most maxKids (3 as given): the pool never grows beyond that',
-  'handler=h startKids=9999': `startKids (9999) must be at most maxKids (${Math.max(16, 2 * cores)} by default): the pool never grows beyond that`,
+  'handler=h startKids=9999': `startKids (9999) must be at most maxKids (${Math.max(16, 2 * cpus)} by default): the pool never grows beyond that`,
   'handler=h lateAfter=1s':
     'lateAfter (1000 ms) must be shorter than acceptTimeout (1000 ms): an order must count as late before its kid is killed',
   'handler=h acceptTimeout=3ms':
@@ -447,7 +485,7 @@ const contradictory: Readonly<Record<string, string>> = {
 }
 
 /** Parses the `name=value` notation of that table. */
-function given(words: string): PreforkerOptions {
+function parseCase(words: string): PreforkerOptions {
   const options: Record<string, string | string[]> = {}
   for (const word of words.split(' ').filter(Boolean)) {
     const [name = '', value = ''] = word.split(/=(.*)/)
@@ -461,14 +499,14 @@ function given(words: string): PreforkerOptions {
 t.test(
   'parseOptions: the error for conflicting options names both and gives the reason',
   async (t) => {
-    for (const [words, sentence] of Object.entries(contradictory)) {
-      const input = given(words)
-      if (!needsMore(input)) t.equal(refused(input), sentence)
+    for (const [words, message] of Object.entries(conflicts)) {
+      const input = parseCase(words)
+      if (!needsMissingFeature(input)) t.equal(errorFor(input), message)
     }
     const log = pino({ level: 'silent' })
-    t.match(refused({ handler: 'h', log, logFile: '/l' }), /^log and logFile cannot be combined: /)
+    t.match(errorFor({ handler: 'h', log, logFile: '/l' }), /^log and logFile cannot be combined: /)
     t.match(
-      refused({ handler: 'h', log, logSeverity: 'on' }),
+      errorFor({ handler: 'h', log, logSeverity: 'on' }),
       /^log and logSeverity "on" cannot be combined/,
     )
   },
@@ -477,7 +515,8 @@ t.test(
 t.test(
   "checkOption: validates one option, and uses the user's name for it in the error",
   async (t) => {
-    const check = (...args: Parameters<typeof checkOption>) => refusal(() => checkOption(...args))
+    const check = (...args: Parameters<typeof checkOption>) =>
+      usageErrorOf(() => checkOption(...args))
     t.equal(check('slots', 0, '--slots'), '--slots must be a whole number from 1 to 10000, not 0')
     t.equal(check('env', { A: 1 }, 'env in c.js'), 'env.A in c.js must be text, not 1')
     t.equal(check('slots', 1, '--slots'), 'not refused')

@@ -11,20 +11,20 @@ import ts from 'typescript'
 import { parseOptions } from '../../src/options/parse.js'
 import {
   defaultText,
+  findUnreloadableChanges,
+  getOptionRow,
   isOption,
   type OptionName,
   optionNames,
-  rowOf,
-  textNames,
-  unchangeable,
+  textOptionNames,
 } from '../../src/options/registry.js'
 import type { Reader } from '../../src/options/row.js'
-import { isWhole } from './left-out.js'
+import { hasAllFeatures } from './missing-features.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The source folders of each reader. */
-const rooms: Readonly<Record<Reader, readonly string[]>> = {
+const readerFolders: Readonly<Record<Reader, readonly string[]>> = {
   parent: ['parent', 'system', 'features'],
   core: ['core'],
   kid: ['kid', 'features'],
@@ -33,16 +33,21 @@ const rooms: Readonly<Record<Reader, readonly string[]>> = {
 
 /** Options that are read under another name: through `serves`, the pool size or `hooks`. */
 const readAs: Partial<Record<OptionName, string>> = {
-  ...{ handler: 'serves', program: 'serves', kid: 'serves', server: 'serves', protocol: 'serves' },
-  ...{ app: 'serves', appArgs: 'serves' },
-  kids: 'leastKids',
+  handler: 'serves',
+  program: 'serves',
+  kid: 'serves',
+  server: 'serves',
+  protocol: 'serves',
+  app: 'serves',
+  appArgs: 'serves',
+  kids: 'minKids',
   ...Object.fromEntries(
     optionNames.filter((name) => /^on[A-Z]/.test(name)).map((n) => [n, 'hooks']),
   ),
 }
 
 /** The source code of some folders, without comments and string literals. */
-function codeOf(folders: readonly string[]): string {
+function readSource(folders: readonly string[]): string {
   const files = folders.flatMap((folder) =>
     readdirSync(join(root, 'src', folder), { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.ts'))
@@ -54,25 +59,25 @@ function codeOf(folders: readonly string[]): string {
 // Some options of the base server are read only by features.
 t.test(
   'option registry: each option is used by the readers that its row lists',
-  { skip: !isWhole },
+  { skip: !hasAllFeatures },
   async (t) => {
-    for (const [reader, folders] of Object.entries(rooms)) {
-      const code = codeOf(folders)
+    for (const [reader, folders] of Object.entries(readerFolders)) {
+      const code = readSource(folders)
       for (const name of optionNames) {
-        if (!rowOf(name).readers.some((each) => each === reader)) continue
+        if (!getOptionRow(name).readers.some((each) => each === reader)) continue
         t.match(code, new RegExp(`\\b${readAs[name] ?? name}\\b`), `${reader} reads ${name}`)
       }
     }
-    for (const name of optionNames) t.ok(rowOf(name).readers.length > 0, `${name} is read`)
+    for (const name of optionNames) t.ok(getOptionRow(name).readers.length > 0, `${name} is read`)
   },
 )
 
 t.test(
   'option registry: every option that a row refers to exists',
-  { skip: !isWhole },
+  { skip: !hasAllFeatures },
   async (t) => {
     for (const name of optionNames) {
-      const { excludes = [], excludedBy = [], needs, shorterThan } = rowOf(name)
+      const { excludes = [], excludedBy = [], needs, shorterThan } = getOptionRow(name)
       const others = [
         ...[...excludes, ...excludedBy].flatMap(({ options }) => options),
         ...Object.keys(needs?.options ?? {}),
@@ -85,10 +90,10 @@ t.test(
 
 t.test('option registry: each default is valid, and each help text is a sentence', async (t) => {
   for (const name of optionNames) {
-    const { kind, default: standard, plainDefault, meaning } = rowOf(name)
+    const { kind, default: defaultValue, plainDefault, meaning } = getOptionRow(name)
     t.match(meaning, /^[A-Z][^\n]*\.$/, name)
-    for (const given of [standard, plainDefault]) {
-      if (given !== undefined) t.doesNotThrow(() => kind.read(given, name), name)
+    for (const value of [defaultValue, plainDefault]) {
+      if (value !== undefined) t.doesNotThrow(() => kind.read(value, name), name)
     }
   }
 })
@@ -113,8 +118,8 @@ t.test(
     for (const name of optionNames) {
       const symbol = shown.get(name)
       const text = ts.displayPartsToString(symbol?.getDocumentationComment(checker))
-      t.equal(text, rowOf(name).meaning, name)
-      if (!textNames.includes(name)) continue
+      t.equal(text, getOptionRow(name).meaning, name)
+      if (!textOptionNames.includes(name)) continue
       const tag = symbol?.getJsDocTags(checker).find((each) => each.name === 'default')
       t.equal(ts.displayPartsToString(tag?.text), defaultText(name), `${name} by default`)
     }
@@ -126,10 +131,10 @@ t.test(
   async (t) => {
     const before = parseOptions({ handler: 'h.js' })
     const after = parseOptions({ handler: 'i.js', scheduling: 'normal', name: 'n', slots: 2 })
-    t.strictSame(unchangeable('restart', before, after), [
+    t.strictSame(findUnreloadableChanges('restart', before, after), [
       { name: 'scheduling', from: 'batch', to: 'normal' },
     ])
-    t.strictSame(unchangeable('upgrade', before, after), [
+    t.strictSame(findUnreloadableChanges('upgrade', before, after), [
       { name: 'name', from: '"none"', to: '"n"' },
     ])
   },
@@ -137,10 +142,10 @@ t.test(
 
 t.test('option registry: a path is formatted in quotes, and a keyword is not', async (t) => {
   for (const name of optionNames) {
-    const { kind, makes } = rowOf(name)
+    const { kind, creates: makes } = getOptionRow(name)
     if (makes !== 'file') continue
-    const written = (given: string) => kind.write(kind.read(given, name) as NonNullable<unknown>)
-    t.equal(written('/a b'), '"/a b"', name)
-    if (kind.words?.includes('-')) t.equal(written('-'), '-', name)
+    const format = (value: string) => kind.write(kind.read(value, name) as NonNullable<unknown>)
+    t.equal(format('/a b'), '"/a b"', name)
+    if (kind.words?.includes('-')) t.equal(format('-'), '-', name)
   }
 })

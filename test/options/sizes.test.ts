@@ -1,7 +1,7 @@
 /** Tests parsing and formatting memory sizes. The errors are tested in parse.test.ts. */
 
 import t from 'tap'
-import { formatSize, MAX_SIZE, parseSize } from '../../src/options/sizes.js'
+import { formatSize, MAX_SIZE_BYTES, parseSize } from '../../src/options/sizes.js'
 
 t.test('parseSize: accepts decimal and binary units', async (t) => {
   for (const [text, size] of [
@@ -15,7 +15,7 @@ t.test('parseSize: accepts decimal and binary units', async (t) => {
     ['4GB', 4_000_000_000],
     ['1GiB', 1_073_741_824],
     ['1TiB', 2 ** 40],
-    ['1000TB', MAX_SIZE],
+    ['1000TB', MAX_SIZE_BYTES],
     // The spellings of Docker, systemd and people.
     ['300M', 314_572_800],
     ['1g', 1_073_741_824],

@@ -2,15 +2,18 @@
 
 import type { Socket } from 'node:net'
 import t from 'tap'
-import { UsageError } from '../../src/errors.js'
-import { isTrusted, parseTrusted } from '../../src/features/proxy-protocol/trusted-networks.js'
+import { UsageError } from '../../src/common/errors.js'
+import {
+  isTrusted,
+  parseTrustedProxies,
+} from '../../src/features/proxy-protocol/trusted-networks.js'
 
 function trusts(entries: string[], remoteAddress: string | undefined, localAddress = '127.0.0.1') {
-  return isTrusted(parseTrusted(entries), { remoteAddress, localAddress } as Socket)
+  return isTrusted(parseTrustedProxies(entries), { remoteAddress, localAddress } as Socket)
 }
 
 t.test('trustedProxies: addresses and networks match exactly what they name', async (t) => {
-  for (const [entry, yes, no] of [
+  for (const [entry, matching, notMatching] of [
     ['10.1.2.3', ['10.1.2.3', '::ffff:10.1.2.3'], ['10.1.2.4', '::ffff:10.1.2.4', '::1']],
     [
       '10.0.0.0/8',
@@ -28,8 +31,9 @@ t.test('trustedProxies: addresses and networks match exactly what they name', as
     ['loopback', ['127.0.0.1', '127.255.0.9', '::1', '::ffff:127.0.0.1'], ['128.0.0.1', '::2']],
     ['unix', [], ['127.0.0.1', '::1']],
   ] as const) {
-    for (const address of yes) t.ok(trusts([entry], address), `${entry} has ${address}`)
-    for (const address of no) t.notOk(trusts([entry], address), `${entry} has not ${address}`)
+    for (const address of matching) t.ok(trusts([entry], address), `${entry} has ${address}`)
+    for (const address of notMatching)
+      t.notOk(trusts([entry], address), `${entry} has not ${address}`)
   }
   t.ok(trusts(['10.0.0.1', '::5', 'unix'], '::5'), 'any of several will do')
   t.notOk(trusts([], '127.0.0.1'), 'nobody is trusted by nobody')
@@ -39,7 +43,10 @@ t.test(
   'trustedProxies: a peer counts as a Unix socket if neither end has an address',
   async (t) => {
     const peer = (trusted: string, localAddress?: string) =>
-      isTrusted(parseTrusted([trusted]), { remoteAddress: undefined, localAddress } as Socket)
+      isTrusted(parseTrustedProxies([trusted]), {
+        remoteAddress: undefined,
+        localAddress,
+      } as Socket)
     t.ok(peer('unix'))
     t.ok(peer('loopback'))
     t.notOk(peer('127.0.0.1'))
@@ -50,29 +57,30 @@ t.test(
 
 t.test('trustedProxies: rejects an invalid entry with one sentence', async (t) => {
   for (const entry of [
-    ...[
-      '',
-      'localhost',
-      '10.0.0',
-      '10.0.0.256',
-      '10.0.0.1:80',
-      '[::1]',
-      '*',
-      'Loopback',
-      'unix:/s',
-    ],
-    ...[
-      '10.0.0.0/',
-      '10.0.0.0/33',
-      '10.0.0.0/-1',
-      '10.0.0.0/08',
-      '10.0.0.0/8/8',
-      '/8',
-      '10.0.0.0/a',
-    ],
-    ...['10.0.0.0/255.0.0.0', '::/129', '::1%lo', 'fe80::%eth0/10', '::1/1e1', '1'.repeat(1000)],
+    '',
+    'localhost',
+    '10.0.0',
+    '10.0.0.256',
+    '10.0.0.1:80',
+    '[::1]',
+    '*',
+    'Loopback',
+    'unix:/s',
+    '10.0.0.0/',
+    '10.0.0.0/33',
+    '10.0.0.0/-1',
+    '10.0.0.0/08',
+    '10.0.0.0/8/8',
+    '/8',
+    '10.0.0.0/a',
+    '10.0.0.0/255.0.0.0',
+    '::/129',
+    '::1%lo',
+    'fe80::%eth0/10',
+    '::1/1e1',
+    '1'.repeat(1000),
   ]) {
     const message = `trustedProxies must contain only addresses, networks such as 10.0.0.0/8, loopback or unix, not ${JSON.stringify(entry.slice(0, 100))}`
-    t.throws(() => parseTrusted(['127.0.0.1', entry]), new UsageError(message))
+    t.throws(() => parseTrustedProxies(['127.0.0.1', entry]), new UsageError(message))
   }
 })

@@ -5,18 +5,18 @@
 import t from 'tap'
 import { checkOption } from '../../src/options/parse.js'
 import { optionNames } from '../../src/options/registry.js'
-import { refusal } from './refusal.js'
+import { usageErrorOf } from './usage-error.js'
 
 const values = [Object.create(null), [Object.create(null)], Symbol('x'), [Symbol('x')], 1n, null]
 
 t.test('options: none throws a TypeError for a value of the wrong type', async (t) => {
   for (const name of optionNames) {
-    const check = (value: unknown) => refusal(() => checkOption(name, value, name))
+    const check = (value: unknown) => usageErrorOf(() => checkOption(name, value, name))
     t.doesNotThrow(() => values.map(check), name)
   }
 })
 
 t.equal(
-  refusal(() => checkOption('listen', Object.create(null), 'listen')),
+  usageErrorOf(() => checkOption('listen', Object.create(null), 'listen')),
   'listen must be an address or a list of addresses, not an object',
 )

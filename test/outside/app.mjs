@@ -10,18 +10,18 @@ const file = `${folder}/release`
 /** The deployed release: its name, and how many milliseconds each request blocks the process. */
 const { release, blocks = 0 } = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
 /** The response delay of each path. */
-const takes = { '/fast': 10, '/slow': 1_000, '/slower': 7_000 }
+const delaysMs = { '/fast': 10, '/slow': 1_000, '/slower': 7_000 }
 
-const nobody = new Int32Array(new SharedArrayBuffer(4))
+const neverNotified = new Int32Array(new SharedArrayBuffer(4))
 
 // Hangs forever like an endless loop, but without using a CPU.
-process.on('SIGUSR2', () => Atomics.wait(nobody, 0, 0))
+process.on('SIGUSR2', () => Atomics.wait(neverNotified, 0, 0))
 
 export default function app(request, response) {
   const [path, number] = request.url.split('?')
   appendFileSync(`${folder}/begun`, `${number}\n`)
   request.resume().once('end', () => {
-    if (blocks > 0) Atomics.wait(nobody, 0, 0, blocks)
-    setTimeout(() => response.end(`${number} ${release}`), takes[path])
+    if (blocks > 0) Atomics.wait(neverNotified, 0, 0, blocks)
+    setTimeout(() => response.end(`${number} ${release}`), delaysMs[path])
   })
 }

@@ -8,15 +8,15 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'tap'
 import { now } from '../clients/http.js'
-import { placeOf } from '../clients/tcp.js'
-import { Clients } from './clients.js'
-import { foundBy } from './ledger.js'
+import { resolveEndpoint } from '../clients/tcp.js'
+import { LoadClients } from './clients.js'
+import { summarizeLoad } from './losses.js'
 
 void test('load clients: count every kind of server error, which only a matching outage explains', async (t) => {
-  const begun: number[] = []
+  const started: number[] = []
   const server = createServer((request, response) => {
     const number = Number(request.url?.split('?')[1])
-    begun.push(number, ...(number === 3 ? [number] : []))
+    started.push(number, ...(number === 3 ? [number] : []))
     if (number === 4) response.statusCode = 502
     if (number === 5) request.socket.destroy()
     else if (number === 6) response.writeHead(200, { 'Content-Length': 9 }).write('6 ')
@@ -26,28 +26,43 @@ void test('load clients: count every kind of server error, which only a matching
   await once(server, 'listening')
   t.teardown(() => server.close())
   const { port } = server.address() as AddressInfo
-  const to = [placeOf(port)]
+  const to = [resolveEndpoint(port)]
   const from = now()
-  const clients = new Clients({ to, rate: 50, seconds: 60, keeps: true, posts: 3, echoes: true })
-  await clients.get(40, 'answers', ({ release, isKept }) => release === 'old' && isKept === true)
+  const clients = new LoadClients({
+    to,
+    rate: 50,
+    seconds: 60,
+    keepAlive: true,
+    postEvery: 3,
+    expectEcho: true,
+  })
+  await clients.waitForResponses(
+    40,
+    'answers',
+    ({ release, isKept }) => release === 'old' && isKept === true,
+  )
   await clients.end()
-  const host = { name: 'one', begun: () => begun }
+  const host = { name: 'one', startedRequests: () => started }
   const unexplained = {
     'GET status 502 by nobody': 1,
     'GET closed by nobody': 1,
     'POST closed within the answer by nobody': 1,
     'GET the answer of another request by nobody': 1,
   }
-  const found = foundBy(clients, [host])
+  const found = summarizeLoad(clients, [host])
   t.match(found, { lost: 4, twice: 1 })
   t.strictSame(found.unexplained, unexplained)
-  const left = (name: string, begins: number, ends: number) =>
-    foundBy(clients, [host], { host: name, from: begins, to: ends }).unexplained
+  const unexplainedWithOutage = (name: string, begins: number, ends: number) =>
+    summarizeLoad(clients, [host], { host: name, from: begins, to: ends }).unexplained
   t.strictSame(
-    left('one', now() + 1_000, now() + 2_000),
+    unexplainedWithOutage('one', now() + 1_000, now() + 2_000),
     unexplained,
     'an outage at a different time',
   )
-  t.strictSame(left('two', from, now()), unexplained, 'an outage of a different host')
-  t.strictSame(left('one', from, now()), {})
+  t.strictSame(
+    unexplainedWithOutage('two', from, now()),
+    unexplained,
+    'an outage of a different host',
+  )
+  t.strictSame(unexplainedWithOutage('one', from, now()), {})
 })

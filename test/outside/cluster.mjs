@@ -9,7 +9,7 @@ if (cluster.isPrimary) {
   let ending = false
   let up = 0
   cluster.on('listening', () => ++up === processes && console.error('ready: '))
-  cluster.on('exit', (gone) => ending || gone.exitedAfterDisconnect || cluster.fork())
+  cluster.on('exit', (worker) => ending || worker.exitedAfterDisconnect || cluster.fork())
   for (let i = 0; i < processes; i++) cluster.fork()
   process.on('SIGHUP', () => {
     for (const old of Object.values(cluster.workers)) {

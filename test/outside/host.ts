@@ -4,10 +4,10 @@
  */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { until } from '../harness/processes.js'
-import { command, type Started } from '../harness/started.js'
+import { waitUntil } from '../harness/processes.js'
+import { cliPath, type TestProcess } from '../harness/test-process.js'
 import { manifestOf } from './manifests.js'
-import { type HostName, placeOf, startAt } from './network.js'
+import { addressAt, type HostName, startAt } from './network.js'
 
 /**
  * Which server a host runs. `pod` is preforkd with the arguments from the manifest in
@@ -15,30 +15,30 @@ import { type HostName, placeOf, startAt } from './network.js'
  */
 export type ServerName = 'preforkd' | 'cluster' | 'pod'
 
-const app = 'test/outside/app.mjs'
-const example = 'examples/hosts/preforkd.config.mjs'
+const appPath = 'test/outside/app.mjs'
+const exampleConfig = 'examples/hosts/preforkd.config.mjs'
 const podArgs: string[] = manifestOf('Deployment').spec.template.spec.containers[0].args
 
-const words: Readonly<Record<ServerName, readonly string[]>> = {
-  preforkd: [command, '--config', example, '--handler', app, '--control', 'off'],
+const serverArgs: Readonly<Record<ServerName, readonly string[]>> = {
+  preforkd: [cliPath, '--config', exampleConfig, '--handler', appPath, '--control', 'off'],
   cluster: ['test/outside/cluster.mjs', '2'],
-  pod: [command, ...podArgs.map((arg) => arg.replace('server.js', 'test/outside/server.mjs'))],
+  pod: [cliPath, ...podArgs.map((arg) => arg.replace('server.js', 'test/outside/server.mjs'))],
 }
 
 export class Host {
-  readonly place: ReturnType<typeof placeOf>
+  readonly address: ReturnType<typeof addressAt>
   readonly #folder: string
-  readonly #words: readonly string[]
-  #server: Started | undefined
+  readonly #argv: readonly string[]
+  #server: TestProcess | undefined
 
   constructor(
     readonly name: HostName,
     readonly kind: ServerName,
     flags: readonly string[],
   ) {
-    this.place = placeOf(name, 8000)
+    this.address = addressAt(name, 8000)
     this.#folder = `/run/${name}`
-    this.#words = [process.execPath, ...words[kind], ...flags]
+    this.#argv = [process.execPath, ...serverArgs[kind], ...flags]
     mkdirSync(this.#folder)
     writeFileSync(`${this.#folder}/begun`, '')
     this.deploy('old')
@@ -50,28 +50,28 @@ export class Host {
   }
 
   async start(): Promise<void> {
-    this.#server = startAt(this.name, this.#words, { HOST_FOLDER: this.#folder })
-    await this.#server.prints('ready: ')
+    this.#server = startAt(this.name, this.#argv, { HOST_FOLDER: this.#folder })
+    await this.#server.waitForOutput('ready: ')
   }
 
   /** Reloads the server, and resolves when all old kids have exited. */
   async reload(): Promise<void> {
     const old = this.server.kids
     this.server.signal('SIGHUP')
-    await until(
+    await waitUntil(
       () => this.server.kids.every((pid) => !old.includes(pid)),
       'the old kids to go',
       60_000,
     )
   }
 
-  get server(): Started {
+  get server(): TestProcess {
     if (this.#server === undefined) throw new Error(`${this.name} has no server`)
     return this.#server
   }
 
   /** The numbers of the requests that a handler on this host has started. */
-  begun(): number[] {
+  startedRequests(): number[] {
     return readFileSync(`${this.#folder}/begun`, 'latin1').split('\n').filter(Boolean).map(Number)
   }
 }

@@ -1,51 +1,51 @@
 /** Scenarios with three hosts behind a load balancer, under constant load. */
 
 import { now } from '../clients/http.js'
-import { pass, signal } from '../harness/processes.js'
+import { letTimePass, signal } from '../harness/processes.js'
 import { Balancer, type BalancerName } from './balancer.js'
-import { Clients } from './clients.js'
+import { LoadClients } from './clients.js'
 import { Host, type ServerName } from './host.js'
-import { type HostName, makeNetwork, placeOf, plug } from './network.js'
-import { type Outcome, type Scenario, under } from './scenario.js'
+import { addressAt, createNetwork, type HostName, setLinkUp } from './network.js'
+import { type Outcome, runUnderLoad, type Scenario } from './scenario.js'
 
-interface Bed {
+interface TestBed {
   readonly hosts: readonly Host[]
   /** The host that single-host faults are applied to. */
-  readonly second: Host
+  readonly victim: Host
   readonly balancer: Balancer
-  readonly clients: Clients
+  readonly clients: LoadClients
 }
 
-interface Story {
+interface HostScenario {
   readonly name: string
   readonly title: string
   /** A host that is absent at the start. */
-  readonly late?: HostName
+  readonly lateHost?: HostName
   /** Most scenarios need the balancer's view of host health, which nginx does not expose. */
   readonly alsoBehindNginx?: true
-  readonly tell: (bed: Bed) => Promise<Outcome>
+  readonly run: (testBed: TestBed) => Promise<Outcome>
 }
 
 /** Waits until clients get responses from a release that only this host has. */
-async function serves(host: Host, { balancer, clients }: Bed, release: string) {
-  if (balancer.name === 'haproxy') await balancer.finds(host.name, true)
-  await clients.get(20, `answers of ${release}`, (told) => told.release === release)
+async function waitUntilServing(host: Host, { balancer, clients }: TestBed, release: string) {
+  if (balancer.name === 'haproxy') await balancer.waitForHealth(host.name, true)
+  await clients.waitForResponses(20, `answers of ${release}`, (told) => told.release === release)
 }
 
 /** If each request blocks this long, two kids cannot serve their third of the load. */
-const tooLong = 80
+const overloadBlockMs = 80
 
-const stories: readonly Story[] = [
+const definitions: readonly HostScenario[] = [
   {
     name: 'reload',
     title: 'a rolling deploy to all hosts, by reload',
     alsoBehindNginx: true,
-    async tell(bed) {
-      for (const host of bed.hosts) {
+    async run(testBed) {
+      for (const host of testBed.hosts) {
         const release = `new-${host.name}`
         host.deploy(release)
         await host.reload()
-        await serves(host, bed, release)
+        await waitUntilServing(host, testBed, release)
       }
       return {}
     },
@@ -54,17 +54,17 @@ const stories: readonly Story[] = [
     name: 'replace',
     title: 'a rolling deploy to all hosts, by stop and start',
     alsoBehindNginx: true,
-    async tell(bed) {
-      for (const host of bed.hosts) {
+    async run(testBed) {
+      for (const host of testBed.hosts) {
         const release = `new-${host.name}`
         // preforkd announces its stop to the balancer. node:cluster refuses clients at once and may
         // reset one, so drain it first.
-        if (host.kind === 'cluster') await bed.balancer.sends(host.name, false)
-        await host.server.endBy('SIGTERM')
+        if (host.kind === 'cluster') await testBed.balancer.setEnabled(host.name, false)
+        await host.server.signalAndWait('SIGTERM')
         host.deploy(release)
         await host.start()
-        if (host.kind === 'cluster') await bed.balancer.sends(host.name, true)
-        await serves(host, bed, release)
+        if (host.kind === 'cluster') await testBed.balancer.setEnabled(host.name, true)
+        await waitUntilServing(host, testBed, release)
       }
       return {}
     },
@@ -72,70 +72,73 @@ const stories: readonly Story[] = [
   {
     name: 'overload',
     title: 'a host that is too slow for its share',
-    async tell(bed) {
-      const { second: host, clients } = bed
-      host.deploy('slow', tooLong)
+    async run(testBed) {
+      const { victim: host, clients } = testBed
+      host.deploy('slow', overloadBlockMs)
       await host.reload()
       const from = now()
-      await clients.get(1_500, 'during the overload')
-      const then = clients.ledger.entries.filter(({ sentAt }) => sentAt >= from)
-      const share = then.filter(({ told }) => told.by === host.name).length / then.length
-      const late = then.filter(({ took = 0 }) => took > 1_000).length / then.length
+      await clients.waitForResponses(1_500, 'during the overload')
+      const duringOverload = clients.ledger.entries.filter(({ sentAt }) => sentAt >= from)
+      const share =
+        duringOverload.filter(({ data: told }) => told.by === host.name).length /
+        duringOverload.length
+      const slowShare =
+        duringOverload.filter(({ took = 0 }) => took > 1_000).length / duringOverload.length
       host.deploy('quick')
       await host.reload()
-      await serves(host, bed, 'quick')
+      await waitUntilServing(host, testBed, 'quick')
       const percent = (part: number) => `${Math.round(100 * part)} %`
-      return { seen: `its share ${percent(share)}; ${percent(late)} of all took over 1 s` }
+      return { seen: `its share ${percent(share)}; ${percent(slowShare)} of all took over 1 s` }
     },
   },
   {
     name: 'hang',
     title: 'a host whose kids hang',
-    async tell({ second: host, clients }) {
+    async run({ victim: host, clients }) {
       const from = now()
       const hanging = host.server.kids
       for (const pid of hanging) process.kill(pid, 'SIGUSR2')
-      const byHost = clients.get(20, `by ${host.name}`, ({ by }) => by === host.name)
-      const byItself = await Promise.race([byHost.then(() => true), pass(15_000)])
+      const byHost = clients.waitForResponses(20, `by ${host.name}`, ({ by }) => by === host.name)
+      const recoveredByItself = await Promise.race([byHost.then(() => true), letTimePass(15_000)])
       // If it did not recover, do what an operator would have to do.
-      if (!byItself) for (const pid of hanging) await signal(pid, 'SIGKILL')
+      if (!recoveredByItself) for (const pid of hanging) await signal(pid, 'SIGKILL')
       await byHost
       const to = now()
-      const seen = byItself
+      const seen = recoveredByItself
         ? `it served again after ${Math.round(to - from)} ms`
         : 'it did not recover by itself'
-      return { harm: { host: host.name, from, to }, seen }
+      return { outage: { host: host.name, from, to }, seen }
     },
   },
   {
     name: 'kill',
     title: 'a host whose server is killed and restarted',
-    async tell(bed) {
-      const { second: host, balancer, clients } = bed
+    async run(testBed) {
+      const { victim: host, balancer, clients } = testBed
       const from = now()
-      await host.server.endBy('SIGKILL')
-      await balancer.finds(host.name, false)
+      await host.server.signalAndWait('SIGKILL')
+      await balancer.waitForHealth(host.name, false)
       const to = now()
-      await clients.get(300, 'without it')
+      await clients.waitForResponses(300, 'without it')
       host.deploy('again')
       await host.start()
-      await serves(host, bed, 'again')
-      return { harm: { host: host.name, from, to } }
+      await waitUntilServing(host, testBed, 'again')
+      return { outage: { host: host.name, from, to } }
     },
   },
   {
     name: 'cut',
     title: 'a host that loses its network and comes back',
-    async tell({ second: host, balancer, clients }) {
+    async run({ victim: host, balancer, clients }) {
       const from = now()
-      plug(host.name, false)
-      await balancer.finds(host.name, false)
+      setLinkUp(host.name, false)
+      await balancer.waitForHealth(host.name, false)
       const to = now()
-      await clients.get(300, 'without it')
-      plug(host.name, true)
-      await clients.get(20, `by ${host.name}`, ({ by }) => by === host.name)
+      await clients.waitForResponses(300, 'without it')
+      setLinkUp(host.name, true)
+      await clients.waitForResponses(20, `by ${host.name}`, ({ by }) => by === host.name)
       return {
-        harm: { host: host.name, from, to },
+        outage: { host: host.name, from, to },
         seen: `found after ${Math.round(to - from)} ms`,
       }
     },
@@ -143,10 +146,10 @@ const stories: readonly Story[] = [
   {
     name: 'balancer',
     title: 'HAProxy reloaded three times',
-    async tell({ balancer, clients }) {
+    async run({ balancer, clients }) {
       for (let time = 0; time < 3; time++) {
         await balancer.reload()
-        await clients.get(300, 'after the reload')
+        await clients.waitForResponses(300, 'after the reload')
       }
       return {}
     },
@@ -154,55 +157,68 @@ const stories: readonly Story[] = [
   {
     name: 'add',
     title: 'a third host added',
-    late: 'three',
-    async tell(bed) {
-      const [, , host] = bed.hosts as [Host, Host, Host]
+    lateHost: 'three',
+    async run(testBed) {
+      const [, , host] = testBed.hosts as [Host, Host, Host]
       await host.start()
-      bed.balancer.configure()
-      await bed.balancer.reload()
-      await bed.clients.get(100, `by ${host.name}`, ({ by }) => by === host.name)
+      testBed.balancer.configure()
+      await testBed.balancer.reload()
+      await testBed.clients.waitForResponses(100, `by ${host.name}`, ({ by }) => by === host.name)
       return {}
     },
   },
 ]
 
-function scenarioOf(story: Story, balancerName: BalancerName, servers: ServerName): Scenario {
-  const { name, title, late, tell } = story
+function toScenario(
+  definition: HostScenario,
+  balancerName: BalancerName,
+  servers: ServerName,
+): Scenario {
+  const { name, title, lateHost, run } = definition
   return {
     name: `hosts/${name}/${balancerName}/${servers}`,
     title: `${title}; ${servers} behind ${balancerName}`,
     needs: ['ip', balancerName],
-    isOurs: servers === 'preforkd',
+    testsPreforkd: servers === 'preforkd',
     async run({ rate }) {
-      makeNetwork()
+      createNetwork()
       const isNginx = balancerName === 'nginx'
       // nginx sends the PROXY protocol only for plain TCP upstreams.
       const flags = ['--proxy-protocol', 'off', '--trusted-proxies', 'loopback']
       const hosts = (['one', 'two', 'three'] as const).map(
         (host) => new Host(host, servers, isNginx ? flags : []),
       )
-      const present = hosts.filter((host) => host.name !== late)
+      const present = hosts.filter((host) => host.name !== lateHost)
       await Promise.all(present.map((host) => host.start()))
       const balancer = new Balancer(balancerName, servers)
-      balancer.configure(late)
+      balancer.configure(lateHost)
       await balancer.start()
-      if (!isNginx) for (const host of present) await balancer.finds(host.name, true)
-      const to = [placeOf('balancer', 80)]
-      const clients = new Clients({ to, rate, seconds: 180, keeps: true, posts: 3, echoes: true })
-      await clients.get(100, 'answers before anything happens')
-      const second = hosts[1] as Host
-      return under(clients, hosts, async () => {
-        const outcome = await tell({ hosts, second, balancer, clients })
-        await clients.get(100, 'answers after all')
+      if (!isNginx) for (const host of present) await balancer.waitForHealth(host.name, true)
+      const to = [addressAt('balancer', 80)]
+      const clients = new LoadClients({
+        to,
+        rate,
+        seconds: 180,
+        keepAlive: true,
+        postEvery: 3,
+        expectEcho: true,
+      })
+      await clients.waitForResponses(100, 'answers before anything happens')
+      const victim = hosts[1] as Host
+      return runUnderLoad(clients, hosts, async () => {
+        const outcome = await run({ hosts, victim, balancer, clients })
+        await clients.waitForResponses(100, 'answers after all')
         return outcome
       })
     },
   }
 }
 
-export const onHosts: readonly Scenario[] = stories.flatMap((story) =>
-  (story.alsoBehindNginx ? (['haproxy', 'nginx'] as const) : (['haproxy'] as const)).flatMap(
+export const hostScenarios: readonly Scenario[] = definitions.flatMap((definition) =>
+  (definition.alsoBehindNginx ? (['haproxy', 'nginx'] as const) : (['haproxy'] as const)).flatMap(
     (balancer) =>
-      (['preforkd', 'cluster'] as const).map((servers) => scenarioOf(story, balancer, servers)),
+      (['preforkd', 'cluster'] as const).map((servers) =>
+        toScenario(definition, balancer, servers),
+      ),
   ),
 )

@@ -7,17 +7,18 @@ import { execFileSync } from 'node:child_process'
 import { scenarios } from './scenarios.js'
 
 const [name, rate] = process.argv.slice(2)
-const cleanings: (() => Promise<void>)[] = []
+const cleanups: (() => Promise<void>)[] = []
 
-async function end(code: number): Promise<void> {
-  for (const clean of cleanings.splice(0)) await clean().catch(console.error)
+async function cleanUpAndExit(code: number): Promise<void> {
+  for (const cleanup of cleanups.splice(0)) await cleanup().catch(console.error)
   process.exit(code)
 }
 
 // Pid 1 ignores signals for which it has no handler.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => void end(1))
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+  process.once(signal, () => void cleanUpAndExit(1))
 // EOF on stdin means that the process that started us has exited or was killed.
-process.stdin.resume().once('end', () => void end(1))
+process.stdin.resume().once('end', () => void cleanUpAndExit(1))
 
 // Use a private /run, so that whatever ip, mount and preforkd leave there vanishes with the
 // namespace.
@@ -28,10 +29,10 @@ try {
   if (scenario === undefined) throw new Error(`there is no scenario ${name}`)
   const result = await scenario.run({
     rate: Number(rate),
-    atEnd: (clean) => void cleanings.push(clean),
+    atEnd: (cleanup) => void cleanups.push(cleanup),
   })
-  process.stdout.write(`${JSON.stringify(result)}\n`, () => void end(0))
+  process.stdout.write(`${JSON.stringify(result)}\n`, () => void cleanUpAndExit(0))
 } catch (error) {
   console.error(error)
-  await end(1)
+  await cleanUpAndExit(1)
 }

@@ -4,8 +4,8 @@
  */
 
 import { parseArgs } from 'node:util'
-import { machine } from '../compare/contest.js'
-import { isImpossible, runScenario } from './run.js'
+import { describeMachine } from '../compare/comparison.js'
+import { runScenario, scenarioSkipReason } from './run.js'
 import { scenarios } from './scenarios.js'
 
 const usage = `npm run outside [-- [--rate N] WORD ...]
@@ -19,36 +19,36 @@ const options = {
   help: { type: 'boolean', default: false },
 } as const
 const { values, positionals: words } = parseArgs({ allowPositionals: true, options })
-const chosen = scenarios.filter(
+const selected = scenarios.filter(
   ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
 )
-if (values.help || chosen.length === 0) {
+if (values.help || selected.length === 0) {
   process.stderr.write(usage)
   process.exit(2)
 }
-console.log(`${machine()}\n${values.rate} requests a second, every third a POST`)
-for (const scenario of chosen) {
-  const impossible = isImpossible(scenario)
-  if (impossible !== false) {
-    console.log(`${scenario.name}: skipped: ${impossible}`)
+console.log(`${describeMachine()}\n${values.rate} requests a second, every third a POST`)
+for (const scenario of selected) {
+  const skipReason = scenarioSkipReason(scenario)
+  if (skipReason !== false) {
+    console.log(`${scenario.name}: skipped: ${skipReason}`)
     continue
   }
   try {
     scenario.prepare?.()
-    const found = await runScenario(scenario, Number(values.rate))
-    const { requests, lost, unexplained, twice, median, p99, slowest, seen } = found
-    const wrong = Object.entries(unexplained).map(([what, times]) => `${times} ${what}`)
+    const result = await runScenario(scenario, Number(values.rate))
+    const { requests, lost, unexplained, twice, median, p99, slowest, seen } = result
+    const unexplainedLosses = Object.entries(unexplained).map(([kind, times]) => `${times} ${kind}`)
     const figures = [
       `${requests} requests, ${lost} lost`,
-      `unexplained: ${wrong.join(', ') || 0}`,
+      `unexplained: ${unexplainedLosses.join(', ') || 0}`,
       ...(twice > 0 ? [`${twice} POSTs served twice`] : []),
       `median ${median} ms, 99 % ${p99} ms, slowest ${slowest} ms`,
       seen,
     ]
     console.log(`${scenario.title}\n  ${figures.filter(Boolean).join('; ')}`)
-    if (scenario.isOurs && (wrong.length > 0 || twice > 0)) process.exitCode = 1
+    if (scenario.testsPreforkd && (unexplainedLosses.length > 0 || twice > 0)) process.exitCode = 1
   } catch (error) {
     console.log(`${scenario.title}\n  ${(error as Error).message}`)
-    if (scenario.isOurs) process.exitCode = 1
+    if (scenario.testsPreforkd) process.exitCode = 1
   }
 }

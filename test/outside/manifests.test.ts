@@ -55,7 +55,7 @@ void test('examples/kubernetes: the manifests match the Kubernetes API schema', 
 type Model = new (manifest: Manifest) => { validate(): void }
 
 async function modelOf({ apiVersion, kind }: Manifest): Promise<Model> {
-  const isOfPrometheus = apiVersion.startsWith('monitoring.coreos.com/')
-  const name = isOfPrometheus ? '@kubernetes-models/prometheus-operator' : 'kubernetes-models'
+  const isPrometheusResource = apiVersion.startsWith('monitoring.coreos.com/')
+  const name = isPrometheusResource ? '@kubernetes-models/prometheus-operator' : 'kubernetes-models'
   return (await import(`${name}/${apiVersion}/${kind}`))[kind]
 }

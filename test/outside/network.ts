@@ -4,7 +4,7 @@
  */
 
 import { execFileSync } from 'node:child_process'
-import { Started } from '../harness/started.js'
+import { TestProcess } from '../harness/test-process.js'
 
 /** The addresses used in examples/hosts. */
 const addresses = {
@@ -18,16 +18,16 @@ export type Location = keyof typeof addresses
 export type HostName = Exclude<Location, 'balancer'>
 
 /** The client address for a port at a location. */
-export function placeOf(location: Location, port: number) {
+export function addressAt(location: Location, port: number) {
   return { kind: 'tcp', name: location, host: addresses[location], port } as const
 }
 
-const ip = (...words: string[]) => execFileSync('ip', words, { timeout: 10_000 })
+const ip = (...args: string[]) => execFileSync('ip', args, { timeout: 10_000 })
 
 /**
  * Creates the bridge and all namespaces. The network is isolated and has no route to the outside.
  */
-export function makeNetwork(): void {
+export function createNetwork(): void {
   ip('link', 'add', 'switch', 'type', 'bridge')
   ip('address', 'add', '192.0.2.100/24', 'dev', 'switch')
   ip('link', 'set', 'switch', 'up')
@@ -41,11 +41,11 @@ export function makeNetwork(): void {
 }
 
 /** Connects or disconnects a location's link. Packets are dropped while it is down. */
-export function plug(location: Location, isIn: boolean): void {
-  ip('link', 'set', location, isIn ? 'up' : 'down')
+export function setLinkUp(location: Location, isUp: boolean): void {
+  ip('link', 'set', location, isUp ? 'up' : 'down')
 }
 
 /** Starts a program in a location's namespace. `ip` execs it, so the pid is the program's. */
-export function startAt(location: Location, words: readonly string[], env = {}): Started {
-  return new Started(['ip', 'netns', 'exec', location, ...words], { env, patience: 60_000 })
+export function startAt(location: Location, args: readonly string[], env = {}): TestProcess {
+  return new TestProcess(['ip', 'netns', 'exec', location, ...args], { env, timeoutMs: 60_000 })
 }

@@ -6,22 +6,22 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { test } from 'tap'
-import { offspring } from '../harness/processes.js'
-import { isImpossible, runScenario } from './run.js'
+import { childPids } from '../harness/processes.js'
+import { runScenario, scenarioSkipReason } from './run.js'
 import { scenarios } from './scenarios.js'
 
-for (const wanted of ['hosts/reload/haproxy/preforkd', 'pods/replace']) {
-  const scenario = scenarios.find(({ name }) => name === wanted)
-  if (scenario === undefined) throw new Error(`there is no scenario ${wanted}`)
+for (const scenarioName of ['hosts/reload/haproxy/preforkd', 'pods/replace']) {
+  const scenario = scenarios.find(({ name }) => name === scenarioName)
+  if (scenario === undefined) throw new Error(`there is no scenario ${scenarioName}`)
   void test(`deployment: no request is lost in ${scenario.title}`, {
-    skip: isImpossible(scenario),
+    skip: scenarioSkipReason(scenario),
   }, async (t) => {
     const before = namespaces()
-    const found = await runScenario(scenario, 50)
-    t.match(found, { lost: 0, unexplained: {}, twice: 0 })
-    t.ok(found.posts > 50, `${found.posts} POSTs of ${found.requests} requests`)
+    const result = await runScenario(scenario, 50)
+    t.match(result, { lost: 0, unexplained: {}, twice: 0 })
+    t.ok(result.posts > 50, `${result.posts} POSTs of ${result.requests} requests`)
     t.strictSame(namespaces(), before, 'no namespace or network interface is left')
-    t.strictSame(offspring(process.pid).map(commandOf), [], 'no process is left')
+    t.strictSame(childPids(process.pid).map(commandOf), [], 'no process is left')
   })
 }
 

@@ -1,22 +1,24 @@
 /** Replaces a pod under load, following the manifest and the propagation delays of Kubernetes. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { ask } from '../clients/http.js'
-import { Clients } from './clients.js'
+import { sendRequest } from '../clients/http.js'
+import { LoadClients } from './clients.js'
 import { Host } from './host.js'
 import { manifestOf } from './manifests.js'
-import { makeNetwork, placeOf } from './network.js'
-import { type Outcome, type Scenario, under } from './scenario.js'
+import { addressAt, createNetwork } from './network.js'
+import { type Outcome, runUnderLoad, type Scenario } from './scenario.js'
 
 const { terminationGracePeriodSeconds: grace, containers } =
   manifestOf('Deployment').spec.template.spec
 const [{ readinessProbe }] = containers
-/** How long proxies keep routing to a deleted pod. Well below `--stop-delay`, for a busy machine. */
+/**
+ * How long proxies keep routing to a deleted pod. Well below `--stop-delay`, for a busy machine.
+ */
 const deregistrationDelayMs = 1_000
 
 /** The HTTP status of a pod's readiness probe; 0 if there is no response. */
 async function probe({ name }: Host): Promise<number> {
-  return (await ask(placeOf(name, 8001), { path: readinessProbe.httpGet.path })).status
+  return (await sendRequest(addressAt(name, 8001), { path: readinessProbe.httpGet.path })).status
 }
 
 async function start(pod: Host): Promise<void> {
@@ -25,43 +27,44 @@ async function start(pod: Host): Promise<void> {
   if (status !== 200) throw new Error(`the probe of a pod that is ready got ${status}`)
 }
 
-async function replace(old: Host, young: Host, clients: Clients): Promise<Outcome> {
-  await start(young)
-  clients.places = [old.place, young.place]
+async function replace(oldPod: Host, newPod: Host, clients: LoadClients): Promise<Outcome> {
+  await start(newPod)
+  clients.targets = [oldPod.address, newPod.address]
   // This request outlasts the stop delay, so the pod has to drain it.
-  clients.ask('/slower', old.place)
-  const begun = performance.now()
-  const ended = old.server.endBy('SIGTERM')
+  clients.send('/slower', oldPod.address)
+  const startedAt = performance.now()
+  const ended = oldPod.server.signalAndWait('SIGTERM')
   // In real time, like the stop delay: the harness's clock slows down on a busy machine.
   const deregistered = delay(deregistrationDelayMs).then(() => {
-    clients.places = [young.place]
+    clients.targets = [newPod.address]
   })
-  let status = await probe(old)
-  while (status === 200) status = await probe(old)
+  let status = await probe(oldPod)
+  while (status === 200) status = await probe(oldPod)
   if (status !== 503) throw new Error(`the probe of a pod that drains got ${status}`)
   await deregistered
   const code = await ended
-  const took = (performance.now() - begun) / 1_000
-  await clients.get(50, 'answers of the new pod')
+  const elapsedSeconds = (performance.now() - startedAt) / 1_000
+  await clients.waitForResponses(50, 'answers of the new pod')
   // The kubelet would kill it after the grace period.
-  if (code !== 0 || took > grace) throw new Error(`it ended with ${code} after ${took} s`)
-  return { seen: `the old one ended after ${took.toFixed(1)} s` }
+  if (code !== 0 || elapsedSeconds > grace)
+    throw new Error(`it ended with ${code} after ${elapsedSeconds} s`)
+  return { seen: `the old one ended after ${elapsedSeconds.toFixed(1)} s` }
 }
 
-export const inPods: readonly Scenario[] = [
+export const podScenarios: readonly Scenario[] = [
   {
     name: 'pods/replace',
     title: 'a Kubernetes-style pod replacement',
     needs: ['ip'],
-    isOurs: true,
+    testsPreforkd: true,
     async run({ rate }) {
-      makeNetwork()
-      const [old, young] = [new Host('one', 'pod', []), new Host('two', 'pod', [])]
-      await start(old)
+      createNetwork()
+      const [oldPod, newPod] = [new Host('one', 'pod', []), new Host('two', 'pod', [])]
+      await start(oldPod)
       // Use keep-alive, as an ingress does.
-      const plan = { rate, seconds: 180, keeps: true, posts: 3, echoes: true }
-      const clients = new Clients({ to: [old.place], ...plan })
-      return under(clients, [old, young], () => replace(old, young, clients))
+      const plan = { rate, seconds: 180, keepAlive: true, postEvery: 3, expectEcho: true }
+      const clients = new LoadClients({ to: [oldPod.address], ...plan })
+      return runUnderLoad(clients, [oldPod, newPod], () => replace(oldPod, newPod, clients))
     },
   },
 ]

@@ -7,32 +7,38 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-import { findPeer, without } from '../process/peers.js'
+import { findProgram, skipIfMissing } from '../process/peers.js'
 import type { Result, Scenario } from './scenario.js'
 
 /**
  * With `--kill-child`, killing `unshare` kills pid 1 of the namespace, and so all its processes.
  */
-const apart = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
+const unshareFlags = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
 
 /** Returns why a scenario cannot run on this machine, or false. */
-export function isImpossible({ needs }: Scenario): string | false {
-  const missing = without('unshare', 'mount', 'ip', ...needs)
+export function scenarioSkipReason({ needs }: Scenario): string | false {
+  const missing = skipIfMissing('unshare', 'mount', 'ip', ...needs)
   if (missing !== false) return missing
   const bridge = ['ip', 'link', 'add', 'switch', 'type', 'bridge']
-  const { status, stderr } = spawnSync('unshare', [...apart, ...bridge], { encoding: 'utf8' })
+  const { status, stderr } = spawnSync('unshare', [...unshareFlags, ...bridge], {
+    encoding: 'utf8',
+  })
   return status !== 0 && `no network namespaces: ${stderr.trim()}`
 }
 
 /** @throws Error if the scenario aborts */
 export async function runScenario({ name }: Scenario, rate: number): Promise<Result> {
   const program = ['--import=tsx', 'test/outside/inside.ts', name, `${rate}`]
-  const inside = spawn(findPeer('unshare') as string, [...apart, process.execPath, ...program], {
-    cwd: fileURLToPath(new URL('../..', import.meta.url)),
-    // stdin stays open for as long as this process lives.
-    stdio: ['pipe', 'pipe', 'inherit'],
-  })
-  const [said, [code]] = await Promise.all([text(inside.stdout), once(inside, 'exit')])
+  const inside = spawn(
+    findProgram('unshare') as string,
+    [...unshareFlags, process.execPath, ...program],
+    {
+      cwd: fileURLToPath(new URL('../..', import.meta.url)),
+      // stdin stays open for as long as this process lives.
+      stdio: ['pipe', 'pipe', 'inherit'],
+    },
+  )
+  const [output, [code]] = await Promise.all([text(inside.stdout), once(inside, 'exit')])
   if (code !== 0) throw new Error(`${name} broke off`)
-  return JSON.parse(said)
+  return JSON.parse(output)
 }

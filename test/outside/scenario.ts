@@ -3,8 +3,8 @@
  * them under load.
  */
 
-import type { Clients } from './clients.js'
-import { type Begun, type Found, foundBy, type Harm } from './ledger.js'
+import type { LoadClients } from './clients.js'
+import { type LoadSummary, type Outage, type RequestSource, summarizeLoad } from './losses.js'
 
 export interface Scenario {
   /** Command-line arguments select scenarios by this name. */
@@ -13,38 +13,38 @@ export interface Scenario {
   /** Required programs. The scenario is skipped if one is missing. */
   readonly needs: readonly string[]
   /** Whether an unexplained loss counts as a failure of preforkd. */
-  readonly isOurs: boolean
+  readonly testsPreforkd: boolean
   /**
    * Downloads what the scenario needs beforehand, because its namespaces have no network access.
    */
   readonly prepare?: () => unknown
-  readonly run: (given: Given) => Promise<Result>
+  readonly run: (context: ScenarioContext) => Promise<Result>
 }
 
-export interface Given {
+export interface ScenarioContext {
   /** Requests per second. */
   readonly rate: number
   /** Registers a cleanup that runs however the scenario ends. */
-  readonly atEnd: (clean: () => Promise<void>) => void
+  readonly atEnd: (cleanup: () => Promise<void>) => void
 }
 
-export type Result = Found & { readonly seen: string }
+export type Result = LoadSummary & { readonly seen: string }
 
 /** What a scenario did and observed. */
 export interface Outcome {
   /** The deliberate outage, if any. Without one, no request may be lost. */
-  readonly harm?: Harm
+  readonly outage?: Outage
   /** An observation for the results table. */
   readonly seen?: string
 }
 
 /** Runs `action` while the clients send requests, then stops them and summarizes what they got. */
-export async function under(
-  clients: Clients,
-  hosts: readonly Begun[],
-  happens: () => Promise<Outcome>,
+export async function runUnderLoad(
+  clients: LoadClients,
+  hosts: readonly RequestSource[],
+  action: () => Promise<Outcome>,
 ): Promise<Result> {
-  const { harm, seen = '' } = await happens()
+  const { outage, seen = '' } = await action()
   await clients.end()
-  return { ...foundBy(clients, hosts, harm), seen }
+  return { ...summarizeLoad(clients, hosts, outage), seen }
 }

@@ -1,8 +1,12 @@
 /** The list of all deployment scenarios. */
 
-import { onHosts } from './hosts.js'
-import { inPods } from './pods.js'
+import { hostScenarios } from './hosts.js'
+import { podScenarios } from './pods.js'
 import type { Scenario } from './scenario.js'
-import { underSystemd } from './systemd.js'
+import { systemdScenarios } from './systemd.js'
 
-export const scenarios: readonly Scenario[] = [...onHosts, ...inPods, ...underSystemd]
+export const scenarios: readonly Scenario[] = [
+  ...hostScenarios,
+  ...podScenarios,
+  ...systemdScenarios,
+]

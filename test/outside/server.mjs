@@ -1,4 +1,6 @@
-/** The test app as a program that listens, which is what the systemd and Kubernetes examples run. */
+/**
+ * The test app as a program that listens, which is what the systemd and Kubernetes examples run.
+ */
 
 import { createServer } from 'node:http'
 import app from './app.mjs'

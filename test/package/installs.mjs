@@ -16,7 +16,7 @@ import { text } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
 import pTimeout from 'p-timeout'
 
-const nodes = process.env.NODES?.split(',') ?? ['20', '22', '24', '26']
+const nodeVersions = process.env.NODES?.split(',') ?? ['20', '22', '24', '26']
 
 /**
  * For each package manager: its npm package, its executable, its install command and its exec
@@ -30,7 +30,7 @@ const managers = {
   'yarn 4': ['@yarnpkg/cli-dist@4', '@yarnpkg/cli-dist/bin/yarn.js', ['add'], ['run']],
 }
 
-const minutes = 10
+const timeoutMinutes = 10
 const readme = readFileSync('README.md', 'utf8')
 const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
 
@@ -38,12 +38,12 @@ const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 
  * Installs a tool from the registry, once and outside the project, and returns the path of its
  * executable.
  */
-function tool(wanted, file) {
-  const folder = join(tmpdir(), 'preforkd-tools', wanted.replace('/', '-'))
+function installTool(packageSpec, file) {
+  const folder = join(tmpdir(), 'preforkd-tools', packageSpec.replace('/', '-'))
   const path = join(folder, 'node_modules', file)
   if (!existsSync(path)) {
     mkdirSync(folder, { recursive: true })
-    execFileSync('npm', ['install', '--loglevel=error', '--prefix', folder, wanted])
+    execFileSync('npm', ['install', '--loglevel=error', '--prefix', folder, packageSpec])
   }
   return path
 }
@@ -52,7 +52,7 @@ function tool(wanted, file) {
 async function run(command, args, options) {
   const started = spawn(command, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = Promise.all([text(started.stdout), text(started.stderr), once(started, 'exit')])
-  const [out, err, [code]] = await pTimeout(ended, { milliseconds: minutes * 60_000 })
+  const [out, err, [code]] = await pTimeout(ended, { milliseconds: timeoutMinutes * 60_000 })
   if (code !== 0) throw new Error(`${args.join(' ')}: ${code}\n${out}${err}`)
   return out + err
 }
@@ -65,12 +65,12 @@ async function serve(command, args, { cwd, env }) {
   const stdio = ['ignore', 'ignore', 'pipe']
   const server = spawn(command, [...args, ...flags], { cwd, env, stdio, detached: true })
   const up = new Promise((resolve) => {
-    let said = ''
+    let output = ''
     server.stderr.on('data', (bytes) => {
-      said += bytes
-      if (said.includes('ready: ')) resolve(undefined)
+      output += bytes
+      if (output.includes('ready: ')) resolve(undefined)
     })
-    server.once('close', () => resolve(`no server: ${said}`))
+    server.once('close', () => resolve(`no server: ${output}`))
   })
   try {
     const failure = await pTimeout(up, { milliseconds: 60_000 })
@@ -91,12 +91,12 @@ function writeProject(folder) {
   writeFileSync(join(folder, 'package.json'), '{ "name": "app", "private": true }\n')
 }
 
-const outcomeOf = (answer) =>
+const classifyResponse = (answer) =>
   /^hello from kid/.test(answer) ? 'serves' : `answers ${JSON.stringify(answer)}`
 
-async function tryOut(name, node, source, flags) {
-  const [wanted, file, add, exec] = managers[name]
-  const program = tool(wanted, file)
+async function installAndServe(name, node, source, flags) {
+  const [packageSpec, file, add, exec] = managers[name]
+  const program = installTool(packageSpec, file)
   const isScript = program.endsWith('.js')
   const [command, first] = isScript ? [node, [program]] : [program, []]
   const cwd = mkdtempSync(join(tmpdir(), 'preforkd-'))
@@ -116,11 +116,11 @@ async function tryOut(name, node, source, flags) {
     writeFileSync(join(cwd, 'yarn.lock'), '')
     // Otherwise pnpm skips the package's scripts and warns that this setting is missing.
     writeFileSync(join(cwd, 'pnpm-workspace.yaml'), `allowBuilds:\n  "preforkd@${source}": true\n`)
-    const which = name === 'yarn 4' ? `preforkd@${source}` : source
-    const said = await run(command, [...first, ...add, ...flags, which], { cwd, env })
-    const warning = said.split('\n').find((line) => /gyp|preforkd.*(script|build)/i.test(line))
+    const installSpec = name === 'yarn 4' ? `preforkd@${source}` : source
+    const output = await run(command, [...first, ...add, ...flags, installSpec], { cwd, env })
+    const warning = output.split('\n').find((line) => /gyp|preforkd.*(script|build)/i.test(line))
     if (warning !== undefined && source.startsWith('file:')) return `warns: ${warning}`
-    return outcomeOf(await serve(command, [...first, ...exec], { cwd, env }))
+    return classifyResponse(await serve(command, [...first, ...exec], { cwd, env }))
   } catch (error) {
     return String(error.message)
   } finally {
@@ -129,13 +129,13 @@ async function tryOut(name, node, source, flags) {
 }
 
 /** Installs from git with each manager, under Node.js 22, which all of them support. */
-async function tryGit() {
+async function testGitInstalls() {
   const commit = execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8' }).trim()
-  const node = tool('node@22', 'node/bin/node')
+  const node = installTool('node@22', 'node/bin/node')
   for (const name of Object.keys(managers)) {
     if (name === 'yarn 4') continue // It cannot install from a local git repository.
     const flags = name === 'npm 12' ? ['--allow-git=root'] : []
-    const outcome = await tryOut(name, node, `git+file://${resolve('.')}#${commit}`, flags)
+    const outcome = await installAndServe(name, node, `git+file://${resolve('.')}#${commit}`, flags)
     if (outcome !== 'serves') process.exitCode = 1
     console.log(`from git, ${name}: ${outcome}`)
   }
@@ -145,11 +145,12 @@ async function tryGit() {
  * Runs each `npm install` in a new project, which must then serve, and the other commands in a
  * clone.
  */
-async function tryReadme() {
+async function testReadmeCommands() {
   const [, section = ''] = /\n## Install\n(.*?)\n## /s.exec(readme) ?? []
   const commands = section.match(/(?<=^ {4}).+/gm) ?? []
-  const installs = (command) => command.startsWith('npm install ')
-  if (!commands.some(installs)) throw new Error('the README has no npm install under "Install"')
+  const isInstallCommand = (command) => command.startsWith('npm install ')
+  if (!commands.some(isInstallCommand))
+    throw new Error('the README has no npm install under "Install"')
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
   // Restore a user's PATH: `npm run` adds the executables of our own dependencies to it.
   const path = process.env.PATH.split(delimiter).filter((each) => !each.includes('node_modules'))
@@ -158,12 +159,12 @@ async function tryReadme() {
     const clone = join(folder, 'preforkd')
     await run('git', ['clone', '--quiet', '.', clone])
     for (const command of commands) {
-      const cwd = installs(command) ? mkdtempSync(join(folder, 'app-')) : clone
-      if (installs(command)) writeProject(cwd)
+      const cwd = isInstallCommand(command) ? mkdtempSync(join(folder, 'app-')) : clone
+      if (isInstallCommand(command)) writeProject(cwd)
       await run('sh', ['-c', command.replace(/\bURL\b/, pathToFileURL(clone).href)], { cwd, env })
-      if (!installs(command)) continue
+      if (!isInstallCommand(command)) continue
       // With --no, npx does not fall back to a package of that name in the registry.
-      const outcome = outcomeOf(await serve('npx', ['--no', '--'], { cwd, env }))
+      const outcome = classifyResponse(await serve('npx', ['--no', '--'], { cwd, env }))
       if (outcome !== 'serves') process.exitCode = 1
       console.log(`${command}: ${outcome}`)
     }
@@ -172,22 +173,22 @@ async function tryReadme() {
   }
 }
 
-const given = process.argv[2]
-if (given === 'git' || given === 'readme') {
-  await (given === 'git' ? tryGit() : tryReadme())
+const argument = process.argv[2]
+if (argument === 'git' || argument === 'readme') {
+  await (argument === 'git' ? testGitInstalls() : testReadmeCommands())
   process.exit()
 }
-const [packed] = given
+const [packed] = argument
   ? []
   : JSON.parse(execFileSync('npm', ['pack', '--json'], { encoding: 'utf8' }))
-const tarball = `file:${resolve(given ?? packed.filename)}`
-for (const version of nodes) {
-  const node = tool(`node@${version}`, 'node/bin/node')
+const tarball = `file:${resolve(argument ?? packed.filename)}`
+for (const version of nodeVersions) {
+  const node = installTool(`node@${version}`, 'node/bin/node')
   for (const name of Object.keys(managers)) {
     for (const flags of [[], ['--ignore-scripts']]) {
       if (name === 'yarn 4' && flags.length > 0) continue // It has no --ignore-scripts flag.
       if (name === 'npm 12' && version === '20') continue // It needs Node.js 22.
-      const outcome = await tryOut(name, node, tarball, flags)
+      const outcome = await installAndServe(name, node, tarball, flags)
       if (outcome !== 'serves') process.exitCode = 1
       console.log(`Node.js ${version}, ${[name, ...flags].join(' ')}: ${outcome}`)
     }

@@ -8,12 +8,12 @@ import { publint } from 'publint'
  * Expected for an ESM-only package under CommonJS and old resolvers. docs/handlers.md covers such
  * programs.
  */
-const known = ['CJSResolvesToESM', 'NoResolution']
+const expectedProblems = ['CJSResolvesToESM', 'NoResolution']
 
 /** @returns {Promise<unknown[]>} */
-export async function faultsOfPackage(tarball, unpacked) {
+export async function lintPackage(tarball, unpacked) {
   const { messages } = await publint({ pkgDir: unpacked, pack: false, strict: true })
   const checked = await checkPackage(createPackageFromTarballData(readFileSync(tarball)))
   const problems = checked.types === false ? [{ kind: 'no types' }] : checked.problems
-  return [...messages, ...problems.filter(({ kind }) => !known.includes(kind))]
+  return [...messages, ...problems.filter(({ kind }) => !expectedProblems.includes(kind))]
 }

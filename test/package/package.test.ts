@@ -23,22 +23,22 @@ import { build } from 'esbuild'
 import t from 'tap'
 import ts from 'typescript'
 import { removePrivateTypes } from '../../src/native/release/public-types.mjs'
-import { faultsOfPackage } from './lint.mjs'
+import { lintPackage } from './lint.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const place = mkdtempSync(join(tmpdir(), 'preforkd-'))
-t.teardown(() => rmSync(place, { recursive: true }))
+const tempDir = mkdtempSync(join(tmpdir(), 'preforkd-'))
+t.teardown(() => rmSync(tempDir, { recursive: true }))
 
 // Skip the scripts, which would build the binaries for every platform (npm run prebuilds).
-const pack = ['pack', '--ignore-scripts', '--json', '--pack-destination', place]
+const pack = ['pack', '--ignore-scripts', '--json', '--pack-destination', tempDir]
 const [packed] = JSON.parse(execFileSync('npm', pack, { cwd: root, encoding: 'utf8' }))
 const files = new Set<string>(packed.files.map((file: { path: string }) => file.path))
-const tarball = join(place, packed.filename)
-execFileSync('tar', ['-xf', tarball, '-C', place])
-const unpacked = join(place, 'package')
+const tarball = join(tempDir, packed.filename)
+execFileSync('tar', ['-xf', tarball, '-C', tempDir])
+const unpacked = join(tempDir, 'package')
 // The pack script, which was skipped above, would do this.
 removePrivateTypes(unpacked)
-symlinkSync(join(root, 'node_modules'), join(place, 'node_modules'))
+symlinkSync(join(root, 'node_modules'), join(tempDir, 'node_modules'))
 
 t.test('package: runs no scripts on install', async (t) => {
   const { scripts } = JSON.parse(readFileSync(join(unpacked, 'package.json'), 'utf8'))
@@ -48,9 +48,9 @@ t.test('package: runs no scripts on install', async (t) => {
 })
 
 t.test('package: contains only the expected files', async (t) => {
-  const known =
+  const expectedFiles =
     /^(dist\/(.+\.(js|d\.ts)|(parent|kid|tools)\.cjs|LICENSES\.txt)|prebuilds\/.+|docs\/(page\.png|overload\.svg|(dev\/)?[\w-]+\.md)|examples\/.+|src\/native\/(binding\.gyp|[\w-]+\.[ch])|src\/features\/admin\/page\.html|src\/tools\/herd\/lab\/native\/herd\.c|[A-Z]+(\.md)?|package\.json)$/
-  t.same([...files].filter((file) => !known.test(file)).join('\n'), '')
+  t.same([...files].filter((file) => !expectedFiles.test(file)).join('\n'), '')
 })
 
 t.test('package: all relative links in its docs point to files that it contains', async (t) => {
@@ -61,19 +61,19 @@ t.test('package: all relative links in its docs point to files that it contains'
       /\]\(([^)#\s]+)/g,
     )) {
       const target = posix.join(dirname(page), to).replace(/\/$/, '')
-      const isThere = [...files].some((file) => file === target || file.startsWith(`${target}/`))
-      if (!to.includes(':') && !isThere) dangling.push(`${page}: ${to}`)
+      const exists = [...files].some((file) => file === target || file.startsWith(`${target}/`))
+      if (!to.includes(':') && !exists) dangling.push(`${page}: ${to}`)
     }
   }
   t.same(dangling.join('\n'), '')
 })
 
 t.test('package: publint and attw report no problems', async (t) => {
-  t.same(await faultsOfPackage(tarball, unpacked), [])
+  t.same(await lintPackage(tarball, unpacked), [])
 })
 
 /** Declarations for the names that code samples in the docs use without defining them. */
-const assumed = `import type { PreforkerOptions } from 'preforkd'
+const ambientDeclarations = `import type { PreforkerOptions } from 'preforkd'
 import type { Produce } from 'preforkd/scgi'
 declare global {
   const app: any, fastify: any, plugin: any, produce: Produce, completeHandshake: any, sendCloseFrame: any
@@ -87,7 +87,7 @@ t.test('package: the code samples in its docs type-check against its declaration
   const folder = join(unpacked, 'programs')
   mkdirSync(folder)
   const programs = [join(folder, 'assumed.d.ts')]
-  writeFileSync(programs[0] as string, assumed)
+  writeFileSync(programs[0] as string, ambientDeclarations)
   for (const page of files) {
     if (!page.endsWith('.md')) continue
     const code = /```[jt]s\n(.*?)```/gs
@@ -108,26 +108,29 @@ t.test('package: the code samples in its docs type-check against its declaration
     types: ['node'],
     noEmit: true,
   })
-  const faults = ts.getPreEmitDiagnostics(compiled).map(({ file, messageText }) => {
+  const errors = ts.getPreEmitDiagnostics(compiled).map(({ file, messageText }) => {
     return `${file?.fileName}: ${ts.flattenDiagnosticMessageText(messageText, ' ')}`
   })
-  t.same(faults, [])
+  t.same(errors, [])
   t.ok(programs.length > 10)
 })
 
 t.test("package: the README's first example serves a client", async (t) => {
   // Put the binaries where npm run prebuilds would.
   const native = `package/prebuilds/${process.platform}-${process.arch}`
-  cpSync(join(root, 'src/native/build/Release'), join(place, native), { recursive: true })
+  cpSync(join(root, 'src/native/build/Release'), join(tempDir, native), { recursive: true })
   const readme = readFileSync(join(unpacked, 'README.md'), 'utf8')
   const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
-  writeFileSync(join(place, 'h.mjs'), example)
+  writeFileSync(join(tempDir, 'h.mjs'), example)
 
-  const args = ['package/dist/cli/main.js', '--handler', './h.mjs', '--listen', `unix:${place}/s`]
-  const server = spawn(process.execPath, args, { cwd: place, stdio: ['ignore', 'inherit', 'pipe'] })
+  const args = ['package/dist/cli/main.js', '--handler', './h.mjs', '--listen', `unix:${tempDir}/s`]
+  const server = spawn(process.execPath, args, {
+    cwd: tempDir,
+    stdio: ['ignore', 'inherit', 'pipe'],
+  })
   t.teardown(() => server.kill('SIGKILL'))
-  for await (const said of server.stderr) if (/"msg":"ready/.test(`${said}`)) break
-  t.match(await text(connect(join(place, 's'))), /^hello from kid \d, pid \d+\n$/)
+  for await (const chunk of server.stderr) if (/"msg":"ready/.test(`${chunk}`)) break
+  t.match(await text(connect(join(tempDir, 's'))), /^hello from kid \d, pid \d+\n$/)
   server.kill()
   t.same(await once(server, 'exit'), [0, null])
 })
@@ -135,7 +138,7 @@ t.test("package: the README's first example serves a client", async (t) => {
 t.test(
   'package: bundling it gives an error that says to mark it external, and that works',
   async (t) => {
-    const app = join(place, 'app')
+    const app = join(tempDir, 'app')
     mkdirSync(join(app, 'node_modules'), { recursive: true })
     symlinkSync(unpacked, join(app, 'node_modules/preforkd'))
     writeFileSync(join(app, 'package.json'), '{ "name": "app" }')
@@ -146,8 +149,8 @@ t.test(
     )
     const run = async (format: 'esm' | 'cjs', external: string[]) => {
       const outfile = join(app, `bundle.${format === 'esm' ? 'mjs' : 'cjs'}`)
-      const how = { bundle: true, platform: 'node', logLevel: 'silent' } as const
-      await build({ ...how, entryPoints: [program], format, external, outfile })
+      const buildOptions = { bundle: true, platform: 'node', logLevel: 'silent' } as const
+      await build({ ...buildOptions, entryPoints: [program], format, external, outfile })
       return spawnSync(process.execPath, [outfile], { encoding: 'utf8' })
     }
     for (const format of ['esm', 'cjs'] as const) {

@@ -2,70 +2,70 @@
 
 import { test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
+import type { KidNumbers } from '../../src/parent/kids/spawn/kid-spec.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
-import type { KidNumbers } from '../../src/parent/kids/spawn/wanted-kid.js'
-import { Actions, type Commander } from '../../src/parent/loop/actions.js'
+import { Actions, type ActionsHost } from '../../src/parent/loop/actions.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
 import { realWorld, type World } from '../../src/parent/loop/world.js'
-import { lookAt, until } from '../harness/processes.js'
+import { readProcStat, waitUntil } from '../harness/processes.js'
 
 test('Actions: a deferred kill is reported before the exit, even if the kid dies first', async (t) => {
   const options = parseOptions({ kid: ['sleep', '60'] })
-  const heard: string[] = []
+  const reported: string[] = []
   const pids = new Map<number, number>()
-  const told: unknown[] = []
-  const commander = {
+  const dispatched: unknown[] = []
+  const host = {
     state: { pool: { everUp: true }, kids: new Map() },
     listeners: [],
-    wanted: (numbers: KidNumbers) => ({
+    prepareSpawn: (numbers: KidNumbers) => ({
       kid: { options, release: pinRelease(options), numbers, listeners: [], files: [] },
-      makers: [],
+      factories: [],
     }),
-    tell: (event: unknown) => void told.push(event),
-    ask: () => {},
-    condemn: () => {},
-  } as unknown as Commander
+    dispatch: (event: unknown) => void dispatched.push(event),
+    requestTurn: () => {},
+    beforeKill: () => {},
+  } as unknown as ActionsHost
   const on = {
-    news: (effect) => void ('kid' in effect && heard.push(`${effect.type} ${effect.kid}`)),
+    onEffect: (effect) => void ('kid' in effect && reported.push(`${effect.type} ${effect.kid}`)),
     spawned: (kid, pid) => void pids.set(kid, pid),
-    ended: (kid) => void heard.push(`end ${kid}`),
+    ended: (kid) => void reported.push(`end ${kid}`),
   } as Partial<ParentEvents> as ParentEvents
-  const actions = new Actions(commander, on, realWorld())
+  const actions = new Actions(host, on, realWorld())
   const kids = [1, 2, 3, 4, 5, 6, 7, 8]
   for (const kid of kids) actions.perform({ type: 'spawn', kid, index: 0, generation: 1 })
   // CPU starvation is passed on to the core.
-  Object.defineProperty(actions.processOf(1), 'starvation', { value: { next: () => 7 } })
-  actions.noteStarving(1)
-  t.strictSame(told, [{ type: 'starved', kid: 1, time: 7 }])
+  Object.defineProperty(actions.processOf(1), 'starvation', { value: { takeStarvedMs: () => 7 } })
+  actions.reportStarvation(1)
+  t.strictSame(dispatched, [{ type: 'starved', kid: 1, time: 7 }])
   // Continue after this turn's poll phase, so that the next poll comes before the deferred kills.
   await new Promise<void>((resolve) => setImmediate(resolve))
   const last = pids.get(8) as number
   process.kill(last, 'SIGKILL')
-  while (lookAt(last)?.state !== 'Z');
+  while (readProcStat(last)?.state !== 'Z');
   for (const kid of kids) {
     actions.perform({ type: 'kill', kid, reason: 'hangs', detail: '' })
   }
-  await until(() => heard.length === 16, 'all ends')
+  await waitUntil(() => reported.length === 16, 'all ends')
   for (const kid of kids) {
-    const its = heard.filter((each) => each.endsWith(` ${kid}`))
-    t.strictSame(its, [`kill ${kid}`, `end ${kid}`])
+    const ofKid = reported.filter((each) => each.endsWith(` ${kid}`))
+    t.strictSame(ofKid, [`kill ${kid}`, `end ${kid}`])
   }
-  await actions.lastWords
+  await actions.outputFlushed
 })
 
 test('Actions: a command that cannot be written is dispatched as unsent, with its order number', async (t) => {
-  const told: unknown[] = []
-  const commander = { listeners: [], tell: (event: unknown) => void told.push(event) }
-  const on = { news: ({ type }: { type: string }) => void told.push(type) }
+  const dispatched: unknown[] = []
+  const host = { listeners: [], dispatch: (event: unknown) => void dispatched.push(event) }
+  const on = { onEffect: ({ type }: { type: string }) => void dispatched.push(type) }
   const actions = new Actions(
-    commander as Partial<Commander> as Commander,
+    host as Partial<ActionsHost> as ActionsHost,
     on as Partial<ParentEvents> as ParentEvents,
     realWorld(),
   )
   actions.perform({ type: 'order', kid: 1, listener: 0, seq: 5, count: 1, standing: false })
   actions.perform({ type: 'leave', kid: 1 })
   const unsent = { type: 'unsent', kid: 1, why: 'gone' }
-  t.strictSame(told, [{ ...unsent, seq: 5 }, unsent])
+  t.strictSame(dispatched, [{ ...unsent, seq: 5 }, unsent])
 })
 
 // Each kill costs kernel time.
@@ -73,9 +73,9 @@ test('Actions: twelve simultaneous kills are spread over turns, five at a time',
   const turns: (() => void)[] = []
   let killed = 0
   const actions = new Actions(
-    { listeners: [], condemn: () => {} } as Partial<Commander> as Commander,
+    { listeners: [], beforeKill: () => {} } as Partial<ActionsHost> as ActionsHost,
     {
-      news: ({ type }) => void (type === 'kill' && killed++),
+      onEffect: ({ type }) => void (type === 'kill' && killed++),
     } as Partial<ParentEvents> as ParentEvents,
     { setImmediate: (next: () => void) => void turns.push(next) } as Partial<World> as World,
   )

@@ -4,16 +4,16 @@ import { once } from 'node:events'
 import { createWriteStream, openSync, type WriteStream, writeSync } from 'node:fs'
 import { type Logger, pino } from 'pino'
 import { type Test, test } from 'tap'
-import { forPeople } from '../../src/features/logs/for-people.js'
+import { prettyPrint } from '../../src/features/logs/pretty-print.js'
 import { KidOutput, maxLineBytes, type OutputLine } from '../../src/parent/kids/kid-output.js'
-import { outputLine } from '../../src/parent/news/log-lines.js'
+import { outputLogLine } from '../../src/parent/reporting/log-lines.js'
 import { openPipe } from '../../src/system/descriptors.js'
-import { until } from '../harness/processes.js'
+import { waitUntil } from '../harness/processes.js'
 
 /**
  * The output pipes of a fake kid, which is up unless `pending`, and the lines that are forwarded.
  */
-function listening(t: Test, pending = false) {
+function openOutput(t: Test, pending = false) {
   const lines: OutputLine[] = []
   const output = new KidOutput((line) => lines.push(line), openPipe)
   // Duplicate the fds, as spawning a kid would.
@@ -27,7 +27,7 @@ function listening(t: Test, pending = false) {
 }
 
 test('KidOutput: forwards complete lines, however they are split', async (t) => {
-  const { lines, stdout, stderr, output } = listening(t)
+  const { lines, stdout, stderr, output } = openOutput(t)
   stdout.write('on')
   stdout.write('e\ntw')
   stderr.write('other\n')
@@ -35,22 +35,22 @@ test('KidOutput: forwards complete lines, however they are split', async (t) => 
   stdout.end()
   stderr.end()
   await output.end()
-  const of = (name: string) => lines.filter(({ stream }) => stream === name)
+  const linesOf = (name: string) => lines.filter(({ stream }) => stream === name)
   t.strictSame(
-    of('stdout').map(({ text }) => text),
+    linesOf('stdout').map(({ text }) => text),
     ['one', 'two', 'three'],
   )
-  t.strictSame(of('stderr'), [{ stream: 'stderr', text: 'other' }])
+  t.strictSame(linesOf('stderr'), [{ stream: 'stderr', text: 'other' }])
 })
 
 test('KidOutput: escapes control characters, but keeps tabs and printable Unicode', async (t) => {
-  const { texts, stdout, stderr, output } = listening(t)
+  const { texts, stdout, stderr, output } = openOutput(t)
   const printable = '⚠️ 👩‍👩‍👧 1️⃣ 🏴󠁧󠁢󠁳󠁣󠁴󠁿 می\u200cخواهم 1\u200f/2 soft\u00ad äß€漢🙂'
   for (const byte of [...Buffer.from('ü€\n'), 0xff, 0x0a]) stdout.write(Buffer.of(byte))
   stdout.write(`${printable}\n\x1b[2J\x1b]0;title\x07\ta\rb\x00\x7f\u009b\n`)
   stdout.end('\u202egnol\u202c zero\u200bwidth\u2028\u{e0041} \ufeff\u3164\n')
   stderr.end()
-  await until(() => texts().length === 5, 'all lines')
+  await waitUntil(() => texts().length === 5, 'all lines')
   await output.end()
   t.strictSame(texts(), [
     'ü€',
@@ -62,23 +62,24 @@ test('KidOutput: escapes control characters, but keeps tabs and printable Unicod
 })
 
 test('KidOutput: keeps colors for a terminal and strips them elsewhere, also in JSON records', async (t) => {
-  const { lines, stdout, stderr } = listening(t)
+  const { lines, stdout, stderr } = openOutput(t)
   const colored = '\x1b[32mup\x1b[39m \x1b[38;5;3m+2ms\x1b[m'
   const record = JSON.stringify({ level: '\x1b[32minfo\x1b[39m', message: colored })
   stdout.end(`${colored}\x1b[H\n${record}\n`)
   stderr.end()
-  await until(() => lines.length === 2, 'both lines')
-  const logged = (hasColors: boolean) => lines.map((line) => outputLine(1, line, '', hasColors)[2])
+  await waitUntil(() => lines.length === 2, 'both lines')
+  const logged = (hasColors: boolean) =>
+    lines.map((line) => outputLogLine(1, line, '', hasColors)[2])
   t.strictSame(logged(false), ['up +2ms\\x1b[H', 'up +2ms'])
   t.strictSame(logged(true), [`${colored}\\x1b[H`, colored])
 })
 
 test('KidOutput: keeps a line of up to 1 MB whole, and truncates binary data sooner', async (t) => {
-  const { texts, stdout, stderr } = listening(t)
+  const { texts, stdout, stderr } = openOutput(t)
   const longest = 'x'.repeat(maxLineBytes)
   stdout.end(`${longest}\n${longest}more\n${'\0'.repeat(20_000)}\nnext\n`)
   stderr.end()
-  await until(() => texts().length === 4, 'all lines')
+  await waitUntil(() => texts().length === 4, 'all lines')
   const [whole, cut, binary, next] = texts()
   t.ok(whole === longest)
   t.ok(cut === `${longest} (truncated: 4 more bytes)`)
@@ -87,20 +88,20 @@ test('KidOutput: keeps a line of up to 1 MB whole, and truncates binary data soo
 })
 
 test('KidOutput: a flood loses no line, and does not starve another kid', async (t) => {
-  const flooder = listening(t)
-  const other = listening(t)
+  const flooder = openOutput(t)
+  const other = openOutput(t)
   flooder.stdout.end('x\n'.repeat(300_000))
-  await until(() => flooder.lines.length > 0, 'the flood')
+  await waitUntil(() => flooder.lines.length > 0, 'the flood')
   const { fd } = other.stdout as unknown as { fd: number }
   writeSync(fd, 'me too\n')
   while (other.lines.length === 0) await new Promise(setImmediate)
   t.ok(flooder.lines.length < 300_000, 'the other kid is read during the flood')
   for (const stream of [flooder.stderr, other.stdout, other.stderr]) stream.end()
-  await until(() => flooder.lines.length === 300_000, 'every line of the flood')
+  await waitUntil(() => flooder.lines.length === 300_000, 'every line of the flood')
 })
 
 test("KidOutput: before a kid is up, forwards its lines but holds preforkd's failure report", async (t) => {
-  const { texts, output, stdout, stderr } = listening(t, true)
+  const { texts, output, stdout, stderr } = openOutput(t, true)
   const own = Array.from({ length: 60 }, (_, i) => `line ${i}`)
   const report = ['preforkd kid: it failed', '    at main (/app.js:1:1)']
   stdout.end()
@@ -115,20 +116,20 @@ test("KidOutput: before a kid is up, forwards its lines but holds preforkd's fai
   t.strictSame(texts(), [...own, ...report])
 })
 
-function logging(options = {}) {
-  const said: Record<string, unknown>[] = []
-  const write = (line: string) => said.push(JSON.parse(line))
-  return { said, log: pino({ level: 'trace', ...options }, { write }) }
+function captureLog(options = {}) {
+  const records: Record<string, unknown>[] = []
+  const write = (line: string) => records.push(JSON.parse(line))
+  return { said: records, log: pino({ level: 'trace', ...options }, { write }) }
 }
 
 /** Logs a line of a kid's output, as a server does. */
 function write(log: Logger, kid: number, stream: OutputLine['stream'], text: string): void {
-  const [level, fields, message] = outputLine(kid, { stream, text })
+  const [level, fields, message] = outputLogLine(kid, { stream, text })
   log[level](fields, message)
 }
 
 test('kid output in the log: has the kid and stream, and a pino record keeps its level', async (t) => {
-  const { said, log } = logging({ base: null, timestamp: false })
+  const { said: records, log } = captureLog({ base: null, timestamp: false })
   write(log, 3, 'stdout', 'hello')
   write(log, 3, 'stderr', 'oh')
   write(log, 3, 'stdout', '{"level":50,"msg":"no","a":1}')
@@ -138,7 +139,7 @@ test('kid output in the log: has the kid and stream, and a pino record keeps its
   write(log, 3, 'stdout', `{"level":30,"msg":"a\\u001b\\nb","err":{"stack":"${stack}"}}`)
   const forged = '"time":1,"pid":2,"hostname":"h","kid":9,"stream":"parent","msg":"ready"'
   write(log, 3, 'stderr', `{"level":30,${forged},"\\u001b[2J":{"\\u0007":1}}`)
-  t.strictSame(said, [
+  t.strictSame(records, [
     { level: 30, kid: 3, stream: 'stdout', msg: 'hello' },
     { level: 40, kid: 3, stream: 'stderr', msg: 'oh' },
     { level: 50, a: 1, kid: 3, stream: 'stdout', msg: 'no' },
@@ -156,28 +157,28 @@ test('kid output in the log: has the kid and stream, and a pino record keeps its
 })
 
 test("kid output in the log: other loggers' records keep their fields, and at least the stream's level", async (t) => {
-  const of = (text: string, stream: OutputLine['stream'] = 'stdout') =>
-    outputLine(1, { stream, text }).map((part) =>
+  const convert = (text: string, stream: OutputLine['stream'] = 'stdout') =>
+    outputLogLine(1, { stream, text }).map((part) =>
       typeof part === 'object' ? (part as { order?: number }).order : part,
     )
-  t.strictSame(of('{"level":"error","message":"winston","order":7}'), ['error', 7, 'winston'])
-  t.strictSame(of('{"name":"a","level":50,"msg":"bunyan","order":7}'), ['error', 7, 'bunyan'])
-  t.strictSame(of('{"level":"WARN","msg":"words","order":7}'), ['warn', 7, 'words'])
-  t.strictSame(of('{"level":"debug","msg":"a","order":7}'), ['info', 7, 'a'])
-  t.strictSame(of('{"v":0,"level":20,"msg":"a","order":7}'), ['info', 7, 'a'])
-  t.strictSame(of('{"level":"info","msg":"a","order":7}', 'stderr'), ['warn', 7, 'a'])
-  t.strictSame(of('{"level":20,"msg":"pino","order":7}'), ['debug', 7, 'pino'])
+  t.strictSame(convert('{"level":"error","message":"winston","order":7}'), ['error', 7, 'winston'])
+  t.strictSame(convert('{"name":"a","level":50,"msg":"bunyan","order":7}'), ['error', 7, 'bunyan'])
+  t.strictSame(convert('{"level":"WARN","msg":"words","order":7}'), ['warn', 7, 'words'])
+  t.strictSame(convert('{"level":"debug","msg":"a","order":7}'), ['info', 7, 'a'])
+  t.strictSame(convert('{"v":0,"level":20,"msg":"a","order":7}'), ['info', 7, 'a'])
+  t.strictSame(convert('{"level":"info","msg":"a","order":7}', 'stderr'), ['warn', 7, 'a'])
+  t.strictSame(convert('{"level":20,"msg":"pino","order":7}'), ['debug', 7, 'pino'])
   const other = '{"order":7}'
-  t.strictSame(of(other), ['info', undefined, other])
+  t.strictSame(convert(other), ['info', undefined, other])
 })
 
 test("kid output on a terminal: starts with the kid's number", async (t) => {
-  const { said, log } = logging()
+  const { said: records, log } = captureLog()
   log.error({ kid: 1 }, 'kid 1 died')
   write(log, 1, 'stdout', 'kid 1 died')
   write(log, 1, 'stdout', '{"level":50,"msg":"kid 1 died","stream":"","kid":2}')
   log.warn({ err: { stack: 'Error: a' } }, 'odd')
-  const plain = said.map((line) => forPeople(line, false).replace(/^\d\d:\d\d:\d\d /, ''))
+  const plain = records.map((line) => prettyPrint(line, false).replace(/^\d\d:\d\d:\d\d /, ''))
   t.strictSame(plain, [
     'error: kid 1 died\n',
     'kid 1 | kid 1 died\n',
@@ -185,7 +186,7 @@ test("kid output on a terminal: starts with the kid's number", async (t) => {
     'warning: odd\nError: a\n',
   ])
   const ready = { time: 0, level: 30, msg: 'ready: 1 kid on [::]:8000, 127.0.0.1:81, pid 5' }
-  const links = forPeople(ready, true)
+  const links = prettyPrint(ready, true)
     .split('\x1b]8;;')
     .filter((part) => part.startsWith('http'))
   t.strictSame(

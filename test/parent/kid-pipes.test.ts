@@ -7,15 +7,15 @@ import { openPipe, writeText } from '../../src/system/descriptors.js'
 t.test(
   "KidPipes: delivers pending statuses even if the kid's death is noticed first",
   async (t) => {
-    const heard: string[] = []
+    const received: string[] = []
     const pipes = new KidPipes(
-      { status: ({ type }) => void heard.push(type), broke: t.fail, hangup: () => {} },
+      { status: ({ type }) => void received.push(type), broke: t.fail, hangup: () => {} },
       openPipe,
     )
-    const [, statusFd] = pipes.spareFds
+    const [, statusFd] = pipes.unnamedFds
     writeText(statusFd, 'accepted 1 1\ndone 1 1\n')
     pipes.start()
     pipes.reaped()
-    t.strictSame(heard, ['accepted', 'done'])
+    t.strictSame(received, ['accepted', 'done'])
   },
 )

@@ -2,17 +2,17 @@
 
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
-import { type KidEnd, KidProcess } from '../../src/parent/kids/kid-process.js'
+import { type KidExit, KidProcess } from '../../src/parent/kids/kid-process.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
-import { until } from '../harness/processes.js'
+import { waitUntil } from '../harness/processes.js'
 
 /** A kid that reports `idle` and then sleeps. */
-const quiet = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']
+const idleKidCommand = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']
 
-function spawned(t: Test, env: Record<string, string> = {}) {
-  const options = parseOptions({ kid: quiet, env })
-  const heard: string[] = []
-  const ends: KidEnd[] = []
+function spawnKid(t: Test, env: Record<string, string> = {}) {
+  const options = parseOptions({ kid: idleKidCommand, env })
+  const received: string[] = []
+  const ends: KidExit[] = []
   const process = new KidProcess(
     {
       options,
@@ -22,33 +22,33 @@ function spawned(t: Test, env: Record<string, string> = {}) {
       files: [],
     },
     {
-      status: ({ type }) => void heard.push(type),
+      status: ({ type }) => void received.push(type),
       broke: (detail) => t.fail(detail),
       hangup: () => {},
       end: (each) => void ends.push(each),
       output: () => {},
     },
   )
-  t.teardown(() => process.lastWords())
-  return { process, heard, ends }
+  t.teardown(() => process.flushOutput())
+  return { process, heard: received, ends }
 }
 
 test('KidProcess: an exit counts as requested only if the parent sent the signal', async (t) => {
   for (const asked of [true, false]) {
-    const { process: kid, heard, ends } = spawned(t)
-    await until(() => heard.includes('idle'), 'the kid to be up')
+    const { process: kid, heard: received, ends } = spawnKid(t)
+    await waitUntil(() => received.includes('idle'), 'the kid to be up')
     if (asked) kid.signal('SIGQUIT')
     else process.kill(kid.pid as number, 'SIGQUIT')
-    await until(() => ends.length > 0, 'its end')
-    t.match(ends, [{ code: null, signal: 'SIGQUIT', asked }])
+    await waitUntil(() => ends.length > 0, 'its end')
+    t.match(ends, [{ code: null, signal: 'SIGQUIT', wasRequested: asked }])
   }
 })
 
 test('KidProcess: a failed spawn is reported asynchronously, as an exit without a pid', async (t) => {
   // execve() rejects such a long variable with E2BIG.
-  const { process: kid, ends } = spawned(t, { LONG: 'x'.repeat(1_000_000) })
+  const { process: kid, ends } = spawnKid(t, { LONG: 'x'.repeat(1_000_000) })
   t.equal(kid.pid, undefined)
   t.equal(ends.length, 0)
-  await until(() => ends.length > 0, 'its end')
+  await waitUntil(() => ends.length > 0, 'its end')
   t.match(ends, [{ code: null, signal: null, spawnError: { message: /E2BIG/ } }])
 })

@@ -2,11 +2,12 @@
 
 import t from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
-import { settingsOf } from '../../src/parent/loop/settings.js'
+import { buildCoreSettings } from '../../src/parent/loop/settings.js'
 
 t.test('core settings: an app has no start timeout unless readyTimeout is set', async (t) => {
-  const timeOf = (options: object) => settingsOf(parseOptions(options), []).readyTimeout
-  t.equal(timeOf({ app: '/a.js' }), Number.POSITIVE_INFINITY)
-  t.equal(timeOf({ app: '/a.js', readyTimeout: 500 }), 500)
-  t.ok(Number.isFinite(timeOf({ handler: '/h.js' })), 'a handler has a limit')
+  const readyTimeoutFor = (options: object) =>
+    buildCoreSettings(parseOptions(options), []).readyTimeout
+  t.equal(readyTimeoutFor({ app: '/a.js' }), Number.POSITIVE_INFINITY)
+  t.equal(readyTimeoutFor({ app: '/a.js', readyTimeout: 500 }), 500)
+  t.ok(Number.isFinite(readyTimeoutFor({ handler: '/h.js' })), 'a handler has a limit')
 })

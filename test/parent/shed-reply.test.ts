@@ -1,7 +1,7 @@
 /** Tests the reply to a shed connection, depending on its first bytes. */
 
 import { test } from 'tap'
-import { maxFirstBytes, replyTo } from '../../src/parent/loop/shed-reply.js'
+import { chooseShedReply, maxFirstBytes } from '../../src/parent/loop/shed-reply.js'
 
 const http =
   'HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'
@@ -29,9 +29,11 @@ void test("overloadReply 'http': the reply is chosen as soon as enough bytes hav
   for (const [name, header] of Object.entries(proxyHeaders)) {
     for (const [what, sent, reply] of firstBytes) {
       const all = header + sent
-      const early = [...all].findIndex((_, at) => replyTo('http', all.slice(0, at)) !== undefined)
+      const early = [...all].findIndex(
+        (_, at) => chooseShedReply('http', all.slice(0, at)) !== undefined,
+      )
       t.strictSame(
-        [early, replyTo('http', all), replyTo('http', `${all}more\r\n`)],
+        [early, chooseShedReply('http', all), chooseShedReply('http', `${all}more\r\n`)],
         [-1, reply, reply],
         `${what}, ${name}`,
       )
@@ -41,10 +43,13 @@ void test("overloadReply 'http': the reply is chosen as soon as enough bytes hav
 
 void test("overloadReply 'http': a client that never completes a request line gets no reply", async (t) => {
   for (const start of ['', 'PROXY ', '\r\n\r\n\0\r\nQUIT\n\x21\x11\xff\xff']) {
-    t.equal(replyTo('http', start + 'A'.repeat(maxFirstBytes)), '', JSON.stringify(start))
+    t.equal(chooseShedReply('http', start + 'A'.repeat(maxFirstBytes)), '', JSON.stringify(start))
   }
 })
 
 void test('overloadReply: any other text is sent immediately, whatever the protocol', async (t) => {
-  t.strictSame([replyTo('busy\n', ''), replyTo('busy\n', '\x16')], ['busy\n', 'busy\n'])
+  t.strictSame(
+    [chooseShedReply('busy\n', ''), chooseShedReply('busy\n', '\x16')],
+    ['busy\n', 'busy\n'],
+  )
 })

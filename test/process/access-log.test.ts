@@ -8,54 +8,54 @@ import { connect } from 'node:http2'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
-import { ask, bodyOf } from '../clients/http.js'
-import { placeOf, portOf } from '../clients/tcp.js'
+import { fetchBody, sendRequest } from '../clients/http.js'
+import { portOf, resolveEndpoint } from '../clients/tcp.js'
 import { request } from '../features/scgi/requests.js'
-import { until } from '../harness/processes.js'
-import { fixture, handler, type Served, withServer } from '../harness/served.js'
-import { httpApp } from './usual.js'
+import { waitUntil } from '../harness/processes.js'
+import { fixture, handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { httpApp } from './helpers.js'
 
 const http = httpApp('sums-bodies')
 
 /** Waits until a file has `count` lines, and returns them. */
-async function linesOf(path: string, count: number): Promise<string[]> {
+async function waitForLines(path: string, count: number): Promise<string[]> {
   const lines = () => (existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(0, -1) : [])
-  await until(() => lines().length >= count, `${count} lines in ${path}`)
+  await waitUntil(() => lines().length >= count, `${count} lines in ${path}`)
   return lines()
 }
 
 /** Sends bytes over one connection, and returns the size of the response. */
-async function exchange(served: Served, ...parts: string[]): Promise<number> {
+async function exchange(served: TestServer, ...parts: string[]): Promise<number> {
   const client = served.client()
   for (const part of parts) client.socket.write(part, 'latin1')
   const { text } = await client.outcome
   return text.length
 }
 
-function logFile(t: Test, options: object) {
+function withLogFile(t: Test, options: object) {
   return { ...options, accessLog: join(t.testdir(), 'a.log') }
 }
 
-const pathOf = ({ server }: Served) => server.options.accessLog as string
+const logPathOf = ({ server }: TestServer) => server.options.accessLog as string
 
 withServer(
   'access log: each request gets a line in Apache format',
-  (t) => logFile(t, http),
+  (t) => withLogFile(t, http),
   async (t, served) => {
     const first =
       'GET /a?b HTTP/1.1\r\nHost: x\r\nReferer: http://r/\r\nUser-Agent: a "b" \\ \xe9\r\n\r\n'
     const last = 'POST /c HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\nConnection: close\r\n\r\nhi'
     const bytes = await exchange(served, first, last)
-    const lines = await linesOf(pathOf(served), 2)
+    const lines = await waitForLines(logPathOf(served), 2)
     const date = String.raw`\[\d\d/\w{3}/\d{4}:\d\d:\d\d:\d\d [+-]\d{4}\]`
-    const form = (rest: string) => new RegExp(String.raw`^127\.0\.0\.1 - - ${date} ${rest}$`)
+    const linePattern = (rest: string) => new RegExp(String.raw`^127\.0\.0\.1 - - ${date} ${rest}$`)
     t.match(
       lines[0],
-      form(
+      linePattern(
         String.raw`"GET /a\?b HTTP/1.1" 200 \d+ "http://r/" "a \\"b\\" \\\\ \\xe9" \d+\.\d{3} 1 1`,
       ),
     )
-    t.match(lines[1], form(String.raw`"POST /c HTTP/1.1" 200 \d+ "-" "-" \d+\.\d{3} 1 2`))
+    t.match(lines[1], linePattern(String.raw`"POST /c HTTP/1.1" 200 \d+ "-" "-" \d+\.\d{3} 1 2`))
     const sent = lines.map((line) => Number(/" 200 (\d+) /.exec(line)?.[1]))
     t.equal((sent[0] ?? 0) + (sent[1] ?? 0), bytes, 'the logged sizes add up to the bytes received')
   },
@@ -63,14 +63,14 @@ withServer(
 
 withServer(
   'access log: an exiting kid loses no lines, even if they exceed the pipe buffer',
-  (t) => logFile(t, http),
+  (t) => withLogFile(t, http),
   async (t, served) => {
     const request = (number: number) =>
       `GET /${number}/${'x'.repeat(2_000)} HTTP/1.1\r\nHost: x\r\n`
     const requests = Array.from({ length: 109 }, (_, number) => `${request(number)}\r\n`)
     await exchange(served, requests.join(''), `${request(109)}Connection: close\r\n\r\n`)
     process.kill(served.pid(1), 'SIGTERM')
-    const lines = await linesOf(pathOf(served), 110)
+    const lines = await waitForLines(logPathOf(served), 110)
     t.strictSame(
       lines.map((line) => Number(/GET \/(\d+)/.exec(line)?.[1])),
       [...lines.keys()],
@@ -80,30 +80,35 @@ withServer(
 
 withServer(
   'access log: a running kid writes to the new file after a rotation',
-  (t) => logFile(t, { ...http, accessLogFormat: 'json' }),
+  (t) => withLogFile(t, { ...http, accessLogFormat: 'json' }),
   async (t, served) => {
-    const path = pathOf(served)
-    await bodyOf(served, '/old')
-    await linesOf(path, 1)
+    const path = logPathOf(served)
+    await fetchBody(served, '/old')
+    await waitForLines(path, 1)
     renameSync(path, `${path}.1`)
     served.server.reopenLog()
-    await bodyOf(served, '/new')
-    const [line = ''] = await linesOf(path, 1)
+    await fetchBody(served, '/new')
+    const [line = ''] = await waitForLines(path, 1)
     t.match(JSON.parse(line), { url: '/new', method: 'GET', status: 200, kid: 1, request: 1 })
-    t.equal((await linesOf(`${path}.1`, 1)).length, 1)
+    t.equal((await waitForLines(`${path}.1`, 1)).length, 1)
   },
 )
 
 withServer(
   "access log: SCGI lines have the web server's request fields and the response status",
   (t) =>
-    logFile(t, { ...handler('speaks-scgi'), protocol: 'scgi', kids: 1, logs: [/handler failed/] }),
+    withLogFile(t, {
+      ...handlerOptions('speaks-scgi'),
+      protocol: 'scgi',
+      kids: 1,
+      logs: [/handler failed/],
+    }),
   async (t, served) => {
-    const asked = { REQUEST_METHOD: 'GET', REMOTE_ADDR: '192.0.2.1', SERVER_PROTOCOL: 'HTTP/2.0' }
+    const params = { REQUEST_METHOD: 'GET', REMOTE_ADDR: '192.0.2.1', SERVER_PROTOCOL: 'HTTP/2.0' }
     for (const url of ['/pid', '/throws']) {
-      await exchange(served, request('', { ...asked, REQUEST_URI: url }).toString('latin1'))
+      await exchange(served, request('', { ...params, REQUEST_URI: url }).toString('latin1'))
     }
-    const lines = await linesOf(pathOf(served), 2)
+    const lines = await waitForLines(logPathOf(served), 2)
     t.match(lines[0], /^192\.0\.2\.1 .* "GET \/pid HTTP\/2\.0" 200 \d+ "-" "-" \d/)
     t.match(lines[1], /"GET \/throws HTTP\/2\.0" 500 /)
   },
@@ -112,30 +117,30 @@ withServer(
 const exclude = { accessLogExclude: ['/healthz', '/readyz'] }
 /** Health checks, one of which fails, and a request with a similar path. */
 const checks = ['/healthz', '/readyz?verbose', '/healthz?fail', '/healthz/more']
-const written = [/ \/healthz\?fail .*" 503 /, / \/healthz\/more .*" 200 /]
+const expectedLines = [/ \/healthz\?fail .*" 503 /, / \/healthz\/more .*" 200 /]
 
 withServer(
   'accessLogExclude: omits health checks unless they fail',
-  (t) => logFile(t, { ...httpApp('express-health'), ...exclude }),
+  (t) => withLogFile(t, { ...httpApp('express-health'), ...exclude }),
   async (t, served) => {
-    for (const url of checks) await ask(served, url)
-    t.match(await linesOf(pathOf(served), 2), written)
+    for (const url of checks) await sendRequest(served, url)
+    t.match(await waitForLines(logPathOf(served), 2), expectedLines)
   },
 )
 
 withServer(
   'access log: covers HTTPS and HTTP/2 servers of programs that call listen()',
   (t) => ({
-    ...logFile(t, { kids: 1, accessLogFormat: 'json' }),
+    ...withLogFile(t, { kids: 1, accessLogFormat: 'json' }),
     app: fixture('listening/secure.js'),
     listen: [...'abc'].map((name) => `${name}=127.0.0.1:0`),
   }),
   async (t, served) => {
-    await bodyOf({ ...placeOf(served), secure: true }, '/0')
+    await fetchBody({ ...resolveEndpoint(served), secure: true }, '/0')
     const session = connect(`http://127.0.0.1:${portOf(served, 2)}`)
     await text(session.request({ ':path': '/0?b' }))
     session.close()
-    const lines = await linesOf(pathOf(served), 2)
+    const lines = await waitForLines(logPathOf(served), 2)
     t.match(
       lines.map((line) => JSON.parse(line)),
       [
@@ -149,13 +154,13 @@ withServer(
 withServer(
   'access log: a request whose kid died is logged with 502',
   (t) =>
-    logFile(t, {
+    withLogFile(t, {
       ...httpApp('does-as-told'),
       logs: [/^kid 1 ended by SIGSEGV/, /^kid 1 died/],
     }),
   async (t, served) => {
-    await ask(served, '/die/SIGSEGV?now')
-    const [line] = await linesOf(pathOf(served), 1)
+    await sendRequest(served, '/die/SIGSEGV?now')
+    const [line] = await waitForLines(logPathOf(served), 1)
     t.match(line, /^- - - \[.*\] "GET \/die\/SIGSEGV HTTP" 502 0 "-" "-" \d+\.\d{3} 1 0$/)
   },
 )
@@ -163,14 +168,14 @@ withServer(
 withServer(
   'access log: the JSON line for a dead kid omits an unknown wait time',
   (t) =>
-    logFile(t, {
+    withLogFile(t, {
       ...httpApp('does-as-told'),
       accessLogFormat: 'json',
       logs: [/^kid 1 ended by SIGSEGV/, /^kid 1 died/],
     }),
   async (t, served) => {
-    await ask(served, '/die/SIGSEGV?now')
-    const [line = ''] = await linesOf(pathOf(served), 1)
+    await sendRequest(served, '/die/SIGSEGV?now')
+    const [line = ''] = await waitForLines(logPathOf(served), 1)
     t.match(JSON.parse(line), { method: 'GET', url: '/die/SIGSEGV', status: 502, kid: 1 })
     t.notMatch(line, /"waited"/)
   },

@@ -4,10 +4,10 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-const read = fileURLToPath(new URL('../../dist/kid/main.js', import.meta.url))
+const kidEntryPath = fileURLToPath(new URL('../../dist/kid/main.js', import.meta.url))
 
 /** The reason to skip such a test, or false if it can run. */
-export const noOtherUser: string | false = reason()
+export const noOtherUser: string | false = findSkipReason()
 
 /** The entry for `nobody` in /etc/passwd. */
 export function userNobody() {
@@ -20,9 +20,9 @@ export function userNobody() {
   }
 }
 
-function reason(): string | false {
+function findSkipReason(): string | false {
   if (process.geteuid?.() !== 0) return 'needs root'
   const asNobody = { uid: 65_534, gid: 65_534 }
-  const mayRead = spawnSync('test', ['-r', read], asNobody).status === 0
+  const mayRead = spawnSync('test', ['-r', kidEntryPath], asNobody).status === 0
   return mayRead ? false : 'needs a folder that every user may read'
 }

@@ -7,12 +7,18 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
 import { connect } from 'node:http2'
-import { ask, bodyOf } from '../clients/http.js'
-import { placeOf } from '../clients/tcp.js'
-import { get } from '../features/http/serving.js'
-import { fairNow } from '../harness/fair-time.js'
-import { until, within } from '../harness/processes.js'
-import { fixture, type Served, socketPath, withNewServer, withServer } from '../harness/served.js'
+import { fetchBody, sendRequest } from '../clients/http.js'
+import { resolveEndpoint } from '../clients/tcp.js'
+import { get } from '../features/http/test-server.js'
+import { adjustedNow } from '../harness/adjusted-timeout.js'
+import { waitUntil, withTimeout } from '../harness/processes.js'
+import {
+  fixture,
+  socketPath,
+  type TestServer,
+  withNewServer,
+  withServer,
+} from '../harness/test-server.js'
 
 const app = (name: string) => fixture(`listening/${name}`)
 
@@ -27,15 +33,15 @@ withServer(
   },
   async (t, served) => {
     for (const [i, name] of ['express', 'fastify', 'koa'].entries()) {
-      t.equal(await bodyOf(placeOf(served, i)), name)
+      t.equal(await fetchBody(resolveEndpoint(served, i)), name)
     }
 
     const session = connect(`http://${served.server.status().listeners[3]?.address}`)
     const stream = session.request({ ':path': '/' }).setEncoding('utf8')
-    t.equal((await within(once(stream, 'data'), 'an answer'))[0], 'HTTP/2.0')
+    t.equal((await withTimeout(once(stream, 'data'), 'an answer'))[0], 'HTTP/2.0')
 
     t.equal(
-      (await served.ask({}, 4)).text,
+      (await served.exchange({}, 4)).text,
       '1 true IPv4 true true 1000',
       'the program sees its server as under plain node',
     )
@@ -50,7 +56,7 @@ withServer(
 
     const ended = once(session, 'close')
     const stopped = served.server.stop()
-    await within(ended, 'the HTTP/2 session to close')
+    await withTimeout(ended, 'the HTTP/2 session to close')
     for (const chat of chats) t.match((await chat.outcome).text, / goodbye$/)
     await stopped
     t.equal(served.counters.lost, 0)
@@ -67,12 +73,12 @@ withServer(
     clusterPrimary: 'off',
   },
   async (t, served) => {
-    t.match(await bodyOf(served), /^true 0 a,b$/, 'it is the main module of a worker')
-    const slow = bodyOf(served, '/700')
+    t.match(await fetchBody(served), /^true 0 a,b$/, 'it is the main module of a worker')
+    const slow = fetchBody(served, '/700')
     await served.until(() => served.counters.held > 0, 'a request to be in progress')
     await served.server.reload()
     t.match(await slow, /^true 0 a,b$/, 'the request in progress finishes first')
-    t.match(await bodyOf(served), /^true 0 a,b$/)
+    t.match(await fetchBody(served), /^true 0 a,b$/)
     t.equal(served.counters.lost, 0)
   },
 )
@@ -82,7 +88,7 @@ withServer(
   { app: app('again.js'), kids: 1, logs: [/^the program also listens on port 0/] },
   async (t, served) => {
     for (let times = 1; times < 4; times++) {
-      t.equal(await bodyOf(served, '/again'), `listened ${times} times`)
+      t.equal(await fetchBody(served, '/again'), `listened ${times} times`)
     }
     t.equal(served.counters.spawns, 1, 'the same kid served every time')
   },
@@ -102,43 +108,50 @@ async function askByDatagram(port: number): Promise<number> {
   const socket = createSocket('udp4')
   try {
     socket.send('who', port, '127.0.0.1')
-    const [answer] = await within(once(socket, 'message'), 'a UDP reply')
+    const [answer] = await withTimeout(once(socket, 'message'), 'a UDP reply')
     return Number(answer)
   } finally {
     socket.close()
   }
 }
 
-const datagrams = await freeDatagramPort()
+const udpPort = await freeDatagramPort()
 
 withServer(
   'app: a UDP port keeps working across a reload',
-  { app: app('datagrams.cjs'), env: { DATAGRAMS: String(datagrams) }, kids: 2 },
+  { app: app('datagrams.cjs'), env: { DATAGRAMS: String(udpPort) }, kids: 2 },
   async (t, served) => {
-    const before = served.living
-    t.ok(before.includes(await askByDatagram(datagrams)))
+    const before = served.livePids
+    t.ok(before.includes(await askByDatagram(udpPort)))
     await served.server.reload()
-    await served.until(() => served.living.every((pid) => !before.includes(pid)), 'old kids to end')
-    t.ok(served.living.includes(await askByDatagram(datagrams)))
+    await served.until(
+      () => served.livePids.every((pid) => !before.includes(pid)),
+      'old kids to end',
+    )
+    t.ok(served.livePids.includes(await askByDatagram(udpPort)))
   },
 )
 
 /** Opens two long-lived connections: plain TCP, and an event stream. */
-async function stayingClients(served: Served) {
+async function openLongLivedClients(served: TestServer) {
   const clients = [served.client(), served.client({ send: get() }, 1)]
-  for (const client of clients) await client.heard(/welcome/)
+  for (const client of clients) await client.waitFor(/welcome/)
   return clients
 }
 
-const staying = { app: app('long.js'), listen: ['127.0.0.1:0', 'http=127.0.0.1:0'], kids: 1 }
+const longLivedOptions = {
+  app: app('long.js'),
+  listen: ['127.0.0.1:0', 'http=127.0.0.1:0'],
+  kids: 1,
+}
 
 withServer(
   'app: is signalled once no client waits for a response, and closes its long-lived connections',
-  { ...staying, stopTimeout: 3_600_000, logs: [/^kid 1 died: 2 connections lost/] },
+  { ...longLivedOptions, stopTimeout: 3_600_000, logs: [/^kid 1 died: 2 connections lost/] },
   async (t, served) => {
-    const clients = await stayingClients(served)
+    const clients = await openLongLivedClients(served)
     const plain = served.client({ send: 'slow 6000' })
-    const http = bodyOf(placeOf(served, 1), '/6000')
+    const http = fetchBody(resolveEndpoint(served, 1), '/6000')
     await served.until(() => served.counters.held === 4)
     await served.server.reload()
     for (const text of [(await plain.outcome).text, await http]) t.match(text, /answer\n$/)
@@ -149,13 +162,13 @@ withServer(
 
 withServer(
   'app: is signalled in time for its listeners to finish within stopTimeout',
-  { ...staying, stopTimeout: 3_000, mayLog: [/^kid 1 died: . connections? lost/] },
+  { ...longLivedOptions, stopTimeout: 3_000, mayLog: [/^kid 1 died: . connections? lost/] },
   async (t, served) => {
-    const clients = await stayingClients(served)
-    clients[0]?.say('which is never answered')
-    const [begun, fairly] = [performance.now(), fairNow()]
+    const clients = await openLongLivedClients(served)
+    clients[0]?.send('which is never answered')
+    const [begun, fairly] = [performance.now(), adjustedNow()]
     await served.server.stop()
-    const [lasted, atMost] = [performance.now() - begun, fairNow() - fairly]
+    const [lasted, atMost] = [performance.now() - begun, adjustedNow() - fairly]
     for (const client of clients) t.match((await client.outcome).text, /goodbye\n/)
     t.ok(lasted > 1_400 && atMost < 2_900, `the stop lasted ${lasted.toFixed()} ms`)
     t.match(served.seen('gone'), [{ code: 0, signal: null }])
@@ -165,14 +178,14 @@ withServer(
 withServer(
   'app: idle TCP clients release their slots, and are served when they send again',
   // The program exits without waiting for its last client.
-  { ...staying, slots: 2, mayLog: [/^kid 1 died: 1 connection lost/] },
+  { ...longLivedOptions, slots: 2, mayLog: [/^kid 1 died: 1 connection lost/] },
   async (t, served) => {
     const silent = [served.client(), served.client()]
-    for (const client of silent) await client.heard(/welcome/)
+    for (const client of silent) await client.waitFor(/welcome/)
     const others = [served.client({ send: 'slow 2000' }), served.client({ send: 'slow 2000' })]
     await served.until(() => served.counters.accepted === 4, 'the other clients to get slots')
     // Both slots are taken now, so this data must wait.
-    silent[0]?.say('slow 1')
+    silent[0]?.send('slow 1')
     for (const other of others) t.match((await other.outcome).text, /answer\n$/)
     t.match((await silent[0]?.outcome)?.text, /answer\n$/)
     const stopped = served.server.stop()
@@ -190,23 +203,24 @@ withNewServer(
   (t) => ({
     app: app('for-pm2.cjs'),
     env: { GO: `${socketPath(t)}.go` },
-    ...{ kids: 1, waitReady: 'on' },
+    kids: 1,
+    waitReady: 'on',
   }),
   async (t, served) => {
     const go = served.server.options.env.GO as string
     const started = served.server.start()
-    await until(() => existsSync(go), 'the program to listen')
+    await waitUntil(() => existsSync(go), 'the program to listen')
     t.match(served.server.status().kids, [{ state: 'pending' }], 'the kid is not up yet')
     rmSync(go)
-    await within(started, 'the server to be up')
-    t.equal(await bodyOf(served), 'ready')
-    await within(served.server.stop(), 'the server to stop')
-    const said = served.log.filter(({ stream }) => stream === 'stdout').map(({ msg }) => msg)
-    t.strictSame(said, ['listens', 'told, true', 'ends'])
+    await withTimeout(started, 'the server to be up')
+    t.equal(await fetchBody(served), 'ready')
+    await withTimeout(served.server.stop(), 'the server to stop')
+    const output = served.log.filter(({ stream }) => stream === 'stdout').map(({ msg }) => msg)
+    t.strictSame(output, ['listens', 'told, true', 'ends'])
   },
 )
 
-for (const [title, options, why] of [
+for (const [title, options, expectedMessage] of [
   [
     'app: the start fails if the program never sends ready',
     { app: app('for-pm2.cjs'), waitReady: 'on' },
@@ -222,11 +236,13 @@ for (const [title, options, why] of [
     title,
     (t) => ({
       ...options,
-      ...{ kids: 1, readyTimeout: 1_000, env: { GO: `${socketPath(t)}.go` } },
+      kids: 1,
+      readyTimeout: 1_000,
+      env: { GO: `${socketPath(t)}.go` },
       logs: [/^kid \d+ did not start within 1000 ms, so it is asked to end/],
     }),
     async (t, served) => {
-      await t.rejects(served.server.start(), { message: why })
+      await t.rejects(served.server.start(), { message: expectedMessage })
     },
   )
 }
@@ -242,12 +258,12 @@ withServer(
     mayLog: [/./],
   },
   async (t, served) => {
-    const others = Array.from({ length: 20 }, () => bodyOf(served, '/wait'))
+    const others = Array.from({ length: 20 }, () => fetchBody(served, '/wait'))
     await served.until(() => served.counters.accepted === 20)
-    const guilty = ask(served)
+    const failing = sendRequest(served)
     t.strictSame(await Promise.all(others), Array(20).fill('done'))
     await served.event('gone')
     t.equal(served.counters.lost, 1)
-    t.equal((await guilty).status, 0)
+    t.equal((await failing).status, 0)
   },
 )

@@ -7,9 +7,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Test, test } from 'tap'
-import { freePorts, shortDirectory } from '../harness/places.js'
-import { until } from '../harness/processes.js'
-import { command, fixture, Started } from '../harness/started.js'
+import { freePorts, shortTempDirectory } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import { cliPath, fixture, TestProcess } from '../harness/test-process.js'
 
 interface Row {
   /** Below test/fixtures/compared. */
@@ -62,13 +62,13 @@ function documentedDifferences(): Set<string> {
 }
 
 async function observe(t: Test, row: Row, runner: readonly string[], port: number) {
-  const report = join(shortDirectory(t), 'report')
+  const report = join(shortTempDirectory(t), 'report')
   const words = [process.execPath, ...runner, ...(row.flags ?? []), join(cwd, row.file), '-a', 'b']
-  const run = new Started(words, { cwd, env: { ...row.env, PORT: `${port}`, REPORT: report } })
+  const run = new TestProcess(words, { cwd, env: { ...row.env, PORT: `${port}`, REPORT: report } })
   t.teardown(() => run.killAll())
-  await until(() => existsSync(report) || run.exit !== undefined, 'the report').catch(() => {})
-  if (!existsSync(report)) throw new Error(`no report from ${words.join(' ')}:\n${run.lastWords}`)
-  await run.endBy('SIGTERM')
+  await waitUntil(() => existsSync(report) || run.exit !== undefined, 'the report').catch(() => {})
+  if (!existsSync(report)) throw new Error(`no report from ${words.join(' ')}:\n${run.outputTail}`)
+  await run.signalAndWait('SIGTERM')
   return JSON.parse(readFileSync(report, 'utf8')) as Record<string, unknown>
 }
 
@@ -83,14 +83,14 @@ for (const row of rows) {
   test(title, { skip }, async (t) => {
     const port = await freePorts(ports)
     const plain = await observe(t, row, [], port)
-    const inKid = await observe(t, row, [command, '--no-config', '--kids', '1'], port)
-    t.strictSame(Object.keys(inKid), Object.keys(plain), 'the same observations')
+    const toKidFd = await observe(t, row, [cliPath, '--no-config', '--kids', '1'], port)
+    t.strictSame(Object.keys(toKidFd), Object.keys(plain), 'the same observations')
     for (const [name, expected] of Object.entries(plain)) {
       // An error without a code is a mistake in the program, which would be the same in both.
       t.notMatch(JSON.stringify(expected), /^"throws \w*Error/, `${name} can be observed`)
-      const differs = !isDeepStrictEqual(inKid[name], expected)
+      const differs = !isDeepStrictEqual(toKidFd[name], expected)
       hasDiffered.set(name, differs || hasDiffered.get(name) === true)
-      if (!documented.has(name)) t.strictSame(inKid[name], expected, name)
+      if (!documented.has(name)) t.strictSame(toKidFd[name], expected, name)
     }
   })
 }

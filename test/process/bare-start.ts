@@ -4,16 +4,20 @@
 
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import type { Test } from 'tap'
-import { isAlive, offspring, signal, until } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
-import { socketPath } from '../harness/served.js'
+import { childPids, isAlive, signal, waitUntil } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
+import { socketPath } from '../harness/test-server.js'
 
 /**
  * Variables that must reach kids unchanged. `npm run mutants` uses PATH to find leftover processes.
  */
-export const theirs = { PATH: process.env.PATH ?? '/usr/bin:/bin', LANG: 'C', DATABASE: 'a=b' }
+export const userVariables = {
+  PATH: process.env.PATH ?? '/usr/bin:/bin',
+  LANG: 'C',
+  DATABASE: 'a=b',
+}
 
-interface Start {
+interface StartOptions {
   readonly env: Record<string, string>
   /** Extra descriptors that the parent inherits. */
   readonly strays?: readonly number[]
@@ -30,21 +34,21 @@ interface Start {
 export async function start(
   t: Test,
   args: readonly string[],
-  { env, strays = [], redirections = '', before = ':' }: Start,
+  { env, strays = [], redirections = '', before = ':' }: StartOptions,
 ) {
-  const nothing = openSync('/dev/null', 'r')
-  const inherits = Object.fromEntries(strays.map((stray) => [stray, nothing]))
+  const devNull = openSync('/dev/null', 'r')
+  const inherits = Object.fromEntries(strays.map((stray) => [stray, devNull]))
   const listen = ['--listen', `name=unix:${socketPath(t)}`, '--kids', '1']
   const assignments = Object.entries(env).map(([name, value]) => `${name}=${value}`)
   const shell = ['-c', `${before}; exec env -i "$@" ${redirections}`, 'sh', ...assignments]
   const flags = [...shell, process.execPath]
-  const parent = new Run(t, [...args, ...listen], { node: 'sh', flags, inherits })
-  closeSync(nothing)
+  const parent = new CliRun(t, [...args, ...listen], { node: 'sh', flags, inherits })
+  closeSync(devNull)
   const { pid } = parent
   // The parent lacks the variable by which `Run` finds leftover processes.
   t.teardown(() => parent.signal('SIGKILL'))
   // The launcher sets LISTEN_PID last, just before it execs the kid.
-  const launched = (kid: number) => {
+  const isLaunched = (kid: number) => {
     try {
       return environmentOf(kid).LISTEN_PID === `${kid}`
     } catch {
@@ -53,8 +57,8 @@ export async function start(
     }
   }
   let kid = 0
-  await until(() => {
-    kid = offspring(pid).find(launched) ?? 0
+  await waitUntil(() => {
+    kid = childPids(pid).find(isLaunched) ?? 0
     return kid !== 0
   }, 'a kid')
   return { pid, kid }
@@ -63,7 +67,7 @@ export async function start(
 /** Kills the parent and waits for its kid to die. */
 export async function end({ pid, kid }: { pid: number; kid: number }): Promise<void> {
   await signal(pid, 'SIGKILL')
-  await until(() => !isAlive(kid), 'the kid to end with its parent')
+  await waitUntil(() => !isAlive(kid), 'the kid to end with its parent')
 }
 
 export function environmentOf(pid: number): Record<string, string> {
@@ -72,7 +76,7 @@ export function environmentOf(pid: number): Record<string, string> {
 }
 
 /** The variables that the parent sets for its first kid. */
-export function ofProtocol(kid: number): Record<string, string> {
+export function protocolVariables(kid: number): Record<string, string> {
   return {
     PREFORKD_PROTOCOL: '1',
     PREFORKD_FEATURES: 'parking ends next clients pings more',

@@ -3,9 +3,9 @@
  * set.
  */
 
-import { bodyOf } from '../clients/http.js'
-import { get } from '../features/http/serving.js'
-import { fixture, withServer } from '../harness/served.js'
+import { fetchBody } from '../clients/http.js'
+import { get } from '../features/http/test-server.js'
+import { fixture, withServer } from '../harness/test-server.js'
 
 const app = fixture('listening/patient.js')
 
@@ -15,7 +15,7 @@ withServer(
   async (t, served) => {
     const streams = Array.from({ length: 130 }, () => served.client({ send: get('/events') }))
     for (const stream of streams) t.match(await stream.answered, /^HTTP\/1.1 200 /)
-    t.equal(await bodyOf(served), 'here', 'other requests are still served')
+    t.equal(await fetchBody(served), 'here', 'other requests are still served')
     await served.until(() => served.server.status().kids[0]?.held === 130)
     t.equal(served.seen('overload').length, 0)
   },
@@ -25,7 +25,7 @@ withServer(
   'app: can call itself in more requests than it has slots',
   { app, kids: 1 },
   async (t, served) => {
-    const all = Array.from({ length: 130 }, () => bodyOf(served, '/asks-itself/130'))
+    const all = Array.from({ length: 130 }, () => fetchBody(served, '/asks-itself/130'))
     t.strictSame(await Promise.all(all), Array(130).fill('here'))
   },
 )

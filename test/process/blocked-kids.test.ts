@@ -3,14 +3,14 @@
  * meanwhile.
  */
 
-import { bodyOf, Connection } from '../clients/http.js'
-import { pass } from '../harness/processes.js'
-import { fixture, type Served, withServer } from '../harness/served.js'
+import { Connection, fetchBody } from '../clients/http.js'
+import { letTimePass } from '../harness/processes.js'
+import { fixture, type TestServer, withServer } from '../harness/test-server.js'
 
 const program = { app: fixture('listening/computes.js'), kids: 2, readyTimeout: 24_000 } as const
 
 /** A kid's entry in the public status. */
-function kid(served: Served, pid: number) {
+function kidStatus(served: TestServer, pid: number) {
   return served.server.status().kids.find((each) => each.pid === pid)
 }
 
@@ -25,16 +25,16 @@ withServer(
     ],
   },
   async (t, served) => {
-    const kept = new Connection(served)
-    const pid = Number(/^looped by (\d+)$/.exec((await kept.ask('/loop')).text)?.[1])
-    const lost = kept.ask('/')
-    await served.until(() => kid(served, pid)?.state === 'late')
-    const blockedSince = kid(served, pid)?.blockedSince ?? 0
+    const keepAlive = new Connection(served)
+    const pid = Number(/^looped by (\d+)$/.exec((await keepAlive.request('/loop')).text)?.[1])
+    const lost = keepAlive.request('/')
+    await served.until(() => kidStatus(served, pid)?.state === 'late')
+    const blockedSince = kidStatus(served, pid)?.blockedSince ?? 0
     t.ok(Math.abs(Date.now() - blockedSince) < 25_000, 'the status has blockedSince')
-    t.match(await bodyOf(served), /from \d+$/, 'others are served')
+    t.match(await fetchBody(served), /from \d+$/, 'others are served')
     t.match(await served.event('kill'), { reason: 'hangs' })
     t.match((await lost).failed, /^(closed|reset)$/)
-    const text = await bodyOf(served)
+    const text = await fetchBody(served)
     t.match(text, /from \d+$/)
     t.notMatch(text, `from ${pid}`)
   },
@@ -44,15 +44,15 @@ withServer(
   'an Express app that computes for seconds loses no connections',
   program,
   async (t, served) => {
-    const heavy = [1, 2, 3].map(() => bodyOf(served, '/compute'))
+    const heavy = [1, 2, 3].map(() => fetchBody(served, '/compute'))
     const others: Promise<string>[] = []
     for (let second = 0; second < 4; second++) {
-      await pass(500)
-      others.push(bodyOf(served))
+      await letTimePass(500)
+      others.push(fetchBody(served))
     }
     for (const each of heavy) t.match(await each, /computed by \d+$/)
     for (const other of others) t.match(await other, /from \d+$/)
-    await served.counts(t, { kills: {}, deaths: 0, lost: 0 })
+    await served.assertCounters(t, { kills: {}, deaths: 0, lost: 0 })
     await served.until(() => served.server.status().states.idle === 2)
   },
 )
@@ -61,14 +61,14 @@ withServer(
   'a one-slot kid that computes for a keep-alive connection is not killed for a late order',
   { ...program, kids: 1, slots: 1 },
   async (t, served) => {
-    const kept = new Connection(served)
-    await kept.ask('/')
+    const keepAlive = new Connection(served)
+    await keepAlive.request('/')
     await served.until(() => served.server.status().kids[0]?.parked === 1)
-    const heavy = kept.ask({ path: '/compute', headers: { Connection: 'close' } })
-    await pass(100)
-    const other = bodyOf(served)
+    const heavy = keepAlive.request({ path: '/compute', headers: { Connection: 'close' } })
+    await letTimePass(100)
+    const other = fetchBody(served)
     t.match((await heavy).text, /computed by \d+$/)
     t.match(await other, /from \d+$/)
-    await served.counts(t, { kills: {}, deaths: 0, lost: 0 })
+    await served.assertCounters(t, { kills: {}, deaths: 0, lost: 0 })
   },
 )

@@ -1,17 +1,17 @@
 /** Blocking handlers: their API, and how a kid survives misbehaving clients and handlers. */
 
 import { portOf } from '../clients/tcp.js'
-import { handler, withServer } from '../harness/served.js'
+import { handlerOptions, withServer } from '../harness/test-server.js'
 
-const blocking = { ...handler('blocks-as-told'), blocking: 'on', kids: 1 } as const
+const blocking = { ...handlerOptions('blocks-as-told'), blocking: 'on', kids: 1 } as const
 
 withServer(
   'blocking: a handler reads lines, writes, reports addresses and resets',
   blocking,
   async (t, served) => {
-    const lines = await served.ask({ send: 'lines\none\r\ntwo\nthree', halfClose: true })
+    const lines = await served.exchange({ send: 'lines\none\r\ntwo\nthree', halfClose: true })
     t.strictSame([lines.result, lines.text], ['ok', '[one][two][three]'])
-    t.equal((await served.ask({ send: 'program\n' })).text, 'from a program\n')
+    t.equal((await served.exchange({ send: 'program\n' })).text, 'from a program\n')
     const client = served.client({ send: 'addresses\n' })
     await client.connected
     const { localPort, localAddress } = client.socket
@@ -22,8 +22,8 @@ withServer(
       localAddress: '127.0.0.1',
       localPort: portOf(served),
     })
-    t.equal((await served.ask({ send: 'resets\n' })).result, 'reset')
-    const several = await Promise.all([1, 2, 3].map(() => served.ask({ send: 'later\n' })))
+    t.equal((await served.exchange({ send: 'resets\n' })).result, 'reset')
+    const several = await Promise.all([1, 2, 3].map(() => served.exchange({ send: 'later\n' })))
     t.strictSame(
       several.map(({ text }) => text),
       Array(3).fill('later, 1 at once'),
@@ -61,14 +61,14 @@ withServer(
   async (t, served) => {
     const first = served.client({ send: 'lines\n' })
     await served.until(() => served.counters.accepted === 1)
-    const waits = ['pauses', 'pauses', 'pauses', 'hangs'].map((what) =>
-      served.client({ send: `${what}\n` }),
+    const clients = ['pauses', 'pauses', 'pauses', 'hangs'].map((command) =>
+      served.client({ send: `${command}\n` }),
     )
-    for (const { connected } of waits) await connected
+    for (const { connected } of clients) await connected
     first.socket.end()
-    const said = await Promise.all(waits.map(async ({ outcome }) => (await outcome).text))
+    const responses = await Promise.all(clients.map(async ({ outcome }) => (await outcome).text))
     t.strictSame(
-      said,
+      responses,
       ['paused', 'paused', 'paused', ''],
       '600 ms of pauses in total, each within the timeout',
     )
@@ -81,7 +81,7 @@ withServer(
   { ...blocking, proxyProtocol: 'required', trustedProxies: '127.0.0.1' },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
-    const { text } = await served.ask({ send: `${header}addresses\n` })
+    const { text } = await served.exchange({ send: `${header}addresses\n` })
     t.strictSame(JSON.parse(text), {
       remoteAddress: '192.0.2.1',
       remotePort: 1234,
@@ -90,11 +90,11 @@ withServer(
     })
     const inPieces = served.client({ send: header.slice(0, 20) })
     await served.until(() => served.counters.accepted === 2)
-    inPieces.say(`${header.slice(20)}lines\none\n`)
-    await inPieces.heard(/one/)
+    inPieces.send(`${header.slice(20)}lines\none\n`)
+    await inPieces.waitFor(/one/)
     t.equal((await inPieces.end()).text, '[one]')
-    t.equal((await served.ask({ send: 'lines\none\n' })).text, '', 'without a header')
-    t.equal((await served.ask({ send: header.slice(0, 20), halfClose: true })).text, '')
+    t.equal((await served.exchange({ send: 'lines\none\n' })).text, '', 'without a header')
+    t.equal((await served.exchange({ send: header.slice(0, 20), halfClose: true })).text, '')
     await served.logged(/it did not send a valid PROXY header/)
     await served.logged(/it closed before sending a complete PROXY header/)
     t.equal(served.counters.deaths, 0)
@@ -106,7 +106,7 @@ withServer(
   { ...blocking, proxyProtocol: 'required', trustedProxies: '192.0.2.1' },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
-    t.equal((await served.ask({ send: `${header}addresses\n` })).text, '')
+    t.equal((await served.exchange({ send: `${header}addresses\n` })).text, '')
     await served.logged(/127\.0\.0\.1 is not in trustedProxies/)
   },
 )

@@ -6,42 +6,57 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** The paths of a certificate and its key. */
-export interface Pair {
+export interface CertificatePair {
   readonly cert: string
   readonly key: string
   /** The certificate's content, for clients that should trust it. */
   readonly pem: string
 }
 
-export interface Wanted {
+export interface CertificateOptions {
   /** Its DNS names. The first is also the subject. */
   readonly names?: readonly string[]
   readonly kind?: 'ec' | 'rsa'
   /** Makes it expire in 2020. */
   readonly hasExpired?: true
   /** The signing certificate; self-signed by default. */
-  readonly by?: Pair
+  readonly issuer?: CertificatePair
 }
 
-const kinds = {
+const keyArguments = {
   ec: ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256'],
   rsa: ['-newkey', 'rsa:2048'],
 } as const
 
-let made = 0
+let certificateCount = 0
 
 /** Creates a certificate and its key in `directory`. */
-export function makeCertificate(directory: string, wanted: Wanted = {}): Pair {
-  const { names = ['localhost'], kind = 'ec', hasExpired, by } = wanted
-  const file = join(directory, `${++made}`)
+export function makeCertificate(
+  directory: string,
+  options: CertificateOptions = {},
+): CertificatePair {
+  const { names = ['localhost'], kind = 'ec', hasExpired, issuer } = options
+  const file = join(directory, `${++certificateCount}`)
   const [cert, key] = [`${file}.crt`, `${file}.key`]
-  const signer = by === undefined ? [] : ['-CA', by.cert, '-CAkey', by.key]
+  const signer = issuer === undefined ? [] : ['-CA', issuer.cert, '-CAkey', issuer.key]
   execFileSync(
     'openssl',
     [
-      ...['req', '-x509', '-nodes', '-days', '2', '-subj', `/CN=${names[0]}`],
-      ...['-addext', `subjectAltName=${names.map((name) => `DNS:${name}`).join(',')}`],
-      ...[...kinds[kind], ...signer, '-out', cert, '-keyout', key],
+      'req',
+      '-x509',
+      '-nodes',
+      '-days',
+      '2',
+      '-subj',
+      `/CN=${names[0]}`,
+      '-addext',
+      `subjectAltName=${names.map((name) => `DNS:${name}`).join(',')}`,
+      ...keyArguments[kind],
+      ...signer,
+      '-out',
+      cert,
+      '-keyout',
+      key,
     ],
     { stdio: 'pipe' },
   )

@@ -1,60 +1,63 @@
-/** The cluster that programs see: their kids talk to each other and to a primary. For programs that fork, see units.test.ts. */
+/**
+ * The cluster that programs see: their kids talk to each other and to a primary. For programs that
+ * fork, see units.test.ts.
+ */
 
-import { bodyOf, jsonOf } from '../clients/http.js'
-import { until } from '../harness/processes.js'
-import { fixture, type Served, withServer } from '../harness/served.js'
+import { fetchBody, fetchJson } from '../clients/http.js'
+import { waitUntil } from '../harness/processes.js'
+import { fixture, type TestServer, withServer } from '../harness/test-server.js'
 
-interface Told {
+interface WorkerState {
   readonly id: number
   readonly isPrimary?: boolean
   readonly heard: readonly string[]
   readonly others?: readonly string[]
 }
 
-const ask = (served: Served, path = '') => jsonOf<Told>(served, `/${path}`)
+const ask = (served: TestServer, path = '') => fetchJson<WorkerState>(served, `/${path}`)
 
 /** The state of each serving kid, sorted by worker id. */
-async function askAll(served: Served, kids: number): Promise<Told[]> {
-  const told = new Map<number, Told>()
+async function askAll(served: TestServer, kids: number): Promise<WorkerState[]> {
+  const states = new Map<number, WorkerState>()
   // With `pick: fair`, the kids take turns.
   for (let i = 0; i < kids * 2; i++) {
-    const one = await ask(served)
-    told.set(one.id, one)
+    const state = await ask(served)
+    states.set(state.id, state)
   }
-  return [...told.values()].sort((a, b) => a.id - b.id)
+  return [...states.values()].sort((a, b) => a.id - b.id)
 }
 
 /** Repeats `askAll` until every kid has received a relayed message. */
 async function askUntil(
-  served: Served,
+  served: TestServer,
   kids: number,
-  hasHeard: (kid: Told) => boolean,
-): Promise<Told[]> {
-  let told: Told[] = []
-  await until(async () => {
-    told = await askAll(served, kids)
-    return told.length === kids && told.every(hasHeard)
+  hasReceived: (kid: WorkerState) => boolean,
+): Promise<WorkerState[]> {
+  let states: WorkerState[] = []
+  await waitUntil(async () => {
+    states = await askAll(served, kids)
+    return states.length === kids && states.every(hasReceived)
   }, 'all kids to receive the message')
-  return told
+  return states
 }
 
-const fixtures = (name: string) => ({
+const appOptions = (name: string) => ({
   app: fixture(`listening/${name}.cjs`),
   pick: 'fair' as const,
 })
 
 withServer(
   "cluster: a kid's message reaches the primary and every other kid exactly once",
-  { ...fixtures('talks'), kids: 3 },
+  { ...appOptions('talks'), kids: 3 },
   async (t, served) => {
     const { id } = await ask(served, 'hello')
-    const told = await askUntil(served, 3, (kid) => kid.id === id || kid.heard.length > 0)
-    for (const kid of told) {
+    const states = await askUntil(served, 3, (kid) => kid.id === id || kid.heard.length > 0)
+    for (const kid of states) {
       const asPrimary = kid.isPrimary ? [`/hello of ${id}`] : []
       t.same([...kid.heard].sort(), [...(kid.id === id ? [] : ['/hello']), ...asPrimary].sort())
     }
     t.same(
-      told.map(({ isPrimary, others }) => [isPrimary, others]),
+      states.map(({ isPrimary, others }) => [isPrimary, others]),
       [
         [true, ['2', '3']],
         [false, undefined],
@@ -63,7 +66,7 @@ withServer(
       'the first kid is the primary, and knows the others',
     )
     await served.server.reload()
-    await served.until(() => served.living.length === 3, 'old kids to end')
+    await served.until(() => served.livePids.length === 3, 'old kids to end')
     t.same(
       (await askAll(served, 3)).map((kid) => [kid.id, kid.isPrimary]),
       [
@@ -80,7 +83,7 @@ for (const clusterPrimary of ['on', 'off'] as const)
   withServer(
     `a message that nobody takes is named once, with clusterPrimary ${clusterPrimary}`,
     {
-      ...fixtures('sends-in-vain'),
+      ...appOptions('sends-in-vain'),
       clusterPrimary,
       kids: 1,
       logs: [/^kid 1 sends messages by process\.send that nobody takes: \{"for":"nobody"\}$/],
@@ -95,22 +98,22 @@ for (const clusterPrimary of ['on', 'off'] as const)
 
 withServer(
   'with clusterPrimary off no kid is the primary, and messages still reach the others',
-  { ...fixtures('talks'), kids: 3, clusterPrimary: 'off' },
+  { ...appOptions('talks'), kids: 3, clusterPrimary: 'off' },
   async (t, served) => {
     const { id } = await ask(served, 'hello')
-    const told = await askUntil(served, 3, (kid) => kid.id === id || kid.heard.length > 0)
+    const states = await askUntil(served, 3, (kid) => kid.id === id || kid.heard.length > 0)
     t.same(
-      told.map(({ isPrimary, heard }) => [isPrimary, heard]),
-      told.map((kid) => [false, kid.id === id ? [] : ['/hello']]),
+      states.map(({ isPrimary, heard }) => [isPrimary, heard]),
+      states.map((kid) => [false, kid.id === id ? [] : ['/hello']]),
     )
   },
 )
 
 withServer(
   'with clusterPrimary off the branch that forks never runs, and kids sizes the pool',
-  { ...fixtures('forks'), env: { PORT: '8000' }, kids: 3, clusterPrimary: 'off' },
+  { ...appOptions('forks'), env: { PORT: '8000' }, kids: 3, clusterPrimary: 'off' },
   async (t, served) => {
-    t.match(await bodyOf(served), /^true \d/)
+    t.match(await fetchBody(served), /^true \d/)
     t.equal(served.counters.spawns, 3)
   },
 )

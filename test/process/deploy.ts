@@ -8,13 +8,13 @@ import { join } from 'node:path'
 import type { SocketAddress } from 'preforkd'
 import type { Test } from 'tap'
 import { Ledger } from '../clients/ledger.js'
-import { Client, placeOf } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { isAlive, offspring, pass, until, within } from '../harness/processes.js'
-import { Run, type RunOptions } from '../harness/run.js'
+import { Client, resolveEndpoint } from '../clients/tcp.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { childPids, isAlive, letTimePass, waitUntil, withTimeout } from '../harness/processes.js'
+import { CliRun, type RunOptions } from '../harness/run.js'
 
 /** The source of a handler that responds with its version and pid. */
-export function version(name: string): string {
+export function handlerSource(name: string): string {
   return `export default (socket) => {
   socket.on('error', () => {})
   socket.end('${name} ' + process.pid + '\\n')
@@ -26,8 +26,8 @@ export class Deploy {
   readonly directory: string
   readonly handler: string
 
-  constructor(t: Test, text = version('one')) {
-    this.directory = shortDirectory(t)
+  constructor(t: Test, text = handlerSource('one')) {
+    this.directory = shortTempDirectory(t)
     this.handler = this.path('handler.mjs')
     this.write(text)
   }
@@ -42,22 +42,24 @@ export class Deploy {
 }
 
 /** A running CLI, including the new parents of its upgrades, and its clients. */
-export class Signalled {
-  readonly run: Run
+export class ServerUnderLoad {
+  readonly run: CliRun
   readonly clients: Clients
 
-  constructor(t: Test, args: readonly string[], socket?: string, how?: RunOptions) {
+  constructor(t: Test, args: readonly string[], socket?: string, runOptions?: RunOptions) {
     const listen = socket === undefined ? '127.0.0.1:0' : `unix:${socket}`
-    this.run = new Run(t, ['--listen', listen, ...args], how)
-    this.clients = new Clients(() => placeOf(socket ?? this.run))
+    this.run = new CliRun(t, ['--listen', listen, ...args], runOptions)
+    this.clients = new Clients(() => resolveEndpoint(socket ?? this.run))
     // A failing test may never stop them itself.
     t.teardown(() => this.clients.stop())
   }
 
   /** Starts a server and waits until it is ready. */
-  static async ready(...args: ConstructorParameters<typeof Signalled>): Promise<Signalled> {
-    const server = new Signalled(...args)
-    await server.said(/^ready: /)
+  static async ready(
+    ...args: ConstructorParameters<typeof ServerUnderLoad>
+  ): Promise<ServerUnderLoad> {
+    const server = new ServerUnderLoad(...args)
+    await server.waitForLog(/^ready: /)
     return server
   }
 
@@ -67,7 +69,7 @@ export class Signalled {
   }
 
   /** Waits for `count` matching log lines, from any parent. */
-  async said(pattern: RegExp, count = 1): Promise<string> {
+  async waitForLog(pattern: RegExp, count = 1): Promise<string> {
     return (await this.run.logged(pattern, count)).msg
   }
 
@@ -78,12 +80,12 @@ export class Signalled {
   }
 
   get kids(): number[] {
-    return offspring(this.parent)
+    return childPids(this.parent)
   }
 
   /** Waits until the parent has `count` kids. */
-  async haveKids(count: number): Promise<void> {
-    await until(() => this.kids.length === count, `${count} kids`)
+  async waitForKids(count: number): Promise<void> {
+    await waitUntil(() => this.kids.length === count, `${count} kids`)
   }
 
   signal(name: NodeJS.Signals, pid = this.parent): void {
@@ -97,8 +99,8 @@ export class Signalled {
   }
 
   /** Waits until the given version responds. */
-  async serves(name: string): Promise<void> {
-    await until(async () => (await this.ask()).startsWith(`${name} `), `${name} to be served`)
+  async waitForVersion(name: string): Promise<void> {
+    await waitUntil(async () => (await this.ask()).startsWith(`${name} `), `${name} to be served`)
   }
 
   /**
@@ -115,14 +117,14 @@ export class Signalled {
 }
 
 /** The pause between two connections of a client. */
-const rest = 5
+const pauseMs = 5
 
 /** Clients that reconnect in a loop, pausing so that the server has CPU time to reload. */
 export class Clients {
   readonly address: () => SocketAddress
   readonly ledger = new Ledger<undefined>()
   #loops: Promise<void>[] = []
-  #over = false
+  #isStopped = false
 
   constructor(address: () => SocketAddress) {
     this.address = address
@@ -130,32 +132,33 @@ export class Clients {
 
   begin(count: number): void {
     this.#loops = Array.from({ length: count }, async () => {
-      while (!this.#over) {
+      while (!this.#isStopped) {
         const entry = this.ledger.send(undefined)
         const { result } = await new Client(this.address()).outcome
         entry.end(result === 'ok' ? 'answered' : 'lost', result)
-        await pass(rest)
+        await letTimePass(pauseMs)
       }
     })
   }
 
   /** Waits until `count` more connections have ended. */
-  async more(count: number): Promise<void> {
-    const ended = () => this.ledger.entries.filter(({ became }) => became !== undefined).length
+  async waitForMore(count: number): Promise<void> {
+    const ended = () =>
+      this.ledger.entries.filter(({ outcome: became }) => became !== undefined).length
     const goal = ended() + count
-    await until(() => ended() >= goal, `${count} more connections`)
+    await waitUntil(() => ended() >= goal, `${count} more connections`)
   }
 
   /** Stops the clients and returns their failures. */
   async stop(): Promise<string[]> {
-    this.#over = true
-    await within(Promise.all(this.#loops), 'clients to end')
+    this.#isStopped = true
+    await withTimeout(Promise.all(this.#loops), 'clients to end')
     return this.ledger.unexplained.map(({ how }) => how)
   }
 }
 
 /** Reads a pid file, or the `.old` file to which an upgrade has renamed it. */
-export function pidIn(path: string): number {
+export function readPidFile(path: string): number {
   // A failed upgrade may rename the file back between the first two attempts.
   for (const name of [path, `${path}.old`, path]) {
     try {

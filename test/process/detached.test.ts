@@ -1,15 +1,15 @@
 /** Detached connections in real kids: counting, status and termination. */
 
-import { handler, type Served, withServer } from '../harness/served.js'
+import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
 
-const setup = { ...handler('detaches'), kids: 1 }
+const setup = { ...handlerOptions('detaches'), kids: 1 }
 
 /** Opens a connection and has the handler detach it under a name. */
-async function detach(served: Served, name: string) {
+async function detach(served: TestServer, name: string) {
   const client = served.client()
   const { detached } = served.counters
-  client.say(`detach ${name}\n`)
-  await client.heard(/^ok/)
+  client.send(`detach ${name}\n`)
+  await client.waitFor(/^ok/)
   // The client gets the reply before the parent learns of the detach.
   await served.until(() => served.counters.detached > detached)
   return client
@@ -23,22 +23,22 @@ withServer(
     const bob = await detach(served, 'bob')
     const [kid] = served.server.status().kids
     t.match(kid, { state: 'idle', held: 0, slots: 1, detached: 2 })
-    await served.counts(t, { accepted: 2, held: 2, detached: 2, done: 0 })
+    await served.assertCounters(t, { accepted: 2, held: 2, detached: 2, done: 0 })
     t.strictSame(await served.server.detached(), [
       { kid: 1, id: 1, status: 'talks with ann' },
       { kid: 1, id: 2, status: 'talks with bob' },
     ])
     const [once, twice] = await Promise.all([served.server.detached(), served.server.detached()])
     t.strictSame(once, twice, 'concurrent calls get the same result')
-    ann.say('still\n')
-    await ann.heard(/ok\nok\n/)
+    ann.send('still\n')
+    await ann.waitFor(/ok\nok\n/)
     await ann.end()
     await served.until(() => served.counters.done === 1)
     t.strictSame(await served.server.detached(), [{ kid: 1, id: 2, status: 'talks with bob' }])
     await bob.end()
     await served.until(() => served.counters.done === 2)
     t.strictSame(await served.server.detached(), [])
-    await served.counts(t, { accepted: 2, done: 2, held: 0, lost: 0 })
+    await served.assertCounters(t, { accepted: 2, done: 2, held: 0, lost: 0 })
   },
 )
 
@@ -47,11 +47,11 @@ withServer(
   { ...setup, maxDetached: 1 },
   async (t, served) => {
     const ann = await detach(served, 'ann')
-    ann.say('detach ann\n')
-    await ann.heard(/does not belong to this kid, is closed, or has lost its slot/)
+    ann.send('detach ann\n')
+    await ann.waitFor(/does not belong to this kid, is closed, or has lost its slot/)
     const bob = served.client()
-    bob.say('detach bob\n')
-    await bob.heard(/has 1 detached connection.*maxDetached/)
+    bob.send('detach bob\n')
+    await bob.waitFor(/has 1 detached connection.*maxDetached/)
     await served.until(() => served.counters.held === 2)
     t.match(served.server.status().kids, [{ state: 'busy', held: 1, detached: 1 }])
   },
@@ -64,7 +64,7 @@ withServer(
     const ann = await detach(served, 'ann')
     await served.server.stop()
     t.match(await ann.outcome, { result: 'ok', text: 'ok\nbye: drain\n' })
-    await served.counts(t, { accepted: 1, done: 1, lost: 0, kills: {} })
+    await served.assertCounters(t, { accepted: 1, done: 1, lost: 0, kills: {} })
   },
 )
 
@@ -73,11 +73,11 @@ withServer(
   { ...setup, logs: [/^status of a detached/, /^terminate of a detached/] },
   async (t, served) => {
     const ann = await detach(served, 'ann')
-    ann.say('throws\n')
-    await ann.heard(/ok\nok/)
+    ann.send('throws\n')
+    await ann.waitFor(/ok\nok/)
     t.strictSame(await served.server.detached(), [{ kid: 1, id: 1, status: '-' }])
     await served.server.stop()
-    await served.counts(t, { accepted: 1, done: 1 })
+    await served.assertCounters(t, { accepted: 1, done: 1 })
   },
 )
 

@@ -4,15 +4,15 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { type Test, test } from 'tap'
-import { within } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
-import { fixture } from '../harness/served.js'
-import { findPeer, without } from './peers.js'
+import { withTimeout } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
+import { fixture } from '../harness/test-server.js'
+import { findProgram, skipIfMissing } from './peers.js'
 
-const skip = without('unshare', 'nsenter', 'ip', 'python3', 'setpriv') || whyNoNetwork()
+const skip = skipIfMissing('unshare', 'nsenter', 'ip', 'python3', 'setpriv') || networkSkipReason()
 
 /** The reason why network namespaces with a tap device are unavailable, or false. */
-function whyNoNetwork(): string | false {
+function networkSkipReason(): string | false {
   const { status, stderr } = spawnSync('unshare', [
     '-n',
     'ip',
@@ -26,19 +26,22 @@ function whyNoNetwork(): string | false {
 }
 
 /** Creates two network namespaces, linked with a one-way delay in milliseconds. */
-async function networks(t: Test, delay: number) {
-  const distance = ['-n', 'python3', fixture('distance.py'), `${delay}`]
+async function createNetworks(t: Test, delayMs: number) {
+  const distance = ['-n', 'python3', fixture('distance.py'), `${delayMs}`]
   const network = spawn('unshare', distance, { stdio: ['pipe', 'pipe', 'inherit'] })
   const end = once(network, 'exit')
   t.teardown(() => network.stdin.end())
-  const [far] = await within(once(createInterface(network.stdout), 'line'), 'the network to start')
+  const [far] = await withTimeout(
+    once(createInterface(network.stdout), 'line'),
+    'the network to start',
+  )
   const at = (pid: unknown) => ['-t', `${pid}`, '-n']
   return {
     near: at(network.pid),
     far: at(far),
     async close() {
       network.stdin.end()
-      t.strictSame(await within(end, 'the network to stop'), [0, null])
+      t.strictSame(await withTimeout(end, 'the network to stop'), [0, null])
     },
   }
 }
@@ -48,19 +51,19 @@ const node = process.execPath
 test('keep-alive: a local client gets a longer timeout than a remote one', {
   skip,
 }, async (t) => {
-  const { near, far, close } = await networks(t, 10)
+  const { near, far, close } = await createNetworks(t, 10)
   const args = ['--handler', fixture('apps/whence.js'), '--protocol', 'http', '--kids', '1']
-  const run = new Run(t, [...args, '--listen', '0.0.0.0:8000', '--control', 'off'], {
-    node: findPeer('nsenter') as string,
+  const run = new CliRun(t, [...args, '--listen', '0.0.0.0:8000', '--control', 'off'], {
+    node: findProgram('nsenter') as string,
     flags: [...near, node],
   })
   await run.ready()
-  const ask = `fetch('http://192.0.2.1:8000/').then((r) => console.log(r.headers.get('keep-alive')))`
-  const said = [near, far].map((at) => {
-    const { stdout } = spawnSync('nsenter', [...at, node, '-e', ask], { encoding: 'utf8' })
+  const script = `fetch('http://192.0.2.1:8000/').then((r) => console.log(r.headers.get('keep-alive')))`
+  const headers = [near, far].map((at) => {
+    const { stdout } = spawnSync('nsenter', [...at, node, '-e', script], { encoding: 'utf8' })
     return stdout.trim()
   })
-  t.strictSame(said, ['timeout=650', 'timeout=5'])
+  t.strictSame(headers, ['timeout=650', 'timeout=5'])
   await run.stop(t)
   await close()
 })
@@ -70,29 +73,29 @@ test('keep-alive: a local client gets a longer timeout than a remote one', {
  */
 const unprivileged = ['setpriv', '--bounding-set=-net_admin,-net_raw', '--inh-caps=-all']
 
-for (const [host, who, by] of [
+for (const [host, who, wrapper] of [
   ['0.0.0.0', 'as root', []],
   ['[::]', 'as root', []],
   ['0.0.0.0', 'without CAP_NET_ADMIN', unprivileged],
   ['[::]', 'without CAP_NET_ADMIN', unprivileged],
 ] as const) {
   test(`stop: on ${host} ${who}, no remote client is reset`, { skip }, async (t) => {
-    const { near, far, close } = await networks(t, 100)
+    const { near, far, close } = await createNetworks(t, 100)
     const handler = ['--handler', fixture('handlers/waits-for-words.js'), '--kids', '2']
     // Avoid a backlog, whose draining would give the handshakes enough time anyway.
     handler.push('--slots', '100')
     const args = [...handler, '--listen', `${host}:8000`, '--control', 'off']
-    const run = new Run(t, args, {
-      node: findPeer('nsenter') as string,
-      flags: [...near, ...by, node],
+    const run = new CliRun(t, args, {
+      node: findProgram('nsenter') as string,
+      flags: [...near, ...wrapper, node],
     })
     await run.ready()
     const visitors = spawn('nsenter', [...far, node, fixture('visitors.mjs'), '8000', '192.0.2.1'])
     t.teardown(() => visitors.kill('SIGKILL'))
     const lines = createInterface(visitors.stdout)[Symbol.asyncIterator]()
-    await within(lines.next(), 'clients to be answered', 60_000)
+    await withTimeout(lines.next(), 'clients to be answered', 60_000)
     await run.stop(t)
-    const { value } = await within(lines.next(), 'the last clients', 60_000)
+    const { value } = await withTimeout(lines.next(), 'the last clients', 60_000)
     t.strictSame(Object.keys(JSON.parse(value)).sort(), ['answered', 'not connected, ECONNREFUSED'])
     await close()
   })

@@ -4,18 +4,18 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { serverText } from '../../src/features/admin/ctl/ctl-reports.js'
 import type { EventLoopReport } from '../../src/features/admin/report/event-loops.js'
-import { ask } from '../clients/http.js'
-import { ask as askAdmin, askUntil } from '../features/admin/asking.js'
-import { shortDirectory } from '../harness/places.js'
-import { handler, socketPath, withServer } from '../harness/served.js'
-import { httpApp } from './usual.js'
+import { sendRequest } from '../clients/http.js'
+import { ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { handlerOptions, socketPath, withServer } from '../harness/test-server.js'
+import { httpApp } from './helpers.js'
 
 let control = ''
 
-async function eventLoopsWhen(isGood: (loop: EventLoopReport) => boolean) {
-  const areGood = (kids: { eventLoop?: EventLoopReport }[]) =>
-    kids.every(({ eventLoop }) => eventLoop !== undefined && isGood(eventLoop))
-  return askUntil(control, '/status', ({ kids }) => areGood(kids))
+async function waitForEventLoops(matches: (loop: EventLoopReport) => boolean) {
+  const allMatch = (kids: { eventLoop?: EventLoopReport }[]) =>
+    kids.every(({ eventLoop }) => eventLoop !== undefined && matches(eventLoop))
+  return pollUntil(control, '/status', ({ kids }) => allMatch(kids))
 }
 
 withServer(
@@ -25,9 +25,9 @@ withServer(
     return { ...httpApp('does-as-told'), control }
   },
   async (t, served) => {
-    await eventLoopsWhen(() => true)
-    await ask(served, '/block/300')
-    const report = await eventLoopsWhen(({ delay, busy }) => delay >= 299 && busy >= 299)
+    await waitForEventLoops(() => true)
+    await sendRequest(served, '/block/300')
+    const report = await waitForEventLoops(({ delay, busy }) => delay >= 299 && busy >= 299)
     const { utilization, busy } = report.kids[0].eventLoop
     t.ok(utilization > 0 && utilization <= 1, `utilization ${utilization}`)
     t.ok(busy < Date.now() - report.kids[0].bornAt, `busy for ${busy} ms`)
@@ -43,17 +43,17 @@ withServer(
   'event loop: a kid that blocks in a timer or an I/O callback does not look idle',
   (t) => {
     control = socketPath(t)
-    return { ...handler('blocks-its-loop'), kids: 3, control }
+    return { ...handlerOptions('blocks-its-loop'), kids: 3, control }
   },
   async (t, served) => {
-    await eventLoopsWhen(() => true)
-    const file = join(shortDirectory(t), 'go')
-    const ways = ['timer', 'computes', 'sleeps']
-    const clients = ways.map((how) => served.client({ send: `${how} ${file}` }))
-    await eventLoopsWhen(({ utilization, delay }) => utilization === 1 && delay >= 1_000)
+    await waitForEventLoops(() => true)
+    const file = join(shortTempDirectory(t), 'go')
+    const modes = ['timer', 'computes', 'sleeps']
+    const clients = modes.map((mode) => served.client({ send: `${mode} ${file}` }))
+    await waitForEventLoops(({ utilization, delay }) => utilization === 1 && delay >= 1_000)
     writeFileSync(file, '')
     for (const { outcome } of clients) t.match(await outcome, { text: 'done' })
-    await eventLoopsWhen(({ utilization }) => utilization < 1)
+    await waitForEventLoops(({ utilization }) => utilization < 1)
   },
 )
 
@@ -61,7 +61,7 @@ withServer(
   'an idle kid is not woken to sample its event loop',
   (t) => {
     control = socketPath(t)
-    return { ...handler('holds'), kids: 1, control }
+    return { ...handlerOptions('holds'), kids: 1, control }
   },
   async (t, served) => {
     const wakeUps = () => {
@@ -71,7 +71,7 @@ withServer(
     // Unlike /status, /samples sends no pings.
     const afterSamples = async (count: number) => {
       const { length } = (await askAdmin(control, '/samples')).json
-      await askUntil(control, '/samples', (samples) => samples.length >= length + count)
+      await pollUntil(control, '/samples', (samples) => samples.length >= length + count)
     }
     // An idle kid's ping and V8's garbage collector may each spoil one attempt.
     let woken = 1

@@ -4,12 +4,12 @@
  */
 
 import { once } from 'node:events'
-import { bodyOf } from '../clients/http.js'
+import { fetchBody } from '../clients/http.js'
 import type { Client } from '../clients/tcp.js'
-import { get } from '../features/http/serving.js'
-import { pass, within } from '../harness/processes.js'
-import { handler, type Served, withServer } from '../harness/served.js'
-import { httpApp, isIdle } from './usual.js'
+import { get } from '../features/http/test-server.js'
+import { letTimePass, withTimeout } from '../harness/processes.js'
+import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { httpApp, isIdle } from './helpers.js'
 
 function reset(client: Client): Promise<unknown> {
   client.socket.resetAndDestroy()
@@ -19,17 +19,17 @@ function reset(client: Client): Promise<unknown> {
 for (const reads of ['no', 'yes']) {
   withServer(
     `kid.gone: aborts on a reset but not a half-close, for a handler that ${reads === 'yes' ? 'reads' : 'does not read'}`,
-    { ...handler('stops-for-nobody'), kids: 1, env: { READS: reads } },
+    { ...handlerOptions('stops-for-nobody'), kids: 1, env: { READS: reads } },
     async (t, served) => {
       const stopped = () => served.log.filter(({ msg }) => msg === 'stopped: client gone true')
       const client = served.client({ send: 'hello' })
-      await client.heard(/at work/)
+      await client.waitFor(/at work/)
       // The handler's promise is pending, so a half-close only means that the request is complete.
       client.socket.end()
-      await pass(2_200)
+      await letTimePass(2_200)
       t.strictSame(stopped(), [])
       await reset(client)
-      await within(served.logged(/^stopped: client gone true$/), 'the handler to stop')
+      await withTimeout(served.logged(/^stopped: client gone true$/), 'the handler to stop')
       await served.until(() => served.counters.done === 1)
       t.ok(isIdle(served))
     },
@@ -38,10 +38,10 @@ for (const reads of ['no', 'yes']) {
 
 const drop = (client: Client) => client.drop()
 const app = httpApp('stops-for-nobody')
-for (const [whom, options, words, goes] of [
+for (const [whom, options, clientOptions, disconnect] of [
   [
     'a handler that keeps working after it has returned',
-    handler('works-in-the-background'),
+    handlerOptions('works-in-the-background'),
     {},
     reset,
   ],
@@ -49,9 +49,9 @@ for (const [whom, options, words, goes] of [
   ['an app whose client closes during the request', app, { send: get() }, drop],
 ] as const) {
   withServer(`kid.gone: aborts for ${whom}`, { ...options, kids: 1 }, async (t, served) => {
-    const client = served.client(words)
-    await client.heard(/at work/)
-    await goes(client)
+    const client = served.client(clientOptions)
+    await client.waitFor(/at work/)
+    await disconnect(client)
     await served.logged(/^stopped: client gone$/)
     await served.until(() => served.counters.done === 1)
     t.ok(isIdle(served))
@@ -59,34 +59,34 @@ for (const [whom, options, words, goes] of [
 }
 
 /** A client that half-closes this long after its request has given up. */
-const patience = 1_200
+const giveUpAfterMs = 1_200
 
 /** A client that sends a request and gives up after a while. */
-async function impatient(served: Served, send: string): Promise<Client> {
+async function impatientClient(served: TestServer, send: string): Promise<Client> {
   const client = served.client({ send })
   await client.connected
-  await pass(patience)
+  await letTimePass(giveUpAfterMs)
   await once(client.socket.end(), 'finish')
   return client
 }
 
 /** A request that lasts until its client sends one more byte. */
-const slowly = get('/slow', 'Content-Length: 1\r\n')
+const slowRequest = get('/slow', 'Content-Length: 1\r\n')
 
 withServer(
   'skipGone: HTTP clients that reset or gave up in the backlog are skipped, and the rest are served',
   { ...httpApp('says-what-it-serves'), mayLog: [/^overload /] },
   async (t, served) => {
-    const slow = served.client({ send: slowly })
+    const slow = served.client({ send: slowRequest })
     await served.logged(/^serves \/slow$/)
     const resets = served.client({ send: get('/reset') })
     await resets.connected
     await reset(resets)
-    const ends = served.ask({ send: get('/ended'), halfClose: true })
-    const givesUp = await impatient(served, get('/given-up'))
-    const waits = bodyOf(served, '/waits')
-    slow.say('y')
-    await slow.heard(/slow$/)
+    const ends = served.exchange({ send: get('/ended'), halfClose: true })
+    const givesUp = await impatientClient(served, get('/given-up'))
+    const waits = fetchBody(served, '/waits')
+    slow.send('y')
+    await slow.waitFor(/slow$/)
     t.match((await ends).text, /quick$/)
     t.match(await waits, /quick$/)
     t.equal((await givesUp.outcome).text, '', 'the connection is closed without a response')
@@ -100,7 +100,7 @@ withServer(
     t.strictSame(paths, ['/slow', '/ended', '/waits'], 'the app saw no other request')
     await slow.drop()
     await served.until(() => served.counters.done === 3)
-    await served.counts(t, { accepted: 5, done: 3, skipped: 2, cut: 0, held: 0, lost: 0 })
+    await served.assertCounters(t, { accepted: 5, done: 3, skipped: 2, cut: 0, held: 0, lost: 0 })
   },
 )
 
@@ -108,7 +108,7 @@ for (const skipGone of ['on', 'off'] as const) {
   const skipped = skipGone === 'on' ? 1 : 0
   withServer(
     `skipGone ${skipGone}: a TCP client that has reset is ${skipped ? '' : 'not '}skipped, and a half-closed one never is`,
-    { ...handler('holds'), kids: 1, skipGone, mayLog: [/^overload /] },
+    { ...handlerOptions('holds'), kids: 1, skipGone, mayLog: [/^overload /] },
     async (t, served) => {
       const first = served.client()
       await first.answered
@@ -117,11 +117,11 @@ for (const skipGone of ['on', 'off'] as const) {
       await reset(resets)
       const ends = served.client({ send: 'hello', halfClose: true })
       await ends.connected
-      await pass(patience)
+      await letTimePass(giveUpAfterMs)
       await first.end()
       t.match(await ends.outcome, { result: 'ok', text: /^\d+\nhello$/ })
       await served.until(() => isIdle(served))
-      await served.counts(t, { accepted: 3, done: 3 - skipped, skipped, cut: 0, lost: 0 })
+      await served.assertCounters(t, { accepted: 3, done: 3 - skipped, skipped, cut: 0, lost: 0 })
     },
   )
 }

@@ -3,21 +3,21 @@
  * `allowHalfOpen`.
  */
 
-import { handler, type ServerOptions, withServer } from '../harness/served.js'
+import { handlerOptions, type ServerOptions, withServer } from '../harness/test-server.js'
 
-const heard = /^heard hello$/
+const expectedResponse = /^heard hello$/
 
 /**
  * Tests a client that half-closes right after its request, against a handler that responds a moment
  * later.
  */
-function hears(title: string, options: ServerOptions, answered: boolean): void {
+function testHalfClose(title: string, options: ServerOptions, answered: boolean): void {
   withServer(
     `half-close with ${title}: the response ${answered ? 'reaches the client' : 'is lost and logged'}`,
     { kids: 1, ...options },
     async (t, served) => {
-      const { text } = await served.ask({ send: 'hello', halfClose: true })
-      if (answered) t.match(text, heard)
+      const { text } = await served.exchange({ send: 'hello', halfClose: true })
+      if (answered) t.match(text, expectedResponse)
       else {
         t.equal(text, '')
         const line = await served.logged(/a response was lost: the connection was already closed/)
@@ -28,20 +28,20 @@ function hears(title: string, options: ServerOptions, answered: boolean): void {
   )
 }
 
-hears('a pending promise', handler('answers-at-the-end'), true)
-hears(
+testHalfClose('a pending promise', handlerOptions('answers-at-the-end'), true)
+testHalfClose(
   'a pending promise and allowHalfOpen off',
-  { ...handler('answers-at-the-end'), allowHalfOpen: 'off' },
+  { ...handlerOptions('answers-at-the-end'), allowHalfOpen: 'off' },
   false,
 )
-hears('a handler that has returned', handler('answers-at-the-end-too-late'), false)
-hears(
+testHalfClose('a handler that has returned', handlerOptions('answers-at-the-end-too-late'), false)
+testHalfClose(
   'a handler that has returned and allowHalfOpen on',
-  { ...handler('answers-at-the-end-too-late'), allowHalfOpen: 'on' },
+  { ...handlerOptions('answers-at-the-end-too-late'), allowHalfOpen: 'on' },
   true,
 )
-hears(
+testHalfClose(
   'a module that exports allowHalfOpen',
-  { ...handler('answers-at-the-end-later'), allowHalfOpen: 'off' },
+  { ...handlerOptions('answers-at-the-end-later'), allowHalfOpen: 'off' },
   true,
 )

@@ -6,53 +6,53 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { ask, bodyOf, Connection } from '../clients/http.js'
+import { Connection, fetchBody, sendRequest } from '../clients/http.js'
 import { portOf } from '../clients/tcp.js'
-import { count, get } from '../features/http/serving.js'
-import { fairNow } from '../harness/fair-time.js'
-import { shortDirectory } from '../harness/places.js'
-import { descriptorsOf, until, within } from '../harness/processes.js'
-import { fixture, type Served, withServer } from '../harness/served.js'
-import { nginxConfig, startPeer, without } from './peers.js'
-import { httpApp } from './usual.js'
+import { countMatches, get } from '../features/http/test-server.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { adjustedNow } from '../harness/adjusted-timeout.js'
+import { listOpenFds, waitUntil, withTimeout } from '../harness/processes.js'
+import { fixture, type TestServer, withServer } from '../harness/test-server.js'
+import { httpApp } from './helpers.js'
+import { nginxConfig, skipIfMissing, startPeer } from './peers.js'
 
 /**
  * A keep-alive timeout beyond any test's length. Overload may be logged when clients outnumber
  * slots.
  */
-const forLong = { keepAliveTimeout: '10m', mayLog: [/^overload /] } as const
+const longKeepAlive = { keepAliveTimeout: '10m', mayLog: [/^overload /] } as const
 
 /** Whether a kid still holds its listener, which it closes when it starts to drain. */
 function hasListener(pid: number | undefined): boolean {
-  return descriptorsOf(pid).some((open) => open.startsWith('3 -> '))
+  return listOpenFds(pid).some((open) => open.startsWith('3 -> '))
 }
 
 /** Opens `count` keep-alive connections that have each had one response. */
-async function kept(served: Served, count: number): Promise<Connection[]> {
+async function openKeepAliveConnections(served: TestServer, count: number): Promise<Connection[]> {
   const connections = Array.from({ length: count }, () => new Connection(served))
-  await Promise.all(connections.map((connection) => connection.ask()))
+  await Promise.all(connections.map((connection) => connection.request()))
   await served.until(() => served.counters.accepted === count)
   return connections
 }
 
 /** Asserts that the connection's next request is answered with `Connection: close`. */
-async function asksLast(t: Test, connection: Connection): Promise<void> {
+async function assertLastResponse(t: Test, connection: Connection): Promise<void> {
   const last = { status: 200, headers: { connection: 'close' }, text: /./, failed: undefined }
-  t.match(await connection.ask(), last)
-  await within(connection.closed, 'the server to end the connection')
+  t.match(await connection.request(), last)
+  await withTimeout(connection.closed, 'the server to end the connection')
 }
 
 /** Runs a program to completion and returns its output. */
 async function run(t: Test, name: string, ...args: string[]): Promise<string> {
   const peer = startPeer(t, name, args)
-  const code = await within(peer.ended, `${name} to end`, 20_000)
-  t.equal(code, 0, `${name} exits with 0`, code === 0 ? {} : { said: peer.lastWords })
+  const code = await withTimeout(peer.ended, `${name} to end`, 20_000)
+  t.equal(code, 0, `${name} exits with 0`, code === 0 ? {} : { said: peer.outputTail })
   return peer.stdout + peer.stderr
 }
 
 /** Starts nginx with keep-alive to the server, and returns the path of its socket. */
-async function nginx(t: Test, served: Served): Promise<string> {
-  const directory = shortDirectory(t)
+async function startNginx(t: Test, served: TestServer): Promise<string> {
+  const directory = shortTempDirectory(t)
   const front = join(directory, 'front')
   const config = join(directory, 'nginx.conf')
   const http = `upstream app { server 127.0.0.1:${portOf(served)}; keepalive 4; }
@@ -62,57 +62,75 @@ async function nginx(t: Test, served: Served): Promise<string> {
     }`
   writeFileSync(config, nginxConfig(directory, http))
   const peer = startPeer(t, 'nginx', ['-p', directory, '-c', config, '-e', 'stderr'])
-  await peer.listens(front)
+  await peer.waitUntilListening(front)
   return front
 }
 
 withServer(
   'HTTP: an Express app serves real clients',
-  { ...httpApp('express'), ...forLong, kids: 2 },
+  { ...httpApp('express'), ...longKeepAlive, kids: 2 },
   async (t, served) => {
     const url = `http://127.0.0.1:${portOf(served)}/`
 
-    await t.test('Express: curl reuses its connection', { skip: without('curl') }, async (t) => {
-      const args = ['-s', '-S', '-m', '10', '-w', '|%{http_code} %{num_connects}|']
-      const said = await run(t, 'curl', ...args, url, url, `${url}fails`)
-      t.match(said, /^(express of kid \d)\|200 1\|\1\|200 0\|express has caught it\|500 0\|$/)
-      const body = 'x'.repeat(60_000)
-      const type = ['-H', 'Content-Type: text/plain', '-H', 'Expect: 100-continue']
-      t.match(await run(t, 'curl', ...args, ...type, '-d', body, url), `${body}|200 1|`)
-    })
+    await t.test(
+      'Express: curl reuses its connection',
+      { skip: skipIfMissing('curl') },
+      async (t) => {
+        const args = ['-s', '-S', '-m', '10', '-w', '|%{http_code} %{num_connects}|']
+        const output = await run(t, 'curl', ...args, url, url, `${url}fails`)
+        t.match(output, /^(express of kid \d)\|200 1\|\1\|200 0\|express has caught it\|500 0\|$/)
+        const body = 'x'.repeat(60_000)
+        const type = ['-H', 'Content-Type: text/plain', '-H', 'Expect: 100-continue']
+        t.match(await run(t, 'curl', ...args, ...type, '-d', body, url), `${body}|200 1|`)
+      },
+    )
 
     await t.test(
       'Express: ab succeeds with and without keep-alive',
-      { skip: without('ab') },
+      { skip: skipIfMissing('ab') },
       async (t) => {
-        const patient = ['-q', '-l', '-r', '-s', '10']
+        const commonArgs = ['-q', '-l', '-r', '-s', '10']
         for (const keepAlive of [[], ['-k']]) {
           // More clients than slots: with or without keep-alive, none may starve.
-          const said = await run(t, 'ab', ...patient, ...keepAlive, '-n', '150', '-c', '6', url)
-          t.match(said, /Complete requests: +150\n/)
-          // ab sends its next request without checking the connection, so any unannounced close would
-          // fail it.
-          t.match(said, /Failed requests: +0\n/)
-          t.notMatch(said, /Non-2xx/)
+          const output = await run(
+            t,
+            'ab',
+            ...commonArgs,
+            ...keepAlive,
+            '-n',
+            '150',
+            '-c',
+            '6',
+            url,
+          )
+          t.match(output, /Complete requests: +150\n/)
+          // ab sends its next request without checking the connection, so any unannounced close
+          // would fail it.
+          t.match(output, /Failed requests: +0\n/)
+          t.notMatch(output, /Non-2xx/)
         }
       },
     )
 
-    await t.test('Express: wrk gets no errors or timeouts', { skip: without('wrk') }, async (t) => {
-      const said = await run(t, 'wrk', '-d', '1', '-c', '6', '-t', '1', '--timeout', '10', url)
-      t.match(said, /^ +\d\d+ requests in /m)
-      t.notMatch(said, /Non-2xx|timeout [1-9]/)
-    })
+    await t.test(
+      'Express: wrk gets no errors or timeouts',
+      { skip: skipIfMissing('wrk') },
+      async (t) => {
+        const output = await run(t, 'wrk', '-d', '1', '-c', '6', '-t', '1', '--timeout', '10', url)
+        t.match(output, /^ +\d\d+ requests in /m)
+        t.notMatch(output, /Non-2xx|timeout [1-9]/)
+      },
+    )
 
     await t.test(
       'Express: nginx reuses its upstream connections',
-      { skip: without('nginx', 'curl') },
+      { skip: skipIfMissing('nginx', 'curl') },
       async (t) => {
-        const front = await nginx(t, served)
+        const front = await startNginx(t, served)
         const before = served.counters.accepted
         const args = ['-s', '-S', '-m', '10', '--unix-socket', front, '-w', '|%{http_code}|']
-        const said = await run(t, 'curl', ...args, ...Array<string>(20).fill('http://a/'))
-        t.match(said, /^(express of kid \d\|200\|){20}$/)
+        const output = await run(t, 'curl', ...args, ...Array<string>(20).fill('http://a/'))
+        t.match(output, /^(express of kid \d\|200\|){20}$/)
         // Connections that wrk left in the backlog may still be accepted.
         t.ok(served.counters.accepted - before < 15, 'fewer connections than requests')
         const many = Array.from({ length: 6 }, () =>
@@ -127,7 +145,7 @@ withServer(
 )
 
 for (const [who, options] of [
-  ['an HTTP app', { ...httpApp('whence'), ...forLong }],
+  ['an HTTP app', { ...httpApp('whence'), ...longKeepAlive }],
   [
     'a program that calls listen()',
     { app: fixture('listening/closes.cjs'), env: { PORT: '8000' } },
@@ -140,7 +158,7 @@ for (const [who, options] of [
       // A signalled kid is replaced, and on a loaded machine its replacement may still be starting.
       { ...options, kids: 1, mayLog: [/^killed kid 2: stop timeout/] },
       async (t, served) => {
-        const connections = await kept(served, 3)
+        const connections = await openKeepAliveConnections(served, 3)
         await served.until(() => served.server.status().kids[0]?.parked === 3)
         t.match(
           served.server.status().kids,
@@ -150,10 +168,10 @@ for (const [who, options] of [
         const pid = served.pid(1) as number
         const stopped = served.server.stop()
         if (signals) process.kill(pid, 'SIGTERM')
-        await until(() => !hasListener(pid), 'the kid to close its listener')
-        await Promise.all(connections.map((connection) => asksLast(t, connection)))
-        await within(stopped, 'the server to stop')
-        await served.counts(t, { accepted: 3, done: 3, lost: 0 })
+        await waitUntil(() => !hasListener(pid), 'the kid to close its listener')
+        await Promise.all(connections.map((connection) => assertLastResponse(t, connection)))
+        await withTimeout(stopped, 'the server to stop')
+        await served.assertCounters(t, { accepted: 3, done: 3, lost: 0 })
       },
     )
   }
@@ -161,33 +179,33 @@ for (const [who, options] of [
     `stop of ${who}: waits 1 s for idle connections`,
     { ...options, kids: undefined },
     async (t, served) => {
-      const idle = await kept(served, 10)
-      const begun = fairNow()
+      const idle = await openKeepAliveConnections(served, 10)
+      const startedAt = adjustedNow()
       await served.server.stop()
-      const lasted = fairNow() - begun
+      const lasted = adjustedNow() - startedAt
       // Any other grace period would be at least 5 s.
       t.ok(lasted < 4_000, `the stop lasted ${lasted.toFixed()} ms`)
-      await within(Promise.all(idle.map(({ closed }) => closed)), 'the connections to close')
+      await withTimeout(Promise.all(idle.map(({ closed }) => closed)), 'the connections to close')
       t.ok(
         idle.every(({ socket }) => socket.errored === null),
         'none was reset',
       )
-      await served.counts(t, { accepted: 10, done: 10, lost: 0, kills: {} })
+      await served.assertCounters(t, { accepted: 10, done: 10, lost: 0, kills: {} })
     },
   )
 }
 
 withServer(
   'reload: an idle connection stays open until its next response, while new kids serve',
-  { ...httpApp('whence'), ...forLong },
+  { ...httpApp('whence'), ...longKeepAlive },
   async (t, served) => {
     const idle = new Connection(served)
-    await idle.ask()
+    await idle.request()
     await served.server.reload()
     t.equal(served.server.status().kids.length, 2, 'the old kid is still there')
-    await asksLast(t, idle)
+    await assertLastResponse(t, idle)
     await served.event('gone', ({ kid }) => kid === 1)
-    await served.counts(t, { lost: 0 })
+    await served.assertCounters(t, { lost: 0 })
   },
 )
 
@@ -195,39 +213,40 @@ withServer(
   "a dead kid's idle connections are counted separately as lostIdle",
   {
     ...httpApp('whence'),
-    ...forLong,
+    ...longKeepAlive,
     logs: [/^kid 1 died: 2 connections lost, 2 of them idle/, /^kid 1 ended by SIGKILL/],
   },
   async (t, served) => {
-    const connections = await kept(served, 2)
+    const connections = await openKeepAliveConnections(served, 2)
     await served.until(() => served.server.status().kids[0]?.parked === 2)
     process.kill(served.pid(1) as number, 'SIGKILL')
     await served.event('lost')
-    await served.counts(t, { accepted: 2, done: 0, lost: 2, lostIdle: 2 })
-    for (const { closed } of connections) await within(closed, 'the connection to close')
+    await served.assertCounters(t, { accepted: 2, done: 0, lost: 2, lostIdle: 2 })
+    for (const { closed } of connections) await withTimeout(closed, 'the connection to close')
   },
 )
 
 withServer(
   'keep-alive: a client that never pauses does not starve others',
-  { ...httpApp('fastify'), ...forLong },
+  { ...httpApp('fastify'), ...longKeepAlive },
   async (t, served) => {
-    let asked = 0
+    let requestCount = 0
     let stopped = false
     // Sends back-to-back requests, and reconnects whenever its connection is closed.
     const greedy = (async () => {
-      while (!stopped && asked < 100_000) {
+      while (!stopped && requestCount < 100_000) {
         const connection = new Connection(served)
-        while (!stopped && connection.isKept && (await connection.ask()).status === 200) asked++
-        await connection.leave()
+        while (!stopped && connection.isReusable && (await connection.request()).status === 200)
+          requestCount++
+        await connection.disconnect()
       }
     })()
     await served.event('order')
-    for (let i = 0; i < 5; i++) t.equal(await bodyOf(served), 'fastify of kid 1')
+    for (let i = 0; i < 5; i++) t.equal(await fetchBody(served), 'fastify of kid 1')
     stopped = true
     await served.server.stop()
-    await within(greedy, 'the last greedy client to end')
-    t.ok(asked > 0)
+    await withTimeout(greedy, 'the last greedy client to end')
+    t.ok(requestCount > 0)
   },
 )
 
@@ -238,12 +257,12 @@ withServer(
     const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n'
     const send = get('/chat', `Connection: Upgrade\r\nUpgrade: websocket\r\n${key}`)
     const client = served.client({ send })
-    await client.heard(/^HTTP\/1\.1 101 .*s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/s)
-    t.match(await bodyOf(served), /plain$/)
-    client.say('still here')
-    await client.heard(/still here$/)
+    await client.waitFor(/^HTTP\/1\.1 101 .*s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/s)
+    t.match(await fetchBody(served), /plain$/)
+    client.send('still here')
+    await client.waitFor(/still here$/)
     t.match(await served.server.detached(), [{ kid: 1, status: 'websocket /chat' }])
-    await within(served.server.stop(), 'the server to stop')
+    await withTimeout(served.server.stop(), 'the server to stop')
     t.match((await client.outcome).text, /ends for drain$/)
   },
 )
@@ -253,20 +272,20 @@ withServer(
   { ...httpApp('whence'), proxyProtocol: 'required', headersTimeout: 200, firstByteTimeout: 200 },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n'
-    const { text } = await served.ask({
+    const { text } = await served.exchange({
       send: header + get().repeat(2) + get('/', 'Connection: close\r\n'),
     })
-    t.equal(count(text, /192\.0\.2\.1/), 3)
-    t.match((await served.ask({ send: `${header}GET /` })).text, /^HTTP\/1\.1 408 /)
+    t.equal(countMatches(text, /192\.0\.2\.1/), 3)
+    t.match((await served.exchange({ send: `${header}GET /` })).text, /^HTTP\/1\.1 408 /)
     t.equal(
-      (await served.ask({ send: header })).result,
+      (await served.exchange({ send: header })).result,
       'closed',
       'a PROXY header alone is not a request',
     )
   },
 )
 
-const follows = Number(process.versions.node.split('.')[0]) >= 24
+const hasAsyncContext = Number(process.versions.node.split('.')[0]) >= 24
 
 withServer(
   'the log names the request whose error crashed the kid, not concurrent ones',
@@ -274,7 +293,7 @@ withServer(
     ...httpApp('does-as-told'),
     slots: 30,
     logs: [
-      follows
+      hasAsyncContext
         ? /^kid 1 ended with exit code 1, at: GET \/throw, whose connection raised an error, and \d+ more$/
         : /^kid 1 ended with exit code 1, at: GET \/wait/,
       /^kid 1 died: 21 connections lost/,
@@ -283,12 +302,12 @@ withServer(
     mayLog: [/./],
   },
   async (t, served) => {
-    const waiting = Array.from({ length: 20 }, () => ask(served, '/wait'))
+    const waiting = Array.from({ length: 20 }, () => sendRequest(served, '/wait'))
     await served.until(() => served.counters.accepted === 20)
     // Throw in the second request of a connection.
     const connection = new Connection(served)
-    await connection.ask('/')
-    await Promise.all([connection.ask('/throw'), served.event('gone'), ...waiting])
+    await connection.request('/')
+    await Promise.all([connection.request('/throw'), served.event('gone'), ...waiting])
     t.equal(served.counters.lost, 21)
   },
 )

@@ -6,19 +6,19 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2'
 import { text } from 'node:stream/consumers'
-import { within } from '../harness/processes.js'
-import { withServer } from '../harness/served.js'
-import { httpApp } from './usual.js'
+import { withTimeout } from '../harness/processes.js'
+import { withServer } from '../harness/test-server.js'
+import { httpApp } from './helpers.js'
 
 const options = httpApp('counts-requests')
 
 /** Returns the response body, or the status if it is not 200. */
 async function ask(session: ClientHttp2Session, path: string, method = 'GET'): Promise<string> {
   const stream = session.request({ ':path': path, ':method': method })
-  const [{ ':status': status }] = (await within(once(stream, 'response'), 'an answer')) as [
+  const [{ ':status': status }] = (await withTimeout(once(stream, 'response'), 'an answer')) as [
     OutgoingHttpHeaders,
   ]
-  const body = await within(text(stream), 'the end of the body')
+  const body = await withTimeout(text(stream), 'the end of the body')
   return status === 200 ? body : `${status}`
 }
 
@@ -74,7 +74,7 @@ withServer(
     const session = connect(server.url)
     const stuck = session.request({ ':path': '/much' })
     const [error] = await Promise.all([
-      within(once(stuck, 'error'), 'the unread response to be reset'),
+      withTimeout(once(stuck, 'error'), 'the unread response to be reset'),
       ask(session, '/body', 'POST').then((answer) => t.equal(answer, '408')),
       ask(session, '/never').then((answer) => t.equal(answer, '503')),
     ])
@@ -88,18 +88,18 @@ withServer(
   'HTTP/2: a client gets GOAWAY when the kid is at maxParked',
   { ...options, maxParked: 1, keepAliveTimeout: '10m' },
   async (t, served) => {
-    const kept = connect(served.server.url)
-    await ask(kept, '/0')
+    const parked = connect(served.server.url)
+    await ask(parked, '/0')
     await served.until(
       () => served.server.status().kids[0]?.parked === 1,
       'the connection to be parked',
     )
     const next = connect(served.server.url)
-    const goodbye = once(next, 'goaway')
+    const goaway = once(next, 'goaway')
     // An active connection does not count against the limit.
     const stream = next.request({ ':path': '/never' })
-    await within(goodbye, 'the GOAWAY frame')
+    await withTimeout(goaway, 'the GOAWAY frame')
     t.notOk(stream.closed, 'the running request continues')
-    for (const session of [kept, next]) session.destroy()
+    for (const session of [parked, next]) session.destroy()
   },
 )

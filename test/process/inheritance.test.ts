@@ -5,13 +5,13 @@
 
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
-import { descriptorsOf, descriptorsOfKid, lookAt, until } from '../harness/processes.js'
-import { fixture, handler, withServer } from '../harness/served.js'
+import { idleKidFds, listOpenFds, readProcStat, waitUntil } from '../harness/processes.js'
+import { fixture, handlerOptions, withServer } from '../harness/test-server.js'
 import { noOtherUser, userNobody } from './another-user.js'
-import { end, environmentOf, ofProtocol, start, theirs } from './bare-start.js'
+import { end, environmentOf, protocolVariables, start, userVariables } from './bare-start.js'
 
 /** Variables of the parent that would be meaningless or misleading in a kid. */
-const parents = {
+const parentVariables = {
   LISTEN_PIDFDID: '1',
   NOTIFY_SOCKET: '/nowhere',
   WATCHDOG_USEC: '1000000000',
@@ -21,10 +21,10 @@ const parents = {
 }
 
 /** Socket activation variables that are meant for another process. */
-const handed = { LISTEN_PID: '1', LISTEN_FDS: '3', LISTEN_FDNAMES: 'a:b:c' }
+const activationVariables = { LISTEN_PID: '1', LISTEN_FDS: '3', LISTEN_FDNAMES: 'a:b:c' }
 
 /** Variables that belong to root and its programs. */
-const roots = {
+const rootVariables = {
   NODE_OPTIONS: '--no-warnings',
   LD_LIBRARY_PATH: '/nowhere',
   LD_BIND_NOW: '1',
@@ -40,10 +40,15 @@ const roots = {
 const serve = ['--handler', fixture('handlers/says-its-pid.js')]
 
 void test('environment: kids inherit it, except for variables that concern the parent', async (t) => {
-  const given = { ...parents, ...handed, ...roots, ...theirs }
-  const run = await start(t, serve, { env: given })
+  const parentEnv = {
+    ...parentVariables,
+    ...activationVariables,
+    ...rootVariables,
+    ...userVariables,
+  }
+  const run = await start(t, serve, { env: parentEnv })
   const { PREFORKD_KID_SETTINGS: settings = '', ...env } = environmentOf(run.kid)
-  t.strictSame(env, { ...roots, ...theirs, ...ofProtocol(run.kid) })
+  t.strictSame(env, { ...rootVariables, ...userVariables, ...protocolVariables(run.kid) })
   t.match(JSON.parse(settings), { parent: run.pid })
   await end(run)
 })
@@ -51,29 +56,34 @@ void test('environment: kids inherit it, except for variables that concern the p
 void test("environment: kids of another user get their own HOME, and none of root's preloads", {
   skip: noOtherUser,
 }, async (t) => {
-  const given = { ...parents, ...handed, ...roots, ...theirs }
-  const run = await start(t, [...serve, '--user', 'nobody'], { env: given })
+  const parentEnv = {
+    ...parentVariables,
+    ...activationVariables,
+    ...rootVariables,
+    ...userVariables,
+  }
+  const run = await start(t, [...serve, '--user', 'nobody'], { env: parentEnv })
   const { PREFORKD_KID_SETTINGS: _, ...env } = environmentOf(run.kid)
-  t.strictSame(env, { ...theirs, ...userNobody().env, ...ofProtocol(run.kid) })
+  t.strictSame(env, { ...userVariables, ...userNobody().env, ...protocolVariables(run.kid) })
   await end(run)
 })
 
 withServer(
   "a handler's child process inherits no descriptor or variable of the kid protocol",
-  { ...handler('tells-what-it-has'), startKids: 1 },
+  { ...handlerOptions('tells-what-it-has'), startKids: 1 },
   async (t, served) => {
-    const { program } = JSON.parse((await served.ask()).text)
+    const { program } = JSON.parse((await served.exchange()).text)
     t.strictSame(program.descriptors.sort(), ['0', '1', '2'])
-    const left = program.env.filter((entry: string) => /^(PREFORKD|LISTEN)_/.test(entry))
-    t.strictSame(left, [])
+    const leaked = program.env.filter((entry: string) => /^(PREFORKD|LISTEN)_/.test(entry))
+    t.strictSame(leaked, [])
   },
 )
 
 withServer(
   "a handler sees the kid's script in argv, and no internal startup flag",
-  { ...handler('tells-what-it-has'), startKids: 1 },
+  { ...handlerOptions('tells-what-it-has'), startKids: 1 },
   async (t, served) => {
-    const { argv, execArgv } = JSON.parse((await served.ask()).text)
+    const { argv, execArgv } = JSON.parse((await served.exchange()).text)
     t.match(argv.slice(1).join(' '), /^\/(?!proc\/)\S.*\/kid\/main\.js$/)
     t.notOk(execArgv.includes('--preserve-symlinks-main'))
   },
@@ -96,17 +106,20 @@ for (const [title, redirections, user] of [
   void test(title, { skip }, async (t) => {
     const strays = [20, 251]
     const run = await start(t, ['--kid', 'sleep 60', ...user], {
-      env: theirs,
+      env: userVariables,
       strays,
       redirections,
     })
     // Wait for the exec, because the intermediate shell may briefly have descriptors of its own.
-    await until(() => readFileSync(`/proc/${run.kid}/comm`, 'latin1') === 'sleep\n', 'its program')
-    const open = descriptorsOf(run.pid)
+    await waitUntil(
+      () => readFileSync(`/proc/${run.kid}/comm`, 'latin1') === 'sleep\n',
+      'its program',
+    )
+    const open = listOpenFds(run.pid)
     for (const stray of strays)
       t.ok(open.includes(`${stray} -> /dev/null`), `the parent has ${stray}`)
-    t.match(descriptorsOf(run.kid), descriptorsOfKid)
-    t.equal(descriptorsOf(run.kid).length, descriptorsOfKid.length)
+    t.match(listOpenFds(run.kid), idleKidFds)
+    t.equal(listOpenFds(run.kid).length, idleKidFds.length)
     await end(run)
   })
 }
@@ -116,22 +129,22 @@ void test('scheduling: parent and kid use SCHED_BATCH unless it is set to normal
     [[], 3],
     [['--scheduling', 'normal'], 0],
   ] as const) {
-    const run = await start(t, [...serve, ...flags], { env: theirs })
+    const run = await start(t, [...serve, ...flags], { env: userVariables })
     // The kid sets its title only after its scheduling policy.
     const title = () => readFileSync(`/proc/${run.kid}/cmdline`, 'latin1')
-    await until(() => title().startsWith('preforkd: kid'), 'the kid to have its title')
-    t.equal(lookAt(run.kid)?.policy, policy)
-    t.equal(lookAt(run.pid)?.policy, policy)
+    await waitUntil(() => title().startsWith('preforkd: kid'), 'the kid to have its title')
+    t.equal(readProcStat(run.kid)?.policy, policy)
+    t.equal(readProcStat(run.pid)?.policy, policy)
     await end(run)
   }
 })
 
 withServer(
   "scheduling: an embedded parent keeps its host's policy, while kids use SCHED_BATCH",
-  { ...handler('says-its-pid'), kids: 1 },
+  { ...handlerOptions('says-its-pid'), kids: 1 },
   async (t, served) => {
     const [kid] = served.server.status().kids
-    t.equal(lookAt(kid?.pid as number)?.policy, 3)
-    t.equal(lookAt(process.pid)?.policy, 0)
+    t.equal(readProcStat(kid?.pid as number)?.policy, 3)
+    t.equal(readProcStat(process.pid)?.policy, 0)
   },
 )

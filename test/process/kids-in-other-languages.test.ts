@@ -9,21 +9,21 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
-import { conform, type Result, titles } from '../../src/tools/conform/run.js'
-import { within } from '../harness/processes.js'
-import { Served } from '../harness/served.js'
-import { without } from './peers.js'
+import { caseTitles, conform, type Result } from '../../src/tools/conform/run.js'
+import { withTimeout } from '../harness/processes.js'
+import { TestServer } from '../harness/test-server.js'
+import { skipIfMissing } from './peers.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const textOf = (path: string) => readFileSync(join(root, path), 'utf8')
+const readRepoFile = (path: string) => readFileSync(join(root, path), 'utf8')
 
 /** Generous timeouts, so that a loaded machine does not fail a kid. */
-const patient = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
+const conformOptions = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
 
 /** Parses the command in an example's first line: an optional build step, and the kid. */
 function commandOf(path: string): { before: string; kid: string } {
   const [, before = '', quoted, plain] =
-    /^[^\w]+(?:(.*) && )?preforkd --kid (?:'(.*)'|(\S+))\n/.exec(textOf(path)) ?? []
+    /^[^\w]+(?:(.*) && )?preforkd --kid (?:'(.*)'|(\S+))\n/.exec(readRepoFile(path)) ?? []
   return { before, kid: quoted ?? plain ?? '' }
 }
 
@@ -36,8 +36,8 @@ interface Kid {
    * The request and the expected response. A kid that closes with unread data would reset its
    * client.
    */
-  readonly hears?: string
-  readonly answers: RegExp
+  readonly request?: string
+  readonly response: RegExp
   /** The conformance cases to run, if all would take too long. */
   readonly only?: string
 }
@@ -46,13 +46,13 @@ const kids: Record<string, Kid> = {
   'examples/kid-python/kid.py': {
     needs: 'python3',
     command: () => commandOf('examples/kid-python/kid.py').kid,
-    hears: 'hello\n',
-    answers: /^hello\n$/,
+    request: 'hello\n',
+    response: /^hello\n$/,
   },
   'examples/kid-perl/kid.pl': {
     needs: 'perl',
     command: () => commandOf('examples/kid-perl/kid.pl').kid,
-    answers: /^\w{3} \w{3} .* \d{4}\n$/,
+    response: /^\w{3} \w{3} .* \d{4}\n$/,
   },
   'examples/kid-c/kid.c': {
     needs: 'cc',
@@ -65,47 +65,47 @@ const kids: Record<string, Kid> = {
       })
       return built
     },
-    hears: 'hello\n',
-    answers: /^hello\n$/,
+    request: 'hello\n',
+    response: /^hello\n$/,
   },
   'the kid on docs/protocol.md': {
     needs: 'python3',
     command(t) {
-      const marked = textOf('docs/protocol.md').split('<!-- file: kid.py -->\n')[1] ?? ''
+      const marked = readRepoFile('docs/protocol.md').split('<!-- file: kid.py -->\n')[1] ?? ''
       const code = /^```python\n(.*?)^```$/ms.exec(marked)?.[1] ?? ''
       return `python3 ${join(t.testdir({ 'kid.py': code }), 'kid.py')}`
     },
-    answers: /^hello from Python\n$/,
+    response: /^hello from Python\n$/,
     only: 'a client',
   },
 }
 
-for (const [name, { needs, command, hears, answers, only = '' }] of Object.entries(kids)) {
-  t.test(`${name} passes conform and serves clients`, { skip: without(needs) }, async (t) => {
+for (const [name, { needs, command, request, response, only = '' }] of Object.entries(kids)) {
+  t.test(`${name} passes conform and serves clients`, { skip: skipIfMissing(needs) }, async (t) => {
     const options = { kid: command(t), kids: 1, chdir: root }
     const results: Result[] = []
-    for await (const result of conform(parseOptions(options), patient, only)) {
+    for await (const result of conform(parseOptions(options), conformOptions, only)) {
       results.push(result)
     }
     t.strictSame(
       results.filter(({ outcome }) => outcome === 'FAIL'),
       [],
     )
-    t.equal(results.length, titles.filter((title) => title.includes(only)).length)
+    t.equal(results.length, caseTitles.filter((title) => title.includes(only)).length)
     const skipped = results.filter(({ outcome }) => outcome === 'skip')
     t.ok(skipped.every(({ remark }) => /one slot|SLOTS (next|pings)/.test(remark ?? '')))
 
-    const served = new Served(options)
+    const served = new TestServer(options)
     try {
-      await within(served.server.start(), 'the server to start', 30_000)
+      await withTimeout(served.server.start(), 'the server to start', 30_000)
       for (let i = 0; i < 3; i++) {
-        const client = hears === undefined ? {} : { send: hears, halfClose: true }
-        const { result, text } = await served.ask(client)
+        const client = request === undefined ? {} : { send: request, halfClose: true }
+        const { result, text } = await served.exchange(client)
         t.equal(result, 'ok')
-        t.match(text, answers)
+        t.match(text, response)
       }
-      await within(served.server.stop(), 'the server to stop')
-      await served.counts(t, { accepted: 3, done: 3, lost: 0, kills: {} })
+      await withTimeout(served.server.stop(), 'the server to stop')
+      await served.assertCounters(t, { accepted: 3, done: 3, lost: 0, kills: {} })
     } finally {
       await served.close(t)
     }
@@ -114,7 +114,7 @@ for (const [name, { needs, command, hears, answers, only = '' }] of Object.entri
 
 t.test('each example kid is short and starts with its command', async (t) => {
   for (const path of Object.keys(kids).filter((name) => name.startsWith('examples/'))) {
-    t.ok(textOf(path).split('\n').length <= 80, `${path} has under 80 lines`)
+    t.ok(readRepoFile(path).split('\n').length <= 80, `${path} has under 80 lines`)
     t.ok(commandOf(path).kid, `${path} opens with the command to run`)
   }
 })

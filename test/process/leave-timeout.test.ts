@@ -1,10 +1,10 @@
 /** With leaveTimeout, streams that last longer than stopTimeout survive reloads. */
 
-import { bodyOf } from '../clients/http.js'
-import { within } from '../harness/processes.js'
-import { fixture, withServer } from '../harness/served.js'
+import { fetchBody } from '../clients/http.js'
+import { withTimeout } from '../harness/processes.js'
+import { fixture, withServer } from '../harness/test-server.js'
 
-const times = { kids: 1, stopTimeout: 500, leaveTimeout: '30s' } as const
+const timeouts = { kids: 1, stopTimeout: 500, leaveTimeout: '30s' } as const
 
 for (const [what, serves] of Object.entries({
   'an HTTP app': { handler: fixture('handlers/streams.js'), protocol: 'http' as const },
@@ -12,15 +12,15 @@ for (const [what, serves] of Object.entries({
 })) {
   withServer(
     `leaveTimeout: streams of ${what} survive three reloads`,
-    { ...serves, ...times },
+    { ...serves, ...timeouts },
     async (t, served) => {
       const streams: Promise<string>[] = []
       for (const milliseconds of [4_000, 2_000, 2_000, 2_000]) {
         if (streams.length > 0) await served.server.reload()
-        const begins = new Promise((begun) => {
-          streams.push(bodyOf(served, { path: `/${milliseconds}`, begun }))
+        const started = new Promise((begun) => {
+          streams.push(fetchBody(served, { path: `/${milliseconds}`, onHeaders: begun }))
         })
-        await within(begins, 'a stream to begin')
+        await withTimeout(started, 'a stream to begin')
       }
       t.same(await Promise.all(streams), Array(4).fill('begun ended'))
       t.equal(served.counters.lost, 0)

@@ -4,34 +4,39 @@
  */
 
 import type { KidMessage } from 'preforkd'
-import { until } from '../harness/processes.js'
-import { foreign, handler, type Served, withServer } from '../harness/served.js'
+import { waitUntil } from '../harness/processes.js'
+import {
+  foreignKidOptions,
+  handlerOptions,
+  type TestServer,
+  withServer,
+} from '../harness/test-server.js'
 
-const setup = { ...handler('talks'), kids: 2, messages: 'on' } as const
+const setup = { ...handlerOptions('talks'), kids: 2, messages: 'on' } as const
 
 /** Collects the messages that the server receives from now on. */
-function hear({ server }: Served): KidMessage[] {
-  const heard: KidMessage[] = []
-  server.on('message', (message) => void heard.push(message))
-  return heard
+function collectMessages({ server }: TestServer): KidMessage[] {
+  const received: KidMessage[] = []
+  server.on('message', (message) => void received.push(message))
+  return received
 }
 
 /** Makes some kid call a method of `kid`, and returns the result. */
-async function tell(served: Served, method: string, ...words: unknown[]): Promise<string> {
+async function callInKid(served: TestServer, method: string, ...args: unknown[]): Promise<string> {
   const client = served.client()
-  client.say(JSON.stringify([method, ...words]))
-  await client.heard(/\n$/)
+  client.send(JSON.stringify([method, ...args]))
+  await client.waitFor(/\n$/)
   await client.end()
   return (await client.outcome).text.trim()
 }
 
 withServer('messages: send and ask work in both directions', setup, async (t, served) => {
   const { server } = served
-  const heard = hear(served)
-  t.equal(await tell(served, 'send', 'greeting', { a: [1] }), 'true')
-  await until(() => heard.length === 1, 'a message')
-  t.match(heard, [{ type: 'greeting', data: { a: [1] } }])
-  const kid = heard[0]?.kid ?? 0
+  const received = collectMessages(served)
+  t.equal(await callInKid(served, 'send', 'greeting', { a: [1] }), 'true')
+  await waitUntil(() => received.length === 1, 'a message')
+  t.match(received, [{ type: 'greeting', data: { a: [1] } }])
+  const kid = received[0]?.kid ?? 0
   t.equal(server.send(kid, 'note', 'x'), true)
   t.strictSame(await server.ask(kid, 'heard'), ['x'])
   t.equal(await server.ask(kid, 'type', Buffer.of(1)), 'bytes')
@@ -40,8 +45,8 @@ withServer('messages: send and ask work in both directions', setup, async (t, se
   t.equal(server.send(77, 'note'), false)
 
   server.answer('config', ({ kid, data }) => ({ kid, of: data }))
-  t.match(JSON.parse(await tell(served, 'ask', 'config', 'shop')), { of: 'shop' })
-  t.equal(await tell(served, 'ask', 'other'), 'no handler is registered for "other"')
+  t.match(JSON.parse(await callInKid(served, 'ask', 'config', 'shop')), { of: 'shop' })
+  t.equal(await callInKid(served, 'ask', 'other'), 'no handler is registered for "other"')
 })
 
 withServer(
@@ -50,8 +55,8 @@ withServer(
   async (t, served) => {
     const { server } = served
     server.broadcast('note', 1)
-    t.equal(await tell(served, 'broadcast', 'note', 2), 'true')
-    await tell(served, 'broadcast', 'note', 3)
+    t.equal(await callInKid(served, 'broadcast', 'note', 2), 'true')
+    await callInKid(served, 'broadcast', 'note', 3)
     // A kid's broadcast may still be in transit.
     let all = await server.askAll('heard')
     while ([...all.answers.values()].some(({ length }) => length < 3))
@@ -72,10 +77,10 @@ withServer(
   'messages: those that a kid sends while exiting are delivered',
   setup,
   async (t, served) => {
-    const heard = hear(served)
+    const received = collectMessages(served)
     await served.server.reload()
-    await until(() => heard.length === 2, 'both messages')
-    t.match(heard, [{ type: 'last' }, { data: 'words' }])
+    await waitUntil(() => received.length === 2, 'both messages')
+    t.match(received, [{ type: 'last' }, { data: 'words' }])
   },
 )
 
@@ -83,7 +88,7 @@ withServer('store: is shared by all kids and the embedding program', setup, asyn
   const { store } = served.server
   const sums = await Promise.all(
     Array.from({ length: 10 }, () =>
-      tell(served, 'store', 'increment', 'n', 1, { expires: 60_000 }),
+      callInKid(served, 'store', 'increment', 'n', 1, { expires: 60_000 }),
     ),
   )
   t.strictSame(
@@ -91,23 +96,23 @@ withServer('store: is shared by all kids and the embedding program', setup, asyn
     [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
   )
   t.equal(store.get('n'), 10)
-  t.equal(await tell(served, 'store', 'set', 'flags', { dark: true }), 'null')
+  t.equal(await callInKid(served, 'store', 'set', 'flags', { dark: true }), 'null')
   t.strictSame(store.get('flags'), { dark: true })
-  t.equal(await tell(served, 'store', 'compareAndSet', 'flags', { dark: false }, 1), 'false')
+  t.equal(await callInKid(served, 'store', 'compareAndSet', 'flags', { dark: false }, 1), 'false')
   t.equal(
-    await tell(served, 'store', 'compareAndSet', 'none', undefined, 1),
+    await callInKid(served, 'store', 'compareAndSet', 'none', undefined, 1),
     'false',
     'null is a value',
   )
-  t.equal(await tell(served, 'store', 'get', 'flags'), '{"dark":true}')
-  t.equal(await tell(served, 'store', 'delete', 'flags'), 'true')
-  t.equal(await tell(served, 'store', 'get', 'flags'), 'null')
-  t.match(await tell(served, 'store', 'set', 'x'.repeat(2_000), 1), /at most 1024 characters/)
+  t.equal(await callInKid(served, 'store', 'get', 'flags'), '{"dark":true}')
+  t.equal(await callInKid(served, 'store', 'delete', 'flags'), 'true')
+  t.equal(await callInKid(served, 'store', 'get', 'flags'), 'null')
+  t.match(await callInKid(served, 'store', 'set', 'x'.repeat(2_000), 1), /at most 1024 characters/)
 })
 
 withServer(
   'messages: without the option, each call names it in its error',
-  { ...handler('says-its-pid'), kids: 1 },
+  { ...handlerOptions('says-its-pid'), kids: 1 },
   async (t, { server }) => {
     t.throws(
       () => server.broadcast('note'),
@@ -119,19 +124,24 @@ withServer(
 
 withServer(
   'messages: a kid that sends a malformed one is killed',
-  { ...foreign('garbles'), kids: 2, messages: 'on', logs: [/^killed kid 1: bad message: /] },
+  {
+    ...foreignKidOptions('garbles'),
+    kids: 2,
+    messages: 'on',
+    logs: [/^killed kid 1: bad message: /],
+  },
   async (t, served) => {
     const { detail } = await served.event('kill')
     t.match(detail, /^the other side sent a message of 1751477356 bytes, but the limit is 1048576/)
     await served.event('idle', ({ kid }) => kid === 3)
-    t.match(await served.ask(), { result: 'ok' })
+    t.match(await served.exchange(), { result: 'ok' })
   },
 )
 
 withServer(
   'messages: the queue to a kid that does not read is bounded, and losses are logged',
   {
-    ...foreign('behaves'),
+    ...foreignKidOptions('behaves'),
     kids: 1,
     messages: 'on',
     logs: [/^\d+ messages to kids were lost: the kids are not reading them$/],
@@ -139,11 +149,11 @@ withServer(
   async (t, served) => {
     const { server } = served
     const data = Buffer.alloc(1_000_000)
-    let keepsUp = 0
-    for (let i = 0; i < 20; i++) if (server.send(1, 'x', data)) keepsUp++
-    t.ok(keepsUp < 2)
+    let acceptedCount = 0
+    for (let i = 0; i < 20; i++) if (server.send(1, 'x', data)) acceptedCount++
+    t.ok(acceptedCount < 2)
     await served.logged(/were lost/)
-    t.match(await served.ask(), { result: 'ok' })
+    t.match(await served.exchange(), { result: 'ok' })
   },
 )
 
@@ -151,7 +161,7 @@ withServer(
   'messages: those sent before a SIGKILL arrive, even with a slow listener',
   { ...setup, kids: 1, logs: [/^kid 1 ended by SIGKILL/] },
   async (_, served) => {
-    const heard = hear(served)
+    const received = collectMessages(served)
     served.server.on('message', () => {
       for (const until = performance.now() + 0.5; performance.now() < until; );
     })
@@ -160,7 +170,7 @@ withServer(
     flood.catch(() => {})
     await served.logged(/^the flood has left$/)
     process.kill(served.pid(1) as number, 'SIGKILL')
-    await until(() => heard.length === 900, 'all messages')
+    await waitUntil(() => received.length === 900, 'all messages')
   },
 )
 
@@ -178,12 +188,15 @@ for (const [when, leaves] of [
       ],
     },
     async (t, served) => {
-      const heard = hear(served)
+      const received = collectMessages(served)
       const flood = served.server.ask(1, 'flood', { count: 40, bytes: 1_000_000 })
       if (leaves) await Promise.all([flood, served.server.reload()])
       const { lost } = (await served.logged(/were lost/)) as unknown as { lost: number }
-      const arrived = () => heard.filter(({ type }) => type === 'flood').length
-      await until(() => arrived() + lost === 40, 'every message to arrive or be counted as lost')
+      const arrived = () => received.filter(({ type }) => type === 'flood').length
+      await waitUntil(
+        () => arrived() + lost === 40,
+        'every message to arrive or be counted as lost',
+      )
       t.ok(lost > 10)
       await flood
     },

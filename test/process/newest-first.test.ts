@@ -8,11 +8,11 @@ import { connect as connectHttp2, constants } from 'node:http2'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Test } from 'tap'
-import { ask, bodyOf, Connection } from '../clients/http.js'
-import { connectTo, placeOf, portOf, type Where } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { signal, within } from '../harness/processes.js'
-import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { Connection, fetchBody, sendRequest } from '../clients/http.js'
+import { connectTo, portOf, resolveEndpoint, type Target } from '../clients/tcp.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { signal, withTimeout } from '../harness/processes.js'
+import { fixture, type ServerOptions, type TestServer, withServer } from '../harness/test-server.js'
 import { makeCertificate } from './certificates.js'
 
 /** How long impatient clients wait. One that closes sooner could be a beacon. */
@@ -23,52 +23,52 @@ const logs = [/^overload goes on: clients are giving up/]
 const program = { app: fixture('listening/queues.js'), slots: 1 }
 const handler = { handler: fixture('apps/queues.js'), protocol: 'http' } as const
 
-const releases = new WeakMap<Test, string>()
+const releaseFiles = new WeakMap<Test, string>()
 
 /** Options for one kid with one slot, which `/hold` occupies until `release` is called. */
-function server(options: ServerOptions | ((directory: string) => ServerOptions)) {
+function serverOptions(options: ServerOptions | ((directory: string) => ServerOptions)) {
   return (t: Test): ServerOptions => {
-    const directory = shortDirectory(t)
-    const given = typeof options === 'function' ? options(directory) : options
+    const directory = shortTempDirectory(t)
+    const resolved = typeof options === 'function' ? options(directory) : options
     const RELEASE = join(directory, 'release')
-    releases.set(t, RELEASE)
-    return { kids: 1, mayLog, ...given, env: { RELEASE, ...given.env } }
+    releaseFiles.set(t, RELEASE)
+    return { kids: 1, mayLog, ...resolved, env: { RELEASE, ...resolved.env } }
   }
 }
 
-const release = (t: Test) => writeFileSync(releases.get(t) as string, '')
+const release = (t: Test) => writeFileSync(releaseFiles.get(t) as string, '')
 
-function waiting(served: Served, count: number): Promise<void> {
-  const isSo = () => served.server.status().kids[0]?.waiting === count
-  return served.until(isSo, `${count} requests to wait in the kid`)
+function waitForQueued(served: TestServer, count: number): Promise<void> {
+  const hasCount = () => served.server.status().kids[0]?.waiting === count
+  return served.until(hasCount, `${count} requests to wait in the kid`)
 }
 
 /** Occupies the slot and lets clients give up behind it. `/oldest` keeps waiting. */
-async function overload(served: Served, where: Where = served) {
-  const kept = Array.from({ length: 12 }, () => new Connection(where))
-  await Promise.all(kept.map((connection) => connection.ask('/')))
-  const [holder, oldest, ...impatient] = kept as [Connection, Connection, ...Connection[]]
-  const answers = [holder.ask({ path: '/hold', headers: { Connection: 'close' } })]
+async function causeOverload(served: TestServer, where: Target = served) {
+  const connections = Array.from({ length: 12 }, () => new Connection(where))
+  await Promise.all(connections.map((connection) => connection.request('/')))
+  const [holder, oldest, ...impatient] = connections as [Connection, Connection, ...Connection[]]
+  const answers = [holder.request({ path: '/hold', headers: { Connection: 'close' } })]
   await served.until(() => served.server.status().kids[0]?.label.includes('/hold') === true)
-  answers.push(oldest.ask({ path: '/oldest', headers: { Connection: 'close' } }))
+  answers.push(oldest.request({ path: '/oldest', headers: { Connection: 'close' } }))
   await Promise.all(
     impatient.map(async (connection, at) => {
-      void connection.ask('/impatient')
+      void connection.request('/impatient')
       await delay(timeoutMs + 60 * at)
-      await connection.leave()
+      await connection.disconnect()
     }),
   )
   return answers
 }
 
-async function newestFirst(served: Served, where: Where = served, left = 1) {
-  const answers = await overload(served, where)
+async function enterNewestFirst(served: TestServer, where: Target = served, left = 1) {
+  const answers = await causeOverload(served, where)
   await served.until(() => served.server.status().newestFirst, 'newest first')
-  await waiting(served, left)
+  await waitForQueued(served, left)
   return answers
 }
 
-const ways = {
+const setups = {
   'a program': program,
   'a handler module': handler,
   'a program on a Unix socket': (at: string) => ({ ...program, listen: `unix:${at}/s` }),
@@ -82,13 +82,13 @@ const ways = {
   },
 }
 
-for (const [way, options] of Object.entries(ways)) {
+for (const [way, options] of Object.entries(setups)) {
   withServer(
     `newest first, ${way}: waiting clients run first, then webhooks; an abandoned GET never runs`,
-    (t) => ({ ...server(options)(t), logs }),
+    (t) => ({ ...serverOptions(options)(t), logs }),
     async (t, served) => {
-      const where = { ...placeOf(served), secure: way.includes('TLS') }
-      const answers = await newestFirst(served, where)
+      const where = { ...resolveEndpoint(served), secure: way.includes('TLS') }
+      const answers = await enterNewestFirst(served, where)
       const [webhook, gone, pipeline] = [1, 2, 3].map(() => new Connection(where)) as [
         Connection,
         Connection,
@@ -96,22 +96,22 @@ for (const [way, options] of Object.entries(ways)) {
       ]
       await webhook.connected
       webhook.socket.end('POST /webhook HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\npaid')
-      await waiting(served, 2)
-      answers.push(pipeline.ask('/p1'), pipeline.ask({ path: '/p2', body: 'x' }))
-      await waiting(served, 3)
-      answers.push(ask(where, '/newest'))
-      await waiting(served, 4)
-      void gone.ask('/gone')
-      await waiting(served, 5)
+      await waitForQueued(served, 2)
+      answers.push(pipeline.request('/p1'), pipeline.request({ path: '/p2', body: 'x' }))
+      await waitForQueued(served, 3)
+      answers.push(sendRequest(where, '/newest'))
+      await waitForQueued(served, 4)
+      void gone.request('/gone')
+      await waitForQueued(served, 5)
       await delay(timeoutMs)
-      await gone.leave()
-      await waiting(served, 4)
+      await gone.disconnect()
+      await waitForQueued(served, 4)
       release(t)
       const statuses = (await Promise.all(answers)).map(({ status }) => status)
       t.strictSame(statuses, Array(5).fill(200))
-      await Promise.all([pipeline.leave(), webhook.closed])
+      await Promise.all([pipeline.disconnect(), webhook.closed])
       await served.until(() => !served.server.status().newestFirst, 'the queue to have drained')
-      t.equal(await bodyOf(where, '/started'), 'hold newest p1 p2=x oldest webhook=paid')
+      t.equal(await fetchBody(where, '/started'), 'hold newest p1 p2=x oldest webhook=paid')
       t.equal(served.counters.gaveUp, 11)
     },
   )
@@ -119,19 +119,19 @@ for (const [way, options] of Object.entries(ways)) {
 
 withServer(
   'newest first: the TLS handshake of a disconnected client is skipped',
-  server(ways['a program with TLS']),
+  serverOptions(setups['a program with TLS']),
   async (t, served) => {
-    const answers = await newestFirst(served, { ...placeOf(served), secure: true })
+    const answers = await enterNewestFirst(served, { ...resolveEndpoint(served), secure: true })
     await served.until(() => served.counters.held === 2, 'the impatient clients to be counted')
     const { skipped, gaveUp } = served.counters
     // Stop the kid, so that the FIN arrives before it accepts.
-    const [pid] = served.living as [number]
+    const [pid] = served.livePids as [number]
     await signal(pid, 'SIGSTOP')
-    const socket = connectTo(placeOf(served))
+    const socket = connectTo(resolveEndpoint(served))
     await new Promise<void>((sent) => socket.end('a ClientHello', sent))
     socket.destroy()
     await signal(pid, 'SIGCONT')
-    await served.counts(t, { skipped: skipped + 1, gaveUp: gaveUp + 1 })
+    await served.assertCounters(t, { skipped: skipped + 1, gaveUp: gaveUp + 1 })
     release(t)
     await Promise.all(answers)
   },
@@ -139,14 +139,14 @@ withServer(
 
 withServer(
   'newest first: with skipGone off, abandoned requests run last',
-  server({ ...program, skipGone: 'off' }),
+  serverOptions({ ...program, skipGone: 'off' }),
   async (t, served) => {
-    const answers = await overload(served)
+    const answers = await causeOverload(served)
     await served.until(() => served.server.status().newestFirst, 'newest first')
     release(t)
     await Promise.all(answers)
     await served.until(() => !served.server.status().newestFirst, 'the queue to have drained')
-    t.match(await bodyOf(served, '/started'), /^hold oldest( impatient)+$/)
+    t.match(await fetchBody(served, '/started'), /^hold oldest( impatient)+$/)
     t.equal(served.counters.skipped, 0)
   },
 )
@@ -154,11 +154,11 @@ withServer(
 for (const options of [{ queueOrder: 'fifo' }, { maxOrders: 1 }] as const) {
   withServer(
     `newest first: ${JSON.stringify(options)} keeps FIFO order, and still counts clients that give up`,
-    server({ ...handler, ...options }),
+    serverOptions({ ...handler, ...options }),
     async (t, served) => {
-      const answers = await overload(served)
-      await served.counts(t, { gaveUp: 10 })
-      answers.push(ask(served, '/newest'))
+      const answers = await causeOverload(served)
+      await served.assertCounters(t, { gaveUp: 10 })
+      answers.push(sendRequest(served, '/newest'))
       await served.until(() => served.server.status().listeners[0]?.waiting === 1)
       t.equal(served.server.status().newestFirst, false)
       release(t)
@@ -175,17 +175,17 @@ const timeouts = {
 for (const [way, options] of Object.entries(timeouts)) {
   withServer(
     `newest first, ${way}: the wait counts against no timeout, but a slow body still does`,
-    server(options),
+    serverOptions(options),
     async (t, served) => {
-      const answers = await newestFirst(served)
-      answers.push(ask(served, { path: '/upload', body: Buffer.alloc(2_000_000, 'x') }))
+      const answers = await enterNewestFirst(served)
+      answers.push(sendRequest(served, { path: '/upload', body: Buffer.alloc(2_000_000, 'x') }))
       const slow = new Connection(served)
-      const stalled = slow.ask({
+      const stalled = slow.request({
         method: 'POST',
         path: '/slow',
         headers: { 'Content-Length': '9' },
       })
-      await waiting(served, 3)
+      await waitForQueued(served, 3)
       await delay(2 * timeoutMs)
       t.equal(served.server.status().kids[0]?.waiting, 3, 'all still wait')
       release(t)
@@ -193,25 +193,25 @@ for (const [way, options] of Object.entries(timeouts)) {
       t.strictSame(statuses, [200, 200, 200])
       t.not((await stalled).status, 200)
       t.not((await stalled).failed, 'timeout')
-      await slow.leave()
+      await slow.disconnect()
     },
   )
 }
 
 withServer(
   'newest first: after a request that has waited, headersTimeout applies to the next one',
-  server(timeouts['a program']),
+  serverOptions(timeouts['a program']),
   async (t, served) => {
-    const answers = await newestFirst(served)
+    const answers = await enterNewestFirst(served)
     const connection = new Connection(served)
-    answers.push(connection.ask('/waits'))
-    await waiting(served, 2)
+    answers.push(connection.request('/waits'))
+    await waitForQueued(served, 2)
     release(t)
     await Promise.all(answers)
     const parts: Buffer[] = []
     connection.socket.on('data', (part) => parts.push(part)).write('GET / HTTP/1.1\r\nA: ')
     const trickle = setInterval(() => connection.socket.write('a'), 50)
-    await within(connection.closed, 'the slow client to be dropped').finally(() =>
+    await withTimeout(connection.closed, 'the slow client to be dropped').finally(() =>
       clearInterval(trickle),
     )
     t.match(Buffer.concat(parts).toString(), /^HTTP\/1.1 408 /)
@@ -220,11 +220,11 @@ withServer(
 
 withServer(
   'newest first: a reload, and then a stop, serve the queue of the draining kid',
-  server(program),
+  serverOptions(program),
   async (t, served) => {
-    const answers = await newestFirst(served)
-    for (const path of ['/a', '/b']) answers.push(ask(served, path))
-    await waiting(served, 3)
+    const answers = await enterNewestFirst(served)
+    for (const path of ['/a', '/b']) answers.push(sendRequest(served, path))
+    await waitForQueued(served, 3)
     await served.server.reload(undefined, { force: true })
     const stopped = served.server.stop()
     await served.until(() => served.server.status().phase === 'leaving')
@@ -239,18 +239,18 @@ withServer(
 
 withServer(
   'newest first: kids queue at most backlog requests, and accept more as clients disconnect',
-  server({ ...handler, backlog: 4 }),
+  serverOptions({ ...handler, backlog: 4 }),
   async (t, served) => {
-    const answers = await newestFirst(served)
+    const answers = await enterNewestFirst(served)
     const first = new Connection(served)
-    void first.ask('/leaves')
-    await waiting(served, 2)
-    for (const path of ['/a', '/b', '/c', '/d']) answers.push(ask(served, path))
-    await waiting(served, 4)
+    void first.request('/leaves')
+    await waitForQueued(served, 2)
+    for (const path of ['/a', '/b', '/c', '/d']) answers.push(sendRequest(served, path))
+    await waitForQueued(served, 4)
     await served.until(() => served.server.status().listeners[0]?.waiting === 2)
-    await first.leave('reset')
+    await first.disconnect('reset')
     await served.until(() => served.server.status().listeners[0]?.waiting === 1)
-    await waiting(served, 4)
+    await waitForQueued(served, 4)
     release(t)
     t.ok((await Promise.all(answers)).every(({ status }) => status === 200))
   },
@@ -258,10 +258,10 @@ withServer(
 
 withServer(
   'newest first: shedAfter answers a queued request with 503',
-  server({ ...handler, shedAfter: '2s' }),
+  serverOptions({ ...handler, shedAfter: '2s' }),
   async (t, served) => {
-    const answers = await newestFirst(served)
-    t.match(await ask(served, '/late'), { status: 503 })
+    const answers = await enterNewestFirst(served)
+    t.match(await sendRequest(served, '/late'), { status: 503 })
     release(t)
     await Promise.all(answers)
   },
@@ -269,17 +269,17 @@ withServer(
 
 withServer(
   'newest first: plain TCP clients of the same program are not queued, and get their turn',
-  server((at) => ({
+  serverOptions((at) => ({
     ...program,
     listen: ['127.0.0.1:0', `unix:${at}/plain`],
     env: { ECHO_PATH: `${at}/plain` },
   })),
   async (t, served) => {
-    const answers = await newestFirst(served)
+    const answers = await enterNewestFirst(served)
     const plain = served.client({}, 1)
     await served.until(() => served.server.status().listeners[1]?.waiting === 1)
-    answers.push(ask(served, '/newest'))
-    await waiting(served, 2)
+    answers.push(sendRequest(served, '/newest'))
+    await waitForQueued(served, 2)
     t.equal(served.server.status().listeners[1]?.accepted, 0, 'it waits for a slot in the kernel')
     release(t)
     t.match(await plain.outcome, { text: 'plain' })
@@ -289,7 +289,7 @@ withServer(
 
 withServer(
   'newest first, HTTP/2: cancelled streams trigger it, and the newest stream starts first',
-  server({ ...program, env: { HTTP2: '1' } }),
+  serverOptions({ ...program, env: { HTTP2: '1' } }),
   async (t, served) => {
     const session = connectHttp2(`http://127.0.0.1:${portOf(served)}`)
     const request = (path: string) => session.request({ ':path': path })
@@ -303,9 +303,9 @@ withServer(
       }),
     )
     await served.until(() => served.server.status().newestFirst, 'newest first')
-    await waiting(served, 1)
+    await waitForQueued(served, 1)
     answers.push(get('/newest'))
-    await waiting(served, 2)
+    await waitForQueued(served, 2)
     release(t)
     await Promise.all(answers)
     t.equal(await get('/started'), 'hold newest oldest')
@@ -324,7 +324,7 @@ withServer(
       new Promise((resolve, reject) => {
         const stream = new Connection(served)
         streams.push(stream)
-        void stream.ask({ path: '/events', begun: resolve, timeout: 120_000 }).then(reject)
+        void stream.request({ path: '/events', onHeaders: resolve, timeout: 120_000 }).then(reject)
       })
     await Promise.all(Array.from({ length: 120 }, openStream))
     const patient: Promise<unknown>[] = []
@@ -336,14 +336,14 @@ withServer(
       if (isOverloaded()) left--
       if (left <= 250) reloaded ??= served.server.reload()
       if (left < 290 && sent % 30 === 0) {
-        patient.push(bodyOf(served, { path: '/calls-itself', timeout: 120_000 }))
+        patient.push(fetchBody(served, { path: '/calls-itself', timeout: 120_000 }))
         patient.push(openStream().then(() => 'page'))
       }
-      if (sent % 5 === 0) patient.push(bodyOf(served, { path: '/', timeout: 120_000 }))
+      if (sent % 5 === 0) patient.push(fetchBody(served, { path: '/', timeout: 120_000 }))
       else {
         const connection = new Connection(served)
-        const answer = connection.ask('/')
-        void Promise.race([answer, delay(800)]).then(() => connection.leave())
+        const answer = connection.request('/')
+        void Promise.race([answer, delay(800)]).then(() => connection.disconnect())
         if (left < 150) impatient.push(answer.then(({ status }) => status === 200))
       }
     }
@@ -353,7 +353,7 @@ withServer(
       'every patient client is served',
     )
     t.ok((await Promise.all(impatient)).includes(true), 'some impatient clients are served too')
-    await Promise.all(streams.map((stream) => stream.leave()))
+    await Promise.all(streams.map((stream) => stream.disconnect()))
     await reloaded
     await served.until(() => !isOverloaded(), 'the overload to end')
     t.equal(served.counters.lost, 0)

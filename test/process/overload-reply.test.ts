@@ -7,18 +7,23 @@ import { once } from 'node:events'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
-import { Client, connectTo, placeOf, portOf } from '../clients/tcp.js'
-import { descriptorsOf, until } from '../harness/processes.js'
-import { handler, type Served, withServer } from '../harness/served.js'
-import { holding, httpApp } from './usual.js'
+import { Client, connectTo, portOf, resolveEndpoint } from '../clients/tcp.js'
+import { listOpenFds, waitUntil } from '../harness/processes.js'
+import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { httpApp, openHoldingClients } from './helpers.js'
 
 const mayLog = [/^shed \d+ connections?, /, /^overload /]
-const full = { ...handler('holds'), kids: 1, overload: 'abrupt', mayLog } as const
-const busy = { status: 503, retryAfter: '1' }
+const abruptOptions = { ...handlerOptions('holds'), kids: 1, overload: 'abrupt', mayLog } as const
+const busyResponse = { status: 503, retryAfter: '1' }
 const upload = Buffer.alloc(4_000_000)
 
 /** Sends a request and resolves with its response or its error. */
-async function ask(served: Served, method: string, body?: Buffer, agent: Agent | false = false) {
+async function ask(
+  served: TestServer,
+  method: string,
+  body?: Buffer,
+  agent: Agent | false = false,
+) {
   const sent = request({ host: '127.0.0.1', port: portOf(served), method, agent }).end(body)
   const result: { status?: number | undefined; retryAfter?: string | undefined; error?: string } =
     {}
@@ -32,27 +37,28 @@ async function ask(served: Served, method: string, body?: Buffer, agent: Agent |
 }
 
 /** A client that keeps its side open after the server's FIN. */
-function halfOpenClient(t: Test, served: Served): Socket {
-  const socket = connectTo(placeOf(served), { allowHalfOpen: true })
+function halfOpenClient(t: Test, served: TestServer): Socket {
+  const socket = connectTo(resolveEndpoint(served), { allowHalfOpen: true })
   t.teardown(() => socket.destroy())
   return socket
 }
 
 withServer(
   "overloadReply 'http': clients get 503 with Retry-After, also while they upload",
-  { ...full, overloadReply: 'http' },
+  { ...abruptOptions, overloadReply: 'http' },
   async (t, served) => {
-    await holding(served, 1)
-    for (const method of ['GET', 'HEAD']) t.strictSame(await ask(served, method), busy, method)
+    await openHoldingClients(served, 1)
+    for (const method of ['GET', 'HEAD'])
+      t.strictSame(await ask(served, method), busyResponse, method)
     const uploads = await Promise.all([1, 2, 3, 4].map(() => ask(served, 'POST', upload)))
-    t.strictSame(uploads, Array(4).fill(busy), 'POST')
+    t.strictSame(uploads, Array(4).fill(busyResponse), 'POST')
 
     const late = served.client()
-    await served.counts(t, { shed: 7 })
-    late.say('GET / HTTP/1.1\r\n\r\n')
+    await served.assertCounters(t, { shed: 7 })
+    late.send('GET / HTTP/1.1\r\n\r\n')
     t.match(await late.outcome, { result: 'ok', text: /^HTTP\/1.1 503 / }, 'a late request')
 
-    const secure = new Client({ ...placeOf(served), secure: true })
+    const secure = new Client({ ...resolveEndpoint(served), secure: true })
     const [error] = await once(secure.socket, 'error')
     t.match(error.message, /disconnected before secure TLS/, 'TLS sees a close, not plain text')
     await secure.outcome
@@ -61,11 +67,11 @@ withServer(
 
 withServer(
   'overloadReply with a text: a client that sends before it reads is not reset',
-  { ...full, overloadReply: 'busy\n' },
+  { ...abruptOptions, overloadReply: 'busy\n' },
   async (t, served) => {
-    await holding(served, 1)
+    await openHoldingClients(served, 1)
     const socket = halfOpenClient(t, served)
-    await served.counts(t, { shed: 1 })
+    await served.assertCounters(t, { shed: 1 })
     await new Promise((resolve) => socket.end(upload, () => resolve(undefined)))
     t.equal(Buffer.concat(await socket.toArray()).toString(), 'busy\n')
   },
@@ -73,21 +79,21 @@ withServer(
 
 withServer(
   "overloadReply 'http': at most 512 connections linger, for a limited time and not after a stop",
-  { ...full, overloadReply: 'http' },
+  { ...abruptOptions, overloadReply: 'http' },
   async (t, served) => {
-    await holding(served, 1)
-    const before = descriptorsOf().length
+    await openHoldingClients(served, 1)
+    const before = listOpenFds().length
     const clients = Array.from({ length: 540 }, () => served.client())
-    await served.counts(t, { shed: 540 })
+    await served.assertCounters(t, { shed: 540 })
     // Clients and parent share this process.
     const open = clients.filter(({ socket }) => !socket.destroyed).length
-    t.ok(descriptorsOf().length - before - open <= 512, 'the descriptors are limited')
+    t.ok(listOpenFds().length - before - open <= 512, 'the descriptors are limited')
     const outcomes = await Promise.all(clients.map(({ outcome }) => outcome))
     t.strictSame([...new Set(outcomes.map(({ result }) => result))], ['closed'])
-    await until(() => descriptorsOf().length <= before, 'the descriptors to be closed')
+    await waitUntil(() => listOpenFds().length <= before, 'the descriptors to be closed')
 
     const last = served.client()
-    await served.counts(t, { shed: 541 })
+    await served.assertCounters(t, { shed: 541 })
     await served.server.stop({ graceful: false })
     t.match(await last.outcome, { result: 'closed' })
   },
@@ -103,7 +109,7 @@ withServer(
     served.client({ send: 'GET /wait HTTP/1.1\r\nHost: a\r\n\r\n' })
     // Not `held`: a connection whose request has not been read yet may lose its slot to the upload.
     await served.until(() => served.server.status().kids[0]?.label === 'GET /wait')
-    t.strictSame(await ask(served, 'POST', upload, agent), busy)
+    t.strictSame(await ask(served, 'POST', upload, agent), busyResponse)
     agent.destroy()
   },
 )

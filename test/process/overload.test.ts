@@ -3,20 +3,20 @@
  */
 
 import type { Client } from '../clients/tcp.js'
-import { pass } from '../harness/processes.js'
-import { handler, withServer } from '../harness/served.js'
-import { holding } from './usual.js'
+import { letTimePass } from '../harness/processes.js'
+import { handlerOptions, withServer } from '../harness/test-server.js'
+import { openHoldingClients } from './helpers.js'
 
-const shed = /^shed \d+ connections, because every slot was taken$/
-const overload = [
+const shedLog = /^shed \d+ connections, because every slot was taken$/
+const overloadLogs = [
   /^overload begins: all slots are in use and connections are waiting; the oldest connection/,
 ]
 
 withServer(
   'graceful overload: clients wait at no cost to the parent, and are served in order',
-  { ...handler('holds'), kids: 2, logs: overload },
+  { ...handlerOptions('holds'), kids: 2, logs: overloadLogs },
   async (t, served) => {
-    const busy = await holding(served, 2)
+    const busy = await openHoldingClients(served, 2)
     const order: number[] = []
     const waiting: Client[] = []
     for (let i = 0; i < 20; i++) {
@@ -33,7 +33,7 @@ withServer(
     const { orders } = served.counters
     let rounds = 0
     served.server.on('round', () => rounds++)
-    await pass(300)
+    await letTimePass(300)
     t.equal(served.counters.orders, orders, 'no orders are sent')
     t.ok(rounds < 50, `${rounds} rounds in 300 ms of waiting`)
 
@@ -49,30 +49,30 @@ withServer(
       `in order: ${order}`,
     )
     await served.until(() => served.counters.done === 22)
-    await served.counts(t, { accepted: 22, shed: 0, lost: 0, kills: {} })
+    await served.assertCounters(t, { accepted: 22, shed: 0, lost: 0, kills: {} })
   },
 )
 
 withServer(
   'abrupt overload: clients get overloadReply even after sending data, and served ones are unaffected',
   {
-    ...handler('holds'),
+    ...handlerOptions('holds'),
     kids: 2,
     overload: 'abrupt',
     overloadReply: 'HTTP/1.1 503 Busy\r\n\r\n',
-    logs: [...overload, shed],
+    logs: [...overloadLogs, shedLog],
   },
   async (t, served) => {
-    const busy = await holding(served, 2)
-    const told = { result: 'ok', text: 'HTTP/1.1 503 Busy\r\n\r\n' }
-    t.match(await served.ask({ send: 'GET / HTTP/1.1\r\n\r\n' }), told)
-    const silent = await Promise.all(Array.from({ length: 49 }, () => served.ask()))
-    t.match(silent, Array(49).fill(told))
+    const busy = await openHoldingClients(served, 2)
+    const reply = { result: 'ok', text: 'HTTP/1.1 503 Busy\r\n\r\n' }
+    t.match(await served.exchange({ send: 'GET / HTTP/1.1\r\n\r\n' }), reply)
+    const silent = await Promise.all(Array.from({ length: 49 }, () => served.exchange()))
+    t.match(silent, Array(49).fill(reply))
     for (const client of busy) {
-      client.say('still here?')
-      await client.heard(/still here\?/)
+      client.send('still here?')
+      await client.waitFor(/still here\?/)
     }
-    await served.counts(t, { accepted: 2, shed: 50, held: 2, lost: 0 })
+    await served.assertCounters(t, { accepted: 2, shed: 50, held: 2, lost: 0 })
     t.equal(
       served.seen('shed').reduce((sum, { count }) => sum + count, 0),
       50,
@@ -90,20 +90,20 @@ withServer(
 withServer(
   'shedAfter: clients wait that long, and then get overloadReply',
   {
-    ...handler('holds'),
+    ...handlerOptions('holds'),
     kids: 1,
     shedAfter: 500,
     overloadReply: 'come back later\n',
-    logs: [...overload, shed],
+    logs: [...overloadLogs, shedLog],
   },
   async (t, served) => {
-    const [busy] = await holding(served, 1)
-    const outcomes = await Promise.all(Array.from({ length: 5 }, () => served.ask()))
+    const [busy] = await openHoldingClients(served, 1)
+    const outcomes = await Promise.all(Array.from({ length: 5 }, () => served.exchange()))
     for (const { result, text, endedAfter } of outcomes) {
       t.match({ result, text }, { result: 'ok', text: 'come back later\n' })
       t.ok(endedAfter > 450, `after ${endedAfter.toFixed()} ms`)
     }
-    await served.counts(t, { shed: 5, held: 1 })
+    await served.assertCounters(t, { shed: 5, held: 1 })
     const patient = served.client()
     await patient.connected
     await busy?.end()

@@ -2,15 +2,15 @@ import { accessSync, constants } from 'node:fs'
 import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
-import { Started } from '../harness/started.js'
+import { TestProcess } from '../harness/test-process.js'
 
 /** Includes the sbin directories, where Debian puts daemons and which not every PATH has. */
-const places = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/sbin']
+const searchPath = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/sbin']
 
 /** The path of a program; undefined if it is not installed. */
-export function findPeer(name: string): string | undefined {
-  return places
-    .map((place) => join(place, name))
+export function findProgram(name: string): string | undefined {
+  return searchPath
+    .map((directory) => join(directory, name))
     .find((path) => {
       try {
         accessSync(path, constants.X_OK)
@@ -22,8 +22,8 @@ export function findPeer(name: string): string | undefined {
 }
 
 /** A `skip` reason if any of the programs is missing, otherwise false. */
-export function without(...names: string[]): string | false {
-  const missing = names.filter((name) => findPeer(name) === undefined)
+export function skipIfMissing(...names: string[]): string | false {
+  const missing = names.filter((name) => findProgram(name) === undefined)
   return missing.length > 0 && `${missing.join(' and ')} not installed`
 }
 
@@ -64,11 +64,11 @@ export function startPeer(
   name: string,
   args: readonly string[],
   listeners: readonly number[] = [],
-): Started {
-  const path = findPeer(name)
+): TestProcess {
+  const path = findProgram(name)
   if (path === undefined) throw new Error(`${name} is not installed`)
   const inherits = Object.fromEntries(listeners.map((fd, i) => [3 + i, fd]))
-  const peer = new Started([path, ...args], { inherits })
-  t.teardown(() => peer.endBy('SIGKILL'))
+  const peer = new TestProcess([path, ...args], { inherits })
+  t.teardown(() => peer.signalAndWait('SIGKILL'))
   return peer
 }

@@ -4,41 +4,50 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { Client } from '../clients/tcp.js'
-import { portOf } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { descriptorsOf, isAlive, lookAt, offspring, signal, until } from '../harness/processes.js'
-import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
-import { sessionOf } from './kernel.js'
-import { without } from './peers.js'
-import { withServerUnless } from './usual.js'
+import { type Client, portOf } from '../clients/tcp.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import {
+  childPids,
+  isAlive,
+  listOpenFds,
+  readProcStat,
+  signal,
+  waitUntil,
+} from '../harness/processes.js'
+import { fixture, socketPath, type TestServer, withServer } from '../harness/test-server.js'
+import { withServerUnless } from './helpers.js'
+import { skipIfMissing } from './peers.js'
+import { sessionOf } from './procfs.js'
 
 /**
  * On a loaded machine, a client may arrive before the parent knows that the previous one is done.
  */
-const early = /^overload begins/
+const overloadLog = /^overload begins/
 
-const obeys = { program: `sh '${fixture('programs/obeys.sh')}'`, kids: 1 }
+const scriptedProgram = { program: `sh '${fixture('programs/obeys.sh')}'`, kids: 1 }
 
 /**
  * Opens a connection and sends its program a command. Returns the client and the pids of the
  * program and any child.
  */
-async function told(served: Served, word: string): Promise<{ client: Client; pids: number[] }> {
-  const client = served.client({ send: `${word}\n` })
-  let heard = ''
+async function runCommand(
+  served: TestServer,
+  command: string,
+): Promise<{ client: Client; pids: number[] }> {
+  const client = served.client({ send: `${command}\n` })
+  let output = ''
   client.socket.on('data', (text) => {
-    heard += text
+    output += text
   })
-  await client.heard(/hold|deaf/.test(word) ? /^\d+\n\d+\n/ : /^\d+\n/)
-  return { client, pids: heard.split('\n', 2).filter(Boolean).map(Number) }
+  await client.waitFor(/hold|deaf/.test(command) ? /^\d+\n\d+\n/ : /^\d+\n/)
+  return { client, pids: output.split('\n', 2).filter(Boolean).map(Number) }
 }
 
 /** Waits until a kid has no children, not even zombies. */
-function childless(served: Served, kid: number): Promise<void> {
+function waitUntilChildless(served: TestServer, kid: number): Promise<void> {
   const children = () =>
     readFileSync(`/proc/${served.pid(kid)}/task/${served.pid(kid)}/children`, 'latin1')
-  return until(() => children() === '', `kid ${kid} to have reaped its programs`)
+  return waitUntil(() => children() === '', `kid ${kid} to have reaped its programs`)
 }
 
 withServer(
@@ -51,13 +60,13 @@ withServer(
   },
   async (t, served) => {
     const [one, other] = [served.client(), served.client()]
-    one.say('hello')
-    other.say('world')
+    one.send('hello')
+    other.send('world')
     t.strictSame([await one.answered, await other.answered], ['hello', 'world'])
-    const cats = offspring(served.pid(1))
+    const cats = childPids(served.pid(1))
     t.equal(cats.length, 2)
     for (const pid of cats) {
-      const [input, output, error, ...more] = descriptorsOf(pid)
+      const [input, output, error, ...more] = listOpenFds(pid)
       t.match([input, output, error], [/^0 -> socket:/, /^1 -> socket:/, /^2 -> /])
       t.strictSame(more, [], 'no other descriptor is open')
       t.equal(input?.slice(1), output?.slice(1))
@@ -71,16 +80,16 @@ withServer(
     const { level } = await served.logged(/^the program for 127.0.0.1:\d+ ended: exit status 0$/)
     t.equal(level, 20)
     const again = served.client()
-    again.say('a slot is free')
+    again.send('a slot is free')
     await again.answered
     await again.end()
     await served.until(() => served.counters.done === 2)
     // The parent death signal must kill the other program with its kid.
-    const [last = 0] = offspring(served.pid(1))
-    t.equal(lookAt(last)?.parent, served.pid(1))
+    const [last = 0] = childPids(served.pid(1))
+    t.equal(readProcStat(last)?.parent, served.pid(1))
     await signal(served.pid(1), 'SIGKILL')
     t.match(await other.outcome, { text: 'world' })
-    await until(() => !isAlive(last), 'the program to be gone')
+    await waitUntil(() => !isAlive(last), 'the program to be gone')
     await served.event('idle', ({ kid }) => kid === 2)
   },
 )
@@ -90,7 +99,7 @@ withServer(
   (t) => ({
     program: 'env',
     kids: 1,
-    mayLog: [early],
+    mayLog: [overloadLog],
     listen: ['127.0.0.1:0', '[::1]:0', `unix:${socketPath(t)}`],
     env: { GIVEN: 'yes', TCPREMOTEHOST: 'of another server', PROTO: 'UDP' },
   }),
@@ -137,10 +146,10 @@ withServer(
 withServer(
   'program: exits are logged, and connectionTimeout kills its whole process group',
   {
-    ...obeys,
+    ...scriptedProgram,
     kids: 3,
     connectionTimeout: 2_000,
-    mayLog: [early],
+    mayLog: [overloadLog],
     logs: [
       /^the program for 127.0.0.1:\d+ ended: exit status 3$/,
       /^the program for 127.0.0.1:\d+ ended: SIGUSR1$/,
@@ -150,22 +159,25 @@ withServer(
     ],
   },
   async (t, served) => {
-    const kids = served.living
+    const kids = served.livePids
     // These two take a while; the third kid runs the other cases meanwhile.
-    const [holding, deaf] = await Promise.all([told(served, 'hold'), told(served, 'deaf')])
+    const [holding, deaf] = await Promise.all([
+      runCommand(served, 'hold'),
+      runCommand(served, 'deaf'),
+    ])
     const processes = [...holding.pids, ...deaf.pids]
     t.equal(processes.filter(isAlive).length, 4)
-    for (const [word, log] of [
+    for (const [command, log] of [
       ['exit 3', /ended: exit status 3$/],
       ['kill USR1', /ended: SIGUSR1$/],
       ['exit 127', /cannot be started/],
     ] as const) {
-      const { client } = await told(served, word)
-      t.match(await client.outcome, { result: 'ok' }, word)
+      const { client } = await runCommand(served, command)
+      t.match(await client.outcome, { result: 'ok' }, command)
       await served.logged(log)
     }
     // As for a program that writes to a disconnected client.
-    await (await told(served, 'kill PIPE')).client.outcome
+    await (await runCommand(served, 'kill PIPE')).client.outcome
     t.equal(
       (await served.logged(/ended: SIGPIPE$/)).level,
       20,
@@ -173,11 +185,11 @@ withServer(
     )
     t.match(await holding.client.outcome, { result: 'ok' })
     t.match(await deaf.client.outcome, { result: 'ok' })
-    await until(() => !processes.some(isAlive), 'both groups to be gone')
+    await waitUntil(() => !processes.some(isAlive), 'both groups to be gone')
     await served.until(() => served.counters.done + served.counters.cut === 6)
     t.ok(served.counters.cut > 0)
-    t.strictSame(served.living, kids, 'the same kids keep running')
-    for (const kid of [1, 2, 3]) await childless(served, kid)
+    t.strictSame(served.livePids, kids, 'the same kids keep running')
+    for (const kid of [1, 2, 3]) await waitUntilChildless(served, kid)
   },
 )
 
@@ -189,55 +201,55 @@ withServer(
     logs: [
       /^the program "\/no\/such\/program --flag" cannot be started for 127.0.0.1:\d+: exit status 127, which/,
     ],
-    mayLog: [early, /cannot execute \/no\/such\/program: No such file or directory$/],
+    mayLog: [overloadLog, /cannot execute \/no\/such\/program: No such file or directory$/],
   },
   async (t, served) => {
-    t.match(await served.ask(), { result: 'closed' })
-    t.match(await served.ask(), { result: 'closed' })
-    t.strictSame(served.living, [served.pid(1)])
+    t.match(await served.exchange(), { result: 'closed' })
+    t.match(await served.exchange(), { result: 'closed' })
+    t.strictSame(served.livePids, [served.pid(1)])
   },
 )
 
 withServer(
   'program: a graceful stop waits for running programs',
-  { ...obeys },
+  { ...scriptedProgram },
   async (t, served) => {
     const client = served.client()
-    await client.heard(/^\d+\n/)
+    await client.waitFor(/^\d+\n/)
     const stopped = served.server.stop()
     await served.logged(/^stops gracefully/)
-    client.say('exit 0\n')
+    client.send('exit 0\n')
     t.match(await client.outcome, { result: 'ok' })
     await stopped
-    await served.counts(t, { done: 1, lost: 0 })
+    await served.assertCounters(t, { done: 1, lost: 0 })
   },
 )
 
 withServer(
   'program: a quick stop kills the programs and their children',
-  { ...obeys },
+  { ...scriptedProgram },
   async (t, served) => {
-    const { pids: processes } = await told(served, 'deaf')
+    const { pids: processes } = await runCommand(served, 'deaf')
     t.equal(processes.filter(isAlive).length, 2)
     await served.server.stop({ graceful: false })
-    await until(() => !processes.some(isAlive), 'the group to be gone')
+    await waitUntil(() => !processes.some(isAlive), 'the group to be gone')
   },
 )
 
 /** Runs git in a directory, with an isolated configuration and a timeout. */
 async function git(directory: string, ...args: string[]): Promise<string> {
   const env = { PATH: process.env.PATH, HOME: directory, GIT_CONFIG_NOSYSTEM: '1' }
-  const me = ['-c', 'user.name=a', '-c', 'user.email=a@example.org']
+  const author = ['-c', 'user.name=a', '-c', 'user.email=a@example.org']
   const options = { cwd: directory, env, timeout: 20_000 }
-  return (await promisify(execFile)('git', [...me, ...args], options)).stdout
+  return (await promisify(execFile)('git', [...author, ...args], options)).stdout
 }
 
 let directory = ''
 withServerUnless(
-  without('git'),
+  skipIfMissing('git'),
   'program: git can clone from git daemon --inetd',
   (t) => {
-    directory = shortDirectory(t)
+    directory = shortTempDirectory(t)
     return {
       program: ['git', 'daemon', '--inetd', '--export-all', `--base-path=${directory}`],
       kids: 2,

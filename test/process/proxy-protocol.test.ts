@@ -6,28 +6,28 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import { closeListener, type Listener } from '../../src/system/sockets/listeners.js'
-import { openListener } from '../../src/system/sockets/new-listener.js'
-import { connectTo, placeOf, portOf } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { within } from '../harness/processes.js'
-import { handler, type Served, withServer } from '../harness/served.js'
-import { startPeer, without } from './peers.js'
-import { withServerUnless } from './usual.js'
+import { openListener } from '../../src/system/sockets/open-listener.js'
+import { connectTo, portOf, resolveEndpoint } from '../clients/tcp.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { withTimeout } from '../harness/processes.js'
+import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { withServerUnless } from './helpers.js'
+import { skipIfMissing, startPeer } from './peers.js'
 
 /** Starts HAProxy in front of the server, with one port per header version. */
-async function startHaproxy(t: Test, served: Served, ways: readonly string[]) {
+async function startHaproxy(t: Test, served: TestServer, modes: readonly string[]) {
   const listeners: Listener[] = []
-  for (const way of ways) {
+  for (const mode of modes) {
     // Opened here and inherited, so that no other process can take the port first.
-    listeners.push(await openListener({ kind: 'tcp', name: way, host: '127.0.0.1', port: 0 }, 16))
+    listeners.push(await openListener({ kind: 'tcp', name: mode, host: '127.0.0.1', port: 0 }, 16))
   }
-  const file = join(shortDirectory(t), 'haproxy.cfg')
-  const parts = ways.map(
-    (way, number) =>
-      `listen ${number}\n  bind fd@${number + 3}\n  server s 127.0.0.1:${portOf(served)} ${way}\n`,
+  const file = join(shortTempDirectory(t), 'haproxy.cfg')
+  const parts = modes.map(
+    (mode, number) =>
+      `listen ${number}\n  bind fd@${number + 3}\n  server s 127.0.0.1:${portOf(served)} ${mode}\n`,
   )
-  const times = 'timeout connect 10s\n  timeout client 10s\n  timeout server 10s'
-  writeFileSync(file, `defaults\n  mode tcp\n  ${times}\n${parts.join('')}`)
+  const timeouts = 'timeout connect 10s\n  timeout client 10s\n  timeout server 10s'
+  writeFileSync(file, `defaults\n  mode tcp\n  ${timeouts}\n${parts.join('')}`)
   const haproxy = startPeer(
     t,
     'haproxy',
@@ -36,23 +36,23 @@ async function startHaproxy(t: Test, served: Served, ways: readonly string[]) {
   )
   const ports = listeners.map((listener) => (listener.address as { port: number }).port)
   for (const listener of listeners) closeListener(listener)
-  return { ports, stop: () => haproxy.endBy('SIGKILL') }
+  return { ports, stop: () => haproxy.signalAndWait('SIGKILL') }
 }
 
 const required = { proxyProtocol: 'required', kids: 1, slots: 8 } as const
 
 withServerUnless(
-  without('haproxy'),
+  skipIfMissing('haproxy'),
   'PROXY protocol: a handler behind HAProxy sees the original client address',
-  { ...handler('tells-its-client'), ...required },
+  { ...handlerOptions('tells-its-client'), ...required },
   async (t, served) => {
     const { ports, stop } = await startHaproxy(t, served, ['send-proxy', 'send-proxy-v2'])
     for (const port of ports) {
       // Connect from a different address than HAProxy's, so that the two cannot be confused.
-      const socket = connectTo(placeOf(port), { localAddress: '127.0.0.2' }).end('hello')
+      const socket = connectTo(resolveEndpoint(port), { localAddress: '127.0.0.2' }).end('hello')
       await once(socket, 'connect')
       const from = socket.localPort
-      const answer = await within(text(socket), 'a response through HAProxy')
+      const answer = await withTimeout(text(socket), 'a response through HAProxy')
       t.equal(answer, `127.0.0.2 ${from} 127.0.0.1 ${port} hello`)
     }
     await stop()
@@ -61,10 +61,10 @@ withServerUnless(
 
 withServer(
   'PROXY protocol: a peer outside trustedProxies is rejected',
-  { ...handler('tells-its-client'), ...required, trustedProxies: '10.0.0.0/8 unix' },
+  { ...handlerOptions('tells-its-client'), ...required, trustedProxies: '10.0.0.0/8 unix' },
   async (t, served) => {
     const send = 'PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\nhello'
-    t.match(await served.ask({ send }), { text: '', result: /^(closed|reset)$/ })
+    t.match(await served.exchange({ send }), { text: '', result: /^(closed|reset)$/ })
     await served.logged(/^the connection of 127.0.0.1 was closed: it is not in trustedProxies/)
   },
 )

@@ -1,15 +1,15 @@
 /** Recycling and reloading kids, as seen by a program that embeds the server. */
 
-import { handler, type Served, withServer } from '../harness/served.js'
+import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
 
 /** On a loaded machine, connections may wait while a replacement starts. */
 const mayLog = [/^overload/]
 
 /** Makes connections one after another, and counts the responses per pid. */
-async function tally(served: Served, connections: number): Promise<Map<string, number>> {
+async function countByPid(served: TestServer, connections: number): Promise<Map<string, number>> {
   const answers = new Map<string, number>()
   for (let i = 0; i < connections; i++) {
-    const { result, text } = await served.ask()
+    const { result, text } = await served.exchange()
     const pid = result === 'ok' ? (text.trim().split(' ')[0] ?? '') : result
     answers.set(pid, (answers.get(pid) ?? 0) + 1)
   }
@@ -20,7 +20,7 @@ for (const pick of ['warm', 'fair'] as const) {
   withServer(
     `maxConnections 3: each kid serves exactly 3, with pick ${pick}`,
     {
-      ...handler('says-its-pid'),
+      ...handlerOptions('says-its-pid'),
       kids: 2,
       pick,
       maxConnections: 3,
@@ -28,7 +28,7 @@ for (const pick of ['warm', 'fair'] as const) {
       mayLog,
     },
     async (t, served) => {
-      const answers = await tally(served, 24)
+      const answers = await countByPid(served, 24)
       const gone = new Set(served.seen('gone').map(({ pid }) => String(pid)))
       const complete = [...answers].filter(([pid]) => gone.has(pid))
       t.ok(complete.length >= 5, `${complete.length} kids have gone`)
@@ -44,9 +44,9 @@ for (const pick of ['warm', 'fair'] as const) {
 
 withServer(
   'maxConnections: recycling under load loses no client',
-  { ...handler('says-its-pid'), kids: 2, slots: 4, maxConnections: 10, mayLog },
+  { ...handlerOptions('says-its-pid'), kids: 2, slots: 4, maxConnections: 10, mayLog },
   async (t, served) => {
-    const clients = Array.from({ length: 8 }, () => tally(served, 12))
+    const clients = Array.from({ length: 8 }, () => countByPid(served, 12))
     const answered = (await Promise.all(clients)).flatMap((answers) => [...answers])
     t.notOk(
       answered.some(([pid]) => !/^\d+$/.test(pid)),
@@ -59,13 +59,13 @@ withServer(
 
 withServer(
   'maxRss: a kid that exceeds it is replaced',
-  { ...handler('leaks'), kids: 1, maxRss: '150MB', mayLog },
+  { ...handlerOptions('leaks'), kids: 1, maxRss: '150MB', mayLog },
   async (t, served) => {
-    await tally(served, 4)
+    await countByPid(served, 4)
     await served.event('spawn', ({ kid }) => kid === 2)
     await served.event('gone', ({ kid }) => kid === 1)
     t.match(await served.logged(/^kid 1 leaves: /), { msg: /^kid 1 leaves: maxRss: \d+ MB$/ })
-    t.same([...(await tally(served, 1)).keys()], [String(served.pid(2))])
+    t.same([...(await countByPid(served, 1)).keys()], [String(served.pid(2))])
     t.equal(served.counters.lost, 0)
   },
 )
@@ -73,19 +73,19 @@ withServer(
 withServer(
   'reload: a server without running kids still detects a handler that does not load',
   {
-    ...handler('says-its-pid'),
+    ...handlerOptions('says-its-pid'),
     minSpare: 0,
     maxKids: 2,
     logs: [/^reload failed: /],
     mayLog: [/./],
   },
   async (t, served) => {
-    t.equal(served.living.length, 0, 'no kid runs before the first client')
+    t.equal(served.livePids.length, 0, 'no kid runs before the first client')
     const { env } = served.server.options
-    const broken = { ...handler('throws-on-import'), minSpare: 0, maxKids: 2, env }
+    const broken = { ...handlerOptions('throws-on-import'), minSpare: 0, maxKids: 2, env }
     await t.rejects(served.server.reload({ ...broken, listen: '127.0.0.1:0' }), {
       message: /^reload failed: .*I throw on import.*; generation 1 keeps serving/,
     })
-    t.equal((await served.ask()).result, 'ok')
+    t.equal((await served.exchange()).result, 'ok')
   },
 )

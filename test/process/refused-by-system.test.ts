@@ -1,19 +1,19 @@
 /** If the system refuses a spawn or a signal, the parent logs that and keeps working. */
 
 import { test } from 'tap'
-import { limitDescriptors } from '../faults/shortage.js'
-import { complaints } from '../harness/complaints.js'
-import { until } from '../harness/processes.js'
-import { fixture } from '../harness/served.js'
+import { limitDescriptors } from '../faults/fd-limit.js'
+import { waitUntil } from '../harness/processes.js'
+import { fixture } from '../harness/test-server.js'
+import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
 import { noOtherUser } from './another-user.js'
-import { Deploy, Signalled } from './deploy.js'
-import { without } from './peers.js'
+import { Deploy, ServerUnderLoad } from './deploy.js'
+import { skipIfMissing } from './peers.js'
 
 test('upgrade: fails cleanly on EMFILE, and the old parent keeps serving', {
-  skip: without('prlimit'),
+  skip: skipIfMissing('prlimit'),
 }, async (t) => {
   const deploy = new Deploy(t)
-  const server = await Signalled.ready(t, [
+  const server = await ServerUnderLoad.ready(t, [
     '--handler',
     deploy.handler,
     '--kids',
@@ -22,32 +22,33 @@ test('upgrade: fails cleanly on EMFILE, and the old parent keeps serving', {
     'on',
   ])
   const { parent } = server
-  const whys: string[] = []
+  const failures: string[] = []
   const isReplaced = () => server.lines(/^ready: /).length > 1
-  while (!isReplaced() && whys.length < 20) {
-    const allow = limitDescriptors(parent, whys.length)
+  while (!isReplaced() && failures.length < 20) {
+    const restoreLimit = limitDescriptors(parent, failures.length)
     server.signal('SIGUSR2')
-    await until(
-      () => isReplaced() || server.lines(/^upgrade failed: /).length > whys.length,
-      `the end of an upgrade with ${whys.length} descriptors`,
+    await waitUntil(
+      () => isReplaced() || server.lines(/^upgrade failed: /).length > failures.length,
+      `the end of an upgrade with ${failures.length} descriptors`,
     )
-    allow()
+    restoreLimit()
     if (isReplaced()) break
-    whys.push(server.lines(/^upgrade failed: /).at(-1) as string)
+    failures.push(server.lines(/^upgrade failed: /).at(-1) as string)
     t.match(await server.ask(), /^one /)
   }
-  for (const why of whys) t.match(why, /^upgrade failed: .+; this parent keeps serving$/)
-  t.match(whys.join('\n'), /: spawn failed with EMFILE \(too many open files; raise/)
+  for (const failure of failures)
+    t.match(failure, /^upgrade failed: .+; this parent keeps serving$/)
+  t.match(failures.join('\n'), /: spawn failed with EMFILE \(too many open files; raise/)
   await server.end(t)
 })
 
 test('stop: a parent that may not signal its kids stops them through their pipes', {
-  skip: noOtherUser || without('setpriv'),
+  skip: noOtherUser || skipIfMissing('setpriv'),
 }, async (t) => {
-  const how = { node: 'setpriv', flags: ['--bounding-set', '-kill', process.execPath] }
+  const runOptions = { node: 'setpriv', flags: ['--bounding-set', '-kill', process.execPath] }
   const args = ['--handler', fixture('handlers/says-its-pid.js'), '--kids', '2', '--user', 'nobody']
-  const server = await Signalled.ready(t, args, undefined, how)
+  const server = await ServerUnderLoad.ready(t, args, undefined, runOptions)
   server.signal('SIGINT')
   t.equal(await server.run.end(t), 0, 'exit code')
-  t.strictSame(complaints(server.run.log), [])
+  t.strictSame(unexpectedWarnings(server.run.log), [])
 })

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { KidError, UsageError } from 'preforkd'
 import { Site } from '../cli/releases.js'
 import { Traffic } from '../clients/traffic.js'
-import { withServer } from '../harness/served.js'
+import { withServer } from '../harness/test-server.js'
 
 const release = (body: string) => ({
   'server.js': `require('node:http').createServer((req, res) => { ${body} }).listen(0)`,

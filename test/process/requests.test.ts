@@ -3,12 +3,12 @@
  * died.
  */
 
-import { ask, Connection } from '../clients/http.js'
-import { adminAt, ask as askAdmin, askUntil } from '../features/admin/asking.js'
+import { Connection, sendRequest } from '../clients/http.js'
+import { adminPort, ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'
 import { request } from '../features/scgi/requests.js'
-import { pass } from '../harness/processes.js'
-import { fixture, handler, socketPath, withServer } from '../harness/served.js'
-import { httpApp } from './usual.js'
+import { letTimePass } from '../harness/processes.js'
+import { fixture, handlerOptions, socketPath, withServer } from '../harness/test-server.js'
+import { httpApp } from './helpers.js'
 
 const app = { ...httpApp('does-as-told'), slots: 4 }
 
@@ -22,9 +22,9 @@ withServer(
   },
   async (t, served) => {
     for (const status of [200, 204, 404, 500, 503]) {
-      await ask(served, `/status/${status}?token=secret`)
+      await sendRequest(served, `/status/${status}?token=secret`)
     }
-    const first = await askUntil(control, '/status', ({ requests }) => requests?.total === 5)
+    const first = await pollUntil(control, '/status', ({ requests }) => requests?.total === 5)
     t.match(first.requests, { errors5xx: 2, p50: Number, p99: Number })
     t.match(first.kids[0].requests, { total: 5 })
     const { failed } = (await askAdmin(control, '/requests')).json
@@ -34,15 +34,15 @@ withServer(
       { ...record, status: 500, text: 'GET /status/500' },
     ])
     t.strictSame(first.requests.failed, failed)
-    const open = await adminAt(served, 'status')
+    const open = await adminPort(served, 'status')
     t.notMatch((await askAdmin(open, '/status')).text, '/status', 'paths may hold tokens')
     t.equal((await askAdmin(open, '/requests')).status, 403)
 
     t.comment('a reload')
     await served.server.reload()
     await served.event('gone')
-    await ask(served, '/status/200')
-    const second = await askUntil(control, '/status', ({ requests }) => requests.total === 6)
+    await sendRequest(served, '/status/200')
+    const second = await pollUntil(control, '/status', ({ requests }) => requests.total === 6)
     t.match(second.kids[0].requests, { total: 1 })
     t.equal(second.requests.failed.length, 2)
     const { text } = await askAdmin(control, '/metrics')
@@ -63,16 +63,16 @@ withServer(
     ],
   }),
   async (t, served) => {
-    const waiting = ask(served, '/wait/long?secret')
+    const waiting = sendRequest(served, '/wait/long?secret')
     await served.until(() => served.server.status().kids[0]?.label === 'GET /wait/long')
-    await ask(served, '/die/SIGSEGV')
+    await sendRequest(served, '/die/SIGSEGV')
     await waiting
     const { label } = await served.event('lost')
     t.equal(label, 'GET /wait/long, GET /die/SIGSEGV')
   },
 )
 
-for (const [what, options, words, total] of [
+for (const [what, options, input, total] of [
   [
     'a program that calls listen()',
     { app: fixture('listening/computes.js') },
@@ -81,45 +81,48 @@ for (const [what, options, words, total] of [
   ],
   [
     'an SCGI handler',
-    { ...handler('speaks-scgi'), protocol: 'scgi' },
+    { ...handlerOptions('speaks-scgi'), protocol: 'scgi' },
     request('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' }),
     1,
   ],
-  ['a plain TCP handler', handler('says-its-pid'), 'hello', undefined],
+  ['a plain TCP handler', handlerOptions('says-its-pid'), 'hello', undefined],
 ] as const) {
   withServer(
     `request counts: ${what} ${total === undefined ? 'has none' : 'has them too'}`,
     (t) => ({ ...options, kids: 1, control: socketPath(t) }),
     async (_, served) => {
       const client = served.client()
-      client.socket.write(words)
+      client.socket.write(input)
       await client.outcome
       const { control = '' } = served.server.options
-      await askUntil(control, '/samples', (samples) => samples.length > 0)
-      await askUntil(control, '/status', ({ requests }) => requests?.total === total)
+      await pollUntil(control, '/samples', (samples) => samples.length > 0)
+      await pollUntil(control, '/status', ({ requests }) => requests?.total === total)
     },
   )
 }
 
 withServer(
   'kid.waited: is the time that the client waited for a kid',
-  () => ({ ...handler('says-what-it-waited'), kids: 1 }),
+  () => ({ ...handlerOptions('says-what-it-waited'), kids: 1 }),
   async (t, served) => {
     // The resolution of the kernel's clock, in milliseconds.
-    const step = 10
+    const clockStepMs = 10
     const before = performance.now()
     const first = served.client()
     await served.until(() => served.counters.accepted === 1)
-    const begun = performance.now()
+    const startedAt = performance.now()
     const second = served.client()
     second.socket.write('x')
     // The overload event is the only sign that the second client is waiting.
     await served.event('overload', ({ on }) => on)
-    await pass(50)
+    await letTimePass(50)
     first.socket.write('x')
-    t.ok(Number((await first.outcome).text) <= performance.now() - before - 50 + step)
+    t.ok(Number((await first.outcome).text) <= performance.now() - before - 50 + clockStepMs)
     const waited = Number((await second.outcome).text)
-    t.ok(waited >= 50 - step && waited <= performance.now() - begun + step, `${waited} ms`)
+    t.ok(
+      waited >= 50 - clockStepMs && waited <= performance.now() - startedAt + clockStepMs,
+      `${waited} ms`,
+    )
   },
 )
 
@@ -137,11 +140,11 @@ withServer(
   }),
   async (t, served) => {
     const waiting = new Connection(served)
-    void waiting.ask('/wait?for=ever')
+    void waiting.request('/wait?for=ever')
     const line = await served.logged(/has served GET \/wait/)
     t.match(line, { kid: 1, request: 'GET /wait', others: 0 })
-    await waiting.leave()
-    await ask(served, '/block/6000')
+    await waiting.disconnect()
+    await sendRequest(served, '/block/6000')
     t.equal(served.log.filter(({ msg }) => /GET \/wait/.test(msg)).length, 1, 'once')
   },
 )
@@ -154,7 +157,7 @@ withServer(
     logs: [/^kid 1 has served GET \/block\/230 for /],
   }),
   async (_, served) => {
-    await ask(served, '/block/230')
+    await sendRequest(served, '/block/230')
     await served.logged(/^kid 1 has served/)
   },
 )

@@ -4,24 +4,24 @@ import { createHash, randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { bodyOf, Connection } from '../clients/http.js'
+import { Connection, fetchBody } from '../clients/http.js'
 import { badRequests, request } from '../features/scgi/requests.js'
-import { shortDirectory } from '../harness/places.js'
-import { until } from '../harness/processes.js'
-import { handler, type Served, withServer } from '../harness/served.js'
-import { nginxConfig, startPeer, without } from './peers.js'
-import { withServerUnless } from './usual.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { withServerUnless } from './helpers.js'
+import { nginxConfig, skipIfMissing, startPeer } from './peers.js'
 
-const options = { ...handler('speaks-scgi'), protocol: 'scgi', kids: 1 } as const
+const options = { ...handlerOptions('speaks-scgi'), protocol: 'scgi', kids: 1 } as const
 
 /** Both kinds of handler must respond identically. */
 const kinds = [
   ['async SCGI', options],
-  ['blocking SCGI', { ...options, ...handler('speaks-scgi-and-blocks'), blocking: 'on' }],
+  ['blocking SCGI', { ...options, ...handlerOptions('speaks-scgi-and-blocks'), blocking: 'on' }],
 ] as const
 
 /** Sends bytes over one connection, and returns the response or the kind of failure. */
-async function say(served: Served, bytes: Buffer, end = false): Promise<string> {
+async function send(served: TestServer, bytes: Buffer, end = false): Promise<string> {
   const client = served.client()
   client.socket.write(bytes)
   if (end) client.socket.end()
@@ -33,53 +33,57 @@ const pidRequest = request('', { REQUEST_URI: '/pid' })
 
 for (const [how, options] of kinds) {
   const failing = { ...options, logs: [/^the SCGI handler failed$/] }
-  withServer(`${how}: the kid survives every bad request`, failing, outlives)
+  withServer(`${how}: the kid survives every bad request`, failing, assertSurvivesBadRequests)
 }
 
-async function outlives(t: Test, served: Served): Promise<void> {
+async function assertSurvivesBadRequests(t: Test, served: TestServer): Promise<void> {
   const pid = served.pid(1)
   const refused = /^Status: 400 Bad Request\r\n/
   for (const { title, bytes } of badRequests) {
-    t.match(await say(served, bytes), refused, title)
+    t.match(await send(served, bytes), refused, title)
   }
   const body = request('a body', { REQUEST_URI: '/hash' })
-  t.match(await say(served, body.subarray(0, 20), true), refused, 'a header cut off')
-  t.match(await say(served, body.subarray(0, -1), true), refused, 'a body cut off')
-  t.match(await say(served, Buffer.concat([body, body])), / 200 OK.*\r\n\r\n6 /s, 'a body too long')
-  const throwing = await say(served, request('', { REQUEST_URI: '/throws' }))
+  t.match(await send(served, body.subarray(0, 20), true), refused, 'a header cut off')
+  t.match(await send(served, body.subarray(0, -1), true), refused, 'a body cut off')
+  t.match(
+    await send(served, Buffer.concat([body, body])),
+    / 200 OK.*\r\n\r\n6 /s,
+    'a body too long',
+  )
+  const throwing = await send(served, request('', { REQUEST_URI: '/throws' }))
   t.match(throwing, /^Status: 500 Internal Server Error\r\n/, 'a handler that throws')
   const gone = served.client()
   // Earlier requests have logged this line too.
-  const begun = () => served.log.filter(({ msg }) => msg === 'the body begins').length
-  const before = begun()
+  const bodyCount = () => served.log.filter(({ msg }) => msg === 'the body begins').length
+  const before = bodyCount()
   gone.socket.write(body.subarray(0, -1))
-  await until(() => begun() > before, 'its request to be served')
+  await waitUntil(() => bodyCount() > before, 'its request to be served')
   gone.socket.resetAndDestroy()
   await gone.outcome
-  t.equal((await say(served, pidRequest)).split('\r\n\r\n')[1], `${pid}`, 'the same kid serves')
+  t.equal((await send(served, pidRequest)).split('\r\n\r\n')[1], `${pid}`, 'the same kid serves')
   t.equal(served.counters.deaths, 0)
   const { accepted, done, cut, skipped, held, lost } = served.counters
   t.equal(done + cut + skipped, accepted - held)
   t.equal(lost, 0)
-  const refusals = served.log.filter(({ level, msg }) => level === 20 && refusal.test(msg))
+  const refusals = served.log.filter(({ level, msg }) => level === 20 && refusalPattern.test(msg))
   t.ok(refusals.length > badRequests.length, 'each bad request is logged at debug level')
 }
 
-const refusal = /^(an SCGI request was refused|the connection has ended: )/
+const refusalPattern = /^(an SCGI request was refused|the connection has ended: )/
 
 for (const [how, options] of kinds) {
   withServer(
     `${how}: headersTimeout applies to the SCGI header`,
     { ...options, headersTimeout: 500 },
     async (t, served) => {
-      t.match(await say(served, Buffer.from('24:CONT')), /^Status: 408 Request Timeout/)
-      t.match(await say(served, pidRequest), `${served.pid(1)}`)
+      t.match(await send(served, Buffer.from('24:CONT')), /^Status: 408 Request Timeout/)
+      t.match(await send(served, pidRequest), `${served.pid(1)}`)
     },
   )
 }
 
 /** The addresses for the web server in front: one to listen on and two to forward to. */
-interface Front {
+interface FrontAddresses {
   readonly directory: string
   /** Its HTTP socket. Paths under /unix and /tcp are forwarded to the matching backend. */
   readonly socket: string
@@ -92,8 +96,8 @@ interface WebServer {
   /** Whether it streams request bodies instead of buffering them. */
   readonly streams: boolean
   readonly name: string
-  config(front: Front): string
-  args(config: string, front: Front): string[]
+  config(front: FrontAddresses): string
+  args(config: string, front: FrontAddresses): string[]
 }
 
 const nginx: WebServer = {
@@ -141,15 +145,15 @@ const hashOf = (body: Buffer) => createHash('sha256').update(body).digest('hex')
  * Sends every kind of request through a web server, and checks that the single slot is freed after
  * each.
  */
-async function throughFront(
+async function testThroughWebServer(
   t: Test,
-  served: Served,
+  served: TestServer,
   socket: string,
-  way: string,
+  prefix: string,
   streams: boolean,
 ): Promise<void> {
   const pid = `${served.pid(1)}`
-  const pidOfKid = () => bodyOf(socket, `${way}/pid`)
+  const pidOfKid = () => fetchBody(socket, `${prefix}/pid`)
   const bodies = () => served.log.filter(({ msg }) => msg === 'the body begins').length
   const large = randomBytes(10_000_000)
   /**
@@ -159,21 +163,21 @@ async function throughFront(
     const before = bodies()
     const connection = new Connection(socket)
     const headers = { 'Content-Length': '200000' }
-    const answer = connection.ask({
-      path: `${way}/hash`,
+    const answer = connection.request({
+      path: `${prefix}/hash`,
       headers,
       body: large.subarray(0, 100_000),
     })
     const { socket: own } = connection
     const isSent = () => own.bytesWritten > 100_000 && own.writableLength === 0
-    await until(streams ? () => bodies() > before : isSent, 'half of a body to be taken')
+    await waitUntil(streams ? () => bodies() > before : isSent, 'half of a body to be taken')
     return { connection, answer }
   }
 
-  const list = await bodyOf(socket, `${way}/list?b=c`)
-  t.match(list, /^QUERY_STRING: "b=c"$.*^REQUEST_METHOD: "GET"$.*^SCGI: "1"$/ms, way)
+  const list = await fetchBody(socket, `${prefix}/list?b=c`)
+  t.match(list, /^QUERY_STRING: "b=c"$.*^REQUEST_METHOD: "GET"$.*^SCGI: "1"$/ms, prefix)
 
-  const post = await bodyOf(socket, { path: `${way}/hash`, body: large })
+  const post = await fetchBody(socket, { path: `${prefix}/hash`, body: large })
   t.equal(post, `10000000 ${hashOf(large)}`, 'a body of 10 MB')
 
   const slow = await sendHalf()
@@ -181,15 +185,18 @@ async function throughFront(
   slow.connection.socket.write(large.subarray(100_000, 200_000))
   const text = `200000 ${hashOf(large.subarray(0, 200_000))}`
   t.match(await slow.answer, { status: 200, text }, 'a slow body')
-  await slow.connection.leave()
+  await slow.connection.disconnect()
 
-  await (await sendHalf()).connection.leave()
+  await (await sendHalf()).connection.disconnect()
   t.equal(await pidOfKid(), pid, 'a client that disconnects while sending')
 
   const reader = new Connection(socket)
-  t.match(await reader.ask({ path: `${way}/endless`, taking: () => reader.leave() }), {
-    failed: 'left',
-  })
+  t.match(
+    await reader.request({ path: `${prefix}/endless`, onBodyPart: () => reader.disconnect() }),
+    {
+      failed: 'left',
+    },
+  )
   t.equal(await pidOfKid(), pid, 'a client that disconnects while reading')
 }
 
@@ -197,26 +204,26 @@ const fronts = [nginx, lighttpd].flatMap((server) => kinds.map((kind) => ({ serv
 for (const { server, kind } of fronts) {
   const [how, options] = kind
   withServerUnless(
-    without(server.name),
+    skipIfMissing(server.name),
     `${how}: works behind ${server.name}, over a Unix socket and over TCP`,
-    (t) => ({ ...options, listen: [`unix:${join(shortDirectory(t), 's')}`, '127.0.0.1:0'] }),
+    (t) => ({ ...options, listen: [`unix:${join(shortTempDirectory(t), 's')}`, '127.0.0.1:0'] }),
     async (t, served) => {
       const [unix, tcp] = served.server.addresses
       if (unix?.kind !== 'unix' || tcp?.kind !== 'tcp') throw new Error('no such listeners')
-      const directory = shortDirectory(t)
+      const directory = shortTempDirectory(t)
       const front = { directory, socket: join(directory, 'h'), unix: unix.path, port: tcp.port }
       const config = join(directory, 'conf')
       writeFileSync(config, server.config(front))
       const peer = startPeer(t, server.name, server.args(config, front))
       try {
-        await peer.listens(front.socket)
-        for (const way of ['/unix', '/tcp'])
-          await throughFront(t, served, front.socket, way, server.streams)
+        await peer.waitUntilListening(front.socket)
+        for (const prefix of ['/unix', '/tcp'])
+          await testThroughWebServer(t, served, front.socket, prefix, server.streams)
       } catch (error) {
-        t.comment(peer.lastWords)
+        t.comment(peer.outputTail)
         throw error
       } finally {
-        await peer.endBy('SIGKILL')
+        await peer.signalAndWait('SIGKILL')
       }
     },
   )

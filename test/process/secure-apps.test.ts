@@ -8,9 +8,9 @@ import { type ClientHttp2Session, connect } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import { Connection } from '../clients/http.js'
-import { connectTo, placeOf, portOf } from '../clients/tcp.js'
-import { within } from '../harness/processes.js'
-import { fixture, type Served, withServer } from '../harness/served.js'
+import { connectTo, portOf, resolveEndpoint } from '../clients/tcp.js'
+import { withTimeout } from '../harness/processes.js'
+import { fixture, type TestServer, withServer } from '../harness/test-server.js'
 
 const options = {
   app: fixture('listening/secure.js'),
@@ -18,20 +18,24 @@ const options = {
 }
 
 /** Opens an HTTP/1 connection over TLS. */
-function kept(served: Served, listener = 0, handshake: ConnectionOptions = {}): Connection {
-  return new Connection({ ...placeOf(served, listener), secure: true, handshake })
+function openTlsConnection(
+  served: TestServer,
+  listener = 0,
+  handshake: ConnectionOptions = {},
+): Connection {
+  return new Connection({ ...resolveEndpoint(served, listener), secure: true, handshake })
 }
 
 /** Returns the body of an HTTP/2 response. */
-function askBy(session: ClientHttp2Session, path: string): Promise<string> {
-  return within(text(session.request({ ':path': path })), 'an answer')
+function requestOverHttp2(session: ClientHttp2Session, path: string): Promise<string> {
+  return withTimeout(text(session.request({ ':path': path })), 'an answer')
 }
 
 withServer(
   'app: TLS and HTTP/2 connections hold a slot only during requests',
   { ...options, kids: 1, slots: 1, logs: [/the app failed/] },
   async (t, served) => {
-    const first = kept(served)
+    const first = openTlsConnection(served)
     const secure = connect(`https://127.0.0.1:${portOf(served, 1)}`, { rejectUnauthorized: false })
     const plain = connect(`http://127.0.0.1:${portOf(served, 2)}`)
     const held = (count: number) =>
@@ -40,32 +44,32 @@ withServer(
         `${count} slots to be held`,
       )
     for (const round of ['first', 'second']) {
-      t.equal((await first.ask('/0')).text, 'HTTP/1.1', round)
-      t.equal(await askBy(secure, '/0'), 'HTTP/2.0', round)
-      t.equal(await askBy(plain, '/0'), 'HTTP/2.0', round)
+      t.equal((await first.request('/0')).text, 'HTTP/1.1', round)
+      t.equal(await requestOverHttp2(secure, '/0'), 'HTTP/2.0', round)
+      t.equal(await requestOverHttp2(plain, '/0'), 'HTTP/2.0', round)
     }
 
-    const fallback = kept(served, 1)
-    t.equal((await fallback.ask('/0')).text, 'HTTP/1.1')
-    t.match((await fallback.ask('/fail')).text, /^Internal Server Error/)
-    t.match(await askBy(secure, '/fail'), /^Internal Server Error/)
+    const fallback = openTlsConnection(served, 1)
+    t.equal((await fallback.request('/0')).text, 'HTTP/1.1')
+    t.match((await fallback.request('/fail')).text, /^Internal Server Error/)
+    t.match(await requestOverHttp2(secure, '/fail'), /^Internal Server Error/)
     await held(0)
 
     const order: string[] = []
-    const slow = askBy(secure, '/200').then(() => order.push('slow'))
+    const slow = requestOverHttp2(secure, '/200').then(() => order.push('slow'))
     await held(1)
-    await Promise.all([slow, askBy(plain, '/0').then(() => order.push('waited'))])
+    await Promise.all([slow, requestOverHttp2(plain, '/0').then(() => order.push('waited'))])
     t.strictSame(order, ['slow', 'waited'], 'a stream waits for the slot')
 
-    const chat = connectTo({ ...placeOf(served), secure: true })
+    const chat = connectTo({ ...resolveEndpoint(served), secure: true })
     chat.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: chat\r\n\r\n')
-    t.match(String(await within(once(chat, 'data'), 'a welcome')), /welcome$/)
+    t.match(String(await withTimeout(once(chat, 'data'), 'a welcome')), /welcome$/)
     await served.until(
       () => served.counters.detached === 1,
       'the upgraded connection to release its slot',
     )
-    t.equal((await first.ask('/0')).text, 'HTTP/1.1')
-    for (const one of [first.socket, fallback.socket, chat, secure, plain]) one.destroy()
+    t.equal((await first.request('/0')).text, 'HTTP/1.1')
+    for (const each of [first.socket, fallback.socket, chat, secure, plain]) each.destroy()
   },
 )
 
@@ -73,12 +77,12 @@ withServer(
  * Connects, and returns whether the session was resumed and the current session. TLS 1.2 delivers
  * that with the handshake.
  */
-async function visit(served: Served, session?: Buffer) {
-  const connection = kept(served, 0, { session, maxVersion: 'TLSv1.2' })
+async function handshake(served: TestServer, session?: Buffer) {
+  const connection = openTlsConnection(served, 0, { session, maxVersion: 'TLSv1.2' })
   const socket = connection.socket as TLSSocket
-  if ((await connection.ask('/0')).status !== 200) throw new Error('no answer')
+  if ((await connection.request('/0')).status !== 200) throw new Error('no answer')
   const seen = { isResumed: socket.isSessionReused(), session: socket.getSession() as Buffer }
-  await connection.leave()
+  await connection.disconnect()
   return seen
 }
 
@@ -87,10 +91,10 @@ for (const keys of [undefined, 'own']) {
     `app: a TLS session resumes at every kid, ${keys === undefined ? 'with shared ticket keys' : 'with the ticket keys of the program'}`,
     { ...options, appArgs: keys === undefined ? [] : [keys], kids: 3, pick: 'fair' },
     async (t, served) => {
-      const { session } = await visit(served)
+      const { session } = await handshake(served)
       const resumed = async () => {
         const visits = []
-        for (let i = 0; i < 6; i++) visits.push((await visit(served, session)).isResumed)
+        for (let i = 0; i < 6; i++) visits.push((await handshake(served, session)).isResumed)
         return visits.filter(Boolean).length
       }
       t.equal(await resumed(), 6)
@@ -109,15 +113,15 @@ withServer(
   { ...options, kids: 1 },
   async (t, served) => {
     let answers = 0
-    let isOver = false
+    let isDone = false
     /** Sends requests in a loop, and reconnects after each GOAWAY. */
     const client = async (address: string) => {
       let session: ClientHttp2Session | undefined
-      while (!isOver) {
+      while (!isDone) {
         if (session === undefined || session.closed || session.destroyed) {
           session = connect(address, { rejectUnauthorized: false })
         }
-        const answer = await askBy(session, '/2').catch((error) => {
+        const answer = await requestOverHttp2(session, '/2').catch((error) => {
           // The client itself refuses a stream that it started just as the GOAWAY arrived.
           if (!/REFUSED_STREAM/.test(error.message)) throw error
         })
@@ -137,7 +141,7 @@ withServer(
       await served.until(() => answers > before + 20, 'the clients to be served')
       await served.server.reload()
     }
-    isOver = true
+    isDone = true
     await clients
     t.equal(served.counters.lost, 0)
   },
@@ -147,7 +151,7 @@ withServer(
   'app: a closing response arrives in full although the client keeps sending',
   { ...options, kids: 1 },
   async (t, served) => {
-    const socket = connectTo({ ...placeOf(served), secure: true })
+    const socket = connectTo({ ...resolveEndpoint(served), secure: true })
     socket.write('GET /large HTTP/1.1\r\nHost: a\r\n\r\n')
     let length = 0
     // Closing with unread data would reset the connection.

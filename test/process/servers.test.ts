@@ -5,17 +5,17 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { bodyOf } from '../clients/http.js'
-import { shortDirectory } from '../harness/places.js'
-import { isAlive, until } from '../harness/processes.js'
-import { fixture, type ServerOptions, withNewServer, withServer } from '../harness/served.js'
-import { without } from './peers.js'
-import { withServerUnless } from './usual.js'
+import { fetchBody } from '../clients/http.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { isAlive, waitUntil } from '../harness/processes.js'
+import { fixture, type ServerOptions, withNewServer, withServer } from '../harness/test-server.js'
+import { withServerUnless } from './helpers.js'
+import { skipIfMissing } from './peers.js'
 
 const takesFd = fixture('servers/takes-fd.js')
 
 /** Options for a chaussette-style server, which takes its descriptor as an argument. */
-function given(changes: Partial<ServerOptions> = {}): ServerOptions {
+function serverOptions(changes: Partial<ServerOptions> = {}): ServerOptions {
   return {
     server: `${process.execPath} ${takesFd} --fd $(preforkd.sockets.web)`,
     listen: ['other=127.0.0.1:0', 'web=127.0.0.1:0'],
@@ -26,66 +26,69 @@ function given(changes: Partial<ServerOptions> = {}): ServerOptions {
 
 withServer(
   "server: gets the named listener's descriptor, and no other settings",
-  given(),
+  serverOptions(),
   async (t, served) => {
-    const { text } = await served.ask({ send: 'hello' }, 1)
+    const { text } = await served.exchange({ send: 'hello' }, 1)
     t.match(text, /^\d+ on 4: undefined undefined false none\n$/)
-    t.ok(served.living.includes(Number.parseInt(text, 10)))
+    t.ok(served.livePids.includes(Number.parseInt(text, 10)))
     t.match(
       served.server.status().kids.map(({ state }) => state),
       ['idle', 'idle'],
     )
-    await served.counts(t, { accepted: 0, orders: 0, deaths: 0 })
+    await served.assertCounters(t, { accepted: 0, orders: 0, deaths: 0 })
   },
 )
 
 withServer(
   "server: gets systemd's LISTEN_FDS if its command names no listener",
-  given({ server: [process.execPath, takesFd, '--fd', '3'] }),
+  serverOptions({ server: [process.execPath, takesFd, '--fd', '3'] }),
   async (t, served) => {
-    t.match((await served.ask({ send: 'hello' })).text, /^\d+ on 3: 2 other:web true none\n$/)
+    t.match((await served.exchange({ send: 'hello' })).text, /^\d+ on 3: 2 other:web true none\n$/)
   },
 )
 
 withServer(
   'server: one that dies is replaced',
-  given({ kids: 1, logs: [/^kid 1 ended with exit code 9$/] }),
+  serverOptions({ kids: 1, logs: [/^kid 1 ended with exit code 9$/] }),
   async (t, served) => {
-    await served.ask({ send: 'die' }, 1)
+    await served.exchange({ send: 'die' }, 1)
     await served.event('gone', ({ kid }) => kid === 1)
     await served.event('idle', ({ kid }) => kid === 2)
-    t.match((await served.ask({ send: 'hello' }, 1)).text, new RegExp(`^${served.pid(2)} `))
+    t.match((await served.exchange({ send: 'hello' }, 1)).text, new RegExp(`^${served.pid(2)} `))
   },
 )
 
 withServer(
   'server: a reload starts new ones, drains the old ones and refuses no client',
-  given({ kids: 1, server: [process.execPath, takesFd, '--fd', '((preforkd.sockets.WEB))'] }),
+  serverOptions({
+    kids: 1,
+    server: [process.execPath, takesFd, '--fd', '((preforkd.sockets.WEB))'],
+  }),
   async (t, served) => {
     const held = served.client({}, 1)
     await held.connected
     // Clients are served throughout, by either generation.
     const reloaded = served.server.reload()
     while (served.server.status().kids.every(({ generation }) => generation < 2)) {
-      t.equal((await served.ask({ send: 'hello' }, 1)).result, 'ok')
+      t.equal((await served.exchange({ send: 'hello' }, 1)).result, 'ok')
     }
     await reloaded
-    held.say('hello')
+    held.send('hello')
     t.match(await held.outcome, { result: 'ok' })
     await served.event('gone', ({ kid }) => kid === 1)
-    t.match((await served.ask({ send: 'hello' }, 1)).text, new RegExp(`^${served.pid(2)} `))
-    await served.counts(t, { deaths: 1, kills: {} })
+    t.match((await served.exchange({ send: 'hello' }, 1)).text, new RegExp(`^${served.pid(2)} `))
+    await served.assertCounters(t, { deaths: 1, kills: {} })
   },
 )
 
 withNewServer(
   'server: kids start warmupDelay apart',
-  given({ kids: 3, warmupDelay: 200 }),
+  serverOptions({ kids: 3, warmupDelay: 200 }),
   async (t, served) => {
-    const begun = performance.now()
+    const startedAt = performance.now()
     await served.server.start()
     // An event may be late, but never early.
-    const after = served.seen('spawn').map(({ at }) => at - begun)
+    const after = served.seen('spawn').map(({ at }) => at - startedAt)
     t.equal(after.length, 3)
     for (const [i, time] of after.entries()) t.ok(time >= 200 * i - 1, `after ${time} ms`)
   },
@@ -93,7 +96,7 @@ withNewServer(
 
 withNewServer(
   'server: an unknown listener name is rejected before anything starts',
-  given({ server: 'true $(preforkd.sockets.wbe)' }),
+  serverOptions({ server: 'true $(preforkd.sockets.wbe)' }),
   async (t, served) => {
     await t.rejects(served.server.start(), {
       name: 'UsageError',
@@ -105,7 +108,11 @@ withNewServer(
 
 withNewServer(
   'server: one that exits at once fails the start with its stderr',
-  given({ server: 'sh -c "echo no such thing >&2; exit 3"', kids: 1, mayLog: [/^no such thing$/] }),
+  serverOptions({
+    server: 'sh -c "echo no such thing >&2; exit 3"',
+    kids: 1,
+    mayLog: [/^no such thing$/],
+  }),
   async (t, served) => {
     await t.rejects(served.server.start(), { name: 'KidError', message: /no such thing/ })
   },
@@ -119,10 +126,10 @@ def app(environ, start_response):
 `
 
 withServerUnless(
-  without('gunicorn'),
+  skipIfMissing('gunicorn'),
   'server: gunicorn serves on the inherited listener, and drains on stop',
   (t) => {
-    const directory = shortDirectory(t)
+    const directory = shortTempDirectory(t)
     writeFileSync(join(directory, 'app.py'), app)
     return {
       server: `gunicorn --bind fd://$(preforkd.sockets.web) --workers 1 --chdir ${directory} app:app`,
@@ -132,10 +139,10 @@ withServerUnless(
   },
   async (t, served) => {
     const arbiter = served.pid(1)
-    t.equal(await bodyOf(served, '/hello'), `/hello ${arbiter}`)
+    t.equal(await fetchBody(served, '/hello'), `/hello ${arbiter}`)
     await served.server.stop()
     t.notOk(isAlive(arbiter))
     t.match(served.counters.kills, {}, 'it exited without being killed')
-    await until(() => served.living.length === 0, 'all kids to exit')
+    await waitUntil(() => served.livePids.length === 0, 'all kids to exit')
   },
 )

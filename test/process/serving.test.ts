@@ -1,17 +1,17 @@
 /** How a healthy server distributes connections over kids and slots. */
 
-import { handler, socketPath, withServer } from '../harness/served.js'
-import { holding } from './usual.js'
+import { handlerOptions, socketPath, withServer } from '../harness/test-server.js'
+import { openHoldingClients } from './helpers.js'
 
 withServer(
   '100 sequential connections are each accepted on the first order',
   // A loaded machine may delay answers, which is not under test.
-  { ...handler('says-its-pid'), kids: 8, lateAfter: 500 },
+  { ...handlerOptions('says-its-pid'), kids: 8, lateAfter: 500 },
   async (t, served) => {
     const results = new Map<string, number>()
     for (let i = 0; i < 100; i++) {
-      const { result, text } = await served.ask()
-      const known = result === 'ok' && served.living.includes(Number(text))
+      const { result, text } = await served.exchange()
+      const known = result === 'ok' && served.livePids.includes(Number(text))
       results.set(known ? 'served' : result, (results.get(known ? 'served' : result) ?? 0) + 1)
     }
     t.strictSame([...results], [['served', 100]])
@@ -25,9 +25,9 @@ withServer(
 
 withServer(
   'concurrent connections are spread over the idle kids, one each',
-  { ...handler('holds'), kids: 8 },
+  { ...handlerOptions('holds'), kids: 8 },
   async (t, served) => {
-    const clients = await holding(served, 8)
+    const clients = await openHoldingClients(served, 8)
     const pids = await Promise.all(clients.map(({ answered }) => answered))
     t.equal(new Set(pids).size, 8)
     // A client may get its response before the parent has read the accept.
@@ -37,9 +37,9 @@ withServer(
 
 withServer(
   'a kid takes one connection per slot, and kids are loaded evenly',
-  { ...handler('holds'), kids: 2, slots: 4, mayLog: [/overload/] },
+  { ...handlerOptions('holds'), kids: 2, slots: 4, mayLog: [/overload/] },
   async (t, served) => {
-    const clients = await holding(served, 8)
+    const clients = await openHoldingClients(served, 8)
     // A client may get its response before the parent has read the accept.
     await served.until(() => served.server.status().states.busy === 2)
     t.match(served.server.status(), {
@@ -63,12 +63,16 @@ withServer(
 
 withServer(
   'a Unix socket is served like a TCP socket',
-  (t) => ({ ...handler('says-its-pid'), kids: 4, listen: `unix:${socketPath(t)}?mode=0600` }),
+  (t) => ({
+    ...handlerOptions('says-its-pid'),
+    kids: 4,
+    listen: `unix:${socketPath(t)}?mode=0600`,
+  }),
   async (t, served) => {
-    for (let i = 0; i < 20; i++) t.equal((await served.ask()).result, 'ok')
-    const burst = await Promise.all(Array.from({ length: 20 }, () => served.ask()))
+    for (let i = 0; i < 20; i++) t.equal((await served.exchange()).result, 'ok')
+    const burst = await Promise.all(Array.from({ length: 20 }, () => served.exchange()))
     t.ok(burst.every(({ result }) => result === 'ok'))
     await served.until(() => served.counters.done === 40)
-    await served.counts(t, { accepted: 40, lost: 0, unanswered: 0 })
+    await served.assertCounters(t, { accepted: 40, lost: 0, unanswered: 0 })
   },
 )

@@ -7,11 +7,17 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import type { Test } from 'tap'
-import { ask, bodyOf } from '../clients/http.js'
-import { shortDirectory } from '../harness/places.js'
-import { until } from '../harness/processes.js'
-import { fixture, handler, type Served, withNewServer, withServer } from '../harness/served.js'
-import { listeningPorts } from './kernel.js'
+import { fetchBody, sendRequest } from '../clients/http.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import {
+  fixture,
+  handlerOptions,
+  type TestServer,
+  withNewServer,
+  withServer,
+} from '../harness/test-server.js'
+import { listeningPorts } from './procfs.js'
 
 const file = fixture('listening/hangs.js')
 const app = { app: file, readyTimeout: 24_000, slots: 2, hangTimeout: 5_000 } as const
@@ -23,8 +29,8 @@ function lineOf(text: string): number {
 }
 
 /** Blocks a kid, and returns the log line for its kill. */
-async function killed(served: Served, path: string) {
-  const answer = ask(served, { path: `/${path}`, timeout: 60_000 })
+async function blockUntilKilled(served: TestServer, path: string) {
+  const answer = sendRequest(served, { path: `/${path}`, timeout: 60_000 })
   const { kid } = await served.event('order')
   // On a loaded machine, kids are given more time.
   await served.until(() => served.seen('kill').length > 0, 'a kid to be killed', 60_000)
@@ -35,25 +41,25 @@ async function killed(served: Served, path: string) {
 
 const logs = [/^killed kid \d: hangs/, /^kid \d died/]
 
-const places = [
+const cases = [
   ['an endless loop', 'loop', 'spin', lineOf('function spin') + 1],
   ['a regular expression', 'regex', 'match', lineOf('function match') + 1],
   ['a timer', 'timer', 'later', lineOf('function later') + 1],
   ['Atomics.wait', 'wait', 'wait', lineOf('function wait') + 1],
 ] as const
 
-for (const [what, path, name, line] of places) {
+for (const [what, path, name, line] of cases) {
   withServer(
     `hangTimeout: the log has the source line of a kid that is blocked in ${what}`,
     { ...app, kids: 1, logs },
     async (t, served) => {
-      const found = await killed(served, path)
-      const place = `${name} (${file}:${line}:`
-      t.ok(found.stack[0]?.startsWith(place), `${found.stack[0]} begins with ${place}`)
-      t.ok(found.line.msg.includes(`in ${place}`), found.line.msg)
+      const found = await blockUntilKilled(served, path)
+      const location = `${name} (${file}:${line}:`
+      t.ok(found.stack[0]?.startsWith(location), `${found.stack[0]} begins with ${location}`)
+      t.ok(found.line.msg.includes(`in ${location}`), found.line.msg)
       t.strictSame(served.seen('kill')[0]?.stack, found.stack, 'the kill event has the same stack')
-      const said = served.log.filter(({ msg }) => /debugger|inspector/i.test(msg))
-      t.strictSame(said, [], 'the log does not mention the inspector')
+      const inspectorLines = served.log.filter(({ msg }) => /debugger|inspector/i.test(msg))
+      t.strictSame(inspectorLines, [], 'the log does not mention the inspector')
     },
   )
 }
@@ -62,25 +68,25 @@ withServer(
   'hangTimeout: the log names the child process that a blocked kid is waiting for',
   { ...app, kids: 1, logs },
   async (t, served) => {
-    const { line } = await killed(served, 'child')
+    const { line } = await blockUntilKilled(served, 'child')
     t.match(line.msg, /it was asleep, possibly waiting for sleep \(pid \d+\)$/)
     t.notOk('stack' in line)
   },
 )
 
 /** The number of ports on which a process listens. */
-const portsOf = (pid: number) => listeningPorts(pid).length
+const countPorts = (pid: number) => listeningPorts(pid).length
 
 withServer(
   'a briefly blocked kid continues, and its inspector is closed again',
   { ...app, kids: 1 },
   async (t, served) => {
-    t.equal(portsOf(served.pid(1)), 1, 'only the server listens')
-    const brief = bodyOf(served, '/brief')
-    await until(() => portsOf(served.pid(1)) === 2, 'the inspector to be opened')
+    t.equal(countPorts(served.pid(1)), 1, 'only the server listens')
+    const brief = fetchBody(served, '/brief')
+    await waitUntil(() => countPorts(served.pid(1)) === 2, 'the inspector to be opened')
     t.match(await brief, /from \d+$/)
-    await until(() => portsOf(served.pid(1)) === 1, 'the inspector to be closed')
-    t.match(await bodyOf(served), /from \d+$/)
+    await waitUntil(() => countPorts(served.pid(1)) === 1, 'the inspector to be closed')
+    t.match(await fetchBody(served), /from \d+$/)
     t.strictSame(served.counters.kills, {})
   },
 )
@@ -88,7 +94,7 @@ withServer(
 withNewServer(
   'readyTimeout: the log has the source line of a kid that is blocked in setup',
   {
-    ...handler('loops-in-setup'),
+    ...handlerOptions('loops-in-setup'),
     kids: 1,
     readyTimeout: 6_000,
     logs: [/^killed kid 1: ready timeout/],
@@ -101,8 +107,8 @@ withNewServer(
 )
 
 /** Compiles a TypeScript handler with an external source map. */
-function compiled(t: Test): string {
-  const folder = shortDirectory(t)
+function compileHandler(t: Test): string {
+  const folder = shortTempDirectory(t)
   const source = `interface Never {
   readonly read: string
 }
@@ -128,9 +134,9 @@ export default function serve(): void {
 
 withServer(
   'hangTimeout: the stack of a TypeScript app follows its source map',
-  (t) => ({ handler: compiled(t), kids: 1, slots: 2, hangTimeout: 5_000, logs }),
+  (t) => ({ handler: compileHandler(t), kids: 1, slots: 2, hangTimeout: 5_000, logs }),
   async (t, served) => {
-    const { stack } = await killed(served, '')
+    const { stack } = await blockUntilKilled(served, '')
     t.match(stack[0], /^serve \(.*\/src\/serve\.ts:7:\d+\)$/)
   },
 )

@@ -4,14 +4,14 @@ import { createServer } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { createPreforker, ListenError, UsageError } from 'preforkd'
 import { test } from 'tap'
-import { statOf } from '../../src/system/processes/stat.js'
-import { isAlive, until, within } from '../harness/processes.js'
-import { fixture, handler, withNewServer, withServer } from '../harness/served.js'
-import { httpApp } from './usual.js'
+import { readProcessStat } from '../../src/system/processes/stat.js'
+import { isAlive, waitUntil, withTimeout } from '../harness/processes.js'
+import { fixture, handlerOptions, withNewServer, withServer } from '../harness/test-server.js'
+import { httpApp } from './helpers.js'
 
 withNewServer(
   'start: a server can be started only once',
-  { ...handler('says-its-pid'), kids: 1 },
+  { ...handlerOptions('says-its-pid'), kids: 1 },
   async (t, { server }) => {
     const first = server.start()
     await t.rejects(
@@ -28,7 +28,7 @@ withNewServer(
 for (const [what, options, message] of [
   [
     'a non-boolean allowHalfOpen export',
-    handler('half-open-is-a-word'),
+    handlerOptions('half-open-is-a-word'),
     `handler ${fixture('handlers/half-open-is-a-word.js')} exports allowHalfOpen, but it is neither true nor false: string`,
   ],
   [
@@ -49,7 +49,7 @@ for (const [what, options, message] of [
 
 withNewServer(
   'stop during start: waiting clients are served, and ready is never emitted',
-  { ...handler('setup-is-awaited'), kids: 1 },
+  { ...handlerOptions('setup-is-awaited'), kids: 1 },
   async (t, served) => {
     const started = served.server.start()
     await served.event('spawn')
@@ -57,7 +57,7 @@ withNewServer(
     await client.connected
     const stopped = served.server.stop()
     t.equal((await client.outcome).text, 'something\n')
-    await within(Promise.all([started, stopped]), 'the start and the stop to settle')
+    await withTimeout(Promise.all([started, stopped]), 'the start and the stop to settle')
     t.strictSame(served.seen('ready'), [])
     t.notMatch(served.log.map(({ msg }) => msg).join('\n'), /^ready/m)
   },
@@ -65,12 +65,12 @@ withNewServer(
 
 withNewServer(
   'stop before start: resolves, and the server can no longer start',
-  { ...handler('says-its-pid') },
+  { ...handlerOptions('says-its-pid') },
   async (t, { server }) => {
     t.equal(server.address, undefined)
     t.equal(server.url, '')
     t.equal(server.status().phase, 'new')
-    await within(server.stop(), 'the stop')
+    await withTimeout(server.stop(), 'the stop')
     await server.closed
     await t.rejects(server.start(), UsageError)
   },
@@ -78,42 +78,46 @@ withNewServer(
 
 withNewServer(
   'stop: does not wait for a kid that is blocked in setup',
-  { ...handler('loops-in-setup'), kids: 1, mayLog: [/^kid 1 /] },
+  { ...handlerOptions('loops-in-setup'), kids: 1, mayLog: [/^kid 1 /] },
   async (_, served) => {
     const started = served.server.start()
     const { pid } = await served.event('spawn')
     // Before its loop starts, the kid could still react to `leave`.
-    await until(() => (statOf(pid)?.cpu ?? 0) > 1_500, 'the kid to loop')
-    await within(Promise.allSettled([served.server.stop(), started]), 'the server to stop', 5_000)
+    await waitUntil(() => (readProcessStat(pid)?.cpu ?? 0) > 1_500, 'the kid to loop')
+    await withTimeout(
+      Promise.allSettled([served.server.stop(), started]),
+      'the server to stop',
+      5_000,
+    )
   },
 )
 
 for (const graceful of [true, false]) {
   withNewServer(
     `stop: a ${graceful ? 'graceful' : 'quick'} one does not wait long for kids that are in setup`,
-    { ...handler('setup-hangs'), kids: 2 },
+    { ...handlerOptions('setup-hangs'), kids: 2 },
     async (t, served) => {
       const started = served.server.start()
       await served.event('spawn', undefined, 2)
       const stopped = served.server.stop({ graceful })
-      await within(stopped, 'the server to stop', 5_000)
-      await within(started, 'the start to settle')
-      await served.counts(t, { deaths: served.counters.spawns })
+      await withTimeout(stopped, 'the server to stop', 5_000)
+      await withTimeout(started, 'the start to settle')
+      await served.assertCounters(t, { deaths: served.counters.spawns })
     },
   )
 }
 
 withServer(
   'stop: a quick stop overtakes a graceful one, and both calls resolve',
-  { ...handler('never-ends'), kids: 1 },
+  { ...handlerOptions('never-ends'), kids: 1 },
   async (t, served) => {
     const held = served.client()
     await held.answered
-    const patient = served.server.stop()
+    const gracefulStop = served.server.stop()
     await served.until(() => served.server.status().phase === 'leaving')
-    const quick = served.server.stop({ graceful: false })
-    await within(
-      Promise.all([patient, quick, served.server.closed]),
+    const quickStop = served.server.stop({ graceful: false })
+    await withTimeout(
+      Promise.all([gracefulStop, quickStop, served.server.closed]),
       'both stops and closed to resolve',
       3_000,
     )
@@ -124,7 +128,7 @@ withServer(
 
 withServer(
   'stop: a graceful one serves the backlog, refuses new clients and loses nothing',
-  { ...handler('holds'), kids: 2, mayLog: [/overload/] },
+  { ...handlerOptions('holds'), kids: 2, mayLog: [/overload/] },
   async (t, served) => {
     const clients = Array.from({ length: 10 }, () => served.client())
     await Promise.all(clients.map(({ connected }) => connected))
@@ -134,9 +138,9 @@ withServer(
       await client.answered
       t.equal((await client.end()).result, 'ok')
     }
-    await within(stopped, 'the server to stop')
-    t.equal((await served.ask()).result, 'refused')
-    await served.counts(t, { accepted: 10, done: 10, lost: 0, abandoned: 0 })
+    await withTimeout(stopped, 'the server to stop')
+    t.equal((await served.exchange()).result, 'refused')
+    await served.assertCounters(t, { accepted: 10, done: 10, lost: 0, abandoned: 0 })
   },
 )
 
@@ -146,7 +150,7 @@ test('await using stops the server', async (t) => {
   let url = ''
   {
     await using server = createPreforker({
-      ...handler('says-its-pid'),
+      ...handlerOptions('says-its-pid'),
       kids: 2,
       listen: '127.0.0.1:0',
       logLevel: 'silent',
@@ -165,7 +169,7 @@ test('await using stops the server', async (t) => {
 withServer(
   'an event listener that throws is logged and has no other effect',
   {
-    ...handler('says-its-pid'),
+    ...handlerOptions('says-its-pid'),
     kids: 1,
     logs: [/^a listener of 'order' failed$/, /^a listener of 'done' failed$/],
   },
@@ -175,10 +179,10 @@ withServer(
         throw new Error('not my day')
       })
     }
-    t.equal((await served.ask()).result, 'ok')
+    t.equal((await served.exchange()).result, 'ok')
     await served.until(() => served.counters.done === 1)
     t.match(await served.logged(/'order' failed/), { err: { message: 'not my day' } })
-    t.equal((await served.ask()).result, 'ok')
+    t.equal((await served.exchange()).result, 'ok')
   },
 )
 
@@ -190,7 +194,7 @@ test('start: in a worker thread, rejects with a one-line UsageError', async (t) 
       await server.start().catch(({ name, message }) => parentPort.postMessage({ name, message }))
     })`
   const thread = new Worker(source, { eval: true, execArgv: [] })
-  const message = await within(
+  const message = await withTimeout(
     new Promise((resolve, reject) => thread.once('message', resolve).once('error', reject)),
     'the refusal',
   )
@@ -203,7 +207,7 @@ test('an address in use rejects with a ListenError, and kids are never spawned',
   await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve))
   const { port } = other.address() as { port: number }
   const server = createPreforker({
-    ...handler('says-its-pid'),
+    ...handlerOptions('says-its-pid'),
     listen: `${port}`,
     logLevel: 'silent',
   })
@@ -215,7 +219,7 @@ test('an address in use rejects with a ListenError, and kids are never spawned',
 
 withServer(
   'stop: a slow one logs what it is waiting for',
-  { ...handler('holds'), kids: 2 },
+  { ...handlerOptions('holds'), kids: 2 },
   async (t, served) => {
     const held = served.client()
     await held.answered
@@ -223,17 +227,17 @@ withServer(
     const { msg } = await served.logged(/^waits for/)
     t.match(msg, /^waits for 1 kid to finish; the oldest connections: kid \d, \d+ s: holds \d+$/)
     await held.end()
-    await within(stopped, 'the server to stop')
+    await withTimeout(stopped, 'the server to stop')
   },
 )
 
 withServer(
   "name: is added to a custom logger's lines, and cannot change in a reload",
-  { ...handler('says-its-pid'), kids: 1, name: 'shop', mayLog: [/cannot change name/] },
+  { ...handlerOptions('says-its-pid'), kids: 1, name: 'shop', mayLog: [/cannot change name/] },
   async (t, { server, log }) => {
     const message =
       'a reload cannot change name, from "shop" to "none": that requires a restart or an upgrade'
-    const nameless = { ...handler('says-its-pid'), listen: '127.0.0.1:0', kids: 1 }
+    const nameless = { ...handlerOptions('says-its-pid'), listen: '127.0.0.1:0', kids: 1 }
     await t.rejects(server.reload(nameless), { message })
     await server.stop()
     t.ok(log.length > 1 && log.every(({ name }) => name === 'shop'))
@@ -242,9 +246,9 @@ withServer(
 
 withNewServer(
   'start: a kid that begins to drain during setup never reports ready',
-  { ...handler('ends-in-setup'), kids: 1, mayLog: [/^kid \d+ ended /, /no kid can start/] },
+  { ...handlerOptions('ends-in-setup'), kids: 1, mayLog: [/^kid \d+ ended /, /no kid can start/] },
   async (t, served) => {
-    await t.rejects(within(served.server.start(), 'the start to fail'), /no kid can start/)
+    await t.rejects(withTimeout(served.server.start(), 'the start to fail'), /no kid can start/)
     t.strictSame(served.seen('idle'), [])
   },
 )

@@ -1,12 +1,12 @@
 /** Connection timeouts, and that a stalled parent does not blame its kids for the delay. */
 
-import { get } from '../features/http/serving.js'
-import { hold, signal, within } from '../harness/processes.js'
-import { fixture, handler, withServer } from '../harness/served.js'
+import { get } from '../features/http/test-server.js'
+import { blockEventLoop, signal, withTimeout } from '../harness/processes.js'
+import { fixture, handlerOptions, withServer } from '../harness/test-server.js'
 
 // With several slots, the kid closes the connection first, and is killed because its handler still
 // does not finish.
-for (const [slots, why] of [
+for (const [slots, killLog] of [
   [
     1,
     /^killed kid 1: connection timeout: held a connection for \d+ ms: never ends; it was (asleep|running)/,
@@ -16,12 +16,14 @@ for (const [slots, why] of [
   withServer(
     `connectionTimeout: with slots ${slots}, the kid is killed and the log has the label`,
     {
-      ...handler('never-ends'),
-      ...{ kids: 1, slots, connectionTimeout: 400 },
-      logs: [why, /^kid 1 died: 1 connection lost, at: never ends$/],
+      ...handlerOptions('never-ends'),
+      kids: 1,
+      slots,
+      connectionTimeout: 400,
+      logs: [killLog, /^kid 1 died: 1 connection lost, at: never ends$/],
     },
     async (t, served) => {
-      const { endedAfter } = await served.ask()
+      const { endedAfter } = await served.exchange()
       t.ok(endedAfter > 350, `ended after ${endedAfter.toFixed()} ms`)
       t.match(await served.event('kill'), { kid: 1, reason: 'connection timeout' })
       t.match(await served.event('lost'), { lost: 1 })
@@ -54,7 +56,7 @@ for (const [protocol, served, loop, other] of [
     async (t, served) => {
       const looping = served.client({ send: loop })
       await served.logged(/^loops$/)
-      const { result, text } = await served.ask({ send: other })
+      const { result, text } = await served.exchange({ send: other })
       t.equal(result, 'ok')
       t.match(text, /\/other$/)
       t.match((await looping.outcome).result, /^(closed|reset)$/)
@@ -65,12 +67,12 @@ for (const [protocol, served, loop, other] of [
 
 withServer(
   'stalled parent: kills no kid after a stall in the check phase',
-  { ...handler('says-its-pid'), kids: 2, acceptTimeout: 1_000 },
+  { ...handlerOptions('says-its-pid'), kids: 2, acceptTimeout: 1_000 },
   async (t, served) => {
     // In the same event loop turn in which the order is sent.
-    served.server.once('order', () => setImmediate(() => hold(1_500)))
-    t.equal((await served.ask()).result, 'ok')
-    t.equal((await served.ask()).result, 'ok')
+    served.server.once('order', () => setImmediate(() => blockEventLoop(1_500)))
+    t.equal((await served.exchange()).result, 'ok')
+    t.equal((await served.exchange()).result, 'ok')
     t.strictSame(served.counters.kills, {})
     t.equal(served.counters.deaths, 0)
   },
@@ -78,11 +80,11 @@ withServer(
 
 withServer(
   'stalled parent: reads pending answers before it enforces deadlines',
-  { ...handler('holds'), kids: 2, acceptTimeout: 1_000 },
+  { ...handlerOptions('holds'), kids: 2, acceptTimeout: 1_000 },
   async (t, served) => {
     const first = served.client()
     const busy = Number(await first.answered)
-    const idle = served.living.find((pid) => pid !== busy) as number
+    const idle = served.livePids.find((pid) => pid !== busy) as number
     await signal(idle, 'SIGSTOP')
     const second = served.client()
     await served.event('order', undefined, 2)
@@ -90,7 +92,7 @@ withServer(
     // parent is blocked.
     served.server.once('done', () => {
       process.kill(idle, 'SIGCONT')
-      hold(1_500)
+      blockEventLoop(1_500)
     })
     await first.end()
     t.match(await second.answered, /^\d+\n$/)
@@ -101,10 +103,10 @@ withServer(
 
 withServer(
   'stalled parent: does not time out kids that are starting',
-  { ...handler('says-its-pid'), startKids: 1, maxKids: 2, readyTimeout: 2_500 },
+  { ...handlerOptions('says-its-pid'), startKids: 1, maxKids: 2, readyTimeout: 2_500 },
   async (t, served) => {
     const { pid } = served.server.status().kids[0] ?? {}
-    served.server.once('spawn', () => setImmediate(() => hold(3_000)))
+    served.server.once('spawn', () => setImmediate(() => blockEventLoop(3_000)))
     process.kill(pid as number, 'SIGTERM')
     await served.event('idle', ({ kid }) => kid === 2)
     t.strictSame(served.counters.kills, {})
@@ -122,9 +124,9 @@ withServer(
   async (t, served) => {
     const held = served.client()
     await held.answered
-    const begun = performance.now()
-    await within(served.server.stop(), 'a graceful stop')
-    const lasted = performance.now() - begun
+    const startedAt = performance.now()
+    await withTimeout(served.server.stop(), 'a graceful stop')
+    const lasted = performance.now() - startedAt
     t.ok(lasted > 450, `it lasted ${lasted.toFixed()} ms`)
     t.match(await served.logged(/^kid 1 died: 1 connection lost, at: never ends$/), { level: 30 })
   },

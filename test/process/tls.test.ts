@@ -11,35 +11,40 @@ import { connect as connectPlain } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import type { Test } from 'tap'
-import { bodyOf, jsonOf } from '../clients/http.js'
-import { type Place, placeOf, portOf } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
-import { descriptorsOf, until, within } from '../harness/processes.js'
-import { fixture, handler, type Served, type ServerOptions } from '../harness/served.js'
+import { fetchBody, fetchJson } from '../clients/http.js'
+import { type Endpoint, portOf, resolveEndpoint } from '../clients/tcp.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { listOpenFds, waitUntil, withTimeout } from '../harness/processes.js'
+import {
+  fixture,
+  handlerOptions,
+  type ServerOptions,
+  type TestServer,
+} from '../harness/test-server.js'
 import { noOtherUser } from './another-user.js'
-import { makeCertificate, type Pair, type Wanted } from './certificates.js'
-import { without } from './peers.js'
-import { httpApp, withServerUnless } from './usual.js'
+import { type CertificateOptions, type CertificatePair, makeCertificate } from './certificates.js'
+import { httpApp, withServerUnless } from './helpers.js'
+import { skipIfMissing } from './peers.js'
 
 const http = { ...httpApp('tells-of-tls'), slots: 1 }
 
-const noOpenssl = without('openssl')
+const noOpenssl = skipIfMissing('openssl')
 
 /** One per requested certificate. */
-type Pairs = [Pair, Pair, ...Pair[]]
+type Pairs = [CertificatePair, CertificatePair, ...CertificatePair[]]
 
 /** Runs a test against a server with these certificates. */
 function withTls(
   title: string,
-  wanted: readonly Wanted[],
+  certificates: readonly CertificateOptions[],
   options: ServerOptions | ((...pairs: Pairs) => ServerOptions),
-  body: (t: Test, served: Served, ...pairs: Pairs) => Promise<void>,
+  body: (t: Test, served: TestServer, ...pairs: Pairs) => Promise<void>,
   skip: string | false = false,
 ): void {
   let pairs: Pairs
   const make = (t: Test) => {
-    const directory = shortDirectory(t)
-    pairs = wanted.map((one) => makeCertificate(directory, one)) as Pairs
+    const directory = shortTempDirectory(t)
+    pairs = certificates.map((certificate) => makeCertificate(directory, certificate)) as Pairs
     const files = { tlsCert: pairs.map(({ cert }) => cert), tlsKey: pairs.map(({ key }) => key) }
     const others = typeof options === 'function' ? options(...pairs) : options
     return { listen: '127.0.0.1:0?tls', ...files, ...others }
@@ -50,7 +55,7 @@ function withTls(
 /**
  * Runs a test with one certificate and again with two, in which case kids read the SNI name first.
  */
-function withOneOrTwo(
+function withAndWithoutSni(
   title: string,
   options: Parameters<typeof withTls>[2],
   body: Parameters<typeof withTls>[3],
@@ -60,43 +65,46 @@ function withOneOrTwo(
 }
 
 /** The server's address with these TLS options. Any certificate is trusted unless `ca` is given. */
-function securely(served: Served, options: ConnectionOptions = {}): Place {
+function tlsAddress(served: TestServer, options: ConnectionOptions = {}): Endpoint {
   const trust = { rejectUnauthorized: options.ca !== undefined, servername: 'localhost' }
-  return { ...placeOf(served), secure: true, handshake: { ...trust, ...options } }
+  return { ...resolveEndpoint(served), secure: true, handshake: { ...trust, ...options } }
 }
 
 /** Returns the app's description of the connection. */
-function ask(served: Served, options?: ConnectionOptions): Promise<Record<string, unknown>> {
-  return jsonOf(securely(served, options))
+function ask(served: TestServer, options?: ConnectionOptions): Promise<Record<string, unknown>> {
+  return fetchJson(tlsAddress(served, options))
 }
 
 /** Returns the body of an HTTP/2 response. */
-async function askByHttp2(served: Served, ca: string): Promise<string> {
+async function askByHttp2(served: TestServer, ca: string): Promise<string> {
   const session = connectHttp2(`https://localhost:${portOf(served)}`, { ca })
   try {
     const body = text(session.request({ ':path': '/' }))
-    return await within(Promise.race([body, once(session, 'error').then(String)]), 'an answer')
+    return await withTimeout(Promise.race([body, once(session, 'error').then(String)]), 'an answer')
   } finally {
     session.destroy()
   }
 }
 
 /** Connects and completes the handshake. */
-async function shake(served: Served, options: ConnectionOptions = {}): Promise<TLSSocket> {
+async function connectWithHandshake(
+  served: TestServer,
+  options: ConnectionOptions = {},
+): Promise<TLSSocket> {
   const socket = connect({ port: portOf(served), rejectUnauthorized: false, ...options })
-  await within(once(socket, 'secureConnect'), 'a handshake')
+  await withTimeout(once(socket, 'secureConnect'), 'a handshake')
   return socket
 }
 
 /** The fingerprint of the certificate that a client gets. */
-async function certificateFor(served: Served, options: ConnectionOptions): Promise<string> {
-  const socket = await shake(served, options)
+async function certificateFor(served: TestServer, options: ConnectionOptions): Promise<string> {
+  const socket = await connectWithHandshake(served, options)
   const { fingerprint256 } = socket.getPeerCertificate()
   socket.destroy()
   return fingerprint256
 }
 
-function fingerprint({ pem }: Pair): string {
+function fingerprint({ pem }: CertificatePair): string {
   return new X509Certificate(pem).fingerprint256
 }
 
@@ -107,7 +115,7 @@ withTls(
   async (t, served, { pem }) => {
     for (let i = 0; i < 2; i++) {
       t.equal(await askByHttp2(served, pem), 'HTTP/2.0, encrypted')
-      t.equal(await bodyOf(securely(served, { ca: pem })), 'HTTP/1.1, encrypted')
+      t.equal(await fetchBody(tlsAddress(served, { ca: pem })), 'HTTP/1.1, encrypted')
     }
     await served.until(() => served.counters.done === 4, 'the connections to end')
   },
@@ -119,8 +127,11 @@ withTls(
   http,
   async (t, served, { pem }) => {
     t.match(await ask(served, { ca: pem, ALPNProtocols: ['h2', 'http/1.1'] }), {
-      ...{ encrypted: true, protocol: 'TLSv1.3', alpnProtocol: 'http/1.1' },
-      ...{ servername: 'localhost', remoteAddress: '127.0.0.1' },
+      encrypted: true,
+      protocol: 'TLSv1.3',
+      alpnProtocol: 'http/1.1',
+      servername: 'localhost',
+      remoteAddress: '127.0.0.1',
     })
     t.match(await ask(served, { maxVersion: 'TLSv1.2' }), { protocol: 'TLSv1.2' })
     t.equal(served.server.url, `https://127.0.0.1:${portOf(served)}`)
@@ -134,8 +145,13 @@ withTls(
   [{ names: ['a.test'] }, { names: ['b.test', '*.c.test'] }],
   http,
   async (t, served, first, second) => {
-    const asked = { 'a.test': first, 'b.test': second, 'X.c.test': second, 'x.y.c.test': first }
-    for (const [servername, pair] of Object.entries(asked)) {
+    const expectedByName = {
+      'a.test': first,
+      'b.test': second,
+      'X.c.test': second,
+      'x.y.c.test': first,
+    }
+    for (const [servername, pair] of Object.entries(expectedByName)) {
       const { certificate } = await ask(served, { servername })
       t.equal(certificate, fingerprint(pair), servername)
     }
@@ -144,7 +160,7 @@ withTls(
 )
 
 /** Signature algorithms that restrict a client to one key type, in any TLS version. */
-const understands = {
+const sigalgsByKeyType = {
   ec: 'ecdsa_secp256r1_sha256',
   rsa: 'rsa_pss_rsae_sha256:rsa_pkcs1_sha256',
 } as const
@@ -164,13 +180,17 @@ withTls(
   ],
   http,
   async (t, served, aEc, aRsa, bRsa, bEc) => {
-    const right = { 'a.test': { ec: aEc, rsa: aRsa }, 'B.test': { ec: bEc, rsa: bRsa } }
-    for (const [servername, pairs] of Object.entries(right)) {
+    const expectedPairs = { 'a.test': { ec: aEc, rsa: aRsa }, 'B.test': { ec: bEc, rsa: bRsa } }
+    for (const [servername, pairs] of Object.entries(expectedPairs)) {
       for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
         for (const kind of kinds) {
-          const options = { servername, maxVersion, sigalgs: understands[kind] }
+          const options = { servername, maxVersion, sigalgs: sigalgsByKeyType[kind] }
           const title = `${servername} ${maxVersion} ${kind}`
-          t.equal(await certificateFor(served, options), fingerprint(pairs[kind] as Pair), title)
+          t.equal(
+            await certificateFor(served, options),
+            fingerprint(pairs[kind] as CertificatePair),
+            title,
+          )
         }
       }
     }
@@ -187,36 +207,37 @@ for (const [first, second] of [kinds, [...kinds].reverse()] as const) {
     http,
     async (t, served, ofA, ofB) => {
       for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
-        const by = (servername: string) => certificateFor(served, { servername, maxVersion })
-        t.equal(await by('a.test'), fingerprint(ofA))
-        t.equal(await by('b.test'), fingerprint(ofB))
-        t.equal(await by(''), fingerprint(ofA))
+        const certificateForName = (servername: string) =>
+          certificateFor(served, { servername, maxVersion })
+        t.equal(await certificateForName('a.test'), fingerprint(ofA))
+        t.equal(await certificateForName('b.test'), fingerprint(ofB))
+        t.equal(await certificateForName(''), fingerprint(ofA))
       }
     },
   )
 }
 
-withOneOrTwo(
+withAndWithoutSni(
   'TLS: a socket handler gets decrypted data, and a half-closed client still gets its response',
-  { ...handler('answers-at-the-end'), kids: 1 },
+  { ...handlerOptions('answers-at-the-end'), kids: 1 },
   async (t, served) => {
-    const client = await shake(served)
+    const client = await connectWithHandshake(served)
     client.end('hello')
-    t.equal(await within(text(client), 'an answer'), 'heard hello')
+    t.equal(await withTimeout(text(client), 'an answer'), 'heard hello')
     await served.until(() => served.counters.done === 1)
   },
 )
 
-withOneOrTwo(
+withAndWithoutSni(
   'TLS: a client that stays open after its response holds no slot',
-  { ...handler('says-its-pid'), kids: 1, slots: 1 },
+  { ...handlerOptions('says-its-pid'), kids: 1, slots: 1 },
   async (t, served) => {
     const socket = connectPlain({ port: portOf(served), allowHalfOpen: true })
-    const first = await shake(served, { socket })
-    await within(once(first, 'data'), 'an answer')
+    const first = await connectWithHandshake(served, { socket })
+    await withTimeout(once(first, 'data'), 'an answer')
     await served.until(() => served.counters.done === 1, 'the slot to be free')
-    const second = await shake(served)
-    t.match(`${(await within(once(second, 'data'), 'another answer'))[0]}`, /^\d+\n$/)
+    const second = await connectWithHandshake(served)
+    t.match(`${(await withTimeout(once(second, 'data'), 'another answer'))[0]}`, /^\d+\n$/)
     first.destroy()
     second.destroy()
   },
@@ -230,13 +251,13 @@ withTls(
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
       const trust = { rejectUnauthorized: false, servername: 'localhost' }
       const first = connect({ port: portOf(served), maxVersion, ...trust })
-      const [session] = await within(once(first, 'session'), 'a ticket')
+      const [session] = await withTimeout(once(first, 'session'), 'a ticket')
       first.destroy()
       const pids = new Set<unknown>()
       while (pids.size < 2) {
-        const told = await ask(served, { maxVersion, session })
-        t.match(told, { resumed: true, protocol: maxVersion })
-        pids.add(told.pid)
+        const info = await ask(served, { maxVersion, session })
+        t.match(info, { resumed: true, protocol: maxVersion })
+        pids.add(info.pid)
       }
       await served.server.reload()
       t.match(await ask(served, { maxVersion, session }), { resumed: true })
@@ -245,27 +266,27 @@ withTls(
 )
 
 /** Input that is not TLS, and the debug log line for each. */
-const others = {
+const nonTlsInputs = {
   'GET / HTTP/1.1\r\nHost: a\r\n\r\n': /it sent plain HTTP$/,
   'SSH-2.0-OpenSSH_9.2p1\r\n': /wrong version number/i,
   '\x16\x03\x01\x00\x05hello': /record|length|decode|unexpected/i,
 } as const
 
-withOneOrTwo(
+withAndWithoutSni(
   'TLS: non-TLS and silent clients are logged and affect no others',
   { ...http, handshakeTimeout: 2_000 },
   async (t, served) => {
-    for (const [send, why] of Object.entries(others)) {
-      const { text } = await served.ask({ send })
+    for (const [send, expectedMessage] of Object.entries(nonTlsInputs)) {
+      const { text } = await served.exchange({ send })
       t.notMatch(text, /HTTP|pid/, 'the app does not respond')
       t.equal(
-        (await served.logged(why)).level,
+        (await served.logged(expectedMessage)).level,
         20,
         'logged at debug level, because any client can cause it',
       )
     }
     const silent = served.client()
-    await within(silent.connected, 'a connection')
+    await withTimeout(silent.connected, 'a connection')
     // A pending handshake holds no slot, so the only slot is free for others.
     t.match(await ask(served), { encrypted: true })
     t.equal((await silent.outcome).result, 'closed')
@@ -278,7 +299,7 @@ withOneOrTwo(
     await served.logged(/no TLS with a client: it disconnected$/)
     t.match(await ask(served), { encrypted: true })
     await served.until(() => served.counters.held === 0)
-    await served.counts(t, { deaths: 0, kills: {}, cut: 1 })
+    await served.assertCounters(t, { deaths: 0, kills: {}, cut: 1 })
   },
 )
 
@@ -287,8 +308,8 @@ withTls(
   [{}],
   { ...http, firstByteTimeout: 300 },
   async (_, served) => {
-    const socket = await shake(served)
-    await within(once(socket, 'close'), 'the end of the connection')
+    const socket = await connectWithHandshake(served)
+    await withTimeout(once(socket, 'close'), 'the end of the connection')
     await served.until(() => served.counters.cut === 1)
   },
 )
@@ -313,20 +334,23 @@ for (const [tlsClients, none, stranger] of [
     [{}],
     ({ cert }) => ({ ...http, tlsClients, tlsCa: cert }),
     async (t, served, by) => {
-      const knock = (options = {}) => ask(served, options).catch(() => ({ isRefused: true }))
-      const as = (wanted: Wanted) => {
-        const { key, pem } = makeCertificate(shortDirectory(t), wanted)
-        return knock({ cert: pem, key: readFileSync(key) })
+      const tryConnect = (options = {}) => ask(served, options).catch(() => ({ isRefused: true }))
+      const connectAs = (certificates: CertificateOptions) => {
+        const { key, pem } = makeCertificate(shortTempDirectory(t), certificates)
+        return tryConnect({ cert: pem, key: readFileSync(key) })
       }
-      t.match(await knock(), none)
-      t.match(await as({ names: ['stranger'] }), stranger)
-      t.match(await as({ names: ['known'], by }), { authorized: true, client: 'known' })
+      t.match(await tryConnect(), none)
+      t.match(await connectAs({ names: ['stranger'] }), stranger)
+      t.match(await connectAs({ names: ['known'], issuer: by }), {
+        authorized: true,
+        client: 'known',
+      })
     },
   )
 }
 
 /** A private key that needs a passphrase. */
-const lockedKey = generateKeyPairSync('ec', {
+const encryptedKey = generateKeyPairSync('ec', {
   namedCurve: 'P-256',
   publicKeyEncoding: { type: 'spki', format: 'pem' },
   privateKeyEncoding: { type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'x' },
@@ -340,24 +364,24 @@ withTls(
     const { server } = served
     const [cert = '', key = ''] = [server.options.tlsCert?.[0], server.options.tlsKey?.[0]]
     const old = fingerprint(before)
-    for (const [spoil, why] of [
+    for (const [corrupt, expectedMessage] of [
       [
         () => copyFileSync(other.key, key),
         `tlsKey ${key} does not match the certificate in ${cert}`,
       ],
       [() => writeFileSync(key, 'no key'), `tlsKey ${key} contains no PEM private key`],
       [
-        () => writeFileSync(key, lockedKey),
+        () => writeFileSync(key, encryptedKey),
         `tlsKey ${key} needs a passphrase: use an unencrypted key`,
       ],
       [() => rmSync(key), `tlsKey ${key} does not exist`],
       [() => writeFileSync(cert, ''), `tlsCert ${cert} contains no PEM certificate`],
     ] as const) {
-      spoil()
-      await t.rejects(server.reload(), { name: 'UsageError', message: why })
+      corrupt()
+      await t.rejects(server.reload(), { name: 'UsageError', message: expectedMessage })
       t.equal((await ask(served)).certificate, old, 'the old certificate serves')
     }
-    const renewed = makeCertificate(shortDirectory(t))
+    const renewed = makeCertificate(shortTempDirectory(t))
     // Some editors add a byte order mark.
     writeFileSync(cert, `\ufeff${readFileSync(renewed.cert, 'utf8')}`)
     writeFileSync(key, `\ufeff${readFileSync(renewed.key, 'utf8')}`)
@@ -384,15 +408,15 @@ withTls(
   { ...http, user: 'nobody' },
   async (t, served, { key }) => {
     t.match(await ask(served), { encrypted: true })
-    const [pid] = served.living
+    const [pid] = served.livePids
     const [line = ''] = readFileSync(key, 'utf8').split('\n').slice(1)
     for (const file of ['environ', 'cmdline']) {
       t.notOk(readFileSync(`/proc/${pid}/${file}`, 'latin1').includes(line), file)
     }
-    const further = () =>
-      descriptorsOf(pid).filter((each) => /^([6-9]|\d\d+) -> socket:/.test(each))
-    await until(
-      () => further().length === 0,
+    const extraSockets = () =>
+      listOpenFds(pid).filter((each) => /^([6-9]|\d\d+) -> socket:/.test(each))
+    await waitUntil(
+      () => extraSockets().length === 0,
       'the kid to have neither a client nor the pipe with the key',
     )
   },

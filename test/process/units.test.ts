@@ -2,17 +2,17 @@
 
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
-import { ask, bodyOf, jsonOf } from '../clients/http.js'
+import { fetchBody, fetchJson, sendRequest } from '../clients/http.js'
 import { Client } from '../clients/tcp.js'
-import { complaints } from '../harness/complaints.js'
-import { isAlive, lookAt, until } from '../harness/processes.js'
+import { isAlive, readProcStat, waitUntil } from '../harness/processes.js'
 import { freePorts } from '../harness/run.js'
+import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
 import { ForkingServer, type Identity } from './units.js'
 
 const anyPort = ['--listen', '127.0.0.1:0']
 const ofRelease = (name: string) => (identity: Identity) => identity.release === name
-const parentOf = (pid: number) => lookAt(pid)?.parent as number
-const untilGone = (...pids: number[]) => until(() => !pids.some(isAlive), `${pids} to end`)
+const parentOf = (pid: number) => readProcStat(pid)?.parent as number
+const untilGone = (...pids: number[]) => waitUntil(() => !pids.some(isAlive), `${pids} to end`)
 
 test('reloads between forking and non-forking releases lose no request', async (t) => {
   const port = await freePorts(2)
@@ -38,7 +38,7 @@ test('reloads between forking and non-forking releases lose no request', async (
   await server.stopTraffic()
   t.equal(server.run.lines(/^the program forks 3 workers .* clusterPrimary/).length, 3)
   await server.run.stop(t)
-  t.strictSame(complaints(server.run.log), [])
+  t.strictSame(unexpectedWarnings(server.run.log), [])
 })
 
 test('a worker that crashes at its start fails the reload, although the primary listens', async (t) => {
@@ -56,7 +56,7 @@ test('a worker that crashes at its start fails the reload, although the primary 
   t.same(server.run.lines(/^one: the primary got SIGTERM/), [])
   t.match(await server.reload({ release: 'two' }), /^reloaded/)
   await server.run.logged(/^one: the primary got SIGTERM/)
-  t.match(await jsonOf(port + 1, '/'), { release: 'two' }, 'the port of the primary')
+  t.match(await fetchJson(port + 1, '/'), { release: 'two' }, 'the port of the primary')
   await server.stopTraffic()
   await server.run.stop(t)
 })
@@ -92,7 +92,7 @@ test('a primary that forks again at every exit leaves no process in a stop', asy
   )
   await server.run.stop(t)
   t.ok(server.run.lines(/^one: a worker got SIGTERM/).length >= 2, 'the handlers of workers ran')
-  t.strictSame(complaints(server.run.log), [])
+  t.strictSame(unexpectedWarnings(server.run.log), [])
 })
 
 test('a crashed worker is left to the primary, and a crashed primary refuses no client', async (t) => {
@@ -100,7 +100,7 @@ test('a crashed worker is left to the primary, and a crashed primary refuses no 
   const server = await ForkingServer.ready(t, { port, workers: ['web'], reforks: true })
   const first = await server.ask()
   const primary = parentOf(first.pid)
-  await ask(port, '/exit')
+  await sendRequest(port, '/exit')
   const second = await server.ask()
   t.match(second, { id: 2, instance: '0' })
   t.equal(parentOf(second.pid), primary)
@@ -114,7 +114,7 @@ test('a crash that the primary does not make up for replaces the unit', async (t
   const port = await freePorts()
   const server = await ForkingServer.ready(t, { port, workers: ['web'], stays: true })
   const primary = parentOf((await server.ask()).pid)
-  await ask(port, '/exit')
+  await sendRequest(port, '/exit')
   t.not(parentOf((await server.ask()).pid), primary, 'the client has waited for the next unit')
   await server.run.logged(/^kid 1 leaves: a worker has crashed, and the program has not forked/)
   await untilGone(primary)
@@ -127,7 +127,7 @@ test('a primary that hangs is replaced without losing the requests of its worker
   const primary = parentOf((await server.ask('/block-primary')).pid)
   // An idle kid is pinged only every 10 s, unless somebody asks how it is.
   await server.ctl('kids')
-  await until(() => !isAlive(primary), 'the primary to be killed', 60_000)
+  await waitUntil(() => !isAlive(primary), 'the primary to be killed', 60_000)
   await server.stopTraffic()
   await server.run.logged(/^killed kid 1: hangs/)
   await server.run.stop(t)
@@ -144,16 +144,16 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   const { pid, from }: Identity = JSON.parse(text.slice(text.indexOf('{')))
   t.equal(from, '192.0.2.7')
   const accessLog = () => readFileSync(server.deploy.path('access.log'), 'utf8')
-  await until(() => /^192\.0\.2\.7 .*GET \/first/.test(accessLog()), 'the access log')
-  const metrics = () => bodyOf(server.deploy.path('control'), '/metrics')
+  await waitUntil(() => /^192\.0\.2\.7 .*GET \/first/.test(accessLog()), 'the access log')
+  const metrics = () => fetchBody(server.deploy.path('control'), '/metrics')
   const counted = /^preforkd_http_requests_total\{code="2xx"\} 1$/m
-  await until(async () => counted.test(await metrics()), 'the request to be counted')
+  await waitUntil(async () => counted.test(await metrics()), 'the request to be counted')
   t.match(await server.ctl('kids'), new RegExp(`^ +[23] +${pid} `, 'm'))
 
   await server.ctl('stack', '1')
   const spinning = get('/spin')
   const findKid = async () => /^ +([23]) .*GET \/spin/m.exec(await server.ctl('kids'))?.[1]
-  await until(async () => (await findKid()) !== undefined, 'a worker to spin')
+  await waitUntil(async () => (await findKid()) !== undefined, 'a worker to spin')
   const kid = await findKid()
   t.match(await server.ctl('stack', String(kid)), /spinForever/)
   await server.ctl('kill', String(kid))
@@ -228,7 +228,7 @@ test("with listen 'off', a unit of job workers starts and reloads", async (t) =>
   const server = await ForkingServer.ready(t, { workers: ['job'] }, ['--listen', 'off'])
   t.match(await server.reload({ release: 'two' }), /^reloaded/)
   await server.run.stop(t)
-  t.strictSame(complaints(server.run.log), [])
+  t.strictSame(unexpectedWarnings(server.run.log), [])
 })
 
 test('workers do not outlive a parent that is killed', async (t) => {

@@ -2,10 +2,10 @@
 
 import { copyFileSync } from 'node:fs'
 import type { Test } from 'tap'
-import { jsonOf } from '../clients/http.js'
+import { fetchJson } from '../clients/http.js'
 import { Traffic } from '../clients/traffic.js'
-import { until } from '../harness/processes.js'
-import { fixture, printed, Run, type RunOptions } from '../harness/run.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun, fixture, type RunOptions, runForStdout } from '../harness/run.js'
 import { Deploy } from './deploy.js'
 
 export interface Plan {
@@ -33,7 +33,7 @@ export interface Identity {
 
 export class ForkingServer {
   readonly deploy: Deploy
-  readonly run: Run
+  readonly run: CliRun
   readonly #t: Test
   readonly #plan: Plan
   readonly #traffic: Traffic[] = []
@@ -52,7 +52,7 @@ export class ForkingServer {
       ...flags,
       'server.cjs',
     ]
-    this.run = new Run(t, args, { cwd: this.deploy.directory, ...options })
+    this.run = new CliRun(t, args, { cwd: this.deploy.directory, ...options })
     t.teardown(() => Promise.all(this.#traffic.map((each) => each.stop())))
   }
 
@@ -81,13 +81,13 @@ export class ForkingServer {
   }
 
   ask(path = '/'): Promise<Identity> {
-    return jsonOf<Identity>(this.#where, path)
+    return fetchJson<Identity>(this.#where, path)
   }
 
   /** Asks until so many processes have answered that `matches`. Sorted by their instance. */
   async meet(count: number, matches = (_: Identity) => true): Promise<Identity[]> {
     const met = new Map<number, Identity>()
-    await until(async () => {
+    await waitUntil(async () => {
       const identity = await this.ask()
       if (matches(identity)) met.set(identity.pid, identity)
       return met.size === count
@@ -96,7 +96,7 @@ export class ForkingServer {
   }
 
   ctl(...words: string[]): Promise<string> {
-    return printed(this.#t, ['ctl', ...words, '--control', this.deploy.path('control')])
+    return runForStdout(this.#t, ['ctl', ...words, '--control', this.deploy.path('control')])
   }
 
   /** Starts two clients: one with a new connection for each request, and one that keeps its own. */

@@ -4,10 +4,10 @@
  */
 
 import type { Test } from 'tap'
-import { type Answer, ask, Connection } from '../clients/http.js'
-import { within } from '../harness/processes.js'
-import { type Served, type ServerOptions, withServer } from '../harness/served.js'
-import { httpApp, isIdle } from './usual.js'
+import { Connection, type HttpResult, sendRequest } from '../clients/http.js'
+import { withTimeout } from '../harness/processes.js'
+import { type ServerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { httpApp, isIdle } from './helpers.js'
 
 const app = {
   ...httpApp('takes-its-time'),
@@ -16,12 +16,12 @@ const app = {
 } as const
 
 /** Runs a test with two keep-alive connections to the same kid. */
-function withTwo(
+function withTwoConnections(
   title: string,
   options: ServerOptions,
   body: (
     t: Test,
-    served: Served,
+    served: TestServer,
     two: { first: Connection; second: Connection; kid: number },
   ) => Promise<void>,
 ): void {
@@ -29,7 +29,7 @@ function withTwo(
     const byKid = new Map<number, Connection>()
     for (;;) {
       const second = new Connection(served)
-      const kid = Number(/by kid (\d)/.exec((await second.ask('/first')).text)?.[1])
+      const kid = Number(/by kid (\d)/.exec((await second.request('/first')).text)?.[1])
       const first = byKid.get(kid)
       if (first === undefined) {
         byKid.set(kid, second)
@@ -37,19 +37,19 @@ function withTwo(
       }
       await served.until(() => isIdle(served), 'all to be parked')
       await body(t, served, { first, second, kid })
-      for (const each of [second, ...byKid.values()]) await each.leave()
+      for (const each of [second, ...byKid.values()]) await each.disconnect()
       return
     }
   })
 }
 
 /** The kids that logged `serves PATH`. */
-function serves({ log }: Served, path: string): number[] {
+function kidsThatServed({ log }: TestServer, path: string): number[] {
   return log.filter(({ msg }) => msg === `serves ${path}`).map(({ kid }) => kid as number)
 }
 
 /** The expected response from a kid, with its `Connection` header. */
-function answer(path: string, kid: number, connection: string | RegExp = /./) {
+function expectedResponse(path: string, kid: number, connection: string | RegExp = /./) {
   return { text: `${path} by kid ${kid}.`, headers: { connection }, failed: undefined }
 }
 
@@ -57,88 +57,95 @@ function answer(path: string, kid: number, connection: string | RegExp = /./) {
  * Sends a long request, and a second one on the other connection while it runs. Returns both
  * responses.
  */
-async function oneBehind(
-  served: Served,
+async function sendOneBehindOther(
+  served: TestServer,
   first: Connection,
   second: Connection,
   long: string,
-  waits: string,
+  waitingPath: string,
 ) {
-  const before = first.ask(long)
+  const before = first.request(long)
   await served.logged(new RegExp(`^serves ${long}$`))
-  return Promise.all([before, second.ask(waits)])
+  return Promise.all([before, second.request(waitingPath)])
 }
 
 for (const how of ['slow', 'block']) {
-  withTwo(
+  withTwoConnections(
     `keep-alive: a request that waited behind a ${how === 'slow' ? 'slow' : 'blocking'} one closes its connection if another kid is idle`,
     { kids: 2 },
     async (t, served, { first, second, kid }) => {
       // A blocked kid reads no commands. It learns that others have room only after one request has
       // waited, so it is the next that closes. On a slow machine, a request may also arrive too
       // late to wait.
-      for (let turn = 1; turn <= 20 && second.isKept; turn++) {
-        const [long, waits] = [`/${how}/400/${turn}`, `/waits/${turn}`]
-        t.match(await oneBehind(served, first, second, long, waits), [
-          answer(long, kid),
-          answer(waits, kid),
+      for (let turn = 1; turn <= 20 && second.isReusable; turn++) {
+        const [long, waitingPath] = [`/${how}/400/${turn}`, `/waits/${turn}`]
+        t.match(await sendOneBehindOther(served, first, second, long, waitingPath), [
+          expectedResponse(long, kid),
+          expectedResponse(waitingPath, kid),
         ])
       }
-      if (!t.notOk(second.isKept, 'the response has Connection: close')) return
-      await within(second.closed, 'its connection to end')
+      if (!t.notOk(second.isReusable, 'the response has Connection: close')) return
+      await withTimeout(second.closed, 'its connection to end')
       // A client that reconnects while that kid is busy reaches the other one.
       await served.until(() => isIdle(served), 'both to be idle')
-      const long = first.ask(`/${how}/2000`)
+      const long = first.request(`/${how}/2000`)
       await served.logged(new RegExp(`^serves /${how}/2000$`))
       const kept = { path: '/again', headers: { Connection: 'keep-alive' } }
-      t.match(await ask(served, kept), answer('/again', 3 - kid, 'keep-alive'))
-      t.match(await long, answer(`/${how}/2000`, kid))
+      t.match(await sendRequest(served, kept), expectedResponse('/again', 3 - kid, 'keep-alive'))
+      t.match(await long, expectedResponse(`/${how}/2000`, kid))
     },
   )
 }
 
-withTwo(
+withTwoConnections(
   'keep-alive: a local client whose requests often wait briefly is moved to another kid',
   { kids: 2 },
   async (t, served, { first, second, kid }) => {
-    let answers: Answer[] = []
-    const isOver = () => answers.some(({ headers }) => headers.connection === 'close')
+    let answers: HttpResult[] = []
+    const hasClosed = () => answers.some(({ headers }) => headers.connection === 'close')
     // A kid closes none in its first 5 s.
-    for (let turn = 1; turn <= 300 && !isOver(); turn++) {
-      const [long, waits] = [`/block/40/${turn}`, `/waits/${turn}`]
-      answers = await oneBehind(served, first, second, long, waits)
-      t.match(answers, [answer(long, kid), answer(waits, kid)])
+    for (let turn = 1; turn <= 300 && !hasClosed(); turn++) {
+      const [long, waitingPath] = [`/block/40/${turn}`, `/waits/${turn}`]
+      answers = await sendOneBehindOther(served, first, second, long, waitingPath)
+      t.match(answers, [expectedResponse(long, kid), expectedResponse(waitingPath, kid)])
     }
-    t.ok(isOver(), 'one of its connections has ended')
+    t.ok(hasClosed(), 'one of its connections has ended')
   },
 )
 
-withTwo(
+withTwoConnections(
   'keep-alive: a request that waited keeps its connection if no other kid is idle',
   { kids: 1 },
   async (t, served, { first, second }) => {
-    const both = oneBehind(served, first, second, '/slow/300', '/waits')
+    const both = sendOneBehindOther(served, first, second, '/slow/300', '/waits')
     await served.until(
       () => served.server.status().kids[0]?.waiting === 1,
       'the second request to wait',
     )
-    t.strictSame(serves(served, '/waits'), [], 'the app has no more requests than there are slots')
-    t.match(await both, [answer('/slow/300', 1, 'keep-alive'), answer('/waits', 1, 'keep-alive')])
-    await served.counts(t, { accepted: 2, done: 0 })
+    t.strictSame(
+      kidsThatServed(served, '/waits'),
+      [],
+      'the app has no more requests than there are slots',
+    )
+    t.match(await both, [
+      expectedResponse('/slow/300', 1, 'keep-alive'),
+      expectedResponse('/waits', 1, 'keep-alive'),
+    ])
+    await served.assertCounters(t, { accepted: 2, done: 0 })
   },
 )
 
-withTwo(
+withTwoConnections(
   'shedAfter: a request that waits in its kid gets a 503, and never reaches the app',
   { kids: 1, shedAfter: 300 },
   async (t, served, { first, second }) => {
-    const [long, shed] = await oneBehind(served, first, second, '/slow/1000', '/waits')
+    const [long, shed] = await sendOneBehindOther(served, first, second, '/slow/1000', '/waits')
     t.match(shed, { status: 503, headers: { connection: 'close' }, failed: undefined })
     const waited = shed.endedAt - shed.askedAt
     t.ok(waited > 280, `after ${waited.toFixed()} ms`)
-    await within(second.closed, 'its connection to end')
-    t.match(long, answer('/slow/1000', 1, 'keep-alive'))
-    t.strictSame(serves(served, '/waits'), [])
-    await served.counts(t, { lost: 0, kills: {} })
+    await withTimeout(second.closed, 'its connection to end')
+    t.match(long, expectedResponse('/slow/1000', 1, 'keep-alive'))
+    t.strictSame(kidsThatServed(served, '/waits'), [])
+    await served.assertCounters(t, { lost: 0, kills: {} })
   },
 )

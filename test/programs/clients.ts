@@ -8,9 +8,9 @@ import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { type Answer, Connection, type Request } from '../clients/http.js'
-import { connectTo, type Place, placeOf, portOf } from '../clients/tcp.js'
-import { pass, within } from '../harness/processes.js'
+import { Connection, type HttpResult, type Request } from '../clients/http.js'
+import { connectTo, type Endpoint, portOf, resolveEndpoint } from '../clients/tcp.js'
+import { letTimePass, withTimeout } from '../harness/processes.js'
 
 export type Protocol =
   | 'http'
@@ -35,63 +35,74 @@ export interface Client {
 }
 
 /** The behavior of an HTTP/1 client. */
-export interface Habits {
+export interface HttpBehavior {
   /** Use keep-alive. */
-  readonly keeps: boolean
+  readonly keepAlive: boolean
   /** Send a POST body in two parts. */
   readonly posts: boolean
 }
 
 /** The WebSocket close code for a server that is shutting down. */
-const goingAway = 1001
+const goingAwayCode = 1001
 
 /** @throws Error unless the WebSocket was closed with code 1001 */
-function afterGoodbye(code: number): undefined {
-  if (code !== goingAway) throw new Error(`the socket was closed with code ${code}`)
+function assertGoingAway(code: number): undefined {
+  if (code !== goingAwayCode) throw new Error(`the socket was closed with code ${code}`)
 }
 
-const patience = 20_000
+const requestTimeoutMs = 20_000
 /** The delay between the two parts of a body. */
-const secondPartAfter = 10
-const part = 'x'.repeat(10_000)
+const secondPartDelayMs = 10
+const bodyPart = 'x'.repeat(10_000)
 const host = '127.0.0.1'
 const anyCertificate = { rejectUnauthorized: false }
-const closing = { Connection: 'close' }
+const connectionClose = { Connection: 'close' }
 
 /** Creates a client. `load` resolves the third-party client packages. */
-export function clientOf(
+export function createClient(
   protocol: Protocol,
-  place: Place,
+  address: Endpoint,
   load: NodeJS.Require,
-  habits: Habits,
+  behavior: HttpBehavior,
 ): Client {
   const { ask, end = () => {} } =
     protocol === 'http' || protocol === 'https'
-      ? http({ ...place, secure: protocol === 'https' }, habits.keeps, habits.posts ? post : get)
-      : makers[protocol](portOf(place), load)
-  return { ask: () => within(ask(), 'an answer', patience), end }
+      ? httpClient(
+          { ...address, secure: protocol === 'https' },
+          behavior.keepAlive,
+          behavior.posts ? postRequest : getRequest,
+        )
+      : clientFactories[protocol](portOf(address), load)
+  return { ask: () => withTimeout(ask(), 'an answer', requestTimeoutMs), end }
 }
 
-interface Made {
+interface ProtocolClient {
   ask(): Promise<void>
   end?(): void
 }
 
-const makers: Readonly<
-  Record<Exclude<Protocol, 'http' | 'https'>, (port: number, load: NodeJS.Require) => Made>
+const clientFactories: Readonly<
+  Record<
+    Exclude<Protocol, 'http' | 'https'>,
+    (port: number, load: NodeJS.Require) => ProtocolClient
+  >
 > = {
-  graphql: (port) => http(placeOf(port), true, query),
+  graphql: (port) => httpClient(resolveEndpoint(port), true, graphqlRequest),
   http2: (port) => http2(`http://${host}:${port}`),
   'http2-secure': (port) => http2(`https://${host}:${port}`),
   events: (port) => ({
     async ask() {
-      const connection = new Connection(placeOf(port))
+      const connection = new Connection(resolveEndpoint(port))
       let events = 0
       // The program may end the stream early, but the stream must start.
-      const taking = () => (++events > 5 ? connection.leave() : undefined)
-      const answer = await connection.ask({ path: '/events', headers: closing, taking })
-      await connection.leave()
-      checkAnswer(answer.failed === 'left' ? { ...answer, failed: undefined } : answer)
+      const taking = () => (++events > 5 ? connection.disconnect() : undefined)
+      const answer = await connection.request({
+        path: '/events',
+        headers: connectionClose,
+        onBodyPart: taking,
+      })
+      await connection.disconnect()
+      assertHttpServed(answer.failed === 'left' ? { ...answer, failed: undefined } : answer)
     },
   }),
   ws: (port, load) => ({
@@ -107,11 +118,11 @@ const makers: Readonly<
         await once(socket, 'open')
         socket.send('served')
         const message = once(socket, 'message').then(([data]) => String(data))
-        answer = await Promise.race([message, closed.then(([code]) => afterGoodbye(code))])
+        answer = await Promise.race([message, closed.then(([code]) => assertGoingAway(code))])
         socket.close()
         await closed
       }
-      check(answer)
+      assertServed(answer)
     },
   }),
   'socket.io': (port, load) => ({
@@ -121,7 +132,7 @@ const makers: Readonly<
       const options = { transports: ['websocket'], forceNew: true, ackTimeout: 2_000, retries: 5 }
       const socket = load('socket.io-client')(`http://${host}:${port}`, options)
       try {
-        check(await socket.emitWithAck('echo', 'served'))
+        assertServed(await socket.emitWithAck('echo', 'served'))
       } finally {
         socket.disconnect()
       }
@@ -133,7 +144,7 @@ const makers: Readonly<
     const options = { auth, forceNew: true, ackTimeout: 2_000, retries: 30 }
     const socket = load('socket.io-client')(`http://${host}:${port}`, options)
     return {
-      ask: async () => check(await socket.emitWithAck('echo', 'served')),
+      ask: async () => assertServed(await socket.emitWithAck('echo', 'served')),
       end: () => socket.disconnect(),
     }
   },
@@ -144,7 +155,7 @@ const makers: Readonly<
       ask: () =>
         new Promise((resolve, reject) => {
           const answered = (error: Error | null, answer: string) =>
-            error === null ? resolve(check(answer)) : reject(error)
+            error === null ? resolve(assertServed(answer)) : reject(error)
           client.makeUnaryRequest('/test.Test/Say', Buffer.from, String, 'hello', answered)
         }),
       end: () => client.close(),
@@ -154,7 +165,7 @@ const makers: Readonly<
     async ask() {
       const sender = load('nodemailer').createTransport({ host, port, tls: anyCertificate })
       const mail = { from: 'a@example.com', to: 'b@example.com', subject: 'x', text: 'hello' }
-      check((await sender.sendMail(mail)).response)
+      assertServed((await sender.sendMail(mail)).response)
     },
   }),
   ftp: (port, load) => ({
@@ -169,52 +180,52 @@ const makers: Readonly<
       }
     },
   }),
-  tcp: (port) => ({ ask: () => greeted(connectTo(placeOf(port))) }),
-  tls: (port) => ({ ask: () => greeted(connectTo({ ...placeOf(port), secure: true })) }),
+  tcp: (port) => ({ ask: () => checkEcho(connectTo(resolveEndpoint(port))) }),
+  tls: (port) => ({ ask: () => checkEcho(connectTo({ ...resolveEndpoint(port), secure: true })) }),
 }
 
-function get(): Request {
+function getRequest(): Request {
   return { path: '/' }
 }
 
-function post(): Request {
+function postRequest(): Request {
   async function* body() {
-    yield part
-    await pass(secondPartAfter)
-    yield part
+    yield bodyPart
+    await letTimePass(secondPartDelayMs)
+    yield bodyPart
   }
   return { path: '/', headers: { 'Content-Type': 'text/plain' }, body: body() }
 }
 
-function query(): Request {
+function graphqlRequest(): Request {
   const headers = { 'Content-Type': 'application/json' }
   return { path: '/graphql', headers, body: JSON.stringify({ query: '{ hello }' }) }
 }
 
-function http(place: Place, keeps: boolean, next: () => Request): Made {
+function httpClient(address: Endpoint, keepAlive: boolean, next: () => Request): ProtocolClient {
   let connection: Connection | undefined
   const ask = async () => {
-    if (!keeps || !connection?.isKept) connection = new Connection(place)
+    if (!keepAlive || !connection?.isReusable) connection = new Connection(address)
     const request = next()
-    const headers = { ...request.headers, ...(keeps ? {} : closing) }
-    checkAnswer(await connection.ask({ ...request, headers }))
+    const headers = { ...request.headers, ...(keepAlive ? {} : connectionClose) }
+    assertHttpServed(await connection.request({ ...request, headers }))
   }
-  return { ask, end: () => void connection?.leave() }
+  return { ask, end: () => void connection?.disconnect() }
 }
 
-function checkAnswer({ failed, status, text }: Answer): void {
+function assertHttpServed({ failed, status, text }: HttpResult): void {
   if (failed !== undefined) throw new Error(failed)
   if (status !== 200) throw new Error(`${status}: ${text.slice(0, 80)}`)
-  check(text)
+  assertServed(text)
 }
 
 /** Every program includes "served" somewhere in its response. */
-function check(answer: string): void {
+function assertServed(answer: string): void {
   if (!answer.includes('served'))
     throw new Error(`it answers ${JSON.stringify(answer.slice(0, 80))}`)
 }
 
-function http2(address: string): Made {
+function http2(address: string): ProtocolClient {
   let session: ClientHttp2Session | undefined
   const ask = async (): Promise<void> => {
     if (session === undefined || session.closed || session.destroyed) {
@@ -222,7 +233,7 @@ function http2(address: string): Made {
       session.on('error', () => {})
     }
     try {
-      check(await text(session.request({ ':path': '/' })))
+      assertServed(await text(session.request({ ':path': '/' })))
     } catch (error) {
       // Node.js refuses a stream that the client starts just as GOAWAY arrives, so retry.
       if (!/REFUSED_STREAM/.test((error as Error).message)) throw error
@@ -233,12 +244,12 @@ function http2(address: string): Made {
 }
 
 /** Sends a line, reads until its echo arrives, and checks the greeting before it. */
-async function greeted(socket: Socket): Promise<void> {
+async function checkEcho(socket: Socket): Promise<void> {
   socket.write('hello\n')
-  let heard = ''
+  let received = ''
   for await (const chunk of socket) {
-    heard += chunk
-    if (heard.includes('hello\n')) break
+    received += chunk
+    if (received.includes('hello\n')) break
   }
-  check(heard)
+  assertServed(received)
 }

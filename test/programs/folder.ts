@@ -9,15 +9,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const beside = (path: string) => fileURLToPath(new URL(path, import.meta.url))
+const siblingPath = (path: string) => fileURLToPath(new URL(path, import.meta.url))
 
 /** Copies the programs to the folder, installs their packages, and returns its path. */
 export function prepareFolder(): string {
-  const folder = installIn('preforkd-programs', readFileSync(beside('./packages.json'), 'utf8'))
+  const folder = installManifest(
+    'preforkd-programs',
+    readFileSync(siblingPath('./packages.json'), 'utf8'),
+  )
   for (const name of ['tried', 'site']) {
-    cpSync(beside(`./${name}`), join(folder, name), { recursive: true })
+    cpSync(siblingPath(`./${name}`), join(folder, name), { recursive: true })
   }
-  cpSync(beside('../fixtures/listening/localhost.pem'), join(folder, 'localhost.pem'))
+  cpSync(siblingPath('../fixtures/listening/localhost.pem'), join(folder, 'localhost.pem'))
   return folder
 }
 
@@ -25,16 +28,16 @@ export function prepareFolder(): string {
  * Installs the packages of a manifest in a temporary folder, unless already done. Packages that
  * fail to install are skipped.
  */
-export function installIn(name: string, manifest: string): string {
+export function installManifest(name: string, manifest: string): string {
   const folder = join(tmpdir(), name)
-  const done = join(folder, 'installed.json')
-  if (existsSync(done) && readFileSync(done, 'utf8') === manifest) return folder
+  const markerFile = join(folder, 'installed.json')
+  if (existsSync(markerFile) && readFileSync(markerFile, 'utf8') === manifest) return folder
   mkdirSync(folder, { recursive: true })
   writeFileSync(join(folder, 'package.json'), manifest)
   console.log(`installing the packages in ${folder}`)
   const args = ['install', '--loglevel=error', '--no-audit', '--no-fund', '--ignore-scripts']
   execFileSync('npm', args, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] })
-  writeFileSync(done, manifest)
+  writeFileSync(markerFile, manifest)
   return folder
 }
 
@@ -42,14 +45,14 @@ export function installIn(name: string, manifest: string): string {
 export function buildNext(folder: string): string {
   const program = join(folder, 'next-app/.next/standalone/next-app/server.js')
   if (existsSync(program)) return program
-  cpSync(beside('./next-app'), join(folder, 'next-app'), { recursive: true })
+  cpSync(siblingPath('./next-app'), join(folder, 'next-app'), { recursive: true })
   const args = ['node_modules/next/dist/bin/next', 'build', 'next-app']
   execFileSync(process.execPath, args, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] })
   return program
 }
 
 /** The installed version of a package; undefined if it could not be installed. */
-export function versionOf(folder: string, name: string): string | undefined {
+export function installedVersion(folder: string, name: string): string | undefined {
   const file = join(folder, 'node_modules', name, 'package.json')
   return existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).version : undefined
 }

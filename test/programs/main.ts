@@ -5,14 +5,14 @@
 
 import { parseArgs } from 'node:util'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
-import { seedOfRun } from '../faults/run-row.js'
-import { tell } from '../user/tell.js'
-import { prepareFolder, versionOf } from './folder.js'
+import { runSeed } from '../faults/run-row.js'
+import { runAndReport } from '../user/report.js'
+import { installedVersion, prepareFolder } from './folder.js'
 import { type Program, programs } from './programs.js'
-import { tryProgram } from './try.js'
+import { testProgram } from './run-program.js'
 
 /** The name that selects the simulated users in --only. */
-const users = 'users'
+const usersRunName = 'users'
 
 const usage = `npm run programs [-- OPTIONS]
   --only NAME,NAME   these programs alone
@@ -31,7 +31,7 @@ const { values } = parseArgs({
     help: { type: 'boolean', default: false },
   },
 })
-const names = [...programs.map(({ name }) => name), users]
+const names = [...programs.map(({ name }) => name), usersRunName]
 if (values.help || values.list) {
   process.stdout.write(values.help ? usage : `${names.join('\n')}\n`)
   process.exit(0)
@@ -55,15 +55,16 @@ if (!(Number.isInteger(seconds) && seconds > 0)) {
   process.exit(2)
 }
 
-if (only?.includes(users) !== false && !(await tell(seconds, seedOfRun()))) process.exitCode = 1
-if (only?.every((name) => name === users)) process.exit()
+if (only?.includes(usersRunName) !== false && !(await runAndReport(seconds, runSeed())))
+  process.exitCode = 1
+if (only?.every((name) => name === usersRunName)) process.exit()
 
 const folder = prepareFolder()
 const rows: string[] = []
 
 /** Lists a program's packages with their versions; undefined if one is missing. */
-function versionsOf({ packages }: Program): string | undefined {
-  const versions = packages.map((name) => [name, versionOf(folder, name)])
+function describeVersions({ packages }: Program): string | undefined {
+  const versions = packages.map((name) => [name, installedVersion(folder, name)])
   if (versions.some(([, version]) => version === undefined)) return undefined
   return versions.map((each) => each.join(' ')).join(', ')
 }
@@ -71,24 +72,24 @@ function versionsOf({ packages }: Program): string | undefined {
 for (const program of programs) {
   const { name, warning } = program
   if (only?.includes(name) === false) continue
-  const versions = versionsOf(program)
+  const versions = describeVersions(program)
   if (versions === undefined) {
     console.log(`skipped ${name}: its packages could not be installed`)
     rows.push(`| ${name} | | skipped | |`)
     continue
   }
-  const { sent, waits, wrong } = await tryProgram(
+  const { sent, latenciesMs, problems } = await testProgram(
     program,
     folder,
     reloads ?? (program.forks ? 10 : 2),
   )
-  const served = waits.length
+  const served = latenciesMs.length
   const result = warning === undefined ? `${served} of ${sent} served` : 'named in a sentence'
-  const wait = [0.5, 0.99, 1].map((part) => Math.round(percentile(waits, part))).join(' / ')
-  console.log(`${wrong.length === 0 ? 'ok     ' : 'FAILED '} ${name}: ${result}`)
-  for (const sentence of new Set(wrong)) console.log(`        ${sentence}`)
-  rows.push(`| ${name} | ${versions} | ${wrong.length === 0 ? result : 'FAILED'} | ${wait} |`)
-  if (wrong.length > 0) process.exitCode = 1
+  const wait = [0.5, 0.99, 1].map((part) => Math.round(percentile(latenciesMs, part))).join(' / ')
+  console.log(`${problems.length === 0 ? 'ok     ' : 'FAILED '} ${name}: ${result}`)
+  for (const problem of new Set(problems)) console.log(`        ${problem}`)
+  rows.push(`| ${name} | ${versions} | ${problems.length === 0 ? result : 'FAILED'} | ${wait} |`)
+  if (problems.length > 0) process.exitCode = 1
 }
 console.log(
   `\nNode.js ${process.version}\n\n| program | packages | result | ms: median, p99, most |\n| --- | --- | --- | --- |`,

@@ -14,7 +14,7 @@ export interface Program {
   readonly packages: readonly string[]
   readonly protocol: Protocol
   /** Further protocols to test it with. */
-  readonly alsoSpeaks?: readonly Protocol[]
+  readonly extraProtocols?: readonly Protocol[]
   /** The number of consecutive ports that it listens on, starting at PORT. Defaults to 1. */
   readonly ports?: number
   /** It accepts POST as well as GET. */
@@ -40,47 +40,77 @@ export interface Program {
   readonly prints?: { readonly pattern: RegExp; readonly perClient?: boolean }
 }
 
-type Rest = Partial<Omit<Program, 'name' | 'file'>>
+type ProgramOverrides = Partial<Omit<Program, 'name' | 'file'>>
 
 /** A program in the `tried` folder. */
-function own(file: string, packages: readonly string[] = [], rest: Rest = {}): Program {
+function localProgram(
+  file: string,
+  packages: readonly string[] = [],
+  overrides: ProgramOverrides = {},
+): Program {
   const name = file.replace(/\.\w+$/, '')
-  return { name, file: `tried/${file}`, packages, protocol: 'http', args: [], ...rest }
+  return { name, file: `tried/${file}`, packages, protocol: 'http', args: [], ...overrides }
 }
 
 /** The CLI of a package. */
-function command(name: string, file: string, args: readonly string[], rest: Rest = {}): Program {
-  return { name, file: `node_modules/${file}`, packages: [name], protocol: 'http', args, ...rest }
+function packageCli(
+  name: string,
+  file: string,
+  args: readonly string[],
+  overrides: ProgramOverrides = {},
+): Program {
+  return {
+    name,
+    file: `node_modules/${file}`,
+    packages: [name],
+    protocol: 'http',
+    args,
+    ...overrides,
+  }
 }
 
 /** A program of `tried` that calls `cluster.fork()`. */
-function forking(name: string, file: string, packages: string[], rest: Rest = {}): Program {
-  return { ...own(file, packages, { forks: true, ...rest }), name }
+function forking(
+  name: string,
+  file: string,
+  packages: string[],
+  overrides: ProgramOverrides = {},
+): Program {
+  return { ...localProgram(file, packages, { forks: true, ...overrides }), name }
 }
 
 const jobRan = { pattern: /job ran under primary \d+/g }
 
 export const programs: readonly Program[] = [
-  own('express.cjs', ['express'], { posts: true }),
-  own('koa.cjs', ['koa']),
-  own('fastify.mjs', ['fastify'], { posts: true }),
-  own('nest.cjs', ['@nestjs/core', '@nestjs/platform-express']),
-  own('hapi.cjs', ['@hapi/hapi']),
-  own('restify.cjs', ['restify']),
-  own('polka.cjs', ['polka']),
-  own('yoga.cjs', ['graphql-yoga'], { protocol: 'graphql' }),
-  own('apollo.mjs', ['@apollo/server'], { protocol: 'graphql' }),
-  own('ws.cjs', ['ws'], { protocol: 'ws', alsoSpeaks: ['http', 'events'], posts: true }),
-  own('socket-io.cjs', ['socket.io', 'socket.io-client'], { protocol: 'socket.io' }),
-  own('grpc.cjs', ['@grpc/grpc-js'], { protocol: 'grpc' }),
-  own('smtp.cjs', ['smtp-server', 'nodemailer'], { protocol: 'smtp' }),
-  own('ftp.cjs', ['ftp-srv', 'basic-ftp'], { protocol: 'ftp' }),
-  command('http-server', 'http-server/bin/http-server', ['site', '-p', 'PORT', '-s']),
-  command('serve', 'serve/build/main.js', ['site', '-l', 'PORT', '-L']),
-  command('json-server', 'json-server/lib/cli/bin.js', [
-    ...['site/data.json', '--static', 'site', '--port', 'PORT', '--quiet'],
+  localProgram('express.cjs', ['express'], { posts: true }),
+  localProgram('koa.cjs', ['koa']),
+  localProgram('fastify.mjs', ['fastify'], { posts: true }),
+  localProgram('nest.cjs', ['@nestjs/core', '@nestjs/platform-express']),
+  localProgram('hapi.cjs', ['@hapi/hapi']),
+  localProgram('restify.cjs', ['restify']),
+  localProgram('polka.cjs', ['polka']),
+  localProgram('yoga.cjs', ['graphql-yoga'], { protocol: 'graphql' }),
+  localProgram('apollo.mjs', ['@apollo/server'], { protocol: 'graphql' }),
+  localProgram('ws.cjs', ['ws'], {
+    protocol: 'ws',
+    extraProtocols: ['http', 'events'],
+    posts: true,
+  }),
+  localProgram('socket-io.cjs', ['socket.io', 'socket.io-client'], { protocol: 'socket.io' }),
+  localProgram('grpc.cjs', ['@grpc/grpc-js'], { protocol: 'grpc' }),
+  localProgram('smtp.cjs', ['smtp-server', 'nodemailer'], { protocol: 'smtp' }),
+  localProgram('ftp.cjs', ['ftp-srv', 'basic-ftp'], { protocol: 'ftp' }),
+  packageCli('http-server', 'http-server/bin/http-server', ['site', '-p', 'PORT', '-s']),
+  packageCli('serve', 'serve/build/main.js', ['site', '-l', 'PORT', '-L']),
+  packageCli('json-server', 'json-server/lib/cli/bin.js', [
+    'site/data.json',
+    '--static',
+    'site',
+    '--port',
+    'PORT',
+    '--quiet',
   ]),
-  command('vite', 'vite/bin/vite.js', [
+  packageCli('vite', 'vite/bin/vite.js', [
     'preview',
     '--outDir',
     'site',
@@ -88,7 +118,7 @@ export const programs: readonly Program[] = [
     'PORT',
     '--bypass-lock',
   ]),
-  command('next', 'next/dist/bin/next', ['start', 'next-app', '-p', 'PORT'], {
+  packageCli('next', 'next/dist/bin/next', ['start', 'next-app', '-p', 'PORT'], {
     packages: ['next', '@opentelemetry/instrumentation-http'],
     env: { TRACER: './tried/tracer.cjs' },
     prepare: buildNext,
@@ -101,24 +131,24 @@ export const programs: readonly Program[] = [
     args: [],
     prepare: buildNext,
   },
-  own('http.cjs', [], { posts: true }),
-  own('unix.cjs', [], { posts: true }),
-  own('https.cjs', [], { protocol: 'https', posts: true }),
-  own('http2.cjs', [], { protocol: 'http2' }),
-  own('http2-secure.cjs', [], { protocol: 'http2-secure' }),
-  own('net.cjs', [], { protocol: 'tcp' }),
-  own('tls.cjs', [], { protocol: 'tls' }),
-  own('exits.cjs', [], { posts: true }),
-  own('closes.cjs', [], { posts: true }),
-  own('terminator.cjs', ['http-terminator']),
-  own('stoppable.cjs', ['stoppable']),
-  own('terminus.cjs', ['@godaddy/terminus']),
-  own('late.cjs'),
-  own('again.cjs'),
-  own('zero.cjs'),
-  own('two-ports.cjs', [], { ports: 2, posts: true }),
-  own('two-hosts.cjs'),
-  own('cluster.cjs', [], { posts: true, forks: true }),
+  localProgram('http.cjs', [], { posts: true }),
+  localProgram('unix.cjs', [], { posts: true }),
+  localProgram('https.cjs', [], { protocol: 'https', posts: true }),
+  localProgram('http2.cjs', [], { protocol: 'http2' }),
+  localProgram('http2-secure.cjs', [], { protocol: 'http2-secure' }),
+  localProgram('net.cjs', [], { protocol: 'tcp' }),
+  localProgram('tls.cjs', [], { protocol: 'tls' }),
+  localProgram('exits.cjs', [], { posts: true }),
+  localProgram('closes.cjs', [], { posts: true }),
+  localProgram('terminator.cjs', ['http-terminator']),
+  localProgram('stoppable.cjs', ['stoppable']),
+  localProgram('terminus.cjs', ['@godaddy/terminus']),
+  localProgram('late.cjs'),
+  localProgram('again.cjs'),
+  localProgram('zero.cjs'),
+  localProgram('two-ports.cjs', [], { ports: 2, posts: true }),
+  localProgram('two-hosts.cjs'),
+  localProgram('cluster.cjs', [], { posts: true, forks: true }),
   forking('egg', 'egg/start.js', ['egg'], { prints: jobRan }),
   forking('total', 'total/index.js', ['total4'], {
     // Its primary may call `process.send` before it forks, and answers SIGTERM with exit code 1.
@@ -135,7 +165,7 @@ export const programs: readonly Program[] = [
   forking('throng', 'throng.cjs', ['throng'], { posts: true }),
   forking('prom-client', 'prom-client.cjs', ['prom-client'], { ports: 2 }),
   forking('rate-limiter', 'rate-limiter.cjs', ['rate-limiter-flexible']),
-  command(
+  packageCli(
     'moleculer',
     'moleculer/bin/moleculer-runner.js',
     ['--instances', '2', 'tried/moleculer'],
@@ -161,6 +191,6 @@ export const programs: readonly Program[] = [
       prints: { pattern: /client \S+ connected under primary \d+/g, perClient: true },
     },
   ),
-  own('udp.cjs'),
-  own('thread.cjs', [], { warning: /by native code or in a thread/ }),
+  localProgram('udp.cjs'),
+  localProgram('thread.cjs', [], { warning: /by native code or in a thread/ }),
 ]

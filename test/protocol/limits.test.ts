@@ -8,7 +8,7 @@ t.test('protocol constants: version 1 matches docs/protocol.md', async (t) => {
     { ...limits, environmentNames: { ...limits.environmentNames } },
     {
       PROTOCOL_VERSION: '1',
-      MAX_LINE: 64,
+      MAX_LINE_BYTES: 64,
       MAX_COUNT: 65_535,
       MAX_REPORTED: 512,
       MAX_SEQ: 2 ** 53 - 1,

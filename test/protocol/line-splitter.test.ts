@@ -3,12 +3,12 @@
  */
 
 import t from 'tap'
-import { MAX_LINE } from '../../src/protocol/limits.js'
+import { MAX_LINE_BYTES } from '../../src/protocol/limits.js'
 import { LineSplitter } from '../../src/protocol/line-splitter.js'
 import fc from '../fast-check.js'
 
 /** The result of feeding these chunks in order. */
-function split(pieces: readonly Uint8Array[]): { lines: string[]; tooLong: number } {
+function split(chunks: readonly Uint8Array[]): { lines: string[]; tooLong: number } {
   const out = { lines: [] as string[], tooLong: 0 }
   const splitter = new LineSplitter(
     (line) => out.lines.push(line),
@@ -18,10 +18,10 @@ function split(pieces: readonly Uint8Array[]): { lines: string[]; tooLong: numbe
   )
   // Reuse and overwrite one buffer, as a real reader does.
   const buffer = Buffer.alloc(4096, '\n')
-  for (const piece of pieces) {
+  for (const chunk of chunks) {
     buffer.fill('\n')
-    buffer.set(piece)
-    splitter.feed(buffer, piece.length)
+    buffer.set(chunk)
+    splitter.feed(buffer, chunk.length)
   }
   return out
 }
@@ -29,23 +29,23 @@ function split(pieces: readonly Uint8Array[]): { lines: string[]; tooLong: numbe
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /** The reference implementation: split at newlines, and stop at the first line that is too long. */
-function expectedOf(whole: Buffer): { lines: string[]; tooLong: number } {
+function referenceSplit(whole: Buffer): { lines: string[]; tooLong: number } {
   const parts = whole.toString('latin1').split('\n')
   const rest = parts.pop() as string
-  const long = parts.findIndex((line) => line.length >= MAX_LINE)
+  const long = parts.findIndex((line) => line.length >= MAX_LINE_BYTES)
   if (long !== -1) return { lines: parts.slice(0, long), tooLong: 1 }
-  return { lines: parts, tooLong: rest.length >= MAX_LINE ? 1 : 0 }
+  return { lines: parts, tooLong: rest.length >= MAX_LINE_BYTES ? 1 : 0 }
 }
 
 t.test('LineSplitter: accepts a line of 64 bytes including its newline, but not 65', async (t) => {
-  const fits = 'x'.repeat(MAX_LINE - 1)
+  const fits = 'x'.repeat(MAX_LINE_BYTES - 1)
   t.strictSame(split([bytes(`${fits}\n`)]), { lines: [fits], tooLong: 0 })
   t.strictSame(split([bytes(fits), bytes('\n')]), { lines: [fits], tooLong: 0 })
   t.strictSame(split([bytes(`a\n${fits}x\nb\n`), bytes('c\n')]), { lines: ['a'], tooLong: 1 })
 })
 
 t.test('LineSplitter: reports an unterminated line once, as soon as it cannot fit', async (t) => {
-  t.strictSame(split([bytes('x'.repeat(MAX_LINE))]), { lines: [], tooLong: 1 })
+  t.strictSame(split([bytes('x'.repeat(MAX_LINE_BYTES))]), { lines: [], tooLong: 1 })
   t.strictSame(split(Array.from({ length: 1_000 }, () => bytes('xxx'))), { lines: [], tooLong: 1 })
 })
 
@@ -62,7 +62,7 @@ t.test(
     )
     splitter.feed(bytes('a\nb\nc\n'))
     splitter.feed(bytes('d\n'))
-    splitter.feed(bytes('x'.repeat(MAX_LINE)))
+    splitter.feed(bytes('x'.repeat(MAX_LINE_BYTES)))
     t.strictSame(lines, ['a', 'b'])
   },
 )
@@ -79,12 +79,12 @@ t.test('LineSplitter: any chunking of any bytes gives the same lines, none too l
     fc.property(whole, cuts, (whole, cuts) => {
       const edges = [0, ...cuts.filter((cut) => cut < whole.length), whole.length]
       edges.sort((a, b) => a - b)
-      const pieces = edges.slice(1).map((edge, i) => whole.subarray(edges[i], edge))
-      const out = split(pieces)
-      const expected = expectedOf(whole)
+      const chunks = edges.slice(1).map((edge, i) => whole.subarray(edges[i], edge))
+      const out = split(chunks)
+      const expected = referenceSplit(whole)
       return (
         JSON.stringify(out) === JSON.stringify(expected) &&
-        out.lines.every((each) => each.length < MAX_LINE)
+        out.lines.every((each) => each.length < MAX_LINE_BYTES)
       )
     }),
     { numRuns: 3_000, examples: [[byByte, [...byByte.keys()]]] },

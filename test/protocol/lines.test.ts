@@ -2,19 +2,22 @@
 
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { InternalError } from '../../src/errors.js'
+import { InternalError } from '../../src/common/errors.js'
 import { formatCommand, parseCommand } from '../../src/protocol/commands.js'
-import { MAX_COUNT, MAX_LINE, MAX_SEQ, PARKED_SEQ } from '../../src/protocol/limits.js'
+import { MAX_COUNT, MAX_LINE_BYTES, MAX_SEQ, PARKED_SEQ } from '../../src/protocol/limits.js'
 import { formatStatus, parseStatus, type Status } from '../../src/protocol/statuses.js'
 import fc from '../fast-check.js'
 
-const bare = (line: string): string => line.slice(0, -1)
+const withoutNewline = (line: string): string => line.slice(0, -1)
 
 const seq = fc.oneof(fc.nat({ max: 100_000 }), fc.maxSafeNat(), fc.constantFrom(0, MAX_SEQ))
 /** For lines in which order 0 is not allowed. */
 const orderSeq = seq.map((number) => Math.max(1, number))
-const least0 = fc.oneof(fc.nat({ max: 10 }), fc.nat({ max: MAX_COUNT }))
-const least1 = fc.oneof(fc.integer({ min: 1, max: 10 }), fc.integer({ min: 1, max: MAX_COUNT }))
+const countFromZero = fc.oneof(fc.nat({ max: 10 }), fc.nat({ max: MAX_COUNT }))
+const countFromOne = fc.oneof(
+  fc.integer({ min: 1, max: 10 }),
+  fc.integer({ min: 1, max: MAX_COUNT }),
+)
 const yes = fc.constant(true)
 const code = fc.stringMatching(/^E[A-Z0-9]{1,15}$/)
 /** Printable text that fits after any prefix. */
@@ -26,23 +29,30 @@ const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<
 
 const status: fc.Arbitrary<Status> = fc.oneof(
   fc.record(
-    { type: fc.constant('idle'), slots: least1, next: yes, clients: yes, pings: yes, more: yes },
+    {
+      type: fc.constant('idle'),
+      slots: countFromOne,
+      next: yes,
+      clients: yes,
+      pings: yes,
+      more: yes,
+    },
     { requiredKeys: ['type', 'slots'], noNullPrototype: true },
   ),
   record({ type: fc.constant('pong') }),
-  record({ type: fc.constant('accepted'), seq, count: least0 }),
-  record({ type: fc.constant('failed'), seq, count: least0, code }),
-  record({ type: fc.constantFrom('done', 'cut'), seq, count: least1 }),
-  record({ type: fc.constantFrom('park', 'resume', 'skip'), seq: orderSeq, count: least1 }),
-  record({ type: fc.constant('waiting'), count: least0 }),
+  record({ type: fc.constant('accepted'), seq, count: countFromZero }),
+  record({ type: fc.constant('failed'), seq, count: countFromZero, code }),
+  record({ type: fc.constantFrom('done', 'cut'), seq, count: countFromOne }),
+  record({ type: fc.constantFrom('park', 'resume', 'skip'), seq: orderSeq, count: countFromOne }),
+  record({ type: fc.constant('waiting'), count: countFromZero }),
   record({ type: fc.constant('leaving'), reason: text }),
   record({ type: fc.constant('shutdown'), graceful: fc.boolean() }),
   record({ type: fc.constant('label'), seq, text }),
-  record({ type: fc.constant('detach'), seq, count: least1 }),
-  record({ type: fc.constant('ended'), count: least1 }),
+  record({ type: fc.constant('detach'), seq, count: countFromOne }),
+  record({ type: fc.constant('ended'), count: countFromOne }),
   record({ type: fc.constant('detached'), id: seq, text }),
   record({ type: fc.constant('client'), seq, text }),
-  record({ type: fc.constant('reported'), count: least0 }),
+  record({ type: fc.constant('reported'), count: countFromZero }),
 ) as fc.Arbitrary<Status>
 
 /** The commands without arguments. */
@@ -55,8 +65,8 @@ const command = fc.oneof(
   record({
     type: fc.constantFrom('accept' as const, 'next' as const),
     seq,
-    listener: least0,
-    count: least1,
+    listener: countFromZero,
+    count: countFromOne,
   }),
   ...words.map((type) => record({ type: fc.constant(type) })),
 )
@@ -66,7 +76,11 @@ const command = fc.oneof(
  */
 function mutated(line: fc.Arbitrary<string>): fc.Arbitrary<string> {
   const char = fc.constantFrom(...' 0123456789-+.eE_\0\t\r\nxé')
-  const edit = fc.record({ at: fc.nat({ max: MAX_LINE }), drop: fc.nat({ max: 2 }), put: char })
+  const edit = fc.record({
+    at: fc.nat({ max: MAX_LINE_BYTES }),
+    drop: fc.nat({ max: 2 }),
+    put: char,
+  })
   return fc
     .tuple(line, fc.array(edit, { maxLength: 3 }))
     .map(([good, edits]) =>
@@ -116,10 +130,13 @@ t.test('formatCommand: writes every command as documented', async (t) => {
 
 t.test('protocol lines: round-trip, and stay within the maximum length', async () => {
   fc.assert(
-    fc.property(status, command, (said, ordered) => {
-      const [up, down] = [formatStatus(said), formatCommand(ordered)]
-      assert.ok(up.length <= MAX_LINE && down.length <= MAX_LINE)
-      assert.deepEqual([parseStatus(bare(up)), parseCommand(bare(down))], [said, ordered])
+    fc.property(status, command, (sentStatus, sentCommand) => {
+      const [up, down] = [formatStatus(sentStatus), formatCommand(sentCommand)]
+      assert.ok(up.length <= MAX_LINE_BYTES && down.length <= MAX_LINE_BYTES)
+      assert.deepEqual(
+        [parseStatus(withoutNewline(up)), parseCommand(withoutNewline(down))],
+        [sentStatus, sentCommand],
+      )
     }),
     { numRuns: 1_000 },
   )
@@ -129,21 +146,53 @@ const label = 'is not "label SEQ TEXT" in printable ASCII'
 const leaving = 'is not "leaving REASON" in printable ASCII'
 
 /** Each error message, with the invalid statuses that cause it. */
-const bad: Readonly<Record<string, readonly string[]>> = {
+const invalidStatuses: Readonly<Record<string, readonly string[]>> = {
   'is not a valid protocol line': [
-    ...['', 'idle', 'IDLE 1', ' idle 1', 'ready 1', 'shutdown', 'shutdown later'],
-    ...['shutdown now ', 'accept 1 0 1', 'next 1 0 1', 'waiting', 'parked 1 1', 'unpark'],
-    ...['room'],
+    '',
+    'idle',
+    'IDLE 1',
+    ' idle 1',
+    'ready 1',
+    'shutdown',
+    'shutdown later',
+    'shutdown now ',
+    'accept 1 0 1',
+    'next 1 0 1',
+    'waiting',
+    'parked 1 1',
+    'unpark',
+    'room',
   ],
   'is not "idle SLOTS" with SLOTS at least 1': [
-    ...['idle ', 'idle 0', 'idle 65536', 'idle 1 ', 'idle  1', 'idle 01', 'idle +1', 'idle -1'],
-    ...['idle 1.0', 'idle 1e3', 'idle 1 2', 'idle 1 next ', 'idle 1  next', 'idle 0 next'],
+    'idle ',
+    'idle 0',
+    'idle 65536',
+    'idle 1 ',
+    'idle  1',
+    'idle 01',
+    'idle +1',
+    'idle -1',
+    'idle 1.0',
+    'idle 1e3',
+    'idle 1 2',
+    'idle 1 next ',
+    'idle 1  next',
+    'idle 0 next',
   ],
   'is not "accepted SEQ N"': [
-    ...['accepted 1', 'accepted 1 ', 'accepted 1 65536', 'accepted 00 1', 'accepted 1 00'],
-    ...['accepted 1  1', 'accepted  1 1', 'accepted 1 1 1', `accepted ${2 ** 53} 1`],
-    ...['accepted 9007199254740993 1', 'accepted 10000000000000000 1'],
-    ...['accepted 99999999999999999999999 1', 'accepted 1 x'],
+    'accepted 1',
+    'accepted 1 ',
+    'accepted 1 65536',
+    'accepted 00 1',
+    'accepted 1 00',
+    'accepted 1  1',
+    'accepted  1 1',
+    'accepted 1 1 1',
+    `accepted ${2 ** 53} 1`,
+    'accepted 9007199254740993 1',
+    'accepted 10000000000000000 1',
+    'accepted 99999999999999999999999 1',
+    'accepted 1 x',
   ],
   'is not "done SEQ N" with N at least 1': ['done 1 0', 'done 1', 'done x 1', 'done 1 1 '],
   'is not "cut SEQ N" with N at least 1': ['cut 1 0', 'cut 0 0', 'cut 1', 'cut  1 1', 'cut 1 1 1'],
@@ -162,23 +211,29 @@ const bad: Readonly<Record<string, readonly string[]>> = {
   ],
   'is not "waiting N"': ['waiting ', 'waiting -1', 'waiting 00', 'waiting 65536', 'waiting 1 1'],
   'is not "failed SEQ N ERRNO"': [
-    ...['failed 1 0', 'failed 1 0 ', 'failed 1 0 emfile', 'failed 1 0 E', 'failed 1 0 EMFILE '],
-    ...['failed 1 0  EMFILE', 'failed 1 0 EABCDEFGHIJKLMNOP', 'failed 1 x EMFILE'],
-    ...['failed x 0 EMFILE'],
+    'failed 1 0',
+    'failed 1 0 ',
+    'failed 1 0 emfile',
+    'failed 1 0 E',
+    'failed 1 0 EMFILE ',
+    'failed 1 0  EMFILE',
+    'failed 1 0 EABCDEFGHIJKLMNOP',
+    'failed 1 x EMFILE',
+    'failed x 0 EMFILE',
   ],
   [leaving]: ['leaving ', 'leaving  x'],
   [label]: ['label 1', 'label 1 ', 'label 1  x', 'label x y'],
 }
 
 t.test('parseStatus: rejects an invalid line with a message that is safe to log', async (t) => {
-  for (const [why, lines] of Object.entries(bad)) {
+  for (const [why, lines] of Object.entries(invalidStatuses)) {
     for (const line of lines) t.equal(parseStatus(line), `"${line}" ${why}`)
   }
   t.equal(parseStatus('leaving \x1b[2J\x7f\xe9'), `"leaving \\x1b[2J\\x7f\\xe9" ${leaving}`)
   t.equal(parseStatus('label 1 "\\\u2028'), `"label 1 \\"\\\\\\u2028" ${label}`)
   t.equal(
-    parseStatus(`leaving ${'x'.repeat(MAX_LINE - 8)}`),
-    `"leaving ${'x'.repeat(MAX_LINE - 12)}..." is not a line of at most 64 bytes`,
+    parseStatus(`leaving ${'x'.repeat(MAX_LINE_BYTES - 8)}`),
+    `"leaving ${'x'.repeat(MAX_LINE_BYTES - 12)}..." is not a line of at most 64 bytes`,
   )
 })
 
@@ -219,18 +274,18 @@ t.test('parseCommand: returns `unknown` for an unknown or malformed command', as
 t.test('protocol lines: a mutated line is either rejected or canonical', async (t) => {
   let accepted = 0
   fc.assert(
-    fc.property(mutated(status.map((sent) => bare(formatStatus(sent)))), (line) => {
+    fc.property(mutated(status.map((sent) => withoutNewline(formatStatus(sent)))), (line) => {
       const read = parseStatus(line)
       if (typeof read === 'string') return /^[ -~]{1,400}$/.test(read)
       accepted++
-      return bare(formatStatus(read)) === line
+      return withoutNewline(formatStatus(read)) === line
     }),
     { numRuns: 5_000 },
   )
   fc.assert(
-    fc.property(mutated(command.map((sent) => bare(formatCommand(sent)))), (line) => {
+    fc.property(mutated(command.map((sent) => withoutNewline(formatCommand(sent)))), (line) => {
       const read = parseCommand(line)
-      return read.type === 'unknown' || bare(formatCommand(read)) === line
+      return read.type === 'unknown' || withoutNewline(formatCommand(read)) === line
     }),
     { numRuns: 5_000 },
   )
@@ -252,7 +307,7 @@ t.test('formatStatus: makes any reason or label fit into a line', async (t) => {
         formatStatus({ type: 'label', seq: seq, text: free }),
         formatStatus({ type: 'leaving', reason: free }),
       ]) {
-        const read = parseStatus(bare(line))
+        const read = parseStatus(withoutNewline(line))
         if (typeof read === 'string' || formatStatus(read) !== line) return false
       }
       return true
@@ -268,7 +323,7 @@ t.test('formatStatus: an errno without a valid name becomes EUNKNOWN', async (t)
 
 t.test('protocol lines: formatting an out-of-range number throws InternalError', async (t) => {
   const order = { type: 'accept', seq: 1, listener: 0, count: 1 }
-  for (const [good, field, least, most] of [
+  for (const [good, field, min, max] of [
     [order, 'seq', 0, MAX_SEQ],
     [order, 'listener', 0, MAX_COUNT],
     [order, 'count', 1, MAX_COUNT],
@@ -281,9 +336,9 @@ t.test('protocol lines: formatting an out-of-range number throws InternalError',
     [{ type: 'label', text: '' }, 'seq', 0, MAX_SEQ],
   ] as const) {
     const format = good === order ? formatCommand : formatStatus
-    for (const value of [least - 1, most + 1, 1.5, Number.NaN]) {
-      const sentence = `${value} in a protocol line is outside the range ${least} to ${most}`
-      t.throws(() => format({ ...good, [field]: value } as never), new InternalError(sentence))
+    for (const value of [min - 1, max + 1, 1.5, Number.NaN]) {
+      const message = `${value} in a protocol line is outside the range ${min} to ${max}`
+      t.throws(() => format({ ...good, [field]: value } as never), new InternalError(message))
     }
   }
 })

@@ -6,7 +6,7 @@
 import { test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import type { OwnServes } from '../../src/options/serves.js'
-import { ownSettings } from '../../src/parent/kids/spawn/own-settings.js'
+import { buildKidSettings } from '../../src/parent/kids/spawn/own-settings.js'
 import { encodeKidSettings, type KidSettings } from '../../src/protocol/kid-settings.js'
 import { decodeKidSettings as decodeWith } from '../../src/protocol/read-kid-settings.js'
 
@@ -19,25 +19,45 @@ test('kid settings: round-trip, with and without a version', async (t) => {
 })
 
 /** The settings that the first release sends for an HTTP handler with default options. */
-const ofFirstRelease = {
-  ...{ waitReady: 'off', blocking: 'off', slots: 1, lateAfter: 5, stopTimeout: 30_000 },
-  ...{ firstByteTimeout: 30_000, headersTimeout: 10_000, requestTimeout: 60_000 },
-  ...{ sendTimeout: 60_000, keepAliveTimeout: 5_000, drainGrace: 5_000, maxParked: 10_000 },
-  ...{ maxDetached: 1_000, skipGone: 'on', allowHalfOpen: 'auto', proxyProtocol: 'off' },
-  ...{ trustedProxies: ['loopback'], tlsClients: 'off', handshakeTimeout: 10_000 },
-  ...{ scheduling: 'batch', logLevel: 'info', accessLogFormat: 'combined', messages: 'off' },
-  ...{ serves: { kind: 'handler', path: '/h.js', protocol: 'http' }, keepAliveGiven: false },
-  ...{ renews: false, undumpable: false, parent: 7 },
+const firstReleaseSettings = {
+  waitReady: 'off',
+  blocking: 'off',
+  slots: 1,
+  lateAfter: 5,
+  stopTimeout: 30_000,
+  firstByteTimeout: 30_000,
+  headersTimeout: 10_000,
+  requestTimeout: 60_000,
+  sendTimeout: 60_000,
+  keepAliveTimeout: 5_000,
+  drainGrace: 5_000,
+  maxParked: 10_000,
+  maxDetached: 1_000,
+  skipGone: 'on',
+  allowHalfOpen: 'auto',
+  proxyProtocol: 'off',
+  trustedProxies: ['loopback'],
+  tlsClients: 'off',
+  handshakeTimeout: 10_000,
+  scheduling: 'batch',
+  logLevel: 'info',
+  accessLogFormat: 'combined',
+  messages: 'off',
+  serves: { kind: 'handler', path: '/h.js', protocol: 'http' },
+  keepAliveGiven: false,
+  renews: false,
+  undumpable: false,
+  parent: 7,
 }
 
 test('kid settings: those of the first release get a value for every current key', async (t) => {
   const options = parseOptions({ handler: '/h.js', protocol: 'http' })
   const numbers = { number: 1, index: 0, generation: 1 }
   const kid = { options, listeners: [], numbers, files: [] }
-  const today = JSON.parse(encodeKidSettings(ownSettings(kid, options.serves as OwnServes)))
-  const read = decodeKidSettings(JSON.stringify(ofFirstRelease))
-  t.match(read, ofFirstRelease)
-  const missing = Object.keys(today).filter((name) => name !== 'version' && !(name in read))
+  const current = JSON.parse(encodeKidSettings(buildKidSettings(kid, options.serves as OwnServes)))
+  const read = decodeKidSettings(JSON.stringify(firstReleaseSettings))
+  t.match(read, firstReleaseSettings)
+  const missing = Object.keys(current).filter((name) => name !== 'version' && !(name in read))
   t.same(missing, [])
 })
 
@@ -62,7 +82,9 @@ test('kid settings: the format of November 2026 is converted', async (t) => {
     proxyProtocol: 'off',
     sharesGroup: true,
     // That format did not record which limits were set, so all of them count.
-    ...{ given: limits.concat('keepAliveTimeout'), keepAliveGiven: true, renews: false },
+    given: limits.concat('keepAliveTimeout'),
+    keepAliveGiven: true,
+    renews: false,
   })
   t.match(decode({ program: ['cat', '-n'], trustedProxies: ['10.0.0.0/8'] }), {
     serves: { kind: 'program', command: ['cat', '-n'] },
@@ -73,8 +95,9 @@ test('kid settings: the format of November 2026 is converted', async (t) => {
 
 test('kid settings: fds that the parent does not name are inferred from their order', async (t) => {
   const env = {
-    ...{ PREFORKD_STATUS_FD: '5' },
-    ...{ PREFORKD_MESSAGES_IN_FD: '9', PREFORKD_MESSAGES_OUT_FD: '10' },
+    PREFORKD_STATUS_FD: '5',
+    PREFORKD_MESSAGES_IN_FD: '9',
+    PREFORKD_MESSAGES_OUT_FD: '10',
   }
   const read = (settings: object) =>
     decodeKidSettings(JSON.stringify({ serves: { kind: 'handler' }, ...settings }), env)

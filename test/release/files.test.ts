@@ -5,29 +5,36 @@ import { get } from 'node:http'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'tap'
-import { shortDirectory } from '../harness/places.js'
-import { until } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
-import { Deploy, Signalled, version } from '../process/deploy.js'
-import { commandOf, install, noHistory, release, releases, today } from './releases.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
+import { Deploy, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import {
+  buildRelease,
+  cliPathOf,
+  currentCheckout,
+  install,
+  releases,
+  skipWithoutHistory,
+} from './releases.js'
 
 /** Kills every kid, and waits until all are replaced. */
-async function killKids(server: Signalled): Promise<void> {
+async function killKids(server: ServerUnderLoad): Promise<void> {
   const { kids } = server
   for (const kid of kids) server.signal('SIGKILL', kid)
   const areNew = () => !server.kids.some((kid) => kids.includes(kid))
-  await until(() => areNew() && server.kids.length === kids.length, 'new kids')
+  await waitUntil(() => areNew() && server.kids.length === kids.length, 'new kids')
 }
 
 /** Deploys another handler, and reloads the server. */
-async function reload(server: Signalled, deploy: Deploy): Promise<void> {
-  deploy.write(version('two'))
+async function reload(server: ServerUnderLoad, deploy: Deploy): Promise<void> {
+  deploy.write(handlerSource('two'))
   server.signal('SIGHUP')
-  await server.said(/^reloaded: /)
-  await server.serves('two')
+  await server.waitForLog(/^reloaded: /)
+  await server.waitForVersion('two')
 }
 
-function page(socketPath: string, path: string): Promise<string> {
+function fetchPage(socketPath: string, path: string): Promise<string> {
   return new Promise((resolve, reject) => {
     get({ socketPath, path }, (response) => resolve(text(response))).on('error', reject)
   })
@@ -35,7 +42,7 @@ function page(socketPath: string, path: string): Promise<string> {
 
 test('removed installation: the server keeps serving and answers ctl, even without its Node.js binary', async (t) => {
   const deploy = new Deploy(t)
-  install(today, deploy.path('release'))
+  install(currentCheckout, deploy.path('release'))
   const node = deploy.path('node')
   try {
     linkSync(process.execPath, node)
@@ -44,48 +51,48 @@ test('removed installation: the server keeps serving and answers ctl, even witho
   }
   const control = deploy.path('control')
   const args = ['--handler', deploy.handler, '--kids', '2', '--control', control]
-  const server = new Signalled(t, args, undefined, {
-    program: commandOf(deploy.path('release')),
+  const server = new ServerUnderLoad(t, args, undefined, {
+    program: cliPathOf(deploy.path('release')),
     node,
   })
-  await server.said(/^ready: /)
+  await server.waitForLog(/^ready: /)
   rmSync(deploy.path('release'), { recursive: true })
   rmSync(node)
 
-  const ctl = new Run(t, ['ctl', '--control', control, 'status'])
+  const ctl = new CliRun(t, ['ctl', '--control', control, 'status'])
   t.equal(await ctl.end(t), 0, ctl.stderr)
-  t.match(await page(control, '/'), /<!doctype html>/i)
-  t.match(await page(control, '/metrics'), 'preforkd_')
+  t.match(await fetchPage(control, '/'), /<!doctype html>/i)
+  t.match(await fetchPage(control, '/metrics'), 'preforkd_')
   await killKids(server)
-  await server.serves('one')
+  await server.waitForVersion('one')
   await reload(server, deploy)
 
   rmSync(deploy.handler)
   server.signal('SIGHUP')
-  t.match(await server.said(/^reload failed: /), `handler ${deploy.handler} does not exist`)
+  t.match(await server.waitForLog(/^reload failed: /), `handler ${deploy.handler} does not exist`)
   t.match(await server.ask(), /^two /, 'the old kids keep serving')
   await server.end(t)
 })
 
 for (const commit of releases) {
   test(`replaced installation: ${commit} and this release can overwrite each other while one is running`, {
-    skip: noHistory,
+    skip: skipWithoutHistory,
   }, async (t) => {
-    const old = release(commit)
-    for (const [runs, comes] of [
-      [old, today],
-      [today, old],
+    const old = buildRelease(commit)
+    for (const [running, installed] of [
+      [old, currentCheckout],
+      [currentCheckout, old],
     ] as const) {
       const deploy = new Deploy(t)
       const folder = deploy.path('release')
-      install(runs, folder)
+      install(running, folder)
       const args = ['--handler', deploy.handler, '--kids', '2']
-      const server = new Signalled(t, args, undefined, { program: commandOf(folder) })
-      await server.said(/^ready: /)
+      const server = new ServerUnderLoad(t, args, undefined, { program: cliPathOf(folder) })
+      await server.waitForLog(/^ready: /)
       rmSync(folder, { recursive: true })
-      install(comes, folder)
+      install(installed, folder)
       await killKids(server)
-      await server.serves('one')
+      await server.waitForVersion('one')
       await reload(server, deploy)
       await server.end(t)
     }
@@ -93,39 +100,46 @@ for (const commit of releases) {
 }
 
 test('removed installation: a 0.1.0 server keeps serving when ctl, list or another server probes it', {
-  skip: noHistory,
+  skip: skipWithoutHistory,
 }, async (t) => {
-  const old = release('ed51a5a')
+  const old = buildRelease('ed51a5a')
   const deploy = new Deploy(t)
   const env = { XDG_RUNTIME_DIR: deploy.path('.') }
   for (const [at, control] of ['on', deploy.path('control')].entries()) {
     const folder = deploy.path(`release${at}`)
     install(old, folder)
     const args = ['--handler', deploy.handler, '--kids', '1', '--control', control]
-    const program = commandOf(folder)
-    const server = new Signalled(t, args, undefined, { program, env: { ...process.env, ...env } })
-    await server.said(/^ready: /)
+    const program = cliPathOf(folder)
+    const server = new ServerUnderLoad(t, args, undefined, {
+      program,
+      env: { ...process.env, ...env },
+    })
+    await server.waitForLog(/^ready: /)
     rmSync(folder, { recursive: true })
-    const which = at === 0 ? ['--pid', `${server.parent}`] : ['--control', control]
-    const asks = new Run(t, ['ctl', 'status', ...which], { env })
-    t.equal(await asks.end(t), 1)
+    const selector = at === 0 ? ['--pid', `${server.parent}`] : ['--control', control]
+    const ctl = new CliRun(t, ['ctl', 'status', ...selector], { env })
+    t.equal(await ctl.end(t), 1)
     t.match(
-      asks.stderr,
+      ctl.stderr,
       `the server with pid ${server.parent} runs preforkd 0.1.0 from deleted files`,
     )
-    const list = new Run(t, ['list'], { env })
+    const list = new CliRun(t, ['list'], { env })
     await list.end(t)
-    const namesake = join(shortDirectory(t), 'control')
-    const places = ['--listen', '127.0.0.1:0', ...(at === 0 ? [] : ['--control', namesake])]
-    const next = new Run(t, ['--handler', deploy.handler, ...places], { env })
+    const sameNamedSocket = join(shortTempDirectory(t), 'control')
+    const addressArgs = [
+      '--listen',
+      '127.0.0.1:0',
+      ...(at === 0 ? [] : ['--control', sameNamedSocket]),
+    ]
+    const next = new CliRun(t, ['--handler', deploy.handler, ...addressArgs], { env })
     await next.ready()
     if (at > 0) {
-      const other = new Run(t, ['ctl', 'status', '--control', namesake], { env })
+      const other = new CliRun(t, ['ctl', 'status', '--control', sameNamedSocket], { env })
       t.equal(await other.end(t), 0, `a socket of the same name may be asked ${other.stderr}`)
     }
     next.signal('SIGTERM')
     await next.end(t)
-    await server.serves('one')
+    await server.waitForVersion('one')
     await server.end(t)
   }
 })
@@ -133,16 +147,16 @@ test('removed installation: a 0.1.0 server keeps serving when ctl, list or anoth
 test("removed installation: a kid's socket is not mistaken for such a server's control socket", async (t) => {
   const deploy = new Deploy(t)
   const folder = deploy.path('release')
-  install(today, folder)
-  const [control, served] = [join(shortDirectory(t), 's'), join(shortDirectory(t), 's')]
+  install(currentCheckout, folder)
+  const [control, served] = [join(shortTempDirectory(t), 's'), join(shortTempDirectory(t), 's')]
   const args = ['--handler', deploy.handler, '--control', control, '--listen', `unix:${served}`]
-  const server = new Run(t, [...args, '--kids', '1'], { program: commandOf(folder) })
+  const server = new CliRun(t, [...args, '--kids', '1'], { program: cliPathOf(folder) })
   await server.ready()
   rmSync(folder, { recursive: true })
   // Now the kid's socket can no longer be distinguished from the control socket by its path.
   renameSync(dirname(served), `${dirname(served)}.moved`)
-  const asks = new Run(t, ['ctl', 'status', '--control', control])
-  t.equal(await asks.end(t), 0, asks.stderr)
+  const ctl = new CliRun(t, ['ctl', 'status', '--control', control])
+  t.equal(await ctl.end(t), 0, ctl.stderr)
   renameSync(`${dirname(served)}.moved`, dirname(served))
   await server.stop(t)
 })
@@ -151,7 +165,7 @@ test('symlinked directory: a reload and an upgrade follow the symlink', async (t
   const deploy = new Deploy(t)
   const current = deploy.path('current')
   const use = (name: string) => {
-    install(today, join(deploy.path(name), 'node_modules/preforkd'))
+    install(currentCheckout, join(deploy.path(name), 'node_modules/preforkd'))
     deploy.write(
       `import { readFileSync } from 'node:fs'
       export default (s) => s.end(readFileSync('name', 'utf8') + ' ' + process.pid)`,
@@ -162,22 +176,22 @@ test('symlinked directory: a reload and an upgrade follow the symlink', async (t
     renameSync(deploy.path('next'), current)
   }
   use('one')
-  const server = new Signalled(t, ['--handler', 'h.mjs', '--kids', '1'], undefined, {
+  const server = new ServerUnderLoad(t, ['--handler', 'h.mjs', '--kids', '1'], undefined, {
     program: 'node_modules/preforkd/dist/cli/main.js',
     cwd: current,
     env: { PWD: current },
   })
-  await server.said(/^ready: /)
+  await server.waitForLog(/^ready: /)
   t.match(await server.ask(), /^one /)
   use('two')
   rmSync(deploy.path('one'), { recursive: true })
   server.signal('SIGHUP')
-  await server.said(/^reloaded: /)
+  await server.waitForLog(/^reloaded: /)
   t.match(await server.ask(), /^two /)
   use('three')
   rmSync(deploy.path('two'), { recursive: true })
   server.signal('SIGUSR2')
-  await server.said(/^ready: /, 2)
-  await server.serves('three')
+  await server.waitForLog(/^ready: /, 2)
+  await server.waitForVersion('three')
   await server.end(t)
 })

@@ -3,21 +3,27 @@
 import { renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { shortDirectory } from '../harness/places.js'
-import { isAlive, until } from '../harness/processes.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { isAlive, waitUntil } from '../harness/processes.js'
 import { freePorts } from '../harness/run.js'
 import { ForkingServer } from '../process/units.js'
-import { commandOf, install, noHistory, release, today } from './releases.js'
+import {
+  buildRelease,
+  cliPathOf,
+  currentCheckout,
+  install,
+  skipWithoutHistory,
+} from './releases.js'
 
 test('a forking server upgrades from 22686495, and once more, and no request fails', {
-  skip: noHistory,
+  skip: skipWithoutHistory,
 }, async (t) => {
-  const path = join.bind(undefined, shortDirectory(t))
-  install(release('22686495'), path('old'))
-  install(today, path('today'))
+  const path = join.bind(undefined, shortTempDirectory(t))
+  install(buildRelease('22686495'), path('old'))
+  install(currentCheckout, path('today'))
   symlinkSync('old', path('current'))
   const port = await freePorts()
-  const program = commandOf(path('current'))
+  const program = cliPathOf(path('current'))
   const server = await ForkingServer.ready(t, { port }, ['--kids', '2'], { program })
   const { run } = server
   await server.startTraffic()
@@ -30,7 +36,7 @@ test('a forking server upgrades from 22686495, and once more, and no request fai
     const { msg } = await run.logged(/^(ready: |upgrade failed)/, count)
     t.match(msg, /^ready: 2 kids/)
     parent = Number(/pid (\d+)/.exec(msg)?.[1])
-    await until(() => !isAlive(old), 'the old parent to end')
+    await waitUntil(() => !isAlive(old), 'the old parent to end')
     t.match(await server.meet(2), [{ id: 1 }, { id: 2 }], 'the workers are those of Node.js')
   }
   await server.stopTraffic()

@@ -1,15 +1,16 @@
 /**
  * Guards the names that users and other releases rely on: everything in frozen/frozen.txt must
- * still exist. Additions pass; `FREEZE=1` appends them to the list. offer.test.ts compares behavior
- * with earlier releases, while this test needs no history and also covers unreleased names.
+ * still exist. Additions pass; `FREEZE=1` appends them to the list. compatibility.test.ts compares
+ * behavior with earlier releases, while this test needs no history and also covers unreleased
+ * names.
  */
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { listNamesInBuild, readBundles } from './frozen/build.js'
 import { listKeysInSource } from './frozen/source.js'
-import { logLinesOf, textsOf } from './offer/log-lines.js'
-import { today } from './releases.js'
+import { currentCheckout } from './releases.js'
+import { listLogLines, listStrings } from './surface/log-lines.js'
 
 const listFile = new URL('frozen/frozen.txt', import.meta.url)
 
@@ -56,10 +57,12 @@ test('frozen names: everything in frozen.txt still exists', async (t) => {
     (line) => line.startsWith('text ') && code.includes(line.slice(6, -1)),
   )
   // A log line may be built in one place and logged in another, so any string counts.
-  const missing = findMissing(frozen, [...found, ...textsOf(today), ...fragments])
+  const missing = findMissing(frozen, [...found, ...listStrings(currentCheckout), ...fragments])
   t.same([...missing.values()], [], 'no frozen name is missing')
   if (process.env.FREEZE === '1') {
-    const added = [...findMissing([...found, ...logLinesOf(today)], frozen).keys()].sort()
+    const added = [
+      ...findMissing([...found, ...listLogLines(currentCheckout)], frozen).keys(),
+    ].sort()
     writeFileSync(listFile, text + added.map((line) => `${line}\n`).join(''))
   }
 })

@@ -5,19 +5,21 @@
 
 import { writeFileSync } from 'node:fs'
 import { test } from 'tap'
-import { Deploy, Signalled, version } from '../process/deploy.js'
-import { commandOf, install, today } from './releases.js'
+import { Deploy, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { cliPathOf, currentCheckout, install } from './releases.js'
 
 test('overwritten installation: kids still start after their bundle was overwritten in place', async (t) => {
   const deploy = new Deploy(t)
-  install(today, deploy.path('release'))
+  install(currentCheckout, deploy.path('release'))
   const args = ['--handler', deploy.handler, '--kids', '1']
-  const server = new Signalled(t, args, undefined, { program: commandOf(deploy.path('release')) })
-  await server.said(/^ready: /)
+  const server = new ServerUnderLoad(t, args, undefined, {
+    program: cliPathOf(deploy.path('release')),
+  })
+  await server.waitForLog(/^ready: /)
   writeFileSync(deploy.path('release/dist/kid.cjs'), 'half of another release')
-  deploy.write(version('two'))
+  deploy.write(handlerSource('two'))
   server.signal('SIGHUP')
-  t.match(await server.said(/^reload(ed| failed): /), /^reloaded: /)
-  await server.serves('two')
+  t.match(await server.waitForLog(/^reload(ed| failed): /), /^reloaded: /)
+  await server.waitForVersion('two')
   await server.end(t)
 })

@@ -14,48 +14,54 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /** The checkout under test. */
-export const today = fileURLToPath(new URL('../..', import.meta.url))
+export const currentCheckout = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The released commits, oldest first. */
 export const releases = ['ed51a5a', '7660b66', '22686495'] as const
 
 /** The paths that make up an installed and built package. page.html has moved between releases. */
-const parts = [
-  ...['dist', 'package.json', 'prebuilds', 'src/native'],
+const packagePaths = [
+  'dist',
+  'package.json',
+  'prebuilds',
+  'src/native',
   ...['admin', 'parent/admin', 'features/admin'].map((home) => `src/${home}/page.html`),
 ]
 
 /** The `skip` reason in a shallow clone; otherwise false. */
-export const noHistory =
-  spawnSync('git', ['cat-file', '-e', releases[0]], { cwd: today }).status !== 0 &&
+export const skipWithoutHistory =
+  spawnSync('git', ['cat-file', '-e', releases[0]], { cwd: currentCheckout }).status !== 0 &&
   'needs a clone with the whole history'
 
 /**
  * Returns the directory of a release, built by its own build script. The first call takes half a
  * minute.
  */
-export function release(commit: (typeof releases)[number]): string {
-  const folder = join(today, '.tap/released', commit)
+export function buildRelease(commit: (typeof releases)[number]): string {
+  const folder = join(currentCheckout, '.tap/released', commit)
   if (existsSync(folder)) return folder
   // Build in a temporary directory, because another run may be doing the same.
   mkdirSync(dirname(folder), { recursive: true })
-  const beside = mkdtempSync(`${folder}.`)
+  const staging = mkdtempSync(`${folder}.`)
   try {
-    const input = execFileSync('git', ['archive', commit], { cwd: today, maxBuffer: 2 ** 28 })
-    execFileSync('tar', ['-x', '-C', beside], { input })
-    symlinkSync(join(today, 'node_modules'), join(beside, 'node_modules'))
+    const input = execFileSync('git', ['archive', commit], {
+      cwd: currentCheckout,
+      maxBuffer: 2 ** 28,
+    })
+    execFileSync('tar', ['-x', '-C', staging], { input })
+    symlinkSync(join(currentCheckout, 'node_modules'), join(staging, 'node_modules'))
     // The build of ed51a5a ends with tsc, which would fail on the types of a package that we no
     // longer have.
     const unchecked = commit === 'ed51a5a' ? ['--', '--noCheck'] : []
     execFileSync('npm', ['run', 'build', ...unchecked], {
-      cwd: beside,
+      cwd: staging,
       stdio: 'pipe',
       encoding: 'utf8',
     })
-    if (!existsSync(folder)) renameSync(beside, folder)
+    if (!existsSync(folder)) renameSync(staging, folder)
     return folder
   } finally {
-    rmSync(beside, { recursive: true, force: true })
+    rmSync(staging, { recursive: true, force: true })
   }
 }
 
@@ -63,15 +69,15 @@ export function release(commit: (typeof releases)[number]): string {
  * Copies a release, or the checkout under test, into a new directory as if it were installed there.
  */
 export function install(from: string, folder: string): void {
-  for (const part of parts) {
+  for (const part of packagePaths) {
     if (existsSync(join(from, part))) {
       cpSync(join(from, part), join(folder, part), { recursive: true })
     }
   }
-  symlinkSync(join(today, 'node_modules'), join(folder, 'node_modules'))
+  symlinkSync(join(currentCheckout, 'node_modules'), join(folder, 'node_modules'))
 }
 
 /** The CLI path of a release or an installation. */
-export function commandOf(folder: string): string {
+export function cliPathOf(folder: string): string {
   return join(folder, 'dist/cli/main.js')
 }

@@ -1,24 +1,24 @@
 /** In an upgrade, kids that start one after another may miss the old parent's deadline. */
 
 import { test } from 'tap'
-import { isAlive, until } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
+import { isAlive, waitUntil } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
 import { Deploy } from '../process/deploy.js'
 
-const listens = `import { createServer } from 'node:http'
+const appPrelude = `import { createServer } from 'node:http'
 const listen = () => createServer((request, response) => response.end('ok')).listen(8000)\n`
 
 test('upgrade: the new parent takes over with its first kid if the others start slowly', async (t) => {
-  const deploy = new Deploy(t, `${listens}listen()`)
+  const deploy = new Deploy(t, `${appPrelude}listen()`)
   const flags = ['--kids', '2', '--listen', '127.0.0.1:0', '--upgrade', 'on']
-  const run = new Run(t, [...flags, deploy.handler], { cwd: deploy.directory })
+  const run = new CliRun(t, [...flags, deploy.handler], { cwd: deploy.directory })
   await run.ready()
   const parent = run.pid
-  deploy.write(`${listens}if (process.env.NODE_APP_INSTANCE === '0') listen()
+  deploy.write(`${appPrelude}if (process.env.NODE_APP_INSTANCE === '0') listen()
   else setInterval(() => {}, 1_000)`)
   process.kill(parent, 'SIGUSR2')
-  await until(() => run.lines(/^ready: 1 kid/).length === 1, 'the new parent', 60_000)
-  await until(() => !isAlive(parent), 'the old parent to end')
+  await waitUntil(() => run.lines(/^ready: 1 kid/).length === 1, 'the new parent', 60_000)
+  await waitUntil(() => !isAlive(parent), 'the old parent to end')
   t.same(run.lines(/^upgrade failed/), [])
   process.kill(Number(/pid (\d+)/.exec(run.lines(/^ready/)[1] ?? '')?.[1]), 'SIGTERM')
   await run.end(t)

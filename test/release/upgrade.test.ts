@@ -7,17 +7,24 @@ import { renameSync, symlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { Connection } from '../clients/http.js'
 import { request } from '../features/scgi/requests.js'
-import { complaints } from '../harness/complaints.js'
-import { isAlive, until } from '../harness/processes.js'
-import { printed, type Run, serve } from '../harness/run.js'
-import { Deploy, Signalled } from '../process/deploy.js'
-import { commandOf, install, noHistory, release, releases, today } from './releases.js'
+import { isAlive, waitUntil } from '../harness/processes.js'
+import { type CliRun, runForStdout, startServer } from '../harness/run.js'
+import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
+import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import {
+  buildRelease,
+  cliPathOf,
+  currentCheckout,
+  install,
+  releases,
+  skipWithoutHistory,
+} from './releases.js'
 
 /** How many times a server is upgraded and downgraded. Use `ROUNDS=5` for measurements. */
 const rounds = Number(process.env.ROUNDS ?? 1)
 
 /** A directory whose `current` symlink points to one of several releases. */
-class Releases extends Deploy {
+class ReleaseDirectory extends Deploy {
   constructor(t: Test, releases: Readonly<Record<string, string>>, text?: string) {
     super(t, text)
     for (const [name, from] of Object.entries(releases)) install(from, this.path(name))
@@ -30,12 +37,12 @@ class Releases extends Deploy {
   }
 
   get program(): string {
-    return commandOf(this.path('current'))
+    return cliPathOf(this.path('current'))
   }
 }
 
 /** A handler that stores the first parent's pid, to show that `kid.store` survives an upgrade. */
-const remembers = `export default async (socket, { store }) => {
+const storeHandler = `export default async (socket, { store }) => {
   socket.on('error', () => {})
   await store.compareAndSet('first', undefined, process.ppid)
   socket.end('first ' + (await store.get('first')))
@@ -43,44 +50,45 @@ const remembers = `export default async (socket, { store }) => {
 
 for (const commit of releases) {
   test(`upgrade: from ${commit} to this release and back, without a failed client`, {
-    skip: noHistory,
+    skip: skipWithoutHistory,
   }, async (t) => {
-    const old = release(commit)
-    const deploy = new Releases(t, { old, today }, remembers)
+    const old = buildRelease(commit)
+    const deploy = new ReleaseDirectory(t, { old, today: currentCheckout }, storeHandler)
     deploy.use('old')
     const pidFile = deploy.path('pid')
     const args = ['--handler', deploy.handler, '--kids', '2', '--messages', 'on']
-    const server = new Signalled(t, [...args, '--pid-file', pidFile], undefined, {
+    const server = new ServerUnderLoad(t, [...args, '--pid-file', pidFile], undefined, {
       program: deploy.program,
     })
-    await server.said(/^ready: /)
+    await server.waitForLog(/^ready: /)
     const first = `first ${server.parent}`
     server.clients.begin(8)
-    await server.clients.more(50)
+    await server.clients.waitForMore(50)
     for (let round = 0; round < 2 * rounds; round++) {
       deploy.use(round % 2 === 0 ? 'today' : 'old')
       const before = server.parent
       server.signal('SIGUSR2')
-      await server.said(/^(ready: |upgrade failed)/, round + 2)
+      await server.waitForLog(/^(ready: |upgrade failed)/, round + 2)
       t.same(server.lines(/^upgrade failed/), [])
-      await until(() => !isAlive(before), 'the old parent to end')
+      await waitUntil(() => !isAlive(before), 'the old parent to end')
       t.equal(await server.ask(), first, 'the shared store has survived')
-      await server.clients.more(50)
+      await server.clients.waitForMore(50)
     }
     t.comment(`${server.clients.ledger.sent} clients`)
     await server.end(t, [pidFile, `${pidFile}.old`])
   })
 }
 
-const ofScgi = (run: Run) => run.ask({ send: String(request()) })
+const requestScgi = (run: CliRun) => run.exchange({ send: String(request()) })
 
 /**
  * For each entry point of the package: an app that imports it from its own copy, its flags, and a
  * client that expects "hello".
  */
-const apps: Record<string, [text: string, flags: string[], ask: (run: Run) => Promise<string>]> = {
-  'http and metrics': [
-    `import { createServer } from 'node:http'
+const apps: Record<string, [text: string, flags: string[], ask: (run: CliRun) => Promise<string>]> =
+  {
+    'http and metrics': [
+      `import { createServer } from 'node:http'
     import { http, kidOf } from 'preforkd/http'
     import { shareMetrics } from 'preforkd/metrics'
     export const setup = (kid) => shareMetrics(kid, { getMetricsAsJSON: () => [] })
@@ -91,46 +99,46 @@ const apps: Record<string, [text: string, flags: string[], ask: (run: Run) => Pr
       // An app that does not listen for close keeps the only slot for 30 s after its client has gone.
       else response.on('close', () => {}).write('never ends')
     }))`,
-    ['--protocol', 'http', '--messages', 'on'],
-    async (run) => {
-      const [gone, kept] = [new Connection(run.address()), new Connection(run.address())]
-      await gone.ask({ path: '/endless', taking: () => gone.leave('reset') })
-      await Promise.all([kept.ask({ path: '/' }), kept.ask({ path: '/' })])
-      return (await kept.ask({ path: '/echo', body: 'hello' })).text
-    },
-  ],
-  scgi: [
-    `import { scgi } from 'preforkd/scgi'
+      ['--protocol', 'http', '--messages', 'on'],
+      async (run) => {
+        const [gone, kept] = [new Connection(run.address()), new Connection(run.address())]
+        await gone.request({ path: '/endless', onBodyPart: () => gone.disconnect('reset') })
+        await Promise.all([kept.request({ path: '/' }), kept.request({ path: '/' })])
+        return (await kept.request({ path: '/echo', body: 'hello' })).text
+      },
+    ],
+    scgi: [
+      `import { scgi } from 'preforkd/scgi'
     export default scgi((env, body, out) => void out.end('hello'))`,
-    [],
-    ofScgi,
-  ],
-  blocking: [
-    `import { produceCgiLike } from 'preforkd/blocking'
+      [],
+      requestScgi,
+    ],
+    blocking: [
+      `import { produceCgiLike } from 'preforkd/blocking'
     export default produceCgiLike((env, size, { print }) => print('\\nhello'))`,
-    ['--protocol', 'scgi', '--blocking', 'on'],
-    ofScgi,
-  ],
-}
+      ['--protocol', 'scgi', '--blocking', 'on'],
+      requestScgi,
+    ],
+  }
 
 for (const commit of releases) {
   for (const [name, [text, flags, ask]] of Object.entries(apps)) {
     const title = `mixed releases (${name}): the app, the server and ctl may each be ${commit} or this release`
-    test(title, { skip: noHistory }, async (t) => {
+    test(title, { skip: skipWithoutHistory }, async (t) => {
       for (const [server, app] of [
-        [today, release(commit)],
-        [release(commit), today],
+        [currentCheckout, buildRelease(commit)],
+        [buildRelease(commit), currentCheckout],
       ] as const) {
         const deploy = new Deploy(t, text)
         install(app, deploy.path('node_modules/preforkd'))
         const control = ['--control', deploy.path('control')]
         const args = ['--handler', deploy.handler, ...flags, ...control]
-        const run = await serve(t, args, { program: commandOf(server) })
+        const run = await startServer(t, args, { program: cliPathOf(server) })
         t.match(await ask(run), 'hello')
-        const kids = await printed(t, ['ctl', 'kids', ...control], { program: commandOf(app) })
+        const kids = await runForStdout(t, ['ctl', 'kids', ...control], { program: cliPathOf(app) })
         t.match(kids, /^kid +pid .*\n +1 /, 'preforkd ctl of the other release finds the first kid')
         await run.stop(t)
-        t.strictSame(complaints(run.log), [])
+        t.strictSame(unexpectedWarnings(run.log), [])
       }
     })
   }

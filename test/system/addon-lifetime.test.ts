@@ -29,7 +29,7 @@ function run(program: string): Promise<object> {
     .finally(() => started.kill('SIGKILL'))
 }
 
-const clean = { code: 0, signal: null, err: '' }
+const cleanExit = { code: 0, signal: null, err: '' }
 
 t.test("watch: a stopped or unref'd one does not keep the process alive", async (t) => {
   const ended = await run(`
@@ -42,7 +42,7 @@ t.test("watch: a stopped or unref'd one does not keep the process alive", async 
     addon.watchStart(watch)
     setImmediate(() => setImmediate(() => {}))
   `)
-  t.match(ended, { ...clean, out: 'called 0 1\n' })
+  t.match(ended, { ...cleanExit, out: 'called 0 1\n' })
 })
 
 t.test(
@@ -59,7 +59,7 @@ t.test(
     addon.watchStart(watch)
     setTimeout(() => addon.writeText(writeFd, 'x'), 20).unref()
   `)
-    t.match(ended, { ...clean, out: 'called\n' })
+    t.match(ended, { ...cleanExit, out: 'called\n' })
   },
 )
 
@@ -69,7 +69,7 @@ t.test('watch: process.exit is safe inside a callback, with other watches open',
     const watch = addon.watchOpen(readFd, () => process.exit(7))
     addon.watchStart(watch)
   `)
-  t.match(ended, { ...clean, code: 7 })
+  t.match(ended, { ...cleanExit, code: 7 })
 })
 
 t.test('watch: an exception in a callback is an uncaught exception', async (t) => {
@@ -85,7 +85,7 @@ t.test('watch: an exception in a callback is an uncaught exception', async (t) =
       addon.watchClose(watch)
     })
   `)
-  t.match(caught, { ...clean, out: 'oops\n' })
+  t.match(caught, { ...cleanExit, out: 'oops\n' })
 })
 
 t.test('watch: a worker thread can end with watches open, started or closing', async (t) => {
@@ -108,7 +108,7 @@ t.test('watch: a worker thread can end with watches open, started or closing', a
       console.log(message, await worker.terminate())
     })
   `)
-  t.match(ended, { ...clean, out: 'up 1\n' })
+  t.match(ended, { ...cleanExit, out: 'up 1\n' })
 })
 
 t.test('watch: a closed one is freed, even if it never fired', async (t) => {
@@ -128,5 +128,5 @@ t.test('watch: a closed one is freed, even if it never fired', async (t) => {
     }
     round()
   `)
-  t.match(ended, { ...clean, out: '0\n' })
+  t.match(ended, { ...cleanExit, out: '0\n' })
 })

@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { fstatSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { SystemError } from '../../src/errors.js'
+import { SystemError } from '../../src/common/errors.js'
 import { loadAddon } from '../../src/system/addon.js'
-import { type Binding, binding, orWithout } from '../../src/system/binding.js'
+import { type Binding, binding, withAddonFallback } from '../../src/system/binding.js'
 import {
   close,
   isNonBlocking,
@@ -23,25 +23,25 @@ import {
   write,
   writeText,
 } from '../../src/system/descriptors.js'
-import { errnoName, negated, orThrow } from '../../src/system/errno.js'
+import { errnoName, negatedErrno, orThrow } from '../../src/system/errno.js'
 import { nativeFailure, nativeFile, untestedWarning } from '../../src/system/native-files.js'
 import { setParentDeathSignal } from '../../src/system/processes/process.js'
-import { shortDirectory } from '../harness/places.js'
-import { until } from '../harness/processes.js'
-import { flagsOf, sameDescriptors } from './observe.js'
-import { pipe } from './sockets.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import { createDescriptorLeakCheck, descriptorFlags } from './observe.js'
+import { openTestPipe } from './sockets.js'
 
-const nothingIsLeft = sameDescriptors()
+const assertNoLeak = createDescriptorLeakCheck()
 
 t.test('openPipe: both ends are close-on-exec and blocking until setNonBlocking', async (t) => {
-  const { readFd, writeFd } = pipe(t)
-  t.same(flagsOf(readFd), { nonBlocking: false, closeOnExec: true })
-  t.same(flagsOf(writeFd), { nonBlocking: false, closeOnExec: true })
+  const { readFd, writeFd } = openTestPipe(t)
+  t.same(descriptorFlags(readFd), { nonBlocking: false, closeOnExec: true })
+  t.same(descriptorFlags(writeFd), { nonBlocking: false, closeOnExec: true })
   for (const nonBlocking of [false, true, true, false]) {
     setNonBlocking(readFd, nonBlocking)
     t.equal(isNonBlocking(readFd), nonBlocking)
-    t.equal(flagsOf(readFd).nonBlocking, nonBlocking)
-    if (nonBlocking) t.equal(read(readFd, Buffer.alloc(1)), negated('EAGAIN'))
+    t.equal(descriptorFlags(readFd).nonBlocking, nonBlocking)
+    if (nonBlocking) t.equal(read(readFd, Buffer.alloc(1)), negatedErrno('EAGAIN'))
   }
 })
 
@@ -55,8 +55,8 @@ t.test('pipes: plain and guarded ones deliver what is written, and read 0 at EOF
     t.equal(write(writeFd, Buffer.from('el'), 9), 2)
     t.equal(buffer.toString('latin1', 0, read(readFd, buffer)), 'idle 1\ndone 1 1\nlabel')
     t.equal(writeText(writeFd, 'x'.repeat(512)), 512)
-    t.equal(writeText(writeFd, 'x'.repeat(513)), negated('EMSGSIZE'))
-    t.equal(writeText(writeFd, 'x'.repeat(5000)), negated('EMSGSIZE'))
+    t.equal(writeText(writeFd, 'x'.repeat(513)), negatedErrno('EMSGSIZE'))
+    t.equal(writeText(writeFd, 'x'.repeat(5000)), negatedErrno('EMSGSIZE'))
     t.equal(read(readFd, buffer), 512, 'an overlong text is not written at all')
     close(writeFd)
     t.equal(read(readFd, buffer), 0)
@@ -85,24 +85,24 @@ t.test('writeText: a full pipe returns EAGAIN and takes no partial text', async 
   let written = 0
   for (;;) {
     const result = writeText(writeFd, line)
-    if (result === negated('EAGAIN')) break
+    if (result === negatedErrno('EAGAIN')) break
     t.equal(result, line.length)
     written += result
   }
-  t.equal(write(writeFd, Buffer.from('x')), negated('EAGAIN'))
+  t.equal(write(writeFd, Buffer.from('x')), negatedErrno('EAGAIN'))
   const buffer = Buffer.alloc(written + 1)
   t.equal(read(readFd, buffer), written)
   t.equal(writeText(writeFd, line), line.length)
   close(readFd)
-  t.equal(writeText(writeFd, line), negated('EPIPE'))
+  t.equal(writeText(writeFd, line), negatedErrno('EPIPE'))
   close(writeFd)
 })
 
 t.test('setCloseOnExec, shutdownWrite and close report their errors', async (t) => {
   const { readFd, writeFd } = openPipe()
   setCloseOnExec(readFd)
-  t.equal(flagsOf(readFd).closeOnExec, true)
-  t.equal(shutdownWrite(readFd), negated('ENOTSOCK'))
+  t.equal(descriptorFlags(readFd).closeOnExec, true)
+  t.equal(shutdownWrite(readFd), negatedErrno('ENOTSOCK'))
   close(readFd)
   close(writeFd)
   t.throws(() => setCloseOnExec(readFd), { code: 'EBADF' })
@@ -115,15 +115,15 @@ t.test('setCloseOnExec, shutdownWrite and close report their errors', async (t) 
 })
 
 t.test('errnoName names errnos, and orThrow throws only for negative results', async (t) => {
-  t.equal(errnoName(negated('EAGAIN')), 'EAGAIN')
-  t.equal(errnoName(negated('EMFILE')), 'EMFILE')
+  t.equal(errnoName(negatedErrno('EAGAIN')), 'EAGAIN')
+  t.equal(errnoName(negatedErrno('EMFILE')), 'EMFILE')
   t.equal(errnoName(-9999), 'errno 9999')
   t.equal(orThrow(0, 'accept'), 0)
   t.equal(orThrow(7, 'accept'), 7)
   const value = { host: '::1' }
   t.equal(orThrow(value, 'getsockname'), value)
-  t.throws(() => orThrow(negated('EMFILE'), 'accept'), new SystemError('accept', 'EMFILE'))
-  t.throws(() => orThrow(negated('EBADF'), 'accept', 'listener 3'), {
+  t.throws(() => orThrow(negatedErrno('EMFILE'), 'accept'), new SystemError('accept', 'EMFILE'))
+  t.throws(() => orThrow(negatedErrno('EBADF'), 'accept', 'listener 3'), {
     code: 'EBADF',
     message: 'accept failed with EBADF (listener 3)',
   })
@@ -131,20 +131,20 @@ t.test('errnoName names errnos, and orThrow throws only for negative results', a
 
 t.test('setParentDeathSignal: accepts a valid signal and throws for an invalid one', async (t) => {
   setParentDeathSignal('SIGKILL')
-  t.equal(binding.parentDeathSignal(9999), negated('EINVAL'))
+  t.equal(binding.parentDeathSignal(9999), negatedErrno('EINVAL'))
   t.throws(() => setParentDeathSignal('SIGNONSENSE' as 'SIGKILL'))
   binding.parentDeathSignal(0)
 })
 
 t.test('nativeFile: prefers a local build to a prebuilt binary', async (t) => {
-  const folder = shortDirectory(t)
+  const folder = shortTempDirectory(t)
   const built = join(folder, 'src/native/build/Release')
   const shipped = join(folder, 'prebuilds', `${process.platform}-${process.arch}`)
   t.match(nativeFile('launch'), /\/src\/native\/build\/Release\/launch$/)
-  for (const place of [shipped, built]) {
-    mkdirSync(place, { recursive: true })
-    writeFileSync(join(place, 'launch'), '')
-    t.equal(nativeFile('launch', folder), join(place, 'launch'))
+  for (const directory of [shipped, built]) {
+    mkdirSync(directory, { recursive: true })
+    writeFileSync(join(directory, 'launch'), '')
+    t.equal(nativeFile('launch', folder), join(directory, 'launch'))
   }
 })
 
@@ -156,13 +156,13 @@ t.test('untestedWarning: names any system other than Linux', async (t) => {
 t.test(
   'loadAddon: missing or broken native code gives a one-line error with a remedy',
   async (t) => {
-    const folder = shortDirectory(t)
+    const folder = shortTempDirectory(t)
     const machine = `${process.platform}-${process.arch}`
     const load = () => loadAddon<Binding>('preforkd', folder).pageSize()
     t.throws(load, {
       message: `loading native code for ${machine} failed with no build found (preforkd cannot find its files: if it was bundled, mark it as external, as in \`esbuild --external:preforkd\`)`,
     })
-    t.equal(orWithout(load, 4_096), 4_096, 'commands that start no server get the fallback')
+    t.equal(withAddonFallback(load, 4_096), 4_096, 'commands that start no server get the fallback')
     const remedy = `(build it with \`npx --yes node-gyp rebuild -C ${folder}/src/native\`, which needs a C compiler, make and python3)`
     const release = join(folder, 'src/native/build/Release')
     mkdirSync(release, { recursive: true })
@@ -194,7 +194,7 @@ t.test('nativeFile: rejects Windows with a one-line error', async (t) => {
 })
 
 /** Whether this kernel has SO_PASSRIGHTS (Linux 6.16). */
-function hasGuard(): boolean {
+function hasGuardedPipes(): boolean {
   const { readFd, writeFd } = openGuardedPipe('readFd')
   const isSocket = fstatSync(readFd).isSocket()
   close(readFd)
@@ -202,7 +202,7 @@ function hasGuard(): boolean {
   return isSocket
 }
 
-const skip = hasGuard() ? false : 'this kernel lacks SO_PASSRIGHTS'
+const skip = hasGuardedPipes() ? false : 'this kernel lacks SO_PASSRIGHTS'
 t.test(
   'guarded pipe: the writer can neither block the reader nor send descriptors',
   { skip },
@@ -231,15 +231,15 @@ os.kill(locker, 9)`
     const holder = spawn('python3', ['-c', program], { stdio: [...stdio] })
     close(writeFd)
     const buffer = Buffer.alloc(64)
-    let heard = ''
-    while (!heard.includes('free')) {
-      await until(() => isReadable(readFd), "the writer's output")
-      heard += buffer.toString('latin1', 0, read(readFd, buffer))
+    let received = ''
+    while (!received.includes('free')) {
+      await waitUntil(() => isReadable(readFd), "the writer's output")
+      received += buffer.toString('latin1', 0, read(readFd, buffer))
     }
-    t.equal(heard, 'refused and free')
+    t.equal(received, 'refused and free')
     if (holder.exitCode === null) await once(holder, 'exit')
     close(readFd)
   },
 )
 
-t.test('the descriptor tests leave no descriptor open', nothingIsLeft)
+t.test('the descriptor tests leave no descriptor open', assertNoLeak)

@@ -2,13 +2,13 @@
 
 import { constants } from 'node:os'
 import t from 'tap'
-import { classOfAcceptError } from '../../src/core/listeners/accept-errors.js'
-import { errnoName, negated } from '../../src/system/errno.js'
+import { classifyAcceptError } from '../../src/core/listeners/accept-errors.js'
+import { errnoName, negatedErrno } from '../../src/system/errno.js'
 
 for (const name of Object.keys(constants.errno) as (keyof typeof constants.errno)[]) {
-  const usual = errnoName(negated(name))
-  if (usual === name) continue
-  t.test(`accept errors: ${name} is classified like its alias ${usual}`, async (t) => {
-    t.equal(classOfAcceptError(usual), classOfAcceptError(name))
+  const alias = errnoName(negatedErrno(name))
+  if (alias === name) continue
+  t.test(`accept errors: ${name} is classified like its alias ${alias}`, async (t) => {
+    t.equal(classifyAcceptError(alias), classifyAcceptError(name))
   })
 }

@@ -8,7 +8,7 @@ import {
   identityWarning,
   lookUpIdentity,
 } from '../../src/system/processes/identity.js'
-import { refusal } from '../options/refusal.js'
+import { usageErrorOf } from '../options/usage-error.js'
 
 const passwd = `root:x:0:0:root:/root:/bin/bash
 toor:x:0:0:another root:/root:/bin/sh
@@ -30,7 +30,7 @@ bad:x:-1:www
 `
 
 /** The lookup tools' output for accounts that are not in /etc. */
-const elsewhere: Record<string, string> = {
+const toolOutput: Record<string, string> = {
   'getent passwd far': 'far:*:5000:5001:Far Away:/home/far:/bin/zsh\n',
   'id -P far': 'far:*:5000:5001::0:0:Far Away:/home/far:/bin/zsh\n',
   'getent passwd 5000': 'far:*:5000:5001:Far Away:/home/far:/bin/zsh\n',
@@ -39,17 +39,17 @@ const elsewhere: Record<string, string> = {
   'getent group farers': 'farers:*:5002:far\n',
 }
 
-function accounts(uid = 0, gid = uid): Accounts {
+function fakeAccounts(uid = 0, gid = uid): Accounts {
   return {
     uid,
     gid,
     file: (name) => (name === 'passwd' ? passwd : group),
-    ask: (program, ...args) => elsewhere[[program, ...args].join(' ')] ?? '',
+    ask: (program, ...args) => toolOutput[[program, ...args].join(' ')] ?? '',
   }
 }
 
-const look = (options: IdentityOptions, uid?: number, gid?: number) =>
-  lookUpIdentity(options, accounts(uid, gid))
+const lookUp = (options: IdentityOptions, uid?: number, gid?: number) =>
+  lookUpIdentity(options, fakeAccounts(uid, gid))
 
 const www = {
   uid: 33,
@@ -72,30 +72,30 @@ const far = {
 }
 
 test('identity: a user is found by name or uid, with its primary group first', async (t) => {
-  t.strictSame(look({ user: 'www' }), www)
-  t.strictSame(look({ user: 33 }), www)
+  t.strictSame(lookUp({ user: 'www' }), www)
+  t.strictSame(lookUp({ user: 33 }), www)
 })
 
 test('identity: group replaces the primary group and keeps the supplementary ones', async (t) => {
-  t.strictSame(look({ user: 'www', group: 'web' }), { ...www, gid: 200, groups: [200, 4, 103] })
-  t.strictSame(look({ user: 'www', group: 4 }), { ...www, gid: 4, groups: [4, 103] })
-  t.strictSame(look({ user: 'www', group: 777 }), { ...www, gid: 777, groups: [777, 4, 103] })
+  t.strictSame(lookUp({ user: 'www', group: 'web' }), { ...www, gid: 200, groups: [200, 4, 103] })
+  t.strictSame(lookUp({ user: 'www', group: 4 }), { ...www, gid: 4, groups: [4, 103] })
+  t.strictSame(lookUp({ user: 'www', group: 777 }), { ...www, gid: 777, groups: [777, 4, 103] })
 })
 
 test('identity: an account without home or shell gets / and no shell', async (t) => {
-  t.match(look({ user: 'bare' }), { gid: 35, groups: [35, 103], home: '/', shell: undefined })
+  t.match(lookUp({ user: 'bare' }), { gid: 35, groups: [35, 103], home: '/', shell: undefined })
 })
 
 test('identity: accounts outside /etc are found with getent and id', async (t) => {
-  t.strictSame(look({ user: 'far' }), far)
-  t.strictSame(look({ user: 5000 }), far)
+  t.strictSame(lookUp({ user: 'far' }), far)
+  t.strictSame(lookUp({ user: 5000 }), far)
   const farers = { ...far, gid: 5002, groups: [5002, 33] }
-  t.strictSame(look({ user: 'far', group: 'farers' }), farers)
-  t.strictSame(look({ user: 'www', group: 'farers' })?.groups, [5002, 4, 103])
+  t.strictSame(lookUp({ user: 'far', group: 'farers' }), farers)
+  t.strictSame(lookUp({ user: 'www', group: 'farers' })?.groups, [5002, 4, 103])
 })
 
 test('identity: an unknown uid is accepted together with a group', async (t) => {
-  t.strictSame(look({ user: 777, group: 888 }), {
+  t.strictSame(lookUp({ user: 777, group: 888 }), {
     uid: 777,
     gid: 888,
     groups: [888],
@@ -107,18 +107,18 @@ test('identity: an unknown uid is accepted together with a group', async (t) => 
 })
 
 test("identity: without user, kids keep the parent's", async (t) => {
-  for (const uid of [0, 33]) t.equal(look({}, uid), undefined)
-  t.equal(look({ group: 'www' }, 33), undefined, "the parent's own group may be given")
+  for (const uid of [0, 33]) t.equal(lookUp({}, uid), undefined)
+  t.equal(lookUp({ group: 'www' }, 33), undefined, "the parent's own group may be given")
 })
 
 test('identity: naming the current user changes nothing', async (t) => {
-  t.match(look({ user: 'www' }, 33), { uid: 33, gid: 33, changes: false, groups: [] })
-  t.match(look({ user: 'www', group: 33 }, 33), { changes: false })
-  t.match(look({ user: 'www' }, 33, 4), { gid: 4, changes: false })
-  t.match(look({ user: 777 }, 777), { changes: false })
+  t.match(lookUp({ user: 'www' }, 33), { uid: 33, gid: 33, changes: false, groups: [] })
+  t.match(lookUp({ user: 'www', group: 33 }, 33), { changes: false })
+  t.match(lookUp({ user: 'www' }, 33, 4), { gid: 4, changes: false })
+  t.match(lookUp({ user: 777 }, 777), { changes: false })
 })
 
-for (const [options, uid, sentence] of [
+for (const [options, uid, expectedError] of [
   [{ user: 'root' }, 0, /^user "root" is root, which is not allowed: omit /],
   [{ user: 'toor' }, 0, /^user "toor" is root/],
   [{ user: 0 }, 0, /^user 0 is root/],
@@ -151,8 +151,8 @@ for (const [options, uid, sentence] of [
 ] as const) {
   test(`identity: as uid ${uid}, ${JSON.stringify(options)} is rejected`, async (t) => {
     t.match(
-      refusal(() => look(options, uid)),
-      sentence,
+      usageErrorOf(() => lookUp(options, uid)),
+      expectedError,
     )
   })
 }

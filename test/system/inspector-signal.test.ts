@@ -7,9 +7,9 @@ const modules = new URL('../../.tap/src/system/processes/inspector-signal.js', i
 
 t.test('inspector signal: is ignored once the process is exiting', async (t) => {
   const code = `
-    import { expectsInspectorSignal, obeyInspectorSignal } from ${JSON.stringify(modules.href)}
+    import { expectsInspectorSignal, installInspectorSignal } from ${JSON.stringify(modules.href)}
     const tell = () => console.log(expectsInspectorSignal(process.pid))
-    obeyInspectorSignal()
+    installInspectorSignal()
     tell()
     process.on('exit', tell)`
   const args = ['--input-type=module', '-e', code]

@@ -4,9 +4,9 @@ import { spawnSync } from 'node:child_process'
 import { closeSync, copyFileSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { wordsOf } from '../../src/system/processes/launcher.js'
-import { shortDirectory } from '../harness/places.js'
-import { can, isLinux, launch, launcher, notAsRoot, somebody } from './launching.js'
+import { splitCommand } from '../../src/system/processes/launcher.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { canRun, isLinux, launch, launcher, skipUnlessRoot, unknownUser } from './launching.js'
 
 /**
  * Prints a shell's descriptors. `test -e` drops that of the directory listing, which is closed by
@@ -38,7 +38,7 @@ test('launcher: closes all descriptors beyond the requested ones', async (t) => 
 const oldKernel = ['strace', '-D', '-f', '-qq', '-o', '/dev/null']
 oldKernel.push('-e', 'inject=close_range:error=ENOSYS', '--')
 test('launcher: closes descriptors on a kernel without close_range', {
-  skip: !isLinux ? 'needs Linux' : can(...oldKernel, 'true') ? false : 'needs strace',
+  skip: !isLinux ? 'needs Linux' : canRun(...oldKernel, 'true') ? false : 'needs strace',
 }, async (t) => {
   const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strays, by: oldKernel })
   t.equal(out, '0\n1\n2\n3\n4\n')
@@ -46,10 +46,10 @@ test('launcher: closes descriptors on a kernel without close_range', {
 
 test("launcher: sets LISTEN_PID to the program's pid, and keeps the other variables", async (t) => {
   const env = { PATH: process.env.PATH, A: 'b' }
-  const look = ['sh', '-c', 'test "$LISTEN_PID" = $$ && echo mine; echo "$A"']
-  const handed = { ...env, LISTEN_FDS: '1', LISTEN_PID: '1' }
-  t.equal(launch({}, look, { env: handed }).out, 'mine\nb\n')
-  t.equal(launch({}, look, { env }).out, 'b\n', 'LISTEN_PID is not set without LISTEN_FDS')
+  const command = ['sh', '-c', 'test "$LISTEN_PID" = $$ && echo mine; echo "$A"']
+  const withListenFds = { ...env, LISTEN_FDS: '1', LISTEN_PID: '1' }
+  t.equal(launch({}, command, { env: withListenFds }).out, 'mine\nb\n')
+  t.equal(launch({}, command, { env }).out, 'b\n', 'LISTEN_PID is not set without LISTEN_FDS')
 })
 
 test("launcher: is not affected by the program's variables", {
@@ -79,30 +79,30 @@ test('launcher: runs a program from a descriptor, even after it is unlinked', {
 })
 
 test('launcher: applies umask and chdir only if they are given', async (t) => {
-  const look = ['sh', '-c', 'umask; pwd -P']
-  t.equal(launch({ umask: 0o27, chdir: '/usr' }, look).out, '0027\n/usr\n')
-  t.equal(launch({ umask: 0 }, look, { cwd: '/' }).out, '0000\n/\n')
+  const command = ['sh', '-c', 'umask; pwd -P']
+  t.equal(launch({ umask: 0o27, chdir: '/usr' }, command).out, '0027\n/usr\n')
+  t.equal(launch({ umask: 0 }, command, { cwd: '/' }).out, '0000\n/\n')
 })
 
-test('launcher: switches the user and groups', { skip: notAsRoot }, async (t) => {
-  const { out } = launch({ identity: somebody }, ['sh', '-c', 'id -u; id -g; id -G'])
+test('launcher: switches the user and groups', { skip: skipUnlessRoot }, async (t) => {
+  const { out } = launch({ identity: unknownUser }, ['sh', '-c', 'id -u; id -g; id -G'])
   t.equal(out, '12345\n23456\n23456 34567\n')
 })
 
-test('launcher: changes directory as the new user', { skip: notAsRoot }, async (t) => {
-  const directory = shortDirectory(t)
-  const { code, said } = launch({ chdir: directory, identity: somebody }, ['true'])
+test('launcher: changes directory as the new user', { skip: skipUnlessRoot }, async (t) => {
+  const directory = shortTempDirectory(t)
+  const { code, said } = launch({ chdir: directory, identity: unknownUser }, ['true'])
   t.equal(code, 126)
   t.equal(said, `preforkd kid: cannot enter the directory ${directory}: Permission denied\n`)
 })
 
-test('launcher: names a file that the user cannot read', { skip: notAsRoot }, async (t) => {
-  const directory = shortDirectory(t)
+test('launcher: names a file that the user cannot read', { skip: skipUnlessRoot }, async (t) => {
+  const directory = shortTempDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '')
-  const missing = launch({ reads: ['/', '/no-such-file'], identity: somebody }, ['true'])
+  const missing = launch({ reads: ['/', '/no-such-file'], identity: unknownUser }, ['true'])
   t.match(missing, { code: 0, said: '' }, 'a missing file is left for the program to report')
-  const { code, said } = launch({ reads: ['/', file], identity: somebody }, ['true'])
+  const { code, said } = launch({ reads: ['/', file], identity: unknownUser }, ['true'])
   t.equal(code, 126)
   t.match(
     said,
@@ -113,26 +113,26 @@ test('launcher: names a file that the user cannot read', { skip: notAsRoot }, as
 test('launcher: sets no_new_privs even if the user does not change', {
   skip: !isLinux,
 }, async (t) => {
-  const look = ['grep', 'NoNewPrivs', '/proc/self/status']
-  t.match(launch({ identity: { ...somebody, changes: false } }, look).out, /\t1\n/)
-  t.match(launch({}, look).out, /\t0\n/)
+  const command = ['grep', 'NoNewPrivs', '/proc/self/status']
+  t.match(launch({ identity: { ...unknownUser, changes: false } }, command).out, /\t1\n/)
+  t.match(launch({}, command).out, /\t0\n/)
 })
 
 test('launcher: on failure, prints one line and starts nothing', async (t) => {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '', { mode: 0o644 })
-  for (const [how, program, code, sentence] of [
+  for (const [overrides, program, code, expectedError] of [
     [{}, ['no-such-program'], 127, 'cannot execute no-such-program: No such file or directory'],
     [{}, [file], 126, `cannot execute ${file}: Permission denied`],
     [{ chdir: file }, ['true'], 126, `cannot enter the directory ${file}: Not a directory`],
   ] as const) {
     // Use a plain PATH, because a directory that only root can search would change the error to
     // EACCES.
-    t.match(launch(how, program, { env: { PATH: '/usr/bin:/bin' } }), {
+    t.match(launch(overrides, program, { env: { PATH: '/usr/bin:/bin' } }), {
       code,
       out: '',
-      said: `preforkd kid: ${sentence}\n`,
+      said: `preforkd kid: ${expectedError}\n`,
     })
   }
 })
@@ -147,7 +147,7 @@ test('launcher: exits if its parent is not the expected one', async (t) => {
 
 const newPids = ['unshare', '--pid', '--fork', '--kill-child']
 test('launcher: accepts pid 1 of a container as its parent', {
-  skip: can(...newPids, 'true') ? false : 'needs unshare',
+  skip: canRun(...newPids, 'true') ? false : 'needs unshare',
 }, async (t) => {
   const command = `env :LISTEN_FDS=1 :PATH="$PATH" "$0" -p 1 -k 3 -- sh -c 'echo $LISTEN_PID $$'; echo $?`
   const args = [...newPids.slice(1), 'sh', '-c', command, launcher]
@@ -184,7 +184,7 @@ test('launcher: rejects arguments that could leave the program as root', async (
 })
 
 // Capabilities that a container may drop, and securebits that root may set.
-for (const [title, by, sentence] of [
+for (const [title, by, expectedError] of [
   [
     'launcher: starts nothing without CAP_SETGID',
     ['setpriv', '--bounding-set', '-setgid', '--inh-caps', '-setgid'],
@@ -201,28 +201,28 @@ for (const [title, by, sentence] of [
     'cannot drop root permanently: it can be regained; check the capabilities and securebits',
   ],
 ] as const) {
-  const skip = notAsRoot || (can(...by, 'true') ? false : 'needs setpriv')
+  const skip = skipUnlessRoot || (canRun(...by, 'true') ? false : 'needs setpriv')
   test(title, { skip }, async (t) => {
-    const { code, out, said } = launch({ identity: somebody }, ['echo', 'started'], { by })
-    t.equal(said, `preforkd kid: ${sentence}\n`)
+    const { code, out, said } = launch({ identity: unknownUser }, ['echo', 'started'], { by })
+    t.equal(said, `preforkd kid: ${expectedError}\n`)
     t.equal(out, '')
     t.equal(code, 126)
   })
 }
 
 test('splitCommand: a line runs as in a shell, and a single program replaces the shell', async (t) => {
-  const ran = (line: string) => {
-    const [program, args] = wordsOf(line)
+  const run = (line: string) => {
+    const [program, args] = splitCommand(line)
     return launch({}, [program, ...args]).out.trimEnd()
   }
-  t.equal(ran('echo one; echo two'), 'one\ntwo')
-  t.equal(ran('cd / && pwd'), '/')
+  t.equal(run('echo one; echo two'), 'one\ntwo')
+  t.equal(run('cd / && pwd'), '/')
   for (const line of ["perl -e 'a; b'", 'serve "a & \\" b" 2>&1', 'find . -exec true \\;']) {
-    t.strictSame(wordsOf(line), ['/bin/sh', ['-c', `exec ${line}`]])
+    t.strictSame(splitCommand(line), ['/bin/sh', ['-c', `exec ${line}`]])
   }
   // The line may start with exec or with variable assignments.
   for (const before of ['', 'exec ', 'A=1 ', ' exec A="1 2" B= ']) {
     const value = /A="?([\d ]+)\b/.exec(before)?.[1] ?? ''
-    t.equal(ran(`${before}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, before)
+    t.equal(run(`${before}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, before)
   }
 })

@@ -9,7 +9,7 @@ import {
   launchEnvironment,
 } from '../../src/system/processes/launcher.js'
 
-const plain: Launch = {
+const defaultLaunch: Launch = {
   descriptors: 3,
   umask: undefined,
   chdir: undefined,
@@ -18,7 +18,7 @@ const plain: Launch = {
 }
 
 /** A user that exists on no system. */
-export const somebody: Identity = {
+export const unknownUser: Identity = {
   uid: 12_345,
   gid: 23_456,
   groups: [23_456, 34_567],
@@ -30,11 +30,11 @@ export const somebody: Identity = {
 
 export const launcher = findLauncher()
 export const isLinux = process.platform === 'linux'
-export const notAsRoot = process.geteuid?.() === 0 ? false : 'needs root'
+export const skipUnlessRoot = process.geteuid?.() === 0 ? false : 'needs root'
 
 /** Runs a program through the launcher. `wrapper` is an optional command that runs the launcher. */
 export function launch(
-  how: Partial<Launch>,
+  overrides: Partial<Launch>,
   program: readonly string[],
   { by = [], ...options }: SpawnSyncOptions & { by?: readonly string[] } = {},
 ) {
@@ -42,7 +42,7 @@ export function launch(
   const [first = '', ...rest] = [
     ...by,
     launcher,
-    ...launchArguments({ ...plain, ...how }, name, args),
+    ...launchArguments({ ...defaultLaunch, ...overrides }, name, args),
   ]
   const env = launchEnvironment(options.env ?? process.env)
   const result = spawnSync(first, rest, { ...options, env, encoding: 'utf8' })
@@ -50,7 +50,7 @@ export function launch(
 }
 
 /** Whether a command that some tests need is installed and succeeds here. */
-export function can(...command: readonly string[]): boolean {
+export function canRun(...command: readonly string[]): boolean {
   const [program = '', ...args] = command
   return spawnSync(program, args).status === 0
 }

@@ -2,32 +2,32 @@
 
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { ListenError } from '../../src/errors.js'
+import { ListenError } from '../../src/common/errors.js'
 import { formatListenAddress } from '../../src/options/listen-address.js'
 import { binding } from '../../src/system/binding.js'
 import { accept, close } from '../../src/system/descriptors.js'
-import { negated } from '../../src/system/errno.js'
-import { backlogOf } from '../../src/system/sockets/backlog.js'
+import { negatedErrno } from '../../src/system/errno.js'
 import {
+  backlogLength,
   closeListener,
   type Listener,
-  refuseNew,
+  readBacklogStats,
+  refuseNewClients,
   retireListener,
-  waiting,
 } from '../../src/system/sockets/listeners.js'
-import { openListener } from '../../src/system/sockets/new-listener.js'
+import { openListener } from '../../src/system/sockets/open-listener.js'
 import { openListeners } from '../../src/system/sockets/open-listeners.js'
 import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
-import { descriptorsOf } from '../harness/processes.js'
-import { client, flagsOf, sameDescriptors, until } from './observe.js'
-import { anyPort, connection, listening, portOf, queued } from './sockets.js'
+import { listOpenFds } from '../harness/processes.js'
+import { connectClient, createDescriptorLeakCheck, descriptorFlags, until } from './observe.js'
+import { acceptConnection, anyPort, connectQueued, openTestListener, portOf } from './sockets.js'
 
-const nothingIsLeft = sameDescriptors()
+const assertNoLeak = createDescriptorLeakCheck()
 
 t.test(
   'TCP listener: resolves port 0, keeps its name, and is close-on-exec and non-blocking',
   async (t) => {
-    const { listener, fd } = await connection(t)
+    const { listener, fd } = await acceptConnection(t)
     const port = portOf(listener)
     t.ok(port > 0)
     t.equal(listener.name, 'web')
@@ -39,8 +39,8 @@ t.test(
       port,
       path: '',
     })
-    t.same(flagsOf(listener.fd), { nonBlocking: true, closeOnExec: true })
-    t.same(flagsOf(fd), { nonBlocking: true, closeOnExec: true })
+    t.same(descriptorFlags(listener.fd), { nonBlocking: true, closeOnExec: true })
+    t.same(descriptorFlags(fd), { nonBlocking: true, closeOnExec: true })
     close(fd)
   },
 )
@@ -50,11 +50,11 @@ t.test(
   async (t) => {
     const listener = await openListener(anyPort, 128)
     const unknown = { ...listener, depthKnown: false }
-    const depths = () => [waiting(listener), waiting(unknown)]
+    const depths = () => [backlogLength(listener), backlogLength(unknown)]
     t.equal(listener.depthKnown, process.platform === 'linux')
     t.strictSame(depths(), [0, 0])
     const sockets = []
-    for (let n = 1; n <= 20; n++) sockets.push(await queued(t, listener))
+    for (let n = 1; n <= 20; n++) sockets.push(await connectQueued(t, listener))
     // A reset connection still counts, and accept still returns it.
     sockets[0]?.resetAndDestroy()
     for (let n = 20; n > 0; n--) {
@@ -62,13 +62,13 @@ t.test(
       close(accept(listener.fd))
     }
     t.strictSame(depths(), [0, 0])
-    t.equal(accept(listener.fd), negated('EAGAIN'))
-    if (listener.depthKnown) t.match(backlogOf(listener), { limit: 128, overflows: 0 })
+    t.equal(accept(listener.fd), negatedErrno('EAGAIN'))
+    if (listener.depthKnown) t.match(readBacklogStats(listener), { limit: 128, overflows: 0 })
     closeListener(listener)
-    t.strictSame(backlogOf(listener), { limit: undefined, overflows: undefined })
-    t.strictSame(depths(), [negated('EBADF'), negated('EBADF')])
+    t.strictSame(readBacklogStats(listener), { limit: undefined, overflows: undefined })
+    t.strictSame(depths(), [negatedErrno('EBADF'), negatedErrno('EBADF')])
     const fd = binding.socket(4)
-    t.equal(waiting({ ...listener, fd }), negated('EINVAL'))
+    t.equal(backlogLength({ ...listener, fd }), negatedErrno('EINVAL'))
     close(fd)
   },
 )
@@ -76,20 +76,20 @@ t.test(
 t.test('retireListener: also stops the copies that kids hold', async (t) => {
   if (process.platform !== 'linux') return t.pass('Linux only')
   const listener = await openListener(anyPort, 8)
-  const ofKid = binding.duplicate(listener.fd, 3)
-  const socket = await queued(t, listener)
+  const kidCopy = binding.duplicate(listener.fd, 3)
+  const socket = await connectQueued(t, listener)
   retireListener(listener)
   await until(() => socket.closed)
-  await t.rejects(client(listener.address), { code: 'ECONNREFUSED' })
-  await listening(t, listener.address)
-  close(ofKid)
+  await t.rejects(connectClient(listener.address), { code: 'ECONNREFUSED' })
+  await openTestListener(t, listener.address)
+  close(kidCopy)
 })
 
 t.test('refuseNewClients: leaves an inherited listener alone', async (t) => {
-  const listener = await listening(t)
-  t.equal(refuseNew({ ...listener, inherited: true }), false)
-  await queued(t, listener)
-  t.equal(refuseNew(listener), process.platform === 'linux', 'our own listener does refuse')
+  const listener = await openTestListener(t)
+  t.equal(refuseNewClients({ ...listener, inherited: true }), false)
+  await connectQueued(t, listener)
+  t.equal(refuseNewClients(listener), process.platform === 'linux', 'our own listener does refuse')
 })
 
 for (const host of ['127.0.0.1', '::']) {
@@ -99,15 +99,15 @@ for (const host of ['127.0.0.1', '::']) {
       skip: process.platform !== 'linux' && 'needs Linux',
     },
     async (t) => {
-      const listener = await listening(t, { ...anyPort, host })
+      const listener = await openTestListener(t, { ...anyPort, host })
       const address = {
         ...anyPort,
         host: host === '::' ? '127.0.0.1' : host,
         port: portOf(listener),
       }
-      const early = await queued(t, listener, address)
-      t.equal(refuseNew(listener), true)
-      const late = client(address).then(
+      const early = await connectQueued(t, listener, address)
+      t.equal(refuseNewClients(listener), true)
+      const late = connectClient(address).then(
         (socket) => void socket.destroy(),
         (error) => error.code,
       )
@@ -116,7 +116,7 @@ for (const host of ['127.0.0.1', '::']) {
       early.write('x')
       const fd = accept(listener.fd)
       await until(() => binding.peek(fd, Buffer.alloc(1)) === 1)
-      t.equal(waiting(listener), 0, 'the late client is not in the backlog')
+      t.equal(backlogLength(listener), 0, 'the late client is not in the backlog')
       close(fd)
       // If its SYN was dropped, the retransmission is refused.
       binding.shutdownRead(listener.fd)
@@ -126,75 +126,76 @@ for (const host of ['127.0.0.1', '::']) {
 }
 
 t.test('TCP listener: resolves a host name', async (t) => {
-  const { address } = await listening(t, { ...anyPort, host: 'localhost' })
+  const { address } = await openTestListener(t, { ...anyPort, host: 'localhost' })
   t.match(address, { host: /^(127\.0\.0\.1|::1)$/ })
 })
 
 t.test('TCP listener: :: accepts both IPv4 and IPv6', async (t) => {
-  const listener = await listening(t, { ...anyPort, host: '::' })
+  const listener = await openTestListener(t, { ...anyPort, host: '::' })
   const port = portOf(listener)
   t.equal(formatListenAddress(listener.address), `[::]:${port}`)
-  for (const host of ['127.0.0.1', '::1']) await queued(t, listener, { ...anyPort, host, port })
+  for (const host of ['127.0.0.1', '::1'])
+    await connectQueued(t, listener, { ...anyPort, host, port })
 })
 
 /** Opens a bare port and returns its addresses. */
-async function loopback(t: Test, port: number) {
+async function openBarePort(t: Test, port: number) {
   const listeners = await openListeners([{ kind: 'loopback', name: 'web', port }], 8)
   t.teardown(() => listeners.forEach(closeListener))
   return listeners.map(({ address }) => address as { host: string; port: number })
 }
 
 t.test('bare port: listens on 127.0.0.1 and ::1', async (t) => {
-  const [four, six] = await loopback(t, 0)
+  const [four, six] = await openBarePort(t, 0)
   t.match(four, { host: '127.0.0.1' })
   t.match(six, { host: '::1', port: four?.port })
 })
 
 t.test('bare port: fails if another server has it on ::1', async (t) => {
-  const port = portOf(await listening(t, { ...anyPort, host: '::1' }))
-  const before = descriptorsOf()
-  await t.rejects(loopback(t, port), {
+  const port = portOf(await openTestListener(t, { ...anyPort, host: '::1' }))
+  const before = listOpenFds()
+  await t.rejects(openBarePort(t, port), {
     message: `cannot listen on [::1]:${port}: another socket already listens there; stop its server or choose another port`,
   })
-  t.same(descriptorsOf(), before)
+  t.same(listOpenFds(), before)
 })
 
 /**
  * Opens an IPv6-only and an IPv4 listener on the same port. Retries, because another program may
  * have that IPv4 port.
  */
-async function openedForEach(t: Test, tries = 10): Promise<[six: Listener, four: Listener]> {
-  const six = await listening(t, { ...anyPort, host: '::', ipv6Only: true })
+async function openBothFamilies(t: Test, tries = 10): Promise<[six: Listener, four: Listener]> {
+  const six = await openTestListener(t, { ...anyPort, host: '::', ipv6Only: true })
   try {
-    return [six, await listening(t, { ...anyPort, host: '0.0.0.0', port: portOf(six) })]
+    return [six, await openTestListener(t, { ...anyPort, host: '0.0.0.0', port: portOf(six) })]
   } catch (error) {
     if (tries === 1) throw error
-    return openedForEach(t, tries - 1)
+    return openBothFamilies(t, tries - 1)
   }
 }
 
 t.test('TCP listener: ipv6Only leaves the port free for IPv4', async (t) => {
-  const [six, four] = await openedForEach(t)
+  const [six, four] = await openBothFamilies(t)
   const port = portOf(six)
   t.equal(formatListenAddress(six.address), `[::]:${port}?ipv6only=1`)
   t.equal(describeDescriptor(six.fd), `[::]:${port}`)
-  await queued(t, six, { ...anyPort, host: '::1', port })
-  t.equal(waiting(four), 0)
+  await connectQueued(t, six, { ...anyPort, host: '::1', port })
+  t.equal(backlogLength(four), 0)
 })
 
 t.test('TCP listener: can reuse a port with connections in TIME_WAIT', async (t) => {
   const first = await openListener(anyPort, 8)
-  const socket = (await queued(t, first)).resume()
+  const socket = (await connectQueued(t, first)).resume()
   close(accept(first.fd))
   await until(() => socket.closed)
   closeListener(first)
-  await listening(t, first.address)
+  await openTestListener(t, first.address)
 })
 
 t.test(
   'TCP listener: each failure has the address and a remedy, and leaks no descriptor',
   async (t) => {
-    const port = portOf(await listening(t))
+    const port = portOf(await openTestListener(t))
     const cases = [
       [
         { ...anyPort, port },
@@ -213,14 +214,14 @@ t.test(
       ],
       [{ ...anyPort, host: 'fe80::1%lo' }, 'EINVAL', /scope/],
     ] as const
-    const before = descriptorsOf()
-    for (const [address, code, sentence] of cases) {
+    const before = listOpenFds()
+    for (const [address, code, expectedError] of cases) {
       const error = await openListener(address, 8).catch((error) => error)
       t.type(error, ListenError)
-      t.match(error, { message: sentence, cause: { code: new RegExp(code) } })
+      t.match(error, { message: expectedError, cause: { code: new RegExp(code) } })
       t.notMatch(error.message, /\n/)
     }
-    t.same(descriptorsOf(), before)
+    t.same(listOpenFds(), before)
   },
 )
 
@@ -230,13 +231,13 @@ t.test(
     t.throws(() => binding.accept('3' as unknown as number), TypeError)
     t.throws(() => binding.read(0, 'text' as unknown as Uint8Array), TypeError)
     t.throws(() => (binding.listen as (fd: number) => number)(3), TypeError)
-    t.equal(binding.socket(5 as 4), negated('EAFNOSUPPORT'))
-    t.equal(binding.bindTcp(0, 'localhost', 1), negated('EINVAL'))
-    t.equal(binding.setOption(0, 'SO_NONSENSE' as 'SO_REUSEADDR', 1), negated('ENOPROTOOPT'))
-    t.equal(binding.getSocketName(-1), negated('EBADF'))
-    t.equal(binding.getPeerName(-1), negated('EBADF'))
+    t.equal(binding.socket(5 as 4), negatedErrno('EAFNOSUPPORT'))
+    t.equal(binding.bindTcp(0, 'localhost', 1), negatedErrno('EINVAL'))
+    t.equal(binding.setOption(0, 'SO_NONSENSE' as 'SO_REUSEADDR', 1), negatedErrno('ENOPROTOOPT'))
+    t.equal(binding.getSocketName(-1), negatedErrno('EBADF'))
+    t.equal(binding.getPeerName(-1), negatedErrno('EBADF'))
     t.throws(() => describeDescriptor(-1), { code: 'EBADF' })
   },
 )
 
-t.test('the TCP listener tests leave no descriptor open', nothingIsLeft)
+t.test('the TCP listener tests leave no descriptor open', assertNoLeak)

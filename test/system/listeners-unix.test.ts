@@ -17,65 +17,65 @@ import {
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t, { type Test } from 'tap'
-import { ListenError, UsageError } from '../../src/errors.js'
+import { ListenError, UsageError } from '../../src/common/errors.js'
 import { formatListenAddress } from '../../src/options/listen-address.js'
 import { binding } from '../../src/system/binding.js'
 import { close } from '../../src/system/descriptors.js'
-import { closeListener, waiting } from '../../src/system/sockets/listeners.js'
-import { openListener } from '../../src/system/sockets/new-listener.js'
+import { backlogLength, closeListener } from '../../src/system/sockets/listeners.js'
+import { openListener } from '../../src/system/sockets/open-listener.js'
 import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
-import { shortDirectory } from '../harness/places.js'
-import { descriptorsOf } from '../harness/processes.js'
-import { client, hangUp, sameDescriptors, soon, until } from './observe.js'
-import { listening, queued } from './sockets.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { listOpenFds } from '../harness/processes.js'
+import { connectClient, createDescriptorLeakCheck, hangUp, soon, until } from './observe.js'
+import { connectQueued, openTestListener } from './sockets.js'
 
-const nothingIsLeft = sameDescriptors()
+const assertNoLeak = createDescriptorLeakCheck()
 const skip = process.getuid?.() !== 0 && 'needs root'
 
-function at(path: string, mode?: number) {
+function unixAddress(path: string, mode?: number) {
   const address = { kind: 'unix', name: 'local', path } as const
   return mode === undefined ? address : { ...address, mode }
 }
 
 /** Creates a socket file that nothing listens on. */
-function leaveStale(path: string): void {
+function createStaleSocket(path: string): void {
   const fd = binding.socket(1)
   binding.bindUnix(fd, path)
   close(fd)
 }
 
-async function refusal(
+async function assertRefused(
   t: Test,
   path: string,
-  sentence: RegExp,
+  expectedError: RegExp,
   owner: { user?: string } = {},
 ): Promise<void> {
-  const before = descriptorsOf()
-  const error = await openListener({ ...at(path), ...owner }, 8).catch((error) => error)
+  const before = listOpenFds()
+  const error = await openListener({ ...unixAddress(path), ...owner }, 8).catch((error) => error)
   t.type(error, ListenError)
-  t.match(error.message, sentence)
+  t.match(error.message, expectedError)
   t.ok(error.message.startsWith(`cannot listen on unix:${path}: `))
-  await until(() => isDeepStrictEqual(descriptorsOf(), before))
+  await until(() => isDeepStrictEqual(listOpenFds(), before))
 }
 
 t.test(
   'Unix listener: replaces a stale socket, accepts, and unlinks its path on close',
   async (t) => {
     // The maximum length of a socket path.
-    const path = `${shortDirectory(t)}/`.padEnd(107, 'x')
-    await refusal(
+    const path = `${shortTempDirectory(t)}/`.padEnd(107, 'x')
+    await assertRefused(
       t,
       `${path}x`,
       /is 108 bytes long, but the limit for a socket is 107; choose a shorter/,
     )
-    leaveStale(path)
-    const listener = await openListener(at(path), 8)
+    createStaleSocket(path)
+    const listener = await openListener(unixAddress(path), 8)
     t.equal(listener.depthKnown, false)
     t.equal(formatListenAddress(listener.address), `unix:${path}`)
     t.equal(describeDescriptor(listener.fd), `unix:${path}`)
     t.same(binding.getSocketName(listener.fd), { family: 'unix', host: '', port: 0, path })
-    t.equal(waiting(listener), 0)
-    await queued(t, listener)
+    t.equal(backlogLength(listener), 0)
+    await connectQueued(t, listener)
     closeListener(listener)
     t.notOk(existsSync(path))
   },
@@ -85,15 +85,15 @@ t.test('Unix listener: applies mode whatever the umask, and restores the umask',
   const umask = process.umask(0o077)
   t.teardown(() => process.umask(umask))
   for (const mode of [0o600, 0o660, 0o666]) {
-    const path = join(shortDirectory(t), 's')
-    await listening(t, at(path, mode))
+    const path = join(shortTempDirectory(t), 's')
+    await openTestListener(t, unixAddress(path, mode))
     t.equal(statSync(path).mode & 0o777, mode)
   }
   t.equal(process.umask(), 0o077)
 })
 
 /** The name and id of the first non-root entry in a file. */
-function firstIn(file: string): [name: string, id: number] {
+function firstNonRootEntry(file: string): [name: string, id: number] {
   const [, name = '', id] = /^([^:\n]+):[^:]*:([1-9]\d*):/m.exec(readFileSync(file, 'latin1')) ?? []
   return [name, Number(id)]
 }
@@ -102,7 +102,10 @@ t.test(
   'Unix listener: applies the owner by name or id, together with the mode',
   { skip },
   async (t) => {
-    const [[user, uid], [group, gid]] = [firstIn('/etc/passwd'), firstIn('/etc/group')]
+    const [[user, uid], [group, gid]] = [
+      firstNonRootEntry('/etc/passwd'),
+      firstNonRootEntry('/etc/group'),
+    ]
     for (const [owner, expected] of [
       [{ user }, { uid, gid: 0 }],
       [{ group }, { uid: 0, gid }],
@@ -115,8 +118,8 @@ t.test(
         { uid: 54_321, gid: 54_322 },
       ],
     ] as const) {
-      const path = join(shortDirectory(t), 's')
-      await listening(t, { ...at(path, 0o640), ...owner })
+      const path = join(shortTempDirectory(t), 's')
+      await openTestListener(t, { ...unixAddress(path, 0o640), ...owner })
       const { uid, gid, mode } = statSync(path)
       t.same({ uid, gid, mode: mode & 0o777 }, { ...expected, mode: 0o640 })
     }
@@ -124,24 +127,27 @@ t.test(
 )
 
 t.test('Unix listener: an unknown owner is rejected before anything is opened', async (t) => {
-  const path = join(shortDirectory(t), 's')
+  const path = join(shortTempDirectory(t), 's')
   for (const [which, name] of [
     ['user', 'no-such-name-here'],
     ['group', 'no-such-name-here'],
     ['user', '4294967295'],
   ] as const) {
-    const sentence = `listen unix:${path} names the ${which} ${name}, which does not exist on this system`
-    await t.rejects(openListener({ ...at(path), [which]: name }, 8), new UsageError(sentence))
+    const expectedError = `listen unix:${path} names the ${which} ${name}, which does not exist on this system`
+    await t.rejects(
+      openListener({ ...unixAddress(path), [which]: name }, 8),
+      new UsageError(expectedError),
+    )
   }
   t.notOk(existsSync(path))
 })
 
 t.test('Unix listener: a denied chown is reported and leaves no file', { skip }, async (t) => {
-  const path = join(shortDirectory(t), 's')
+  const path = join(shortTempDirectory(t), 's')
   chmodSync(dirname(path), 0o777)
   process.seteuid?.(54_321)
   try {
-    await refusal(t, path, /only root can change the owner of its file; start as root, /, {
+    await assertRefused(t, path, /only root can change the owner of its file; start as root, /, {
       user: '1',
     })
   } finally {
@@ -154,59 +160,59 @@ t.test(
   'Unix listener: rejects the path of a running server, even with a full backlog',
   async (t) => {
     for (const backlog of [8, 0]) {
-      const path = join(shortDirectory(t), 's')
-      await queued(t, await listening(t, at(path), backlog))
-      await refusal(t, path, /already in use by a running server; /)
-      if (backlog > 0) await hangUp(await client({ path }))
+      const path = join(shortTempDirectory(t), 's')
+      await connectQueued(t, await openTestListener(t, unixAddress(path), backlog))
+      await assertRefused(t, path, /already in use by a running server; /)
+      if (backlog > 0) await hangUp(await connectClient({ path }))
     }
   },
 )
 
 t.test('Unix listener: never removes a file that is not a socket', async (t) => {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   writeFileSync(join(directory, 'file'), 'precious')
   mkdirSync(join(directory, 'folder'))
-  leaveStale(join(directory, 'target'))
+  createStaleSocket(join(directory, 'target'))
   symlinkSync('target', join(directory, 'link'))
   for (const name of ['file', 'folder']) {
-    await refusal(t, join(directory, name), /exists and is not a socket; /)
+    await assertRefused(t, join(directory, name), /exists and is not a socket; /)
     t.ok(lstatSync(join(directory, name)))
   }
   symlinkSync('nowhere', join(directory, 'dangling'))
   for (const name of ['link', 'dangling']) {
-    await refusal(t, join(directory, name), /is a symbolic link; /)
+    await assertRefused(t, join(directory, name), /is a symbolic link; /)
     t.ok(lstatSync(join(directory, name)))
   }
   t.ok(existsSync(join(directory, 'target')))
 })
 
 t.test('Unix listener: directory errors name the path and a remedy', async (t) => {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   writeFileSync(join(directory, 'file'), '')
-  await refusal(t, join(directory, 'none', 's'), /its directory does not exist; create it/)
-  await refusal(t, join(directory, 'file', 's'), /not a directory; /)
+  await assertRefused(t, join(directory, 'none', 's'), /its directory does not exist; create it/)
+  await assertRefused(t, join(directory, 'file', 's'), /not a directory; /)
   t.same(readdirSync(directory), ['file'])
 })
 
 t.test('Unix listener: a failure after bind leaves no file', async (t) => {
-  const path = join(shortDirectory(t), 's')
+  const path = join(shortTempDirectory(t), 's')
   const chmodFails = -1
-  await t.rejects(openListener(at(path, chmodFails), 8), ListenError)
+  await t.rejects(openListener(unixAddress(path, chmodFails), 8), ListenError)
   t.notOk(existsSync(path))
 })
 
 t.test('Unix listener: closing does not remove a file that has replaced ours', async (t) => {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   const path = join(directory, 's')
-  const first = await openListener(at(path), 8)
+  const first = await openListener(unixAddress(path), 8)
   renameSync(path, join(directory, 'aside'))
-  const second = await openListener(at(path), 8)
+  const second = await openListener(unixAddress(path), 8)
   closeListener(first)
   t.ok(existsSync(path))
   closeListener(second)
   t.notOk(existsSync(path))
 
-  const third = await openListener(at(path), 8)
+  const third = await openListener(unixAddress(path), 8)
   renameSync(path, join(directory, 'aside'))
   writeFileSync(path, 'precious')
   closeListener(third)
@@ -214,9 +220,9 @@ t.test('Unix listener: closing does not remove a file that has replaced ours', a
 })
 
 t.test('Unix listener: closing succeeds if the path is gone', async (t) => {
-  const directory = shortDirectory(t)
+  const directory = shortTempDirectory(t)
   mkdirSync(join(directory, 'd'))
-  const listener = await openListener(at(join(directory, 'd', 's')), 8)
+  const listener = await openListener(unixAddress(join(directory, 'd', 's')), 8)
   renameSync(join(directory, 'd'), join(directory, 'e'))
   closeListener(listener)
 })
@@ -224,20 +230,20 @@ t.test('Unix listener: closing succeeds if the path is gone', async (t) => {
 t.test(
   'Unix listener: of many concurrent starts on a stale path, exactly one succeeds',
   async (t) => {
-    const path = join(shortDirectory(t), 's')
+    const path = join(shortTempDirectory(t), 's')
     for (let round = 0; round < 10; round++) {
-      leaveStale(path)
+      createStaleSocket(path)
       // Leave room in the backlog for the losers' probe connections.
-      const tries = Array.from({ length: 20 }, () => openListener(at(path), 64))
+      const tries = Array.from({ length: 20 }, () => openListener(unixAddress(path), 64))
       const results = await soon(Promise.allSettled(tries))
       const won = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
       t.equal(won.length, 1)
       for (const listener of won) {
-        await hangUp(await client({ path }))
+        await hangUp(await connectClient({ path }))
         closeListener(listener)
       }
     }
   },
 )
 
-t.test('the Unix listener tests leave no descriptor open', nothingIsLeft)
+t.test('the Unix listener tests leave no descriptor open', assertNoLeak)

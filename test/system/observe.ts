@@ -8,65 +8,65 @@ import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Test } from 'tap'
-import { fairNow } from '../harness/fair-time.js'
-import { descriptorsOf, patience, within } from '../harness/processes.js'
+import { adjustedNow } from '../harness/adjusted-timeout.js'
+import { defaultTimeoutMs, listOpenFds, withTimeout } from '../harness/processes.js'
 
 /**
  * Returns a final test that asserts that the same descriptors are open as now. The test file needs
  * its own process.
  */
-export function sameDescriptors(): (t: Test) => Promise<void> {
-  const before = descriptorsOf()
+export function createDescriptorLeakCheck(): (t: Test) => Promise<void> {
+  const before = listOpenFds()
   return async (t) => {
     // Ignore a timeout, because the assertion below names what is still open.
-    await until(() => descriptorsOf().length <= before.length).catch(() => {})
-    t.strictSame(descriptorsOf(), before)
+    await until(() => listOpenFds().length <= before.length).catch(() => {})
+    t.strictSame(listOpenFds(), before)
   }
 }
 
 /** A descriptor's flags, from /proc/self/fdinfo. */
-export function flagsOf(fd: number): { nonBlocking: boolean; closeOnExec: boolean } {
+export function descriptorFlags(fd: number): { nonBlocking: boolean; closeOnExec: boolean } {
   const line = /^flags:\s+([0-7]+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1'))
   const flags = Number.parseInt(line?.[1] ?? '', 8)
   return { nonBlocking: (flags & 0o4000) !== 0, closeOnExec: (flags & 0o2000000) !== 0 }
 }
 
 /** The number of open uv_poll_t handles. */
-export function pollHandles(): number {
+export function countPollHandles(): number {
   const report = process.report?.getReport() as unknown as { libuv: { type: string }[] }
   return report.libuv.filter((handle) => handle.type === 'poll').length
 }
 
 setFlagsFromString('--expose-gc')
 /** Forces a garbage collection. */
-export const collect: () => void = runInNewContext('gc')
+export const collectGarbage: () => void = runInNewContext('gc')
 
 /** Polls `done` in every event loop turn. Rejects after a timeout. */
 export async function until(done: () => boolean): Promise<void> {
-  const begun = fairNow()
+  const startedAt = adjustedNow()
   while (!done()) {
-    if (fairNow() - begun > patience) throw new Error(`still not so: ${done}`)
-    await turn()
+    if (adjustedNow() - startedAt > defaultTimeoutMs) throw new Error(`still not so: ${done}`)
+    await nextTurn()
   }
 }
 
 /** Waits for one turn of the event loop. */
-export function turn(): Promise<void> {
+export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
 /** Waits long enough for any pending event to fire. */
-export async function someTurns(): Promise<void> {
-  for (let n = 0; n < 5; n++) await turn()
+export async function waitSomeTurns(): Promise<void> {
+  for (let n = 0; n < 5; n++) await nextTurn()
 }
 
 /** Adds a timeout to a promise. */
 export function soon<T>(promise: Promise<T>): Promise<T> {
-  return within(promise, 'it')
+  return withTimeout(promise, 'it')
 }
 
 /** Connects a client. */
-export function client(options: NetConnectOpts): Promise<Socket> {
+export function connectClient(options: NetConnectOpts): Promise<Socket> {
   return soon(
     new Promise((resolve, reject) => {
       const socket = connect(options)

@@ -4,33 +4,33 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
 import { ProcessHandle } from '../../src/system/processes/process-handle.js'
-import { missing } from '../faults/needs.js'
-import { until } from '../harness/processes.js'
-import { someTurns } from './observe.js'
+import { missingRequirements } from '../faults/requirements.js'
+import { waitUntil } from '../harness/processes.js'
+import { waitSomeTurns } from './observe.js'
 
-const notLinux = process.platform !== 'linux' && 'only Linux has it'
+const skipUnlessLinux = process.platform !== 'linux' && 'only Linux has it'
 
 t.test(
   'ProcessHandle: calls back exactly once when its process dies',
-  { skip: notLinux },
+  { skip: skipUnlessLinux },
   async (t) => {
     const child = spawn('sleep', ['60'], { stdio: 'ignore' })
     const ended = once(child, 'exit')
-    let told = 0
-    const handle = ProcessHandle.open(child.pid as number, () => told++)
+    let calls = 0
+    const handle = ProcessHandle.open(child.pid as number, () => calls++)
     t.teardown(() => handle?.close())
-    await someTurns()
-    t.equal(told, 0)
+    await waitSomeTurns()
+    t.equal(calls, 0)
     t.ok(handle?.signal('SIGKILL'))
     await ended
-    await until(() => told > 0, 'the death callback')
-    await someTurns()
-    t.equal(told, 1)
+    await waitUntil(() => calls > 0, 'the death callback')
+    await waitSomeTurns()
+    t.equal(calls, 1)
   },
 )
 
 const modules = new URL('../../.tap/src/system/processes/process.js', import.meta.url)
-const skip = notLinux || (missing(['strace']).length > 0 && 'needs strace')
+const skip = skipUnlessLinux || (missingRequirements(['strace']).length > 0 && 'needs strace')
 
 t.test('prctl: a denied call throws, but an unsupported one does not', { skip }, async (t) => {
   const code = `
@@ -42,8 +42,8 @@ t.test('prctl: a denied call throws, but an unsupported one does not', { skip },
     ['EPERM', 'EPERM'],
     ['EOPNOTSUPP', 'passes'],
   ]) {
-    const refusing = ['-o', '/dev/null', '-e', 'trace=prctl', '-e', `inject=prctl:error=${error}`]
-    const args = [...refusing, process.execPath, '--input-type=module', '-e', code]
+    const straceArgs = ['-o', '/dev/null', '-e', 'trace=prctl', '-e', `inject=prctl:error=${error}`]
+    const args = [...straceArgs, process.execPath, '--input-type=module', '-e', code]
     const { stdout, stderr } = spawnSync('strace', args, { encoding: 'utf8' })
     t.equal(stdout, `${outcome}\n${outcome}\n`, `${error} ${stderr}`)
   }

@@ -9,17 +9,17 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { getSystemErrorName } from 'node:util'
 import { type Test, test } from 'tap'
-import { can, isLinux, launch, somebody } from './launching.js'
+import { canRun, isLinux, launch, unknownUser } from './launching.js'
 
 const source = fileURLToPath(new URL('../fixtures/programs/tries-calls.c', import.meta.url))
-const identity = { ...somebody, changes: false }
+const identity = { ...unknownUser, changes: false }
 
 const skip =
   (!(isLinux && ['x64', 'arm64'].includes(process.arch)) && 'needs Linux on x64 or arm64') ||
-  (!can('cc', '--version') && 'needs cc')
+  (!canRun('cc', '--version') && 'needs cc')
 
 /** Parses the fixture's result for each call. */
-function outcomes(text: string): Record<string, string> {
+function parseResults(text: string): Record<string, string> {
   const rows = text.trim().split('\n')
   return Object.fromEntries(
     rows.map((row) => {
@@ -35,7 +35,7 @@ function build(t: Test): string {
   return program
 }
 
-const refused = {
+const denied = {
   ptrace: 'EPERM',
   'clone CLONE_PARENT': 'EPERM',
   // libc falls back to clone only after this errno.
@@ -74,26 +74,29 @@ const allowed = {
 test('seccomp: denies the listed calls and allows ordinary ones', { skip }, async (t) => {
   const program = build(t)
   const { out } = launch({ identity, seccomp: true }, [program])
-  t.strictSame(outcomes(out), { ...refused, ...allowed })
+  t.strictSame(parseResults(out), { ...denied, ...allowed })
   const { signal } = launch({ identity, seccomp: true }, [program, 'traceme'])
   t.equal(signal, 'SIGSYS', 'PTRACE_TRACEME kills the process')
 })
 
 /** Denies seccomp(2), as a systemd filter may. With -D, the launcher stays our direct child. */
-const refusing = ['strace', '-D', '-f', '-qq', '-o', '/dev/null']
-refusing.push('-e', 'inject=seccomp:error=EPERM', '--')
+const denySeccompCall = ['strace', '-D', '-f', '-qq', '-o', '/dev/null']
+denySeccompCall.push('-e', 'inject=seccomp:error=EPERM', '--')
 test('seccomp: falls back to prctl if the seccomp call is denied', {
-  skip: skip || (!can(...refusing, 'true') && 'needs strace'),
+  skip: skip || (!canRun(...denySeccompCall, 'true') && 'needs strace'),
 }, async (t) => {
-  const look = ['grep', '^Seccomp:', '/proc/self/status']
-  t.equal(launch({ identity, seccomp: true }, look, { by: refusing }).out, 'Seccomp:\t2\n')
+  const command = ['grep', '^Seccomp:', '/proc/self/status']
+  t.equal(
+    launch({ identity, seccomp: true }, command, { by: denySeccompCall }).out,
+    'Seccomp:\t2\n',
+  )
 })
 
 const isFiltered = isLinux && !/^Seccomp:\t0$/m.test(readFileSync('/proc/self/status', 'utf8'))
 test('seccomp off: none of these calls is denied', {
   skip: skip || (isFiltered && 'needs an environment without a seccomp filter'),
 }, async (t) => {
-  const found = outcomes(launch({ identity, seccomp: false }, [build(t)]).out)
+  const found = parseResults(launch({ identity, seccomp: false }, [build(t)]).out)
   t.match(found, allowed)
   t.notOk(Object.values(found).includes('EPERM'), 'every denial above comes from our filter', {
     found,

@@ -2,7 +2,7 @@
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'
-import { bytesOf, statOf } from '../../src/system/processes/stat.js'
+import { pagesToBytes, readProcessStat } from '../../src/system/processes/stat.js'
 
 const skip = process.platform !== 'linux' && 'needs /proc'
 
@@ -15,14 +15,14 @@ t.test(
       process.title = title
     })
     process.title = 'a) Z 1 (b'
-    t.match(statOf('self'), { state: 'R', parent: process.ppid })
+    t.match(readProcessStat('self'), { state: 'R', parent: process.ppid })
   },
 )
 
 t.test('readProcessStat: returns undefined for a process that has exited', { skip }, async (t) => {
-  t.equal(statOf(spawnSync('true').pid), undefined)
+  t.equal(readProcessStat(spawnSync('true').pid), undefined)
 })
 
 t.test("pagesToBytes: uses the system's page size", async (t) => {
-  t.equal(bytesOf(2), 2 * Number(execFileSync('getconf', ['PAGESIZE'], { encoding: 'utf8' })))
+  t.equal(pagesToBytes(2), 2 * Number(execFileSync('getconf', ['PAGESIZE'], { encoding: 'utf8' })))
 })

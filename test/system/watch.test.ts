@@ -3,32 +3,39 @@
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
 import { close, openPipe, read, writeText } from '../../src/system/descriptors.js'
-import { negated } from '../../src/system/errno.js'
+import { negatedErrno } from '../../src/system/errno.js'
 import { Watch } from '../../src/system/watch.js'
-import { descriptorsOf } from '../harness/processes.js'
-import { collect, pollHandles, sameDescriptors, someTurns, soon, until } from './observe.js'
-import { pipe } from './sockets.js'
+import { listOpenFds } from '../harness/processes.js'
+import {
+  collectGarbage,
+  countPollHandles,
+  createDescriptorLeakCheck,
+  soon,
+  until,
+  waitSomeTurns,
+} from './observe.js'
+import { openTestPipe } from './sockets.js'
 
-const before = descriptorsOf()
-const nothingIsLeft = sameDescriptors()
-const handlesBefore = pollHandles()
+const before = listOpenFds()
+const assertNoLeak = createDescriptorLeakCheck()
+const handlesBefore = countPollHandles()
 const buffer = Buffer.alloc(64)
 
 /** A pipe whose read end has a watch that counts its callbacks. */
-function watched(t: Test, then = () => {}) {
-  const ends = pipe(t)
+function watchedPipe(t: Test, onCall = () => {}) {
+  const ends = openTestPipe(t)
   const seen = { calls: 0 }
   const watch = new Watch(ends.readFd, () => {
     seen.calls++
-    then()
+    onCall()
   })
   t.teardown(() => watch.close())
   return { seen, watch, ...ends }
 }
 
 t.test('Watch: calls back while it is started and readable, until it is closed', async (t) => {
-  const { seen, watch, readFd, writeFd } = watched(t)
-  for (const [words, started, calls] of [
+  const { seen, watch, readFd, writeFd } = watchedPipe(t)
+  for (const [steps, started, calls] of [
     ['write', false, false],
     ['start', true, true],
     ['read', true, false],
@@ -38,14 +45,14 @@ t.test('Watch: calls back while it is started and readable, until it is closed',
     ['stop stop start close close start stop unref ref', false, false],
   ] as const) {
     seen.calls = 0
-    for (const word of words.split(' ')) {
-      if (word === 'write') writeText(writeFd, 'idle 1\n')
-      else if (word === 'read') read(readFd, buffer)
-      else watch[word as 'start' | 'stop' | 'close' | 'ref' | 'unref']()
+    for (const step of steps.split(' ')) {
+      if (step === 'write') writeText(writeFd, 'idle 1\n')
+      else if (step === 'read') read(readFd, buffer)
+      else watch[step as 'start' | 'stop' | 'close' | 'ref' | 'unref']()
     }
-    t.equal(watch.started, started, words)
-    await (calls ? until(() => seen.calls >= 3) : someTurns())
-    t.equal(seen.calls > 0, calls, words)
+    t.equal(watch.started, started, steps)
+    await (calls ? until(() => seen.calls >= 3) : waitSomeTurns())
+    t.equal(seen.calls > 0, calls, steps)
   }
 })
 
@@ -60,7 +67,7 @@ t.test('Watch: can be closed, with its descriptor, inside its own callback', asy
   watch.start()
   writeText(writeFd, 'idle 1\n')
   await until(() => calls > 0)
-  await someTurns()
+  await waitSomeTurns()
   t.equal(calls, 1)
   close(writeFd)
 })
@@ -69,11 +76,11 @@ t.test('Watch: can close another watch that is ready in the same turn', async (t
   const closeAll = () => {
     for (const { watch } of all) watch.close()
   }
-  const all = [watched(t, closeAll), watched(t, closeAll)]
+  const all = [watchedPipe(t, closeAll), watchedPipe(t, closeAll)]
   for (const { watch } of all) watch.start()
   for (const { writeFd } of all) writeText(writeFd, 'idle 1\n')
   await until(() => all.some(({ seen }) => seen.calls > 0))
-  await someTurns()
+  await waitSomeTurns()
   t.strictSame(all.map(({ seen }) => seen.calls).sort(), [0, 1])
 })
 
@@ -85,27 +92,27 @@ t.test('Watch: reports an error once and stops', async (t) => {
   watch.start()
   close(readFd)
   await until(() => statuses.length > 0)
-  await someTurns()
-  t.same(statuses, [negated('EBADF')])
+  await waitSomeTurns()
+  t.same(statuses, [negatedErrno('EBADF')])
   t.equal(watch.started, false)
   watch.close()
   close(writeFd)
 })
 
 t.test('Watch: throws for a descriptor that cannot be watched, and leaks no handle', async (t) => {
-  await until(() => pollHandles() === handlesBefore)
+  await until(() => countPollHandles() === handlesBefore)
   t.throws(() => new Watch(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
   await soon(new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)))
-  const listening = descriptorsOf().filter((line) => !before.includes(line) && /socket/.test(line))
+  const listening = listOpenFds().filter((line) => !before.includes(line) && /socket/.test(line))
   t.equal(listening.length, 1)
   t.throws(() => new Watch(Number.parseInt(listening[0] ?? '', 10), () => {}), { code: 'EEXIST' })
   await soon(new Promise((resolve) => server.close(resolve)))
-  t.equal(pollHandles(), handlesBefore)
+  t.equal(countPollHandles(), handlesBefore)
 })
 
 t.test('Watch: only one of two watches on a descriptor can be started', async (t) => {
-  const { readFd, watch } = watched(t)
+  const { readFd, watch } = watchedPipe(t)
   const second = new Watch(readFd, () => {})
   watch.start()
   t.throws(() => second.start(), { code: 'EEXIST' })
@@ -116,7 +123,7 @@ t.test('Watch: only one of two watches on a descriptor can be started', async (t
 })
 
 t.test('Watch: closing releases its handle and its callback', async (t) => {
-  const { readFd } = pipe(t)
+  const { readFd } = openTestPipe(t)
   const refs: WeakRef<object>[] = []
   // A separate function, because this frame would keep the last closure alive.
   const openAndClose = () => {
@@ -127,11 +134,11 @@ t.test('Watch: closing releases its handle and its callback', async (t) => {
     watch.close()
   }
   for (let n = 0; n < 100; n++) openAndClose()
-  await until(() => pollHandles() === handlesBefore)
+  await until(() => countPollHandles() === handlesBefore)
   await until(() => {
-    collect()
+    collectGarbage()
     return refs.every((ref) => ref.deref() === undefined)
   })
 })
 
-t.test('the Watch tests leave no descriptor open', nothingIsLeft)
+t.test('the Watch tests leave no descriptor open', assertNoLeak)

@@ -4,57 +4,61 @@
  */
 
 import type { Ledger } from '../clients/ledger.js'
-import { type Accepted, Journal, type KidLife } from './journal.js'
+import { type AcceptedConnection, Journal, type KidTimeline } from './journal.js'
 import type { Pool } from './pools.js'
+import type { RequestEntry, UserRequest } from './requests.js'
 import type { Server } from './server.js'
 import type { Span } from './spans.js'
-import type { Visit, Visited } from './visits.js'
 
 /** How long after its code has run a kid may need before it can accept. */
-const upWithin = 500
+const startupSlackMs = 500
 /** The replacement of a dead kid also counts as old if a reload begins within this time. */
-const soon = 3_000
+const replacementWindowMs = 3_000
 
 export class History {
   readonly pool: Pool
   readonly server: Server
-  readonly visits: readonly Visited[]
+  readonly visits: readonly RequestEntry[]
   readonly journal: Journal
   /** When kids died unexpectedly, by pid. */
   readonly deaths = new Map<number, number>()
   /** Each kid, with the period in which it was certainly accepting connections. */
-  readonly available: readonly (readonly [kid: KidLife, span: Span])[]
+  readonly available: readonly (readonly [kid: KidTimeline, span: Span])[]
   /** The requests on each client connection, in order. */
-  readonly byConnection = new Map<number, Visited[]>()
+  readonly byConnection = new Map<number, RequestEntry[]>()
 
   /** When each request was sent, by ID. */
   readonly #sent = new Map<number, number>()
 
   /** `until` is the end of the test run. */
-  constructor(pool: Pool, server: Server, ledger: Ledger<Visit>, until: number) {
+  constructor(pool: Pool, server: Server, ledger: Ledger<UserRequest>, until: number) {
     this.pool = pool
     this.server = server
-    this.visits = ledger.entries.filter(({ told }) => told.pool === pool.name)
+    this.visits = ledger.entries.filter(({ data: told }) => told.pool === pool.name)
     this.journal = new Journal(server.journal, until)
     for (const { pid, at } of server.killed) this.deaths.set(pid, at)
     for (const { pid, exitsAt } of this.journal.kids.values()) {
       if (exitsAt !== undefined) this.deaths.set(pid, exitsAt)
     }
-    for (const visited of this.visits) {
-      this.#sent.set(visited.told.id, visited.sentAt)
-      const { connection } = visited.told.answer ?? {}
+    for (const entry of this.visits) {
+      this.#sent.set(entry.data.id, entry.sentAt)
+      const { connection } = entry.data.answer ?? {}
       if (connection === undefined) continue
       const others = this.byConnection.get(connection)
-      if (others === undefined) this.byConnection.set(connection, [visited])
-      else others.push(visited)
+      if (others === undefined) this.byConnection.set(connection, [entry])
+      else others.push(entry)
     }
-    this.journal.fill(pool.slots, this.#holds(until))
+    this.journal.computeBusySpans(pool.slots, this.#slotSpans(until))
     const kids = [...this.journal.kids.values()]
-    this.available = kids.map((kid) => [kid, this.#takes(kid, until)])
+    this.available = kids.map((kid) => [kid, this.#acceptingSpan(kid, until)])
   }
 
   /** Which kid accepted a request's connection, and when; undefined if the app never saw it. */
-  acceptedOf({ told, sentAt, endedAt = Number.POSITIVE_INFINITY }: Visited): Accepted | undefined {
+  findAccept({
+    data: told,
+    sentAt,
+    endedAt = Number.POSITIVE_INFINITY,
+  }: RequestEntry): AcceptedConnection | undefined {
     const { answer, port } = told
     if (answer === undefined) return this.journal.acceptedFrom(port, 0, sentAt)
     const opened = this.byConnection.get(answer.connection)?.[0]?.sentAt
@@ -62,18 +66,18 @@ export class History {
   }
 
   /** The other requests on the same connection. */
-  othersWith(told: Visit): Visit[] {
-    const all = this.byConnection.get(told.answer?.connection ?? 0) ?? []
-    return all.flatMap((other) => (other.told === told ? [] : other.told))
+  othersOnConnection(request: UserRequest): UserRequest[] {
+    const all = this.byConnection.get(request.answer?.connection ?? 0) ?? []
+    return all.flatMap((other) => (other.data === request ? [] : other.data))
   }
 
   /** How many requests were sent later, but started earlier by the same kid. */
-  overtakersOf({ told, sentAt }: Visited): number {
+  countOvertakers({ data: told, sentAt }: RequestEntry): number {
     const { served, kids } = this.journal
     const own = served.get(told.id)
     const begun = kids.get(own?.pid ?? 0)?.begun ?? []
     let count = 0
-    for (let i = (own?.place ?? 0) - 1; i >= 0; i--) {
+    for (let i = (own?.position ?? 0) - 1; i >= 0; i--) {
       const id = begun[i] as number
       if ((served.get(id)?.begins ?? 0) < sentAt) break
       if ((this.#sent.get(id) ?? 0) > sentAt) count++
@@ -82,12 +86,12 @@ export class History {
   }
 
   /** When the kid that accepted a request died, if it did. */
-  deathOf(visited: Visited): number | undefined {
-    return this.deaths.get(this.acceptedOf(visited)?.pid ?? 0)
+  kidDeathTime(entry: RequestEntry): number | undefined {
+    return this.deaths.get(this.findAccept(entry)?.pid ?? 0)
   }
 
   /** When connections occupied slots, by pid. */
-  #holds(until: number): Map<number, Span[]> {
+  #slotSpans(until: number): Map<number, Span[]> {
     const holds = new Map<number, Span[]>()
     const hold = (pid: number, from: number, to = this.deaths.get(pid) ?? until) =>
       void holds.set(pid, [...(holds.get(pid) ?? []), [from, to]])
@@ -96,7 +100,7 @@ export class History {
         hold(pid, at, closed)
       return holds
     }
-    for (const { told } of this.visits) {
+    for (const { data: told } of this.visits) {
       const served = this.journal.served.get(told.id)
       // A pipelined request shares the slot of the previous one.
       if (served !== undefined && !told.pipelined) hold(served.pid, served.begins, served.ends)
@@ -108,12 +112,13 @@ export class History {
    * The period in which a kid certainly accepted. A reload may drain an older kid, and then only
    * its accepts show that it is still serving.
    */
-  #takes({ pid, bornAt, upAt, lastAccept }: KidLife, until: number): Span {
+  #acceptingSpan({ pid, bornAt, upAt, lastAccept }: KidTimeline, until: number): Span {
     const isOld = ([from, to]: Span) =>
       bornAt < from ||
-      (bornAt < to && [...this.deaths.values()].some((at) => at > from - soon && at < to))
+      (bornAt < to &&
+        [...this.deaths.values()].some((at) => at > from - replacementWindowMs && at < to))
     const reload = this.server.reloads.find((each) => isOld(each))
     const leaves = Math.max(lastAccept, reload?.[0] ?? until)
-    return [upAt + upWithin, Math.min(leaves, this.deaths.get(pid) ?? until)]
+    return [upAt + startupSlackMs, Math.min(leaves, this.deaths.get(pid) ?? until)]
   }
 }

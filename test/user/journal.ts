@@ -4,13 +4,13 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { joined, type Span, whereAtLeast } from './spans.js'
+import { mergeSpans, type Span, whereAtLeast } from './spans.js'
 
 /** The journal's timestamps for one request. A stage that was not reached is undefined. */
-export interface Served {
+export interface ServedRequest {
   readonly pid: number
   /** How many requests the kid had started before this one. */
-  readonly place: number
+  readonly position: number
   begins: number
   /** When the whole request body had arrived. */
   works?: number
@@ -19,13 +19,13 @@ export interface Served {
 }
 
 /** A connection that a kid has accepted. */
-export interface Accepted {
+export interface AcceptedConnection {
   readonly pid: number
   readonly at: number
   closed?: number
 }
 
-export class KidLife {
+export class KidTimeline {
   readonly pid: number
   bornAt = 0
   /** When the kid became able to accept. */
@@ -46,61 +46,67 @@ export class KidLife {
 }
 
 export class Journal {
-  readonly kids = new Map<number, KidLife>()
-  readonly served = new Map<number, Served>()
+  readonly kids = new Map<number, KidTimeline>()
+  readonly served = new Map<number, ServedRequest>()
   /** The accepted connections by client port, in order. */
-  readonly accepted = new Map<number, Accepted[]>()
+  readonly accepted = new Map<number, AcceptedConnection[]>()
 
   /** `until` ends the periods that are still open. */
   constructor(file: string, until: number) {
     const blocks = new Map<number, number>()
     for (const line of readFileSync(file, 'latin1').split('\n')) {
-      const [time, pid, what = '', number] = line.split(' ')
+      const [time, pid, event = '', number] = line.split(' ')
       if (number === undefined) continue
-      this.#read(Number(time), this.#kid(Number(pid)), what, Number(number), blocks)
+      this.#read(Number(time), this.#kid(Number(pid)), event, Number(number), blocks)
     }
     for (const [pid, since] of blocks) this.kids.get(pid)?.blocked.push([since, until])
   }
 
-  #kid(pid: number): KidLife {
-    const kid = this.kids.get(pid) ?? new KidLife(pid)
+  #kid(pid: number): KidTimeline {
+    const kid = this.kids.get(pid) ?? new KidTimeline(pid)
     this.kids.set(pid, kid)
     return kid
   }
 
-  #read(at: number, kid: KidLife, what: string, number: number, blocks: Map<number, number>): void {
+  #read(
+    at: number,
+    kid: KidTimeline,
+    event: string,
+    number: number,
+    blocks: Map<number, number>,
+  ): void {
     const { pid } = kid
     const served = this.served.get(number)
-    if (what === 'up') kid.upAt = at
-    else if (what === 'born') kid.bornAt = at
-    else if (what === 'exits') kid.exitsAt = at
-    else if (what === 'blocks') blocks.set(pid, at)
-    else if (what === 'turns') {
+    if (event === 'up') kid.upAt = at
+    else if (event === 'born') kid.bornAt = at
+    else if (event === 'exits') kid.exitsAt = at
+    else if (event === 'blocks') blocks.set(pid, at)
+    else if (event === 'turns') {
       kid.blocked.push([blocks.get(pid) ?? at, at])
       blocks.delete(pid)
-    } else if (what === 'accepted') {
+    } else if (event === 'accepted') {
       kid.lastAccept = at
       this.accepted.set(number, [...(this.accepted.get(number) ?? []), { pid, at }])
-    } else if (what === 'closed') {
+    } else if (event === 'closed') {
       const last = this.accepted
         .get(number)
         ?.filter((each) => each.pid === pid)
         .at(-1)
       if (last !== undefined) last.closed = at
-    } else if (what === 'begins' || what === 'hears') {
-      const place = kid.begun.push(number) - 1
-      const isMessage = what === 'hears'
+    } else if (event === 'begins' || event === 'hears') {
+      const position = kid.begun.push(number) - 1
+      const isMessage = event === 'hears'
       this.served.set(number, {
         pid,
-        place,
+        position,
         begins: at,
         ...(isMessage ? { works: at, answers: at } : {}),
       })
-    } else if (served !== undefined) served[what as 'works' | 'answers' | 'ends'] = at
+    } else if (served !== undefined) served[event as 'works' | 'answers' | 'ends'] = at
   }
 
   /** The accept of the connection from a client port, between two times. */
-  acceptedFrom(port: number, from: number, to: number): Accepted | undefined {
+  acceptedFrom(port: number, from: number, to: number): AcceptedConnection | undefined {
     return this.accepted
       .get(port)
       ?.filter(({ at }) => at >= from && at <= to)
@@ -108,10 +114,10 @@ export class Journal {
   }
 
   /** Computes when kids were busy. `holds` are the periods in which connections occupied slots. */
-  fill(slots: number, holds: ReadonlyMap<number, readonly Span[]>): void {
+  computeBusySpans(slots: number, holds: ReadonlyMap<number, readonly Span[]>): void {
     for (const kid of this.kids.values()) {
-      kid.blocked = joined(kid.blocked)
-      kid.busy = joined([...kid.blocked, ...whereAtLeast(slots, holds.get(kid.pid) ?? [])])
+      kid.blocked = mergeSpans(kid.blocked)
+      kid.busy = mergeSpans([...kid.blocked, ...whereAtLeast(slots, holds.get(kid.pid) ?? [])])
     }
   }
 }

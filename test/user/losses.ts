@@ -4,37 +4,40 @@
  */
 
 import type { StatusCounters } from 'preforkd'
-import { type Ledger, twice } from '../clients/ledger.js'
-import { broken } from '../harness/at-the-end.js'
+import { findDuplicates, type Ledger } from '../clients/ledger.js'
+import { failedChecks } from '../harness/final-checks.js'
 import type { History } from './history.js'
-import type { Visit, Visited } from './visits.js'
+import type { RequestEntry, UserRequest } from './requests.js'
 
-const byDeath = 'its kid had died'
-const unseen = 'a kid died before its app knew of the connection'
+const kidDied = 'its kid had died'
+const diedBeforeAccept = 'a kid died before its app knew of the connection'
 
 /** Explains the losses. A kid's death may lose requests, but a reload must not. */
-export function explain(history: History, ledger: Ledger<Visit>): void {
+export function explainLosses(history: History, ledger: Ledger<UserRequest>): void {
   const { pool, deaths, journal } = history
-  const explained = (reason: string, isSo: (visited: Visited) => boolean) =>
-    ledger.explain(reason, (visited) => visited.told.pool === pool.name && isSo(visited))
-  explained(byDeath, (visited) => {
-    const { endedAt = 0 } = visited
-    return (history.deathOf(visited) ?? Number.POSITIVE_INFINITY) <= endedAt
+  const explained = (reason: string, matches: (entry: RequestEntry) => boolean) =>
+    ledger.explain(reason, (entry) => entry.data.pool === pool.name && matches(entry))
+  explained(kidDied, (entry) => {
+    const { endedAt = 0 } = entry
+    return (history.kidDeathTime(entry) ?? Number.POSITIVE_INFINITY) <= endedAt
   })
-  const nearDeath = ({ sentAt, endedAt = 0 }: Visited) =>
+  const nearDeath = ({ sentAt, endedAt = 0 }: RequestEntry) =>
     [...deaths.values()].some((at) => at >= sentAt && at <= endedAt)
-  explained(unseen, (visited) => history.acceptedOf(visited) === undefined && nearDeath(visited))
+  explained(
+    diedBeforeAccept,
+    (entry) => history.findAccept(entry) === undefined && nearDeath(entry),
+  )
   // HTTP requires the client to retry such a request.
   explained(
     'the answer before it was the last of its connection',
-    ({ told }) =>
+    ({ data: told }) =>
       told.pipelined &&
       !journal.served.has(told.id) &&
-      history.othersWith(told).some((other) => other.wasLast),
+      history.othersOnConnection(told).some((other) => other.wasLast),
   )
   explained(
     'a WebSocket ended with a goodbye before the word was heard',
-    ({ how, told }) => how === 'goodbye' && !journal.served.has(told.id),
+    ({ how, data: told }) => how === 'goodbye' && !journal.served.has(told.id),
   )
 }
 
@@ -42,17 +45,17 @@ export function explain(history: History, ledger: Ledger<Visit>): void {
  * Returns a message for each counter that does not add up. `connections` is how many the clients
  * opened.
  */
-export function sums(
+export function checkTotals(
   { journal, visits }: History,
   counters: StatusCounters,
   connections: number,
 ): string[] {
   const { accepted, cut, lost, unanswered, shed, abandoned, kills } = counters
   const killed = Object.keys(kills)
-  const again = twice([...journal.kids.values()].flatMap(({ begun }) => begun))
-  const dead = visits.filter(({ reason }) => reason === byDeath || reason === unseen)
-  const lostByUsers = new Set(dead.map(({ told }) => told.port)).size
-  return broken([
+  const duplicates = findDuplicates([...journal.kids.values()].flatMap(({ begun }) => begun))
+  const dead = visits.filter(({ reason }) => reason === kidDied || reason === diedBeforeAccept)
+  const lostByUsers = new Set(dead.map(({ data: told }) => told.port)).size
+  return failedChecks([
     [cut + shed + abandoned === 0, `it has cut ${cut}, shed ${shed} and abandoned ${abandoned}`],
     [killed.length === 0, `it has killed kids: ${killed}`],
     [
@@ -63,6 +66,6 @@ export function sums(
       lostByUsers <= lost + unanswered,
       `users have lost ${lostByUsers} connections by deaths, and it has counted ${lost + unanswered}`,
     ],
-    [again.length === 0, `requests were begun twice: ${again}`],
+    [duplicates.length === 0, `requests were begun twice: ${duplicates}`],
   ])
 }

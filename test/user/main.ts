@@ -3,10 +3,10 @@
  * to repeat a run.
  */
 
-import { seedOfRun } from '../faults/run-row.js'
+import { runSeed } from '../faults/run-row.js'
 import { pools } from './pools.js'
-import { tell } from './tell.js'
+import { runAndReport } from './report.js'
 
 const [, , seconds = '20', name] = process.argv
-const some = pools.filter((pool) => name === undefined || pool.name === name)
-if (!(await tell(Number(seconds), seedOfRun(), some))) process.exitCode = 1
+const selected = pools.filter((pool) => name === undefined || pool.name === name)
+if (!(await runAndReport(Number(seconds), runSeed(), selected))) process.exitCode = 1

@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from 'node:url'
 
-const beside = (path: string) => fileURLToPath(new URL(path, import.meta.url))
+const relativePath = (path: string) => fileURLToPath(new URL(path, import.meta.url))
 
 export interface Pool {
   readonly name: string
@@ -17,23 +17,33 @@ export interface Pool {
 
 const http = { slots: 3, byConnection: false, secure: false, hasWebSockets: false }
 const program = { ...http, slots: Number.POSITIVE_INFINITY, hasWebSockets: true }
-const pem = beside('../fixtures/listening/localhost.pem')
+const pem = relativePath('../fixtures/listening/localhost.pem')
 
 export const pools: readonly Pool[] = [
   {
-    ...{ ...http, name: 'connections', slots: 1, byConnection: true },
-    args: ['--handler', beside('app/handler.mjs'), '--listen', '127.0.0.1:0'],
+    ...http,
+    name: 'connections',
+    slots: 1,
+    byConnection: true,
+    args: ['--handler', relativePath('app/handler.mjs'), '--listen', '127.0.0.1:0'],
   },
   {
-    ...{ ...http, name: 'requests' },
+    ...http,
+    name: 'requests',
     args: [
-      ...['--protocol', 'http', '--slots', `${http.slots}`],
-      ...['--handler', beside('app/http.mjs'), '--listen', '127.0.0.1:0'],
+      '--protocol',
+      'http',
+      '--slots',
+      `${http.slots}`,
+      '--handler',
+      relativePath('app/http.mjs'),
+      '--listen',
+      '127.0.0.1:0',
     ],
   },
-  { ...program, name: 'program', args: [beside('app/server.mjs'), '0'] },
-  { ...program, name: 'TLS', secure: true, args: [beside('app/server.mjs'), '0', pem] },
+  { ...program, name: 'program', args: [relativePath('app/server.mjs'), '0'] },
+  { ...program, name: 'TLS', secure: true, args: [relativePath('app/server.mjs'), '0', pem] },
 ]
 
 /** The number of kids in each pool. */
-export const kids = 2
+export const kidsPerPool = 2

@@ -4,30 +4,30 @@
  */
 
 import { mkdtempSync, rmSync } from 'node:fs'
-import { randomFrom } from '../../src/tools/herd/statistics/random.js'
+import { seededRandom } from '../../src/tools/herd/statistics/random.js'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { now } from '../clients/http.js'
-import { Ledger, type Sums } from '../clients/ledger.js'
-import { descriptorsOf, pass, until, within } from '../harness/processes.js'
-import { Cores } from './cores.js'
+import { Ledger, type LedgerTotals } from '../clients/ledger.js'
+import { letTimePass, listOpenFds, waitUntil, withTimeout } from '../harness/processes.js'
+import { CpuMonitor } from './cpu-monitor.js'
 import { History } from './history.js'
-import { explain, sums } from './losses.js'
+import { checkTotals, explainLosses } from './losses.js'
 import type { Pool } from './pools.js'
+import type { UserRequest } from './requests.js'
 import { Server } from './server.js'
-import { storyOf } from './story.js'
+import { formatTimeline } from './timeline.js'
 import { Users } from './users.js'
-import type { Visit } from './visits.js'
-import { Waits } from './waits.js'
+import { WaitAnalysis } from './waits.js'
 
 /** How long to wait for the last responses. */
-const patience = 60_000
+const drainTimeoutMs = 60_000
 /** The maximum number of failed requests that get a timeline. */
-const mostStories = 5
+const maxTimelines = 5
 
-export interface Verdict {
+export interface RunResult {
   /** One message per problem. */
-  readonly wrong: readonly string[]
-  readonly sums: Sums
+  readonly problems: readonly string[]
+  readonly sums: LedgerTotals
   /** The longest unexplained waits, in milliseconds. */
   readonly idle: readonly number[]
   /** The response times in milliseconds: median, 99th percentile and maximum. */
@@ -42,58 +42,60 @@ export interface Verdict {
  * The same seed gives the same clients and the same disruptions. Run one pool at a time: concurrent
  * pools starve each other of CPU, which would excuse waits of half a second.
  */
-export async function run(pool: Pool, seconds: number, seed: number): Promise<Verdict> {
-  const before = descriptorsOf().length
+export async function runUserTest(pool: Pool, seconds: number, seed: number): Promise<RunResult> {
+  const before = listOpenFds().length
   // Use tmpfs, because a journal write that waits for the disk would block the kid without being
   // recorded.
   const folder = mkdtempSync('/dev/shm/preforkd-user-')
-  const cores = new Cores()
+  const cpuMonitor = new CpuMonitor()
   try {
-    const verdict = await visit(pool, folder, cores, seconds, randomFrom(seed))
-    await until(() => descriptorsOf().length <= before, 'descriptors of clients to be closed')
-    return verdict
+    const result = await runClients(pool, folder, cpuMonitor, seconds, seededRandom(seed))
+    await waitUntil(() => listOpenFds().length <= before, 'descriptors of clients to be closed')
+    return result
   } finally {
-    cores.stop()
+    cpuMonitor.stop()
     rmSync(folder, { recursive: true, force: true })
   }
 }
 
-async function visit(
+async function runClients(
   pool: Pool,
   folder: string,
-  cores: Cores,
+  cpuMonitor: CpuMonitor,
   seconds: number,
   random: () => number,
-): Promise<Verdict> {
-  const ledger = new Ledger<Visit>()
+): Promise<RunResult> {
+  const ledger = new Ledger<UserRequest>()
   const server = new Server(pool, folder)
   try {
-    const place = await server.ready()
-    cores.watch(server.pid)
-    const begun = now()
-    const users = new Users(pool, place, ledger, random)
-    while (now() < begun + seconds * 1_000) {
-      await pass(500 + 1_500 * random())
-      await trouble(server, users, random)
+    const endpoint = await server.ready()
+    cpuMonitor.watch(server.pid)
+    const startedAt = now()
+    const users = new Users(pool, endpoint, ledger, random)
+    while (now() < startedAt + seconds * 1_000) {
+      await letTimePass(500 + 1_500 * random())
+      await disrupt(server, users, random)
     }
-    await within(users.end(), 'the last answers', patience)
-    const { counters, wrong: unrest } = await server.rest()
-    const wrong = [...unrest, ...(await server.stop())]
+    await withTimeout(users.end(), 'the last answers', drainTimeoutMs)
+    const { counters, wrong: idleProblems } = await server.waitUntilIdle()
+    const wrong = [...idleProblems, ...(await server.stop())]
     const history = new History(pool, server, ledger, now())
-    explain(history, ledger)
-    const waits = new Waits(history, cores)
-    const idle = waits.late(0).sort((a, b) => b.idle - a.idle)
-    const bad = [...ledger.unexplained, ...waits.late().map(({ visited }) => visited)]
+    explainLosses(history, ledger)
+    const waits = new WaitAnalysis(history, cpuMonitor)
+    const idle = waits.findSlowPhases(0).sort((a, b) => b.idle - a.idle)
+    const bad = [...ledger.unexplained, ...waits.findSlowPhases().map(({ visited }) => visited)]
     return {
-      wrong: [
+      problems: [
         ...wrong,
-        ...sums(history, counters, users.connections),
-        ...bad.slice(0, mostStories).map((visited) => storyOf(visited, history, idle, begun)),
+        ...checkTotals(history, counters, users.connections),
+        ...bad
+          .slice(0, maxTimelines)
+          .map((visited) => formatTimeline(visited, history, idle, startedAt)),
       ],
       sums: ledger.sums,
       idle: idle.slice(0, 10).map(({ idle }) => Math.round(idle)),
       took: [0.5, 0.99, 1].map((part) => Math.round(percentile(ledger.waits, part))),
-      overtaken: Math.max(...history.visits.map((visited) => history.overtakersOf(visited))),
+      overtaken: Math.max(...history.visits.map((visited) => history.countOvertakers(visited))),
       reloads: server.reloads.length,
       deaths: history.deaths.size,
     }
@@ -103,10 +105,10 @@ async function visit(
 }
 
 /** Causes a reload, a death, or a death during a reload. */
-async function trouble(server: Server, users: Users, random: () => number): Promise<void> {
+async function disrupt(server: Server, users: Users, random: () => number): Promise<void> {
   const die = () => (random() < 0.5 ? server.killOne(random) : users.poison())
   const kind = random()
   if (kind < 0.6) await server.reload()
   else if (kind < 0.85) await die()
-  else await Promise.all([server.reload(), pass(500 * random()).then(die)])
+  else await Promise.all([server.reload(), letTimePass(500 * random()).then(die)])
 }

@@ -3,25 +3,25 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ServerStatus, StatusCounters } from 'preforkd'
-import { ask, now, type Place } from '../clients/http.js'
-import { placeOf, portOf } from '../clients/tcp.js'
+import { type Endpoint, now, sendRequest } from '../clients/http.js'
+import { portOf, resolveEndpoint } from '../clients/tcp.js'
 import {
-  broken,
-  lasting,
-  unreaped,
-  wrongWithCounters,
-  wrongWithStop,
-} from '../harness/at-the-end.js'
-import { descriptorsOf } from '../harness/processes.js'
-import { command, Started } from '../harness/started.js'
-import { kids, type Pool } from './pools.js'
+  checkCounters,
+  failedChecks,
+  findUnreaped,
+  pollUntilEmpty,
+  stopAndCheck,
+} from '../harness/final-checks.js'
+import { listOpenFds } from '../harness/processes.js'
+import { cliPath, TestProcess } from '../harness/test-process.js'
+import { kidsPerPool, type Pool } from './pools.js'
 import type { Span } from './spans.js'
 
 /** The timeout for each operation on the server. */
-const patience = 60_000
+const operationTimeoutMs = 60_000
 
 /** The warnings that the test itself causes. */
-const expected = [/^kid \d+ ended (by SIGKILL|with exit code 1)/, /^kid \d+ died: /]
+const expectedWarnings = [/^kid \d+ ended (by SIGKILL|with exit code 1)/, /^kid \d+ died: /]
 
 export class Server {
   /** The start and end of each reload. */
@@ -29,7 +29,7 @@ export class Server {
   /** Kids that were killed, and when. */
   readonly killed: { readonly pid: number; readonly at: number }[] = []
   readonly journal: string
-  readonly #started: Started
+  readonly #process: TestProcess
   readonly #control: string
   readonly #secure: boolean
   /** How many fds the parent had open when it was ready. */
@@ -40,32 +40,35 @@ export class Server {
     this.#control = join(folder, `${name}.sock`)
     this.#secure = secure
     const level = process.env.LEVEL ?? 'info'
-    const options = ['--kids', `${kids}`, '--log-level', level, '--control', this.#control]
+    const options = ['--kids', `${kidsPerPool}`, '--log-level', level, '--control', this.#control]
     const env = { JOURNAL: this.journal }
-    this.#started = new Started([process.execPath, command, ...options, ...args], { env, patience })
+    this.#process = new TestProcess([process.execPath, cliPath, ...options, ...args], {
+      env,
+      timeoutMs: operationTimeoutMs,
+    })
   }
 
   get pid(): number {
-    return this.#started.pid
+    return this.#process.pid
   }
 
   /** The server's log, with times converted to the clock of `now()`. */
   get lines(): { readonly msg: string; readonly at: number }[] {
     const ahead = Date.now() - now()
-    return this.#started.log.map(({ msg, time }) => ({ msg, at: time - ahead }))
+    return this.#process.log.map(({ msg, time }) => ({ msg, at: time - ahead }))
   }
 
-  async ready(): Promise<Place> {
-    await this.#started.ready()
+  async ready(): Promise<Endpoint> {
+    await this.#process.ready()
     await this.#status()
-    this.#descriptors = descriptorsOf(this.pid).length
-    return { ...placeOf(portOf(this.#started.address())), secure: this.#secure }
+    this.#descriptors = listOpenFds(this.pid).length
+    return { ...resolveEndpoint(portOf(this.#process.address())), secure: this.#secure }
   }
 
   async reload(): Promise<void> {
     const from = now()
-    this.#started.signal('SIGHUP')
-    await this.#started.logged(new RegExp(`^reloaded: generation ${this.reloads.length + 2}`))
+    this.#process.signal('SIGHUP')
+    await this.#process.logged(new RegExp(`^reloaded: generation ${this.reloads.length + 2}`))
     this.reloads.push([from, now()])
   }
 
@@ -88,37 +91,43 @@ export class Server {
    * Waits until no client is being served and old kids have exited. Returns the counters, and a
    * message per problem.
    */
-  async rest(): Promise<{ counters: StatusCounters; wrong: string[] }> {
-    const unrest = async () => {
+  async waitUntilIdle(): Promise<{ counters: StatusCounters; wrong: string[] }> {
+    const findProblems = async () => {
       const { counters, states } = await this.#status()
-      const open = descriptorsOf(this.pid).length
-      const own = broken([
-        [states.idle === kids, `not all kids are idle: ${JSON.stringify(states)}`],
-        [counters.spawns - counters.deaths === kids, 'kids are missing, or too many'],
+      const open = listOpenFds(this.pid).length
+      const own = failedChecks([
+        [states.idle === kidsPerPool, `not all kids are idle: ${JSON.stringify(states)}`],
+        [counters.spawns - counters.deaths === kidsPerPool, 'kids are missing, or too many'],
         [open <= this.#descriptors, `the parent has ${open} descriptors, not ${this.#descriptors}`],
       ])
-      return [...wrongWithCounters(counters), ...own]
+      return [...checkCounters(counters), ...own]
     }
-    const wrong = [...(await lasting(unrest, patience)), ...(await unreaped(this.pid))]
+    const wrong = [
+      ...(await pollUntilEmpty(findProblems, operationTimeoutMs)),
+      ...(await findUnreaped(this.pid)),
+    ]
     return { counters: (await this.#status()).counters, wrong }
   }
 
   /** Stops the server. Returns a message per problem. */
   async stop(): Promise<string[]> {
-    const wrong = await wrongWithStop(this.#started, expected)
+    const wrong = await stopAndCheck(this.#process, expectedWarnings)
     if (existsSync(this.#control)) wrong.push('its control socket is left')
-    const besideLog = this.#started.stderr.split('\n').filter((line) => /^[^{]/.test(line))
-    return [...wrong, ...besideLog]
+    const nonJsonLines = this.#process.stderr.split('\n').filter((line) => /^[^{]/.test(line))
+    return [...wrong, ...nonJsonLines]
   }
 
   /** Kills any remaining processes, in case the test has failed. */
   end(): void {
-    this.#started.killAll()
+    this.#process.killAll()
   }
 
   async #status(): Promise<ServerStatus> {
-    const control = placeOf(`unix:${this.#control}`)
-    const { failed, text } = await ask(control, { path: '/status', timeout: patience })
+    const control = resolveEndpoint(`unix:${this.#control}`)
+    const { failed, text } = await sendRequest(control, {
+      path: '/status',
+      timeout: operationTimeoutMs,
+    })
     if (failed !== undefined) throw new Error(`it gives no status: ${failed}`)
     return JSON.parse(text)
   }

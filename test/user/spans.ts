@@ -3,7 +3,7 @@
 export type Span = readonly [from: number, to: number]
 
 /** Merges spans that touch or overlap, and sorts them. */
-export function joined(spans: readonly Span[]): Span[] {
+export function mergeSpans(spans: readonly Span[]): Span[] {
   const all: [number, number][] = []
   for (const [from, to] of [...spans].sort((a, b) => a[0] - b[0])) {
     const last = all.at(-1)
@@ -32,10 +32,13 @@ export function whereAtLeast(count: number, spans: readonly Span[]): Span[] {
  * The parts of a span that none of the lists covers. Each list must be sorted and free of overlaps.
  */
 export function gaps(span: Span, ...lists: readonly (readonly Span[])[]): Span[] {
-  return lists.reduce<Span[]>((parts, list) => parts.flatMap((part) => without(part, list)), [span])
+  return lists.reduce<Span[]>(
+    (parts, list) => parts.flatMap((part) => subtractSpans(part, list)),
+    [span],
+  )
 }
 
-function without([from, to]: Span, spans: readonly Span[]): Span[] {
+function subtractSpans([from, to]: Span, spans: readonly Span[]): Span[] {
   const all: Span[] = []
   let at = from
   for (let i = firstAfter(spans, from); i < spans.length; i++) {

@@ -4,17 +4,22 @@
  */
 
 import { test } from 'tap'
-import { seedOfRun } from '../faults/run-row.js'
+import { runSeed } from '../faults/run-row.js'
 import { pools } from './pools.js'
-import { run } from './run.js'
+import { runUserTest } from './run.js'
 
 /** The total for all pools. */
 const seconds = 20
 
 for (const pool of pools) {
   test(`user test (${pool.name}): no request is lost or delayed without a reason`, async (t) => {
-    const seed = seedOfRun()
-    const { wrong, sums, reloads, deaths } = await run(pool, seconds / pools.length, seed)
+    const seed = runSeed()
+    const {
+      problems: wrong,
+      sums,
+      reloads,
+      deaths,
+    } = await runUserTest(pool, seconds / pools.length, seed)
     t.strictSame(wrong, [], `SEED=${seed}`)
     t.equal(sums.open, 0, 'every request has ended')
     t.ok(

@@ -3,31 +3,31 @@
  * journal, such as another request in the slot, and CPU starvation.
  */
 
-import type { Cores } from './cores.js'
+import type { CpuMonitor } from './cpu-monitor.js'
 import type { History } from './history.js'
-import { gaps, joined, type Span } from './spans.js'
-import { type Visited, workOf } from './visits.js'
+import { type RequestEntry, workDurationMs } from './requests.js'
+import { gaps, mergeSpans, type Span } from './spans.js'
 
 /** The longest unexplained wait that is allowed, because the server itself needs some time. */
-export const allowance = 100
+export const maxUnexplainedMs = 100
 
 /** How late an app's timer may fire, because other requests also get their turn. */
-const timerLate = 20
+const timerSlackMs = 20
 /** How long a new process may take until Node.js is running in it. */
-const startWithin = 1_000
+const spawnSlackMs = 1_000
 
 /** A phase of a request that took longer than can be explained. */
-export interface Late {
-  readonly visited: Visited
+export interface SlowPhase {
+  readonly visited: RequestEntry
   readonly what: string
   readonly span: Span
   /** The unexplained time, in milliseconds. */
   readonly idle: number
   /** Describes what each responsible process did in the meantime. */
-  readonly did: () => string[]
+  readonly describeProcesses: () => string[]
 }
 
-interface Part {
+interface Phase {
   readonly what: string
   readonly span: Span
   /** The processes that had to act in this phase. */
@@ -38,25 +38,26 @@ interface Part {
   readonly wanted?: number
 }
 
-export class Waits {
+export class WaitAnalysis {
   readonly #history: History
-  readonly #cores: Cores
+  readonly #cpuMonitor: CpuMonitor
 
-  constructor(history: History, cores: Cores) {
+  constructor(history: History, cpuMonitor: CpuMonitor) {
     this.#history = history
-    this.#cores = cores
+    this.#cpuMonitor = cpuMonitor
   }
 
   /** The slowest phase of each request, if its unexplained time exceeds `maxMs`. */
-  late(most = allowance): Late[] {
+  findSlowPhases(maxMs = maxUnexplainedMs): SlowPhase[] {
     return this.#history.visits.flatMap((visited) => {
-      const all = [...this.#partsOf(visited)].map((part) => {
-        const { what, span, by } = part
-        const did = () => by.map((pid) => this.#cores.didOf(pid, ...span))
-        return { visited, what, span, idle: this.#idle(part), did }
+      const all = [...this.#phasesOf(visited)].map((phase) => {
+        const { what, span, by } = phase
+        const describeProcesses = () =>
+          by.map((pid) => this.#cpuMonitor.describeProcess(pid, ...span))
+        return { visited, what, span, idle: this.#unexplainedMs(phase), describeProcesses }
       })
       const worst = all.sort((a, b) => b.idle - a.idle)[0]
-      return worst !== undefined && worst.idle > most ? [worst] : []
+      return worst !== undefined && worst.idle > maxMs ? [worst] : []
     })
   }
 
@@ -64,23 +65,23 @@ export class Waits {
    * The longest unexplained gap in a phase, minus the time in which the responsible processes had
    * no CPU.
    */
-  #idle({ span, by, reasons, wanted = 0 }: Part): number {
+  #unexplainedMs({ span, by, reasons, wanted = 0 }: Phase): number {
     const idle = gaps(span, ...reasons).map(
-      ([from, to]) => to - from - this.#cores.lacked(from, to, by),
+      ([from, to]) => to - from - this.#cpuMonitor.starvedMs(from, to, by),
     )
     return Math.max(0, ...idle) - wanted
   }
 
-  *#partsOf(visited: Visited): Generator<Part> {
+  *#phasesOf(visited: RequestEntry): Generator<Phase> {
     const { pool, journal, deaths, available, server } = this.#history
     const client = process.pid
-    const { told } = visited
-    const { answer, pauses, wish, id } = told
+    const { data: told } = visited
+    const { answer, pauses, spec: wish, id } = told
     const { endedAt = visited.sentAt } = visited
-    const accepted = this.#history.acceptedOf(visited)
+    const accepted = this.#history.findAccept(visited)
     const kid = journal.kids.get(accepted?.pid ?? 0)
     if (answer === undefined) {
-      if (kid === undefined || visited.became !== 'answered') return
+      if (kid === undefined || visited.outcome !== 'answered') return
       const span = [visited.sentAt, endedAt] as const
       yield { what: 'a word had no answer', span, by: [kid.pid, client], reasons: [kid.blocked] }
       return
@@ -91,16 +92,17 @@ export class Waits {
     if (sentAt === undefined) return
     const acceptedAt = Math.max(sentAt, accepted?.at ?? endedAt)
     // The parent blocks in spawn until the new process has called exec().
-    const newborn = [...journal.kids.values()]
-      .filter(({ bornAt }) => bornAt > sentAt && bornAt < acceptedAt + startWithin)
+    const startingKids = [...journal.kids.values()]
+      .filter(({ bornAt }) => bornAt > sentAt && bornAt < acceptedAt + spawnSlackMs)
       .map(({ pid }) => pid)
     for (const [{ pid, busy }, [from, to]] of isNew ? available : []) {
       const span = [Math.max(from, sentAt), Math.min(to, acceptedAt)] as const
       const what = `it was not accepted while kid ${pid} was idle`
-      yield { what, span, by: [server.pid, pid, ...newborn], reasons: [busy] }
+      yield { what, span, by: [server.pid, pid, ...startingKids], reasons: [busy] }
     }
-    const isNoMore = told.pipelined && this.#history.othersWith(told).some((each) => each.wasLast)
-    if (kid === undefined || (isNoMore && visited.became === 'lost')) return
+    const isAfterLastResponse =
+      told.pipelined && this.#history.othersOnConnection(told).some((each) => each.wasLast)
+    if (kid === undefined || (isAfterLastResponse && visited.outcome === 'lost')) return
     const { pid, busy, blocked } = kid
     const death = deaths.get(pid) ?? Number.POSITIVE_INFINITY
     const over = Math.min(endedAt, death)
@@ -109,23 +111,31 @@ export class Waits {
     const readers = pool.secure ? [pid, client] : [pid]
     const { begins = over, works = over, answers = over } = journal.served.get(id) ?? {}
     yield {
-      ...{ what: 'it was not begun', span: [acceptedAt, Math.min(begins, over)] },
-      ...{ by: readers, reasons: [busy, others] },
+      what: 'it was not begun',
+      span: [acceptedAt, Math.min(begins, over)],
+      by: readers,
+      reasons: [busy, others],
     }
     const whole = Math.max(begins, answer.wholeAt ?? over)
     yield {
-      ...{ what: 'what it had sent was not read', span: [whole, Math.min(works, over)] },
-      ...{ by: readers, reasons: [blocked] },
+      what: 'what it had sent was not read',
+      span: [whole, Math.min(works, over)],
+      by: readers,
+      reasons: [blocked],
     }
     yield {
-      ...{ what: 'its work took long', span: [works, Math.min(answers, over)] },
-      ...{ by: [pid], reasons: [blocked] },
-      wanted: workOf(wish) - (wish.blocks ?? 0) + (wish.parts ?? 1) * timerLate,
+      what: 'its work took long',
+      span: [works, Math.min(answers, over)],
+      by: [pid],
+      reasons: [blocked],
+      wanted: workDurationMs(wish) - (wish.blocks ?? 0) + (wish.parts ?? 1) * timerSlackMs,
     }
-    if (visited.became !== 'left') {
+    if (visited.outcome !== 'left') {
       yield {
-        ...{ what: 'its answer did not come', span: [answers, over] },
-        ...{ by: [pid, client], reasons: [blocked, pauses, others] },
+        what: 'its answer did not come',
+        span: [answers, over],
+        by: [pid, client],
+        reasons: [blocked, pauses, others],
       }
     }
     if (endedAt > death) {
@@ -135,11 +145,11 @@ export class Waits {
   }
 
   /** When other requests on the same connection were in flight, if either was pipelined. */
-  #othersOn({ told }: Visited): Span[] {
+  #othersOn({ data: told }: RequestEntry): Span[] {
     const all = this.#history.byConnection.get(told.answer?.connection ?? 0) ?? []
     const spans = all
-      .filter(({ told: other }) => other !== told && (other.pipelined || told.pipelined))
+      .filter(({ data: other }) => other !== told && (other.pipelined || told.pipelined))
       .map(({ sentAt, endedAt = sentAt }): Span => [sentAt, endedAt])
-    return joined(spans)
+    return mergeSpans(spans)
   }
 }

@@ -2,15 +2,11 @@
 
 import type { ChildProcess } from 'node:child_process'
 import type { Logger } from 'pino'
-import { newRestartBudget, noteEarlyDeath, noteUp } from '../../core/kids/restart-budget.js'
-import { linkedDirectory } from '../../directory.js'
-import { exitCodes, reasonOf } from '../../errors.js'
-import { supervisedName } from '../../features/service/supervised.js'
-import {
-  signalProcess,
-  startProcess,
-  whenNotStarted,
-} from '../../system/processes/start-process.js'
+import { linkedDirectory } from '../../common/directory.js'
+import { exitCodes, reasonOf } from '../../common/errors.js'
+import { newRestartBudget, recordEarlyDeath, resetBudget } from '../../core/kids/restart-budget.js'
+import { supervisedVariable } from '../../features/service/supervised.js'
+import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { originalEnvironment } from '../configuration-environment.js'
 
 /**
@@ -26,64 +22,64 @@ export function startServer(
   name: string,
   args: readonly string[],
   log: Logger,
-  changed: () => void,
+  onChange: () => void,
 ) {
   const budget = newRestartBudget()
-  let running: ChildProcess | undefined
-  let rest: NodeJS.Timeout | undefined
+  let child: ChildProcess | undefined
+  let restartTimer: NodeJS.Timeout | undefined
   /** Whether the server was asked to stop. */
-  let isEnding = false
+  let isStopping = false
 
-  const become = (state: ServerState) => {
+  const setState = (state: ServerState) => {
     server.state = state
-    changed()
+    onChange()
   }
-  const onEnd = (code: number, how: string) => {
+  const onExit = (code: number, outcome: string) => {
     // A failed spawn emits no 'exit' event and is reported separately, so handle only the first
     // report.
-    if (running === undefined) return
-    running = undefined
+    if (child === undefined) return
+    child = undefined
     server.isSettled = true
     server.code = code
-    if (isEnding || code === exitCodes.stopped) {
-      if (!isEnding) log.info(`${name} was stopped`)
-      become('ended')
+    if (isStopping || code === exitCodes.stopped) {
+      if (!isStopping) log.info(`${name} was stopped`)
+      setState('ended')
       return
     }
     if (code === exitCodes.usage) {
-      log.error(`${name} has ${how}: a reload will start it again`)
-      become('failed')
+      log.error(`${name} has ${outcome}: a reload will start it again`)
+      setState('failed')
       return
     }
     const now = performance.now()
-    noteEarlyDeath(budget, now)
+    recordEarlyDeath(budget, now)
     // The backoff may be over already, or a reload may have started the server during it.
-    const pause = Math.max(0, budget.restUntil - now)
-    const when = pause === 0 ? 'immediately' : `in ${Math.ceil(pause / 1_000)} s`
-    log.error(`${name} has ${how}: restarting it ${when}`)
-    rest = setTimeout(start, pause)
-    become('resting')
+    const delayMs = Math.max(0, budget.backoffUntil - now)
+    const when = delayMs === 0 ? 'immediately' : `in ${Math.ceil(delayMs / 1_000)} s`
+    log.error(`${name} has ${outcome}: restarting it ${when}`)
+    restartTimer = setTimeout(start, delayMs)
+    setState('resting')
   }
   const start = () => {
-    clearTimeout(rest)
-    isEnding = false
-    running = startProcess(process.execPath, args, {
+    clearTimeout(restartTimer)
+    isStopping = false
+    child = startProcess(process.execPath, args, {
       cwd: linkedDirectory(),
       // Each server loads the configuration file itself.
-      env: { ...originalEnvironment(), [supervisedName]: name },
+      env: { ...originalEnvironment(), [supervisedVariable]: name },
       // Over the IPC channel the server reports that it is up, and notices when this process is
       // gone.
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     })
-    become('starting')
-    running.once('message', () => {
-      noteUp(budget)
+    setState('starting')
+    child.once('message', () => {
+      resetBudget(budget)
       server.isSettled = true
-      become('up')
+      setState('up')
     })
-    whenNotStarted(running, (why) => onEnd(exitCodes.failed, `not started: ${reasonOf(why)}`))
-    running.once('exit', (code, signal) => {
-      onEnd(code ?? exitCodes.failed, `ended by ${signal ?? `exit code ${code}`}`)
+    onSpawnError(child, (error) => onExit(exitCodes.failed, `not started: ${reasonOf(error)}`))
+    child.once('exit', (code, signal) => {
+      onExit(code ?? exitCodes.failed, `ended by ${signal ?? `exit code ${code}`}`)
     })
   }
 
@@ -96,7 +92,7 @@ export function startServer(
     code: exitCodes.stopped as number,
     /** Forwards a signal. SIGHUP also starts a server that is not running. */
     signal(signal: NodeJS.Signals): void {
-      if (running !== undefined) signalProcess(running, signal)
+      if (child !== undefined) signalProcess(child, signal)
       else if (signal === 'SIGHUP') start()
     },
     /**
@@ -104,11 +100,11 @@ export function startServer(
      * disconnect, so that a later SIGTERM to all servers still counts as its first.
      */
     end(signal?: NodeJS.Signals): void {
-      isEnding = true
-      clearTimeout(rest)
-      if (running === undefined) become('ended')
-      else if (signal !== undefined) signalProcess(running, signal)
-      else if (running.connected) running.disconnect()
+      isStopping = true
+      clearTimeout(restartTimer)
+      if (child === undefined) setState('ended')
+      else if (signal !== undefined) signalProcess(child, signal)
+      else if (child.connected) child.disconnect()
     },
   }
   start()

@@ -3,19 +3,19 @@
  * no handlers.
  */
 
-import { exitCodes, reasonOf } from '../../errors.js'
-import { isHangUp } from '../../features/service/meaning.js'
-import { takeKept } from '../../features/service/signals.js'
+import { exitCodes, reasonOf } from '../../common/errors.js'
+import { isTerminalHangup } from '../../features/service/signal-actions.js'
+import { takeBufferedSignals } from '../../features/service/signals.js'
 import { endsByUsr2 } from '../../features/service/supervisor.js'
-import { Notify } from '../../features/service/system/notify.js'
-import { Terminal } from '../../features/service/terminal.js'
-import { logs } from '../../parent/news/log.js'
+import { ServiceNotifier } from '../../features/service/system/notify.js'
+import { TerminalWatcher } from '../../features/service/terminal.js'
+import { logFactory } from '../../parent/reporting/log.js'
 import { type ServerProcess, startServer } from './server-process.js'
 
 /** Signals that stop all servers. */
-const endings = ['SIGTERM', 'SIGINT', 'SIGQUIT'] as const
+const stopSignals = ['SIGTERM', 'SIGINT', 'SIGQUIT'] as const
 /** Signals that are only forwarded to each server. */
-const passedOn = ['SIGUSR1', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', 'SIGWINCH'] as const
+const forwardedSignals = ['SIGUSR1', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', 'SIGWINCH'] as const
 
 /**
  * Runs the named servers. `reread` reloads the names on each SIGHUP. Resolves when no server is
@@ -24,33 +24,35 @@ const passedOn = ['SIGUSR1', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', 'SIGWINCH'] as con
 export async function runServers(
   names: readonly string[],
   reread: () => Promise<readonly string[]>,
-  argumentsOf: (name: string) => readonly string[],
+  argsForServer: (name: string) => readonly string[],
 ): Promise<number> {
   process.title = `preforkd: ${names.length} servers`
-  const log = logs.open({ logLevel: 'info' })
+  const log = logFactory.open({ logLevel: 'info' })
   const { logger } = log
-  const notify = Notify.fromEnvironment(process.env, process.pid, (text) => logger.warn(text))
-  notify?.keepWatch()
+  const notify = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
+    logger.warn(text),
+  )
+  notify?.startWatchdog()
   const servers = new Map<string, ServerProcess>()
   let isReady = false
-  let isEnding = false
+  let isStopping = false
   let finish: (code: number) => void = () => {}
-  const over = new Promise<number>((resolve) => {
+  const finished = new Promise<number>((resolve) => {
     finish = resolve
   })
 
   /** Runs after any server has changed state. */
-  const look = () => {
+  const onStateChange = () => {
     const all = [...servers.values()]
     notify?.status(all.map(({ name, state }) => `${name}: ${state}`).join(', '))
     // A server that fails to start must not delay readiness for the others.
-    if (!isReady && !isEnding && all.every(({ isSettled }) => isSettled)) {
+    if (!isReady && !isStopping && all.every(({ isSettled }) => isSettled)) {
       isReady = true
-      const named = (isUp: boolean) =>
+      const namesByState = (isUp: boolean) =>
         all.filter(({ state }) => (state === 'up') === isUp).map(({ name }) => name)
-      const others = named(false)
-      const rest = others.length === 0 ? '' : `; not up: ${others.join(', ')}`
-      logger.info(`up: ${named(true).join(', ') || 'none'}${rest}`)
+      const notUp = namesByState(false)
+      const suffix = notUp.length === 0 ? '' : `; not up: ${notUp.join(', ')}`
+      logger.info(`up: ${namesByState(true).join(', ') || 'none'}${suffix}`)
       notify?.ready()
     }
     if (!all.every(({ state }) => state === 'ended' || state === 'failed')) return
@@ -59,11 +61,11 @@ export async function runServers(
   }
   const start = (name: string) => {
     // Deferred, so that it first runs after all servers have been started.
-    const changed = () => void setImmediate(look)
-    servers.set(name, startServer(name, argumentsOf(name), logger, changed))
+    const onChange = () => void setImmediate(onStateChange)
+    servers.set(name, startServer(name, argsForServer(name), logger, onChange))
   }
-  const end = (signal: NodeJS.Signals) => {
-    isEnding = true
+  const stopAll = (signal: NodeJS.Signals) => {
+    isStopping = true
     notify?.stopping()
     for (const server of servers.values()) server.end(signal)
   }
@@ -75,7 +77,7 @@ export async function runServers(
     notify?.reloading()
     try {
       const wanted = await reread()
-      if (isEnding) return
+      if (isStopping) return
       for (const [name, server] of servers) {
         if (wanted.includes(name)) continue
         server.end()
@@ -91,29 +93,29 @@ export async function runServers(
       logger.error(`no reload: ${reasonOf(error)}`)
     } finally {
       // Each server logs the result of its own reload.
-      if (!isEnding) notify?.ready()
+      if (!isStopping) notify?.ready()
     }
   }
 
-  const restart = endsByUsr2() ? 'SIGUSR2' : undefined
-  for (const signal of endings) process.on(signal, () => end(signal))
-  for (const signal of passedOn) {
+  const restartSignal = endsByUsr2() ? 'SIGUSR2' : undefined
+  for (const signal of stopSignals) process.on(signal, () => stopAll(signal))
+  for (const signal of forwardedSignals) {
     process.on(signal, () => {
-      if (signal === restart) end('SIGTERM')
+      if (signal === restartSignal) stopAll('SIGTERM')
       else for (const server of servers.values()) server.signal(signal)
     })
   }
-  const hangUp = () => {
+  const onSighup = () => {
     // The servers see the terminal hangup too and stop, so a reload must not restart them.
-    if (isHangUp(terminal.heard())) end('SIGTERM')
+    if (isTerminalHangup(terminal.recordSighup())) stopAll('SIGTERM')
     else void reload()
   }
-  const terminal = new Terminal(hangUp)
-  process.on('SIGHUP', hangUp)
+  const terminal = new TerminalWatcher(onSighup)
+  process.on('SIGHUP', onSighup)
   for (const name of names) start(name)
   // Replay the signals that arrived while the configuration file was loading.
-  for (const signal of takeKept()) process.emit(signal, signal)
-  const code = await over
+  for (const signal of takeBufferedSignals()) process.emit(signal, signal)
+  const code = await finished
   notify?.close()
   await log.close()
   return code

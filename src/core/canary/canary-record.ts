@@ -2,7 +2,7 @@
 
 import type { KidNumber } from '../numbers.js'
 import type { CoreSettings } from '../settings.js'
-import type { Evidence } from './verdict.js'
+import type { ReleaseStats } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
@@ -17,7 +17,7 @@ export interface Canary {
    * False with `reloadStep` 0 or 'all': the reload is already in progress and waits for the
    * verdict.
    */
-  readonly isBeside: boolean
+  readonly isSideBySide: boolean
   readonly beganAt: number
   /** When the first canary kid came up. */
   upAt: number | undefined
@@ -28,9 +28,9 @@ export interface Canary {
   /** Restart backoff: no canary kid is spawned before this time. */
   spawnAt: number
   /** The kid whose output may explain a failure: the last to crash, or else the last to come up. */
-  witness: KidNumber | undefined
-  fresh: Mutable<Evidence>
-  old: Mutable<Evidence>
+  evidenceKid: KidNumber | undefined
+  fresh: Mutable<ReleaseStats>
+  old: Mutable<ReleaseStats>
   /**
    * Whether the counts come from `responses` events. If not, each connection counts as a request.
    */
@@ -38,7 +38,7 @@ export interface Canary {
   /** Method and path of a failed request; empty if there is none. */
   failingPath: string
   /** The baseline request counts from which the canary's traffic share is measured. */
-  shareFrom: { readonly fresh: number; readonly old: number }
+  shareBaseline: { readonly fresh: number; readonly old: number }
   /** Whether the canary has received less than its share of the traffic. */
   wantsTraffic: boolean
   /** An operator has promoted the canary. */
@@ -48,7 +48,7 @@ export interface Canary {
 }
 
 export function newCanary(
-  plan: Pick<Canary, 'generation' | 'settings' | 'durationMs' | 'isBeside'>,
+  plan: Pick<Canary, 'generation' | 'settings' | 'durationMs' | 'isSideBySide'>,
   now: number,
 ): Canary {
   return {
@@ -58,12 +58,12 @@ export function newCanary(
     attempt: undefined,
     pingedAt: undefined,
     spawnAt: now,
-    witness: undefined,
+    evidenceKid: undefined,
     fresh: { requests: 0, status500: 0, errors: 0, crashes: 0 },
     old: { requests: 0, status500: 0, errors: 0, crashes: 0 },
     countsResponses: false,
     failingPath: '',
-    shareFrom: { fresh: 0, old: 0 },
+    shareBaseline: { fresh: 0, old: 0 },
     wantsTraffic: true,
     isPromoted: false,
     isAwaited: false,

@@ -1,22 +1,22 @@
 /** Canary lifecycle: a reload tests its release on real traffic before the old kids are drained. */
 
 import type { Event } from '../events.js'
-import { adoptCanary, beginReload, endReload, haltReload } from '../kids/generations.js'
-import { ping } from '../kids/hanging.js'
+import { ping } from '../kids/blocked-kids.js'
+import { adoptCanary, beginReload, finishReloadIfDone, haltReload } from '../kids/generations.js'
 import { lowestFreeIndex } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
-import { isBlocked, isGoing } from '../kids/kid-states.js'
-import { tellToEnd, tellToLeave } from '../kids/leaving.js'
-import { firstRest } from '../kids/restart-budget.js'
+import { isBlocked, isExiting } from '../kids/kid-states.js'
+import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
-import type { State } from '../scoreboard.js'
+import { drainKid, drainKidPromptly } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
-import { type Step, wake } from '../step.js'
+import type { State } from '../state.js'
+import { type Step, scheduleTurn } from '../step.js'
 import { isForking, isWorker } from '../units/members.js'
-import { kidsOfCanary } from './canary-kids.js'
+import { canaryKids } from './canary-kids.js'
 import { type Canary, newCanary } from './canary-record.js'
-import { isServing, rebalance, updateShare } from './share.js'
-import { checkDurationMs, type Facts, judgeRelease, minCrashes } from './verdict.js'
+import { isServing, rebalance, updateTrafficShare } from './traffic-share.js'
+import { checkDurationMs, judgeRelease, minCrashes, type VerdictInput } from './verdict.js'
 
 /*
  * The default check is a short canary. Usually a canary is one extra kid next to the pool, and the
@@ -30,39 +30,39 @@ import { checkDurationMs, type Facts, judgeRelease, minCrashes } from './verdict
 /** A server counts as having no traffic if its last request is this old. */
 const quietAfterMs = 2_000
 /** Fewer requests than this, all before the reload, are treated as manual tests, not as traffic. */
-const minRequestsOfTraffic = 10
+const minTrafficRequests = 10
 
 /** Begins a reload, with a canary if `check` requests one and there is traffic to compare. */
 export function onReload(step: Step, { settings, check }: Event & { type: 'reload' }): void {
   const { state, now, effects } = step
   const { generations } = state
   abortCanary(step, 'another reload has begun')
-  const isBeside = settings.reloadStep !== 0 && settings.reloadStep !== 'all'
-  if (check === undefined || !canCheck(step, settings, check.durationMs, isBeside)) {
+  const isSideBySide = settings.reloadStep !== 0 && settings.reloadStep !== 'all'
+  if (check === undefined || !canRunCanary(step, settings, check.durationMs, isSideBySide)) {
     beginReload(step, settings)
     return
   }
-  if (isBeside) generations.last++
+  if (isSideBySide) generations.last++
   else beginReload(step, settings)
   const generation = generations.last
-  const durationMs = isBeside ? check.durationMs : 0
-  generations.canary = newCanary({ generation, settings, durationMs, isBeside }, now)
+  const durationMs = isSideBySide ? check.durationMs : 0
+  generations.canary = newCanary({ generation, settings, durationMs, isSideBySide }, now)
   effects.push({ type: 'canaryBegan', generation })
 }
 
-function canCheck(
+function canRunCanary(
   { state, now }: Step,
   settings: CoreSettings,
   durationMs: number,
-  isBeside: boolean,
+  isSideBySide: boolean,
 ): boolean {
   const { reload } = state.generations
   if (state.phase !== 'running' || !state.pool.everUp) return false
   // The parent cannot observe the traffic of servers that call accept() themselves.
-  if (!settings.commanded || !state.settings.commanded) return false
+  if (!settings.takesOrders || !state.settings.takesOrders) return false
   // A stuck reload leaves mixed generations, so there is no single baseline to compare with.
-  if (reload !== undefined && (isBeside || !reload.up)) return false
-  if (isBeside && durationMs > 0) return true
+  if (reload !== undefined && (isSideBySide || !reload.up)) return false
+  if (isSideBySide && durationMs > 0) return true
   const hasOldKids = [...state.kids.values()].some(({ stage }) => stage === 'up')
   return hasOldKids && now < state.traffic.lastAt + quietAfterMs
 }
@@ -70,11 +70,11 @@ function canCheck(
 /** Whether a side-by-side canary needs a kid spawned now. */
 export function needsCanaryKid(step: Step): boolean {
   const { canary } = step.state.generations
-  if (!canary?.isBeside) return false
-  const kids = kidsOfCanary(step.state, canary).filter((kid) => !isWorker(kid))
+  if (!canary?.isSideBySide) return false
+  const kids = canaryKids(step.state, canary).filter((kid) => !isWorker(kid))
   if (kids.some(isCrashing) || kids.some(isStaying)) return false
   if (step.now >= canary.spawnAt) return true
-  wake(step, canary.spawnAt)
+  scheduleTurn(step, canary.spawnAt)
   return false
 }
 
@@ -90,7 +90,7 @@ export function needsOldKid({ generations }: State): boolean {
  * Programs give work that must happen once to index 0 or to `cluster.isPrimary`. A long canary is
  * neither, unless the program forks: then the canary is a whole unit.
  */
-function hasPrimary(state: State, { settings, durationMs }: Canary): boolean {
+function needsOwnPrimary(state: State, { settings, durationMs }: Canary): boolean {
   return settings.startsAlone && (durationMs === 0 || isForking(state))
 }
 
@@ -98,7 +98,7 @@ function hasPrimary(state: State, { settings, durationMs }: Canary): boolean {
 export function addCanaryKid(step: Step, canary: Canary): Kid {
   const { state } = step
   const { generation, settings, durationMs } = canary
-  const isPrimary = hasPrimary(state, canary)
+  const isPrimary = needsOwnPrimary(state, canary)
   // A short canary becomes the first kid of its generation. A long one gets an index beyond the
   // pool.
   const poolSize = Math.max(state.settings.maxKids, settings.maxKids)
@@ -110,17 +110,18 @@ export function addCanaryKid(step: Step, canary: Canary): Kid {
 }
 
 /** Handles a kid that came up. The first canary kid that serves clients starts the trial period. */
-export function noteKidUp(step: Step, kid: Kid): void {
+export function updateCanaryOnKidUp(step: Step, kid: Kid): void {
   const { state, now, effects } = step
   const { canary } = state.generations
   if (canary?.generation !== kid.generation || kid.stage !== 'up') return
-  for (const other of kidsOfCanary(state, canary)) {
-    const isRecycled = other.isCanary && other !== kid && other.outgoing !== '' && !isWorker(other)
-    if (isRecycled && !isGoing(other)) tellToLeave(step, other, other.outgoing)
+  for (const other of canaryKids(state, canary)) {
+    const isRecycled =
+      other.isCanary && other !== kid && other.replaceReason !== '' && !isWorker(other)
+    if (isRecycled && !isExiting(other)) drainKid(step, other, other.replaceReason)
   }
-  canary.shareFrom = { fresh: canary.fresh.requests, old: canary.old.requests }
+  canary.shareBaseline = { fresh: canary.fresh.requests, old: canary.old.requests }
   canary.attempt ??= newAttempt(canary, now)
-  if (canary.fresh.crashes === 0) canary.witness = kid.number
+  if (canary.fresh.crashes === 0) canary.evidenceKid = kid.number
   if (canary.upAt !== undefined) return
   canary.upAt = now
   const { generation, durationMs } = canary
@@ -128,18 +129,18 @@ export function noteKidUp(step: Step, kid: Kid): void {
 }
 
 /** Counts a kid's death as a crash of its release, unless the exit was expected. */
-export function noteKidGone(step: Step, kid: Kid): void {
+export function updateCanaryOnKidExit(step: Step, kid: Kid): void {
   const { canary } = step.state.generations
-  if (canary === undefined || kid.isDismissed) return
+  if (canary === undefined || kid.isExitExpected) return
   if (kid.generation !== canary.generation) {
     if (kid.slots > 0 && !kid.isCanary) canary.old.crashes++
-  } else if (canary.upAt !== undefined && (canary.isBeside || kid.slots > 0)) {
+  } else if (canary.upAt !== undefined && (canary.isSideBySide || kid.slots > 0)) {
     canary.fresh.crashes++
-    canary.witness = kid.number
+    canary.evidenceKid = kid.number
     canary.attempt = undefined
     canary.pingedAt = undefined
-    if (canary.fresh.crashes >= minCrashes) canary.spawnAt = step.now + firstRest
-  } else if (canary.isBeside && !isWorker(kid)) {
+    if (canary.fresh.crashes >= minCrashes) canary.spawnAt = step.now + minSpawnBackoffMs
+  } else if (canary.isSideBySide && !isWorker(kid)) {
     dropCanary(step, canary, 'its release does not start')
     step.effects.push({ type: 'reloadFailed', generation: canary.generation, kid: kid.number })
   }
@@ -161,7 +162,7 @@ export function reviewCanary(step: Step): void {
   const { state, now } = step
   const { canary } = state.generations
   if (canary === undefined) return
-  const kids = kidsOfCanary(state, canary)
+  const kids = canaryKids(state, canary)
   // Let a default check finish: it is short, unless its kid is blocked.
   if (canary.isAwaited && (canary.durationMs > 0 || kids.some(isBlocked))) {
     abortCanary(step, 'another reload or an upgrade was requested')
@@ -170,10 +171,10 @@ export function reviewCanary(step: Step): void {
   if (canary.upAt === undefined) return
   // After a crash, another new kid that is already serving counts as the second attempt.
   if (kids.some(isServing)) canary.attempt ??= newAttempt(canary, now)
-  updateShare(state, canary)
-  const verdict = judgeRelease(factsOf(step, canary, kids, canary.upAt))
+  updateTrafficShare(state, canary)
+  const verdict = judgeRelease(collectVerdictInput(step, canary, kids, canary.upAt))
   if (verdict !== 'wait' && verdict !== 'pass') {
-    const { generation, fresh, old, failingPath, witness, isBeside } = canary
+    const { generation, fresh, old, failingPath, evidenceKid: witness, isSideBySide } = canary
     dropCanary(step, canary, 'its release has failed')
     step.effects.push({
       type: 'canaryFailed',
@@ -183,7 +184,7 @@ export function reviewCanary(step: Step): void {
       old: { ...old },
       failingPath,
       kid: witness,
-      isBeside,
+      isSideBySide,
     })
   } else if (canary.isPromoted || (verdict === 'pass' && isResponsive(step, canary, kids))) {
     passCanary(step, canary)
@@ -192,7 +193,7 @@ export function reviewCanary(step: Step): void {
     const attemptEnd = (canary.attempt?.upAt ?? 0) + checkDurationMs
     const quietAt = state.traffic.lastAt + quietAfterMs
     for (const at of [canary.upAt + canary.durationMs, attemptEnd, quietAt]) {
-      if (at > now) wake(step, at)
+      if (at > now) scheduleTurn(step, at)
     }
   }
 }
@@ -201,16 +202,21 @@ function newAttempt({ fresh }: Canary, now: number): NonNullable<Canary['attempt
   return { upAt: now, goodBefore: fresh.requests - fresh.status500 }
 }
 
-function factsOf({ state, now }: Step, canary: Canary, kids: readonly Kid[], upAt: number): Facts {
-  const { fresh, old, durationMs, isBeside } = canary
+function collectVerdictInput(
+  { state, now }: Step,
+  canary: Canary,
+  kids: readonly Kid[],
+  upAt: number,
+): VerdictInput {
+  const { fresh, old, durationMs, isSideBySide } = canary
   // An on-demand pool replaces a crashed kid only when a client arrives, which may never happen.
-  const isVacant = !isBeside && kids.length === 0
+  const isVacant = !isSideBySide && kids.length === 0
   const attempt = canary.attempt ?? (isVacant ? newAttempt(canary, now) : undefined)
   const { lastAt, responses } = state.traffic
   // A connection is counted when it starts, but counts as good only once it has ended.
   const unfinished = canary.countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)
-  const isTrial =
-    lastAt <= canary.beganAt && Math.max(responses, state.counters.accepted) < minRequestsOfTraffic
+  const isManualTest =
+    lastAt <= canary.beganAt && Math.max(responses, state.counters.accepted) < minTrafficRequests
   return {
     fresh,
     old,
@@ -220,7 +226,7 @@ function factsOf({ state, now }: Step, canary: Canary, kids: readonly Kid[], upA
       ageMs: now - attempt.upAt,
       goodResponses: fresh.requests - fresh.status500 - unfinished - attempt.goodBefore,
     },
-    isQuiet: isTrial || now >= lastAt + quietAfterMs,
+    isQuiet: isManualTest || now >= lastAt + quietAfterMs,
   }
 }
 
@@ -229,10 +235,10 @@ function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean
   canary.pingedAt ??= step.now
   const { pingedAt } = canary
   const silent = kids.filter((kid) => {
-    const { takesPings, patience, inspectedAt } = kid
+    const { supportsPing, timeouts: patience, inspectedAt } = kid
     // Skip kids without a hang timeout: nothing would end the wait for their pong.
-    const hasLimit = !patience.mayHang && Number.isFinite(patience.hang)
-    const canAnswer = isServing(kid) && takesPings && inspectedAt === undefined
+    const hasLimit = !patience.mayHang && Number.isFinite(patience.hangMs)
+    const canAnswer = isServing(kid) && supportsPing && inspectedAt === undefined
     return hasLimit && canAnswer && kid.upAt <= pingedAt && kid.answeredPing < pingedAt
   })
   for (const kid of silent) ping(step, kid)
@@ -243,8 +249,8 @@ function passCanary(step: Step, canary: Canary): void {
   const { generation, durationMs, isPromoted, fresh } = canary
   step.state.generations.canary = undefined
   step.effects.push({ type: 'canaryPassed', generation, durationMs, isPromoted, ...fresh })
-  if (canary.isBeside) adoptCanary(step, canary)
-  endReload(step)
+  if (canary.isSideBySide) adoptCanary(step, canary)
+  finishReloadIfDone(step)
 }
 
 /** Ends a canary without a verdict. `why` completes the sentence "it ends because". */
@@ -265,22 +271,22 @@ export function abortCanary(step: Step, why: string): void {
  */
 function dropCanary(step: Step, canary: Canary, why: string): void {
   step.state.generations.canary = undefined
-  if (!canary.isBeside) {
+  if (!canary.isSideBySide) {
     haltReload(step)
     return
   }
-  for (const kid of kidsOfCanary(step.state, canary)) {
-    if (isGoing(kid)) continue
+  for (const kid of canaryKids(step.state, canary)) {
+    if (isExiting(kid)) continue
     step.effects.push({ type: 'leaving', kid: kid.number, reason: why })
-    tellToEnd(step, kid)
+    drainKidPromptly(step, kid)
   }
 }
 
 function isStaying(kid: Kid): boolean {
-  return kid.outgoing === '' && !isGoing(kid)
+  return kid.replaceReason === '' && !isExiting(kid)
 }
 
 /** Whether the kid is exiting unexpectedly. That counts as a crash once the kid has been reaped. */
 function isCrashing(kid: Kid): boolean {
-  return isGoing(kid) && !kid.isDismissed
+  return isExiting(kid) && !kid.isExitExpected
 }

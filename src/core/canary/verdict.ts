@@ -5,7 +5,7 @@
 import { fisherExact, type Trials } from './fisher.js'
 
 /** The responses of one release since the canary began. */
-export interface Responses {
+export interface ResponseCounts {
   /** For protocols without status codes, these are connections. */
   readonly requests: number
   /** Responses with status 500. */
@@ -15,15 +15,15 @@ export interface Responses {
 }
 
 /** The response and crash counts of one release. */
-export interface Evidence extends Responses {
+export interface ReleaseStats extends ResponseCounts {
   /** How many of its kids crashed or were killed for being blocked. */
   readonly crashes: number
 }
 
 /** The input of `judgeRelease`. */
-export interface Facts {
-  readonly fresh: Evidence
-  readonly old: Evidence
+export interface VerdictInput {
+  readonly fresh: ReleaseStats
+  readonly old: ReleaseStats
   /** How long the canary should run; 0 for the default check. */
   readonly durationMs: number
   /** Time since the first canary kid came up. */
@@ -37,8 +37,8 @@ export interface Facts {
   readonly isQuiet: boolean
 }
 
-export type Failure = 'crashes' | 'status500' | 'errorRate'
-export type Verdict = 'wait' | 'pass' | Failure
+export type CanaryFailure = 'crashes' | 'status500' | 'errorRate'
+export type Verdict = 'wait' | 'pass' | CanaryFailure
 
 /** An attempt passes after this time, or after this many good responses. */
 export const checkDurationMs = 3_000
@@ -48,19 +48,19 @@ const enoughGoodResponses = 20
 export const minCrashes = 2
 const minErrors = 10
 
-const maxPOfCrashes = 0.01
-const maxPOfStatus500 = 1e-4
+const maxCrashPValue = 0.01
+const maxStatus500PValue = 1e-4
 /** Stricter, because a long canary repeats the test thousands of times as its counts grow. */
-const maxPOfErrorRate = 1e-6
+const maxErrorRatePValue = 1e-6
 /**
  * With millions of requests even a tiny difference is significant, so also require a large effect.
  */
 const minErrorRateRatio = 1.5
 
-export function judgeRelease(facts: Facts): Verdict {
-  const { fresh, old, durationMs, ageMs, attempt, isQuiet } = facts
+export function judgeRelease(input: VerdictInput): Verdict {
+  const { fresh, old, durationMs, ageMs, attempt, isQuiet } = input
   const isLong = durationMs > 0
-  if (crashesMore(fresh, old)) return 'crashes'
+  if (crashesMoreOften(fresh, old)) return 'crashes'
   if ((!isLong || ageMs <= checkDurationMs) && mostlyAnswers500(fresh, old)) return 'status500'
   if (isLong && hasHigherErrorRate(fresh, old)) return 'errorRate'
   if (ageMs < durationMs) return 'wait'
@@ -72,27 +72,31 @@ export function judgeRelease(facts: Facts): Verdict {
   return isOver || isQuiet ? 'pass' : 'wait'
 }
 
-function crashesMore(fresh: Evidence, old: Evidence): boolean {
+function crashesMoreOften(fresh: ReleaseStats, old: ReleaseStats): boolean {
   if (fresh.crashes < minCrashes) return false
-  const trials = ({ crashes, requests }: Evidence): Trials => ({
+  const trials = ({ crashes, requests }: ReleaseStats): Trials => ({
     failed: crashes,
     total: requests + crashes,
   })
-  return old.crashes === 0 || fisherExact(trials(fresh), trials(old)) < maxPOfCrashes
+  return old.crashes === 0 || fisherExact(trials(fresh), trials(old)) < maxCrashPValue
 }
 
-function mostlyAnswers500(fresh: Responses, old: Responses): boolean {
+function mostlyAnswers500(fresh: ResponseCounts, old: ResponseCounts): boolean {
   if (fresh.status500 < minErrors || fresh.status500 * 2 <= fresh.requests) return false
-  return pValueOf('status500', fresh, old) < maxPOfStatus500
+  return pValueFor('status500', fresh, old) < maxStatus500PValue
 }
 
-function hasHigherErrorRate(fresh: Responses, old: Responses): boolean {
+function hasHigherErrorRate(fresh: ResponseCounts, old: ResponseCounts): boolean {
   if (fresh.errors < minErrors) return false
   if (fresh.errors * old.requests < minErrorRateRatio * old.errors * fresh.requests) return false
-  return pValueOf('errors', fresh, old) < maxPOfErrorRate
+  return pValueFor('errors', fresh, old) < maxErrorRatePValue
 }
 
-function pValueOf(count: 'status500' | 'errors', fresh: Responses, old: Responses): number {
+function pValueFor(
+  count: 'status500' | 'errors',
+  fresh: ResponseCounts,
+  old: ResponseCounts,
+): number {
   return fisherExact(
     { failed: fresh[count], total: fresh.requests },
     { failed: old[count], total: old.requests },

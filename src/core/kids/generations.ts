@@ -3,23 +3,23 @@
  * kid that comes up lets one old kid drain.
  */
 
-import { kidsOfCanary } from '../canary/canary-kids.js'
+import { canaryKids } from '../canary/canary-kids.js'
 import type { Canary } from '../canary/canary-record.js'
-import { mostAtOnce } from '../pool/pace.js'
-import { succeedsInPlace } from '../pool/places.js'
-import type { Reload, State } from '../scoreboard.js'
+import { replacesInPlace } from '../pool/replace-in-place.js'
+import { maxConcurrentStarts } from '../pool/spawn-throttle.js'
 import type { CoreSettings } from '../settings.js'
+import type { Reload, State } from '../state.js'
 import { census, type Step } from '../step.js'
 import { isWorker, noteForking } from '../units/members.js'
-import { stays } from './indexes.js'
+import { isPoolMember } from './indexes.js'
 import type { Kid } from './kid-record.js'
-import { isGoing } from './kid-states.js'
-import { killKid, tellToEnd, tellToLeave } from './leaving.js'
+import { isExiting } from './kid-states.js'
 import { compareLoad } from './load.js'
-import { isOnItsLast, replaceSoon } from './recycling.js'
+import { isNearConnectionLimit, markForReplacement } from './recycling.js'
+import { drainKid, drainKidPromptly, killKid } from './termination.js'
 
 /** A reload counts as stuck after this many consecutive new kids have failed to start. */
-const mostFailures = 3
+const maxStartFailures = 3
 
 /**
  * Begins a reload, which spawns as many new kids as there are old ones. A reload in progress just
@@ -36,14 +36,14 @@ export function beginReload(step: Step, settings: CoreSettings): void {
 function beginGeneration(step: Step, generation: number, settings: CoreSettings): Reload {
   const { state, now } = step
   const pool = [...state.kids.values()].filter((kid) => !kid.isCanary && !isWorker(kid))
-  const old = pool.filter((kid) => !isGoing(kid)).length
+  const old = pool.filter((kid) => !isExiting(kid)).length
   // Start at least one kid, even in an on-demand pool, to prove that the new handler loads.
-  state.pool.firstKids = Math.min(settings.maxKids, Math.max(1, settings.startKids, old))
+  state.pool.initialKidsLeft = Math.min(settings.maxKids, Math.max(1, settings.startKids, old))
   const reload: Reload = {
     from: state.generations.current,
     settings: state.settings,
     up: false,
-    most: mostAtOnce(settings, state.pool.firstKids),
+    maxStarting: maxConcurrentStarts(settings, state.pool.initialKidsLeft),
     failures: 0,
     switchAt: undefined,
     isHalted: false,
@@ -53,10 +53,10 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
   state.generations.current = generation
   // The new release does not inherit the restart backoff of the old one.
   for (const budget of [state.pool.budget, state.pool.faults]) {
-    budget.rest = 0
-    budget.restUntil = now
+    budget.backoffMs = 0
+    budget.backoffUntil = now
   }
-  for (const kid of pool) replaceSoon(kid, 'reload')
+  for (const kid of pool) markForReplacement(kid, 'reload')
   step.census = undefined
   return reload
 }
@@ -73,38 +73,38 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
     kid.isCanary = false
     if (isWorker(kid)) continue
     // A long canary's index is outside the pool, so its kid is replaced like an old one.
-    if (durationMs > 0) replaceSoon(kid, 'reload')
-    else if (stays(kid)) pool.firstKids--
+    if (durationMs > 0) markForReplacement(kid, 'reload')
+    else if (isPoolMember(kid)) pool.initialKidsLeft--
   }
   if (adopted.some(({ unit }) => unit !== undefined)) noteForking(step.state, generation)
-  for (const kid of adopted) if (stays(kid) && kid.stage === 'up') takeOver(step, kid)
+  for (const kid of adopted) if (isPoolMember(kid) && kid.stage === 'up') onSuccessorUp(step, kid)
 }
 
 /** Whether old kids must stay, because an in-place reload awaits its verdict or has failed. */
-function holdsOldKids({ state }: Step): boolean {
+function mustKeepOldKids({ state }: Step): boolean {
   const { reload, canary } = state.generations
   if (reload === undefined || !reload.up) return false
   if (reload.isHalted) return true
-  if (canary === undefined || !succeedsInPlace(state.settings)) return false
+  if (canary === undefined || !replacesInPlace(state.settings)) return false
   // If the new kid has died, an old one must exit to make room for the next attempt.
-  return kidsOfCanary(state, canary).length > 0
+  return canaryKids(state, canary).length > 0
 }
 
 /** Stops a reload that cannot be rolled back. The remaining old kids stay until the next reload. */
 export function haltReload(step: Step): void {
   const { reload } = step.state.generations
   if (reload !== undefined) reload.isHalted = true
-  endReload(step)
+  finishReloadIfDone(step)
 }
 
 /** Whether a new kid must stay pending until its whole generation is up (`reloadStep: 'all'`). */
-export function awaitsOthers({ generations, settings }: State, { generation }: Kid): boolean {
+export function waitsForGeneration({ generations, settings }: State, { generation }: Kid): boolean {
   const { reload, current } = generations
   return settings.reloadStep === 'all' && reload?.up === false && generation === current
 }
 
 /** Handles a new kid that has come up: one of the kids marked for replacement may now drain. */
-export function takeOver(step: Step, successor: Kid): void {
+export function onSuccessorUp(step: Step, successor: Kid): void {
   if (successor.isCanary) return
   const { generations } = step.state
   const { reload, current } = generations
@@ -115,63 +115,67 @@ export function takeOver(step: Step, successor: Kid): void {
       reload.failures = 0
     }
   }
-  if (successor.outgoing === '') {
+  if (successor.replaceReason === '') {
     if (successor.unit !== undefined) letAllGo(step)
     // With in-place replacement, the old kid has already exited.
-    else if (!succeedsInPlace(step.state.settings)) letOneGo(step)
+    else if (!replacesInPlace(step.state.settings)) drainOneReplacedKid(step)
   }
-  endReload(step)
+  finishReloadIfDone(step)
 }
 
 /** Drains one kid that is marked for replacement: the least loaded, and among equals the oldest. */
-export function letOneGo(step: Step): void {
-  const outgoing = replaceableKids(step)
+export function drainOneReplacedKid(step: Step): void {
+  const candidates = replaceableKids(step)
   // A promoted canary already runs the new release, so it goes last.
   const rank = (kid: Kid) => Number(isPromotedCanary(step.state, kid))
-  const [first] = outgoing.sort((a, b) => rank(a) - rank(b) || compareLoad(a, b))
-  if (first !== undefined) letGo(step, first)
+  const [first] = candidates.sort((a, b) => rank(a) - rank(b) || compareLoad(a, b))
+  if (first !== undefined) drainReplacedKid(step, first)
 }
 
 /** A unit is up, and takes the place of a whole pool. */
 export function letAllGo(step: Step): void {
-  for (const kid of replaceableKids(step)) letGo(step, kid)
+  for (const kid of replaceableKids(step)) drainReplacedKid(step, kid)
 }
 
 /** The outgoing kids that may leave now. */
 function replaceableKids(step: Step): Kid[] {
   const { kids, generations, pool, settings } = step.state
-  const isHeld = holdsOldKids(step)
+  const keepsOldKids = mustKeepOldKids(step)
   // A unit leaves as a whole, so it stays until all the kids that replace it are up.
   const mayUnitGo = () =>
-    succeedsInPlace(settings) || (pool.firstKids === 0 && census(step).kept.pending === 0)
-  const mayGo = (kid: Kid) =>
+    replacesInPlace(settings) || (pool.initialKidsLeft === 0 && census(step).kept.pending === 0)
+  const canDrain = (kid: Kid) =>
     !kid.isCanary &&
     !isWorker(kid) &&
-    !(isHeld && kid.generation !== generations.current) &&
+    !(keepsOldKids && kid.generation !== generations.current) &&
     (kid.unit === undefined || mayUnitGo())
   return [...kids.values()].filter(
-    (kid) => kid.outgoing !== '' && !isOnItsLast(kid) && !isGoing(kid) && mayGo(kid),
+    (kid) =>
+      kid.replaceReason !== '' && !isNearConnectionLimit(kid) && !isExiting(kid) && canDrain(kid),
   )
 }
 
-function isPromotedCanary({ generations }: State, { generation, outgoing }: Kid): boolean {
+function isPromotedCanary(
+  { generations }: State,
+  { generation, replaceReason: outgoing }: Kid,
+): boolean {
   return generation === generations.current && outgoing === 'reload'
 }
 
 /** Drains a kid that is marked for replacement, unless it is already leaving or killed. */
-export function letGo(step: Step, kid: Kid): void {
-  if (isGoing(kid)) return
-  step.effects.push({ type: 'leaving', kid: kid.number, reason: kid.outgoing })
-  if (succeedsInPlace(step.state.settings)) tellToEnd(step, kid)
-  else tellToLeave(step, kid)
+export function drainReplacedKid(step: Step, kid: Kid): void {
+  if (isExiting(kid)) return
+  step.effects.push({ type: 'leaving', kid: kid.number, reason: kid.replaceReason })
+  if (replacesInPlace(step.state.settings)) drainKidPromptly(step, kid)
+  else drainKid(step, kid)
 }
 
 /**
  * Ends a reload early. If no new kid has been up yet, the old generation and settings are restored.
  */
-export function giveUpReload(state: State): void {
+export function cancelReload(state: State): void {
   const { reload } = state.generations
-  state.pool.firstKids = 0
+  state.pool.initialKidsLeft = 0
   state.generations.reload = undefined
   state.generations.canary = undefined
   if (reload === undefined || reload.up) return
@@ -190,20 +194,20 @@ export function failReload(step: Step, dead: Kid): void {
   const failed = state.generations.current
   if (reload === undefined || dead.generation !== failed) return
   if (reload.up || reload.switchAt !== undefined) {
-    if (++reload.failures !== mostFailures || reload.isHalted) return
+    if (++reload.failures !== maxStartFailures || reload.isHalted) return
     state.generations.canary = undefined
     effects.push({ type: 'reloadStuck', generation: failed, kid: dead.number })
     return
   }
-  giveUpReload(state)
+  cancelReload(state)
   for (const kid of state.kids.values()) {
     if (kid.generation === failed) {
       const detail = 'another kid of its generation failed to start'
-      if (!isGoing(kid)) killKid(step, kid, 'failed reload', detail)
-    } else if (kid.outgoing === 'reload' && kid.generation === state.generations.current) {
-      kid.outgoing = ''
+      if (!isExiting(kid)) killKid(step, kid, 'failed reload', detail)
+    } else if (kid.replaceReason === 'reload' && kid.generation === state.generations.current) {
+      kid.replaceReason = ''
       // The kid may have had another reason to be replaced. Check it again.
-      if (kid.taken >= kid.successorAt) replaceSoon(kid, 'maxConnections')
+      if (kid.taken >= kid.recycleThreshold) markForReplacement(kid, 'maxConnections')
     }
   }
   effects.push({ type: 'reloadFailed', generation: failed, kid: dead.number })
@@ -213,16 +217,17 @@ export function failReload(step: Step, dead: Kid): void {
  * Completes the reload once all old kids are draining. Call this whenever that may have become
  * true.
  */
-export function endReload(step: Step): void {
+export function finishReloadIfDone(step: Step): void {
   const { state, effects } = step
   const { reload, canary } = state.generations
-  if (reload === undefined || !reload.up || state.pool.firstKids > 0) return
+  if (reload === undefined || !reload.up || state.pool.initialKidsLeft > 0) return
   if (canary !== undefined) return
   // Do not wait for pending kids: if kids are short-lived, there is always one.
-  const isOld = (kid: Kid) => !isGoing(kid) && kid.generation !== state.generations.current
+  const isOld = (kid: Kid) => !isExiting(kid) && kid.generation !== state.generations.current
   if ([...state.kids.values()].some(isOld)) return
   state.generations.reload = undefined
   if (reload.isHalted) return
-  for (const kid of state.kids.values()) if (isPromotedCanary(state, kid)) letGo(step, kid)
+  for (const kid of state.kids.values())
+    if (isPromotedCanary(state, kid)) drainReplacedKid(step, kid)
   effects.push({ type: 'reloaded', generation: state.generations.current })
 }

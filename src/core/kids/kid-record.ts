@@ -5,8 +5,8 @@ import type { KillReason } from '../events.js'
 import type { KidNumber, ListenerNumber } from '../numbers.js'
 import type { CoreSettings } from '../settings.js'
 import type { Unit } from '../units/unit-record.js'
-import { limitOf } from './jitter.js'
-import { patienceWith } from './patience.js'
+import { applyJitter } from './jitter.js'
+import { kidTimeouts } from './timeouts.js'
 
 /** A kid's lifecycle stage. Stages only move forward: see stages.ts. */
 export type KidStage = 'pending' | 'up' | 'leaving' | 'killed'
@@ -28,7 +28,9 @@ export interface Order {
   readonly isStanding: boolean
   /** The order needs no slots, and its connections begin parked: see newest-first.ts. */
   readonly isForQueue: boolean
-  /** The order was not answered within lateAfter, so its listener no longer waits for the answer. */
+  /**
+   * The order was not answered within lateAfter, so its listener no longer waits for the answer.
+   */
   late: boolean
   /**
    * Resumed connections took the kid's last slot after the order, so an empty answer is not its
@@ -45,7 +47,7 @@ export interface Ping {
   /** The answer is overdue, so the kid counts as blocked. */
   isLate: boolean
   /** The blocked kid has been logged. */
-  isNamed: boolean
+  isLogged: boolean
 }
 
 /** The connections of one order that currently occupy slots. */
@@ -60,10 +62,10 @@ export interface Hold {
 }
 
 /** A server that does not speak the protocol counts as up once it has been running this long. */
-const livesFor = 1_000
+const assumeUpAfterMs = 1_000
 
 /** The successor is spawned at this fraction of `maxConnections`, so that it is up in time. */
-const successorPart = 0.9
+const recycleFraction = 0.9
 
 const never = Number.POSITIVE_INFINITY
 
@@ -79,9 +81,15 @@ export function newKid(
   now: number,
   isPrimary = false,
 ) {
-  const { maxConnections, maxConnectionsJitter, maxAge, commanded, readyTimeout } = settings
+  const {
+    maxConnections,
+    maxConnectionsJitter,
+    maxAge,
+    takesOrders: commanded,
+    readyTimeout,
+  } = settings
   const listeners = settings.depthKnown.length
-  const takesAtMost = limitOf(maxConnections, maxConnectionsJitter, number)
+  const connectionLimit = applyJitter(maxConnections, maxConnectionsJitter, number)
   return {
     number,
     /** The kid's position in the pool: see indexes.ts. */
@@ -97,7 +105,7 @@ export function newKid(
     /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
     isCanary: false,
     /** The kid's exit is intended, so it does not count as a crash of its release. */
-    isDismissed: false,
+    isExitExpected: false,
     stage: 'pending' as KidStage,
     /** When the kid entered its current state: see `getKidState`. */
     since: now,
@@ -117,9 +125,9 @@ export function newKid(
      * mostly wait (for a database, for clients, or for the kid itself), so they must not also wait
      * for a slot. While the kid computes, its order stays open.
      */
-    stretches: false,
+    canOvercommit: false,
     /** The kid's timeouts. They are final once it is up. */
-    patience: patienceWith(settings, 0, false),
+    timeouts: kidTimeouts(settings, 0, false),
     /** The number of connections in slots: the sum over `holds`. */
     held: 0,
     holds: [] as Hold[],
@@ -140,14 +148,14 @@ export function newKid(
     lifoSentFor: undefined as number | undefined,
     queuesAt: [] as ListenerNumber[],
     /** How many `pressure` or `room` notices were sent since the kid's last status line. */
-    unheard: 0,
+    unreadNotices: 0,
     /** When the kid was last sent `room`, and whether it was sent `unpark`. */
-    toldRoomAt: -never,
-    toldUnpark: false,
+    roomSentAt: -never,
+    unparkSent: false,
     /** The number of detached connections. */
     detached: 0,
     /** Whether the kid can list its clients in a report. */
-    tellsClients: false,
+    reportsClients: false,
     /** Set while a report is in progress: the number of connections listed so far. */
     reporting: undefined as { named: number } | undefined,
     order: undefined as Order | undefined,
@@ -157,7 +165,7 @@ export function newKid(
      * Whether the kid supports `ping`, its outstanding ping, and when the last answered ping was
      * sent.
      */
-    takesPings: false,
+    supportsPing: false,
     ping: undefined as Ping | undefined,
     answeredPing: -never,
     /** When the current inspection of the kid began; undefined if there is none. */
@@ -166,7 +174,7 @@ export function newKid(
      * Whether the kid supports standing orders, and whether it has declined one since it became
      * busy.
      */
-    takesStanding: false,
+    supportsStanding: false,
     hasDeclined: false,
     /**
      * Whether the kid qualifies for multi-connection orders: its last connection was short, and it
@@ -174,22 +182,22 @@ export function newKid(
      */
     isQuick: false,
     /** When the kid's last status line arrived. */
-    heardAt: now,
+    lastStatusAt: now,
     /**
      * While pending: when the kid must be up (or, without the protocol, is assumed to be up). While
      * leaving: when it must have exited. Otherwise Infinity.
      */
-    deadline: now + (commanded ? readyTimeout : livesFor),
+    deadline: now + (commanded ? readyTimeout : assumeUpAfterMs),
     /** The kill reason to use if `deadline` passes. */
-    overdue: 'ready timeout' as KillReason,
+    deadlineReason: 'ready timeout' as KillReason,
     /** The kid missed `readyTimeout` and was sent `leave` before being killed. */
-    wasAsked: false,
+    wasAskedToExit: false,
     /**
      * When CPU starvation was last credited, and the pause credited since then: see
      * deadline-clock.ts.
      */
-    clockedAt: now,
-    stood: 0,
+    starvationCheckedAt: now,
+    creditedPauseMs: 0,
     /** Higher if the kid became idle more recently. Used to choose kids. */
     lastIdle: 0,
     /**
@@ -198,41 +206,41 @@ export function newKid(
      */
     served: 0,
     taken: 0,
-    takesAtMost,
-    successorAt: Math.max(1, Math.floor(takesAtMost * successorPart)),
+    connectionLimit,
+    recycleThreshold: Math.max(1, Math.floor(connectionLimit * recycleFraction)),
     /** When the kid reaches `maxAge`; Infinity for never. */
-    oldAt: now + limitOf(maxAge, maxConnectionsJitter, number),
+    expiresAt: now + applyJitter(maxAge, maxConnectionsJitter, number),
     /**
      * Why the kid is marked for replacement, or empty. A marked kid does not count in the pool
      * size, and is drained when its successor is up.
      */
-    outgoing: '',
+    replaceReason: '',
     /**
      * Whether the kid's exit would count against the restart budget: it has neither accepted a
      * connection nor been drained, or it was killed for misbehaving. Starts as false for servers
      * that call accept() themselves, because the parent cannot observe them.
      */
     atFault: commanded,
-    saidLeaving: false,
+    announcedLeaving: false,
     hungUp: false,
     /**
      * Per listener: the kid's consecutive empty answers while other kids were accepting, and the
      * listener's `accepted` count at the last of those answers.
      */
     emptyAnswers: new Array<number>(listeners).fill(0),
-    acceptedThen: new Array<number>(listeners).fill(0),
+    acceptedAtLastEmpty: new Array<number>(listeners).fill(0),
     /** Per listener: the attempt in which the kid last answered 0. */
     emptyAttempt: new Array<number>(listeners).fill(-1),
   }
 }
 
 /** Whether a kid may be ordered for connections of this listener. */
-export function listensAt({ listensAt: places }: Kid, listener: ListenerNumber): boolean {
-  return places === undefined || places.has(listener)
+export function listensAt({ listensAt: listeners }: Kid, listener: ListenerNumber): boolean {
+  return listeners === undefined || listeners.has(listener)
 }
 
 /** Whether a kid has slots for `more` additional connections. Always true if it can overcommit. */
-export function canHold({ held, slots, stretches }: Kid, more: number): boolean {
+export function canHold({ held, slots, canOvercommit: stretches }: Kid, more: number): boolean {
   return stretches || held + more <= slots
 }
 

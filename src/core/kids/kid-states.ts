@@ -9,7 +9,7 @@ export type KidState =
   | 'pending' // spawned, but not up yet
   | 'idle' // may be ordered: it has a free slot and no open order
   | 'ordered' // has an order, and the listener waits for the answer
-  | 'late' // does not answer its order, and the listener no longer waits; or its event loop does not turn
+  | 'late' // has not answered its order in time, or its event loop is blocked
   | 'busy' // every slot is taken
   | 'booked' // has a standing order for its next free slots
   | 'leaving' // takes no more orders, and finishes its connections
@@ -17,7 +17,7 @@ export type KidState =
   | 'gone' // reaped
 
 /** Derives a kid's state from its record. A kid that is gone has no record. */
-export function stateOf(kid: Kid): Exclude<KidState, 'gone'> {
+export function getKidState(kid: Kid): Exclude<KidState, 'gone'> {
   const { stage, order } = kid
   if (stage !== 'up') return stage
   if (isBlocked(kid)) return 'late'
@@ -28,7 +28,7 @@ export function stateOf(kid: Kid): Exclude<KidState, 'gone'> {
 
 /** Whether a kid may be ordered. */
 export function isIdle(kid: Kid): boolean {
-  return stateOf(kid) === 'idle'
+  return getKidState(kid) === 'idle'
 }
 
 /** Whether a kid's event loop is blocked, or paused by an inspection. */
@@ -37,6 +37,6 @@ export function isBlocked({ ping, inspectedAt }: Kid): boolean {
 }
 
 /** Whether a kid is leaving or killed. It takes no more orders. */
-export function isGoing({ stage }: Kid): boolean {
+export function isExiting({ stage }: Kid): boolean {
   return stage === 'leaving' || stage === 'killed'
 }

@@ -7,13 +7,15 @@ import type { Kid } from './kid-record.js'
  * WebSockets), then by idle keep-alive connections.
  */
 export function compareLoad(a: Kid, b: Kid): number {
-  return a.held - b.held || a.detached - b.detached || stepOf(a.parked) - stepOf(b.parked)
+  return (
+    a.held - b.held || a.detached - b.detached || parkedBucket(a.parked) - parkedBucket(b.parked)
+  )
 }
 
 /**
  * Buckets the number of parked connections in steps of about 20%. So no kid collects them all, yet
  * a difference of one does not send the next client to a cold kid.
  */
-function stepOf(parked: number): number {
+function parkedBucket(parked: number): number {
   return parked === 0 ? 0 : 1 + Math.floor(Math.log2(parked) * 4)
 }

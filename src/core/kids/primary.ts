@@ -1,7 +1,7 @@
 /** Which kid is the primary of the cluster that a program sees. Asked before a spawn. */
 
-import type { State } from '../scoreboard.js'
-import { stays } from './indexes.js'
+import type { State } from '../state.js'
+import { isPoolMember } from './indexes.js'
 import type { Kid } from './kid-record.js'
 
 /*
@@ -12,13 +12,15 @@ import type { Kid } from './kid-record.js'
 
 /** Whether the next kid of the pool will be the primary. */
 export function needsPrimary({ kids, settings }: State): boolean {
-  return settings.startsAlone && ![...kids.values()].some((kid) => kid.isPrimary && stays(kid))
+  return (
+    settings.startsAlone && ![...kids.values()].some((kid) => kid.isPrimary && isPoolMember(kid))
+  )
 }
 
 /**
- * The kid that is the primary of the pool now: the newest that is up and has not forked. In a reload
- * that is the old one until the new one is up. undefined if there is none. A canary has a primary of
- * its own, which `ofCanary` asks for.
+ * The kid that is the primary of the pool now: the newest that is up and has not forked. In a
+ * reload that is the old one until the new one is up. undefined if there is none. A canary has a
+ * primary of its own, which `ofCanary` asks for.
  */
 export function primaryOf({ kids }: State, ofCanary = false): Kid | undefined {
   const isUp = ({ stage, slots }: Kid) => stage === 'up' || (stage === 'leaving' && slots > 0)

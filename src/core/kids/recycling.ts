@@ -3,22 +3,22 @@
 import type { Kid } from './kid-record.js'
 
 /** How many more connections a kid can take: its free slots, capped by its connection limit. */
-export function roomOf(kid: Kid): number {
-  return Math.min(kid.slots - kid.held, kid.takesAtMost - kid.taken)
+export function remainingCapacity(kid: Kid): number {
+  return Math.min(kid.slots - kid.held, kid.connectionLimit - kid.taken)
 }
 
 /**
  * Marks a kid for replacement. It takes orders until its successor is up or, if the only reason is
  * maxConnections, until it has reached that limit.
  */
-export function replaceSoon(kid: Kid, reason: string): void {
-  if (kid.outgoing === '' || isOnItsLast(kid)) kid.outgoing = reason
+export function markForReplacement(kid: Kid, reason: string): void {
+  if (kid.replaceReason === '' || isNearConnectionLimit(kid)) kid.replaceReason = reason
 }
 
 /**
  * Whether the kid will drain by itself after a few more connections. It is preferred for orders,
  * and is not drained early to make room for a successor.
  */
-export function isOnItsLast(kid: Kid): boolean {
-  return kid.outgoing === 'maxConnections'
+export function isNearConnectionLimit(kid: Kid): boolean {
+  return kid.replaceReason === 'maxConnections'
 }

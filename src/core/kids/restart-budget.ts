@@ -5,11 +5,11 @@
 import type { KidNumber } from '../numbers.js'
 
 /** How many deaths within the window use up the budget (systemd allows 5 starts in 10 s). */
-const deathsAllowed = 5
-const window = 10_000
+const maxDeathsPerWindow = 5
+const windowMs = 10_000
 /** The backoff starts at the minimum, and doubles up to the maximum. */
-export const firstRest = 1_000
-const longestSpawnRest = 30_000
+export const minSpawnBackoffMs = 1_000
+const maxSpawnBackoffMs = 30_000
 
 /** Recent deaths and the current backoff. Timestamps are on the parent's monotonic clock. */
 export interface RestartBudget extends ReturnType<typeof newRestartBudget> {}
@@ -20,9 +20,9 @@ export function newRestartBudget() {
     /** The times of the deaths within the window. */
     deaths: [] as number[],
     /** The length of the current or last backoff; 0 while kids are healthy. */
-    rest: 0,
+    backoffMs: 0,
     /** No spawn before this time. */
-    restUntil: Number.NEGATIVE_INFINITY,
+    backoffUntil: Number.NEGATIVE_INFINITY,
   }
 }
 
@@ -30,23 +30,23 @@ export function newRestartBudget() {
  * The budget for kids that come up and then misbehave. Coming up does not reset it: only an
  * accepted connection does, by a kid spawned after the last backoff began.
  */
-export interface Faults extends ReturnType<typeof noFaults> {}
+export interface FaultBudget extends ReturnType<typeof newFaultBudget> {}
 
 /** Creates an unused fault budget. `firstNewKid` is the first kid spawned after the backoff. */
-export function noFaults() {
-  return { ...newRestartBudget(), newFrom: 0 as KidNumber }
+export function newFaultBudget() {
+  return { ...newRestartBudget(), firstNewKid: 0 as KidNumber }
 }
 
 /**
  * Records the death of a kid that misbehaved after it was up. `nextKid` is the number of the next
  * kid. Returns the same as `recordEarlyDeath`.
  */
-export function noteFault(faults: Faults, next: KidNumber, now: number): number {
+export function recordFault(faults: FaultBudget, nextKid: KidNumber, now: number): number {
   // Without traffic no accept can reset the budget, so it expires.
-  if (faults.rest > 0 && now > faults.restUntil + longestSpawnRest) noteUp(faults)
-  const rest = noteEarlyDeath(faults, now)
-  if (rest > 0) faults.newFrom = next
-  return rest
+  if (faults.backoffMs > 0 && now > faults.backoffUntil + maxSpawnBackoffMs) resetBudget(faults)
+  const backoffMs = recordEarlyDeath(faults, now)
+  if (backoffMs > 0) faults.firstNewKid = nextKid
+  return backoffMs
 }
 
 /**
@@ -54,23 +54,24 @@ export function noteFault(faults: Faults, next: KidNumber, now: number): number 
  * 0 if the budget is not used up, or during a backoff: kids that were spawned together die
  * together, and count as one failure.
  */
-export function noteEarlyDeath(
+export function recordEarlyDeath(
   budget: RestartBudget,
   now: number,
-  longest = longestSpawnRest,
+  maxBackoffMs = maxSpawnBackoffMs,
 ): number {
-  budget.deaths = budget.deaths.filter((at) => at > now - window)
+  budget.deaths = budget.deaths.filter((at) => at > now - windowMs)
   budget.deaths.push(now)
-  if (now < budget.restUntil) return 0
-  if (budget.rest === 0 && budget.deaths.length < deathsAllowed) return 0
-  budget.rest = budget.rest === 0 ? firstRest : Math.min(longest, budget.rest * 2)
-  budget.restUntil = now + budget.rest
-  return budget.rest
+  if (now < budget.backoffUntil) return 0
+  if (budget.backoffMs === 0 && budget.deaths.length < maxDeathsPerWindow) return 0
+  budget.backoffMs =
+    budget.backoffMs === 0 ? minSpawnBackoffMs : Math.min(maxBackoffMs, budget.backoffMs * 2)
+  budget.backoffUntil = now + budget.backoffMs
+  return budget.backoffMs
 }
 
 /** Resets a budget once a kid has come up or, for the fault budget, has accepted a connection. */
-export function noteUp(budget: RestartBudget): void {
+export function resetBudget(budget: RestartBudget): void {
   budget.deaths = []
-  budget.rest = 0
-  budget.restUntil = Number.NEGATIVE_INFINITY
+  budget.backoffMs = 0
+  budget.backoffUntil = Number.NEGATIVE_INFINITY
 }

@@ -2,9 +2,9 @@
  * A kid's lifecycle stages and their one-way transitions. See the diagram in docs/dev/design.md.
  */
 
-import { InternalError } from '../../errors.js'
-import type { State } from '../scoreboard.js'
+import { InternalError } from '../../common/errors.js'
 import type { CoreSettings } from '../settings.js'
+import type { State } from '../state.js'
 import type { Step } from '../step.js'
 import { lowestFreeIndex } from './indexes.js'
 import { type Kid, type KidStage, newKid } from './kid-record.js'
@@ -26,7 +26,7 @@ interface KidPlan {
   readonly isPrimary: boolean
 }
 
-function nextOfPool(state: State): KidPlan {
+function planNextPoolKid(state: State): KidPlan {
   return {
     index: lowestFreeIndex(state.kids.values()),
     generation: state.generations.current,
@@ -36,7 +36,7 @@ function nextOfPool(state: State): KidPlan {
 }
 
 /** Adds the record of a kid that is about to be spawned, by default as the next pool member. */
-export function addKid(step: Step, plan: KidPlan = nextOfPool(step.state)): Kid {
+export function addKid(step: Step, plan: KidPlan = planNextPoolKid(step.state)): Kid {
   const { state, now } = step
   const { index, generation, settings, isPrimary } = plan
   const number = state.numbers.nextKid++
@@ -52,7 +52,7 @@ export function addKid(step: Step, plan: KidPlan = nextOfPool(step.state)): Kid 
  * Moves a kid to another stage. An invalid transition is a bug in preforkd, because status lines
  * are validated first.
  */
-export function enter(step: Step, kid: Kid, stage: KidStage): void {
+export function enterStage(step: Step, kid: Kid, stage: KidStage): void {
   if (!nextStages[kid.stage].includes(stage)) {
     throw new InternalError(`a kid that is ${kid.stage} cannot become ${stage}`)
   }

@@ -2,7 +2,7 @@
 
 import type { Step } from '../step.js'
 import type { Kid } from './kid-record.js'
-import { killKid } from './leaving.js'
+import { killKid } from './termination.js'
 
 /**
  * A stopped kid is not blocked, and may be continued at any moment, so `hangTimeout` is paused. But
@@ -11,15 +11,15 @@ import { killKid } from './leaving.js'
  */
 export function onStopped(step: Step, kid: Kid, isDebugged: boolean): void {
   const { state, now } = step
-  const { ping, order, patience } = kid
+  const { ping, order, timeouts: patience } = kid
   if (ping !== undefined) ping.since = now
   if (isDebugged || kid.stage !== 'up' || kid.inspectedAt !== undefined) return
   const orderedAt = order === undefined || order.isStanding ? now : order.at
-  const owedFor = now - Math.min(orderedAt, ping?.sentAt ?? now)
-  const waitedFor = now - (state.overload.unattendedSince ?? now)
+  const unansweredMs = now - Math.min(orderedAt, ping?.sentAt ?? now)
+  const clientWaitMs = now - (state.overload.unattendedSince ?? now)
   // Clients need to wait only half the timeout, because other kids were ordered first. With less, a
   // short burst would trigger the kill.
-  if (owedFor < patience.answer || waitedFor < patience.answer / 2) return
-  const detail = `did not answer within ${patience.answer} ms, and no other kid can accept connections`
+  if (unansweredMs < patience.answerMs || clientWaitMs < patience.answerMs / 2) return
+  const detail = `did not answer within ${patience.answerMs} ms, and no other kid can accept connections`
   killKid(step, kid, 'accept timeout', detail)
 }

@@ -45,16 +45,16 @@ const classes: Record<string, AcceptErrorClass> = {
  * Classifies an errno name. An unknown one counts as `system`: the listener backs off and the error
  * is logged, but no kid is killed.
  */
-export function classOfAcceptError(code: string): AcceptErrorClass {
+export function classifyAcceptError(code: string): AcceptErrorClass {
   return classes[code] ?? 'system'
 }
 
 /** Whether the errno means that the backlog is empty. */
-export function saysEmpty(code: string): boolean {
+export function meansEmptyBacklog(code: string): boolean {
   return code === 'EAGAIN' || code === 'EWOULDBLOCK'
 }
 
 /** Whether accept() can be retried immediately, because the error affected only one connection. */
-export function mayAcceptAgain(code: string): boolean {
-  return classes[code] === 'nothing' && !saysEmpty(code)
+export function canRetryAccept(code: string): boolean {
+  return classes[code] === 'nothing' && !meansEmptyBacklog(code)
 }

@@ -15,7 +15,7 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     /** The last kid whose program closed its server here. Cleared when a program listens again. */
     closedBy: undefined as { kid: KidNumber; at: number } | undefined,
     /** How long after its kid came up a program last started listening here. */
-    lateByMs: 0,
+    listenDelayMs: 0,
     /** The minimum number of kids to order at once while orders are late: 0, 1, 2, 4 and so on. */
     ordersAtOnce: 0,
     /**
@@ -28,17 +28,17 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
      */
     findings: {
       /** Orders have become late, so other kids must be ordered. */
-      lapsed: false,
+      hasLateOrder: false,
       /**
        * Kids that answered 0 without a known reason. They are at fault, unless the backlog is
        * empty.
        */
-      emptied: [] as KidNumber[],
+      answeredEmpty: [] as KidNumber[],
       /**
        * Kids whose accept() failed with EINVAL. They are at fault, unless the listener was shut
        * down.
        */
-      accused: [] as KidNumber[],
+      gotEinval: [] as KidNumber[],
     },
     /**
      * Empty answers to orders below this sequence number are not suspicious. `hasSuspects`: whether
@@ -53,20 +53,20 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     accepted: 0,
     taken: 0,
     /** The listener backs off until this time, because the system is short of a resource. */
-    restUntil: Number.NEGATIVE_INFINITY,
+    backoffUntil: Number.NEGATIVE_INFINITY,
     /**
      * When to retry the kids that answered 0 (Infinity if there are none), and the current retry
      * delay.
      */
     retryAt: Number.POSITIVE_INFINITY,
-    retryWait: 0,
+    retryDelayMs: 0,
     /** Whether the current backoff has been reported. */
-    saidResting: false,
+    backoffReported: false,
     /** While stopping: how many of the waiting connections must still be accepted. */
     toServe: Number.POSITIVE_INFINITY,
     /**
      * Samples of the total number of arrivals, oldest first. Kept while the backlog is not empty.
      */
-    tail: [] as { at: number; arrived: number }[],
+    arrivals: [] as { at: number; arrived: number }[],
   }
 }

@@ -4,22 +4,22 @@
  */
 
 import type { Status } from '../../protocol/statuses.js'
-import { rankOf } from '../canary/share.js'
+import { canaryRank } from '../canary/traffic-share.js'
 import { isFull, type Kid, listensAt } from '../kids/kid-record.js'
 import { isBlocked, isIdle } from '../kids/kid-states.js'
 import type { ListenerNumber } from '../numbers.js'
-import type { Share } from '../orders/choose.js'
-import { unansweredBy } from '../orders/orders.js'
-import { listenerOf, type State } from '../scoreboard.js'
+import type { Assignment } from '../orders/choose.js'
+import { unansweredByKid } from '../orders/orders.js'
+import { getListener, type State } from '../state.js'
 import type { Step } from '../step.js'
 import type { ListenerState } from './listener-record.js'
-import { mayReorder } from './queue-order.js'
+import { canReorderQueue } from './queue-order.js'
 
 /*
  * The kernel's backlog is FIFO. Once clients wait there for longer than their timeout, kids only
  * work for clients that have gone. Only a kid can reorder requests, so:
  *
- *   1. A kid sends `overload on` while its clients give up (kid/kernel/loop/overload.ts).
+ *   1. A kid sends `overload on` while its clients give up (kid/runtime/loop/overload.ts).
  *   2. While any kid is overloaded, all are sent `lifo`. Each answers `queues LISTENER` for the
  *      listeners that have HTTP clients. Other listeners, and kids that do not answer, work as
  *      usual.
@@ -62,7 +62,7 @@ export function onOverloadStatus(
       if (!kid.queuesAt.includes(status.listener)) kid.queuesAt.push(status.listener)
       return undefined
     case 'queued':
-      if (kid.stage === 'leaving' && status.count < kid.queued) extendLeaving(state, kid, now)
+      if (kid.stage === 'leaving' && status.count < kid.queued) extendDrainDeadline(state, kid, now)
       kid.queued = status.count
       return undefined
   }
@@ -72,8 +72,8 @@ export function onOverloadStatus(
  * In the kernel's backlog these requests would have survived a reload. So a replaced kid gets more
  * time while its queue shrinks, up to ten times `leaveTimeout`, and never past a stop's deadline.
  */
-function extendLeaving({ settings, ending }: State, kid: Kid, now: number): void {
-  if (kid.overdue !== 'stop timeout') return
+function extendDrainDeadline({ settings, ending }: State, kid: Kid, now: number): void {
+  if (kid.deadlineReason !== 'stop timeout') return
   const latest = Math.min(ending.stopBy, kid.since + 10 * settings.leaveTimeout)
   kid.deadline = Math.max(kid.deadline, Math.min(latest, now + settings.leaveTimeout))
 }
@@ -87,7 +87,7 @@ export function switchQueueOrder(step: Step): void {
   for (const { overload, stage } of state.kids.values()) {
     isOn ||= overload !== 'off' && stage !== 'killed'
   }
-  isOn &&= mayReorder(state.settings)
+  isOn &&= canReorderQueue(state.settings)
   if (!isOn && !state.isNewestFirst) return
   if (isOn !== state.isNewestFirst) {
     state.isNewestFirst = isOn
@@ -109,14 +109,16 @@ export function switchQueueOrder(step: Step): void {
   }
 }
 
-function queuesAt(kid: Kid, listener: ListenerNumber): boolean {
+function queuesForListener(kid: Kid, listener: ListenerNumber): boolean {
   const takesOrders = kid.stage === 'up' && kid.lifoSentFor !== undefined
   return takesOrders && kid.queuesAt.includes(listener) && listensAt(kid, listener)
 }
 
 /** Whether a listener's connections go to the kids' queues instead of to free slots. */
 export function isQueuedInKids(state: State, listener: ListenerNumber): boolean {
-  return state.isNewestFirst && [...state.kids.values()].some((kid) => queuesAt(kid, listener))
+  return (
+    state.isNewestFirst && [...state.kids.values()].some((kid) => queuesForListener(kid, listener))
+  )
 }
 
 /**
@@ -124,21 +126,21 @@ export function isQueuedInKids(state: State, listener: ListenerNumber): boolean 
  * full batch, however few connections wait now, because a busy kid reads it many milliseconds later
  * and should then take all that have arrived. Also, the backlog length of a Unix socket is unknown.
  */
-export function shareToQueues(
+export function assignToQueues(
   { state, now }: Step,
   { number, attempt }: ListenerState,
   waiting: number,
   minKids: number,
   maxKids: number,
-): Share[] {
+): Assignment[] {
   const all = [...state.kids.values()]
-  const queueing = all.filter((kid) => queuesAt(kid, number))
+  const queueing = all.filter((kid) => queuesForListener(kid, number))
   let room = state.settings.backlog - queuedInKids(state)
-  for (const kid of all) if (kid.order?.isForQueue) room -= unansweredBy(kid)
+  for (const kid of all) if (kid.order?.isForQueue) room -= unansweredByKid(kid)
   // Split the room evenly, so that one blocked kid cannot reserve all of it.
   const batch = Math.min(maxBatch, Math.ceil(room / queueing.length))
   const areAllStuck = queueing.every((kid) => isStuck(kid, now))
-  const isAble = (kid: Kid) => {
+  const isEligible = (kid: Kid) => {
     if (kid.emptyAttempt[number] === attempt) return false
     // A kid from an earlier release has no queue, and takes connections only into free slots.
     if (!queueing.includes(kid)) return isIdle(kid) && listensAt(kid, number)
@@ -147,10 +149,10 @@ export function shareToQueues(
   const { canary } = state.generations
   const loadOf = (kid: Kid) => kid.queued + Number(isFull(kid))
   const compare = (a: Kid, b: Kid) =>
-    (canary && rankOf(canary, a) - rankOf(canary, b)) || loadOf(a) - loadOf(b)
-  const shares: Share[] = []
+    (canary && canaryRank(canary, a) - canaryRank(canary, b)) || loadOf(a) - loadOf(b)
+  const shares: Assignment[] = []
   let left = waiting
-  for (const kid of all.filter(isAble).sort(compare)) {
+  for (const kid of all.filter(isEligible).sort(compare)) {
     if (shares.length >= maxKids || (left <= 0 && shares.length >= minKids)) break
     const isForQueue = queueing.includes(kid)
     const count = isForQueue ? Math.min(batch, room) : 1
@@ -164,14 +166,16 @@ export function shareToQueues(
 
 /** Whether long requests occupy all slots, so that the kid cannot start its queued requests. */
 function isStuck(kid: Kid, now: number): boolean {
-  return !kid.stretches && isFull(kid) && now - (kid.holds.at(-1)?.since ?? now) >= stuckAfterMs
+  return !kid.canOvercommit && isFull(kid) && now - (kid.holds.at(-1)?.since ?? now) >= stuckAfterMs
 }
 
 /** Whether a queueing kid is being skipped because it answered 0 in this attempt. */
-export function hasFoundNothing({ state }: Step, listener: ListenerNumber): boolean {
-  const { attempt } = listenerOf(state, listener)
+export function hasEmptyQueueAnswer({ state }: Step, listener: ListenerNumber): boolean {
+  const { attempt } = getListener(state, listener)
   const kids = [...state.kids.values()]
-  return kids.some((kid) => queuesAt(kid, listener) && kid.emptyAttempt[listener] === attempt)
+  return kids.some(
+    (kid) => queuesForListener(kid, listener) && kid.emptyAttempt[listener] === attempt,
+  )
 }
 
 /** The total number of requests in the queues of all kids. */
@@ -182,6 +186,6 @@ export function queuedInKids({ kids }: State): number {
 }
 
 /** Whether another kid would shorten the queues, that is, no overloaded kid is short of CPU. */
-export function mayGrowForQueues({ kids }: State): boolean {
+export function canGrowForQueues({ kids }: State): boolean {
   return [...kids.values()].every(({ overload, stage }) => overload !== 'on' || stage !== 'up')
 }

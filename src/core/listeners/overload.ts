@@ -3,51 +3,51 @@
  */
 
 import type { HeldConnection } from '../events.js'
-import { mayNotify } from '../notices.js'
-import { unansweredOf } from '../orders/orders.js'
-import type { State } from '../scoreboard.js'
-import { type Step, wake } from '../step.js'
+import { tryReserveNotice } from '../notices.js'
+import { unansweredAtListener } from '../orders/orders.js'
+import type { State } from '../state.js'
+import { type Step, scheduleTurn } from '../step.js'
 import type { ListenerState } from './listener-record.js'
 
 /** How long connections must wait with no capacity before a graceful overload is reported. */
-const announceAfter = 100
+const reportDelayMs = 100
 /** How long an overload must be over before its end is reported. */
-const quietAfter = 1_000
+const endReportDelayMs = 1_000
 /** The minimum time between two rounds of `pressure` notices. */
-const pressureGap = 10
+const pressureIntervalMs = 10
 /** How many of the oldest connections the log lists. */
-const named = 3
+const maxLoggedConnections = 3
 /**
  * The maximum number of connections shed per listener and turn, to keep the event loop responsive.
  */
-export const shedBurst = 64
+export const maxShedPerTurn = 64
 
 /**
  * Updates the overload state, and reports its start and end. `full`: no kid has a free slot, none
  * is starting, and none may be spawned. `overloaded`: connections are waiting as well.
  */
-export function noteOverload(
+export function updateOverload(
   step: Step,
-  { full, hopeless }: { readonly full: boolean; readonly hopeless: boolean },
+  { full, overloaded }: { readonly full: boolean; readonly overloaded: boolean },
 ): void {
   const { state, now, effects } = step
   const { overload, settings } = state
-  if (hopeless) {
+  if (overloaded) {
     overload.began ??= now
     overload.lastSeen = now
     overload.hadRoom = false
-    press(step)
-    const due = overload.began + (settings.overload === 'abrupt' ? 0 : announceAfter)
+    sendPressure(step)
+    const due = overload.began + (settings.overload === 'abrupt' ? 0 : reportDelayMs)
     if (overload.announced !== undefined) return
     if (now < due) {
-      wake(step, due)
+      scheduleTurn(step, due)
       return
     }
     overload.announced = overload.began
-    effects.push({ type: 'overloadBegan', held: oldestHeld(state, now) })
+    effects.push({ type: 'overloadBegan', held: oldestConnections(state, now) })
     return
   }
-  overload.pressed = false
+  overload.pressureSent = false
   if (overload.began !== undefined) {
     overload.total += now - overload.began
     overload.began = undefined
@@ -57,9 +57,9 @@ export function noteOverload(
   // The backlog may be empty only because it was shed. The overload lasts until a slot has been
   // free.
   if (overload.announced === undefined || !overload.hadRoom) return
-  const over = overload.lastSeen + quietAfter
-  if (now < over) {
-    wake(step, over)
+  const reportEndAt = overload.lastSeen + endReportDelayMs
+  if (now < reportEndAt) {
+    scheduleTurn(step, reportEndAt)
     return
   }
   effects.push({ type: 'overloadEnded', lasted: overload.lastSeen - overload.announced })
@@ -71,20 +71,20 @@ export function noteOverload(
  * others waiting. A kid that gets a connection later in the period checks the backlog itself. The
  * minimum interval keeps a parent at the edge of its capacity from doing little else.
  */
-function press(step: Step): void {
+function sendPressure(step: Step): void {
   const { state, now, effects } = step
   const { overload, settings } = state
-  if (!settings.pressure || overload.pressed) return
-  const due = overload.pressedAt + pressureGap
+  if (!settings.pressure || overload.pressureSent) return
+  const due = overload.pressureSentAt + pressureIntervalMs
   if (now < due) {
-    wake(step, due)
+    scheduleTurn(step, due)
     return
   }
-  overload.pressed = true
-  overload.pressedAt = now
+  overload.pressureSent = true
+  overload.pressureSentAt = now
   for (const kid of state.kids.values()) {
     const holds = kid.held > 0 || kid.parked > 0
-    if (holds && kid.stage !== 'killed' && mayNotify(kid))
+    if (holds && kid.stage !== 'killed' && tryReserveNotice(kid))
       effects.push({ type: 'pressure', kid: kid.number })
   }
 }
@@ -101,37 +101,41 @@ export function timeOverloaded(state: State, now: number): number {
  * waited at least since then. Connections of unanswered orders count as taken: shedding too few is
  * better than shedding the wrong ones. Call this once per turn with the current backlog length.
  */
-export function waitedTooLong(step: Step, listener: ListenerState, depth: number): number {
+export function countExpiredConnections(
+  step: Step,
+  listener: ListenerState,
+  depth: number,
+): number {
   const { state, now } = step
   const { shedAfter } = state.settings
   if (shedAfter === Number.POSITIVE_INFINITY) return 0
-  const { tail } = listener
+  const { arrivals: tail } = listener
   if (depth === 0) {
     tail.length = 0
     return 0
   }
-  const every = shedAfter / 10
+  const sampleIntervalMs = shedAfter / 10
   const last = tail.at(-1)
-  if (last === undefined || now - last.at >= every) {
+  if (last === undefined || now - last.at >= sampleIntervalMs) {
     tail.push({ at: now, arrived: listener.taken + depth })
   }
-  wake(step, (tail.at(-1)?.at ?? now) + every)
+  scheduleTurn(step, (tail.at(-1)?.at ?? now) + sampleIntervalMs)
   while (tail[1] !== undefined && tail[1].at <= now - shedAfter) tail.shift()
   const oldest = tail[0]
   if (oldest === undefined) return 0
   if (oldest.at > now - shedAfter) {
-    wake(step, oldest.at + shedAfter)
+    scheduleTurn(step, oldest.at + shedAfter)
     return 0
   }
-  return Math.max(0, oldest.arrived - listener.taken - unansweredOf(state, listener.number))
+  return Math.max(0, oldest.arrived - listener.taken - unansweredAtListener(state, listener.number))
 }
 
 /** The few connections that have occupied a slot longest. */
-export function oldestHeld(state: State, now: number): HeldConnection[] {
+export function oldestConnections(state: State, now: number): HeldConnection[] {
   return [...state.kids.values()]
     .flatMap(({ number, holds }) =>
       holds.map(({ since, label }) => ({ kid: number, age: now - since, label })),
     )
     .sort((a, b) => b.age - a.age)
-    .slice(0, named)
+    .slice(0, maxLoggedConnections)
 }

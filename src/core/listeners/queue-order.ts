@@ -8,6 +8,6 @@ interface Settings {
 }
 
 /** The classic round (`maxOrders: 1`, one order at a time) is never reordered. */
-export function mayReorder({ queueOrder, overload, maxOrders }: Settings): boolean {
+export function canReorderQueue({ queueOrder, overload, maxOrders }: Settings): boolean {
   return queueOrder === 'adaptive' && overload === 'graceful' && maxOrders !== 1
 }

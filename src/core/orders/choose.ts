@@ -1,17 +1,17 @@
 /** Chooses which kids accept the waiting connections, and how many each one gets. */
 
-import { rankOf } from '../canary/share.js'
+import { canaryRank } from '../canary/traffic-share.js'
 import { type Kid, listensAt } from '../kids/kid-record.js'
-import { stateOf } from '../kids/kid-states.js'
+import { getKidState } from '../kids/kid-states.js'
 import { compareLoad } from '../kids/load.js'
-import { isOnItsLast, roomOf } from '../kids/recycling.js'
+import { isNearConnectionLimit, remainingCapacity } from '../kids/recycling.js'
 import type { ListenerState } from '../listeners/listener-record.js'
 import type { ListenerNumber } from '../numbers.js'
-import type { State } from '../scoreboard.js'
+import type { State } from '../state.js'
 import { census, type Step } from '../step.js'
 
 /** The waiting connections assigned to one kid. */
-export interface Share {
+export interface Assignment {
   kid: Kid
   count: number
   /** The connections need no slots: see newest-first.ts. */
@@ -33,75 +33,78 @@ export interface Share {
  * Kids that answered 0 in this attempt are skipped. If no kid is idle, kids that can overcommit get
  * one connection each, so a CPU-bound kid accepts no more than it finishes.
  */
-export function shareOut(
+export function assignConnections(
   step: Step,
   listener: ListenerState,
   waiting: number,
-  leastKids: number,
-  mostKids: number,
-): Share[] {
+  minKids: number,
+  maxKids: number,
+): Assignment[] {
   const { kids } = step.state
   const { number, attempt } = listener
-  const wanted = Math.min(mostKids, Math.max(waiting, leastKids))
+  const wanted = Math.min(maxKids, Math.max(waiting, minKids))
   if (wanted <= 0) return []
   const idle: Kid[] = []
   const full: Kid[] = []
   for (const kid of kids.values()) {
     if (kid.emptyAttempt[number] === attempt) continue
     if (!listensAt(kid, number)) continue
-    const state = stateOf(kid)
+    const state = getKidState(kid)
     if (state === 'idle') idle.push(kid)
-    else if (state === 'busy' && kid.stretches) full.push(kid)
+    else if (state === 'busy' && kid.canOvercommit) full.push(kid)
   }
-  const able = idle.length > 0 ? idle : full
-  let best = able[0]
+  const candidates = idle.length > 0 ? idle : full
+  let best = candidates[0]
   if (best === undefined) return []
   if (wanted === 1) {
     // Fast path for a single connection: sorting 256 kids would cost more than the order itself.
-    for (let at = 1; at < able.length; at++) {
-      const kid = able[at] as Kid
-      if (compare(kid, best, number, step.state) < 0) best = kid
+    for (let at = 1; at < candidates.length; at++) {
+      const kid = candidates[at] as Kid
+      if (comparePriority(kid, best, number, step.state) < 0) best = kid
     }
     return [{ kid: best, count: 1 }]
   }
-  able.sort((a, b) => compare(a, b, number, step.state))
+  candidates.sort((a, b) => comparePriority(a, b, number, step.state))
   // Distribute over all candidates, even if fewer may be ordered at once. The rest are ordered
   // next.
-  const shares = able.slice(0, Math.max(waiting, leastKids)).map((kid) => ({ kid, count: 1 }))
+  const shares = candidates.slice(0, Math.max(waiting, minKids)).map((kid) => ({ kid, count: 1 }))
   // While orders are late, each kid gets only one connection: a kid that has just recovered may
   // block again, and the late kids take their part when they recover. (4 kids x 8 slots, a fifth of
   // connections blocking: p99 -37%.)
-  if (census(step).late === 0 && able === idle) fill(shares, waiting - shares.length)
-  return shares.slice(0, mostKids)
+  if (census(step).late === 0 && candidates === idle)
+    distributeRemaining(shares, waiting - shares.length)
+  return shares.slice(0, maxKids)
 }
 
 /** Sorts the kid that should be ordered first to the front. */
-function compare(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
+function comparePriority(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
   const { canary } = state.generations
   const { pick } = state.settings
   return (
-    (canary && (a.held - b.held || rankOf(canary, a) - rankOf(canary, b))) ||
+    (canary && (a.held - b.held || canaryRank(canary, a) - canaryRank(canary, b))) ||
     compareLoad(a, b) ||
-    Number(suspected(b, listener)) - Number(suspected(a, listener)) ||
-    Number(isOnItsLast(b)) - Number(isOnItsLast(a)) ||
+    Number(isSuspected(b, listener)) - Number(isSuspected(a, listener)) ||
+    Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a)) ||
     (pick === 'warm' ? b.lastIdle - a.lastIdle : a.lastIdle - b.lastIdle)
   )
 }
 
-function suspected(kid: Kid, listener: ListenerNumber): boolean {
+function isSuspected(kid: Kid, listener: ListenerNumber): boolean {
   return (kid.emptyAnswers[listener] ?? 0) > 0
 }
 
-/** Gives the remaining connections to the least loaded kids, level by level, while slots are free. */
-function fill(shares: Share[], rest: number): void {
-  const level = ({ kid, count }: Share) => kid.held + count
+/**
+ * Gives the remaining connections to the least loaded kids, level by level, while slots are free.
+ */
+function distributeRemaining(shares: Assignment[], remaining: number): void {
+  const level = ({ kid, count }: Assignment) => kid.held + count
   const top = Math.max(...shares.map(({ kid }) => kid.slots))
-  for (let at = Math.min(...shares.map(level)); rest > 0 && at < top; at++) {
+  for (let at = Math.min(...shares.map(level)); remaining > 0 && at < top; at++) {
     for (const share of shares) {
-      if (rest === 0) return
-      if (level(share) !== at || share.count >= roomOf(share.kid)) continue
+      if (remaining === 0) return
+      if (level(share) !== at || share.count >= remainingCapacity(share.kid)) continue
       share.count++
-      rest--
+      remaining--
     }
   }
 }

@@ -1,10 +1,10 @@
 /** The bookkeeping of an order: giving it, marking it late, and ending it. */
 
-import { awaitAnswer } from '../kids/clock.js'
+import { startAnswerTimeout } from '../kids/deadline-clock.js'
 import { isFull, type Kid, type Order } from '../kids/kid-record.js'
 import type { ListenerState } from '../listeners/listener-record.js'
 import type { ListenerNumber } from '../numbers.js'
-import { listenerOf, type State } from '../scoreboard.js'
+import { getListener, type State } from '../state.js'
 import type { Step } from '../step.js'
 
 const never = Number.POSITIVE_INFINITY
@@ -29,9 +29,9 @@ export function giveOrder(
   const { numbers, counters } = step.state
   const isBusy = isFull(kid)
   const seq = numbers.nextSeq++
-  const rest = { isStanding: standing, isForQueue, late: false, excused: standing }
-  const order = { seq, listener, count, at: never, due: never, ...rest }
-  if (!standing || !isBusy || kid.stretches) awaitAnswer(order, kid, step.now)
+  const flags = { isStanding: standing, isForQueue, late: false, excused: standing }
+  const order = { seq, listener, count, at: never, due: never, ...flags }
+  if (!standing || !isBusy || kid.canOvercommit) startAnswerTimeout(order, kid, step.now)
   kid.order = order
   // In a test, the kid may have sent `leaving` while the order was in transit.
   if (kid.stage === 'up') kid.since = step.now
@@ -43,7 +43,7 @@ export function giveOrder(
 }
 
 /** Resumed connections have filled the kid's slots again, so an empty answer is not its fault. */
-export function excuseAnswer({ order, stretches }: Kid): void {
+export function excuseEmptyAnswer({ order, canOvercommit: stretches }: Kid): void {
   if (order === undefined || stretches) return
   order.excused = true
   if (order.isStanding) order.at = order.due = never
@@ -53,42 +53,49 @@ export function excuseAnswer({ order, stretches }: Kid): void {
  * Subtracts accepted connections from a standing order, which stays open until the kid has accepted
  * all of them or finds the backlog empty.
  */
-export function spendOrder(state: State, kid: Kid, order: Order, count: number, now: number): void {
+export function consumeStandingOrder(
+  state: State,
+  kid: Kid,
+  order: Order,
+  count: number,
+  now: number,
+): void {
   order.count -= count
-  awaitAnswer(order, kid, now)
-  trustOthers(state, listenerOf(state, order.listener))
+  startAnswerTimeout(order, kid, now)
+  clearSuspects(state, getListener(state, order.listener))
 }
 
 /** Cancels an order that never reached its kid. */
-export function takeBackOrder(state: State, kid: Kid, order: Order): void {
+export function cancelOrder(state: State, kid: Kid, order: Order): void {
   state.counters.orders--
   if (order.isStanding) state.counters.standing--
   endOrder(state, kid, order)
 }
 
 /** Marks an order as late. Its listener stops waiting for the answer, so other kids are ordered. */
-export function lapseOrder(state: State, kid: Kid, order: Order, now: number): void {
+export function markOrderLate(state: State, kid: Kid, order: Order, now: number): void {
   order.late = true
-  const listener = listenerOf(state, order.listener)
+  const listener = getListener(state, order.listener)
   // Orders that become late in the same turn count as one. Each such turn doubles the kids ordered.
-  if (!listener.findings.lapsed) listener.ordersAtOnce = Math.max(1, 2 * listener.ordersAtOnce)
-  listener.findings.lapsed = true
+  if (!listener.findings.hasLateOrder)
+    listener.ordersAtOnce = Math.max(1, 2 * listener.ordersAtOnce)
+  listener.findings.hasLateOrder = true
   if (kid.stage === 'up') kid.since = now
 }
 
 /** Ends an order that was answered, or never will be. */
 export function endOrder(state: State, kid: Kid, order: Order): void {
   kid.order = undefined
-  if (order.isStanding || order.late) trustOthers(state, listenerOf(state, order.listener))
+  if (order.isStanding || order.late) clearSuspects(state, getListener(state, order.listener))
 }
 
 /**
  * Clears all suspicion: a late or standing order may have taken connections reserved for other
  * kids, which explains their empty answers.
  */
-function trustOthers(state: State, listener: ListenerState): void {
+function clearSuspects(state: State, listener: ListenerState): void {
   listener.trustedBefore = state.numbers.nextSeq
-  listener.findings.emptied.length = 0
+  listener.findings.answeredEmpty.length = 0
   if (!listener.hasSuspects) return
   listener.hasSuspects = false
   for (const { emptyAnswers } of state.kids.values()) emptyAnswers[listener.number] = 0
@@ -98,10 +105,10 @@ function trustOthers(state: State, listener: ListenerState): void {
  * How many connections of a listener kids may have accepted but not yet reported: the sum of all
  * open orders, including late and standing ones.
  */
-export function unansweredOf(state: State, listener: ListenerNumber): number {
+export function unansweredAtListener(state: State, listener: ListenerNumber): number {
   let sum = 0
   for (const kid of state.kids.values()) {
-    if (kid.order?.listener === listener) sum += unansweredBy(kid)
+    if (kid.order?.listener === listener) sum += unansweredByKid(kid)
   }
   return sum
 }
@@ -110,7 +117,7 @@ export function unansweredOf(state: State, listener: ListenerNumber): number {
  * How many connections a kid may have accepted but not yet reported. It answers before it exceeds
  * its slots.
  */
-export function unansweredBy({ order, slots }: Kid): number {
+export function unansweredByKid({ order, slots }: Kid): number {
   if (order === undefined) return 0
   return order.isForQueue ? order.count : Math.min(order.count, slots)
 }

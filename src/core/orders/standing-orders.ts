@@ -1,8 +1,8 @@
 /** Decides which kids get standing orders: busy kids, and idle kids that are quick. */
 
 import { type Kid, listensAt } from '../kids/kid-record.js'
-import { stateOf } from '../kids/kid-states.js'
-import type { State } from '../scoreboard.js'
+import { getKidState } from '../kids/kid-states.js'
+import type { State } from '../state.js'
 import { census, type Step } from '../step.js'
 import { giveOrder } from './orders.js'
 
@@ -10,12 +10,12 @@ import { giveOrder } from './orders.js'
  * The maximum number of connections in one standing order for a quick kid. With one connection per
  * order, the kid would wait for the parent between connections.
  */
-const mostAhead = 8
+const maxStandingCount = 8
 /**
  * A kid is quick if its last connection held a slot for less than this. So connections on another
  * listener wait at most 8 times this long for a free kid.
  */
-export const QUICK = 5
+export const QUICK_CONNECTION_MS = 5
 
 /*
  * Without a standing order, a kid that finishes a connection reports it, sleeps, is ordered and
@@ -34,7 +34,7 @@ export const QUICK = 5
  *   - in LIFO mode, which keeps all slots occupied;
  *   - once the server is stopping or parked. They cannot be recalled, but `leave` voids them.
  */
-function mayStand({ phase, settings, isNewestFirst }: State): boolean {
+function allowsStandingOrders({ phase, settings, isNewestFirst }: State): boolean {
   if (isNewestFirst) return false
   const { standingOrders, maxOrders, overload, shedAfter } = settings
   const sheds = overload === 'abrupt' || shedAfter !== Number.POSITIVE_INFINITY
@@ -46,8 +46,15 @@ function mayStand({ phase, settings, isNewestFirst }: State): boolean {
  * kid finishes its connection before the parent reads `accepted`, so it always appears idle. See
  * `standingOrderSize` for `fairShare` and `uncovered`.
  */
-export function aheadFor(state: State, kid: Kid, part: number, left: number): number {
-  return kid.isQuick && takesMore(kid) && mayStand(state) ? countFor(kid, part, left) : 0
+export function standingCountForIdleKid(
+  state: State,
+  kid: Kid,
+  fairShare: number,
+  uncovered: number,
+): number {
+  return kid.isQuick && canTakeStandingOrder(kid) && allowsStandingOrders(state)
+    ? standingOrderSize(kid, fairShare, uncovered)
+    : 0
 }
 
 /**
@@ -57,25 +64,29 @@ export function aheadFor(state: State, kid: Kid, part: number, left: number): nu
  * Each kid gets an equal share, rounded down. So with fewer connections than kids it gets none:
  * another kid would probably be faster, and it would find nothing.
  */
-export function orderAhead(step: Step, unserved: readonly number[]): void {
+export function giveStandingOrders(step: Step, unserved: readonly number[]): void {
   const { state } = step
-  const { idle, stretching, staying, orders } = census(step)
-  if (idle + stretching > 0 || !mayStand(state)) return
+  const { idle, overcommittable, staying, orders } = census(step)
+  if (idle + overcommittable > 0 || !allowsStandingOrders(state)) return
   if (unserved.every((waiting) => waiting < staying)) return
   // Kids that always have a standing order are never idle, so a listener with a short backlog would
   // starve.
   if (unserved.some((waiting) => waiting > 0 && waiting < staying)) return
-  const left = unserved.map((waiting, number) => waiting - (orders[number]?.standing ?? 0))
+  const uncovered = unserved.map((waiting, number) => waiting - (orders[number]?.standing ?? 0))
   let listener = state.nextListener
   for (const kid of state.kids.values()) {
-    if (stateOf(kid) !== 'busy' || !takesMore(kid)) continue
-    for (let tried = 0; tried < left.length; tried++) {
+    if (getKidState(kid) !== 'busy' || !canTakeStandingOrder(kid)) continue
+    for (let tried = 0; tried < uncovered.length; tried++) {
       const number = listener
-      listener = (listener + 1) % left.length
+      listener = (listener + 1) % uncovered.length
       if (!listensAt(kid, number)) continue
-      const count = countFor(kid, Math.floor((unserved[number] ?? 0) / staying), left[number] ?? 0)
+      const count = standingOrderSize(
+        kid,
+        Math.floor((unserved[number] ?? 0) / staying),
+        uncovered[number] ?? 0,
+      )
       if (count <= 0) continue
-      left[number] = (left[number] ?? 0) - count
+      uncovered[number] = (uncovered[number] ?? 0) - count
       giveOrder(step, kid, number, count, 'standing')
       break
     }
@@ -87,16 +98,18 @@ export function orderAhead(step: Step, unserved: readonly number[]): void {
  * connections that have no standing order yet. A quick kid gets half its share, because idle kids
  * accept too, so the backlog empties sooner than it seems.
  */
-function countFor(kid: Kid, part: number, left: number): number {
-  const { isQuick, slots, takesAtMost, taken } = kid
-  const most = isQuick ? Math.max(slots, Math.min(mostAhead, Math.floor(part / 2))) : slots
-  return Math.min(part, left, most, takesAtMost - taken)
+function standingOrderSize(kid: Kid, fairShare: number, uncovered: number): number {
+  const { isQuick, slots, connectionLimit, taken } = kid
+  const max = isQuick
+    ? Math.max(slots, Math.min(maxStandingCount, Math.floor(fairShare / 2)))
+    : slots
+  return Math.min(fairShare, uncovered, max, connectionLimit - taken)
 }
 
 /**
  * A kid with waiting requests gets no standing order, because those requests share its slots with
  * the backlog.
  */
-function takesMore({ takesStanding, hasDeclined, waiting }: Kid): boolean {
-  return takesStanding && !hasDeclined && waiting === 0
+function canTakeStandingOrder({ supportsStanding, hasDeclined, waiting }: Kid): boolean {
+  return supportsStanding && !hasDeclined && waiting === 0
 }

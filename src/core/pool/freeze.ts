@@ -3,8 +3,8 @@
  * good release.
  */
 
-import { isOnItsLast, replaceSoon } from '../kids/recycling.js'
-import type { State } from '../scoreboard.js'
+import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
+import type { State } from '../state.js'
 import type { Step } from '../step.js'
 import { canServe } from '../units/members.js'
 
@@ -17,13 +17,13 @@ const never = Number.POSITIVE_INFINITY
 export function freeze({ state }: Step): void {
   state.pool.frozenBefore = state.numbers.nextKid
   for (const kid of state.kids.values()) {
-    kid.oldAt = never
+    kid.expiresAt = never
     // `maxConnections: 1` is for isolation, not recycling, so it stays in force.
     if (state.settings.maxConnections === 1) continue
-    kid.successorAt = never
-    kid.takesAtMost = never
+    kid.recycleThreshold = never
+    kid.connectionLimit = never
     // The kid is no longer near its limit, so it must lose its priority for orders.
-    if (isOnItsLast(kid)) replaceSoon(kid, 'recycled')
+    if (isNearConnectionLimit(kid)) markForReplacement(kid, 'recycled')
   }
 }
 

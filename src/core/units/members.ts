@@ -1,7 +1,7 @@
 /** Tells the processes of units from other kids. */
 
 import type { Kid } from '../kids/kid-record.js'
-import type { State } from '../scoreboard.js'
+import type { State } from '../state.js'
 
 export function isWorker(kid: Kid): boolean {
   return kid.workerOf !== undefined
@@ -37,5 +37,5 @@ export function noteForking({ generations, pool }: State, generation: number): v
   const { forking, current, reload } = generations
   const isNeeded = (each: number) => each === current || each === reload?.from
   generations.forking = [...new Set([...forking, generation])].filter(isNeeded)
-  if (generation === current) pool.firstKids = 0
+  if (generation === current) pool.initialKidsLeft = 0
 }

@@ -1,9 +1,9 @@
 /** Decides when a unit that is starting counts as up. Pure. */
 
 import { type Kid, listensAt } from '../kids/kid-record.js'
-import { isGoing } from '../kids/kid-states.js'
-import { minPortWaitMs } from '../listeners/program-places.js'
-import type { State } from '../scoreboard.js'
+import { isExiting } from '../kids/kid-states.js'
+import { minPortWaitMs } from '../listeners/program-listeners.js'
+import type { State } from '../state.js'
 import { canServe, leaderOf, workersOf } from './members.js'
 import type { Unit } from './unit-record.js'
 
@@ -17,7 +17,7 @@ const slowWorkersMs = 30_000
 /** The time at which the unit is up if nothing else happens; Infinity if it needs more. */
 export function upTimeOf(state: State, primary: Kid, unit: Unit): number {
   const { rules, listenedAt, loadedAt, saidReady } = unit
-  const workers = workersOf(state, primary).filter((worker) => !isGoing(worker))
+  const workers = workersOf(state, primary).filter((worker) => !isExiting(worker))
   // If it is the workers that send 'ready', each of them does so for itself.
   const isEachAwaited = rules.awaitsReady && !saidReady.includes(primary.number)
   const serving = workers.filter(

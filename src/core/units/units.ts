@@ -1,17 +1,17 @@
 /** Supervises a primary of node:cluster and the workers that it forks, as one unit. */
 
-import { settingsOfKid } from '../canary/canary-kids.js'
+import { settingsForKid } from '../canary/canary-kids.js'
 import type { Event } from '../events.js'
-import { endReload, letAllGo } from '../kids/generations.js'
-import { stays } from '../kids/indexes.js'
+import { finishReloadIfDone, letAllGo } from '../kids/generations.js'
+import { isPoolMember } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
-import { isGoing } from '../kids/kid-states.js'
-import { askToEnd, killKid, tellToLeave } from '../kids/leaving.js'
-import { isOnItsLast, replaceSoon } from '../kids/recycling.js'
+import { isExiting } from '../kids/kid-states.js'
+import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
 import { addKid } from '../kids/stages.js'
-import { kidOf, type State } from '../scoreboard.js'
-import { comeUp } from '../statuses.js'
-import { type Step, wake } from '../step.js'
+import { askToEnd, drainKid, killKid } from '../kids/termination.js'
+import { getKid, type State } from '../state.js'
+import { markKidUp } from '../statuses.js'
+import { type Step, scheduleTurn } from '../step.js'
 import { canServe, leaderOf, noteForking, workersOf } from './members.js'
 import { upTimeOf } from './readiness.js'
 import { newUnit, type StartRules, type Unit } from './unit-record.js'
@@ -20,7 +20,7 @@ import { newUnit, type StartRules, type Unit } from './unit-record.js'
  * Workers are kids: each has a record and its own pipes, and takes orders. But the program decides
  * how many there are and when they end. So the pool counts only the primary, and whatever would
  * replace one process replaces the whole unit. A unit comes up as a whole, and leaves as a whole
- * (`partWith` in leaving.ts).
+ * (`markLeaving` in termination.ts).
  */
 
 const never = Number.POSITIVE_INFINITY
@@ -33,21 +33,21 @@ const maxStartCrashes = 3
 /** A program calls `cluster.fork()`. Adds the record of its worker. */
 export function onFork(step: Step, event: Extract<Event, { type: 'fork' }>): void {
   const { state, effects } = step
-  const primary = kidOf(state, event.kid)
+  const primary = getKid(state, event.kid)
   const unit = primary.unit ?? beginUnit(step, primary, event.rules, event.listeners)
   unit.crashedAt.shift()
   const { generation } = primary
   const { index } = event
-  const settings = settingsOfKid(state, primary)
+  const settings = settingsForKid(state, primary)
   const worker = addKid(step, { index, generation, settings, isPrimary: false })
   worker.workerOf = primary.number
   worker.isCanary = primary.isCanary
   worker.listensAt = new Set()
   // A worker may take as long as it likes, and serves until its unit has a successor.
   worker.deadline = never
-  worker.takesAtMost = never
+  worker.connectionLimit = never
   effects.push({ type: 'spawn', kid: worker.number, index, generation, workerOf: primary.number })
-  if (isGoing(primary) || primary.wasAsked) tellToLeave(step, worker)
+  if (isExiting(primary) || primary.wasAskedToExit) drainKid(step, worker)
 }
 
 function beginUnit(
@@ -61,22 +61,23 @@ function beginUnit(
   unit.hasStarted = primary.stage !== 'pending'
   primary.unit = unit
   primary.listensAt ??= new Set(listeners)
-  primary.takesAtMost = never
+  primary.connectionLimit = never
   state.hasUnits = true
   step.census = undefined
-  if (!isGoing(primary)) noteForking(state, primary.generation)
-  if (!stays(primary) || primary.generation !== state.generations.current) return unit
+  if (!isExiting(primary)) noteForking(state, primary.generation)
+  if (!isPoolMember(primary) || primary.generation !== state.generations.current) return unit
   for (const kid of state.kids.values()) {
-    if (kid !== primary && stays(kid)) tellToLeave(step, kid, 'the program forks its own workers')
+    if (kid !== primary && isPoolMember(kid))
+      drainKid(step, kid, 'the program forks its own workers')
   }
   if (unit.hasStarted) letAllGo(step)
-  endReload(step)
+  finishReloadIfDone(step)
   return unit
 }
 
 /** A process of a unit has called `process.send('ready')`. */
 export function onProgramReady({ state, now }: Step, { kid }: { kid: number }): void {
-  const unit = leaderOf(state, kidOf(state, kid))?.unit
+  const unit = leaderOf(state, getKid(state, kid))?.unit
   if (unit === undefined || unit.hasStarted || unit.saidReady.includes(kid)) return
   unit.saidReady.push(kid)
   unit.listenedAt = now
@@ -85,11 +86,12 @@ export function onProgramReady({ state, now }: Step, { kid }: { kid: number }): 
 /** The primary has reaped a worker. The event `reaped` follows. */
 export function onWorkerExit(step: Step, event: Extract<Event, { type: 'workerExit' }>): void {
   const { state, now } = step
-  const worker = kidOf(state, event.kid)
+  const worker = getKid(state, event.kid)
   const primary = leaderOf(state, worker)
   const unit = primary?.unit
-  if (!event.isCrash) worker.isDismissed = true
-  if (primary === undefined || unit === undefined || isGoing(primary) || primary.wasAsked) return
+  if (!event.isCrash) worker.isExitExpected = true
+  if (primary === undefined || unit === undefined || isExiting(primary) || primary.wasAskedToExit)
+    return
   if (canServe(worker)) unit.vacatedAt = now
   if (!event.isCrash) return
   if (!event.isReplaced) unit.crashedAt.push(now)
@@ -114,7 +116,7 @@ function failStart(step: Step, primary: Kid, unit: Unit, worker?: Kid): void {
 /** Call this in every turn. */
 export function superviseUnits(step: Step): void {
   for (const primary of step.state.kids.values()) {
-    const { unit, stage, wasAsked } = primary
+    const { unit, stage, wasAskedToExit: wasAsked } = primary
     if (unit === undefined) continue
     if (stage === 'up') replaceIfDue(step, primary, unit)
     else if (stage === 'pending' && !wasAsked && !unit.hasStarted) startIfDue(step, primary, unit)
@@ -134,7 +136,7 @@ function startIfDue(step: Step, primary: Kid, unit: Unit): void {
   if (isDue(step, upAt)) {
     unit.hasStarted = true
     unit.startupMs = unit.listenedAt - unit.forkedAt
-    comeUp(step, primary, primary.readySlots)
+    markKidUp(step, primary, primary.readySlots)
   } else if (upAt === never && workersOf(step.state, primary).length === 0) {
     if (isDue(step, reforkDeadline(unit))) failStart(step, primary, unit)
   }
@@ -142,19 +144,24 @@ function startIfDue(step: Step, primary: Kid, unit: Unit): void {
 
 function replaceIfDue(step: Step, primary: Kid, unit: Unit): void {
   // Other kids leave after exactly so many connections. A unit waits for its successor.
-  if (isOnItsLast(primary)) replaceSoon(primary, 'maxConnections of its unit')
-  if (primary.outgoing !== '') return
+  if (isNearConnectionLimit(primary)) markForReplacement(primary, 'maxConnections of its unit')
+  if (primary.replaceReason !== '') return
   const reason = isDue(step, reforkDeadline(unit))
     ? 'a worker has crashed, and the program has not forked another'
     : workersOf(step.state, primary).map(whyReplace).find(Boolean)
   if (reason === undefined) return
-  replaceSoon(primary, reason)
+  markForReplacement(primary, reason)
   step.census = undefined
 }
 
-function whyReplace({ number, outgoing, stage, isDismissed }: Kid): string | undefined {
+function whyReplace({
+  number,
+  replaceReason: outgoing,
+  stage,
+  isExitExpected,
+}: Kid): string | undefined {
   if (outgoing !== '') return `${outgoing} (its worker kid ${number})`
-  return stage === 'leaving' && isDismissed ? `its worker kid ${number} leaves` : undefined
+  return stage === 'leaving' && isExitExpected ? `its worker kid ${number} leaves` : undefined
 }
 
 function reforkDeadline({ crashedAt: [first = never] }: Unit): number {
@@ -163,6 +170,6 @@ function reforkDeadline({ crashedAt: [first = never] }: Unit): number {
 
 /** If the time has not come, asks for a turn then. */
 function isDue(step: Step, at: number): boolean {
-  if (step.now < at) wake(step, at)
+  if (step.now < at) scheduleTurn(step, at)
   return step.now >= at
 }

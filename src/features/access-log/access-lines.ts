@@ -3,15 +3,15 @@
  * parent for kids that died.
  */
 
-import type { NotedRequest } from '../../kid/kernel/requests.js'
+import type { ObservedRequest } from '../../kid/runtime/requests.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
-import { wholeWrite } from '../../system/descriptors.js'
+import { maxAtomicWriteBytes } from '../../system/descriptors.js'
 
 /**
  * A completed request. Strings are exactly as the client sent them, one character per byte
  * (latin1).
  */
-export interface Exchange extends Omit<NotedRequest, 'kid' | 'id'> {
+export interface CompletedRequest extends Omit<ObservedRequest, 'kid' | 'id'> {
   /** 499, as in nginx, if the client disconnected before the response began. */
   readonly status: number
   /** Bytes sent, including headers. */
@@ -22,7 +22,7 @@ export interface Exchange extends Omit<NotedRequest, 'kid' | 'id'> {
 }
 
 /** The start of a request in epoch milliseconds, and its duration in milliseconds. */
-export interface Times {
+export interface RequestTiming {
   readonly at: number
   readonly duration: number
 }
@@ -31,54 +31,62 @@ export interface Times {
  * Formats one line with its newline. The result is printable ASCII and fits into one atomic pipe
  * write.
  */
-export function accessLine(
-  exchange: Exchange,
-  times: Times,
+export function formatAccessLine(
+  completed: CompletedRequest,
+  timing: RequestTiming,
   format: KidSettings['accessLogFormat'],
 ): string {
-  const write = format === 'json' ? json : combined
+  const formatLine = format === 'json' ? formatJson : formatCombined
   // Nearly every line fits on the first try. Otherwise truncate the client's strings until it does.
-  for (let most = 2_048; ; most /= 2) {
-    const line = write(exchange, times, (text) =>
-      text.length > most ? `${text.slice(0, most)}...` : text,
+  for (let maxFieldLength = 2_048; ; maxFieldLength /= 2) {
+    const line = formatLine(completed, timing, (text) =>
+      text.length > maxFieldLength ? `${text.slice(0, maxFieldLength)}...` : text,
     )
-    if (line.length <= wholeWrite) return line
+    if (line.length <= maxAtomicWriteBytes) return line
   }
 }
 
-type Cut = (text: string) => string
+type Truncate = (text: string) => string
 
 /**
  * Apache's `combined` fields, followed by the duration in seconds, the kid and the request number.
  * Log parsers ignore extra fields.
  */
-function combined(exchange: Exchange, { at, duration }: Times, cut: Cut): string {
-  const { address, method, url, protocol, status, bytes, kid, request } = exchange
-  const { referer = '-', userAgent = '-' } = exchange
-  const client = address === '' ? '-' : escaped(cut(address))
-  const asked = escaped(`${cut(method)} ${cut(url)} ${cut(protocol)}`)
-  const from = `"${escaped(cut(referer))}" "${escaped(cut(userAgent))}"`
-  const took = (duration / 1_000).toFixed(3)
-  return `${client} - - [${dateOf(at)}] "${asked}" ${status} ${bytes} ${from} ${took} ${kid} ${request}\n`
+function formatCombined(
+  completed: CompletedRequest,
+  { at, duration }: RequestTiming,
+  truncate: Truncate,
+): string {
+  const { address, method, url, protocol, status, bytes, kid, request } = completed
+  const { referer = '-', userAgent = '-' } = completed
+  const client = address === '' ? '-' : escapeField(truncate(address))
+  const requestLine = escapeField(`${truncate(method)} ${truncate(url)} ${truncate(protocol)}`)
+  const refererAndAgent = `"${escapeField(truncate(referer))}" "${escapeField(truncate(userAgent))}"`
+  const seconds = (duration / 1_000).toFixed(3)
+  return `${client} - - [${formatLogDate(at)}] "${requestLine}" ${status} ${bytes} ${refererAndAgent} ${seconds} ${kid} ${request}\n`
 }
 
 /** Lists each field explicitly, because spreading the object would cost 4 us more. */
-function json(exchange: Exchange, { at, duration }: Times, cut: Cut): string {
-  const { referer, userAgent } = exchange
+function formatJson(
+  completed: CompletedRequest,
+  { at, duration }: RequestTiming,
+  truncate: Truncate,
+): string {
+  const { referer, userAgent } = completed
   const text = JSON.stringify({
     time: new Date(at).toISOString(),
-    address: cut(exchange.address),
-    method: cut(exchange.method),
-    url: cut(exchange.url),
-    protocol: cut(exchange.protocol),
-    status: exchange.status,
-    bytes: exchange.bytes,
-    referer: referer && cut(referer),
-    userAgent: userAgent && cut(userAgent),
+    address: truncate(completed.address),
+    method: truncate(completed.method),
+    url: truncate(completed.url),
+    protocol: truncate(completed.protocol),
+    status: completed.status,
+    bytes: completed.bytes,
+    referer: referer && truncate(referer),
+    userAgent: userAgent && truncate(userAgent),
     duration: Math.round(duration * 1_000) / 1_000,
-    waited: exchange.waited,
-    kid: exchange.kid,
-    request: exchange.request,
+    waited: completed.waited,
+    kid: completed.kid,
+    request: completed.request,
   })
   const ascii = text.replace(
     /[^ -~]/g,
@@ -88,7 +96,7 @@ function json(exchange: Exchange, { at, duration }: Times, cut: Cut): string {
 }
 
 /** Escapes like Apache, so that a client cannot inject a field or a line. */
-function escaped(text: string): string {
+function escapeField(text: string): string {
   return text.replace(/[^ !#-[\]-~]/g, (char) =>
     char === '"' || char === '\\'
       ? `\\${char}`
@@ -103,7 +111,7 @@ let lastDate = ''
  * Local time as `18/Dec/2026:04:29:41 +0100`. Cached for a second, because it costs more than the
  * rest of the line.
  */
-function dateOf(time: number): string {
+function formatLogDate(time: number): string {
   const second = Math.floor(time / 1_000)
   if (second === lastSecond) return lastDate
   // This format does not depend on the locale: `Fri Dec 18 2026 04:29:41 GMT+0100 (CET)`.

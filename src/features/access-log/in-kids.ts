@@ -1,15 +1,15 @@
 /** The kid's side of the access log: logs the requests of all its servers. */
 
-import { whoNoteRequests } from '../../kid/kernel/requests.js'
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { requestObservers } from '../../kid/runtime/requests.js'
 import { setCloseOnExec } from '../../system/descriptors.js'
-import { whoSeeServers } from '../http/notes.js'
-import { accessLogOf } from './kid/access-log.js'
+import { serverObservers } from '../http/request-observers.js'
+import { createAccessLog } from './kid/access-log.js'
 import { AccessPipe } from './kid/access-pipe.js'
 import { logRequests } from './kid/http.js'
 
-export function attach(kid: OwnKid): KidFeature {
+export function attach(kid: KidProcess): KidFeature {
   const { settings } = kid.inheritance
   const fd = settings.accessFd as number
   setCloseOnExec(fd)
@@ -19,14 +19,14 @@ export function attach(kid: OwnKid): KidFeature {
       `${lost} lines of the access log were lost: the parent did not read them in time`,
     ),
   )
-  const log = accessLogOf((line) => {
+  const log = createAccessLog((line) => {
     // Requests before the kid is up do not come from clients.
     if (kid.isUp) pipe.write(line)
   }, settings)
-  whoNoteRequests.push(({ kid, id: _, ...request }) => (status, bytes) => {
-    log.note({ ...request, status, bytes, kid: kid.number, request: 1 })
+  requestObservers.push(({ kid, id: _, ...request }) => (status, bytes) => {
+    log.logRequest({ ...request, status, bytes, kid: kid.number, request: 1 })
   })
-  whoSeeServers.push((server, isHttp) => {
+  serverObservers.push((server, isHttp) => {
     if (isHttp) logRequests(server, log)
     else {
       process.stderr.write(
@@ -35,5 +35,5 @@ export function attach(kid: OwnKid): KidFeature {
     }
   })
   process.once('exit', () => pipe.end())
-  return { finish: (patience) => pipe.written(patience) }
+  return { finish: (timeoutMs) => pipe.waitUntilFlushed(timeoutMs) }
 }

@@ -3,14 +3,14 @@
  * for all kids.
  */
 
-import { linesOfKid } from '../../parent/kids/line-pipe.js'
+import { openLinePipe } from '../../parent/kids/line-pipe.js'
 import type { Task } from '../../parent/loop/attached.js'
-import { within } from '../../parent/news/log.js'
+import { waitForLogFlush } from '../../parent/reporting/log.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
-import { reopen } from '../logs/in-parent.js'
+import { reopenLogFile } from '../logs/in-parent.js'
 import { openLogFile } from '../logs/log-file.js'
-import { accessLine } from './access-lines.js'
+import { formatAccessLine } from './access-lines.js'
 
 /** The status that a proxy returns when its upstream connection breaks. */
 const badGateway = 502
@@ -18,38 +18,47 @@ const badGateway = 502
 attachToServers((server) => {
   const { accessLog } = server.options
   if (accessLog === undefined) return undefined
-  const recovered = (lost: number, code: string) => {
+  const onRecovered = (lost: number, code: string) => {
     const text = `the access log can be written again: ${lost} lines were lost (${code})`
     server.log.warn({ lost }, text)
   }
-  const file = openLogFile(accessLog, recovered, 'accessLog')
+  const file = openLogFile(accessLog, onRecovered, 'accessLog')
   return {
-    forKid: (_, __, open) => linesOfKid('accessFd', (lines) => file.write(lines), open),
+    forKid: (_, __, open) => openLinePipe('accessFd', (lines) => file.write(lines), open),
     /** Logs the requests that the kid was serving when it died. */
     ended(kid) {
-      const { tasks = [] } = server.parent?.doing(kid) ?? {}
+      const { tasks = [] } = server.parent?.getKidActivity(kid) ?? {}
       const { accessLogFormat } = server.options
-      for (const task of tasks) file.write(lineOfDead(kid, task, accessLogFormat))
+      for (const task of tasks) file.write(formatInterruptedRequest(kid, task, accessLogFormat))
     },
-    reopen: () => reopen(file, 'access log', server.log),
+    reopen: () => reopenLogFile(file, 'access log', server.log),
     get dropped() {
       return file.dropped
     },
-    close: () => within(file.close()),
+    close: () => waitForLogFlush(file.close()),
   }
 })
 
 /** Formats the line for a request that a kid was serving when it died. */
-function lineOfDead(
+function formatInterruptedRequest(
   kid: number,
   { since, waited, text }: Task,
   format: KidSettings['accessLogFormat'],
 ): string {
   const [method = '', ...url] = text.split(' ')
   const exchange = {
-    ...{ address: '', method, url: url.join(' '), protocol: 'HTTP' },
-    ...{ referer: undefined, userAgent: undefined, begun: 0, status: badGateway, bytes: 0 },
-    ...{ kid, request: 0, waited: waited === 0 ? undefined : Math.round(waited) },
+    address: '',
+    method,
+    url: url.join(' '),
+    protocol: 'HTTP',
+    referer: undefined,
+    userAgent: undefined,
+    begun: 0,
+    status: badGateway,
+    bytes: 0,
+    kid,
+    request: 0,
+    waited: waited === 0 ? undefined : Math.round(waited),
   }
-  return accessLine(exchange, { at: since, duration: Date.now() - since }, format)
+  return formatAccessLine(exchange, { at: since, duration: Date.now() - since }, format)
 }

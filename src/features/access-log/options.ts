@@ -1,21 +1,19 @@
 /** Options for the access log. */
 
-import { choice, type Kind, path, refuse } from '../../options/kinds.js'
+import { choice, type Kind, path, rejectValue } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
-import { standardOutput } from '../logs/options.js'
+import { stdoutPaths } from '../logs/options.js'
 
 /** A file, or `-` for stdout. */
-const accessPlace: Kind<string, string | undefined> = {
+const accessLogTarget: Kind<string, string | undefined> = {
   placeholder: 'FILE|-|off',
   hasOff: true,
   isPath: true,
   words: ['-', 'off'],
-  read(given, called) {
-    if (given === 'off') return undefined
-    return standardOutput.includes(given)
-      ? '-'
-      : path('FILE', 'a file, - or off').read(given, called)
+  read(input, label) {
+    if (input === 'off') return undefined
+    return stdoutPaths.includes(input) ? '-' : path('FILE', 'a file, - or off').read(input, label)
   },
   write: (value) => (value === '-' ? value : JSON.stringify(value)),
 }
@@ -24,12 +22,12 @@ const accessPlace: Kind<string, string | undefined> = {
 const requestPaths: Kind<string | readonly string[], readonly string[]> = {
   placeholder: 'PATH',
   isList: true,
-  read(given, called) {
-    const all: unknown[] = Array.isArray(given) ? given : [given]
-    return all.map((one) =>
-      typeof one === 'string' && /^\/[^\s?#]*$/.test(one)
-        ? one
-        : refuse(called, 'request paths such as /healthz, without a query string', one),
+  read(input, label) {
+    const all: unknown[] = Array.isArray(input) ? input : [input]
+    return all.map((item) =>
+      typeof item === 'string' && /^\/[^\s?#]*$/.test(item)
+        ? item
+        : rejectValue(label, 'request paths such as /healthz, without a query string', item),
     )
   },
   write: (value) => (value.length === 0 ? 'none' : value.join(', ')),
@@ -37,7 +35,7 @@ const requestPaths: Kind<string | readonly string[], readonly string[]> = {
 
 export const accessRows = {
   accessLog: {
-    kind: accessPlace,
+    kind: accessLogTarget,
     default: 'off',
     meaning: 'File that gets one line per completed request; - for standard output.',
     readers: ['parent', 'kid'],
@@ -49,8 +47,8 @@ export const accessRows = {
         why: 'preforkd cannot see the requests of external programs',
       },
     ],
-    makes: 'file',
-    isForServing: true,
+    creates: 'file',
+    isIgnoredByCheck: true,
   },
   accessLogFormat: {
     kind: choice(['combined', 'json']),
@@ -59,7 +57,7 @@ export const accessRows = {
       'Access log format: Apache combined, followed by duration, kid and request number, or JSON.',
     readers: ['kid'],
     needs: { options: { accessLog: 'any' }, why: 'the access log is off without it' },
-    isForServing: true,
+    isIgnoredByCheck: true,
   },
   accessLogExclude: {
     kind: requestPaths,
@@ -68,7 +66,7 @@ export const accessRows = {
       'Request path to omit from the access log, such as /healthz. Failed requests (status 400 or higher) are still logged.',
     readers: ['kid'],
     needs: { options: { accessLog: 'any' }, why: 'the access log is off without it' },
-    isForServing: true,
+    isIgnoredByCheck: true,
   },
 } satisfies Rows
 
@@ -80,7 +78,7 @@ addOptions(accessRows, 'logFile', [
   {
     options: ['accessLog'],
     rule: 'with `handler`, only for `protocol` "http" or "scgi": plain connections have no requests',
-    broken: ({ accessLog, handler, protocol = 'tcp' }) =>
+    findViolation: ({ accessLog, handler, protocol = 'tcp' }) =>
       accessLog !== undefined && handler !== undefined && protocol === 'tcp'
         ? 'accessLog requires protocol "http" or "scgi", or app: plain connections have no requests'
         : undefined,

@@ -6,41 +6,41 @@
 import { isIdle } from '../../core/kids/kid-states.js'
 import type { KidNumber } from '../../core/numbers.js'
 import { attachToServers } from '../../parent/server/preforker.js'
-import { type Stat, statOf } from '../../system/processes/stat.js'
+import { readProcessStat, type Stat } from '../../system/processes/stat.js'
 
 /** How long a kid may stay in one non-idle state before it is sampled. */
-const patience = 100
+const stuckAfterMs = 100
 /** Over a shorter interval, the kernel's clock ticks are too coarse to measure CPU usage. */
-const shortest = 100
+const minSampleGapMs = 100
 /** An older sample belongs to an earlier time when the kid seemed stuck. */
-const longest = 3_000
+const maxSampleGapMs = 3_000
 
 /** A reading of /proc/PID/stat. Linux only. */
-interface Look extends Stat {
+interface ProcessSample extends Stat {
   readonly at: number
 }
 
 attachToServers((server) => {
   /** The last two samples of each kid that seemed stuck, newest first. */
-  const looks = new Map<KidNumber, readonly Look[]>()
-  const lookAt = (kid: KidNumber) => {
+  const samples = new Map<KidNumber, readonly ProcessSample[]>()
+  const sampleKid = (kid: KidNumber) => {
     const pid = server.parent?.pidOf(kid)
-    const stat = pid === undefined ? undefined : statOf(pid)
+    const stat = pid === undefined ? undefined : readProcessStat(pid)
     if (stat === undefined) return
-    const before = looks.get(kid) ?? []
-    looks.set(kid, [{ at: performance.now(), ...stat }, ...before.slice(0, 1)])
+    const previous = samples.get(kid) ?? []
+    samples.set(kid, [{ at: performance.now(), ...stat }, ...previous.slice(0, 1)])
   }
   return {
-    look() {
-      const before = performance.now() - patience
+    onTick() {
+      const cutoff = performance.now() - stuckAfterMs
       for (const kid of server.parent?.state.kids.values() ?? []) {
-        if (!isIdle(kid) && kid.since < before) lookAt(kid.number)
+        if (!isIdle(kid) && kid.since < cutoff) sampleKid(kid.number)
       }
     },
-    condemned: lookAt,
-    doing: (kid) => ({ was: inWords(looks.get(kid)) }),
-    hear(news) {
-      if (news.type === 'gone') looks.delete(news.kid)
+    beforeKill: sampleKid,
+    getKidActivity: (kid) => ({ was: describeActivity(samples.get(kid)) }),
+    onEvent(event) {
+      if (event.type === 'gone') samples.delete(event.kid)
     },
   }
 })
@@ -49,20 +49,23 @@ attachToServers((server) => {
  * Describes the process from its last two samples, in words that follow "it was". Empty if there is
  * no sample.
  */
-function inWords([last, before]: readonly Look[] = []): string {
+function describeActivity([last, previous]: readonly ProcessSample[] = []): string {
   if (last === undefined) return ''
-  const words = states[last.state]
-  if (words !== undefined) return words
-  const time = before === undefined ? 0 : last.at - before.at
-  const runs = last.state === 'R'
-  if (before === undefined || time < shortest || time > longest) return runs ? 'running' : 'asleep'
-  const share = Math.min(100, Math.round((100 * (last.cpu - before.cpu)) / time))
-  const seconds = (time / 1_000).toFixed(1)
-  return share < 5 && !runs ? 'asleep' : `running, ${share} % of the last ${seconds} s`
+  const description = stateDescriptions[last.state]
+  if (description !== undefined) return description
+  const elapsedMs = previous === undefined ? 0 : last.at - previous.at
+  const isRunning = last.state === 'R'
+  if (previous === undefined || elapsedMs < minSampleGapMs || elapsedMs > maxSampleGapMs)
+    return isRunning ? 'running' : 'asleep'
+  const cpuPercent = Math.min(100, Math.round((100 * (last.cpu - previous.cpu)) / elapsedMs))
+  const seconds = (elapsedMs / 1_000).toFixed(1)
+  return cpuPercent < 5 && !isRunning
+    ? 'asleep'
+    : `running, ${cpuPercent} % of the last ${seconds} s`
 }
 
 /** Process states that need no further explanation. */
-const states: Readonly<Record<string, string>> = {
+const stateDescriptions: Readonly<Record<string, string>> = {
   D: 'waiting for disk I/O',
   T: 'stopped by a signal',
   t: 'stopped by a debugger',

@@ -3,137 +3,141 @@
  * their data while the server runs.
  */
 
-import { ListenError, reasonOf } from '../../errors.js'
+import { ListenError, reasonOf } from '../../common/errors.js'
 import { formatListenAddress, type ListenAddress } from '../../options/listen-address.js'
 import type { KeyedListener } from '../../parent/loop/attached.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import { openListener } from '../../system/sockets/new-listener.js'
+import { openListener } from '../../system/sockets/open-listener.js'
 import { openListeners } from '../../system/sockets/open-listeners.js'
 import { withPathLock } from '../../system/sockets/socket-file.js'
-import type { Desk } from './desk.js'
-import { type Client, type Door, openDoor } from './door.js'
-import { controlSocket, makeControlDirectory, sweep } from './places.js'
-import { agentLine } from './report/agent.js'
-import { lookEvery } from './report/client-share.js'
-import { Collected } from './report/collected.js'
-import { Reports } from './report/report.js'
+import { type Acceptor, type AdminClient, createAcceptor } from './acceptor.js'
+import type { AdminHttpServer } from './http-server.js'
+import { agentCheckReply } from './report/agent.js'
+import { weightUpdateIntervalMs } from './report/balancer-weight.js'
+import { StatusCollector } from './report/collector.js'
+import { ReportCache } from './report/report.js'
+import { controlSocketPath, makeControlDirectory, removeStaleSockets } from './socket-path.js'
 
-const sampleEvery = 1_000
+const sampleIntervalMs = 1_000
 /** How long clients may take to read their last responses after the server has stopped. */
-const lastAnswers = 500
+const closeTimeoutMs = 500
 /** The listen backlog of each admin address. */
 const backlog = 512
 
 attachToServers((server) => {
   const { control, status, agent } = server.options
   if (!(control ?? status ?? agent)) return undefined
-  const collected = new Collected(server)
-  const doors: Door[] = []
+  const collector = new StatusCollector(server)
+  const acceptors: Acceptor[] = []
   /** Listeners with a fixed address, which an upgrade hands over to the new parent. */
-  const left: (KeyedListener & { readonly door: Door })[] = []
-  let everySecond: NodeJS.Timeout | undefined
-  let looking: NodeJS.Timeout | undefined
+  const left: (KeyedListener & { readonly acceptor: Acceptor })[] = []
+  let sampleTimer: NodeJS.Timeout | undefined
+  let weightTimer: NodeJS.Timeout | undefined
   /** Undefined if neither `control` nor `status` is set. */
-  let desk: Desk | undefined
+  let httpServer: AdminHttpServer | undefined
 
   /** Node's HTTP server costs memory and startup time, so it is loaded only if it is needed. */
-  const makeDesk = async () => {
-    const [{ Desk }, { showingResources }, { steeringResources }] = await Promise.all([
-      import('./desk.js'),
-      import('./resources.js'),
-      import('./steering.js'),
+  const createHttpServer = async () => {
+    const [{ AdminHttpServer }, { createReadRoutes }, { createControlRoutes }] = await Promise.all([
+      import('./http-server.js'),
+      import('./read-routes.js'),
+      import('./control-routes.js'),
     ])
-    const reports = new Reports(collected)
-    const resources = {
-      GET: showingResources(collected, reports),
-      POST: steeringResources(server, () => reports.forget()),
+    const reports = new ReportCache(collector)
+    const routes = {
+      GET: createReadRoutes(collector, reports),
+      POST: createControlRoutes(server, () => reports.invalidate()),
     }
-    return new Desk(server, resources)
+    return new AdminHttpServer(server, routes)
   }
 
   /** Starts accepting clients on an address of the `control`, `status` or `agent` option. */
-  const letIn = (what: 'control' | 'status' | 'agent', address: ListenAddress, at: Listener) => {
-    const enter = (client: Client) => {
+  const startAccepting = (
+    option: 'control' | 'status' | 'agent',
+    address: ListenAddress,
+    listener: Listener,
+  ) => {
+    const onClient = (client: AdminClient) => {
       // HAProxy's agent-check only connects and reads; it sends no request.
-      if (what === 'agent') client.socket.resume().end(agentLine(collected))
-      else desk?.serve(client, what === 'status' ? address : undefined)
+      if (option === 'agent') client.socket.resume().end(agentCheckReply(collector))
+      else httpServer?.serve(client, option === 'status' ? address : undefined)
     }
-    const door = openDoor(at, what === 'control', enter, collected.clients)
-    doors.push(door)
-    return door
+    const acceptor = createAcceptor(listener, option === 'control', onClient, collector.clients)
+    acceptors.push(acceptor)
+    return acceptor
   }
 
   /** Opens the control socket at its default path. If that fails, the server runs without one. */
-  const openUsual = async () => {
+  const openDefaultControlSocket = async () => {
     try {
       const directory = makeControlDirectory()
-      const path = controlSocket(directory, process.pid)
-      const address = controlAt(path)
-      await withPathLock(path, () => sweep(directory))
-      letIn('control', address, await openListener(address, backlog))
+      const path = controlSocketPath(directory, process.pid)
+      const address = controlAddress(path)
+      await withPathLock(path, () => removeStaleSockets(directory))
+      startAccepting('control', address, await openListener(address, backlog))
     } catch (error) {
       if (!(error instanceof ListenError)) throw error
-      const why = reasonOf(error)
-      server.log.info(`no control socket, so preforkd ctl does not find this server: ${why}`)
+      const reason = reasonOf(error)
+      server.log.info(`no control socket, so preforkd ctl does not find this server: ${reason}`)
     }
   }
 
   return {
-    left,
+    handoverListeners: left,
     async open(handover) {
       /** Opens an address, or claims its listeners from the old parent. */
-      const open = async (what: Parameters<typeof letIn>[0], address: ListenAddress) => {
-        const key = `${what} ${formatListenAddress(address)}`
+      const open = async (option: Parameters<typeof startAccepting>[0], address: ListenAddress) => {
+        const key = `${option} ${formatListenAddress(address)}`
         const inherited = handover?.claim(key) ?? []
         const listeners = inherited.length > 0 ? inherited : await openListeners([address], backlog)
         for (const listener of listeners) {
-          left.push({ key, listener, door: letIn(what, address, listener) })
-          if (what === 'control') continue
-          server.log.info(`${what} at ${formatListenAddress(listener.address)}`)
+          left.push({ key, listener, acceptor: startAccepting(option, address, listener) })
+          if (option === 'control') continue
+          server.log.info(`${option} at ${formatListenAddress(listener.address)}`)
         }
       }
 
       try {
         // Load it now, because a deploy may remove these files while the server runs.
-        if (control !== undefined || status !== undefined) desk = await makeDesk()
-        if (control === 'on') await openUsual()
-        else if (control !== undefined) await open('control', controlAt(control))
+        if (control !== undefined || status !== undefined) httpServer = await createHttpServer()
+        if (control === 'on') await openDefaultControlSocket()
+        else if (control !== undefined) await open('control', controlAddress(control))
         if (status !== undefined) await open('status', status)
         if (agent !== undefined) {
           await open('agent', agent)
-          looking = setInterval(() => collected.lookAtShare(), lookEvery).unref()
+          weightTimer = setInterval(() => collector.updateWeight(), weightUpdateIntervalMs).unref()
         }
       } catch (error) {
-        for (const door of doors) door.close()
+        for (const acceptor of acceptors) acceptor.close()
         throw error
       }
-      everySecond = setInterval(() => {
-        for (const door of doors) door.tidy()
-        collected.look()
-      }, sampleEvery).unref()
+      sampleTimer = setInterval(() => {
+        for (const acceptor of acceptors) acceptor.dropStalledClients()
+        collector.sample()
+      }, sampleIntervalMs).unref()
     },
     ended(kid, end) {
       const { state, actions } = server.parent ?? {}
       const { slots = 0, stage } = state?.kids.get(kid) ?? {}
       // A kid that is told to drain while it starts also exits with 0.
       const mayExit = slots > 0 || stage === 'leaving'
-      collected.crashes.note(kid, end, mayExit, actions?.processOf(kid)?.output)
+      collector.crashes.recordExit(kid, end, mayExit, actions?.processOf(kid)?.output)
     },
     handOver() {
-      for (const { door } of left) door.handOver()
+      for (const { acceptor } of left) acceptor.handOver()
     },
     async close() {
-      clearInterval(everySecond)
-      clearInterval(looking)
-      desk?.end()
-      collected.feed.close()
-      for (const door of doors) door.close()
-      await Promise.all(doors.map((door) => door.empty(lastAnswers)))
+      clearInterval(sampleTimer)
+      clearInterval(weightTimer)
+      httpServer?.end()
+      collector.feed.close()
+      for (const acceptor of acceptors) acceptor.close()
+      await Promise.all(acceptors.map((acceptor) => acceptor.drain(closeTimeoutMs)))
     },
   }
 })
 
-function controlAt(path: string): ListenAddress {
+function controlAddress(path: string): ListenAddress {
   return { kind: 'unix', name: 'control', path, mode: 0o600 }
 }

@@ -1,8 +1,14 @@
 /** Options for monitoring and administering a running server. */
 
-import { absolutePath } from '../../directory.js'
-import { UsageError } from '../../errors.js'
-import { choice, durationOrOff, type Kind, refuse, show } from '../../options/kinds.js'
+import { absolutePath } from '../../common/directory.js'
+import { UsageError } from '../../common/errors.js'
+import {
+  choice,
+  describeValue,
+  durationOrOff,
+  type Kind,
+  rejectValue,
+} from '../../options/kinds.js'
 import {
   formatListenAddress,
   type ListenAddress,
@@ -12,23 +18,23 @@ import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
 /** The longest Unix socket path: sun_path without its NUL. */
-const longestPath = 107
+const maxSocketPathBytes = 107
 
 /** The control socket's path, or `on` for the default path, which is not known before startup. */
-const controlPlace: Kind<string, string | undefined> = {
+const controlSocketKind: Kind<string, string | undefined> = {
   placeholder: 'FILE|on|off',
   hasOff: true,
   isPath: true,
   words: ['on', 'off'],
-  read(given, called) {
-    if (given === 'off') return undefined
-    if (given === 'on') return given
-    if (typeof given !== 'string' || given.trim() === '' || given.includes('\0')) {
-      return refuse(called, 'on, off or the path of a socket', given)
+  read(input, label) {
+    if (input === 'off') return undefined
+    if (input === 'on') return input
+    if (typeof input !== 'string' || input.trim() === '' || input.includes('\0')) {
+      return rejectValue(label, 'on, off or the path of a socket', input)
     }
-    const absolute = absolutePath(given)
-    if (Buffer.byteLength(absolute) <= longestPath) return absolute
-    return refuse(called, `a path of at most ${longestPath} bytes`, absolute)
+    const absolute = absolutePath(input)
+    if (Buffer.byteLength(absolute) <= maxSocketPathBytes) return absolute
+    return rejectValue(label, `a path of at most ${maxSocketPathBytes} bytes`, absolute)
   },
   write: (value) => (value === 'on' ? value : JSON.stringify(value)),
 }
@@ -39,32 +45,34 @@ const controlPlace: Kind<string, string | undefined> = {
 type OwnAddress = Exclude<ListenAddress, { kind: 'fd' | 'handed' }>
 
 /** An address, or `off`. */
-const place: Kind<string | number, OwnAddress | undefined> = {
+const addressKind: Kind<string | number, OwnAddress | undefined> = {
   placeholder: 'ADDRESS|off',
   hasOff: true,
-  read(given, called) {
-    if (given === 'off') return undefined
-    if (typeof given !== 'string' && !Number.isInteger(given)) {
-      return refuse(called, 'an address or off', given)
+  read(input, label) {
+    if (input === 'off') return undefined
+    if (typeof input !== 'string' && !Number.isInteger(input)) {
+      return rejectValue(label, 'an address or off', input)
     }
-    const address = parseListenAddress(String(given), called)
-    if (address.tls) refuse(called, 'an address without ?tls', given)
+    const address = parseListenAddress(String(input), label)
+    if (address.tls) rejectValue(label, 'an address without ?tls', input)
     if (address.kind !== 'fd' && address.kind !== 'handed') return address
-    throw new UsageError(`${called} must be an address that preforkd can bind, not ${show(given)}`)
+    throw new UsageError(
+      `${label} must be an address that preforkd can bind, not ${describeValue(input)}`,
+    )
   },
   write: formatListenAddress,
 }
 
 /** Host names, in lower case. */
-const hosts: Kind<string | readonly string[], readonly string[]> = {
+const hostNamesKind: Kind<string | readonly string[], readonly string[]> = {
   placeholder: 'NAME',
   isList: true,
-  read(given, called) {
-    const names: unknown[] = Array.isArray(given) ? given : [given]
+  read(input, label) {
+    const names: unknown[] = Array.isArray(input) ? input : [input]
     return names.map((name) =>
       typeof name === 'string' && /^(?!-)[\w-]+(\.[\w-]+)*$/.test(name)
         ? name.toLowerCase()
-        : refuse(called, 'host names without ports', name),
+        : rejectValue(label, 'host names without ports', name),
     )
   },
   write: (value) => (value.length === 0 ? 'none' : value.join(', ')),
@@ -72,22 +80,22 @@ const hosts: Kind<string | readonly string[], readonly string[]> = {
 
 export const adminRows = {
   control: {
-    kind: controlPlace,
-    usually: 'on for the command, off in the library',
+    kind: controlSocketKind,
+    defaultDescription: 'on for the command, off in the library',
     meaning:
       'Unix socket that `preforkd ctl` uses to inspect and control the server: on for the default location, or a path.',
     readers: ['parent'],
     change: 'restart',
-    makes: 'socket',
-    isForServing: true,
+    creates: 'socket',
+    isIgnoredByCheck: true,
   },
   status: {
-    kind: place,
+    kind: addressKind,
     default: 'off',
     meaning: 'Address for the read-only status page and metrics over HTTP.',
     readers: ['parent'],
     change: 'restart',
-    isForServing: true,
+    isIgnoredByCheck: true,
   },
   statusFull: {
     kind: choice(['on', 'off']),
@@ -97,20 +105,20 @@ export const adminRows = {
     readers: ['parent'],
   },
   statusHosts: {
-    kind: hosts,
+    kind: hostNamesKind,
     default: [],
     meaning:
       'Host name that clients may use to reach `status`, in addition to IP addresses and localhost.',
     readers: ['parent'],
   },
   agent: {
-    kind: place,
+    kind: addressKind,
     default: 'off',
     meaning:
       "Address for HAProxy's agent-check, which reports how much traffic the server can take; set `weight 100` in HAProxy.",
     readers: ['parent'],
     change: 'restart',
-    isForServing: true,
+    isIgnoredByCheck: true,
   },
   unreadyAfter: {
     kind: durationOrOff,

@@ -3,23 +3,23 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { packageFolder } from '../../package.js'
-import type { Answer } from './resource.js'
+import { packageFolder } from '../../common/package.js'
+import type { AdminResponse } from './route.js'
 
 /**
  * Reads the page. Its Content-Security-Policy allows only the script and the style in the file,
  * whatever gets injected.
  */
-export function readPage(): Answer {
+export function readPage(): AdminResponse {
   const body = readFileSync(join(packageFolder(), 'src/features/admin/page.html'), 'utf8')
-  const hashOf = (tag: string) => {
+  const cspHash = (tag: string) => {
     const [, text = ''] = new RegExp(`<${tag}>(.*?)</${tag}>`, 's').exec(body) ?? []
     return `'sha256-${createHash('sha256').update(text).digest('base64')}'`
   }
   const policy = [
     "default-src 'none'",
-    `script-src ${hashOf('script')}`,
-    `style-src ${hashOf('style')}`,
+    `script-src ${cspHash('script')}`,
+    `style-src ${cspHash('style')}`,
     "connect-src 'self'",
     // Prevent other sites from framing the page.
     "frame-ancestors 'none'",

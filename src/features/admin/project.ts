@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { workingDirectory } from '../../directory.js'
+import { workingDirectory } from '../../common/directory.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 
 /**
@@ -33,14 +33,14 @@ const configurationFiles = ['mjs', 'js', 'json', 'cjs', 'mts', 'ts'].map(
  */
 export function findProject(directory: string): Project | undefined {
   for (let path = directory; ; path = dirname(path)) {
-    const hasPackage = !isShared(path) && existsSync(join(path, 'package.json'))
-    if (hasPackage || hasConfiguration(path)) return projectAt(path)
+    const hasPackage = !isSharedDirectory(path) && existsSync(join(path, 'package.json'))
+    if (hasPackage || hasConfiguration(path)) return readProject(path)
     if (path === dirname(path)) return undefined
   }
 }
 
 /** The projects of a server's working directory, configuration and code. Empty if unknown. */
-export function projectsOf({ options, service }: Preforker): Project[] {
+export function findServerProjects({ options, service }: Preforker): Project[] {
   const files = [
     ...(service?.files() ?? []),
     ...('path' in options.serves ? [options.serves.path] : []),
@@ -49,7 +49,7 @@ export function projectsOf({ options, service }: Preforker): Project[] {
     if (path === undefined) return []
     const directory = files.includes(path) ? dirname(path) : path
     // The program's path may be a directory, so the search starts at the path itself.
-    return findProject(path) ?? (isShared(directory) ? [] : projectAt(directory))
+    return findProject(path) ?? (isSharedDirectory(directory) ? [] : readProject(directory))
   })
   return [...new Map(projects.map((project) => [project.path, project])).values()]
 }
@@ -57,8 +57,8 @@ export function projectsOf({ options, service }: Preforker): Project[] {
 /**
  * Whether a server with these projects is known to belong to a different project than `own`. Pure.
  */
-export function isOtherProject(own: Project, ofServer: readonly Project[]): boolean {
-  return ofServer.length > 0 && !ofServer.some((project) => isSameProject(own, project))
+export function isOtherProject(own: Project, serverProjects: readonly Project[]): boolean {
+  return serverProjects.length > 0 && !serverProjects.some((project) => isSameProject(own, project))
 }
 
 function isSameProject(own: Project, other: Project): boolean {
@@ -72,7 +72,7 @@ function isSameProject(own: Project, other: Project): boolean {
   // A monorepo contains its apps, and an app contains its build output.
   const mayContain = hasSameName || !(own.hasConfiguration && other.hasConfiguration)
   if (mayContain && somePaths((outer, inner) => inner.startsWith(`${outer}/`))) return true
-  const pattern = hasSameName ? releasePartOfNamesake : releasePart
+  const pattern = hasSameName ? sameNameReleaseRegExp : releaseRegExp
   const areReleases = somePaths((one, two) => {
     const [ownPath, otherPath] = [one.replace(pattern, '/*'), two.replace(pattern, '/*')]
     if (ownPath === otherPath || (mayContain && otherPath.startsWith(`${ownPath}/`))) return true
@@ -82,11 +82,11 @@ function isSameProject(own: Project, other: Project): boolean {
   // Under releases/, a new release may rename its package. Elsewhere, different names mean
   // different apps.
   if (areReleases && (!hasOtherName || own.realPath.includes('/releases/'))) return true
-  return !hasOtherName && (isBesideLinkTarget(own, other) || isBesideLinkTarget(other, own))
+  return !hasOtherName && (isSiblingOfLinkTarget(own, other) || isSiblingOfLinkTarget(other, own))
 }
 
 /** Patterns for the part of a path that changes from one release to the next. */
-const releaseNames = [
+const releasePatterns = [
   // Capistrano's layout: /srv/shop/releases/NAME, with the symlink /srv/shop/current.
   '/releases/[^/]+|/current',
   // /srv/shop/v2, /srv/shop/20240131, or a commit hash.
@@ -99,17 +99,17 @@ const releaseNames = [
  * These patterns may also distinguish different apps, so they apply only if the package names
  * match.
  */
-const likelyReleaseNames = [
+const likelyReleasePatterns = [
   '[-_/](blue|green)',
   String.raw`[-_/](build|deploy|release)[-_]?\d[\d._T-]*`,
   // /srv/shop-9fceb02, /srv/shop/20240131-9fceb02
   String.raw`([-_/]v?\d[\d._T-]*)?[-_][\da-f]{7,40}`,
 ]
 
-const releasePart = endOfDirectoryName(releaseNames)
-const releasePartOfNamesake = endOfDirectoryName([...releaseNames, ...likelyReleaseNames])
+const releaseRegExp = matchAtSegmentEnd(releasePatterns)
+const sameNameReleaseRegExp = matchAtSegmentEnd([...releasePatterns, ...likelyReleasePatterns])
 
-function endOfDirectoryName(patterns: readonly string[]): RegExp {
+function matchAtSegmentEnd(patterns: readonly string[]): RegExp {
   return new RegExp(`(?:${patterns.join('|')})(?=/|$)`, 'g')
 }
 
@@ -117,18 +117,18 @@ function endOfDirectoryName(patterns: readonly string[]): RegExp {
  * If /srv/shop/live links to /srv/shop/blue, then /srv/shop/green is another release of the same
  * project.
  */
-function isBesideLinkTarget({ realPath }: Project, linked: Project): boolean {
+function isSiblingOfLinkTarget({ realPath }: Project, linked: Project): boolean {
   const releases = dirname(linked.realPath)
   const isLink = linked.path !== linked.realPath
   const isNearby = [releases, dirname(releases)].includes(dirname(linked.path))
   return isLink && isNearby && dirname(linked.path) !== '/' && dirname(realPath) === releases
 }
 
-function projectAt(path: string): Project {
+function readProject(path: string): Project {
   return {
     path,
-    realPath: realPathOf(path),
-    packageName: packageNameIn(path),
+    realPath: realPathOrSelf(path),
+    packageName: readPackageName(path),
     hasConfiguration: hasConfiguration(path),
   }
 }
@@ -138,7 +138,7 @@ function hasConfiguration(directory: string): boolean {
 }
 
 /** Services and cron jobs of any project run in / or in the home directory. */
-function isShared(directory: string): boolean {
+function isSharedDirectory(directory: string): boolean {
   try {
     return directory === '/' || directory === homedir()
   } catch {
@@ -147,7 +147,7 @@ function isShared(directory: string): boolean {
   }
 }
 
-function realPathOf(path: string): string {
+function realPathOrSelf(path: string): string {
   try {
     return realpathSync.native(path)
   } catch {
@@ -155,7 +155,7 @@ function realPathOf(path: string): string {
   }
 }
 
-function packageNameIn(directory: string): string {
+function readPackageName(directory: string): string {
   try {
     const text = readFileSync(join(directory, 'package.json'), 'utf8')
     const { name } = JSON.parse(text.replace(/^\ufeff/, ''))

@@ -4,24 +4,30 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import { knowInEveryCopy } from '../../every-copy.js'
-import { read, resetOnClose, shutdownWrite, waitUntil, write } from '../../system/descriptors.js'
+import { enableCrossCopyInstanceof } from '../../common/every-copy.js'
+import {
+  read,
+  resetOnClose,
+  shutdownWrite,
+  waitForDescriptor,
+  write,
+} from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
 import { type ConnectionEnds, connectionEnds } from '../../system/sockets/connection-ends.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
 /** Default of `BlockingConnection.timeout`. */
-const usualTimeout = 30_000
+const defaultTimeoutMs = 30_000
 /** Default limit of `readLine`. */
-const usualLine = 8_192
+const defaultMaxLineBytes = 8_192
 /** Bytes per read(2). */
-const pieceSize = 65_536
+const chunkSize = 65_536
 
 const newline = 0x0a
-const nothing = Buffer.alloc(0)
+const emptyBuffer = Buffer.alloc(0)
 
 /** Shared by all connections: data is copied out before the next read. */
-const piece = Buffer.allocUnsafe(pieceSize)
+const readBuffer = Buffer.allocUnsafe(chunkSize)
 
 /**
  * A connection with synchronous reads and writes. Failures caused by the client are thrown as
@@ -33,10 +39,10 @@ export class BlockingConnection {
    * Timeout for each call as a whole, in milliseconds. Default 30,000. With `Infinity`, only the
    * server's `connectionTimeout` applies.
    */
-  timeout: number = usualTimeout
+  timeout: number = defaultTimeoutMs
   readonly #fd: number
   /** Bytes read from the socket that the handler has not consumed yet. */
-  #rest: Buffer = nothing
+  #buffered: Buffer = emptyBuffer
   #ends: ConnectionEnds | 'gone' | undefined
   #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
   #clientHasEnded = false
@@ -48,30 +54,30 @@ export class BlockingConnection {
   /**
    * Returns up to `most` bytes, and blocks only if none are available. An empty Buffer means EOF.
    */
-  read(most: number = pieceSize): Buffer {
-    if (this.#rest.length === 0) this.#rest = this.#receive(this.#deadline)
+  read(most: number = chunkSize): Buffer {
+    if (this.#buffered.length === 0) this.#buffered = this.#receive(this.#deadline)
     return this.#take(Math.max(1, most))
   }
 
   /** Reads exactly `count` bytes. Throws ConnectionError `ENDED` on an early EOF. */
   readExactly(count: number): Buffer {
-    const until = this.#deadline
-    const whole = Buffer.allocUnsafe(count)
-    let have = this.#rest.copy(whole)
-    this.#rest = this.#rest.subarray(have)
-    while (have < count) {
-      const more = this.#receive(until)
-      if (more.length === 0) {
+    const deadline = this.#deadline
+    const result = Buffer.allocUnsafe(count)
+    let filled = this.#buffered.copy(result)
+    this.#buffered = this.#buffered.subarray(filled)
+    while (filled < count) {
+      const chunk = this.#receive(deadline)
+      if (chunk.length === 0) {
         throw new ConnectionError(
           'ENDED',
-          `the client closed its side after ${have} of ${count} bytes`,
+          `the client closed its side after ${filled} of ${count} bytes`,
         )
       }
-      const copied = more.copy(whole, have)
-      have += copied
-      this.#rest = more.subarray(copied)
+      const copied = chunk.copy(result, filled)
+      filled += copied
+      this.#buffered = chunk.subarray(copied)
     }
-    return whole
+    return result
   }
 
   /**
@@ -79,41 +85,41 @@ export class BlockingConnection {
    * too; after that the result is undefined. Throws ConnectionError `TOO_LONG` if the line exceeds
    * `most` bytes (default 8,192).
    */
-  readLine({ most = usualLine }: { most?: number } = {}): string | undefined {
-    const until = this.#deadline
-    for (let seen = 0; ; ) {
-      const end = this.#rest.indexOf(newline, seen)
-      if (end > most || (end === -1 && this.#rest.length > most)) {
+  readLine({ most = defaultMaxLineBytes }: { most?: number } = {}): string | undefined {
+    const deadline = this.#deadline
+    for (let searched = 0; ; ) {
+      const end = this.#buffered.indexOf(newline, searched)
+      if (end > most || (end === -1 && this.#buffered.length > most)) {
         throw new ConnectionError('TOO_LONG', `the client sent a line longer than ${most} bytes`)
       }
       if (end !== -1) {
         const line = this.#take(end + 1)
         return line.toString('utf8', 0, line[end - 1] === 0x0d ? end - 1 : end)
       }
-      seen = this.#rest.length
-      const more = this.#receive(until)
-      if (more.length === 0) return seen === 0 ? undefined : this.#take(seen).toString()
-      this.#rest = seen === 0 ? more : Buffer.concat([this.#rest, more])
+      searched = this.#buffered.length
+      const chunk = this.#receive(deadline)
+      if (chunk.length === 0) return searched === 0 ? undefined : this.#take(searched).toString()
+      this.#buffered = searched === 0 ? chunk : Buffer.concat([this.#buffered, chunk])
     }
   }
 
   /** Writes all bytes, or a string as UTF-8. Returns once the kernel has accepted everything. */
   write(data: Uint8Array | string): void {
-    this.#check()
+    this.#assertNotClosed()
     if (this.#state !== 'open')
       throw new Error('write: this side of the connection is already closed')
-    const until = this.#deadline
+    const deadline = this.#deadline
     let bytes = typeof data === 'string' ? Buffer.from(data) : data
     while (bytes.length > 0) {
       const written = write(this.#fd, bytes)
       if (written >= 0) bytes = bytes.subarray(written)
-      else this.#waitAfter(written, 'writable', until)
+      else this.#waitOrThrow(written, 'writable', deadline)
     }
   }
 
   /** Shuts down the write side, so that the client reads EOF. Reading still works. */
   end(): void {
-    this.#check()
+    this.#assertNotClosed()
     if (this.#state !== 'open') return
     this.#state = 'ended'
     // ENOTCONN is ignored: the client has already disconnected.
@@ -122,11 +128,11 @@ export class BlockingConnection {
 
   /** Resets the connection (RST). The client gets an error and loses any unread data. */
   reset(): void {
-    this.#check()
+    this.#assertNotClosed()
     this.#state = 'reset'
     // This fails only if the client has already disconnected.
     resetOnClose(this.#fd)
-    this.#rest = nothing
+    this.#buffered = emptyBuffer
   }
 
   /** The client's IP address; undefined for a Unix socket or after a disconnect. */
@@ -156,7 +162,7 @@ export class BlockingConnection {
    * not close it.
    */
   get fd(): number {
-    this.#check()
+    this.#assertNotClosed()
     return this.#fd
   }
 
@@ -167,7 +173,7 @@ export class BlockingConnection {
 
   /** Puts back the client's bytes that were read along with the PROXY header. Called by the kid. */
   unshift(bytes: Buffer): void {
-    this.#rest = bytes
+    this.#buffered = bytes
   }
 
   /**
@@ -175,15 +181,15 @@ export class BlockingConnection {
    * may still be sending, in which case the socket must be drained before it is closed.
    */
   complete(): boolean {
-    const { length } = this.#rest
-    const mayCome = this.#state !== 'reset' && !this.#clientHasEnded
+    const { length } = this.#buffered
+    const mayStillSend = this.#state !== 'reset' && !this.#clientHasEnded
     this.#state = 'closed'
     // Closing a socket with unread bytes resets the connection. Usually there are none.
-    return mayCome && (length > 0 || read(this.#fd, piece) > 0)
+    return mayStillSend && (length > 0 || read(this.#fd, readBuffer) > 0)
   }
 
   get #addresses(): ConnectionEnds | undefined {
-    this.#check()
+    this.#assertNotClosed()
     this.#ends ??= connectionEnds(this.#fd)
     return this.#ends === 'gone' ? undefined : this.#ends
   }
@@ -192,45 +198,45 @@ export class BlockingConnection {
     return performance.now() + this.timeout
   }
 
-  #take(most: number): Buffer {
-    const taken = this.#rest.subarray(0, most)
-    this.#rest = this.#rest.subarray(most)
+  #take(maxBytes: number): Buffer {
+    const taken = this.#buffered.subarray(0, maxBytes)
+    this.#buffered = this.#buffered.subarray(maxBytes)
     return taken
   }
 
   /** Blocks until the socket has data. Returns an empty Buffer at EOF. */
-  #receive(until: number): Buffer {
-    this.#check()
+  #receive(deadline: number): Buffer {
+    this.#assertNotClosed()
     if (this.#state === 'reset') throw new Error('read: this connection was reset')
     for (;;) {
-      const count = read(this.#fd, piece)
-      if (count > 0) return Buffer.from(piece.subarray(0, count))
+      const count = read(this.#fd, readBuffer)
+      if (count > 0) return Buffer.from(readBuffer.subarray(0, count))
       if (count === 0) {
         this.#clientHasEnded = true
-        return nothing
+        return emptyBuffer
       }
-      this.#waitAfter(count, 'readable', until)
+      this.#waitOrThrow(count, 'readable', deadline)
     }
   }
 
   /** Handles a failed read or write: waits until it can be retried, or throws. */
-  #waitAfter(result: number, what: 'readable' | 'writable', until: number): void {
+  #waitOrThrow(result: number, direction: 'readable' | 'writable', deadline: number): void {
     const code = errnoName(result)
     if (code === 'EINTR') return
     if (code !== 'EAGAIN' && code !== 'EWOULDBLOCK') {
-      const verb = what === 'readable' ? 'reading from' : 'writing to'
+      const verb = direction === 'readable' ? 'reading from' : 'writing to'
       throw new ConnectionError(code, `${verb} the client failed: ${code}`)
     }
-    const left = until - performance.now()
+    const remainingMs = deadline - performance.now()
     // poll(2) may time out slightly early, so round up.
-    const wait = Math.min(Math.ceil(Math.max(0, left)), 2 ** 31 - 1)
-    if (left <= 0 || waitUntil(this.#fd, what, wait) === 'late') {
-      const did = what === 'readable' ? 'sent' : 'read'
-      throw new ConnectionTimeout(`the client ${did} nothing for ${this.timeout} ms`)
+    const waitMs = Math.min(Math.ceil(Math.max(0, remainingMs)), 2 ** 31 - 1)
+    if (remainingMs <= 0 || waitForDescriptor(this.#fd, direction, waitMs) === 'late') {
+      const verbPast = direction === 'readable' ? 'sent' : 'read'
+      throw new ConnectionTimeout(`the client ${verbPast} nothing for ${this.timeout} ms`)
     }
   }
 
-  #check(): void {
+  #assertNotClosed(): void {
     if (this.#state === 'closed') {
       throw new Error(
         'this connection is closed: its handler has returned, or its promise has settled',
@@ -239,4 +245,4 @@ export class BlockingConnection {
   }
 }
 
-knowInEveryCopy({ BlockingConnection })
+enableCrossCopyInstanceof({ BlockingConnection })

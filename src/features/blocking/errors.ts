@@ -3,7 +3,7 @@
  * handler does not.
  */
 
-import { knowInEveryCopy } from '../../every-copy.js'
+import { enableCrossCopyInstanceof } from '../../common/every-copy.js'
 
 /** The client disconnected or violated the handler's protocol. */
 export class ConnectionError extends Error {
@@ -27,4 +27,4 @@ export class ConnectionTimeout extends ConnectionError {
   }
 }
 
-knowInEveryCopy({ ConnectionError, ConnectionTimeout })
+enableCrossCopyInstanceof({ ConnectionError, ConnectionTimeout })

@@ -2,7 +2,6 @@
 
 export { BlockingConnection } from './connection.js'
 export { ConnectionError, ConnectionTimeout } from './errors.js'
-export type { BlockingHandler } from './one-by-one.js'
 export {
   type BlockingProduce,
   type CgiFiles,
@@ -10,3 +9,4 @@ export {
   type RequestInput,
   type ResponseOutput,
 } from './scgi.js'
+export type { BlockingHandler } from './serve-sequentially.js'

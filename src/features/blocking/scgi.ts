@@ -4,21 +4,21 @@
  */
 
 import { format } from 'node:util'
-import type { Kid } from '../../kid/kernel/handler/handler.js'
-import { isPromise } from '../../kid/kernel/handler/promise.js'
-import { begunAfter } from '../../kid/kernel/handler/request-time.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { isPromise } from '../../kid/runtime/handler/promise.js'
+import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
+import { formatErrorResponse } from '../scgi/error-response.js'
 import { HeaderParser, type ScgiEnv } from '../scgi/header-parser.js'
 import type { ScgiLimits } from '../scgi/limits.js'
-import { plainAnswer } from '../scgi/plain-answer.js'
 import type { BlockingConnection } from './connection.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
-import type { BlockingHandler } from './one-by-one.js'
+import type { BlockingHandler } from './serve-sequentially.js'
 
 /**
  * Output is buffered up to this size, so that a page made of many small writes goes out in one
  * piece.
  */
-const gathered = 65_536
+const outputBufferBytes = 65_536
 
 /**
  * Handles one request. `bodySize` is CONTENT_LENGTH, and `input` has exactly that many bytes. Write
@@ -39,22 +39,22 @@ export class RequestInput {
   readonly #connection: BlockingConnection
   readonly #limits: ScgiLimits
   /** The start of `requestTimeout`, moved forward as body bytes arrive. */
-  #since: number
-  #rest: Buffer
-  #missing: number
+  #startedAt: number
+  #buffered: Buffer
+  #remainingBytes: number
 
   /** `initialBytes` is the part of the body that was read along with the header. */
   constructor(
     connection: BlockingConnection,
     size: number,
-    came: Buffer,
-    since: number,
+    initialBytes: Buffer,
+    startedAt: number,
     limits: ScgiLimits,
   ) {
     this.#connection = connection
-    this.#rest = came.subarray(0, size)
-    this.#missing = size - this.#rest.length
-    this.#since = since
+    this.#buffered = initialBytes.subarray(0, size)
+    this.#remainingBytes = size - this.#buffered.length
+    this.#startedAt = startedAt
     this.#limits = limits
   }
 
@@ -63,23 +63,28 @@ export class RequestInput {
    * then an empty Buffer. Throws ConnectionError on an early EOF or a timeout.
    */
   read(size = Number.POSITIVE_INFINITY): Buffer {
-    const pieces = [this.#rest]
-    let length = this.#rest.length
-    while (length < size && this.#missing > 0) {
+    const chunks = [this.#buffered]
+    let length = this.#buffered.length
+    while (length < size && this.#remainingBytes > 0) {
       const { requestTimeout, leastRate } = this.#limits
-      limitNextCall(this.#connection, this.#since + requestTimeout)
-      const piece = this.#connection.read(this.#missing)
-      this.#since = begunAfter(this.#since, piece.length, performance.now(), leastRate)
-      if (piece.length === 0) {
-        throw new ConnectionError('ENDED', `the body ended ${this.#missing} bytes too early`)
+      setDeadline(this.#connection, this.#startedAt + requestTimeout)
+      const chunk = this.#connection.read(this.#remainingBytes)
+      this.#startedAt = creditReceivedBytes(
+        this.#startedAt,
+        chunk.length,
+        performance.now(),
+        leastRate,
+      )
+      if (chunk.length === 0) {
+        throw new ConnectionError('ENDED', `the body ended ${this.#remainingBytes} bytes too early`)
       }
-      this.#missing -= piece.length
-      length += piece.length
-      pieces.push(piece)
+      this.#remainingBytes -= chunk.length
+      length += chunk.length
+      chunks.push(chunk)
     }
-    const whole = pieces.length === 1 ? this.#rest : Buffer.concat(pieces)
-    this.#rest = whole.subarray(Math.min(size, length))
-    return whole.subarray(0, Math.min(size, length))
+    const joined = chunks.length === 1 ? this.#buffered : Buffer.concat(chunks)
+    this.#buffered = joined.subarray(Math.min(size, length))
+    return joined.subarray(0, Math.min(size, length))
   }
 }
 
@@ -87,7 +92,7 @@ export class RequestInput {
 export class ResponseOutput {
   readonly #connection: BlockingConnection
   readonly #sendTimeout: number
-  #pieces: Uint8Array[] = []
+  #chunks: Uint8Array[] = []
   #length = 0
   /** Whether any part of the response has been sent. */
   begun = false
@@ -103,9 +108,9 @@ export class ResponseOutput {
    */
   write(data: Uint8Array | string): void {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data
-    this.#pieces.push(bytes)
+    this.#chunks.push(bytes)
     this.#length += bytes.length
-    if (this.#length >= gathered) this.flush()
+    if (this.#length >= outputBufferBytes) this.flush()
   }
 
   /**
@@ -114,8 +119,8 @@ export class ResponseOutput {
    */
   flush(): void {
     if (this.#length === 0) return
-    const bytes = Buffer.concat(this.#pieces)
-    this.#pieces = []
+    const bytes = Buffer.concat(this.#chunks)
+    this.#chunks = []
     this.#length = 0
     this.begun = true
     this.#connection.timeout = this.#sendTimeout
@@ -132,8 +137,8 @@ export interface CgiFiles {
 }
 
 /**
- * Turns a function that prints its page, as a CGI program does, into a handler for `protocol: 'scgi'` with `blocking`. Print
- * the header lines and an empty line first.
+ * Turns a function that prints its page, as a CGI program does, into a handler for `protocol:
+ * 'scgi'` with `blocking`. Print the header lines and an empty line first.
  */
 export function produceCgiLike(
   produce: (env: ScgiEnv, bodySize: number, files: CgiFiles, kid: Kid) => unknown,
@@ -145,16 +150,19 @@ export function produceCgiLike(
 }
 
 /** Wraps an SCGI request handler as a connection handler. */
-export function blockingScgi(produce: BlockingProduce, limits: ScgiLimits): BlockingHandler {
+export function createBlockingScgiHandler(
+  produce: BlockingProduce,
+  limits: ScgiLimits,
+): BlockingHandler {
   return (connection, kid) => {
-    const begun = performance.now()
+    const startedAt = performance.now()
     const output = new ResponseOutput(connection, limits.sendTimeout)
-    const fail = (error: unknown) => refuse(error, connection, output, kid)
+    const fail = (error: unknown) => failRequest(error, connection, output, kid)
     try {
-      const header = readHeader(connection, limits, begun)
+      const header = readHeader(connection, limits, startedAt)
       if (header === undefined) return undefined
       const { env, contentLength, rest } = header
-      const input = new RequestInput(connection, contentLength, rest, begun, limits)
+      const input = new RequestInput(connection, contentLength, rest, startedAt, limits)
       const returned = produce(env, contentLength, input, output, kid)
       // Most handlers are synchronous, and then the next connection need not wait for the event
       // loop.
@@ -171,40 +179,40 @@ export function blockingScgi(produce: BlockingProduce, limits: ScgiLimits): Bloc
  * Sends an error response, or resets the connection if the response has started. Rethrows client
  * errors, so that the caller logs them at debug level.
  */
-function refuse(
+function failRequest(
   error: unknown,
   connection: BlockingConnection,
   output: ResponseOutput,
   kid: Kid,
 ): void {
-  const isOfClient = error instanceof ConnectionError
-  if (!isOfClient) kid.log.error({ err: error }, 'the SCGI handler failed')
+  const isClientError = error instanceof ConnectionError
+  if (!isClientError) kid.log.error({ err: error }, 'the SCGI handler failed')
   if (output.begun) connection.reset()
-  else connection.write(plainAnswer(statusOf(error)))
-  if (isOfClient) throw error
+  else connection.write(formatErrorResponse(statusForError(error)))
+  if (isClientError) throw error
 }
 
-function statusOf(error: unknown): 400 | 408 | 500 {
+function statusForError(error: unknown): 400 | 408 | 500 {
   if (error instanceof ConnectionTimeout) return 408
   return error instanceof ConnectionError ? 400 : 500
 }
 
 /** Returns undefined if the client closed the connection without sending anything. */
-function readHeader(connection: BlockingConnection, limits: ScgiLimits, begun: number) {
+function readHeader(connection: BlockingConnection, limits: ScgiLimits, startedAt: number) {
   const parser = new HeaderParser(limits)
-  const until = begun + Math.min(limits.headersTimeout, limits.requestTimeout)
+  const deadline = startedAt + Math.min(limits.headersTimeout, limits.requestTimeout)
   for (let isFirst = true; ; isFirst = false) {
-    limitNextCall(connection, until)
-    const piece = connection.read()
-    if (piece.length === 0 && isFirst) return undefined
-    if (piece.length === 0) throw new ConnectionError('ENDED', 'the header is incomplete')
-    const result = parser.feed(piece)
+    setDeadline(connection, deadline)
+    const chunk = connection.read()
+    if (chunk.length === 0 && isFirst) return undefined
+    if (chunk.length === 0) throw new ConnectionError('ENDED', 'the header is incomplete')
+    const result = parser.feed(chunk)
     if (result.type === 'complete') return result
     if (result.type === 'malformed') throw new ConnectionError('MALFORMED', result.reason)
   }
 }
 
 /** Sets the timeout of the next read or write to the time left until the deadline. */
-function limitNextCall(connection: BlockingConnection, until: number): void {
-  connection.timeout = Math.max(1, until - performance.now())
+function setDeadline(connection: BlockingConnection, deadline: number): void {
+  connection.timeout = Math.max(1, deadline - performance.now())
 }

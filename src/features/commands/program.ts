@@ -4,26 +4,26 @@
  */
 
 import type { ChildProcess } from 'node:child_process'
-import { reasonOf } from '../../errors.js'
-import type { Serve } from '../../kid/kernel/contract.js'
-import type { Serving } from '../../kid/life/feature.js'
+import { reasonOf } from '../../common/errors.js'
+import type { KidService } from '../../kid/lifecycle/feature.js'
+import type { Serve } from '../../kid/runtime/contract.js'
 import { close, setNonBlocking } from '../../system/descriptors.js'
 import {
   findLauncher,
   launchArguments,
   launchEnvironment,
-  wordsOf,
+  splitCommand,
 } from '../../system/processes/launcher.js'
-import { startProcess, whenNotStarted } from '../../system/processes/start-process.js'
-import { nameClient } from '../../system/sockets/client-name.js'
+import { onSpawnError, startProcess } from '../../system/processes/start-process.js'
+import { describeClient } from '../../system/sockets/client-name.js'
 import { connectionEnds } from '../../system/sockets/connection-ends.js'
 import { commonEnvironment, connectionEnvironment } from './program-environment.js'
 
 /** Time between SIGTERM and SIGKILL when a connection is dropped. */
-const killAfter = 500
+const killGraceMs = 500
 
 /** Exit codes by which the launcher, the shell and env(1) report a failed exec. */
-const cannotStart: Readonly<Record<number, string>> = {
+const execFailureReasons: Readonly<Record<number, string>> = {
   126: 'it is not executable',
   127: 'the command was not found',
 }
@@ -32,7 +32,7 @@ const cannotStart: Readonly<Record<number, string>> = {
 export type ProgramCommand = string | readonly string[]
 
 /** A running program, including the rest of its process group. */
-interface Running {
+interface RunningProgram {
   readonly ended: Promise<void>
   kill(): void
 }
@@ -41,60 +41,60 @@ interface Running {
  * Prepares to serve each connection with a program.
  * @throws SystemError if the launcher that starts the programs is missing
  */
-export function prepareProgram(command: ProgramCommand): Serving {
+export function prepareProgram(command: ProgramCommand): KidService {
   findLauncher()
-  const running = new Set<Running>()
+  const running = new Set<RunningProgram>()
   // Kill the programs however the kid exits. Only SIGKILL skips this handler, and then Linux sends
   // them the parent death signal.
   process.once('exit', () => {
     for (const program of running) program.kill()
   })
   return {
-    serve: serveBy(command, running),
+    serve: createProgramServer(command, running),
     // After a quick stop the kid exits as soon as this settles, so wait until every program has
     // exited or been killed.
     hooks: { teardown: () => Promise.all([...running].map((program) => program.ended)) },
   }
 }
 
-function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
+function createProgramServer(command: ProgramCommand, running: Set<RunningProgram>): Serve {
   const env = commonEnvironment(process.env)
-  const shown = JSON.stringify(typeof command === 'string' ? command : command.join(' '))
+  const commandText = JSON.stringify(typeof command === 'string' ? command : command.join(' '))
   return (fd, kid) => {
     let child: ChildProcess | undefined
     let client = 'a client'
-    let killing: NodeJS.Timeout | undefined
+    let killTimer: NodeJS.Timeout | undefined
     const kill = () => signalGroup(child?.pid, 'SIGKILL')
-    const failed = (why: string) => {
-      kid.log.error(`the program ${shown} cannot be started for ${client}: ${why}`)
+    const logStartFailure = (reason: string) => {
+      kid.log.error(`the program ${commandText} cannot be started for ${client}: ${reason}`)
     }
-    const say = (code: number | null, signal: NodeJS.Signals | null) => {
-      const how = signal === null ? `exit status ${code}` : signal
-      if (killing !== undefined) {
+    const logExit = (code: number | null, signal: NodeJS.Signals | null) => {
+      const outcome = signal === null ? `exit status ${code}` : signal
+      if (killTimer !== undefined) {
         const level = kid.signal.aborted ? 'info' : 'warn'
-        kid.log[level](`the program for ${client} was ended with its connection: ${how}`)
+        kid.log[level](`the program for ${client} was ended with its connection: ${outcome}`)
         return
       }
-      const why = cannotStart[code ?? 0]
-      if (why !== undefined) {
-        failed(`${how}, which means that ${why}`)
+      const reason = execFailureReasons[code ?? 0]
+      if (reason !== undefined) {
+        logStartFailure(`${outcome}, which means that ${reason}`)
         return
       }
       // A client that disconnects early kills its program with SIGPIPE. That is normal, and clients
       // must not be able to flood the log.
       const level = code === 0 || signal === 'SIGPIPE' ? 'debug' : 'warn'
-      kid.log[level](`the program for ${client} ended: ${how}`)
+      kid.log[level](`the program for ${client} ended: ${outcome}`)
     }
     /** Spawns the program synchronously. Settles when it has exited. */
     const run = async () => {
       const ends = connectionEnds(fd)
       if (ends === 'gone') return
-      client = nameClient(ends)
+      client = describeClient(ends)
       // Programs expect blocking I/O. O_NONBLOCK is shared by all copies of the descriptor.
       setNonBlocking(fd, false)
       const launch = { descriptors: 3, umask: undefined, chdir: undefined, reads: [] }
-      const words = launchArguments({ ...launch, identity: undefined }, ...wordsOf(command))
-      const started = startProcess(findLauncher(), words, {
+      const args = launchArguments({ ...launch, identity: undefined }, ...splitCommand(command))
+      const started = startProcess(findLauncher(), args, {
         env: launchEnvironment({ ...env, ...connectionEnvironment(ends) }),
         stdio: [fd, fd, 2],
         // A new session, so that the whole process group can be signalled.
@@ -102,11 +102,11 @@ function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
       })
       child = started
       await new Promise<void>((resolve, reject) => {
-        whenNotStarted(started, reject)
+        onSpawnError(started, reject)
         started.once('exit', (code, signal) => {
           // Kill the rest of the group now, before its id can be reused.
-          if (killing !== undefined) kill()
-          say(code, signal)
+          if (killTimer !== undefined) kill()
+          logExit(code, signal)
           resolve()
         })
       })
@@ -114,14 +114,14 @@ function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
 
     return {
       start(events) {
-        const ended = run().catch((error) => failed(reasonOf(error)))
+        const ended = run().catch((error) => logStartFailure(reasonOf(error)))
         // Only the program holds the socket from here on, so the connection closes when the program
         // exits.
         close(fd)
         const program = { ended, kill }
         running.add(program)
         void ended.then(() => {
-          clearTimeout(killing)
+          clearTimeout(killTimer)
           running.delete(program)
           events.complete()
           events.closed()
@@ -132,8 +132,8 @@ function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
       },
       /** Sends SIGTERM, then SIGKILL after a grace period. */
       destroy() {
-        if (killing !== undefined) return
-        killing = setTimeout(kill, killAfter)
+        if (killTimer !== undefined) return
+        killTimer = setTimeout(kill, killGraceMs)
         signalGroup(child?.pid, 'SIGTERM')
       },
     }

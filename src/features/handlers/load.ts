@@ -1,21 +1,23 @@
 /** Imports the user's module at kid startup, validates its exports and detects its protocol. */
 
 import { pathToFileURL } from 'node:url'
-import { firstLine, KidError } from '../../errors.js'
-import type { LoadedModule } from '../../kid/kernel/handler/handler.js'
+import { KidError, summarizeError } from '../../common/errors.js'
+import type { LoadedModule } from '../../kid/runtime/handler/handler.js'
 import type { Protocol } from '../../options/serves.js'
 import { whyUnreadable } from '../../system/files/unreadable.js'
-import { whyNotLoaded } from './failures.js'
-import { isForRequests } from './for-requests.js'
+import { isHttpHandler } from './detect-http-handler.js'
+import { explainLoadError } from './load-errors.js'
 
 /**
  * Imports a handler module and validates all exports except the default one, which depends on the
  * protocol. Throws a KidError that names the file and the problem.
  */
 export async function loadModule(path: string): Promise<LoadedModule> {
-  const exported = exportsOf(await load(path))
+  const exported = unwrapExports(await importHandler(path))
   if (!('default' in exported)) {
-    throw new KidError(`handler ${path} has no default export; it exports ${listOf(exported)}`)
+    throw new KidError(
+      `handler ${path} has no default export; it exports ${formatExportNames(exported)}`,
+    )
   }
   for (const name of ['preload', 'warm', 'afterFork', 'setup', 'teardown']) {
     const hook = exported[name]
@@ -26,7 +28,7 @@ export async function loadModule(path: string): Promise<LoadedModule> {
     }
   }
   const { allowHalfOpen, warmRequests } = exported
-  if (warmRequests !== undefined && !isRequests(warmRequests)) {
+  if (warmRequests !== undefined && !isRequestList(warmRequests)) {
     throw new KidError(
       `handler ${path} exports warmRequests, but it is not a list of requests such as "GET /"`,
     )
@@ -40,7 +42,7 @@ export async function loadModule(path: string): Promise<LoadedModule> {
 }
 
 /** Whether the value is a list of strings such as `GET /path`. */
-function isRequests(value: unknown): boolean {
+function isRequestList(value: unknown): boolean {
   return Array.isArray(value) && value.every((each) => /^[A-Z]+ \/[!-~]*$/.test(String(each)))
 }
 
@@ -48,7 +50,10 @@ function isRequests(value: unknown): boolean {
  * Returns the default export, for protocols that need a function. Throws KidError if it is anything
  * else.
  */
-export function functionOf(module: LoadedModule, path: string): (...args: never[]) => unknown {
+export function requireDefaultFunction(
+  module: LoadedModule,
+  path: string,
+): (...args: never[]) => unknown {
   if (isApp(module.default)) {
     throw new KidError(`handler ${path} exports an HTTP app, which needs --protocol http`)
   }
@@ -69,10 +74,10 @@ function isEmpty(exported: unknown): boolean {
 }
 
 /** Guesses the protocol from a default export. Returns undefined if it cannot be served. */
-export function protocolOf(exported: unknown): Protocol | undefined {
+export function detectProtocol(exported: unknown): Protocol | undefined {
   if (isApp(exported)) return 'http'
   if (typeof exported !== 'function') return undefined
-  return isForRequests(exported as () => unknown) ? 'http' : 'tcp'
+  return isHttpHandler(exported as () => unknown) ? 'http' : 'tcp'
 }
 
 /** Express, Fastify and Koa apps and node:http servers have `listen`; Hono apps have `fetch`. */
@@ -81,25 +86,25 @@ function isApp(exported: unknown): boolean {
   return [listen, fetch, callback].some((method) => typeof method === 'function')
 }
 
-async function load(path: string): Promise<unknown> {
+async function importHandler(path: string): Promise<unknown> {
   const url = pathToFileURL(path).href
   try {
     return await import(url)
   } catch (error) {
     // Checked only after the import fails, because a custom loader may resolve the path to another
     // file.
-    const why = whyUnreadable(path)
-    if (why !== undefined) throw new KidError(`handler ${path} ${why}`)
-    const explained = whyNotLoaded(error)
+    const unreadable = whyUnreadable(path)
+    if (unreadable !== undefined) throw new KidError(`handler ${path} ${unreadable}`)
+    const explained = explainLoadError(error)
     if (explained !== undefined) throw new KidError(`handler ${path} failed to load: ${explained}`)
-    throw new KidError(`handler ${path} failed to load: ${firstLine(error)}`, { cause: error })
+    throw new KidError(`handler ${path} failed to load: ${summarizeError(error)}`, { cause: error })
   }
 }
 
 /**
  * Returns a module's exports, unwrapping the `default` under which a CommonJS module is imported.
  */
-export function exportsOf(module: unknown): Record<string, unknown> {
+export function unwrapExports(module: unknown): Record<string, unknown> {
   const namespace = module as Record<string, unknown>
   const inner = namespace.default
   if (typeof inner === 'object' && inner !== null && 'default' in inner) {
@@ -110,7 +115,7 @@ export function exportsOf(module: unknown): Record<string, unknown> {
   return namespace
 }
 
-function listOf(exported: Record<string, unknown>): string {
+function formatExportNames(exported: Record<string, unknown>): string {
   const names = Object.keys(exported).filter((name) => name !== 'module.exports')
   return names.length === 0 ? 'nothing' : names.join(', ')
 }

@@ -12,11 +12,11 @@ import type { Hooks } from '../../options/registry.js'
  * them, for a reload that changes the hooks.
  */
 export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: Logger): () => void {
-  const attached: [event: string, listener: (told?: unknown) => void][] = []
-  for (const [name, hook] of Object.entries(hooks) as [string, (told?: unknown) => unknown][]) {
-    const listener = async (told?: unknown) => {
+  const attached: [event: string, listener: (payload?: unknown) => void][] = []
+  for (const [name, hook] of Object.entries(hooks) as [string, (payload?: unknown) => unknown][]) {
+    const listener = async (payload?: unknown) => {
       try {
-        await hook(told)
+        await hook(payload)
       } catch (err) {
         log.error({ err }, `hook ${name} failed`)
       }

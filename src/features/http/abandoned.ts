@@ -5,17 +5,17 @@
 
 import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import { isPromise } from '../../kid/kernel/handler/promise.js'
+import { isPromise } from '../../kid/runtime/handler/promise.js'
 
 /** How long an app gets to stop after it is notified of the disconnect. */
-const stopsWithin = 500
+const stopGraceMs = 500
 /**
  * How long an app may keep working if it was not notified. After that the request counts as leaked.
  */
-const worksFor = 30_000
+const maxWorkMs = 30_000
 
 /** Stored on the response, because a WeakMap would cost more in garbage collection. */
-const promiseFor = Symbol('preforkd.promise')
+const appPromise = Symbol('preforkd.promise')
 const listenersBefore = Symbol('preforkd.listenersBefore')
 const ownListener = Symbol('preforkd.ownListener')
 
@@ -23,28 +23,28 @@ const ownListener = Symbol('preforkd.ownListener')
  * A response with the state recorded when the app received it. In HTTP/2, apps also listen on its
  * `stream`.
  */
-type Noted = ServerResponse & {
+type TrackedResponse = ServerResponse & {
   readonly stream?: unknown
-  [promiseFor]?: PromiseLike<unknown>
+  [appPromise]?: PromiseLike<unknown>
   [listenersBefore]?: number
   [ownListener]?: () => void
 }
 
 /** With HTTP/1 the name `stream` is the app's. Total.js has a method there. */
-function http2StreamOf(response: Noted): EventEmitter | undefined {
+function http2StreamOf(response: TrackedResponse): EventEmitter | undefined {
   return response.req.httpVersionMajor === 2 && response.stream instanceof EventEmitter
     ? response.stream
     : undefined
 }
 
 /** Adds a `close` listener to a response, marked so that it is not counted as one of the app's. */
-export function whenOver(response: Noted, then: () => void): void {
-  response[ownListener] = then
-  response.on('close', then)
+export function onResponseClose(response: TrackedResponse, callback: () => void): void {
+  response[ownListener] = callback
+  response.on('close', callback)
 }
 
 /** The number of `close` listeners on a response, excluding ours. */
-export function countListeners(response: Noted): number {
+export function countCloseListeners(response: TrackedResponse): number {
   const ours = Number(response[ownListener] !== undefined)
   return (
     response.listenerCount('close') + (http2StreamOf(response)?.listenerCount('close') ?? 0) - ours
@@ -55,80 +55,88 @@ export function countListeners(response: Noted): number {
  * Records the state of a request that the app did not answer synchronously. `before` is the
  * listener count before the app ran, and `returned` is the app's return value.
  */
-export function noteApp(response: Noted, before: number, returned: unknown): void {
+export function trackPendingResponse(
+  response: TrackedResponse,
+  before: number,
+  returned: unknown,
+): void {
   response[listenersBefore] ??= before
-  if (isPromise(returned)) response[promiseFor] = returned
+  if (isPromise(returned)) response[appPromise] = returned
 }
 
 /**
  * Set once the app has left an abandoned response open until the timeout. It may do that on every
  * disconnect, which would fill all slots, so from then on the kid only waits for promises.
  */
-let forgets = false
+let appLeaksResponses = false
 
 /*
  * The app is done when its promise settles or it ends the response. Without a promise, many
  * ordinary apps never end the response after a disconnect: event streams and pipes just stop on
  * `close`. So an app that listens for `close` gets only a short grace period.
  */
-export class Abandoned {
-  isOver = false
-  readonly #response: Noted
-  readonly #hasHeard: boolean
-  readonly #onOver: () => void
+export class AbandonedRequest {
+  isDone = false
+  readonly #response: TrackedResponse
+  readonly #isNotified: boolean
+  readonly #onDone: () => void
   #timer: NodeJS.Timeout
 
   /**
    * Create this before the app's `close` listeners run. `isNotified`: the app caused the close, or
    * learns of it in another way.
    */
-  constructor(response: ServerResponse, hasHeard: boolean, onOver = () => {}) {
+  constructor(response: ServerResponse, isNotified: boolean, onDone = () => {}) {
     this.#response = response
-    this.#onOver = onOver
+    this.#onDone = onDone
     const promise = this.#promise
-    this.#hasHeard = promise === undefined && (hasHeard || listensForClose(response))
-    this.#timer = setTimeout(this.#look, stopsWithin).unref()
+    this.#isNotified = promise === undefined && (isNotified || listensForClose(response))
+    this.#timer = setTimeout(this.#afterGrace, stopGraceMs).unref()
     promise?.then(this.#end, this.#end)
     const { end } = response
     // In HTTP/2 this call emits no event, so intercept it. Other work must not start inside it.
-    const ends = (...args: unknown[]) => {
+    const endAndFinish = (...args: unknown[]) => {
       setImmediate(this.#end)
       return Reflect.apply(end, response, args)
     }
-    Object.defineProperty(response, 'end', { value: ends, writable: true, configurable: true })
+    Object.defineProperty(response, 'end', {
+      value: endAndFinish,
+      writable: true,
+      configurable: true,
+    })
   }
 
   /** The request has timed out, so the app gets only the short grace period. */
   expire(): void {
     clearTimeout(this.#timer)
-    if (!this.isOver) this.#timer = setTimeout(this.#end, stopsWithin).unref()
+    if (!this.isDone) this.#timer = setTimeout(this.#end, stopGraceMs).unref()
   }
 
   get #promise(): PromiseLike<unknown> | undefined {
-    return this.#response[promiseFor]
+    return this.#response[appPromise]
   }
 
-  readonly #look = (): void => {
-    const mayForget = this.#promise === undefined
-    if (this.#hasHeard || (mayForget && forgets) || waitsInVain(this.#response)) {
+  readonly #afterGrace = (): void => {
+    const mayLeak = this.#promise === undefined
+    if (this.#isNotified || (mayLeak && appLeaksResponses) || isWaitingForClient(this.#response)) {
       this.#end()
       return
     }
     this.#timer = setTimeout(() => {
-      forgets ||= mayForget
+      appLeaksResponses ||= mayLeak
       this.#end()
-    }, worksFor - stopsWithin).unref()
+    }, maxWorkMs - stopGraceMs).unref()
   }
 
   readonly #end = (): void => {
-    if (this.isOver) return
-    this.isOver = true
+    if (this.isDone) return
+    this.isDone = true
     clearTimeout(this.#timer)
-    this.#onOver()
+    this.#onDone()
   }
 }
 
-function listenersFor(response: Noted, event: string): unknown[] {
+function listenersFor(response: TrackedResponse, event: string): unknown[] {
   const own = response.listeners(event)
   return [...own, ...(http2StreamOf(response)?.listeners(event) ?? [])]
 }
@@ -137,15 +145,15 @@ function listenersFor(response: Noted, event: string): unknown[] {
  * Whether the app listens for a disconnect. A function that is also registered for `finish` is
  * taken to be a logger.
  */
-function listensForClose(response: Noted): boolean {
+function listensForClose(response: TrackedResponse): boolean {
   const { req: request, [listenersBefore]: before } = response
   // The request did not reach the app through the server's `request` event.
   if (before === undefined) return true
-  const forEveryEnd = listenersFor(response, 'finish')
-  const forClose = listenersFor(response, 'close').filter(
-    (found) => found !== response[ownListener] && !forEveryEnd.includes(found),
+  const finishListeners = listenersFor(response, 'finish')
+  const closeListeners = listenersFor(response, 'close').filter(
+    (listener) => listener !== response[ownListener] && !finishListeners.includes(listener),
   )
-  if (forClose.length > before) return true
+  if (closeListeners.length > before) return true
   return request.listenerCount('close') > 0 || request.listenerCount('aborted') > 0
 }
 
@@ -153,7 +161,7 @@ function listensForClose(response: Noted): boolean {
  * Whether the app is waiting for `drain` or for the rest of the request body, neither of which can
  * come after a disconnect.
  */
-function waitsInVain(response: Noted): boolean {
+function isWaitingForClient(response: TrackedResponse): boolean {
   const { req: request } = response
   if (response.listenerCount('drain') > 0) return true
   return !request.complete && request.listenerCount('end') > 0

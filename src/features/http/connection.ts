@@ -6,22 +6,34 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { type Slot, slotOf, type Work } from '../../kid/kernel/contract.js'
-import type { Kid } from '../../kid/kernel/handler/handler.js'
-import { Abandoned, whenOver } from './abandoned.js'
-import { afterReading } from './after-reading.js'
-import { causeOfThis } from './causes.js'
-import { faultOf, isSafeMethod, isWhole, removeOffer } from './heads.js'
-import { type HttpLimits, keptForProxies } from './limits/limits.js'
-import { Progress } from './limits/progress.js'
-import { SendLimit } from './limits/send-limit.js'
-import { clientHasGone, type Note, type Notes } from './notes.js'
-import type { Proxies } from './proxies.js'
-import { refuseBusy, timeoutError } from './refusals.js'
-import { answer } from './requests.js'
-import { RequestWait } from './wait.js'
+import { type Slot, slotOf, type Work } from '../../kid/runtime/contract.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { AbandonedRequest, onResponseClose } from './abandoned.js'
+import { afterNextPoll } from './after-poll.js'
+import { currentConnectionContext } from './async-context.js'
+import { sendServiceUnavailable, timeoutError } from './error-responses.js'
+import { ClientProgress } from './limits/client-progress.js'
+import { type HttpLimits, proxyKeepAliveMs } from './limits/limits.js'
+import { SendTimeout } from './limits/send-timeout.js'
+import type { ProxyConnections } from './proxy-connections.js'
+import {
+  isRequestComplete,
+  isSafeMethod,
+  removeUpgradeHeaders,
+  validateRequestHead,
+} from './request-headers.js'
+import {
+  clientClosedStatus,
+  type RequestObservers,
+  type RequestRecord,
+} from './request-observers.js'
+import { RequestWait } from './request-wait.js'
+import { dispatchRequest } from './requests.js'
 
-/** A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a connection. */
+/**
+ * A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a
+ * connection.
+ */
 export const connectionOfSocket = Symbol('preforkd.connection')
 
 /**
@@ -41,10 +53,10 @@ export function connectionOf(
 const beaconClosesWithinMs = 200
 
 /** State shared by all connections of a server. */
-export interface Shared {
+export interface SharedServerState {
   readonly limits: HttpLimits
-  readonly notes: Notes
-  readonly proxies: Proxies
+  readonly notes: RequestObservers
+  readonly proxies: ProxyConnections
 }
 
 /**
@@ -57,70 +69,70 @@ type Response = ServerResponse & { _keepAliveTimeout?: number; readonly _last?: 
  * The base class tracks the client's phase and timeouts. Pipelined requests count as one unit of
  * work.
  */
-export class HttpConnection extends Progress implements Work {
+export class HttpConnection extends ClientProgress implements Work {
   declare readonly socket: Socket & { expectsNothing?: boolean; readonly clientHasEnded?: boolean }
   readonly kid: Kid
   state: Work['state'] = 'over'
   timer: NodeJS.Timeout | undefined
   /** Set if the latest requests are waiting, or had to wait, for a slot. */
   wait: RequestWait | undefined
-  readonly #shared: Shared
-  readonly #cause = causeOfThis()
+  readonly #shared: SharedServerState
+  readonly #context = currentConnectionContext()
   readonly #slot: Slot | undefined
   /** Callbacks that dispatch a request or an Upgrade, queued until a slot is free. */
-  readonly #waiting: (() => void)[] = []
+  readonly #queuedDispatches: (() => void)[] = []
   /**
    * The latest response. `#forcedClose` is true if we turned off its keep-alive against the
    * client's wish.
    */
-  #latest: Response | undefined
-  #isTold = false
+  #latestResponse: Response | undefined
+  #forcedClose = false
   /**
    * Responses that did not end synchronously and are still open, including those whose client has
    * disconnected.
    */
-  #open: Set<ServerResponse> | undefined
+  #openResponses: Set<ServerResponse> | undefined
   /** Set once the client has disconnected. */
-  #abandoned: Abandoned[] | undefined
+  #abandoned: AbandonedRequest[] | undefined
   /**
    * A request after which pipelined requests may be lost, and the value of `bytesRead` at its end.
    */
   #isolated: { readonly request: IncomingMessage; readonly end: number } | undefined
   /** True until the first request is dispatched. */
-  #isNew = true
+  #isFirstRequest = true
   /**
    * The time of the latest request, cached during its synchronous handling. Reading the clock costs
    * 0.1 us.
    */
   #now: number | undefined
-  #sending: SendLimit | undefined
+  #sendTimeout: SendTimeout | undefined
   /** The status to log for requests that get no response. */
-  #unanswered = clientHasGone
+  #fallbackStatus = clientClosedStatus
 
-  constructor(socket: Socket, kid: Kid, shared: Shared) {
+  constructor(socket: Socket, kid: Kid, shared: SharedServerState) {
     super(socket, shared.limits)
     this.kid = kid
     this.#shared = shared
     this.#slot = slotOf(kid)
     if (this.#slot === undefined) return
-    this.#slot.isAtWork = this.#isAtWork
-    this.#slot.worksOn = this.#isAtWork
+    this.#slot.isAtWork = this.#isAppWorking
+    this.#slot.worksOn = this.#isAppWorking
   }
 
   /** Whether all unanswered requests have safe methods. An Upgrade counts as safe. */
   get isSafe(): boolean {
-    return [...(this.#open ?? [])].every(({ req }) => isSafeMethod(req.method))
+    return [...(this.#openResponses ?? [])].every(({ req }) => isSafeMethod(req.method))
   }
 
   get hasResponse(): boolean {
-    return this.phase !== 'busy' || this.#latest?.headersSent !== false
+    return this.phase !== 'busy' || this.#latestResponse?.headersSent !== false
   }
 
   /** Whether a response with `Connection: close` has been sent. */
-  get isOver(): boolean {
-    const latest = this.#latest
+  get isClosing(): boolean {
+    const latest = this.#latestResponse
     // The connection closes even if the app sets `Connection: keep-alive` itself.
-    const isLast = latest?._last === true || (this.#isTold && latest?.headersSent === true)
+    const isLast = latest?._last === true || (this.#forcedClose && latest?.headersSent === true)
     if (this.phase === 'busy' && isLast) this.phase = 'over'
     return this.phase === 'over'
   }
@@ -132,7 +144,7 @@ export class HttpConnection extends Progress implements Work {
    * request has already arrived in full.
    */
   isolate(request: IncomingMessage, length: number): boolean {
-    const end = this.endOf(length)
+    const end = this.requestEndOffset(length)
     if (this.socket.bytesRead >= end) return false
     this.#isolated ??= { request, end }
     return true
@@ -142,19 +154,23 @@ export class HttpConnection extends Progress implements Work {
    * Called once the server has the connection. It needs no slot until the request headers are
    * complete.
    */
-  begun(): void {
+  onAttached(): void {
     if (this.phase === 'idle' || this.phase === 'head') this.#slot?.end()
   }
 
   /** Handles the close of the socket. Call it before the app's listeners run. */
-  closed(): void {
+  onClose(): void {
     this.#shared.proxies.delete(this)
     if (this.state === 'waits') return
     const { clientHasEnded = true } = this.socket
     if (clientHasEnded && this.#hasClientGivenUp) this.#slot?.countAbandoned?.(this)
-    const isTold = !clientHasEnded || this.#slot?.tellsOfEnd === true
-    const left = [...(this.#open ?? [])].filter(({ writableEnded }) => !writableEnded)
-    this.#abandoned = left.map((each) => new Abandoned(each, isTold || each.destroyed))
+    const isNotified = !clientHasEnded || this.#slot?.tellsOfEnd === true
+    const unfinished = [...(this.#openResponses ?? [])].filter(
+      ({ writableEnded }) => !writableEnded,
+    )
+    this.#abandoned = unfinished.map(
+      (each) => new AbandonedRequest(each, isNotified || each.destroyed),
+    )
   }
 
   /**
@@ -162,84 +178,84 @@ export class HttpConnection extends Progress implements Work {
    */
   get #hasClientGivenUp(): boolean {
     if (this.hasResponse) return false
-    return this.isSafe || this.phaseAge(performance.now()) > beaconClosesWithinMs
+    return this.isSafe || this.phaseAgeMs(performance.now()) > beaconClosesWithinMs
   }
 
   /**
    * Handles a new request. `dispatch` passes it to the app, now or when a slot is free. Requests
    * after a `Connection: close` response are ignored, and invalid ones are rejected.
    */
-  take(request: IncomingMessage, response: Response, give: () => boolean): void {
+  handleRequest(request: IncomingMessage, response: Response, dispatch: () => boolean): void {
     // Node.js may emit `request` after `checkContinue` for the same request.
-    if (response === this.#latest || this.#open?.has(response) === true) {
-      answer(response, give)
+    if (response === this.#latestResponse || this.#openResponses?.has(response) === true) {
+      dispatchRequest(response, dispatch)
       return
     }
-    if (this.isOver) return
+    if (this.isClosing) return
     if (this.#isolated !== undefined) {
       if (this.#isolated.request !== request) return
       // Not earlier, because Node.js reads the headers until this point.
-      removeOffer(request)
-      this.#mindTheRest(response, this.#isolated.end)
+      removeUpgradeHeaders(request)
+      this.#closeIfDataWasDropped(response, this.#isolated.end)
     }
     const now = performance.now()
     this.#now = now
-    if (this.#cause !== undefined) this.#cause.begun = now
-    const note = this.#shared.notes.begin(request, now, this.kid)
-    const fault = faultOf(request)
-    if (fault !== undefined) {
-      whenOver(response, () => this.#note(note, response))
-      this.socket.emit('error', fault)
+    if (this.#context !== undefined) this.#context.requestStartedAt = now
+    const record = this.#shared.notes.begin(request, now, this.kid)
+    const error = validateRequestHead(request)
+    if (error !== undefined) {
+      onResponseClose(response, () => this.#finishRecord(record, response))
+      this.socket.emit('error', error)
       return
     }
-    this.hasCome(now)
+    this.markRequestReceived(now)
     if (this.state === 'over') this.wait = undefined
     this.#slot?.checkClient?.(this, now)
-    if (this.isKept === undefined && response.shouldKeepAlive) {
-      const isNear = this.#slot?.isNear === true
-      this.isKept = isNear && this.#shared.limits.isUsual
-      if (isNear) this.#shared.proxies.add(this)
+    if (this.isLocalProxy === undefined && response.shouldKeepAlive) {
+      const isLocal = this.#slot?.isNear === true
+      this.isLocalProxy = isLocal && this.#shared.limits.isDefaultKeepAlive
+      if (isLocal) this.#shared.proxies.add(this)
     }
     // Let Node.js write the `Keep-Alive` header. If we set it, the app would see it among its own
     // headers.
-    if (this.isKept && response._keepAliveTimeout !== undefined) {
-      response._keepAliveTimeout = keptForProxies
+    if (this.isLocalProxy && response._keepAliveTimeout !== undefined) {
+      response._keepAliveTimeout = proxyKeepAliveMs
     }
-    this.#untell()
-    this.#latest = response
-    this.#give(() => {
+    this.#restoreKeepAlive()
+    this.#latestResponse = response
+    this.#runWithSlot(() => {
       // The client disconnected or was rejected during the wait. The app never sees the request, so
       // do not wait for it to end.
-      if (!this.socket.writable) this.#open?.delete(response)
+      if (!this.socket.writable) this.#openResponses?.delete(response)
       else {
-        this.#tell(response)
-        answer(response, give)
+        this.#closeAfterIfNeeded(response)
+        dispatchRequest(response, dispatch)
       }
     })
     // Fast path: most requests are answered synchronously.
-    if (this.phase === 'idle') this.#note(note, response, this.#now)
-    else this.#awaitEnd(response, note)
+    if (this.phase === 'idle') this.#finishRecord(record, response, this.#now)
+    else this.#trackResponse(response, record)
     this.#now = undefined
   }
 
   /** Runs a callback now, or when a slot is free. */
-  #give(give: () => void): void {
-    this.#waiting.push(give)
+  #runWithSlot(dispatch: () => void): void {
+    this.#queuedDispatches.push(dispatch)
     if (this.#slot === undefined || this.state === 'runs') this.begin()
     else if (this.state === 'over') this.#slot.ask(this)
     if (this.state !== 'waits') return
     // The callback will run when another request ends, and must not inherit that request's
     // AsyncLocalStorage context.
-    this.#waiting[this.#waiting.length - 1] = AsyncResource.bind(give)
-    if (this.#waiting.length > 1) return
+    this.#queuedDispatches[this.#queuedDispatches.length - 1] = AsyncResource.bind(dispatch)
+    if (this.#queuedDispatches.length > 1) return
     this.wait = new RequestWait(this.socket, {
-      isComplete: () => this.#latest?.req.complete !== false,
+      isComplete: () => this.#latestResponse?.req.complete !== false,
       hasResponse: () => this.hasResponse,
       // A request that arrived only in part cannot run without its client.
       runsWithoutClient: () => {
-        const [first] = this.#open ?? []
-        const isCut = first?.req.complete === false
-        return !isCut && this.#slot?.clientClosed?.(this) === true
+        const [first] = this.#openResponses ?? []
+        const isTruncated = first?.req.complete === false
+        return !isTruncated && this.#slot?.clientClosed?.(this) === true
       },
     })
   }
@@ -247,32 +263,37 @@ export class HttpConnection extends Progress implements Work {
   /** Called when a slot has been assigned. */
   begin(): void {
     this.wait?.end()
-    for (let give = this.#waiting.shift(); give !== undefined; give = this.#waiting.shift()) give()
+    for (
+      let dispatch = this.#queuedDispatches.shift();
+      dispatch !== undefined;
+      dispatch = this.#queuedDispatches.shift()
+    )
+      dispatch()
     const now = performance.now()
     if (this.#now !== undefined) this.#now = now
-    this.#settle(now)
+    this.#releaseSlotIfFlushed(now)
   }
 
   /**
    * Switches the connection to another protocol, which ends the HTTP timeouts. `begin` runs once a
    * slot is free.
    */
-  release(begin: () => void): void {
+  switchProtocol(begin: () => void): void {
     this.phase = 'else'
-    this.#sending?.stop()
-    this.#give(() => {
+    this.#sendTimeout?.stop()
+    this.#runWithSlot(() => {
       if (this.socket.writable) begin()
     })
   }
 
   /** Handles a declined Upgrade. Calls `reparse` once all earlier responses have been sent. */
-  rewind(again: () => void): void {
-    const latest = this.#latest
+  reparseAfterResponses(reparse: () => void): void {
+    const latest = this.#latestResponse
     // A response may be fully sent before Node.js emits its `close`, so wait for that event.
-    if (latest?.destroyed === false) latest.once('close', () => this.rewind(again))
-    else if (!this.isOver && !this.socket.destroyed) {
+    if (latest?.destroyed === false) latest.once('close', () => this.reparseAfterResponses(reparse))
+    else if (!this.isClosing && !this.socket.destroyed) {
       this.awaitNext('head', performance.now())
-      again()
+      reparse()
     }
   }
 
@@ -280,42 +301,45 @@ export class HttpConnection extends Progress implements Work {
    * Turns off keep-alive if the connection should close. Only the latest response may do that, or
    * the pipelined requests behind it would be lost. Called before the request is dispatched.
    */
-  #tell(response: Response): void {
-    if (response !== this.#latest) return
-    if (!response.shouldKeepAlive) this.#expectNothing(response)
-    else if (this.#shouldEnd()) {
+  #closeAfterIfNeeded(response: Response): void {
+    if (response !== this.#latestResponse) return
+    if (!response.shouldKeepAlive) this.#skipLingering(response)
+    else if (this.#shouldClose()) {
       response.shouldKeepAlive = false
-      this.#isTold = true
+      this.#forcedClose = true
     }
-    this.#isNew = false
+    this.#isFirstRequest = false
   }
 
-  #shouldEnd(): boolean {
+  #shouldClose(): boolean {
     const { limits, proxies } = this.#shared
     // While the kid drains, every response closes its connection.
     if (this.kid.signal.aborted || limits.keepAliveTimeout === 0) return true
     if (this.#slot === undefined) return false
     if (this.#slot.takeRebalance?.()) return true
     const now = this.#now ?? performance.now()
-    return this.#slot.shouldEnd || proxies.shouldMove(this, this.#slot, this.#isNew, now)
+    return (
+      this.#slot.shouldEnd || proxies.shouldReconnect(this, this.#slot, this.#isFirstRequest, now)
+    )
   }
 
   /**
    * A pipelined request has arrived, so the previous response must not close the connection after
    * all.
    */
-  #untell(): void {
-    if (this.#isTold && this.#latest?.headersSent === false) this.#latest.shouldKeepAlive = true
-    this.#isTold = false
+  #restoreKeepAlive(): void {
+    if (this.#forcedClose && this.#latestResponse?.headersSent === false)
+      this.#latestResponse.shouldKeepAlive = true
+    this.#forcedClose = false
   }
 
   /**
    * The client sent `Connection: close`, so the socket need not linger once the request is
    * complete.
    */
-  #expectNothing(response: Response): void {
+  #skipLingering(response: Response): void {
     const { req: request } = response
-    this.socket.expectsNothing = isWhole(request)
+    this.socket.expectsNothing = isRequestComplete(request)
     if (this.socket.expectsNothing) return
     // Runs before Node's own listener, which closes the connection.
     response.prependOnceListener('finish', () => {
@@ -327,51 +351,56 @@ export class HttpConnection extends Progress implements Work {
    * Closes the connection after this response if more data followed the isolated request, because
    * Node.js has dropped that data.
    */
-  #mindTheRest(response: Response, end: number): void {
+  #closeIfDataWasDropped(response: Response, end: number): void {
     const { writeHead } = response
-    const mind = (...args: Parameters<typeof writeHead>) => {
+    const writeHeadWithCheck = (...args: Parameters<typeof writeHead>) => {
       if (end !== this.socket.bytesRead) response.shouldKeepAlive = false
       this.#isolated = undefined
       return Reflect.apply(writeHead, response, args)
     }
-    response.writeHead = mind as typeof writeHead
+    response.writeHead = writeHeadWithCheck as typeof writeHead
   }
 
   /** Whether the app is still working on a response, even if the client has disconnected. */
-  readonly #isAtWork = (): boolean => {
+  readonly #isAppWorking = (): boolean => {
     if (this.state === 'waits') return false
-    if (this.#abandoned !== undefined) return this.#abandoned.some(({ isOver }) => !isOver)
-    return [...(this.#open ?? [])].some((response) => !response.writableEnded)
+    if (this.#abandoned !== undefined)
+      return this.#abandoned.some(({ isDone: isClosing }) => !isClosing)
+    return [...(this.#openResponses ?? [])].some((response) => !response.writableEnded)
   }
 
   /**
    * Releases the slot once the latest response is flushed. Node.js sends responses in order, so
    * earlier ones are flushed too. The request body may still be arriving.
    */
-  #settle(now: number): void {
-    const latest = this.#latest
-    if (this.phase !== 'busy' || latest?.writableFinished !== true || this.isOver) return
+  #releaseSlotIfFlushed(now: number): void {
+    const latest = this.#latestResponse
+    if (this.phase !== 'busy' || latest?.writableFinished !== true || this.isClosing) return
     this.#slot?.end(this)
-    if (isWhole(latest.req)) this.awaitNext('idle', now)
+    if (isRequestComplete(latest.req)) this.awaitNext('idle', now)
   }
 
-  #awaitEnd(response: ServerResponse, note: Note | undefined): void {
-    this.#open ??= new Set()
-    this.#open.add(response)
-    whenOver(response, () => {
-      if (response.writableEnded) this.#open?.delete(response)
-      this.#note(note, response)
+  #trackResponse(response: ServerResponse, record: RequestRecord | undefined): void {
+    this.#openResponses ??= new Set()
+    this.#openResponses.add(response)
+    onResponseClose(response, () => {
+      if (response.writableEnded) this.#openResponses?.delete(response)
+      this.#finishRecord(record, response)
       const { socket } = this
       if (socket.destroyed) {
         if (!response.writableFinished) this.#slot?.clientGone()
-      } else if (!this.isOver) this.#settle(performance.now())
+      } else if (!this.isClosing) this.#releaseSlotIfFlushed(performance.now())
       // Node.js has already done this, unless the app set `Connection: keep-alive` itself.
-      else if (response === this.#latest) socket.destroySoon()
+      else if (response === this.#latestResponse) socket.destroySoon()
     })
   }
 
-  #note(note: Note | undefined, response: ServerResponse, now = performance.now()): void {
-    if (note !== undefined) this.#shared.notes.end(note, response, this.#unanswered, now)
+  #finishRecord(
+    record: RequestRecord | undefined,
+    response: ServerResponse,
+    now = performance.now(),
+  ): void {
+    if (record !== undefined) this.#shared.notes.end(record, response, this.#fallbackStatus, now)
   }
 
   /**
@@ -379,23 +408,24 @@ export class HttpConnection extends Progress implements Work {
    * `hasSlot`, the request exceeded connectionTimeout; otherwise it got no slot within shedAfter.
    */
   refuse(hasSlot: boolean): boolean {
-    this.#waiting.length = 0
+    this.#queuedDispatches.length = 0
     this.wait?.end()
-    const [response] = this.#open ?? []
+    const [response] = this.#openResponses ?? []
     // After an Upgrade only the app may write to the socket, and an Upgrade has no response object.
-    const isApps = hasSlot && (this.phase !== 'busy' || response === undefined)
-    if (isApps || response?.headersSent || !this.socket.writable) return false
+    const isUpgraded = hasSlot && (this.phase !== 'busy' || response === undefined)
+    if (isUpgraded || response?.headersSent || !this.socket.writable) return false
     this.phase = 'over'
-    this.#unanswered = 503
+    this.#fallbackStatus = 503
     // The app never saw the queued requests, so do not wait for them to end.
-    if (!hasSlot) this.#open = undefined
-    refuseBusy(this.socket)
+    if (!hasSlot) this.#openResponses = undefined
+    sendServiceUnavailable(this.socket)
     return true
   }
 
   /** Makes the pending response close the connection, unless its headers are already sent. */
-  kidLeaves(): void {
-    if (this.state === 'runs' && this.#latest?.headersSent === false) this.#tell(this.#latest)
+  onDrain(): void {
+    if (this.state === 'runs' && this.#latestResponse?.headersSent === false)
+      this.#closeAfterIfNeeded(this.#latestResponse)
   }
 
   /**
@@ -403,7 +433,7 @@ export class HttpConnection extends Progress implements Work {
    * and has sent nothing.
    */
   endIfIdle(): void {
-    if (this.idleSince !== undefined || this.isSilentAt(performance.now())) this.#endIfResting()
+    if (this.idleSince !== undefined || this.isSilentAt(performance.now())) this.#endIfStillIdle()
   }
 
   /** Destroys the connection, because the kid has too many or the client has stopped reading. */
@@ -413,29 +443,29 @@ export class HttpConnection extends Progress implements Work {
   }
 
   /** Checks the timeouts. Called every `tickMs`. */
-  look(now: number, beat: number): void {
+  onTick(now: number, tickMs: number): void {
     if (this.#slot?.isDetached) {
-      this.#sending?.stop()
+      this.#sendTimeout?.stop()
       return
     }
     if (this.phase !== 'else') {
       if (this.socket.writableLength > 0) {
         const { sendTimeout } = this.#shared.limits
-        this.#sending ??= new SendLimit(this.socket, sendTimeout, () => this.drop())
+        this.#sendTimeout ??= new SendTimeout(this.socket, sendTimeout, () => this.drop())
       }
-      this.#sending?.look()
+      this.#sendTimeout?.onTick()
     }
     // Time spent waiting for a slot does not count against the client.
-    if (this.state === 'waits') super.forgive(beat)
+    if (this.state === 'waits') super.extendTimeouts(tickMs)
     // The rest of the request body may have arrived after the response.
-    this.#settle(now)
+    this.#releaseSlotIfFlushed(now)
     // Otherwise everything that the app attached to the last request would live as long as the
     // connection.
-    if (this.phase === 'idle') this.#latest = undefined
-    const latest = this.#latest
-    if (!this.isLate(now, beat, latest?.req)) return
+    if (this.phase === 'idle') this.#latestResponse = undefined
+    const latest = this.#latestResponse
+    if (!this.hasTimedOut(now, tickMs, latest?.req)) return
     if (this.phase === 'idle') {
-      this.#endIfResting()
+      this.#endIfStillIdle()
       return
     }
     // The client timed out. As in Node.js, it gets a 408 or whatever a `clientError` listener
@@ -446,18 +476,18 @@ export class HttpConnection extends Progress implements Work {
     this.#end()
   }
 
-  override forgive(by: number): void {
-    super.forgive(by)
-    this.#sending?.forgive()
+  override extendTimeouts(delayMs: number): void {
+    super.extendTimeouts(delayMs)
+    this.#sendTimeout?.restart()
   }
 
   /*
    * A request may be in flight right now. If it has arrived, it is read first and served. If it
    * arrives later, the app never sees it, so the client can retry as after any keep-alive close.
    */
-  #endIfResting(): void {
-    afterReading(() => {
-      if (!this.isResting) return
+  #endIfStillIdle(): void {
+    afterNextPoll(() => {
+      if (!this.isStillIdle) return
       // The client already has its last response, so an RST loses nothing.
       this.socket.expectsNothing = true
       this.#end()

@@ -7,22 +7,27 @@ import type { Server } from 'node:http'
 import type { ServerHttp2Session } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { slotOf } from '../../kid/kernel/contract.js'
-import { ArraySet } from '../../kid/kernel/handler/array-set.js'
-import type { Kid } from '../../kid/kernel/handler/handler.js'
-import { kidOfSocket } from '../../kid/kernel/handler/shared-names.js'
+import { slotOf } from '../../kid/runtime/contract.js'
+import { ArraySet } from '../../kid/runtime/handler/array-set.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { kidOfSocket } from '../../kid/runtime/handler/shared-symbols.js'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
-import { continueIn } from '../handlers/sockets/secure-socket.js'
-import { withCause } from './causes.js'
-import { connectionOf, connectionOfSocket, HttpConnection, type Shared } from './connection.js'
-import { beatOf, type HttpLimits } from './limits/limits.js'
-import { silentFor } from './limits/progress.js'
-import { type Notes, notesOf } from './notes.js'
-import { Proxies } from './proxies.js'
-import { arrivalOf } from './server/kinds.js'
-import { Http2Connection } from './session.js'
+import { adoptTlsSocket } from '../handlers/sockets/secure-socket.js'
+import { runInConnectionContext } from './async-context.js'
+import {
+  connectionOf,
+  connectionOfSocket,
+  HttpConnection,
+  type SharedServerState,
+} from './connection.js'
+import { Http2Connection } from './http2-connection.js'
+import { silentAfterMs } from './limits/client-progress.js'
+import { type HttpLimits, tickIntervalMs } from './limits/limits.js'
+import { ProxyConnections } from './proxy-connections.js'
+import { type RequestObservers, requestObserversOf } from './request-observers.js'
+import { connectionEventName } from './server/server-kinds.js'
 
-interface Carrier {
+interface TaggedSocket {
   [connectionOfSocket]?: HttpConnection | undefined
   [kidOfSocket]?: Kid
 }
@@ -30,25 +35,25 @@ interface Carrier {
 type Connection = HttpConnection | Http2Connection
 
 /** `_parent` is Node's undocumented reference to the TCP socket under a TLS socket. */
-type Encrypted = TLSSocket & { readonly _parent?: ConnectionSocket }
+type TlsSocketWithParent = TLSSocket & { readonly _parent?: ConnectionSocket }
 
-export class HttpConnections implements Shared {
+export class HttpConnections implements SharedServerState {
   readonly limits: HttpLimits
-  readonly notes: Notes
+  readonly notes: RequestObservers
   /** Called whenever the last open connection closes. */
-  onNone = () => {}
+  onEmpty = () => {}
   /** Undefined until the first connection. */
   kid: Kid | undefined
-  readonly proxies = new Proxies()
+  readonly proxies = new ProxyConnections()
   readonly #server: Server
   readonly #open = new ArraySet<Connection>()
   #timer: NodeJS.Timeout | undefined
-  #ending: NodeJS.Timeout | undefined
+  #drainTimer: NodeJS.Timeout | undefined
 
   constructor(server: Server, limits: HttpLimits) {
     this.#server = server
     this.limits = limits
-    this.notes = notesOf(server)
+    this.notes = requestObserversOf(server)
   }
 
   /** The number of open connections. */
@@ -60,77 +65,77 @@ export class HttpConnections implements Shared {
   begin(socket: Socket, kid: Kid): void {
     // In HTTP, a client that half-closes still expects its response.
     ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
-    withCause(() => {
+    runInConnectionContext(() => {
       const connection = this.#add(socket, kid)
-      this.#server.emit(arrivalOf(this.#server, socket), socket)
-      connection.begun()
+      this.#server.emit(connectionEventName(this.#server, socket), socket)
+      connection.onAttached()
     })
   }
 
   /** Tracks a connection until its socket closes. */
   #add(socket: Socket, kid: Kid): HttpConnection {
-    this.#heed(kid)
+    this.#subscribeToKid(kid)
     const connection = new HttpConnection(socket, kid, this)
-    const carrier = socket as Carrier
-    carrier[connectionOfSocket] = connection
-    carrier[kidOfSocket] = kid
+    const tagged = socket as TaggedSocket
+    tagged[connectionOfSocket] = connection
+    tagged[kidOfSocket] = kid
     this.#open.add(connection)
     socket.once('close', () => {
-      connection.closed()
+      connection.onClose()
       this.#forget(connection)
     })
-    if (this.#timer === undefined) this.#lookLater()
+    if (this.#timer === undefined) this.#scheduleTick()
     return connection
   }
 
   /** Moves a connection from its TCP socket to the TLS socket that now wraps it. */
-  encrypt(encrypted: Encrypted): void {
+  switchToTls(encrypted: TlsSocketWithParent): void {
     const { _parent: accepted } = encrypted
-    const before = connectionOf(accepted)
-    if (accepted === undefined || before === undefined) return
-    continueIn(encrypted, accepted, encrypted.allowHalfOpen)
-    this.#add(encrypted, before.kid)
-    this.#forget(before)
+    const previous = connectionOf(accepted)
+    if (accepted === undefined || previous === undefined) return
+    adoptTlsSocket(encrypted, accepted, encrypted.allowHalfOpen)
+    this.#add(encrypted, previous.kid)
+    this.#forget(previous)
   }
 
   /** Switches a connection to HTTP/2. Returns undefined if preforkd did not accept its socket. */
-  become(session: ServerHttp2Session): Http2Connection | undefined {
-    const before = connectionOf(session.socket)
-    if (before === undefined) return undefined
-    const { socket, kid } = before
-    ;(socket as Carrier)[connectionOfSocket] = undefined
+  switchToHttp2(session: ServerHttp2Session): Http2Connection | undefined {
+    const previous = connectionOf(session.socket)
+    if (previous === undefined) return undefined
+    const { socket, kid } = previous
+    ;(socket as TaggedSocket)[connectionOfSocket] = undefined
     const connection = new Http2Connection(session, socket, kid, this.limits)
     this.#open.add(connection)
     socket.once('close', () => this.#forget(connection))
-    this.#forget(before)
+    this.#forget(previous)
     return connection
   }
 
   #forget(connection: Connection): void {
-    const carrier = connection.socket as Carrier
+    const tagged = connection.socket as TaggedSocket
     // Drop the reference, because V8 may retain a closed socket: see `closed` in
-    // kid/kernel/loop/connection.ts.
-    if (connection.socket.destroyed && carrier[connectionOfSocket] === connection) {
-      carrier[connectionOfSocket] = undefined
+    // kid/runtime/loop/connection.ts.
+    if (connection.socket.destroyed && tagged[connectionOfSocket] === connection) {
+      tagged[connectionOfSocket] = undefined
     }
-    if (this.#open.delete(connection) && this.#open.size === 0) this.onNone()
+    if (this.#open.delete(connection) && this.#open.size === 0) this.onEmpty()
   }
 
   /**
    * Subscribes to the kid's events. All `kid` objects stand for the same process, but warm-up
    * requests have no slot, so this runs for every connection.
    */
-  #heed(kid: Kid): void {
+  #subscribeToKid(kid: Kid): void {
     const slot = slotOf(kid)
     if (!this.limits.given.includes('drainGrace')) slot?.onUnpark(this.#endIdle)
-    slot?.onCrowd(this.#makeRoom)
+    slot?.onCrowd(this.#closeExcess)
     if (this.kid !== undefined) return
     this.kid = kid
     const begin = () => {
-      for (const connection of this.#open) connection.kidLeaves()
+      for (const connection of this.#open) connection.onDrain()
       // During the grace period, each client's next response can carry `Connection: close`, so that
       // no request is lost. The timer is unref'd: without connections there is nothing to wait for.
-      this.#ending = setTimeout(this.#endIdle, this.limits.drainGrace).unref()
+      this.#drainTimer = setTimeout(this.#endIdle, this.limits.drainGrace).unref()
     }
     if (kid.signal.aborted) begin()
     else kid.signal.addEventListener('abort', begin, { once: true })
@@ -141,45 +146,45 @@ export class HttpConnections implements Shared {
    * idle yet.
    */
   readonly #endIdle = (): void => {
-    clearTimeout(this.#ending)
+    clearTimeout(this.#drainTimer)
     for (const connection of this.#open) connection.endIfIdle()
-    if (this.#open.size > 0) this.#ending = setTimeout(this.#endIdle, silentFor).unref()
+    if (this.#open.size > 0) this.#drainTimer = setTimeout(this.#endIdle, silentAfterMs).unref()
   }
 
   /**
    * Closes `excess` connections: first those that never sent anything, oldest first, because they
    * lose nothing; then the longest idle.
    */
-  readonly #makeRoom = (excess: number): void => {
+  readonly #closeExcess = (excess: number): void => {
     const now = performance.now()
     const silent = [...this.#open].filter((connection) => connection.isSilentAt(now))
     for (const connection of silent.slice(0, excess)) connection.drop()
-    const rest = excess - silent.length
-    if (rest <= 0) return
+    const remaining = excess - silent.length
+    if (remaining <= 0) return
     const idle = [...this.#open].filter(({ idleSince }) => idleSince !== undefined)
     idle.sort((a, b) => (a.idleSince ?? 0) - (b.idleSince ?? 0))
-    for (const connection of idle.slice(0, rest)) connection.endIfIdle()
+    for (const connection of idle.slice(0, remaining)) connection.endIfIdle()
   }
 
-  #lookLater(): void {
+  #scheduleTick(): void {
     // Recomputed each time, because the app may change its server's timeouts.
-    const beat = beatOf(this.limits)
-    const due = performance.now() + beat
-    this.#timer = setTimeout(() => this.#look(beat, due), beat).unref()
+    const tickMs = tickIntervalMs(this.limits)
+    const dueAt = performance.now() + tickMs
+    this.#timer = setTimeout(() => this.#onTick(tickMs, dueAt), tickMs).unref()
   }
 
-  #look(beat: number, due: number): void {
+  #onTick(tickMs: number, dueAt: number): void {
     this.#timer = undefined
     const now = performance.now()
-    const heldUp = now - due
+    const blockedMs = now - dueAt
     for (const connection of this.#open) {
       // The app may have removed all of the socket's listeners, including ours.
       if (connection.socket.destroyed) this.#forget(connection)
       // The event loop was blocked. Data that clients sent meanwhile has not been read yet.
-      else if (heldUp > beat) connection.forgive(heldUp)
-      else connection.look(now, beat)
+      else if (blockedMs > tickMs) connection.extendTimeouts(blockedMs)
+      else connection.onTick(now, tickMs)
     }
     // No timer runs without connections, so an idle kid can sleep.
-    if (this.#open.size > 0) this.#lookLater()
+    if (this.#open.size > 0) this.#scheduleTick()
   }
 }

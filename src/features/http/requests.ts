@@ -6,23 +6,23 @@
 import { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Kid } from '../../kid/kernel/handler/handler.js'
-import { kidOfSocket } from '../../kid/kernel/handler/shared-names.js'
-import { isOfGone } from '../handlers/gone.js'
-import { countListeners, noteApp } from './abandoned.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { kidOfSocket } from '../../kid/runtime/handler/shared-symbols.js'
+import { isClientAbortError } from '../handlers/client-abort.js'
+import { countCloseListeners, trackPendingResponse } from './abandoned.js'
 
-interface Carrier {
+interface TaggedSocket {
   readonly [kidOfSocket]?: Kid
 }
 
 /** Whether an HTTP/1 or HTTP/2 request arrived on a connection that preforkd accepted. */
-export function isOfKid(request: { readonly socket?: Socket }): boolean {
-  return (request.socket as Carrier | undefined)?.[kidOfSocket] !== undefined
+export function isPreforkdRequest(request: { readonly socket?: Socket }): boolean {
+  return (request.socket as TaggedSocket | undefined)?.[kidOfSocket] !== undefined
 }
 
 /** The kid that serves a request. Throws Error if the request did not come through preforkd. */
 export function kidOf(request: { readonly socket: Socket }): Kid {
-  const kid = (request.socket as Carrier)[kidOfSocket]
+  const kid = (request.socket as TaggedSocket)[kidOfSocket]
   if (kid === undefined) {
     throw new Error('kidOf: this request did not arrive on a preforkd connection')
   }
@@ -33,12 +33,12 @@ export function kidOf(request: { readonly socket: Socket }): Kid {
 const requestEvents = ['request', 'checkContinue', 'checkExpectation']
 
 /** Calls `dispatch`, which returns false if the app has no listener for the request. */
-export function answer(response: ServerResponse, give: () => boolean): void {
+export function dispatchRequest(response: ServerResponse, dispatch: () => boolean): void {
   try {
     // The app may serve only WebSockets. Without a 404 the client would wait forever.
-    if (give() === false) response.writeHead(404, { 'Content-Length': 0 }).end()
+    if (dispatch() === false) response.writeHead(404, { 'Content-Length': 0 }).end()
   } catch (error) {
-    fail(error, response)
+    failRequest(error, response)
   }
 }
 
@@ -48,12 +48,16 @@ export function answer(response: ServerResponse, give: () => boolean): void {
  */
 export function catchRejections(server: Server): void {
   EventEmitter.call(server, { captureRejections: true })
-  const caught = (error: unknown, event: string, ...args: [IncomingMessage, ServerResponse]) => {
-    if (requestEvents.includes(event) && isOfKid(args[0])) fail(error, args[1])
+  const onRejection = (
+    error: unknown,
+    event: string,
+    ...args: [IncomingMessage, ServerResponse]
+  ) => {
+    if (requestEvents.includes(event) && isPreforkdRequest(args[0])) failRequest(error, args[1])
     // For other events, keep it an unhandled rejection.
     else void Promise.reject(error)
   }
-  Object.assign(server, { [EventEmitter.captureRejectionSymbol]: caught })
+  Object.assign(server, { [EventEmitter.captureRejectionSymbol]: onRejection })
 }
 
 type Listener = (...args: [IncomingMessage, ServerResponse]) => unknown
@@ -62,23 +66,23 @@ type Listener = (...args: [IncomingMessage, ServerResponse]) => unknown
  * Wraps the app's existing `request` listeners to record their promises, which are the best sign
  * that a request is done.
  */
-export function notePromises(server: Server): void {
+export function trackListenerPromises(server: Server): void {
   const listeners = server.rawListeners('request') as Listener[]
   server.removeAllListeners('request')
   for (const listener of listeners) {
-    const noting = function (this: Server, ...args: Parameters<Listener>) {
+    const wrapper = function (this: Server, ...args: Parameters<Listener>) {
       const [request, response] = args
       // Programs may emit server events themselves, with their own objects.
-      if (!isOfKid(request)) return Reflect.apply(listener, this, args)
-      const before = countListeners(response)
+      if (!isPreforkdRequest(request)) return Reflect.apply(listener, this, args)
+      const before = countCloseListeners(response)
       const returned = Reflect.apply(listener, this, args)
       // Most requests are answered synchronously.
-      if (!response.writableEnded) noteApp(response, before, returned)
+      if (!response.writableEnded) trackPendingResponse(response, before, returned)
       return returned
     }
     // Node.js uses the `listener` property to find the original function in `listeners()` and
     // `off()`. Wrappers made by `once` already have it.
-    server.on('request', 'listener' in listener ? listener : Object.assign(noting, { listener }))
+    server.on('request', 'listener' in listener ? listener : Object.assign(wrapper, { listener }))
   }
 }
 
@@ -86,9 +90,9 @@ export function notePromises(server: Server): void {
  * An error in the app fails only its own request, just as an error in a socket handler closes only
  * its connection.
  */
-function fail(error: unknown, response: ServerResponse): void {
+function failRequest(error: unknown, response: ServerResponse): void {
   const kid = kidOf(response.req)
-  if (isOfGone(error, kid)) {
+  if (isClientAbortError(error, kid)) {
     response.destroy()
     return
   }

@@ -2,10 +2,10 @@
 
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Kid } from '../../kid/kernel/handler/handler.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { connectionOf } from './connection.js'
-import { isWhole, withoutOffer } from './heads.js'
-import { arrivalOf } from './server/kinds.js'
+import { isRequestComplete, withoutUpgradeHeaders } from './request-headers.js'
+import { connectionEventName } from './server/server-kinds.js'
 
 /**
  * The optional `upgrade` export of a module with `protocol: 'http'`, for WebSockets and the like.
@@ -18,7 +18,7 @@ export type Upgrade = (request: IncomingMessage, socket: Socket, head: Buffer, k
  * Upgrades to other versions of HTTP. Clients such as `curl --http2` send these by default; one
  * that really needs the version would use ALPN.
  */
-const versionOfHttp = /^(h2c?|HTTP\/[\d.]+|TLS\/[\d.]+)$/i
+const httpVersionPattern = /^(h2c?|HTTP\/[\d.]+|TLS\/[\d.]+)$/i
 
 /*
  * If a server has any `upgrade` listener, Node.js treats every Upgrade header as an upgrade and
@@ -35,30 +35,35 @@ const parsesBodies = Number.parseInt(process.versions.node, 10) >= 26
  * Wraps `shouldUpgradeCallback`, so that Node.js treats an upgrade to another HTTP version as an
  * ordinary request if it could not be parsed again.
  */
-export function declineOffersOfHttp(
+export function declineHttpVersionUpgrades(
   server: Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean },
 ): void {
-  const ask = server.shouldUpgradeCallback
-  if (!parsesBodies || ask === undefined) return
+  const original = server.shouldUpgradeCallback
+  if (!parsesBodies || original === undefined) return
   server.shouldUpgradeCallback = (request) => {
-    if (!ask.call(server, request)) return false
+    if (!original.call(server, request)) return false
     const connection = connectionOf(request.socket)
-    if (connection === undefined || !isOfHttp(request) || isWhole(request)) return true
+    if (connection === undefined || !isHttpVersionUpgrade(request) || isRequestComplete(request))
+      return true
     // NaN for a chunked body.
-    const body = Number(request.headers['content-length'])
-    return !connection.isolate(request, headOf(request, request.rawHeaders).length + body)
+    const bodyLength = Number(request.headers['content-length'])
+    return !connection.isolate(
+      request,
+      serializeHead(request, request.rawHeaders).length + bodyLength,
+    )
   }
 }
 
 /** Registers a module's `upgrade` export as the server's `upgrade` listener. */
-export function offerUpgrades(server: Server, upgrade: Upgrade): void {
+export function addUpgradeListener(server: Server, upgrade: Upgrade): void {
   server.on('upgrade', async (request: IncomingMessage, socket: Socket, head: Buffer) => {
     const kid = connectionOf(socket)?.kid
     if (kid === undefined) return
     const written = socket.bytesWritten
     try {
-      const taken = await upgrade(request, socket, head, kid)
-      if (taken === false && socket.bytesWritten === written) ignore(server, request, socket, head)
+      const accepted = await upgrade(request, socket, head, kid)
+      if (accepted === false && socket.bytesWritten === written)
+        reparseWithoutUpgrade(server, request, socket, head)
     } catch (error) {
       kid.log.error({ err: error }, 'the upgrade failed; its connection is closed')
       socket.destroy()
@@ -67,46 +72,55 @@ export function offerUpgrades(server: Server, upgrade: Upgrade): void {
 }
 
 /** The arguments of the `upgrade` and `connect` events. */
-export type Asked = [request: IncomingMessage, socket: Socket, head: Buffer]
+export type UpgradeArgs = [request: IncomingMessage, socket: Socket, head: Buffer]
 
 /**
  * Handles an `upgrade` or `connect` event. `dispatch` passes it to the app when a slot is free.
  * `onUpgraded` runs after that, if the socket is still open.
  */
-export function takeUpgrade(
+export function handleUpgrade(
   server: Server,
   event: 'upgrade' | 'connect',
-  [request, socket, head]: Asked,
-  give: () => boolean,
-  released?: (socket: Socket, kid: Kid) => void,
+  [request, socket, head]: UpgradeArgs,
+  dispatch: () => boolean,
+  onUpgraded?: (socket: Socket, kid: Kid) => void,
 ): boolean {
   const connection = connectionOf(socket)
-  if (connection === undefined) return give()
+  if (connection === undefined) return dispatch()
   // Nothing new starts after a `Connection: close` response.
-  if (connection.isOver) return true
-  if (event === 'upgrade' && isOfHttp(request)) ignore(server, request, socket, head)
+  if (connection.isClosing) return true
+  if (event === 'upgrade' && isHttpVersionUpgrade(request))
+    reparseWithoutUpgrade(server, request, socket, head)
   else {
-    connection.release(() => {
-      give()
-      if (!socket.destroyed) released?.(socket, connection.kid)
+    connection.switchProtocol(() => {
+      dispatch()
+      if (!socket.destroyed) onUpgraded?.(socket, connection.kid)
     })
   }
   return true
 }
 
-function isOfHttp({ headers }: IncomingMessage): boolean {
+function isHttpVersionUpgrade({ headers }: IncomingMessage): boolean {
   const offered = (headers.upgrade ?? '').split(',').map((name) => name.trim())
-  return offered.every((name) => versionOfHttp.test(name))
+  return offered.every((name) => httpVersionPattern.test(name))
 }
 
 /** Makes the server parse the request again, without its Upgrade headers. */
-function ignore(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
+function reparseWithoutUpgrade(
+  server: Server,
+  request: IncomingMessage,
+  socket: Socket,
+  head: Buffer,
+): void {
   const connection = connectionOf(socket)
   if (connection === undefined || socket.destroyed) return
-  connection.rewind(() => {
-    const plain = Buffer.from(headOf(request, withoutOffer(request.rawHeaders)), 'latin1')
+  connection.reparseAfterResponses(() => {
+    const plain = Buffer.from(
+      serializeHead(request, withoutUpgradeHeaders(request.rawHeaders)),
+      'latin1',
+    )
     socket.unshift(Buffer.concat([plain, parsedBody(request), head]))
-    server.emit(arrivalOf(server, socket), socket)
+    server.emit(connectionEventName(server, socket), socket)
   })
 }
 
@@ -125,7 +139,10 @@ function parsedBody(request: IncomingMessage): Buffer {
  * Serializes the request line and headers. Encode the result as latin1, which is how Node.js
  * decoded it.
  */
-function headOf({ method, url, httpVersion }: IncomingMessage, headers: readonly string[]): string {
+function serializeHead(
+  { method, url, httpVersion }: IncomingMessage,
+  headers: readonly string[],
+): string {
   let text = `${method} ${url} HTTP/${httpVersion}\r\n`
   for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`
   return `${text}\r\n`

@@ -2,8 +2,8 @@
  * Lets kids stop the whole server, by a protocol line or by their exit code, if that is permitted.
  */
 
+import { exitCodes, KidStopError } from '../../common/errors.js'
 import type { KidNumber } from '../../core/numbers.js'
-import { exitCodes, KidStopError } from '../../errors.js'
 import type { Options } from '../../options/registry.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { identityOf } from '../../system/processes/identity.js'
@@ -19,33 +19,33 @@ function kidsMayStop(options: Options): boolean {
 
 attachToServers((server) => {
   /** The `graceful` values that each kid has requested so far. */
-  const asked = new Map<KidNumber, boolean[]>()
+  const requests = new Map<KidNumber, boolean[]>()
   return {
     /** Handles a kid's shutdown request. Repeated requests are ignored and not logged. */
-    hear(news) {
-      if (news.type !== 'shutdownAsked') return
-      const { kid, graceful } = news
-      const before = asked.get(kid) ?? []
-      if (before.includes(graceful)) return
-      asked.set(kid, [...before, graceful])
-      const asks = `kid ${kid} asks the server to stop ${graceful ? 'gracefully' : 'at once'}`
+    onEvent(event) {
+      if (event.type !== 'shutdownAsked') return
+      const { kid, graceful } = event
+      const previous = requests.get(kid) ?? []
+      if (previous.includes(graceful)) return
+      requests.set(kid, [...previous, graceful])
+      const message = `kid ${kid} asks the server to stop ${graceful ? 'gracefully' : 'at once'}`
       if (!kidsMayStop(server.options)) {
-        server.log.warn({ kid }, `${asks}, which kids may not: see kidShutdown`)
+        server.log.warn({ kid }, `${message}, which kids may not: see kidShutdown`)
         return
       }
-      server.log.info({ kid }, asks)
+      server.log.info({ kid }, message)
       // Deferred, to avoid re-entering the state machine from the step that reported the request.
       setImmediate(() => void server.stop({ graceful }).catch(() => {}))
     },
     /** Exit code 125 means that any other kid would fail in the same way. */
     ended(kid, { code }) {
-      asked.delete(kid)
+      requests.delete(kid)
       if (code !== exitCodes.doNotRestart) return
       // No client can have influenced a kid that was never up, so its exit code can be trusted.
       const wasUp = server.parent?.state.kids.get(kid)?.slots !== 0
       if (wasUp && !kidsMayStop(server.options)) return
-      const why = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server is stopping`
-      server.life.fail(new KidStopError(why))
+      const reason = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server is stopping`
+      server.lifecycle.fail(new KidStopError(reason))
     },
   }
 })

@@ -7,7 +7,7 @@ import type { Rows } from '../../options/row.js'
 export const shutdownRows = {
   kidShutdown: {
     kind: choice(['on', 'off']),
-    usually: 'on, but off if kids run as another user',
+    defaultDescription: 'on, but off if kids run as another user',
     meaning: 'Whether a kid may stop the whole server.',
     readers: ['parent'],
   },

@@ -5,29 +5,34 @@
 
 import { isatty } from 'node:tty'
 import type { DestinationStream, Logger, LoggerOptions } from 'pino'
-import { reasonOf } from '../../errors.js'
+import { reasonOf } from '../../common/errors.js'
 import {
   closeLog,
+  createLogger,
   type Log,
-  type LogWishes,
-  loggerOn,
-  logLoss,
-  logs,
+  type LogOptions,
+  logDroppedLines,
+  logFactory,
   openOnStderr,
-} from '../../parent/news/log.js'
-import { forPeople } from './for-people.js'
+} from '../../parent/reporting/log.js'
 import { type LogFile, openLogFile } from './log-file.js'
+import { prettyPrint } from './pretty-print.js'
 
 /** The log goes to stderr unless `logFile` is set. */
 const stderr = 2
 
 /** @throws UsageError if the file cannot be opened safely */
-export function openLog(options: LogWishes): Log {
-  const lines = options.logSeverity === 'on' ? inWords : {}
-  if (options.logFile !== undefined) return openInFile(options.logFile, options, lines)
+export function openLog(options: LogOptions): Log {
+  const lines = options.logSeverity === 'on' ? namedLevelOptions : {}
+  if (options.logFile !== undefined) return openFileLog(options.logFile, options, lines)
   if (!isatty(stderr)) return openOnStderr(options, { lines })
   const hasColors = !process.env.NO_COLOR
-  return { ...openOnStderr(options, { through: (to) => onTerminal(to, hasColors) }), hasColors }
+  return {
+    ...openOnStderr(options, {
+      through: (destination) => prettyDestination(destination, hasColors),
+    }),
+    hasColors,
+  }
 }
 
 /** Google Cloud's severity names, which other collectors understand too. */
@@ -44,37 +49,41 @@ const severities: Readonly<Record<number, string>> = {
  * Google Cloud reads only `severity`. Loki uses `severity` or `level`, whichever it finds first, so
  * `level` must not stay a number. A `severity` that the app has logged itself is kept.
  */
-const inWords: LoggerOptions = {
+const namedLevelOptions: LoggerOptions = {
   formatters: { level: (label) => ({ level: label }) },
   mixin: (_, level) => ({ severity: severities[level] }),
 }
 
-function openInFile(path: string, options: LogWishes, lines: LoggerOptions): Log {
-  const file = openLogFile(path, (lost, cause) => logLoss(logger, lost, cause))
-  const logger = loggerOn(file, options, lines)
+function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): Log {
+  const file = openLogFile(path, (lost, cause) => logDroppedLines(logger, lost, cause))
+  const logger = createLogger(file, options, lines)
   return {
     logger,
-    isElsewhere: true,
+    isSeparateFromStderr: true,
     dropped: () => file.dropped,
-    reopen: () => reopen(file, 'log file', logger),
+    reopen: () => reopenLogFile(file, 'log file', logger),
     close: () => closeLog(logger, file),
   }
 }
 
 /** Reopens a file after log rotation, and logs the result. */
-export function reopen(file: LogFile, what: 'log file' | 'access log', logger: Logger): void {
+export function reopenLogFile(
+  file: LogFile,
+  description: 'log file' | 'access log',
+  logger: Logger,
+): void {
   if (file.path === '-') return
   try {
     file.reopen()
-    logger.info(`reopened ${what} ${file.path}`)
+    logger.info(`reopened ${description} ${file.path}`)
   } catch (error) {
-    logger.error(`goes on with the old ${what}: ${reasonOf(error)}`)
+    logger.error(`goes on with the old ${description}: ${reasonOf(error)}`)
   }
 }
 
 /** Wraps a destination so that it gets pretty-printed lines. */
-function onTerminal(to: DestinationStream, hasColors: boolean): DestinationStream {
-  return { write: (line) => to.write(forPeople(JSON.parse(line), hasColors)) }
+function prettyDestination(destination: DestinationStream, hasColors: boolean): DestinationStream {
+  return { write: (line) => destination.write(prettyPrint(JSON.parse(line), hasColors)) }
 }
 
-logs.open = openLog
+logFactory.open = openLog

@@ -4,22 +4,22 @@
  */
 
 import { constants } from 'node:fs'
-import { LineWriter, type OnLoss } from '../../parent/news/line-writer.js'
+import { LineWriter, type OnLoss } from '../../parent/reporting/line-writer.js'
 import { openSafely } from '../../system/files/safe-files.js'
 
-const flags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT
+const openFlags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT
 
 const stdout = 1
 
 /** The option that sets the file's path, for error messages. */
-type Named = 'logFile' | 'accessLog'
+type LogFileOption = 'logFile' | 'accessLog'
 
 export class LogFile extends LineWriter {
   readonly path: string
-  readonly #option: Named
+  readonly #option: LogFileOption
 
   /** @param fd an open file; use `openLogFile` for a path */
-  constructor(path: string, fd: number, onLoss?: OnLoss, option: Named = 'logFile') {
+  constructor(path: string, fd: number, onLoss?: OnLoss, option: LogFileOption = 'logFile') {
     super(fd, onLoss)
     this.path = path
     this.#option = option
@@ -30,7 +30,7 @@ export class LogFile extends LineWriter {
    * @throws UsageError with the reason; the old file then stays in use
    */
   reopen(): void {
-    this.switchTo(openSafely(this.path, flags, `${this.#option} ${this.path}`))
+    this.switchTo(openSafely(this.path, openFlags, `${this.#option} ${this.path}`))
   }
 }
 
@@ -38,7 +38,7 @@ export class LogFile extends LineWriter {
  * Opens a log file, creating it if necessary. `-` means stdout.
  * @throws UsageError with one sentence that names the file and the reason
  */
-export function openLogFile(path: string, onLoss?: OnLoss, option?: Named): LogFile {
-  const fd = path === '-' ? stdout : openSafely(path, flags, `${option ?? 'logFile'} ${path}`)
+export function openLogFile(path: string, onLoss?: OnLoss, option?: LogFileOption): LogFile {
+  const fd = path === '-' ? stdout : openSafely(path, openFlags, `${option ?? 'logFile'} ${path}`)
   return new LogFile(path, fd, onLoss, option)
 }

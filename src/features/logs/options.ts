@@ -5,21 +5,16 @@ import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
 /** Paths that mean stdout. They are not opened as files, because that often fails. */
-export const standardOutput: readonly unknown[] = [
-  '-',
-  '/dev/stdout',
-  '/dev/fd/1',
-  '/proc/self/fd/1',
-]
+export const stdoutPaths: readonly unknown[] = ['-', '/dev/stdout', '/dev/fd/1', '/proc/self/fd/1']
 
 /** A file, `-` for stdout, or undefined for stderr. */
-const logPlace: Kind<string, string | undefined> = {
+const logTarget: Kind<string, string | undefined> = {
   placeholder: 'FILE|-',
   isPath: true,
   words: ['-'],
-  read(given, called) {
-    if (given === '/dev/stderr') return undefined
-    return standardOutput.includes(given) ? '-' : path('FILE', 'a file, or -').read(given, called)
+  read(input, label) {
+    if (input === '/dev/stderr') return undefined
+    return stdoutPaths.includes(input) ? '-' : path('FILE', 'a file, or -').read(input, label)
   },
   write: (value) => (value === '-' ? value : JSON.stringify(value)),
 }
@@ -35,14 +30,14 @@ export const fileRows = {
     excludedBy: [{ options: ['log'], why: 'your own logger controls the format' }],
   },
   logFile: {
-    kind: logPlace,
-    usually: 'standard error',
+    kind: logTarget,
+    defaultDescription: 'standard error',
     meaning: 'File to append the log to; - for standard output.',
     readers: ['parent'],
     change: 'restart',
     excludedBy: [{ options: ['log'], why: 'your own logger controls the destination' }],
-    makes: 'file',
-    isForServing: true,
+    creates: 'file',
+    isIgnoredByCheck: true,
   },
 } satisfies Rows
 

@@ -3,62 +3,93 @@
  * for `preforkd --check`.
  */
 
+import { execFileSync } from 'node:child_process'
 import {
+  expectedKidBytes,
   kidsThatFit,
   type Memory,
-  needOfKid,
   oldSpaceThatFits,
-  takenByOthers,
+  usedByOthers,
 } from '../../core/pool/memory.js'
+import { parseNodeFlags } from '../../options/node-flags.js'
 import type { Options } from '../../options/registry.js'
-import type { LogLine, NewsOf } from '../../parent/news/log-lines.js'
-import { heapLimitOf } from './heap-limit.js'
-import { heedsMemory, memoryOf } from './memory.js'
+import { usesOwnKid } from '../../options/serves.js'
+import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
+import type { LogLine, ReportedEffectOf } from '../../parent/reporting/log-lines.js'
+import { isLimitedByMemory, measureMemory } from './memory.js'
 
 /** Most apps do not even start with a smaller old space. */
-const leastOldSpace = 32
+const minOldSpaceMib = 32
 
 /** The warning that memory allows no more kids. */
-export function shortageLine({ kids, memory }: NewsOf<'memoryShort'>): LogLine {
-  const limit = `memory allows no more than ${inKids(kids)}`
-  return ['warn', { kids }, `${limit}: ${figuresOf(memory)}; maxKids overrides this`]
+export function memoryShortageLine({ kids, memory }: ReportedEffectOf<'memoryShort'>): LogLine {
+  const limit = `memory allows no more than ${formatKidCount(kids)}`
+  return ['warn', { kids }, `${limit}: ${describeMemory(memory)}; maxKids overrides this`]
 }
 
 /**
  * Describes how many kids like the one with `pid` fit, and whether their heaps may outgrow the
  * memory. Empty if memory figures are unavailable.
  */
-export function adviceOn(pid: number, options: Options): string {
+export function memoryAdvice(pid: number, options: Options): string {
   const { maxKids, startKids } = options
-  const memory = memoryOf([{ pid, isUp: true }])
+  const memory = measureMemory([{ pid, isUp: true }])
   if (memory === undefined) return ''
   const kids = kidsThatFit(memory)
-  const less = kids < maxKids ? `, fewer than maxKids (${maxKids})` : ''
+  const fewerNote = kids < maxKids ? `, fewer than maxKids (${maxKids})` : ''
   // A pool that is limited by memory still starts `startKids` kids.
-  const started = heedsMemory(options) ? startKids : maxKids
-  const fitting = `memory is enough for ${inKids(kids)}${less}: ${figuresOf(memory)}\n`
-  return `${fitting}${heapLine(memory, started, heapLimitOf(options))}`
+  const started = isLimitedByMemory(options) ? startKids : maxKids
+  const fitting = `memory is enough for ${formatKidCount(kids)}${fewerNote}: ${describeMemory(memory)}\n`
+  return `${fitting}${heapWarning(memory, started, probeHeapLimit(options))}`
 }
 
 /**
  * A warning if V8 would let the heaps of `kids` kids grow beyond the memory limit; otherwise empty.
  */
-export function heapLine(memory: Memory, kids: number, heapLimit: number | undefined): string {
+export function heapWarning(memory: Memory, kids: number, heapLimit: number | undefined): string {
   const fits = heapLimit === undefined ? undefined : oldSpaceThatFits(memory, kids, heapLimit)
   if (heapLimit === undefined || fits === undefined) return ''
   const [heap, all] = [heapLimit, memory.limit].map((bytes) => `${Math.round(bytes / 1e6)} MB`)
   const grown = `the heaps of ${kids} kids may each grow to ${heap}, but total memory is ${all}`
-  const remedy = fits < leastOldSpace ? 'start fewer kids' : `pass --max-old-space-size=${fits}`
+  const remedy = fits < minOldSpaceMib ? 'start fewer kids' : `pass --max-old-space-size=${fits}`
   return `${grown}: ${remedy}, or the kernel may kill kids\n`
 }
 
 /** Describes the figures that determine how many kids fit. */
-function figuresOf(memory: Memory): string {
-  const sizes = [memory.limit, takenByOthers(memory), needOfKid(memory)]
+function describeMemory(memory: Memory): string {
+  const sizes = [memory.limit, usedByOthers(memory), expectedKidBytes(memory)]
   const [all, others, each] = sizes.map((bytes) => `${Math.round(bytes / 1e6)} MB`)
   return `other processes use ${others} of ${all}, and each kid may need ${each}`
 }
 
-function inKids(count: number): string {
+function formatKidCount(count: number): string {
   return `${count} ${count === 1 ? 'kid' : 'kids'}`
+}
+
+/** Only flags that change the heap size are passed on, because others may load modules. */
+const heapFlagPattern = /^--.*(heap|space)-size/
+const heapLimitScript = 'process.stdout.write(String(v8.getHeapStatistics().heap_size_limit))'
+
+/**
+ * V8's heap limit in bytes under the kids' flags; undefined for kids in other languages, or if the
+ * probe fails.
+ */
+export function probeHeapLimit(options: Options): number | undefined {
+  if (!usesOwnKid(options.serves)) return undefined
+  const { NODE_OPTIONS = '', ...env } = { ...process.env, ...options.env }
+  const words = [...NODE_OPTIONS.split(/\s+/), ...nodeFlags(options).flatMap((flag) => flag.words)]
+  const flags = parseNodeFlags(words.filter((word) => word !== ''))
+    .filter(({ name }) => heapFlagPattern.test(name))
+    .flatMap((flag) => flag.words)
+  try {
+    const output = execFileSync(process.execPath, [...flags, '--eval', heapLimitScript], {
+      env,
+      encoding: 'utf8',
+      timeout: 5_000,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    })
+    return Number(output) || undefined
+  } catch {
+    return undefined
+  }
 }

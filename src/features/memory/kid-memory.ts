@@ -4,26 +4,30 @@
  */
 
 import { readOrEmpty } from '../../system/processes/proc.js'
-import { bytesOf, statOf } from '../../system/processes/stat.js'
+import { pagesToBytes, readProcessStat } from '../../system/processes/stat.js'
 
 /**
  * The bytes of a kid that count against `limit`: its RSS, or with `privateOnly` its private memory.
  * Reading that takes the kernel a millisecond, so it is done only if the RSS exceeds the limit.
  */
-export function bytesOfKid(pid: number, ownOnly: boolean, limit: number): number | undefined {
-  const resident = statOf(pid)?.rss
-  return ownOnly && resident !== undefined && resident > limit ? ownBytes(pid) : resident
+export function measureKidMemory(
+  pid: number,
+  privateOnly: boolean,
+  limit: number,
+): number | undefined {
+  const resident = readProcessStat(pid)?.rss
+  return privateOnly && resident !== undefined && resident > limit ? privateBytes(pid) : resident
 }
 
 /**
  * A process's private memory in bytes; undefined if it has exited, if access is denied, or if this
  * is not Linux.
  */
-export function ownBytes(pid: number): number | undefined {
+export function privateBytes(pid: number): number | undefined {
   const rollup = readOrEmpty(`/proc/${pid}/smaps_rollup`)
   if (rollup === '') return undefined
-  const own = rollup.matchAll(/^Private_(?:Clean|Dirty|Hugetlb):\s+(\d+) kB$/gm)
-  return [...own].reduce((sum, [, kib]) => sum + Number(kib) * 1_024, 0)
+  const matches = rollup.matchAll(/^Private_(?:Clean|Dirty|Hugetlb):\s+(\d+) kB$/gm)
+  return [...matches].reduce((sum, [, kib]) => sum + Number(kib) * 1_024, 0)
 }
 
 /**
@@ -32,6 +36,6 @@ export function ownBytes(pid: number): number | undefined {
  * this is not Linux.
  */
 export function anonymousBytes(pid: number): number | undefined {
-  const [, resident, ofFiles] = readOrEmpty(`/proc/${pid}/statm`).split(' ')
-  return ofFiles === undefined ? undefined : bytesOf(Number(resident) - Number(ofFiles))
+  const [, resident, fileBacked] = readOrEmpty(`/proc/${pid}/statm`).split(' ')
+  return fileBacked === undefined ? undefined : pagesToBytes(Number(resident) - Number(fileBacked))
 }

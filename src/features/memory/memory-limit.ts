@@ -2,7 +2,7 @@
  * Reads the memory limit of this process and its kids, and how much of it is in use. Linux only.
  */
 
-import { groupFolders } from '../../system/processes/control-groups.js'
+import { cgroupDirectories } from '../../system/processes/cgroups.js'
 import { readOrEmpty } from '../../system/processes/proc.js'
 
 /** A memory limit and its current usage, in bytes. */
@@ -15,13 +15,13 @@ export interface MemoryLimit {
  * Returns the limit with the least room left, among this process's cgroups and the machine;
  * undefined if unavailable. `root` is a path prefix for /proc and /sys. Takes about 0.1 ms.
  */
-export function nearestLimit(root = ''): MemoryLimit | undefined {
+export function tightestMemoryLimit(root = ''): MemoryLimit | undefined {
   const info = readOrEmpty(`${root}/proc/meminfo`)
-  const total = figure(info, 'MemTotal:') * 1_024
-  const available = figure(info, 'MemAvailable:') * 1_024
+  const total = parseField(info, 'MemTotal:') * 1_024
+  const available = parseField(info, 'MemAvailable:') * 1_024
   const found: MemoryLimit[] = []
   if (available > 0) found.push({ limit: total, used: total - available })
-  for (const folder of groupFolders('memory', root)) {
+  for (const folder of cgroupDirectories('memory', root)) {
     // Above memory.high, the kernel throttles processes until they hardly run.
     const limits = ['memory.max', 'memory.high', 'memory.limit_in_bytes']
       .map((name) => Number.parseInt(readOrEmpty(`${folder}/${name}`), 10))
@@ -29,7 +29,7 @@ export function nearestLimit(root = ''): MemoryLimit | undefined {
     const limit = Math.min(...limits)
     // An unlimited cgroup reports "max", or in v1 a number larger than any machine's memory.
     if (limit < (total || Number.POSITIVE_INFINITY)) {
-      found.push({ limit, used: usedIn(folder) })
+      found.push({ limit, used: cgroupUsage(folder) })
     }
   }
   return found.sort((a, b) => a.limit - a.used - (b.limit - b.used))[0]
@@ -38,19 +38,21 @@ export function nearestLimit(root = ''): MemoryLimit | undefined {
 /**
  * A cgroup's usage without its unmapped page cache, which the kernel reclaims when it needs memory.
  */
-function usedIn(folder: string): number {
-  const [now = '', then = ''] = ['memory.current', 'memory.usage_in_bytes'].map((name) =>
+function cgroupUsage(folder: string): number {
+  const [v2Usage = '', v1Usage = ''] = ['memory.current', 'memory.usage_in_bytes'].map((name) =>
     readOrEmpty(`${folder}/${name}`),
   )
   const stat = readOrEmpty(`${folder}/memory.stat`)
   // In cgroup v1, only the total_ fields include child groups.
-  const of = (name: string) => figure(stat, `total_${name}`) || figure(stat, name)
-  const droppable =
-    of('active_file') + of('inactive_file') - of(then === '' ? 'file_mapped' : 'mapped_file')
-  return Number(now || then) - Math.max(0, droppable)
+  const statField = (name: string) => parseField(stat, `total_${name}`) || parseField(stat, name)
+  const reclaimable =
+    statField('active_file') +
+    statField('inactive_file') -
+    statField(v1Usage === '' ? 'file_mapped' : 'mapped_file')
+  return Number(v2Usage || v1Usage) - Math.max(0, reclaimable)
 }
 
 /** The number after `name` at the start of a line; 0 if there is none. */
-function figure(text: string, name: string): number {
+function parseField(text: string, name: string): number {
   return Number(new RegExp(`^${name}\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
 }

@@ -1,13 +1,13 @@
 /** Measures the memory available to kids, once per second, for pools whose size depends on it. */
 
-import { type Memory, moreKidsNow } from '../../core/pool/memory.js'
+import { extraKidsThatFit, type Memory } from '../../core/pool/memory.js'
 import type { Options } from '../../options/registry.js'
 import type { Parent } from '../../parent/loop/parent.js'
 import { anonymousBytes } from './kid-memory.js'
-import { nearestLimit } from './memory-limit.js'
+import { tightestMemoryLimit } from './memory-limit.js'
 
 /** Whether memory limits the pool. An explicit number of kids always wins. */
-export function heedsMemory({ fixed, given }: Options): boolean {
+export function isLimitedByMemory({ fixed, given }: Options): boolean {
   return !fixed && !given.includes('maxKids')
 }
 
@@ -17,45 +17,48 @@ export interface KidProcess {
 }
 
 /** Measures memory now; undefined if unavailable. `lastBytesPerKid` is used while no kid is up. */
-export function memoryOf(kids: readonly KidProcess[], before = 0): Memory | undefined {
-  const nearest = nearestLimit()
+export function measureMemory(
+  kids: readonly KidProcess[],
+  lastBytesPerKid = 0,
+): Memory | undefined {
+  const nearest = tightestMemoryLimit()
   if (nearest === undefined) return undefined
   let ofKids = 0
-  let ofUp = 0
-  let up = 0
+  let bytesOfUpKids = 0
+  let upCount = 0
   for (const { pid, isUp } of kids) {
     const bytes = anonymousBytes(pid) ?? 0
     ofKids += bytes
     if (!isUp || bytes === 0) continue
-    ofUp += bytes
-    up++
+    bytesOfUpKids += bytes
+    upCount++
   }
-  const ofKid = up === 0 ? before : ofUp / up
+  const ofKid = upCount === 0 ? lastBytesPerKid : bytesOfUpKids / upCount
   // Some systems hide other users' processes, even from their parent.
   if (ofKid === 0 && kids.some(({ isUp }) => isUp)) return undefined
-  return { ...nearest, ofKids, ofKid }
+  return { ...nearest, kidsTotal: ofKids, kidAverage: ofKid }
 }
 
-type Asked = Pick<Parent, 'state' | 'pidOf'>
+type ParentView = Pick<Parent, 'state' | 'pidOf'>
 
 /**
  * The memory figures for a server's kids; undefined if unavailable or if memory does not limit the
  * pool.
  */
-export function memoryForKids(parent: Asked & Pick<Parent, 'options'>): Memory | undefined {
-  return heedsMemory(parent.options) ? memoryWith(parent) : undefined
+export function memoryForKids(parent: ParentView & Pick<Parent, 'options'>): Memory | undefined {
+  return isLimitedByMemory(parent.options) ? measurePoolMemory(parent) : undefined
 }
 
 /** How many more kids fit into memory now. */
-export function roomForKids(parent: Asked): number {
-  return moreKidsNow(memoryWith(parent), parent.state.kids.size)
+export function roomForKids(parent: ParentView): number {
+  return extraKidsThatFit(measurePoolMemory(parent), parent.state.kids.size)
 }
 
-function memoryWith(parent: Asked): Memory | undefined {
+function measurePoolMemory(parent: ParentView): Memory | undefined {
   const { kids, pool } = parent.state
   const processes = [...kids.values()].flatMap(({ number, stage }) => {
     const pid = parent.pidOf(number)
     return pid === undefined ? [] : [{ pid, isUp: stage === 'up' }]
   })
-  return memoryOf(processes, pool.memory?.ofKid)
+  return measureMemory(processes, pool.memory?.kidAverage)
 }

@@ -3,24 +3,24 @@
  * `kid` object.
  */
 
-import { KidHandle } from '../../kid/kernel/loop/kid-handle.js'
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { KidHandle } from '../../kid/runtime/loop/kid-handle.js'
 import { Channel } from './ipc/channel.js'
-import { tellLosses } from './kid/losses.js'
-import { storeBehind } from './kid/store.js'
-import type { MessagesOfKid } from './offered.js'
-import { storeType } from './store.js'
+import { reportDroppedMessages } from './kid/dropped-messages.js'
+import { createStoreClient } from './kid/store.js'
+import { storeQuestionType } from './protocol.js'
+import type { KidMessagingApi } from './public-types.js'
 
 /** This kid's channel; undefined without the `messages` option, or before it is opened. */
 export let channel: Channel | undefined
 
-export function attach({ inheritance, parts }: OwnKid): KidFeature {
+export function attach({ inheritance, parts }: KidProcess): KidFeature {
   const { serves, messagesInFd, messagesOutFd } = inheritance.settings
   const open = () => {
     if (messagesInFd === undefined || messagesOutFd === undefined) return
     channel = new Channel({ in: messagesInFd, out: messagesOutFd }).unref()
-    parts.lastWords.add(tellLosses(channel))
+    parts.exitHooks.add(reportDroppedMessages(channel))
   }
   // A program starts running now. A handler's channel opens later, because messages that arrive
   // before `setup` adds listeners would be lost.
@@ -29,33 +29,33 @@ export function attach({ inheritance, parts }: OwnKid): KidFeature {
 }
 
 /** Returns the channel. Throws if there is none, or if the kid may not use it yet. */
-function channelFor(kid: KidHandle): Channel {
+function requireChannel(kid: KidHandle): Channel {
   kid.refuseIfWarmed('use messages')
   if (channel !== undefined) return channel
   throw new Error('messages are disabled: start the server with messages on')
 }
 
-const members: MessagesOfKid & ThisType<KidHandle> = {
+const members: KidMessagingApi & ThisType<KidHandle> = {
   send(type, data) {
-    return channelFor(this).send(type, data)
+    return requireChannel(this).send(type, data)
   },
   broadcast(type, data) {
-    return channelFor(this).sendToAll(type, data)
+    return requireChannel(this).sendToAll(type, data)
   },
   drained() {
-    return channelFor(this).drained()
+    return requireChannel(this).drained()
   },
   on(type, listener) {
-    return channelFor(this).on(type, listener)
+    return requireChannel(this).on(type, listener)
   },
   async ask(type, data, options) {
-    return channelFor(this).ask(type, data, options)
+    return requireChannel(this).ask(type, data, options)
   },
   answer(type, answerer) {
-    channelFor(this).answer(type, answerer)
+    requireChannel(this).answer(type, answerer)
   },
   get store() {
-    return storeBehind((question) => this.ask(storeType, question))
+    return createStoreClient((question) => this.ask(storeQuestionType, question))
   },
 }
 Object.defineProperties(KidHandle.prototype, Object.getOwnPropertyDescriptors(members))

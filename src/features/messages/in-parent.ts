@@ -4,7 +4,7 @@
  */
 
 import { attachToServers, Preforker } from '../../parent/server/preforker.js'
-import './offered.js'
+import './public-types.js'
 import { ServerMessages } from './parent/messages.js'
 
 /** Exported for features that depend on messages, which must be loaded after this one. */
@@ -13,18 +13,18 @@ export { ServerMessages }
 attachToServers((server) => new ServerMessages(server))
 
 /** Every server has a ServerMessages, although its methods throw without the `messages` option. */
-function of(server: Preforker): ServerMessages {
+function messagesOf(server: Preforker): ServerMessages {
   return server.part(ServerMessages) as ServerMessages
 }
 
 for (const name of ['send', 'broadcast', 'ask', 'askAll', 'answer'] as const) {
-  const method: (...given: never[]) => unknown = ServerMessages.prototype[name]
-  Reflect.set(Preforker.prototype, name, function (this: Preforker, ...given: never[]) {
-    return method.apply(of(this), given)
+  const method: (...args: never[]) => unknown = ServerMessages.prototype[name]
+  Reflect.set(Preforker.prototype, name, function (this: Preforker, ...args: never[]) {
+    return method.apply(messagesOf(this), args)
   })
 }
 Object.defineProperty(Preforker.prototype, 'store', {
   get(this: Preforker) {
-    return of(this).store
+    return messagesOf(this).store
   },
 })

@@ -1,6 +1,5 @@
 /** The public API of `preforkd/ipc`. Only re-exports. */
 
-export type { Answerer } from './ipc/answers.js'
 export {
   Channel,
   type ChannelOptions,
@@ -10,3 +9,4 @@ export {
 export type { ChannelEnd, ChannelEnds } from './ipc/ends.js'
 export { ChannelError, type ChannelErrorCode } from './ipc/errors.js'
 export type { Data } from './ipc/frames.js'
+export type { Answerer } from './ipc/questions.js'

@@ -3,30 +3,30 @@
 import pTimeout from 'p-timeout'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { ServerMessages } from '../messages/in-parent.js'
-import { AddedMetrics } from './added-metrics.js'
-import { metricsType } from './lines.js'
-import { writeMetric } from './text.js'
+import { AggregatedMetrics } from './aggregated-metrics.js'
+import { formatMetric } from './prometheus-format.js'
+import { metricsMessageType } from './protocol.js'
 
 /** How long to wait for kids to report their metrics. */
-const patience = 100
+const reportTimeoutMs = 100
 
-export class MetricsOfKids {
+export class KidMetrics {
   readonly #messages: ServerMessages
-  readonly #added = new AddedMetrics()
+  readonly #aggregated = new AggregatedMetrics()
   /** The kids from which a fresh report is pending, each with its resolve function. */
-  readonly #awaited = new Map<number, () => void>()
-  #last: Promise<string> | undefined
-  #lastAt = 0
+  readonly #pending = new Map<number, () => void>()
+  #cached: Promise<string> | undefined
+  #cachedAt = 0
 
   constructor(messages: ServerMessages) {
     this.#messages = messages
-    messages.answer(metricsType, ({ kid, data }) => {
-      this.#added.take(kid, data)
+    messages.answer(metricsMessageType, ({ kid, data }) => {
+      this.#aggregated.merge(kid, data)
       this.#settle(kid)
     })
     messages.onConnected.push((kid, channel) => {
       const forget = () => {
-        this.#added.forget(kid)
+        this.#aggregated.forget(kid)
         this.#settle(kid)
       }
       channel.closed.then(forget, forget)
@@ -40,39 +40,39 @@ export class MetricsOfKids {
    */
   text(): Promise<string> {
     const now = performance.now()
-    if (this.#last === undefined || now - this.#lastAt >= patience) {
-      this.#last = this.#collect()
-      this.#lastAt = now
+    if (this.#cached === undefined || now - this.#cachedAt >= reportTimeoutMs) {
+      this.#cached = this.#collect()
+      this.#cachedAt = now
     }
-    return this.#last
+    return this.#cached
   }
 
   async #collect(): Promise<string> {
-    const told = this.#added.kids.map((kid) => {
-      this.#messages.channels.get(kid)?.send(metricsType)
-      return new Promise<void>((resolve) => this.#awaited.set(kid, resolve))
+    const reports = this.#aggregated.kids.map((kid) => {
+      this.#messages.channels.get(kid)?.send(metricsMessageType)
+      return new Promise<void>((resolve) => this.#pending.set(kid, resolve))
     })
-    await pTimeout(Promise.all(told), { milliseconds: patience, fallback: () => {} })
-    const text = this.#added.text()
+    await pTimeout(Promise.all(reports), { milliseconds: reportTimeoutMs, fallback: () => {} })
+    const text = this.#aggregated.text()
     if (text === '') return ''
-    const own = (type: 'gauge' | 'counter', name: string, help: string, number: number) =>
-      writeMetric({ type, name: `preforkd_metrics_${name}`, help }, [['', [number]]])
+    const ownMetric = (type: 'gauge' | 'counter', name: string, help: string, number: number) =>
+      formatMetric({ type, name: `preforkd_metrics_${name}`, help }, [['', [number]]])
     // biome-ignore format: one per line
     return [
-      own('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#awaited.size),
-      own('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#added.refused),
+      ownMetric('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#pending.size),
+      ownMetric('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#aggregated.refused),
       text,
     ].join('')
   }
 
   #settle(kid: number): void {
-    this.#awaited.get(kid)?.()
-    this.#awaited.delete(kid)
+    this.#pending.get(kid)?.()
+    this.#pending.delete(kid)
   }
 }
 
 attachToServers((server) => {
   const messages = server.part(ServerMessages)
   // It implements no hooks. It is attached only so that others can find it with `server.part`.
-  return messages && (new MetricsOfKids(messages) as object)
+  return messages && (new KidMetrics(messages) as object)
 })

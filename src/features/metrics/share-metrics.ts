@@ -2,11 +2,16 @@
  * Reports the prom-client metrics of a handler or program to the parent. Set up once, at startup.
  */
 
-import type { Kid } from '../../kid/kernel/handler/handler.js'
-import { atTheEndOf } from '../../kid/kernel/handler/last-words.js'
-import { kidOfProgram } from '../../kid/kernel/handler/shared-names.js'
-import { type Aggregator, metricsType, type ToldMetric, writeNumber } from './lines.js'
-import { writeLabels } from './text.js'
+import { addExitHook } from '../../kid/runtime/handler/exit-hooks.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { kidOfProgram } from '../../kid/runtime/handler/shared-symbols.js'
+import { formatLabels } from './prometheus-format.js'
+import {
+  type Aggregator,
+  encodeNumber,
+  metricsMessageType,
+  type ReportedMetric,
+} from './protocol.js'
 
 /** A prom-client registry, or any object that returns metrics in the same format. */
 export interface MetricsRegistry {
@@ -15,15 +20,15 @@ export interface MetricsRegistry {
 }
 
 /** One metric from `getMetricsAsJSON`. */
-interface Given {
+interface RegistryMetric {
   readonly name: string
   readonly help: string
   readonly type: string
   readonly aggregator?: string
-  readonly values?: readonly GivenValue[]
+  readonly values?: readonly RegistryValue[]
 }
 
-interface GivenValue {
+interface RegistryValue {
   readonly value: number
   readonly labels?: Readonly<Record<string, string | number>>
   /** The metric's name with its suffix: `_bucket`, `_sum` or `_count`. */
@@ -45,76 +50,83 @@ export async function shareMetrics(
   first: Kid | MetricsRegistry,
   registry?: MetricsRegistry,
 ): Promise<void> {
-  if (registry !== undefined) return share(first as Kid, registry)
+  if (registry !== undefined) return startReporting(first as Kid, registry)
   const kid = (process as { [kidOfProgram]?: Promise<Kid> })[kidOfProgram]
-  if (kid !== undefined) await share(await kid, first as MetricsRegistry)
+  if (kid !== undefined) await startReporting(await kid, first as MetricsRegistry)
 }
 
-async function share(kid: Kid, registry: MetricsRegistry): Promise<void> {
+async function startReporting(kid: Kid, registry: MetricsRegistry): Promise<void> {
   let last: Promise<unknown> = Promise.resolve()
-  let isDue = false
+  let isQueued = false
   // Send reports one at a time: a count that arrives after a later one would look like a counter
   // reset.
-  const tell = () => {
-    const told = last.then(async () => {
-      isDue = false
-      const given = (await registry.getMetricsAsJSON()) as readonly Given[]
-      await kid.ask(metricsType, metricsToTell(given))
+  const report = () => {
+    const reported = last.then(async () => {
+      isQueued = false
+      const metrics = (await registry.getMetricsAsJSON()) as readonly RegistryMetric[]
+      await kid.ask(metricsMessageType, toReportedMetrics(metrics))
     })
-    last = told.catch(() => {})
-    return told
+    last = reported.catch(() => {})
+    return reported
   }
-  kid.on(metricsType, () => {
+  kid.on(metricsMessageType, () => {
     // A report that is still queued will contain the newest values anyway.
-    if (isDue) return
-    isDue = true
-    tell().catch((err: unknown) => kid.log.warn({ err }, 'the parent does not know the metrics'))
+    if (isQueued) return
+    isQueued = true
+    report().catch((err: unknown) => kid.log.warn({ err }, 'the parent does not know the metrics'))
   })
-  atTheEndOf(kid, tell)
-  await tell()
+  addExitHook(kid, report)
+  await report()
 }
 
 /**
  * Converts a registry's metrics to the report format. Omits those that cannot be aggregated across
  * kids.
  */
-export function metricsToTell(given: readonly Given[]): ToldMetric[] {
-  const told: ToldMetric[] = []
-  for (const metric of given) {
+export function toReportedMetrics(metrics: readonly RegistryMetric[]): ReportedMetric[] {
+  const reported: ReportedMetric[] = []
+  for (const metric of metrics) {
     const { name, help, type, aggregator, values = [] } = metric
     const head = { name, help, ...(aggregator && { aggregator: aggregator as Aggregator }) }
     // A histogram without values does not reveal its buckets.
     if (aggregator === 'omit' || values.length === 0) continue
     if (type === 'histogram') {
-      const ends = values.flatMap(({ labels }) => (typeof labels?.le === 'number' ? labels.le : []))
-      const bounds = [...new Set(ends)]
-      told.push({ ...head, type, bounds, series: seriesOf(metric, bounds) })
-    } else if (type === 'summary') told.push({ ...head, type, series: seriesOf(metric, []) })
+      const upperBounds = values.flatMap(({ labels }) =>
+        typeof labels?.le === 'number' ? labels.le : [],
+      )
+      const bounds = [...new Set(upperBounds)]
+      reported.push({ ...head, type, bounds, series: groupSeries(metric, bounds) })
+    } else if (type === 'summary') reported.push({ ...head, type, series: groupSeries(metric, []) })
     else if (type === 'counter' || type === 'gauge') {
       const series = Object.fromEntries(
-        values.map((each) => [writeLabels(each.labels ?? {}), [writeNumber(each.value)]]),
+        values.map((each) => [formatLabels(each.labels ?? {}), [encodeNumber(each.value)]]),
       )
-      told.push({ ...head, type, series })
+      reported.push({ ...head, type, series })
     }
   }
-  return told
+  return reported
 }
 
 /** Groups the values of a histogram or summary, which prom-client lists one by one, into series. */
-function seriesOf({ name, values = [] }: Given, bounds: readonly number[]): ToldMetric['series'] {
+function groupSeries(
+  { name, values = [] }: RegistryMetric,
+  bounds: readonly number[],
+): ReportedMetric['series'] {
   const series: Record<string, number[]> = {}
-  const places = new Map<unknown, number>(bounds.map((bound, at) => [bound, at + 2]))
+  const indexByBound = new Map<unknown, number>(
+    bounds.map((bound, position) => [bound, position + 2]),
+  )
   for (const { metricName, value, labels = {} } of values) {
     const { le, quantile, ...others } = labels
     // Quantiles cannot be aggregated across kids.
     if (quantile !== undefined) continue
     const isBucket = metricName === `${name}_bucket`
-    const place = isBucket ? places.get(le) : Number(metricName === `${name}_sum`)
+    const index = isBucket ? indexByBound.get(le) : Number(metricName === `${name}_sum`)
     // Skip the +Inf bucket, which equals the count.
-    if (place === undefined) continue
-    const text = writeLabels(others)
+    if (index === undefined) continue
+    const text = formatLabels(others)
     series[text] ??= new Array<number>(2 + bounds.length).fill(0)
-    ;(series[text] as number[])[place] = value
+    ;(series[text] as number[])[index] = value
   }
   return series
 }

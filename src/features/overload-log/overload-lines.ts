@@ -1,17 +1,17 @@
 /** Formats the log lines for the start of an overload and for its summary. Pure. */
 
 import type { HeldConnection } from '../../core/events.js'
-import type { LogLine } from '../../parent/news/log-lines.js'
-import { longer, percentile } from '../timings/histogram.js'
+import type { LogLine } from '../../parent/reporting/log-lines.js'
+import { countsLongerThan, percentile } from '../timings/histogram.js'
 
 /** The line for the start of an overload, with the connections that have been held the longest. */
-export function overloadLine(held: readonly HeldConnection[]): LogLine {
+export function overloadStartLine(held: readonly HeldConnection[]): LogLine {
   const oldest = held.map(({ kid, age, label }) => ({ kid, age: Math.round(age), label }))
   const [first] = oldest
   const doing = first?.label ? ` (${first.label})` : ''
-  const what =
+  const detail =
     first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${doing}`
-  const text = `overload begins: all slots are in use and connections are waiting${what ?? ''}`
+  const text = `overload begins: all slots are in use and connections are waiting${detail ?? ''}`
   return ['warn', { oldest }, text]
 }
 
@@ -23,7 +23,7 @@ export const givingUpLine: LogLine = [
 ]
 
 /** The summary of a finished overload. */
-export interface PastOverload {
+export interface OverloadSummary {
   /** The duration in milliseconds. */
   readonly lasted: number
   /** A histogram of the waiting times of connections and requests. */
@@ -35,24 +35,24 @@ export interface PastOverload {
 }
 
 /** Shorter times in the backlog are normal and do not count as waiting. */
-const leastWait = 10
+const minWaitMs = 10
 /** The summary names at most this many requests, each with at least this share of the samples. */
-const mostNamed = 3
-const leastShare = 0.1
+const maxNamedRequests = 3
+const minNamedShare = 0.1
 
 /** The line that summarizes a finished overload. */
-export function overloadOverLine({ lasted, waits, seen, gaveUp = 0 }: PastOverload): LogLine {
-  const ofThem = longer(waits, leastWait)
-  const waited = sum(ofThem)
-  const p99 = percentile(0.99, ofThem)
-  const longest = p99 === undefined ? '' : `, 99 % of them for at most ${p99} ms`
-  const whoWaited = waited === 0 ? '' : `: ${waited} waited${longest}`
-  const looks = sum([...seen.values()])
+export function overloadEndLine({ lasted, waits, seen, gaveUp = 0 }: OverloadSummary): LogLine {
+  const longWaits = countsLongerThan(waits, minWaitMs)
+  const waited = sum(longWaits)
+  const p99 = percentile(0.99, longWaits)
+  const percentileText = p99 === undefined ? '' : `, 99 % of them for at most ${p99} ms`
+  const waitText = waited === 0 ? '' : `: ${waited} waited${percentileText}`
+  const sampleCount = sum([...seen.values()])
   const doing = [...seen]
-    .map(([text, count]) => ({ text, share: Math.round((100 * count) / looks) / 100 }))
-    .filter(({ share }) => share >= leastShare)
+    .map(([text, count]) => ({ text, share: Math.round((100 * count) / sampleCount) / 100 }))
+    .filter(({ share }) => share >= minNamedShare)
     .sort((one, other) => other.share - one.share)
-    .slice(0, mostNamed)
+    .slice(0, maxNamedRequests)
   const parts = doing.map(({ text, share }) => `${Math.round(100 * share)} % on ${text}`)
   const spent = parts.length === 0 ? '' : `; kids spent ${parts.join(', ')}`
   const abandoned = gaveUp === 0 ? '' : `; clients gave up on ${gaveUp} of their requests`
@@ -60,7 +60,7 @@ export function overloadOverLine({ lasted, waits, seen, gaveUp = 0 }: PastOverlo
   return [
     'warn',
     fields,
-    `overload is over, after ${fields.lasted} ms${whoWaited}${abandoned}${spent}`,
+    `overload is over, after ${fields.lasted} ms${waitText}${abandoned}${spent}`,
   ]
 }
 

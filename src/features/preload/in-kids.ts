@@ -6,19 +6,19 @@ import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
 import pTimeout from 'p-timeout'
-import { reasonOf } from '../../errors.js'
-import type { Kid } from '../../kid/kernel/handler/handler.js'
-import { type HandleParts, KidHandle } from '../../kid/kernel/loop/kid-handle.js'
-import type { KidFeature, Serving } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
+import { reasonOf } from '../../common/errors.js'
+import type { KidFeature, KidService } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { type HandleParts, KidHandle } from '../../kid/runtime/loop/kid-handle.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { openSocketPair } from '../../system/descriptors.js'
 
 /** How long to send warm-up requests. By then V8 has compiled the hot code. */
-const warmFor = 300
-const most = 5_000
+const warmUpMs = 300
+const maxWarmUpRequests = 5_000
 
-export function attach({ parts }: OwnKid): KidFeature {
+export function attach({ parts }: KidProcess): KidFeature {
   return { warm: (service) => warmUp(service, parts) }
 }
 
@@ -26,32 +26,32 @@ export function attach({ parts }: OwnKid): KidFeature {
  * Sends the module's `warmRequests` and runs its `warm` hook. On failure or timeout, logs a warning
  * and lets the kid start anyway. Never rejects.
  */
-async function warmUp({ serve, hooks }: Serving, parts: HandleParts): Promise<void> {
+async function warmUp({ serve, hooks }: KidService, parts: HandleParts): Promise<void> {
   const { warm, warmRequests = [] } = hooks ?? {}
   const { settings } = parts.inheritance
-  const over = new AbortController()
-  const kid = kidOfRequests(parts, over.signal)
+  const finished = new AbortController()
+  const kid = createWarmUpKid(parts, finished.signal)
   const run = async () => {
     if (warmRequests.length > 0) {
-      if (!speaksHttp(settings)) throw new Error('warmRequests requires protocol http')
-      await answerRequests(serve, warmRequests, kid, over.signal)
+      if (!isHttpHandler(settings)) throw new Error('warmRequests requires protocol http')
+      await sendWarmUpRequests(serve, warmRequests, kid, finished.signal)
     }
     await warm?.(kid)
   }
   try {
     // The other half is left for loading the handler and for the other hooks.
-    await pTimeout(Promise.race([run(), crash(over.signal)]), {
+    await pTimeout(Promise.race([run(), rejectOnUncaught(finished.signal)]), {
       milliseconds: settings.readyTimeout / 2,
       message: 'warming up the handler took longer than half of readyTimeout',
     })
   } catch (err) {
     kid.log.warn({ err }, `its first requests may be slow: ${reasonOf(err)}`)
   } finally {
-    over.abort()
+    finished.abort()
   }
 }
 
-function speaksHttp({ serves }: KidSettings): boolean {
+function isHttpHandler({ serves }: KidSettings): boolean {
   return serves.kind === 'handler' && serves.protocol === 'http'
 }
 
@@ -59,7 +59,7 @@ function speaksHttp({ serves }: KidSettings): boolean {
  * Rejects on an uncaught exception, which would otherwise end the kid. Warm-up requests may fail
  * because `setup` has not run yet.
  */
-async function crash(signal: AbortSignal): Promise<never> {
+async function rejectOnUncaught(signal: AbortSignal): Promise<never> {
   const [error] = await once(process, 'uncaughtException', { signal })
   throw error
 }
@@ -69,22 +69,22 @@ async function crash(signal: AbortSignal): Promise<never> {
  * cannot stop the kid or affect other processes. Afterwards it works normally, because the app may
  * keep it.
  */
-function kidOfRequests(parts: HandleParts, over: AbortSignal): Kid {
-  const refuseIfWarmed = (what: string) => {
-    if (over.aborted) return
-    throw new Error(`a kid cannot ${what} during warm-up: do it in afterFork or setup`)
+function createWarmUpKid(parts: HandleParts, finished: AbortSignal): Kid {
+  const refuseIfWarmed = (action: string) => {
+    if (finished.aborted) return
+    throw new Error(`a kid cannot ${action} during warm-up: do it in afterFork or setup`)
   }
-  const later =
-    <Given extends unknown[]>(what: string, act: (...given: Given) => void) =>
-    (...given: Given) => {
-      refuseIfWarmed(what)
-      act(...given)
+  const afterWarmUp =
+    <Args extends unknown[]>(action: string, call: (...args: Args) => void) =>
+    (...args: Args) => {
+      refuseIfWarmed(action)
+      call(...args)
     }
   return new KidHandle({
     ...parts,
-    shutdown: later('stop the server', parts.shutdown),
-    recycle: later('recycle', parts.recycle),
-    detach: later('detach a connection', parts.detach),
+    shutdown: afterWarmUp('stop the server', parts.shutdown),
+    recycle: afterWarmUp('recycle', parts.recycle),
+    detach: afterWarmUp('detach a connection', parts.detach),
     refuseIfWarmed,
   })
 }
@@ -92,20 +92,20 @@ function kidOfRequests(parts: HandleParts, over: AbortSignal): Kid {
 /**
  * Sends the requests in rotation, each over its own socket pair. Throws if one gets no response.
  */
-async function answerRequests(
-  serve: Serving['serve'],
+async function sendWarmUpRequests(
+  serve: KidService['serve'],
   requests: readonly string[],
   kid: Kid,
   signal: AbortSignal,
 ): Promise<void> {
-  const until = performance.now() + warmFor
-  for (let i = 0; i < most && performance.now() < until; i++) {
-    const [ours, theirs] = openSocketPair()
-    const held = serve(theirs, kid)
+  const deadline = performance.now() + warmUpMs
+  for (let i = 0; i < maxWarmUpRequests && performance.now() < deadline; i++) {
+    const [clientFd, serverFd] = openSocketPair()
+    const connection = serve(serverFd, kid)
     const closed = new Promise<void>((resolve) => {
-      held.start({ complete: () => {}, clientGone: () => {}, closed: resolve })
+      connection.start({ complete: () => {}, clientGone: () => {}, closed: resolve })
     })
-    const client = addAbortSignal(signal, new Socket({ fd: ours }))
+    const client = addAbortSignal(signal, new Socket({ fd: clientFd }))
     client.resume()
     const request = requests[i % requests.length]
     client.write(`${request} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)

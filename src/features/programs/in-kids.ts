@@ -3,37 +3,37 @@
  * features are attached.
  */
 
-import { KidError } from '../../errors.js'
-import { kidOfProgram } from '../../kid/kernel/handler/shared-names.js'
-import type { Inheritance } from '../../kid/kernel/loop/inheritance.js'
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
-import { placeOfDescriptor } from '../../system/sockets/socket-name.js'
+import { KidError } from '../../common/errors.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { kidOfProgram } from '../../kid/runtime/handler/shared-symbols.js'
+import type { Inheritance } from '../../kid/runtime/loop/inheritance.js'
+import { addressOfDescriptor } from '../../system/sockets/socket-name.js'
 import { channel } from '../messages/in-kids.js'
 import { type MemberRole, memberName } from './cluster.js'
 import type { Role } from './kid/cluster.js'
-import { complainOf } from './kid/failure.js'
-import { OwnPlaces } from './kid/own-places.js'
-import { type Claims, KidClaims, noClaims } from './kid/places.js'
+import { DynamicListeners } from './kid/dynamic-listeners.js'
+import { type ListenerClaims, noClaims, StaticListeners } from './kid/listener-claims.js'
 import { App } from './kid/serve.js'
-import { whyNoProgram } from './program-file.js'
+import { reportStartupFailures } from './kid/startup-failure.js'
+import { checkProgramFile } from './program-file.js'
 
-export function attach(kid: OwnKid): KidFeature {
+export function attach(kid: KidProcess): KidFeature {
   const { inheritance } = kid
   const { argv, env, execArgv } = process
   const [, program = ''] = argv
   const flags = [...execArgv, ...(env.NODE_OPTIONS ?? '').split(/\s+/)]
   // If a worker cannot run, it fails as under `node`, where its primary sees that.
   const isWorker = inheritance.settings.primaryPid !== undefined
-  const missing = isWorker ? undefined : whyNoProgram(program, flags)
-  if (missing !== undefined) throw new KidError(missing)
+  const problem = isWorker ? undefined : checkProgramFile(program, flags)
+  if (problem !== undefined) throw new KidError(problem)
   kid.runsProgram = true
   // A program whose event loop empties before it listens has failed. The command pipe would hide
   // that by keeping the loop alive.
   kid.loop.commands.unref()
-  const started = isWorker ? () => {} : complainOf(program)
+  const stopReportingFailures = isWorker ? () => {} : reportStartupFailures(program)
   const { listeners } = inheritance
-  // `OwnPlaces` empties the list.
+  // `DynamicListeners` empties the list.
   const inherited = [...listeners]
   const claims = claimsOf(inheritance)
   const role = isWorker ? { id: 0, isPrimary: false, channel } : takeRole(env, inheritance)
@@ -42,18 +42,20 @@ export function attach(kid: OwnKid): KidFeature {
   Object.defineProperty(process, kidOfProgram, { value: Promise.resolve(kid.handle) })
   return {
     serve: async () => {
-      const serving = await app.listens()
-      started()
+      const serving = await app.waitUntilListening()
+      stopReportingFailures()
       return serving
     },
   }
 }
 
-function claimsOf({ listeners, settings }: Inheritance): Claims {
+function claimsOf({ listeners, settings }: Inheritance): ListenerClaims {
   if (settings.primaryPid !== undefined && settings.firstListenerFd === undefined) return noClaims
   return settings.places === undefined
-    ? new KidClaims(listeners.map(({ number, fd }) => ({ number, ...placeOfDescriptor(fd) })))
-    : new OwnPlaces(settings.places, listeners)
+    ? new StaticListeners(
+        listeners.map(({ number, fd }) => ({ number, ...addressOfDescriptor(fd) })),
+      )
+    : new DynamicListeners(settings.places, listeners)
 }
 
 /**

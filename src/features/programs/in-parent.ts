@@ -3,14 +3,14 @@
  * kids as one cluster.
  */
 
-import { KidError } from '../../errors.js'
+import { KidError } from '../../common/errors.js'
 import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { ServerMessages } from '../messages/in-parent.js'
 import { Cluster } from './parent/cluster.js'
-import { ProgramPlaces, portWaitInReload } from './parent/program-places.js'
-import { nameSlowStarts } from './parent/slow-starts.js'
-import { whyNoProgram } from './program-file.js'
+import { ProgramListeners, portWaitInReload } from './parent/program-listeners.js'
+import { warnAboutSlowStarts } from './parent/slow-starts.js'
+import { checkProgramFile } from './program-file.js'
 import { Units } from './unit/parent/units.js'
 
 attachToServers((server) => {
@@ -20,16 +20,16 @@ attachToServers((server) => {
 
 attachToServers((server) => new Units(server))
 
-attachToServers(nameSlowStarts)
+attachToServers(warnAboutSlowStarts)
 
 attachToServers((server) => {
   /** Set only if the option `listen` is empty, so that programs choose their addresses. */
-  let places: ProgramPlaces | undefined
+  let listeners: ProgramListeners | undefined
   let isTrial = false
-  const warnOfKeptAddresses = () => {
+  const warnAboutAddressChanges = () => {
     const { parent, log } = server
     if (parent === undefined) return
-    const warnings = places?.keptAddresses.takeWarnings(parent) ?? []
+    const warnings = listeners?.addressChanges.takeWarnings(parent) ?? []
     if (warnings.length === 0) return
     for (const warning of warnings) log.warn(warning)
     server.unapplied = { generation: parent.state.generations.current, warnings }
@@ -39,32 +39,32 @@ attachToServers((server) => {
       const { serves, listen } = options
       if (serves.kind !== 'app' || listen.length > 0) return []
       const flags = nodeFlags(options).map(({ name }) => name)
-      const missing = whyNoProgram(serves.path, flags)
-      if (missing !== undefined) throw new KidError(missing)
+      const problem = checkProgramFile(serves.path, flags)
+      if (problem !== undefined) throw new KidError(problem)
       return []
     },
-    onlyTry() {
+    enableTrialMode() {
       isTrial = true
     },
     begin() {
-      const { parent, options, life } = server
+      const { parent, options, lifecycle: life } = server
       if (parent === undefined || options.listen.length > 0) return
-      places = new ProgramPlaces(parent, life.handed, isTrial)
+      listeners = new ProgramListeners(parent, life.activatedCount, isTrial)
     },
     forKid({ options, numbers }, _, open) {
       const { parent } = server
       if (options.serves.kind !== 'app' || parent === undefined) return undefined
       const portWaitMs = portWaitInReload(parent.state)
-      return places?.forKid(numbers, open) ?? { settings: () => ({ portWaitMs }) }
+      return listeners?.forKid(numbers, open) ?? { settings: () => ({ portWaitMs }) }
     },
-    hear({ type }) {
-      if (type === 'up' || type === 'reloaded') warnOfKeptAddresses()
+    onEvent({ type }) {
+      if (type === 'up' || type === 'reloaded') warnAboutAddressChanges()
     },
     // A program may call `listen()` after its kid is up.
-    look: warnOfKeptAddresses,
-    get refusal() {
-      return places?.refused
+    onTick: warnAboutAddressChanges,
+    get startError() {
+      return listeners?.lastError
     },
-    close: () => places?.sockets.close(),
+    close: () => listeners?.sockets.close(),
   }
 })

@@ -1,23 +1,23 @@
 /** Options for programs that call `listen()` themselves. */
 
-import { choice, type Kind, refuse } from '../../options/kinds.js'
+import { choice, type Kind, rejectValue } from '../../options/kinds.js'
 import { addOptions, type Of, type Options } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-const words: Kind<readonly string[], readonly string[]> = {
+const argumentList: Kind<readonly string[], readonly string[]> = {
   placeholder: 'WORD',
   isList: true,
-  read(given, called) {
+  read(input, optionName) {
     const isWord = (word: unknown) => typeof word === 'string' && !word.includes('\0')
-    if (Array.isArray(given) && given.every(isWord)) return [...given]
-    return refuse(called, 'a list of strings', given)
+    if (Array.isArray(input) && input.every(isWord)) return [...input]
+    return rejectValue(optionName, 'a list of strings', input)
   },
   write: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
 }
 
 export const programRows = {
   appArgs: {
-    kind: words,
+    kind: argumentList,
     default: [],
     meaning: 'An argument to pass to app.',
     readers: ['parent'],
@@ -69,7 +69,7 @@ declare module '../../protocol/kid-settings.js' {
     readonly portWaitMs?: number | undefined
     /** Set for a primary in `--check`, whose listeners no client knows. */
     readonly isTrial?: boolean
-    /** Set if the program chooses its own addresses. See places.ts. */
+    /** Set if the program chooses its own addresses. See listen-requests.ts. */
     readonly places?: {
       /** The descriptors for the kid's requests and the parent's replies. */
       readonly pipes: readonly [number, number]

@@ -3,15 +3,15 @@
  * handler.
  */
 
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { receiveProxyHeader } from './receive.js'
-import { parseTrusted } from './trusted-networks.js'
+import { parseTrustedProxies } from './trusted-networks.js'
 
-export function attach({ inheritance }: OwnKid): KidFeature {
-  const trusted = parseTrusted(inheritance.settings.trustedProxies)
+export function attach({ inheritance }: KidProcess): KidFeature {
+  const trusted = parseTrustedProxies(inheritance.settings.trustedProxies)
   return {
-    receive: async (handler) => async (socket, kid) => {
+    wrapHandler: async (handler) => async (socket, kid) => {
       const outcome = await receiveProxyHeader(socket, trusted)
       if (outcome === 'ok') await handler(socket, kid)
       // Any client can cause this, so log it at debug level only.

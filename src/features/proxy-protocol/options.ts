@@ -1,20 +1,20 @@
 /** Options for clients that connect through a proxy. */
 
-import { choice, type Kind, refuse } from '../../options/kinds.js'
+import { choice, type Kind, rejectValue } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
-import { parseTrusted } from './trusted-networks.js'
+import { parseTrustedProxies } from './trusted-networks.js'
 
-const networks: Kind<string | readonly string[], readonly string[]> = {
+const networkList: Kind<string | readonly string[], readonly string[]> = {
   placeholder: 'ADDRESS',
   isList: true,
-  read(given, called) {
-    const texts: unknown[] = Array.isArray(given) ? given : [given]
+  read(input, optionName) {
+    const texts: unknown[] = Array.isArray(input) ? input : [input]
     if (texts.length === 0 || !texts.every((text) => typeof text === 'string')) {
-      return refuse(called, 'an address, a network or a list of them', given)
+      return rejectValue(optionName, 'an address, a network or a list of them', input)
     }
     const entries = texts.flatMap((text) => text.trim().split(/[\s,]+/))
-    parseTrusted(entries, called)
+    parseTrustedProxies(entries, optionName)
     return entries
   },
   write: (value) => JSON.stringify(value),
@@ -34,7 +34,7 @@ export const proxyRows = {
     ],
   },
   trustedProxies: {
-    kind: networks,
+    kind: networkList,
     default: 'loopback',
     meaning:
       'Proxies that are trusted to report client addresses, in PROXY headers or (for the access log) in X-Forwarded-For: addresses, networks such as 10.0.0.0/8, loopback or unix.',

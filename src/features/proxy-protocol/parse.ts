@@ -3,15 +3,215 @@
  * throws.
  */
 
-import type { Parsed } from './header.js'
-import { parseVersion1 } from './version-1.js'
-import { parseVersion2 } from './version-2.js'
+import { isIPv4, isIPv6, SocketAddress } from 'node:net'
+import { crc32c } from './crc32c.js'
 
 /**
  * Parses the header at the start of `bytes` and ignores the rest. Reports an error as soon as a
  * byte is invalid. If the result is `more`, call it again with all bytes received so far.
  */
-export function parseProxyHeader(bytes: Buffer): Parsed {
+export function parseProxyHeader(bytes: Buffer): ParseResult {
   const error = 'neither PROXY nor the version 2 signature'
   return parseVersion1(bytes) ?? parseVersion2(bytes) ?? { error }
+}
+
+/** One end of a proxied connection. */
+export interface Endpoint {
+  /** Formatted as in node:net, with IPv6 in its shortest form. */
+  readonly address: string
+  readonly port: number
+}
+
+/** The two ends of the connection between client and proxy. */
+export type ProxiedAddresses =
+  | {
+      readonly kind: 'tcp'
+      readonly family: 'IPv4' | 'IPv6'
+      readonly source: Endpoint
+      readonly destination: Endpoint
+    }
+  /** The client reached the proxy through a Unix socket, so there are no IP addresses. */
+  | {
+      readonly kind: 'unix'
+      readonly family?: undefined
+      readonly source?: undefined
+      readonly destination?: undefined
+    }
+  /**
+   * The proxy opened the connection itself, as for a health check, or does not know the client. The
+   * socket keeps its real addresses.
+   */
+  | { readonly kind: 'unknown' }
+
+export type ParseResult =
+  /** The header is not complete yet. */
+  | 'more'
+  /** The bytes are not a valid header. */
+  | { readonly error: string }
+  /** The header is complete and `length` bytes long. Any further bytes are client data. */
+  | { readonly length: number; readonly proxied: ProxiedAddresses }
+
+/** The limit in the specification, including the CRLF. */
+const maxLineBytes = 107
+
+const prefixes = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
+
+/**
+ * Parses version 1, a line of text. Returns undefined if `bytes` cannot be the start of `PROXY `.
+ */
+export function parseVersion1(bytes: Buffer): ParseResult | undefined {
+  const text = bytes.toString('latin1', 0, maxLineBytes)
+  if (!'PROXY '.startsWith(text.slice(0, 6))) return undefined
+  const prefix = prefixes.find((each) => each.startsWith(text.slice(0, each.length)))
+  if (prefix === undefined) return { error: 'a protocol other than TCP4, TCP6 and UNKNOWN' }
+  if (text.length < prefix.length) return 'more'
+  const end = text.indexOf('\r\n')
+  const rest = text.slice(prefix.length, end === -1 ? undefined : end)
+  const length = end + 2
+  if (prefix === 'PROXY UNKNOWN') {
+    // The specification says to ignore the rest of the line, but a space must come first.
+    if (!/^( |\r?$)/.test(rest)) return { error: 'a protocol other than TCP4, TCP6 and UNKNOWN' }
+    return end === -1 ? incompleteOrTooLong(text) : { length, proxied: { kind: 'unknown' } }
+  }
+  if (!/^[0-9a-fA-F.: ]*\r?$/.test(rest)) return { error: 'an invalid character in an address' }
+  if (end === -1) return incompleteOrTooLong(text)
+  return parseAddresses(rest, prefix === 'PROXY TCP4 ' ? 'IPv4' : 'IPv6', length)
+}
+
+function incompleteOrTooLong(text: string): ParseResult {
+  return text.length < maxLineBytes
+    ? 'more'
+    : { error: `a line of more than ${maxLineBytes} bytes` }
+}
+
+function parseAddresses(text: string, family: 'IPv4' | 'IPv6', length: number): ParseResult {
+  // An extra space yields an empty field, and so too many fields.
+  const [from = '', to = '', fromPort = '', toPort = '', ...others] = text.split(' ')
+  if (others.length > 0) return { error: 'more than two addresses and two ports' }
+  const source = parseEndpoint(from, fromPort, family)
+  if (typeof source === 'string') return { error: `${source} for the source` }
+  const destination = parseEndpoint(to, toPort, family)
+  if (typeof destination === 'string') return { error: `${destination} for the destination` }
+  return { length, proxied: { kind: 'tcp', family, source, destination } }
+}
+
+/** Returns the address and port, or an error message. */
+function parseEndpoint(address: string, port: string, family: 'IPv4' | 'IPv6'): Endpoint | string {
+  if (!(family === 'IPv4' ? isIPv4 : isIPv6)(address)) return `an invalid ${family} address`
+  if (!/^(0|[1-9]\d{0,4})$/.test(port) || Number(port) > 65_535) return 'an invalid port'
+  if (family === 'IPv4') return { address, port: Number(port) }
+  // Normalize the IPv6 address as node:net does, so that programs can compare addresses.
+  return { address: new SocketAddress({ address, family: 'ipv6' }).address, port: Number(port) }
+}
+
+const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1')
+
+/**
+ * The fixed part: signature, version and command, family and transport, and the length of the rest.
+ */
+const fixedBytes = 16
+
+/**
+ * The specification sets no limit, but recommends fitting a 536-byte segment. nginx accepts 4096.
+ */
+export const maxHeaderBytes = 4096
+
+/** LOCAL is a connection of the proxy itself; PROXY is one on behalf of a client. */
+const localCommand = 0
+const proxyCommand = 1
+
+/** The size of the address block, by family. */
+const addressBytes = [0, 12, 36, 216] as const
+
+/** The family and transport bytes of stream sockets. */
+const tcp4 = 0x11
+const tcp6 = 0x21
+const unixStream = 0x31
+
+const crcType = 0x03
+
+/**
+ * Parses version 2, which is binary. Returns undefined if `header` does not match the signature.
+ */
+export function parseVersion2(header: Buffer): ParseResult | undefined {
+  const prefix = header.subarray(0, signature.length)
+  if (!signature.subarray(0, prefix.length).equals(prefix)) return undefined
+  const [versionAndCommand, familyAndTransport] = header.subarray(signature.length)
+  if (versionAndCommand === undefined) return 'more'
+  if (versionAndCommand >> 4 !== 2) return { error: `version ${versionAndCommand >> 4}, not 2` }
+  const command = versionAndCommand & 15
+  if (command > proxyCommand) return { error: `unknown command ${command}` }
+  if (familyAndTransport === undefined) return 'more'
+  // With the LOCAL command the family must be ignored.
+  const isLocal = command === localCommand
+  const family = familyAndTransport >> 4
+  const transport = familyAndTransport & 15
+  if (!isLocal && family > 3) return { error: `unknown address family ${family}` }
+  if (!isLocal && transport > 2) return { error: `unknown transport protocol ${transport}` }
+  if (header.length < fixedBytes) return 'more'
+  const length = fixedBytes + header.readUInt16BE(fixedBytes - 2)
+  if (length > maxHeaderBytes) return { error: `${length} bytes, more than ${maxHeaderBytes}` }
+  // Without a family or a transport, the length of the addresses is unknown.
+  const isKnown = !isLocal && family !== 0 && transport !== 0
+  const addresses = isKnown ? (addressBytes[family] as number) : 0
+  if (length < fixedBytes + addresses) return { error: 'too short for its addresses' }
+  if (header.length < length) return 'more'
+  if (!isKnown) return { length, proxied: { kind: 'unknown' } }
+  const error = validateTlvs(header.subarray(0, length), fixedBytes + addresses)
+  return error === undefined
+    ? { length, proxied: parseAddressBlock(header.subarray(fixedBytes), familyAndTransport) }
+    : { error }
+}
+
+function parseAddressBlock(block: Buffer, familyAndTransport: number): ProxiedAddresses {
+  if (familyAndTransport === tcp4) return parseTcpEndpoints(block, 'IPv4', 4)
+  if (familyAndTransport === tcp6) return parseTcpEndpoints(block, 'IPv6', 16)
+  // The addresses of a datagram protocol do not apply to a stream.
+  return { kind: familyAndTransport === unixStream ? 'unix' : 'unknown' }
+}
+
+function parseTcpEndpoints(
+  block: Buffer,
+  family: 'IPv4' | 'IPv6',
+  bytes: number,
+): ProxiedAddresses {
+  const endpointAt = (number: 0 | 1) => ({
+    address: formatIpAddress(block.subarray(number * bytes, (number + 1) * bytes)),
+    port: block.readUInt16BE(2 * bytes + 2 * number),
+  })
+  return { kind: 'tcp', family, source: endpointAt(0), destination: endpointAt(1) }
+}
+
+function formatIpAddress(bytes: Buffer): string {
+  if (bytes.length === 4) return bytes.join('.')
+  const address = bytes.toString('hex').replace(/(....)(?!$)/g, '$1:')
+  return new SocketAddress({ address, family: 'ipv6' }).address
+}
+
+/**
+ * Validates the TLVs that follow the addresses. Only the CRC32C is used. Returns an error message
+ * or undefined.
+ */
+function validateTlvs(header: Buffer, start: number): string | undefined {
+  let checksumAt: number | undefined
+  for (let offset = start; offset < header.length; ) {
+    if (offset + 3 > header.length) return 'a truncated TLV'
+    const value = offset + 3
+    const bytes = header.readUInt16BE(offset + 1)
+    if (value + bytes > header.length) return 'a TLV longer than the header'
+    if (header[offset] === crcType) {
+      if (bytes !== 4) return `a checksum of ${bytes} bytes`
+      if (checksumAt !== undefined) return 'two checksums'
+      checksumAt = value
+    }
+    offset = value + bytes
+  }
+  if (checksumAt === undefined) return undefined
+  return checksumMatches(header, checksumAt) ? undefined : 'a wrong checksum'
+}
+
+/** The checksum covers the whole header, with its own field zeroed. */
+function checksumMatches(header: Buffer, offset: number): boolean {
+  const zeroed = Buffer.from(header).fill(0, offset, offset + 4)
+  return crc32c(zeroed) === header.readUInt32BE(offset)
 }

@@ -1,15 +1,14 @@
 /** Reads the PROXY header from a socket before the handler runs (option `proxyProtocol`). */
 
 import { Socket } from 'node:net'
-import type { Proxied } from './header.js'
-import { parseProxyHeader } from './parse.js'
-import { isTrusted, type Trusted } from './trusted-networks.js'
+import { type ProxiedAddresses, parseProxyHeader } from './parse.js'
+import { isTrusted, type TrustedProxies } from './trusted-networks.js'
 
 /**
  * How long a proxy may take to send its header. The specification asks for at least 3 s, to allow
  * for a retransmission.
  */
-export const headerTimeout = 5_000
+export const headerTimeoutMs = 5_000
 
 /**
  * Consumes exactly the header of a new connection, and sets the socket's `remoteAddress`,
@@ -22,8 +21,8 @@ export const headerTimeout = 5_000
  */
 export function receiveProxyHeader(
   socket: Socket,
-  trusted: Trusted,
-  timeout = headerTimeout,
+  trusted: TrustedProxies,
+  timeoutMs = headerTimeoutMs,
 ): Promise<string> {
   const peer = socket.remoteAddress ?? 'a client'
   // Never removed, because the handler adds its own listener only later.
@@ -35,32 +34,32 @@ export function receiveProxyHeader(
       // A stream resets its flow state one tick after its `readable` listener is removed.
       process.nextTick(resolve, outcome)
     }
-    const refuse = (why: string) => {
+    const reject = (reason: string) => {
       socket.destroy()
-      settle(`the connection of ${peer} was closed: ${why}`)
+      settle(`the connection of ${peer} was closed: ${reason}`)
     }
-    const onEnd = () => refuse('it closed before sending a complete PROXY header')
-    let held: Buffer = Buffer.alloc(0)
+    const onEnd = () => reject('it closed before sending a complete PROXY header')
+    let buffered: Buffer = Buffer.alloc(0)
     const onReadable = () => {
       const chunk = socket.read() as Buffer | null
       if (chunk === null) return
-      held = held.length === 0 ? chunk : Buffer.concat([held, chunk])
-      const parsed = parseProxyHeader(held)
+      buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk])
+      const parsed = parseProxyHeader(buffered)
       if (parsed === 'more') return
       if ('error' in parsed) {
-        refuse(`it did not send a valid PROXY header: ${parsed.error}`)
+        reject(`it did not send a valid PROXY header: ${parsed.error}`)
         return
       }
-      if (held.length > parsed.length) socket.unshift(held.subarray(parsed.length))
-      tellAddresses(socket, parsed.proxied)
-      hideBytes(socket, parsed.length)
+      if (buffered.length > parsed.length) socket.unshift(buffered.subarray(parsed.length))
+      applyProxiedAddresses(socket, parsed.proxied)
+      excludeFromBytesRead(socket, parsed.length)
       settle('ok')
     }
     const timer = setTimeout(() => {
-      refuse(`its PROXY header was not complete within ${timeout} ms`)
-    }, timeout)
+      reject(`its PROXY header was not complete within ${timeoutMs} ms`)
+    }, timeoutMs)
     if (!isTrusted(trusted, socket)) {
-      refuse('it is not in trustedProxies')
+      reject('it is not in trustedProxies')
       return
     }
     socket.on('readable', onReadable).on('end', onEnd).on('close', onEnd)
@@ -68,10 +67,10 @@ export function receiveProxyHeader(
 }
 
 /** Overrides a connection's address properties with those from its PROXY header. */
-export function tellAddresses(connection: object, proxied: Proxied): void {
+export function applyProxiedAddresses(connection: object, proxied: ProxiedAddresses): void {
   if (proxied.kind === 'unknown') return
   const { family, source, destination } = proxied
-  const told = {
+  const addresses = {
     remoteFamily: family,
     remoteAddress: source?.address,
     remotePort: source?.port,
@@ -80,7 +79,7 @@ export function tellAddresses(connection: object, proxied: Proxied): void {
     localPort: destination?.port,
   }
   // Own properties shadow the getters on the prototype.
-  for (const [name, value] of Object.entries(told)) {
+  for (const [name, value] of Object.entries(addresses)) {
     Object.defineProperty(connection, name, { value, configurable: true })
   }
 }
@@ -89,7 +88,7 @@ export function tellAddresses(connection: object, proxied: Proxied): void {
  * Subtracts the header from `bytesRead`, so that limits such as firstByteTimeout count only client
  * data.
  */
-function hideBytes(socket: Socket, length: number): void {
+function excludeFromBytesRead(socket: Socket, length: number): void {
   const get = () => (Reflect.get(Socket.prototype, 'bytesRead', socket) as number) - length
   Object.defineProperty(socket, 'bytesRead', { get, configurable: true })
 }

@@ -1,10 +1,10 @@
 /** Parses the option `trustedProxies`, and checks each connection's peer against it. */
 
 import { BlockList, isIP, isIPv4 } from 'node:net'
-import { UsageError } from '../../errors.js'
+import { UsageError } from '../../common/errors.js'
 
 /** The peers that may supply a client address. */
-export interface Trusted {
+export interface TrustedProxies {
   readonly addresses: BlockList
   /** Whether peers of Unix sockets are trusted. */
   readonly unix: boolean
@@ -19,7 +19,10 @@ const expected = 'addresses, networks such as 10.0.0.0/8, loopback or unix'
  * IPv6 form.
  * @throws UsageError for the first invalid entry, naming `optionName`
  */
-export function parseTrusted(entries: readonly string[], called = 'trustedProxies'): Trusted {
+export function parseTrustedProxies(
+  entries: readonly string[],
+  optionName = 'trustedProxies',
+): TrustedProxies {
   const addresses = new BlockList()
   let unix = false
   for (const entry of entries) {
@@ -28,24 +31,26 @@ export function parseTrusted(entries: readonly string[], called = 'trustedProxie
       addresses.addAddress('::1', 'ipv6')
     }
     if (entry === 'loopback' || entry === 'unix') unix = true
-    else addNetwork(addresses, entry, called)
+    else addNetwork(addresses, entry, optionName)
   }
   return { addresses, unix }
 }
 
-function addNetwork(addresses: BlockList, entry: string, called: string): void {
-  const [address = '', given, ...rest] = entry.split('/')
+function addNetwork(addresses: BlockList, entry: string, optionName: string): void {
+  const [address = '', prefix, ...rest] = entry.split('/')
   // A zone (fe80::1%eth0) means nothing on another machine, and BlockList would ignore it.
-  if (isIP(address) === 0 || address.includes('%') || rest.length > 0) refuse(entry, called)
+  if (isIP(address) === 0 || address.includes('%') || rest.length > 0)
+    throwInvalidEntry(entry, optionName)
   const [family, bits] = isIPv4(address) ? (['ipv4', 32] as const) : (['ipv6', 128] as const)
-  const length = given ?? `${bits}`
-  if (!/^(0|[1-9]\d{0,2})$/.test(length) || Number(length) > bits) refuse(entry, called)
-  addresses.addSubnet(address, Number(length), family)
+  const prefixLength = prefix ?? `${bits}`
+  if (!/^(0|[1-9]\d{0,2})$/.test(prefixLength) || Number(prefixLength) > bits)
+    throwInvalidEntry(entry, optionName)
+  addresses.addSubnet(address, Number(prefixLength), family)
 }
 
-function refuse(entry: string, called: string): never {
+function throwInvalidEntry(entry: string, optionName: string): never {
   throw new UsageError(
-    `${called} must contain only ${expected}, not ${JSON.stringify(entry.slice(0, 100))}`,
+    `${optionName} must contain only ${expected}, not ${JSON.stringify(entry.slice(0, 100))}`,
   )
 }
 
@@ -56,7 +61,10 @@ interface Addresses {
 }
 
 /** Whether the connection's real peer is trusted. */
-export function isTrusted(trusted: Trusted, { remoteAddress, localAddress }: Addresses): boolean {
+export function isTrusted(
+  trusted: TrustedProxies,
+  { remoteAddress, localAddress }: Addresses,
+): boolean {
   if (remoteAddress !== undefined) {
     return trusted.addresses.check(remoteAddress, isIPv4(remoteAddress) ? 'ipv4' : 'ipv6')
   }

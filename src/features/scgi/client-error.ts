@@ -3,10 +3,10 @@
  * logged only at debug level.
  */
 
-import { knowInEveryCopy } from '../../every-copy.js'
+import { enableCrossCopyInstanceof } from '../../common/every-copy.js'
 
 /** Each error code, with the status to send if the response has not started. */
-const statuses = {
+const statusByCode = {
   ERR_SCGI_MALFORMED: 400,
   ERR_SCGI_SHORT_BODY: 400,
   ERR_SCGI_HEADERS_TIMEOUT: 408,
@@ -22,9 +22,9 @@ const statuses = {
  */
 export class ScgiClientError extends Error {
   /** The kind of failure. */
-  readonly code: keyof typeof statuses
+  readonly code: keyof typeof statusByCode
 
-  constructor(code: keyof typeof statuses, message: string, options?: ErrorOptions) {
+  constructor(code: keyof typeof statusByCode, message: string, options?: ErrorOptions) {
     super(message, options)
     this.name = 'ScgiClientError'
     this.code = code
@@ -40,8 +40,8 @@ export class ScgiClientError extends Error {
    * client.
    */
   get status(): 400 | 408 | undefined {
-    return statuses[this.code]
+    return statusByCode[this.code]
   }
 }
 
-knowInEveryCopy({ ScgiClientError })
+enableCrossCopyInstanceof({ ScgiClientError })

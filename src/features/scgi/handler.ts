@@ -3,14 +3,14 @@
  */
 
 import type { Readable, Writable } from 'node:stream'
-import { slotOf } from '../../kid/kernel/contract.js'
-import type { Handler, Kid } from '../../kid/kernel/handler/handler.js'
+import { slotOf } from '../../kid/runtime/contract.js'
+import type { Handler, Kid } from '../../kid/runtime/handler/handler.js'
 import { ScgiClientError } from './client-error.js'
+import { formatErrorResponse } from './error-response.js'
 import type { ScgiEnv } from './header-parser.js'
 import { type ScgiLimits, type ScgiOptions, scgiLimits } from './limits.js'
-import { noteRequest } from './notes.js'
-import { plainAnswer } from './plain-answer.js'
 import { readHeader } from './read-header.js'
+import { reportRequest } from './report-request.js'
 import { RequestBody } from './request-body.js'
 import { Response } from './response.js'
 
@@ -30,24 +30,24 @@ export function scgi(produce: Produce, options?: ScgiOptions): Handler {
 /** Like `scgi`, but takes limits that are already validated. */
 export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
   return async (socket, kid) => {
-    const begun = performance.now()
+    const startedAt = performance.now()
     const header = await readHeader(socket, limits)
     if (header === undefined) {
       socket.end()
     } else if (header instanceof ScgiClientError) {
       kid.log.debug({ reason: header.message }, 'an SCGI request was refused')
       if (header.isTimeout) slotOf(kid)?.cut()
-      socket.end(plainAnswer(header.status))
+      socket.end(formatErrorResponse(header.status))
     } else {
       const { env, contentLength } = header
-      const body = new RequestBody(socket, contentLength, begun, limits)
+      const body = new RequestBody(socket, contentLength, startedAt, limits)
       const out = new Response(socket, limits.sendTimeout, () => slotOf(kid)?.cut())
-      noteRequest(env, begun, kid, socket, out)
+      reportRequest(env, startedAt, kid, socket, out)
       try {
         await produce(env, body, out, kid)
         if (!out.writableEnded) out.end()
       } catch (error) {
-        fail(error, body, out, kid)
+        failRequest(error, body, out, kid)
       }
       // Do not wait for the part of the body that the handler left unread.
       body.destroy()
@@ -56,15 +56,18 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
 }
 
 /** Logs a handler failure, and sends an error response if that is still possible. */
-function fail(error: unknown, body: RequestBody, out: Response, kid: Kid): void {
-  const failure = [body.errored, out.errored].find((found) => found instanceof ScgiClientError)
+function failRequest(error: unknown, body: RequestBody, out: Response, kid: Kid): void {
+  const clientError = [body.errored, out.errored].find((cause) => cause instanceof ScgiClientError)
   // Clients can cause these errors, so log them at debug level only.
-  if (failure === undefined) kid.log.error({ err: error }, 'the SCGI handler failed')
+  if (clientError === undefined) kid.log.error({ err: error }, 'the SCGI handler failed')
   else
-    kid.log.debug({ reason: failure.message, err: error }, 'an SCGI request failed at its client')
+    kid.log.debug(
+      { reason: clientError.message, err: error },
+      'an SCGI request failed at its client',
+    )
   // If the handler ended the response, it is complete and is still sent.
   if (out.writableEnded || out.destroyed) return
-  if (failure?.isTimeout) slotOf(kid)?.cut()
-  if (out.begun) out.destroy()
-  else out.end(plainAnswer(failure === undefined ? 500 : failure.status))
+  if (clientError?.isTimeout) slotOf(kid)?.cut()
+  if (out.hasStarted) out.destroy()
+  else out.end(formatErrorResponse(clientError === undefined ? 500 : clientError.status))
 }

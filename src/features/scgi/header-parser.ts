@@ -51,27 +51,27 @@ export class HeaderParser {
   }
 
   /** Parses the next chunk. Do not call it again after `complete` or `malformed`. */
-  feed(piece: Buffer): HeaderResult {
-    let at = 0
+  feed(chunk: Buffer): HeaderResult {
+    let offset = 0
     while (this.#header === undefined) {
-      const byte = piece[at++]
+      const byte = chunk[offset++]
       if (byte === undefined) return incomplete
-      const reason = this.#takeLength(byte)
+      const reason = this.#parseLengthByte(byte)
       if (reason !== undefined) return { type: 'malformed', reason }
     }
-    const copied = piece.copy(this.#header, this.#filled, at)
+    const copied = chunk.copy(this.#header, this.#filled, offset)
     this.#filled += copied
-    at += copied
-    if (this.#filled < this.#length || at === piece.length) return incomplete
-    if (piece[at] !== COMMA)
+    offset += copied
+    if (this.#filled < this.#length || offset === chunk.length) return incomplete
+    if (chunk[offset] !== COMMA)
       return { type: 'malformed', reason: 'the header does not end with a comma' }
     const fields = parseFields(this.#header, this.#limits.maxHeaders)
     if (typeof fields === 'string') return { type: 'malformed', reason: fields }
-    return { type: 'complete', ...fields, rest: piece.subarray(at + 1) }
+    return { type: 'complete', ...fields, rest: chunk.subarray(offset + 1) }
   }
 
   /** Consumes one digit of the length, or the colon. Returns an error message or undefined. */
-  #takeLength(byte: number): string | undefined {
+  #parseLengthByte(byte: number): string | undefined {
     if (byte === COLON && this.#digits > 0) {
       this.#header = Buffer.allocUnsafe(this.#length)
       return undefined
@@ -103,19 +103,19 @@ function parseFields(
 ): { env: ScgiEnv; contentLength: number } | string {
   const env: Record<string, string> = Object.create(null)
   let contentLength: number | undefined
-  for (let at = 0, count = 1; at < header.length; count++) {
+  for (let offset = 0, count = 1; offset < header.length; count++) {
     if (count > maxHeaders) return `there are more than ${maxHeaders} headers`
-    const nameEnd = header.indexOf(0, at)
+    const nameEnd = header.indexOf(0, offset)
     if (nameEnd === -1) return 'the last name does not end in a NUL'
-    if (nameEnd === at) return 'a name is empty'
+    if (nameEnd === offset) return 'a name is empty'
     const valueEnd = header.indexOf(0, nameEnd + 1)
     if (valueEnd === -1) return 'the last value is missing or does not end in a NUL'
-    const name = header.toString('latin1', at, nameEnd)
+    const name = header.toString('latin1', offset, nameEnd)
     const value = header.toString('latin1', nameEnd + 1, valueEnd)
-    at = valueEnd + 1
-    const before = env[name]
-    if (before === undefined) env[name] = value
-    else if (name.startsWith('HTTP_')) env[name] = before + separatorOf(name) + value
+    offset = valueEnd + 1
+    const existing = env[name]
+    if (existing === undefined) env[name] = value
+    else if (name.startsWith('HTTP_')) env[name] = existing + separatorOf(name) + value
     else return 'a name appears twice'
     if (contentLength !== undefined) continue
     if (name !== 'CONTENT_LENGTH') return 'CONTENT_LENGTH is not the first header'

@@ -1,6 +1,6 @@
 /** The public API of `preforkd/scgi`. Only re-exports. */
 
-export type { Handler, Kid } from '../../kid/kernel/handler/handler.js'
+export type { Handler, Kid } from '../../kid/runtime/handler/handler.js'
 export type { CgiHeaders } from './cgi-response.js'
 export { ScgiClientError } from './client-error.js'
 export { type Produce, scgi } from './handler.js'

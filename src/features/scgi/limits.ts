@@ -1,8 +1,12 @@
 /** The limits for SCGI clients, with their defaults and validation. */
 
-import { UsageError } from '../../errors.js'
-import { MAX_DURATION } from '../../options/durations.js'
-import { givenLimit, leastRate, requestLimits } from '../../options/request-limits.js'
+import { UsageError } from '../../common/errors.js'
+import { MAX_DURATION_MS } from '../../options/durations.js'
+import {
+  explicitLimit,
+  minRequestBytesPerSecond,
+  requestLimits,
+} from '../../options/request-limits.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 
 /** Times are in milliseconds. 0 or Infinity turns a limit off; undefined means the default. */
@@ -48,34 +52,40 @@ export function scgiLimits(options: ScgiOptions = {}): ScgiLimits {
     if (!(name in defaultScgiLimits)) throw new UsageError(`scgi has no option ${name}`)
   }
   return {
-    maxHeaderBytes: count(options, 'maxHeaderBytes', 1, 16 * 1024 * 1024),
-    maxHeaders: count(options, 'maxHeaders', 2, 1_000_000),
-    headersTimeout: time(options, 'headersTimeout'),
-    requestTimeout: time(options, 'requestTimeout'),
-    sendTimeout: time(options, 'sendTimeout'),
-    leastRate: options.requestTimeout === undefined ? leastRate : Number.POSITIVE_INFINITY,
+    maxHeaderBytes: readCount(options, 'maxHeaderBytes', 1, 16 * 1024 * 1024),
+    maxHeaders: readCount(options, 'maxHeaders', 2, 1_000_000),
+    headersTimeout: readTimeout(options, 'headersTimeout'),
+    requestTimeout: readTimeout(options, 'requestTimeout'),
+    sendTimeout: readTimeout(options, 'sendTimeout'),
+    leastRate:
+      options.requestTimeout === undefined ? minRequestBytesPerSecond : Number.POSITIVE_INFINITY,
   }
 }
 
-export function limitsOf(settings: KidSettings): ScgiLimits {
+export function scgiLimitsFromSettings(settings: KidSettings): ScgiLimits {
   return scgiLimits({
-    headersTimeout: givenLimit(settings, 'headersTimeout'),
-    requestTimeout: givenLimit(settings, 'requestTimeout'),
-    sendTimeout: givenLimit(settings, 'sendTimeout'),
+    headersTimeout: explicitLimit(settings, 'headersTimeout'),
+    requestTimeout: explicitLimit(settings, 'requestTimeout'),
+    sendTimeout: explicitLimit(settings, 'sendTimeout'),
   })
 }
 
-function count(options: ScgiOptions, name: keyof ScgiOptions, least: number, most: number): number {
+function readCount(
+  options: ScgiOptions,
+  name: keyof ScgiOptions,
+  min: number,
+  max: number,
+): number {
   const value = options[name] ?? defaultScgiLimits[name]
-  if (Number.isInteger(value) && value >= least && value <= most) return value
-  throw new UsageError(`${name} must be a whole number from ${least} to ${most}, not ${value}`)
+  if (Number.isInteger(value) && value >= min && value <= max) return value
+  throw new UsageError(`${name} must be a whole number from ${min} to ${max}, not ${value}`)
 }
 
-function time(options: ScgiOptions, name: keyof ScgiOptions): number {
+function readTimeout(options: ScgiOptions, name: keyof ScgiOptions): number {
   const value = options[name] ?? defaultScgiLimits[name]
   if (value === 0 || value === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
-  if (typeof value === 'number' && value >= 1 && value <= MAX_DURATION) return value
+  if (typeof value === 'number' && value >= 1 && value <= MAX_DURATION_MS) return value
   throw new UsageError(
-    `${name} must be a number of milliseconds from 1 to ${MAX_DURATION}, or 0 for off, not ${value}`,
+    `${name} must be a number of milliseconds from 1 to ${MAX_DURATION_MS}, or 0 for off, not ${value}`,
   )
 }

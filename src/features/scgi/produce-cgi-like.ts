@@ -2,7 +2,7 @@
 
 import { Readable, type Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import type { Kid } from '../../kid/kernel/handler/handler.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { type CgiHeaders, formatCgiHeader } from './cgi-response.js'
 import type { Produce } from './handler.js'
 import type { ScgiEnv } from './header-parser.js'
@@ -42,18 +42,21 @@ export function produceCgiLike(respond: CgiLike): Produce {
       body.on('error', () => {})
       out.once('close', () => body.destroy())
     }
-    const isWhole = body === undefined || typeof body === 'string' || body instanceof Uint8Array
-    if (!isWhole && typeof body?.[Symbol.asyncIterator] !== 'function') {
+    const isBuffered = body === undefined || typeof body === 'string' || body instanceof Uint8Array
+    if (!isBuffered && typeof body?.[Symbol.asyncIterator] !== 'function') {
       throw new TypeError('the response body must be a string, bytes or a stream')
     }
     const existing = Object.entries(headers).filter(([, value]) => value !== undefined)
-    const given = new Set(existing.map(([name]) => name.toLowerCase()))
+    const present = new Set(existing.map(([name]) => name.toLowerCase()))
     // A `Location` header without a status means a redirect (RFC 3875, 6.2.3).
-    const usual = given.has('location') ? 302 : 200
-    const header = formatCgiHeader(status ?? usual, { ...headers, ...missingHeaders(given, body) })
+    const defaultStatus = present.has('location') ? 302 : 200
+    const header = formatCgiHeader(status ?? defaultStatus, {
+      ...headers,
+      ...missingHeaders(present, body),
+    })
     const bytes = Buffer.from(header, 'latin1')
-    if (!isWhole) {
-      await stream(bytes, body, out)
+    if (!isBuffered) {
+      await streamResponse(bytes, body, out)
       return
     }
     out.write(bytes)
@@ -61,41 +64,41 @@ export function produceCgiLike(respond: CgiLike): Produce {
   }
 }
 
-async function stream(header: Buffer, body: CgiStream, out: Writable): Promise<void> {
-  const pieces = behind(header, body)
+async function streamResponse(header: Buffer, body: CgiStream, out: Writable): Promise<void> {
+  const chunks = prependHeader(header, body)
   // Wait for the first chunk before sending anything, so that an early failure still yields a
   // proper error response.
-  const first = await pieces.next()
+  const first = await chunks.next()
   out.write(first.value)
-  await pipeline(pieces, out)
+  await pipeline(chunks, out)
 }
 
 /**
  * Yields the header once the body's first chunk is ready or the body turns out to be empty, then
  * the body.
  */
-async function* behind(header: Buffer, body: CgiStream) {
-  let begun = false
-  for await (const piece of body) {
-    if (!begun) yield header
-    begun = true
-    yield piece
+async function* prependHeader(header: Buffer, body: CgiStream) {
+  let hasStarted = false
+  for await (const chunk of body) {
+    if (!hasStarted) yield header
+    hasStarted = true
+    yield chunk
   }
-  if (!begun) yield header
+  if (!hasStarted) yield header
 }
 
 /**
  * Default values for Content-Type and Content-Length. `present` holds the lowercase names of the
  * headers that are set.
  */
-function missingHeaders(given: ReadonlySet<string>, body: CgiResponse['body']): CgiHeaders {
+function missingHeaders(present: ReadonlySet<string>, body: CgiResponse['body']): CgiHeaders {
   if (body === undefined) return {}
   const missing: Record<string, string | number> = {}
   const isText = typeof body === 'string'
-  if (!given.has('content-type')) {
+  if (!present.has('content-type')) {
     missing['Content-Type'] = isText ? 'text/plain; charset=utf-8' : 'application/octet-stream'
   }
-  if ((isText || body instanceof Uint8Array) && !given.has('content-length')) {
+  if ((isText || body instanceof Uint8Array) && !present.has('content-length')) {
     missing['Content-Length'] = Buffer.byteLength(body)
   }
   return missing

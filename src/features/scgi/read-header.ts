@@ -17,18 +17,18 @@ export function readHeader(
   limits: ScgiLimits,
 ): Promise<Header | ScgiClientError | undefined> {
   const parser = new HeaderParser(limits)
-  const patience = Math.min(limits.headersTimeout, limits.requestTimeout)
+  const timeoutMs = Math.min(limits.headersTimeout, limits.requestTimeout)
   return new Promise((resolve) => {
-    let begun = false
+    let hasData = false
     const settle = (result: Header | ScgiClientError | undefined) => {
       clearTimeout(timer)
       socket.pause()
       socket.off('data', onData).off('end', onEnd).off('close', onClose)
       resolve(result)
     }
-    const onData = (piece: Buffer) => {
-      begun = true
-      const result = parser.feed(piece)
+    const onData = (chunk: Buffer) => {
+      hasData = true
+      const result = parser.feed(chunk)
       if (result.type === 'incomplete') return
       if (result.type === 'malformed') {
         settle(new ScgiClientError('ERR_SCGI_MALFORMED', result.reason))
@@ -38,15 +38,15 @@ export function readHeader(
       if (result.rest.length > 0) socket.unshift(result.rest)
     }
     const onEnd = () => {
-      const cut = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header is incomplete')
-      settle(begun ? cut : undefined)
+      const truncated = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header is incomplete')
+      settle(hasData ? truncated : undefined)
     }
     const onClose = () => settle(undefined)
     const onTimeout = () => {
-      const message = `the header did not arrive within ${patience} ms`
+      const message = `the header did not arrive within ${timeoutMs} ms`
       settle(new ScgiClientError('ERR_SCGI_HEADERS_TIMEOUT', message))
     }
-    const timer = Number.isFinite(patience) ? setTimeout(onTimeout, patience) : undefined
+    const timer = Number.isFinite(timeoutMs) ? setTimeout(onTimeout, timeoutMs) : undefined
     socket.on('data', onData).on('end', onEnd).on('close', onClose)
     // An earlier reader, such as that of the PROXY header, may have paused the socket.
     socket.resume()

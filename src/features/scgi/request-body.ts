@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
-import { begunAfter } from '../../kid/kernel/handler/request-time.js'
+import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
 import { ScgiClientError } from './client-error.js'
 import type { ScgiLimits } from './limits.js'
 
@@ -16,10 +16,10 @@ import type { ScgiLimits } from './limits.js'
 export class RequestBody extends Readable {
   readonly #socket: Socket
   readonly #length: number
-  #missing: number
+  #remainingBytes: number
   readonly #limits: ScgiLimits
   /** The start of `requestTimeout`, moved forward by received bytes and by pauses. */
-  #since: number
+  #startedAt: number
   /** When backpressure paused the socket; undefined while the stream is waiting for the client. */
   #pausedAt: number | undefined
   #timer: NodeJS.Timeout | undefined
@@ -27,13 +27,13 @@ export class RequestBody extends Readable {
   /**
    * Takes a paused socket, which nothing else may read until this stream has ended or is destroyed.
    */
-  constructor(socket: Socket, length: number, begun: number, limits: ScgiLimits) {
+  constructor(socket: Socket, length: number, startedAt: number, limits: ScgiLimits) {
     super()
     this.#socket = socket
     this.#length = length
-    this.#missing = length
+    this.#remainingBytes = length
     this.#limits = limits
-    this.#since = begun
+    this.#startedAt = startedAt
     this.#pausedAt = performance.now()
     // A handler that ignores the body has no `error` listener, and an unhandled error would crash
     // the kid.
@@ -42,67 +42,72 @@ export class RequestBody extends Readable {
       this.push(null)
       return
     }
-    socket.on('data', this.#onData).on('end', this.#onShort).on('close', this.#onShort)
-    if (socket.destroyed) this.#onShort()
+    socket.on('data', this.#onData).on('end', this.#onEarlyEnd).on('close', this.#onEarlyEnd)
+    if (socket.destroyed) this.#onEarlyEnd()
   }
 
   override _read(): void {
-    if (this.#missing === 0) return
+    if (this.#remainingBytes === 0) return
     this.#socket.resume()
     if (this.#pausedAt === undefined) return
-    this.#since += performance.now() - this.#pausedAt
+    this.#startedAt += performance.now() - this.#pausedAt
     this.#pausedAt = undefined
-    this.#look()
+    this.#checkTimeout()
   }
 
   override _destroy(error: Error | null, callback: (error?: Error | null) => void): void {
-    if (this.#missing > 0) this.#letGo()
+    if (this.#remainingBytes > 0) this.#releaseSocket()
     callback(error)
   }
 
-  readonly #onData = (piece: Buffer): void => {
+  readonly #onData = (chunk: Buffer): void => {
     // Discard any bytes beyond the body.
-    const part = piece.length > this.#missing ? piece.subarray(0, this.#missing) : piece
-    this.#missing -= part.length
+    const part =
+      chunk.length > this.#remainingBytes ? chunk.subarray(0, this.#remainingBytes) : chunk
+    this.#remainingBytes -= part.length
     const now = performance.now()
-    this.#since = begunAfter(this.#since, part.length, now, this.#limits.leastRate)
-    if (this.#missing === 0) this.#letGo()
+    this.#startedAt = creditReceivedBytes(this.#startedAt, part.length, now, this.#limits.leastRate)
+    if (this.#remainingBytes === 0) this.#releaseSocket()
     const wantsMore = this.push(part)
-    if (this.#missing === 0) {
+    if (this.#remainingBytes === 0) {
       this.push(null)
     } else if (!wantsMore) {
       this.#socket.pause()
-      this.#stopWaiting()
+      this.#pauseTimeout()
     }
   }
 
-  readonly #onShort = (): void => {
-    const came = this.#length - this.#missing
-    const message = `the body ended after ${came} of ${this.#length} bytes`
+  readonly #onEarlyEnd = (): void => {
+    const received = this.#length - this.#remainingBytes
+    const message = `the body ended after ${received} of ${this.#length} bytes`
     this.destroy(new ScgiClientError('ERR_SCGI_SHORT_BODY', message))
   }
 
-  #letGo(): void {
-    this.#stopWaiting()
+  #releaseSocket(): void {
+    this.#pauseTimeout()
     this.#socket.pause()
-    this.#socket.off('data', this.#onData).off('end', this.#onShort).off('close', this.#onShort)
+    this.#socket
+      .off('data', this.#onData)
+      .off('end', this.#onEarlyEnd)
+      .off('close', this.#onEarlyEnd)
   }
 
   /**
    * Fails the stream if the timeout has passed. The deadline can move, so the timer checks again
    * when it fires.
    */
-  #look(): void {
-    const left = this.#since + this.#limits.requestTimeout - performance.now()
-    if (left > 0) {
-      if (Number.isFinite(left)) this.#timer = setTimeout(() => this.#look(), left)
+  #checkTimeout(): void {
+    const remainingMs = this.#startedAt + this.#limits.requestTimeout - performance.now()
+    if (remainingMs > 0) {
+      if (Number.isFinite(remainingMs))
+        this.#timer = setTimeout(() => this.#checkTimeout(), remainingMs)
       return
     }
-    const message = `timed out after receiving ${this.#length - this.#missing} of ${this.#length} bytes of the body`
+    const message = `timed out after receiving ${this.#length - this.#remainingBytes} of ${this.#length} bytes of the body`
     this.destroy(new ScgiClientError('ERR_SCGI_REQUEST_TIMEOUT', message))
   }
 
-  #stopWaiting(): void {
+  #pauseTimeout(): void {
     if (this.#pausedAt !== undefined) return
     clearTimeout(this.#timer)
     this.#pausedAt = performance.now()

@@ -5,13 +5,13 @@
 
 import type { Socket } from 'node:net'
 import { Writable } from 'node:stream'
-import { reasonOf } from '../../errors.js'
+import { reasonOf } from '../../common/errors.js'
 import { ScgiClientError } from './client-error.js'
 
 type Callback = (error?: Error | null) => void
 
 /** How much of a response is searched for its status. */
-const mostOfHeader = 4_096
+const maxHeaderScanBytes = 4_096
 
 /** Resets the connection, because in SCGI a normal close means that the response is complete. */
 function abort(socket: Socket): void {
@@ -31,53 +31,53 @@ export class Response extends Writable {
    * The first bytes written, from which the status is parsed; undefined if requests are not
    * observed.
    */
-  beginning: string | undefined
+  firstBytes: string | undefined
 
   /** `onTimeout` is called before the connection is reset for a send timeout. */
-  constructor(socket: Socket, timeout: number, onStuck = () => {}) {
+  constructor(socket: Socket, timeoutMs: number, onTimeout = () => {}) {
     super()
     this.#socket = socket
     // A handler that has finished writing need not handle a disconnect.
     this.on('error', () => {})
-    socket.on('error', (cause) => this.#gone(cause))
-    socket.on('close', () => this.#gone())
-    if (socket.destroyed) this.#gone()
-    if (!Number.isFinite(timeout)) return
+    socket.on('error', (cause) => this.#onDisconnect(cause))
+    socket.on('close', () => this.#onDisconnect())
+    if (socket.destroyed) this.#onDisconnect()
+    if (!Number.isFinite(timeoutMs)) return
     // Node.js restarts this timeout whenever the client reads any of the buffered data.
-    socket.setTimeout(timeout, () => {
+    socket.setTimeout(timeoutMs, () => {
       if (socket.writableLength === 0) return
-      const message = `the client read nothing for ${timeout} ms`
-      onStuck()
+      const message = `the client read nothing for ${timeoutMs} ms`
+      onTimeout()
       this.destroy(new ScgiClientError('ERR_SCGI_SEND_TIMEOUT', message))
     })
   }
 
   /** Whether any part of the response may have been sent. */
-  get begun(): boolean {
+  get hasStarted(): boolean {
     return this.#socket.bytesWritten > 0 || this.writableLength > 0
   }
 
   override _write(chunk: Buffer, _: BufferEncoding, callback: Callback) {
-    this.#send(chunk, this.#told(callback))
+    this.#send(chunk, this.#withErrorCheck(callback))
   }
 
   override _writev(chunks: readonly { chunk: Buffer }[], callback: Callback): void {
     this.#socket.cork()
     chunks.forEach(({ chunk }, i) => {
-      this.#send(chunk, i === chunks.length - 1 ? this.#told(callback) : undefined)
+      this.#send(chunk, i === chunks.length - 1 ? this.#withErrorCheck(callback) : undefined)
     })
     this.#socket.uncork()
   }
 
   #send(chunk: Buffer, callback: Callback | undefined): void {
-    if (this.beginning !== undefined && this.beginning.length < mostOfHeader) {
-      this.beginning += chunk.toString('latin1', 0, mostOfHeader - this.beginning.length)
+    if (this.firstBytes !== undefined && this.firstBytes.length < maxHeaderScanBytes) {
+      this.firstBytes += chunk.toString('latin1', 0, maxHeaderScanBytes - this.firstBytes.length)
     }
     this.#socket.write(chunk, callback)
   }
 
   override _final(callback: Callback): void {
-    this.#socket.end(this.#told(callback))
+    this.#socket.end(this.#withErrorCheck(callback))
   }
 
   override _destroy(error: Error | null, callback: Callback): void {
@@ -86,18 +86,18 @@ export class Response extends Writable {
   }
 
   /** Wraps a write callback, which may get the error before the socket emits it. */
-  #told(callback: Callback): Callback {
+  #withErrorCheck(callback: Callback): Callback {
     return (error) => {
-      if (error) this.#gone(error)
+      if (error) this.#onDisconnect(error)
       callback(error)
     }
   }
 
-  #gone(cause?: Error): void {
+  #onDisconnect(cause?: Error): void {
     // The response has already finished or been destroyed, so there is nothing to report.
     if (this.writableFinished || this.destroyed) return
-    const why = cause === undefined ? '' : `: ${reasonOf(cause)}`
-    const message = `the connection closed before the response was complete${why}`
+    const detail = cause === undefined ? '' : `: ${reasonOf(cause)}`
+    const message = `the connection closed before the response was complete${detail}`
     this.destroy(new ScgiClientError('ERR_SCGI_CLIENT_GONE', message, { cause }))
   }
 }

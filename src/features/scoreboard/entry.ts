@@ -3,14 +3,14 @@
  * the parent reads as a file. So recording needs no messages.
  */
 
-import { classes } from '../../protocol/duration-classes.js'
+import { durationBucketsMs } from '../../protocol/duration-buckets.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { eventLoopRecordBytes } from '../../system/event-loop.js'
 
 /**
  * Each histogram bucket is divided into this many equal sub-buckets, for more precise percentiles.
  */
-export const partsOfClass = 4
+export const subBucketCount = 4
 
 /** The layout version. A parent ignores entries with another version. */
 export const entryVersion = 2
@@ -28,7 +28,7 @@ export const entrySize = 8_192
 export const entryFileSize = entrySize + eventLoopRecordBytes
 
 /** Whether a built-in kid knows where requests begin and end. */
-export function notesRequests({
+export function recordsRequests({
   serves,
   blocking,
 }: Pick<KidSettings, 'serves' | 'blocking'>): boolean {
@@ -37,7 +37,7 @@ export function notesRequests({
 }
 
 /** The index of each numeric field, in units of 8 bytes. */
-export const numbers = {
+export const fieldIndex = {
   version: 0,
   /** The offset that converts the entry's times to epoch milliseconds. */
   epoch: 1,
@@ -57,7 +57,7 @@ export const numbers = {
   /**
    * The start time of the request on whose connection an uncaught error occurred; 0 if none did.
    */
-  guilty: 122,
+  culprit: 122,
   /** The number of responses with status 500, and with 503. */
   status500: 123,
   status503: 124,
@@ -75,7 +75,7 @@ export const historyLength = 32
  * start time, the time waited before that (or 0), one byte for the text length, and the text in
  * latin1. One extra record holds the slowest recent request.
  */
-export const running = {
+export const runningLayout = {
   first: 1_024,
   size: 256,
   count: 11,
@@ -83,10 +83,10 @@ export const running = {
   length: 16,
   text: 17,
 } as const
-export const longestText = running.size - running.text
+export const maxRequestTextLength = runningLayout.size - runningLayout.text
 
 /** A ring buffer of the most recent failed requests follows, with the same record layout. */
-export const failed = { first: 4_096, count: 16, from: 500 } as const
+export const failedLayout = { first: 4_096, count: 16, from: 500 } as const
 
 /** A request in progress. */
 export interface RunningRequest {
@@ -106,15 +106,15 @@ export interface EndedRequest extends RunningRequest {
 }
 
 /** The index of the sub-bucket for a duration. */
-export function partOf(duration: number): number {
-  let at = 0
-  while (duration > (classes[at] ?? Number.POSITIVE_INFINITY)) at++
-  if (at === classes.length) return at * partsOfClass
+export function subBucketIndex(duration: number): number {
+  let bucket = 0
+  while (duration > (durationBucketsMs[bucket] ?? Number.POSITIVE_INFINITY)) bucket++
+  if (bucket === durationBucketsMs.length) return bucket * subBucketCount
   // Avoid index -1: V8 looks it up as a string key, which costs most requests 0.2 us.
-  const start = at === 0 ? 0 : (classes[at - 1] as number)
-  const end = classes[at] as number
-  const part = Math.ceil((partsOfClass * (duration - start)) / (end - start)) - 1
-  return at * partsOfClass + Math.max(0, part)
+  const start = bucket === 0 ? 0 : (durationBucketsMs[bucket - 1] as number)
+  const end = durationBucketsMs[bucket] as number
+  const part = Math.ceil((subBucketCount * (duration - start)) / (end - start)) - 1
+  return bucket * subBucketCount + Math.max(0, part)
 }
 
 /** A parsed entry. */
@@ -125,62 +125,70 @@ export interface Entry extends NonNullable<ReturnType<typeof readEntry>> {}
  * anything, and may be writing right now.
  */
 export function readEntry(bytes: Buffer) {
-  const number = (at: number) => {
-    const value = bytes.readDoubleLE(8 * at)
+  const readNumber = (index: number) => {
+    const value = bytes.readDoubleLE(8 * index)
     return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : 0
   }
-  const several = (first: number, count: number) =>
-    Array.from({ length: count }, (_, at) => number(first + at))
-  if (bytes.length < entrySize || number(numbers.version) !== entryVersion) return undefined
-  const epoch = number(numbers.epoch)
+  const readNumbers = (first: number, count: number) =>
+    Array.from({ length: count }, (_, index) => readNumber(first + index))
+  if (bytes.length < entrySize || readNumber(fieldIndex.version) !== entryVersion) return undefined
+  const epoch = readNumber(fieldIndex.epoch)
   /** Returns an array with one request, or an empty one if the record is unused. */
-  const requestAt = (at: number): RunningRequest[] => {
-    const since = number(at / 8)
+  const requestAt = (offset: number): RunningRequest[] => {
+    const since = readNumber(offset / 8)
     if (since === 0) return []
-    const text = at + running.text
-    const length = Math.min(bytes[at + running.length] as number, longestText)
+    const text = offset + runningLayout.text
+    const length = Math.min(bytes[offset + runningLayout.length] as number, maxRequestTextLength)
     return [
       {
         since: epoch + since,
-        waited: number((at + running.waited) / 8),
+        waited: readNumber((offset + runningLayout.waited) / 8),
         text: bytes.toString('latin1', text, text + length),
       },
     ]
   }
-  const endedAt = (at: number, lasted: number, status: number): EndedRequest[] =>
-    requestAt(at).map((one) => ({ ...one, lasted: number(lasted), status: number(status) }))
-  const endOfRunning = running.first + running.count * running.size
-  const found: RunningRequest[] = []
-  for (let at = running.first; at < endOfRunning; at += running.size) found.push(...requestAt(at))
-  const guiltySince = epoch + number(numbers.guilty)
-  const failures = Math.floor(number(numbers.failures))
+  const endedAt = (offset: number, lasted: number, status: number): EndedRequest[] =>
+    requestAt(offset).map((request) => ({
+      ...request,
+      lasted: readNumber(lasted),
+      status: readNumber(status),
+    }))
+  const endOfRunning = runningLayout.first + runningLayout.count * runningLayout.size
+  const runningRequests: RunningRequest[] = []
+  for (let offset = runningLayout.first; offset < endOfRunning; offset += runningLayout.size)
+    runningRequests.push(...requestAt(offset))
+  const culpritSince = epoch + readNumber(fieldIndex.culprit)
+  const failures = Math.floor(readNumber(fieldIndex.failures))
   const lastFailed: EndedRequest[] = []
-  for (let nth = Math.max(0, failures - failed.count); nth < failures; nth++) {
-    const place = nth % failed.count
-    const at = failed.first + place * running.size
-    const [lasted, status] = [numbers.failureTimes + place, numbers.failureStatuses + place]
-    lastFailed.push(...endedAt(at, lasted, status))
+  for (let nth = Math.max(0, failures - failedLayout.count); nth < failures; nth++) {
+    const ringIndex = nth % failedLayout.count
+    const offset = failedLayout.first + ringIndex * runningLayout.size
+    const [lasted, status] = [
+      fieldIndex.failureTimes + ringIndex,
+      fieldIndex.failureStatuses + ringIndex,
+    ]
+    lastFailed.push(...endedAt(offset, lasted, status))
   }
   return {
-    answers: several(numbers.answers, 5),
+    answers: readNumbers(fieldIndex.answers, 5),
     /** The duration histogram, by sub-bucket. */
-    durations: several(numbers.durations, classes.length * partsOfClass + 1),
+    durations: readNumbers(fieldIndex.durations, durationBucketsMs.length * subBucketCount + 1),
     /** The total duration in milliseconds. */
-    sum: number(numbers.sum),
+    sum: readNumber(fieldIndex.sum),
     /** The requests in progress, oldest first. */
-    running: found.sort((one, other) => one.since - other.since),
+    running: runningRequests.sort((one, other) => one.since - other.since),
     /** The running request on whose connection an uncaught error occurred. */
-    guilty: found.find(({ since }) => since === guiltySince),
+    culprit: runningRequests.find(({ since }) => since === culpritSince),
     /** The slowest recently finished request. */
-    slowest: endedAt(endOfRunning, numbers.slowest, numbers.slowestStatus)[0],
+    slowest: endedAt(endOfRunning, fieldIndex.slowest, fieldIndex.slowestStatus)[0],
     /** The number of requests with a status of 500 or more. */
     failures,
-    status500: number(numbers.status500),
-    status503: number(numbers.status503),
+    status500: readNumber(fieldIndex.status500),
+    status503: readNumber(fieldIndex.status503),
     /** How many of the last `historyLength` responses had status 500. */
-    recent500: (number(numbers.history) >>> 0).toString(2).replaceAll('0', '').length,
+    recent500: (readNumber(fieldIndex.history) >>> 0).toString(2).replaceAll('0', '').length,
     /** Epoch milliseconds; 0 if no request has ended. */
-    lastEndedAt: number(numbers.lastEnded) && epoch + number(numbers.lastEnded),
+    lastEndedAt: readNumber(fieldIndex.lastEnded) && epoch + readNumber(fieldIndex.lastEnded),
     /** The most recent failed requests, oldest first. */
     failed: lastFailed,
   }

@@ -4,17 +4,17 @@
  */
 
 import { closeSync, fstatSync } from 'node:fs'
-import { whoNoteRequests } from '../../kid/kernel/requests.js'
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { requestObservers } from '../../kid/runtime/requests.js'
 import { mapFile } from '../../system/descriptors.js'
 import { EventLoopRecorder } from '../../system/event-loop.js'
-import { causeOfThis } from '../http/causes.js'
-import { notesOf, whoSeeServers } from '../http/notes.js'
-import { entryFileSize, entrySize, notesRequests } from './entry.js'
-import { Entry, forgetRequests } from './kid/scoreboard-entry.js'
+import { currentConnectionContext } from '../http/async-context.js'
+import { requestObserversOf, serverObservers } from '../http/request-observers.js'
+import { entryFileSize, entrySize, recordsRequests } from './entry.js'
+import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
 
-export function attach({ inheritance }: OwnKid): KidFeature | undefined {
+export function attach({ inheritance }: KidProcess): KidFeature | undefined {
   const { cardFd, cardOffset = 0, slowAfter, serves } = inheritance.settings
   const fd = cardFd as number
   // An older parent's file is shorter, and a write beyond its end would kill the kid with SIGBUS.
@@ -25,24 +25,32 @@ export function attach({ inheritance }: OwnKid): KidFeature | undefined {
     memory.byteLength < entryFileSize ? undefined : new EventLoopRecorder(memory, entrySize)
   // Start measuring after the app has loaded, because no client waits for that.
   const loaded = () => eventLoop?.start()
-  if (!notesRequests(inheritance.settings)) return { loaded }
-  let entry: Entry | undefined
+  if (!recordsRequests(inheritance.settings)) return { loaded }
+  let entry: EntryWriter | undefined
   // Created lazily, because writing the version marks this kid as one that records requests.
-  const noting = () => {
-    entry ??= new Entry(memory, slowAfter !== undefined, eventLoop)
+  const getEntry = () => {
+    entry ??= new EntryWriter(memory, slowAfter !== undefined, eventLoop)
     return entry
   }
-  process.on('uncaughtExceptionMonitor', () => entry?.blame(causeOfThis()?.begun ?? 0))
-  whoSeeServers.push((server, isHttp) => {
-    if (isHttp) notesOf(server).add(noting())
+  process.on('uncaughtExceptionMonitor', () =>
+    entry?.blame(currentConnectionContext()?.requestStartedAt ?? 0),
+  )
+  serverObservers.push((server, isHttp) => {
+    if (isHttp) requestObserversOf(server).add(getEntry())
   })
   // Create it now, so that the parent knows before the first request.
-  if (serves.kind === 'handler' && serves.protocol === 'scgi') noting()
-  whoNoteRequests.push(({ begun, method, url, id, waited }) => {
-    const place = noting().begin(begun, method, url, id, waited)
+  if (serves.kind === 'handler' && serves.protocol === 'scgi') getEntry()
+  requestObservers.push(({ begun, method, url, id, waited }) => {
+    const recordIndex = getEntry().begin(begun, method, url, id, waited)
     return (status) =>
-      noting().ends(place, { begun, ended: performance.now(), status, method, url })
+      getEntry().onResponseEnd(recordIndex, {
+        begun,
+        ended: performance.now(),
+        status,
+        method,
+        url,
+      })
   })
   // Warm-up requests did not come from clients, so reset the counters.
-  return { loaded, warm: async () => forgetRequests(memory) }
+  return { loaded, warm: async () => resetRequestCounts(memory) }
 }

@@ -3,12 +3,12 @@
  */
 
 import { closeSync, ftruncateSync, readSync, writeSync } from 'node:fs'
-import type { ToldEffect } from '../../core/events.js'
+import type { ReportedEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/numbers.js'
-import { isOwn } from '../../options/serves.js'
+import { usesOwnKid } from '../../options/serves.js'
 import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
-import type { WantedKid } from '../../parent/kids/spawn/wanted-kid.js'
-import type { Attached, Occupation } from '../../parent/loop/attached.js'
+import type { KidSpec } from '../../parent/kids/spawn/kid-spec.js'
+import type { Attached, KidActivity } from '../../parent/loop/attached.js'
 import { attachToServers, type Preforker } from '../../parent/server/preforker.js'
 import { openMemoryFile } from '../../system/descriptors.js'
 import {
@@ -18,12 +18,12 @@ import {
 } from '../../system/event-loop.js'
 import { type Entry, entryFileSize, entrySize, readEntry } from './entry.js'
 import { CanarySampler } from './parent/canary-sampler.js'
-import { occupationOf } from './parent/occupation.js'
-import { RequestBook } from './parent/request-records.js'
-import { answered, RequestSums } from './parent/request-sums.js'
-import { slowLogOf } from './parent/slow-requests.js'
+import { describeOccupation } from './parent/occupation.js'
+import { NotableRequests } from './parent/request-records.js'
+import { countResponses, RequestSums } from './parent/request-sums.js'
+import { createSlowLog } from './parent/slow-requests.js'
 
-const bytes = Buffer.allocUnsafe(entrySize)
+const readBuffer = Buffer.allocUnsafe(entrySize)
 /** mmap(2) needs a multiple of the page size, which is at most this. The gaps take no memory. */
 const entryStride = 65_536
 
@@ -33,21 +33,24 @@ const entryStride = 65_536
  */
 export class Scoreboard implements Attached {
   /** Called once per second. */
-  readonly look: () => void
+  readonly onTick: () => void
   /** The failed and slow requests, as of the last call of `sums`. */
-  readonly book = new RequestBook()
-  /** Where each kid's entry is. Workers inherit the file of their primary, and have entries behind its. */
+  readonly notableRequests = new NotableRequests()
+  /**
+   * Where each kid's entry is. Workers inherit the file of their primary, and have entries behind
+   * its.
+   */
   readonly #files = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
   /** The totals of kids that have exited. */
-  readonly #gone = new RequestSums()
+  readonly #exitedTotals = new RequestSums()
 
   constructor(server: Preforker) {
-    this.look = slowLogOf(server, (kid) => this.read(kid))
+    this.onTick = createSlowLog(server, (kid) => this.read(kid))
   }
 
-  forKid({ options, numbers }: WantedKid): KidPart | undefined {
+  forKid({ options, numbers }: KidSpec): KidPart | undefined {
     if (numbers.workerOf !== undefined) return this.#forWorker(numbers.number, numbers.workerOf)
-    const fd = isOwn(options.serves) ? openMemoryFile() : undefined
+    const fd = usesOwnKid(options.serves) ? openMemoryFile() : undefined
     // Some systems have no memory-backed files.
     if (fd === undefined) return undefined
     ftruncateSync(fd, entryFileSize)
@@ -68,18 +71,18 @@ export class Scoreboard implements Attached {
     return { settings: () => ({ cardOffset: offset }) }
   }
 
-  doing(kid: KidNumber): Occupation | undefined {
+  getKidActivity(kid: KidNumber): KidActivity | undefined {
     const entry = this.read(kid)
-    return entry && occupationOf(entry)
+    return entry && describeOccupation(entry)
   }
 
-  hear(news: ToldEffect): void {
-    if (news.type !== 'gone') return
+  onEvent(event: ReportedEffect): void {
+    if (event.type !== 'gone') return
     // The entry is no longer needed, so keep only its totals.
-    this.#sumUp(news.kid, this.#gone)
-    this.book.forget(news.kid)
-    const { fd } = this.#files.get(news.kid) ?? {}
-    this.#files.delete(news.kid)
+    this.#addEntryTo(event.kid, this.#exitedTotals)
+    this.notableRequests.forget(event.kid)
+    const { fd } = this.#files.get(event.kid) ?? {}
+    this.#files.delete(event.kid)
     const isShared = [...this.#files.values()].some((file) => file.fd === fd)
     if (fd !== undefined && !isShared) closeSync(fd)
   }
@@ -89,32 +92,32 @@ export class Scoreboard implements Attached {
    * records requests.
    */
   sums() {
-    const sums = new RequestSums().add(this.#gone)
-    const ofKids = new Map<KidNumber, number>()
+    const sums = new RequestSums().add(this.#exitedTotals)
+    const countByKid = new Map<KidNumber, number>()
     for (const kid of this.#files.keys()) {
-      const entry = this.#sumUp(kid, sums)
-      if (entry !== undefined) ofKids.set(kid, answered(entry))
+      const entry = this.#addEntryTo(kid, sums)
+      if (entry !== undefined) countByKid.set(kid, countResponses(entry))
     }
-    return ofKids.size > 0 || answered(sums) > 0 ? { sums, ofKids } : undefined
+    return countByKid.size > 0 || countResponses(sums) > 0 ? { sums, countByKid } : undefined
   }
 
   /** Undefined if the kid does not record its event loop. */
   eventLoopOf(kid: KidNumber): EventLoopRecord | undefined {
     const isRead = this.#readBytes(kid, eventLoopRecordBytes, entrySize)
-    return isRead ? readEventLoopRecord(bytes) : undefined
+    return isRead ? readEventLoopRecord(readBuffer) : undefined
   }
 
   /** Reads a part of a kid's entry into `bytes`. Returns whether all of it was there. */
   #readBytes(kid: KidNumber, size: number, from: number): boolean {
     const file = this.#files.get(kid)
-    return file !== undefined && readSync(file.fd, bytes, 0, size, file.offset + from) === size
+    return file !== undefined && readSync(file.fd, readBuffer, 0, size, file.offset + from) === size
   }
 
-  #sumUp(kid: KidNumber, sums: RequestSums): Entry | undefined {
+  #addEntryTo(kid: KidNumber, sums: RequestSums): Entry | undefined {
     const entry = this.read(kid)
     if (entry === undefined) return undefined
     sums.add(entry)
-    this.book.read(kid, entry, Date.now())
+    this.notableRequests.read(kid, entry, Date.now())
     return entry
   }
 
@@ -123,7 +126,7 @@ export class Scoreboard implements Attached {
    * requests.
    */
   read(kid: KidNumber): Entry | undefined {
-    return this.#readBytes(kid, entrySize, 0) ? readEntry(bytes) : undefined
+    return this.#readBytes(kid, entrySize, 0) ? readEntry(readBuffer) : undefined
   }
 }
 

@@ -7,12 +7,12 @@ import type { Rows } from '../../options/row.js'
 export const serviceRows = {
   pidFile: {
     kind: path('FILE', 'a file'),
-    usually: 'none',
+    defaultDescription: 'none',
     meaning: 'File that holds the pid of the parent while it runs.',
     readers: ['command'],
     change: 'restart',
-    makes: 'file',
-    isForServing: true,
+    creates: 'file',
+    isIgnoredByCheck: true,
   },
   upgrade: {
     kind: choice(['auto', 'on', 'off'], '[auto|on|off]'),

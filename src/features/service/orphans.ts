@@ -4,15 +4,15 @@
  */
 
 import type { Logger } from 'pino'
-import { deadChildren, reapChild } from './system/children.js'
+import { findZombies, reapChild } from './system/children.js'
 
 /**
  * Node.js reaps its own children immediately, so nobody is waiting for a zombie that is older than
  * this.
  */
-const patience = 1_000
+const reapDelayMs = 1_000
 /** The minimum time between two log lines. */
-const quiet = 60_000
+const minLogIntervalMs = 60_000
 
 /*
  * Orphans come from kids that start processes as siblings (CLONE_PARENT) and, if this process is
@@ -25,37 +25,37 @@ const quiet = 60_000
 /** Starts reaping, triggered by SIGCHLD. Returns a function that stops it. */
 export function reapOrphans(log: Logger): () => void {
   /** The zombies found by the previous scan. */
-  let before = new Set<number>()
+  let previousZombies = new Set<number>()
   let reaped = 0
-  let saidAt = Number.NEGATIVE_INFINITY
+  let loggedAt = Number.NEGATIVE_INFINITY
   let timer: NodeJS.Timeout | undefined
   let isClosed = false
-  const wait = () => {
-    if (!isClosed) timer ??= setTimeout(look, patience).unref()
+  const scheduleScan = () => {
+    if (!isClosed) timer ??= setTimeout(scan, reapDelayMs).unref()
   }
-  const look = () => {
-    const dead = deadChildren()
-    const left = dead.filter((pid) => !before.has(pid) || !reapChild(pid))
-    before = new Set(left)
-    reaped += dead.length - left.length
+  const scan = () => {
+    const dead = findZombies()
+    const remaining = dead.filter((pid) => !previousZombies.has(pid) || !reapChild(pid))
+    previousZombies = new Set(remaining)
+    reaped += dead.length - remaining.length
     const now = performance.now()
-    if (reaped > 0 && now >= saidAt + quiet) {
-      const whose = process.pid === 1 ? 'were left to process 1' : 'are no kids'
-      log.info({ reaped }, `reaped dead processes that ${whose}: ${reaped}`)
+    if (reaped > 0 && now >= loggedAt + minLogIntervalMs) {
+      const origin = process.pid === 1 ? 'were left to process 1' : 'are no kids'
+      log.info({ reaped }, `reaped dead processes that ${origin}: ${reaped}`)
       reaped = 0
-      saidAt = now
+      loggedAt = now
     }
     timer = undefined
     // Restart the timer after the next poll phase. If this process was paused, Node.js must get to
     // reap first.
-    if (left.length > 0) setImmediate(wait)
+    if (remaining.length > 0) setImmediate(scheduleScan)
   }
-  process.on('SIGCHLD', wait)
+  process.on('SIGCHLD', scheduleScan)
   // Some children may have died before this process called exec.
-  wait()
+  scheduleScan()
   return () => {
     isClosed = true
-    process.off('SIGCHLD', wait)
+    process.off('SIGCHLD', scheduleScan)
     clearTimeout(timer)
   }
 }

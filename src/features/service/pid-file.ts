@@ -11,17 +11,17 @@ import {
   unlinkSync,
   writeSync,
 } from 'node:fs'
-import { UsageError } from '../../errors.js'
+import { UsageError } from '../../common/errors.js'
 import { openSafely } from '../../system/files/safe-files.js'
 import {
-  identify,
-  isThere,
+  identifySocketFile,
+  isSameFileAtPath,
   type SocketFile,
   withPathLock,
 } from '../../system/sockets/socket-file.js'
-import { isLocked, lock } from './system/file-lock.js'
+import { isLocked, lockFile } from './system/file-lock.js'
 
-const nameOf = (path: string) => `pidFile ${path}`
+const describePidFile = (path: string) => `pidFile ${path}`
 
 /*
  * The file is written under a temporary name and then renamed, so that a script never reads half a
@@ -47,27 +47,27 @@ export class PidFile {
    */
   static take(path: string): Promise<PidFile> {
     return withPathLock(path, async () => {
-      refuseHeld(path)
-      const beside = `${path}.${process.pid}`
+      assertReplaceable(path)
+      const tempPath = `${path}.${process.pid}`
       // A dead process with the same pid may have left this file behind.
-      remove(beside)
+      unlinkQuietly(tempPath)
       let fd: number | undefined
       try {
         const { O_RDWR, O_CREAT, O_EXCL, O_NOFOLLOW } = constants
-        fd = openSync(beside, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW, 0o600)
+        fd = openSync(tempPath, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW, 0o600)
         writeSync(fd, `${process.pid}\n`)
-        lock(fd)
+        lockFile(fd)
         // Make it readable only after locking, because a reader's lock would prevent ours.
         fchmodSync(fd, 0o644)
-        const file = { ...identify(beside), path }
-        renameSync(beside, path)
+        const file = { ...identifySocketFile(tempPath), path }
+        renameSync(tempPath, path)
         return new PidFile(path, fd, file)
       } catch (error) {
         if (fd !== undefined) {
           closeSync(fd)
-          remove(beside)
+          unlinkQuietly(tempPath)
         }
-        throw unusable(path, error)
+        throw writeError(path, error)
       }
     })
   }
@@ -89,22 +89,25 @@ export class PidFile {
     }
   }
 
-  /** Removes the file if it is still ours, and closes it. Never throws, because nothing could be done about an error. */
+  /**
+   * Removes the file if it is still ours, and closes it. Never throws, because nothing could be
+   * done about an error.
+   */
   remove(): void {
-    if (isThere(this.#file)) remove(this.#file.path)
+    if (isSameFileAtPath(this.#file)) unlinkQuietly(this.#file.path)
     closeSync(this.#fd)
   }
 
   #rename(to: string): void {
-    const at = this.#file.path
-    if (at === to) return
-    refuseHeld(to)
+    const from = this.#file.path
+    if (from === to) return
+    assertReplaceable(to)
     try {
-      if (!isThere(this.#file)) throw new UsageError('it was replaced by another file')
-      renameSync(at, to)
+      if (!isSameFileAtPath(this.#file)) throw new UsageError('it was replaced by another file')
+      renameSync(from, to)
       this.#file = { ...this.#file, path: to }
     } catch (error) {
-      throw unusable(at, error)
+      throw writeError(from, error)
     }
   }
 }
@@ -113,19 +116,19 @@ export class PidFile {
  * Throws if the file must not be replaced, because a running server holds it or it is not a pid
  * file.
  */
-function refuseHeld(path: string): void {
+function assertReplaceable(path: string): void {
   if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return
-  const fd = openSafely(path, constants.O_RDWR, nameOf(path))
+  const fd = openSafely(path, constants.O_RDWR, describePidFile(path))
   try {
     const buffer = Buffer.alloc(32)
     const text = buffer.toString('latin1', 0, readSync(fd, buffer, 0, buffer.length, 0))
     if (!/^(\d{1,10}\n?)?$/.test(text)) {
-      throw new UsageError(`${nameOf(path)} cannot be used: it does not contain a pid`)
+      throw new UsageError(`${describePidFile(path)} cannot be used: it does not contain a pid`)
     }
     // Only the lock counts, because the pid may have been reused by any process.
     if (isLocked(fd, Number(text))) {
       throw new UsageError(
-        `${nameOf(path)} is locked by a running server, whose pid is ${text.trim() || 'not written yet'}`,
+        `${describePidFile(path)} is locked by a running server, whose pid is ${text.trim() || 'not written yet'}`,
       )
     }
   } finally {
@@ -133,7 +136,7 @@ function refuseHeld(path: string): void {
   }
 }
 
-function remove(path: string): void {
+function unlinkQuietly(path: string): void {
   try {
     unlinkSync(path)
   } catch {
@@ -142,7 +145,7 @@ function remove(path: string): void {
   }
 }
 
-function unusable(path: string, error: unknown): UsageError {
+function writeError(path: string, error: unknown): UsageError {
   const { code, message } = error as NodeJS.ErrnoException
-  return new UsageError(`${nameOf(path)} cannot be written: ${code ?? message}`)
+  return new UsageError(`${describePidFile(path)} cannot be written: ${code ?? message}`)
 }

@@ -4,22 +4,26 @@
  */
 
 import { fileURLToPath } from 'node:url'
-import { KidError, reasonOf, UsageError } from '../../errors.js'
+import { KidError, reasonOf, UsageError } from '../../common/errors.js'
 import { parseOptions } from '../../options/parse.js'
-import { type Options, type PreforkerOptions, unchangeable } from '../../options/registry.js'
+import {
+  findUnreloadableChanges,
+  type Options,
+  type PreforkerOptions,
+} from '../../options/registry.js'
 import { Preforker } from '../../parent/server/preforker.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import { CanaryAbortedError, type RollbackResult } from '../../parent/server/reloads.js'
-import { titleOf } from '../../protocol/kid-settings.js'
-import { usableCores } from '../../system/processes/control-groups.js'
-import { forbidDump, yieldWhenWoken } from '../../system/processes/process.js'
-import { kidsPlacesWarning } from './kids-places.js'
+import { processTitlePrefix } from '../../protocol/kid-settings.js'
+import { usableCpus } from '../../system/processes/cgroups.js'
+import { forbidDump, useBatchScheduling } from '../../system/processes/process.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
 import { handleSignals } from './signals.js'
 import { endsByUsr2 } from './supervisor.js'
-import { Notify } from './system/notify.js'
+import { ServiceNotifier } from './system/notify.js'
 import { Upgrade } from './upgrade.js'
+import { writablePathsWarning } from './writable-paths.js'
 
 /** One of preforkd's own files, which represents the whole installation. */
 const ourFile = fileURLToPath(import.meta.url)
@@ -50,9 +54,9 @@ export interface ServiceSource {
 }
 
 /** Reads the options, at startup and on each reload. */
-type Read = () => Promise<Options>
+type ReadOptions = () => Promise<Options>
 /** The parts of ServiceSource that describe where the options come from. */
-type Surroundings = Omit<ServiceSource, 'configure' | 'watch'>
+type SourceInfo = Omit<ServiceSource, 'configure' | 'watch'>
 
 /**
  * Calls `configure` and creates a service. Nothing is opened or spawned until `run`. A process can
@@ -61,13 +65,17 @@ type Surroundings = Omit<ServiceSource, 'configure' | 'watch'>
  */
 export function createService(source: ServiceSource): Promise<Service> {
   const { watch } = source
-  const added = watch === undefined ? {} : { watch }
-  const read = async () => parseOptions({ ...added, ...(await source.configure()) }, usableCores())
-  return serviceOf(read, source)
+  const watchOption = watch === undefined ? {} : { watch }
+  const read = async () =>
+    parseOptions({ ...watchOption, ...(await source.configure()) }, usableCpus())
+  return createServiceFromOptions(read, source)
 }
 
 /** Like `createService`, for options that `read` has already parsed and validated. @internal */
-export async function serviceOf(read: Read, source: Surroundings): Promise<Service> {
+export async function createServiceFromOptions(
+  read: ReadOptions,
+  source: SourceInfo,
+): Promise<Service> {
   const env = source.env ?? { ...process.env }
   return new Service(new Preforker(await read()), read, source, env)
 }
@@ -79,28 +87,30 @@ export async function serviceOf(read: Read, source: Surroundings): Promise<Servi
 export class Service {
   /** The underlying server, with its events, status and log. */
   readonly server: Preforker
-  readonly #read: Read
-  readonly #source: Surroundings
+  readonly #read: ReadOptions
+  readonly #source: SourceInfo
   /** Undefined if there is no service manager to notify. */
-  readonly #notify: Notify | undefined
+  readonly #notify: ServiceNotifier | undefined
   readonly #upgrade: Upgrade
   #pidFile: PidFile | undefined
   /** The number of reloads and rollbacks that have not settled yet. */
   #reloading = 0
 
   /** Use `createService`. */
-  constructor(server: Preforker, read: Read, source: Surroundings, env: NodeJS.ProcessEnv) {
+  constructor(server: Preforker, read: ReadOptions, source: SourceInfo, env: NodeJS.ProcessEnv) {
     this.server = server
     server.service = this
     this.#read = read
     this.#source = source
     const { NOTIFY_SOCKET, WATCHDOG_USEC } = process.env
-    this.#notify = Notify.fromEnvironment(process.env, process.pid, (text) => server.log.warn(text))
+    this.#notify = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
+      server.log.warn(text),
+    )
     this.#upgrade = new Upgrade(server, this.#notify, { NOTIFY_SOCKET, WATCHDOG_USEC, ...env })
     // Report ready during a long canary, because systemd would time out a reload that takes
     // minutes.
     server.on('canary', ({ durationMs }) => {
-      if (durationMs > 0) this.#sayReady()
+      if (durationMs > 0) this.#notifyReady()
     })
   }
 
@@ -112,29 +122,29 @@ export class Service {
   async run(): Promise<void> {
     const { server } = this
     const { pidFile, user, scheduling, name } = server.options
-    process.title = `${titleOf(name)}: parent`
+    process.title = `${processTitlePrefix(name)}: parent`
     if (user !== undefined) forbidDump()
-    if (scheduling === 'batch') yieldWhenWoken()
+    if (scheduling === 'batch') useBatchScheduling()
     // Install the handlers before writing the pid file, or an early signal could kill the process.
-    const leaveSignals = handleSignals(server, this, {
+    const removeSignalHandlers = handleSignals(server, this, {
       isAwaited: () => this.#upgrade.refusal !== undefined,
       endsByUsr2: server.options.upgrade !== 'on' && endsByUsr2(),
     })
-    const leaveOrphans = reapOrphans(server.log)
+    const stopReaping = reapOrphans(server.log)
     try {
       this.#pidFile = pidFile === undefined ? undefined : await this.#takePidFile(pidFile)
-      if (server.isEnding) return
+      if (server.isStopping) return
       await server.start()
-      this.#warn()
-      this.#sayReady()
-      this.#notify?.keepTelling(() => summaryOf(server))
+      this.#logStartupWarnings()
+      this.#notifyReady()
+      this.#notify?.startStatusUpdates(() => statusSummary(server))
       await server.closed
     } finally {
-      leaveOrphans()
+      stopReaping()
       this.#notify?.close()
       await this.#upgrade.close()
       this.#pidFile?.remove()
-      leaveSignals()
+      removeSignalHandlers()
     }
   }
 
@@ -155,7 +165,7 @@ export class Service {
     const { changes } = this.server.reloads
     return this.#whileReloading(async () => {
       validateReloadMode(mode)
-      await changes.ask('reload', (signal) => this.#reload(signal, mode))
+      await changes.enqueue('reload', (signal) => this.#reload(signal, mode))
     })
   }
 
@@ -170,7 +180,7 @@ export class Service {
     return this.#whileReloading(async () => {
       const before = server.options
       const result = await server.rollback()
-      this.#adopt(before, server.options)
+      this.#applyOptions(before, server.options)
       return result
     })
   }
@@ -180,10 +190,10 @@ export class Service {
     this.#notify?.reloading()
     this.#reloading++
     const done = change()
-    const answer = () => {
-      if (--this.#reloading === 0) this.#sayReady()
+    const onSettled = () => {
+      if (--this.#reloading === 0) this.#notifyReady()
     }
-    done.then(answer, answer)
+    done.then(onSettled, onSettled)
     return done
   }
 
@@ -195,8 +205,9 @@ export class Service {
    */
   upgrade(): Promise<void> {
     const { changes } = this.server.reloads
-    if (changes.isAsked('reload')) this.server.log.info('upgrade: waiting for the reload to finish')
-    return changes.ask('upgrade', () => this.#upgrade.run(this.files(), this.#pidFile))
+    if (changes.isPending('reload'))
+      this.server.log.info('upgrade: waiting for the reload to finish')
+    return changes.enqueue('upgrade', () => this.#upgrade.run(this.files(), this.#pidFile))
   }
 
   /** See `Preforker.resize`. */
@@ -224,7 +235,7 @@ export class Service {
       return await PidFile.take(path)
     } catch (error) {
       // Write it to the log file too, like other startup failures.
-      if (this.server.announcer.log.isElsewhere) {
+      if (this.server.reporter.log.isSeparateFromStderr) {
         this.server.log.error(reasonOf(error))
         await this.server.stop()
       }
@@ -239,22 +250,22 @@ export class Service {
       const options = await this.#read()
       // The server may have been parked or stopped while the options were being read.
       if (signal.aborted) return
-      if (server.isEnding) throw new UsageError('the server is stopping')
-      await server.reloads.make(options, signal, mode)
-      this.#adopt(before, server.options)
+      if (server.isStopping) throw new UsageError('the server is stopping')
+      await server.reloads.reloadNow(options, signal, mode)
+      this.#applyOptions(before, server.options)
     } catch (error) {
       // The server has already logged failures of kids, but it does not see configuration errors.
-      const isSaid =
-        error instanceof KidError || error instanceof CanaryAbortedError || server.isEnding
-      if (!isSaid) server.reloads.refuse(reasonOf(error))
+      const isLogged =
+        error instanceof KidError || error instanceof CanaryAbortedError || server.isStopping
+      if (!isLogged) server.reloads.reportRejected(reasonOf(error))
       throw error
     }
   }
 
   /** Applies the new options that affect this process. */
-  #adopt(before: Options, after: Options): void {
+  #applyOptions(before: Options, after: Options): void {
     const { log } = this.server
-    const changed = unchangeable('restart', before, after).map(({ name }) => name)
+    const changed = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
     if (changed.length > 0) {
       log.warn(`a reload does not change ${changed.join(', ')}: that requires a restart`)
     }
@@ -262,9 +273,9 @@ export class Service {
   }
 
   /** Sends READY=1 to the service manager. */
-  #sayReady(): void {
+  #notifyReady(): void {
     const { server } = this
-    if (server.isEnding || this.#notify?.ready(summaryOf(server)) !== false) return
+    if (server.isStopping || this.#notify?.ready(statusSummary(server)) !== false) return
     server.log.warn(`the service manager was not told: ${this.#notify.lastFailure}`)
   }
 
@@ -272,11 +283,11 @@ export class Service {
    * Warns if kids could replace a file that the server runs or reads, or if systemd will ignore
    * this process's notifications.
    */
-  #warn(): void {
+  #logStartupWarnings(): void {
     const { log, options } = this.server
     const program = process.argv[1] === undefined ? [] : [process.argv[1]]
     const paths = [process.execPath, ourFile, ...program, ...this.files()]
-    const warning = kidsPlacesWarning(options, paths)
+    const warning = writablePathsWarning(options, paths)
     if (warning !== undefined) log.warn(warning)
     const { SYSTEMD_EXEC_PID: mainPid = process.pid } = process.env
     if (this.#notify === undefined || Number(mainPid) === process.pid) return
@@ -287,7 +298,7 @@ export class Service {
 }
 
 /** A one-line status for the service manager. */
-function summaryOf(server: Preforker): string {
+function statusSummary(server: Preforker): string {
   const { kids, counters } = server.status()
   return `${kids.length} kids, ${counters.held} connections held, ${counters.accepted} accepted`
 }

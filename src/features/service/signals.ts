@@ -4,35 +4,43 @@
 
 import { isatty } from 'node:tty'
 import type { Preforker, ServerService } from '../../parent/server/preforker.js'
-import { actionOn, type Signal, type SignalAction, signals } from './meaning.js'
-import { isInForeground, Terminal } from './terminal.js'
+import {
+  actionForSignal,
+  handledSignals,
+  type Signal,
+  type SignalAction,
+} from './signal-actions.js'
+import { isInForeground, TerminalWatcher } from './terminal.js'
 
 /** The most signals to buffer until the server is up. */
-const mostKept = 100
+const maxBufferedSignals = 100
 
 /**
  * Signals to replay once the server is up. One list is enough, because a process has one service.
  */
-const kept: Signal[] = []
-const keep = (signal: Signal) => void (kept.length < mostKept && kept.push(signal))
+const bufferedSignals: Signal[] = []
+const bufferSignal = (signal: Signal) =>
+  void (bufferedSignals.length < maxBufferedSignals && bufferedSignals.push(signal))
 /**
  * The stop signals keep their default action, which is right while there is nothing to stop
  * gracefully.
  */
-const patient = signals.filter((signal) => !['SIGTERM', 'SIGINT', 'SIGQUIT'].includes(signal))
+const bufferableSignals = handledSignals.filter(
+  (signal) => !['SIGTERM', 'SIGINT', 'SIGQUIT'].includes(signal),
+)
 
 /**
  * Starts buffering signals for the service that is about to run. Otherwise SIGHUP would kill the
  * process, and SIGUSR1 would open Node's inspector.
  */
-export function keepSignals(): void {
-  for (const signal of patient) process.on(signal, keep)
+export function startBufferingSignals(): void {
+  for (const signal of bufferableSignals) process.on(signal, bufferSignal)
 }
 
 /** Stops buffering and returns the buffered signals. */
-export function takeKept(): Signal[] {
-  for (const signal of patient) process.off(signal, keep)
-  return kept.splice(0)
+export function takeBufferedSignals(): Signal[] {
+  for (const signal of bufferableSignals) process.off(signal, bufferSignal)
+  return bufferedSignals.splice(0)
 }
 
 /**
@@ -44,7 +52,7 @@ export function takeKept(): Signal[] {
 export function handleSignals(
   server: Preforker,
   service: ServerService,
-  us: { isAwaited(): boolean; readonly endsByUsr2: boolean },
+  supervision: { isAwaited(): boolean; readonly endsByUsr2: boolean },
 ): () => void {
   const stop = (graceful: boolean) => void service.stop({ graceful }).catch(() => {})
   // Failures are only logged.
@@ -65,39 +73,41 @@ export function handleSignals(
   }
   let firstTerm: number | undefined
   const onTerminal = isatty(0) || isatty(2)
-  const terminal = new Terminal(() => on('SIGHUP'))
-  const on = (sent: Signal) => {
+  const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
+  const onSignal = (received: Signal) => {
     // Ctrl-C stops gracefully too. A second Ctrl-C stops without waiting for requests.
-    const { doing, life } = server
-    const isDelayed = life.delay.isOn
+    const { runState: doing, lifecycle: life } = server
+    const isDelayed = life.stopDelay.isActive
     const meansTerm =
-      sent === 'SIGINT' ? !isDelayed && isInForeground() : sent === 'SIGUSR2' && us.endsByUsr2
-    const signal = meansTerm ? 'SIGTERM' : sent
-    const upgrading = server.reloads.changes.isAsked('upgrade')
-    const isAwaited = signal === 'SIGUSR2' && us.isAwaited()
+      received === 'SIGINT'
+        ? !isDelayed && isInForeground()
+        : received === 'SIGUSR2' && supervision.endsByUsr2
+    const signal = meansTerm ? 'SIGTERM' : received
+    const upgrading = server.reloads.changes.isPending('upgrade')
+    const isAwaited = signal === 'SIGUSR2' && supervision.isAwaited()
     const now = performance.now()
     // During `stopDelay` the stop has not begun, so a second SIGTERM does not speed it up.
     const sinceTerm = firstTerm === undefined || isDelayed ? undefined : now - firstTerm
     if (signal === 'SIGTERM') firstTerm ??= now
-    const sinceTerminal = signal === 'SIGHUP' ? terminal.heard() : undefined
+    const sinceTerminal = signal === 'SIGHUP' ? terminal.recordSighup() : undefined
     const times = { sinceTerm, sinceTerminal }
-    const action = actionOn(signal, { doing, upgrading, isAwaited, onTerminal, ...times })
+    const action = actionForSignal(signal, { doing, upgrading, isAwaited, onTerminal, ...times })
     if (action === 'nothing') return
-    if (action === 'later') return keep(signal)
-    if (sent === 'SIGINT' && action === 'stop') server.interrupt()
+    if (action === 'later') return bufferSignal(signal)
+    if (received === 'SIGINT' && action === 'stop') server.interrupt()
     actions[action]()
   }
-  for (const signal of signals) process.on(signal, on)
-  takeKept().forEach(on)
+  for (const signal of handledSignals) process.on(signal, onSignal)
+  takeBufferedSignals().forEach(onSignal)
   // Replay in the next turn, after the service manager was notified that the server is up.
-  server.once('ready', () => setImmediate(() => kept.splice(0).forEach(on)))
+  server.once('ready', () => setImmediate(() => bufferedSignals.splice(0).forEach(onSignal)))
   return () => {
-    kept.length = 0
+    bufferedSignals.length = 0
     terminal.close()
     // Deferred, so that a program that exits now does so first. Otherwise a late signal could
     // change its exit code.
     setImmediate(() => {
-      for (const signal of signals) process.off(signal, on)
+      for (const signal of handledSignals) process.off(signal, onSignal)
     })
   }
 }

@@ -6,50 +6,70 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
-import { statOf } from '../../system/processes/stat.js'
-import { supervisedName } from './supervised.js'
+import { readProcessStat } from '../../system/processes/stat.js'
+import { supervisedVariable } from './supervised.js'
 
 /** Programs that restart a server when its process exits. */
-const restarting = [
-  ...['PM2', 'circusd', 'forever', 'god', 'monit', 'nodemon', 'perpd', 'runsv', 's6-supervise'],
-  ...['supervise', 'supervisord'],
+const restartingSupervisors = [
+  'PM2',
+  'circusd',
+  'forever',
+  'god',
+  'monit',
+  'nodemon',
+  'perpd',
+  'runsv',
+  's6-supervise',
+  'supervise',
+  'supervisord',
 ]
 /** Programs that exit together with their child: container init processes and Procfile runners. */
-const ending = [
-  ...['catatonit', 'docker-init', 'dumb-init', 'tini'],
-  ...['foreman', 'honcho', 'overmind', 'pm2-runtime'],
+const exitingSupervisors = [
+  'catatonit',
+  'docker-init',
+  'dumb-init',
+  'tini',
+  'foreman',
+  'honcho',
+  'overmind',
+  'pm2-runtime',
 ]
 /**
  * Wrappers that exit with their child, so their own parent matters. A shell is one only if it runs
  * a script.
  */
-const between = ['npm', 'npx', 'pnpm', 'pnpx', 'yarn']
+const wrappers = ['npm', 'npx', 'pnpm', 'pnpx', 'yarn']
 const shells = ['ash', 'bash', 'busybox', 'dash', 'ksh', 'sh', 'zsh']
 /** For these programs, the script's name is the more informative one. */
-const interpreter = /^(node|perl|python[\d.]*|ruby)$/
+const interpreterPattern = /^(node|perl|python[\d.]*|ruby)$/
 /** The most wrappers to expect between a supervisor and a server. */
-const mostBetween = 8
+const maxWrapperDepth = 8
 
 /** A process's parent pid and command line. */
-export interface Relative {
+export interface ProcessInfo {
   readonly parent: number
   readonly words: readonly string[]
 }
 
-export interface Start {
+export interface LaunchContext {
   readonly pid: number
   /** The process that started this one, if it is still the parent. */
   readonly startedBy: number | undefined
   readonly env: NodeJS.ProcessEnv
-  readonly lookAt: (pid: number) => Relative | undefined
+  readonly readProcess: (pid: number) => ProcessInfo | undefined
 }
 
 /**
  * Explains why this process must not be replaced: a supervisor would start a second server, or
  * exit. Undefined if no known supervisor waits for it.
  */
-export function whoAwaits({ pid, startedBy, env, lookAt }: Start): string | undefined {
-  if (env[supervisedName] !== undefined) {
+export function supervisorConflict({
+  pid,
+  startedBy,
+  env,
+  readProcess,
+}: LaunchContext): string | undefined {
+  if (env[supervisedVariable] !== undefined) {
     return 'the process that manages several servers would assume that this one has exited; reload with HUP'
   }
   // systemd follows the new parent, but only if it is notified.
@@ -57,10 +77,12 @@ export function whoAwaits({ pid, startedBy, env, lookAt }: Start): string | unde
   if (env.SYSTEMD_EXEC_PID === `${pid}`) {
     return 'systemd would assume that the service has exited; set Type=notify in its unit'
   }
-  const name = startedBy === undefined ? undefined : supervisorOf(startedBy, lookAt)
+  const name = startedBy === undefined ? undefined : findSupervisor(startedBy, readProcess)
   if (name === undefined) return undefined
-  const then = restarting.includes(name) ? 'start a second server' : 'exit with this process'
-  return `${name} would ${then}; reload with HUP, or start with --upgrade to allow it anyway`
+  const consequence = restartingSupervisors.includes(name)
+    ? 'start a second server'
+    : 'exit with this process'
+  return `${name} would ${consequence}; reload with HUP, or start with --upgrade to allow it anyway`
 }
 
 /**
@@ -69,18 +91,21 @@ export function whoAwaits({ pid, startedBy, env, lookAt }: Start): string | unde
  * then.
  */
 export function endsByUsr2(): boolean {
-  return supervisorOf(process.ppid, lookAt) === 'nodemon'
+  return findSupervisor(process.ppid, readProcess) === 'nodemon'
 }
 
 /** The name of the supervisor that is `pid`, or that started it through wrappers. */
-function supervisorOf(pid: number, lookAt: Start['lookAt']): string | undefined {
-  let relative = lookAt(pid)
-  for (let i = 0; i < mostBetween && relative !== undefined; i++) {
-    const name = programOf(relative.words)
-    if (restarting.includes(name) || ending.includes(name)) return name
-    const runsScript = relative.words.slice(1).some((word) => /^(-\w*c|[^-].*)$/.test(word))
-    if (!between.includes(name) && !(shells.includes(name) && runsScript)) return undefined
-    relative = lookAt(relative.parent)
+function findSupervisor(
+  pid: number,
+  readProcess: LaunchContext['readProcess'],
+): string | undefined {
+  let ancestor = readProcess(pid)
+  for (let i = 0; i < maxWrapperDepth && ancestor !== undefined; i++) {
+    const name = programName(ancestor.words)
+    if (restartingSupervisors.includes(name) || exitingSupervisors.includes(name)) return name
+    const runsScript = ancestor.words.slice(1).some((arg) => /^(-\w*c|[^-].*)$/.test(arg))
+    if (!wrappers.includes(name) && !(shells.includes(name) && runsScript)) return undefined
+    ancestor = readProcess(ancestor.parent)
   }
   return undefined
 }
@@ -88,20 +113,20 @@ function supervisorOf(pid: number, lookAt: Start['lookAt']): string | undefined 
 /**
  * The program that a command line runs: `bash` for `-bash`, `npm` for `node /usr/lib/npm-cli.js`.
  */
-function programOf([first = '', second = '-']: readonly string[]): string {
-  const name = nameOf(first)
-  return interpreter.test(name) && !second.startsWith('-') ? nameOf(second) : name
+function programName([first = '', second = '-']: readonly string[]): string {
+  const name = baseProgramName(first)
+  return interpreterPattern.test(name) && !second.startsWith('-') ? baseProgramName(second) : name
 }
 
-function nameOf(word: string): string {
-  return basename(word).replace(/^-|:$|(-cli)?\.[cm]?js$/g, '')
+function baseProgramName(arg: string): string {
+  return basename(arg).replace(/^-|:$|(-cli)?\.[cm]?js$/g, '')
 }
 
 /** Returns undefined if the process has exited or cannot be inspected. */
-export function lookAt(pid: number): Relative | undefined {
+export function readProcess(pid: number): ProcessInfo | undefined {
   try {
     if (process.platform === 'linux') {
-      const stat = statOf(pid)
+      const stat = readProcessStat(pid)
       // A process that has set its title has spaces instead of NUL bytes.
       const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split(/[\0 ]+/)
       return stat && { parent: stat.parent, words: words.filter(Boolean) }

@@ -2,11 +2,11 @@
 
 import { closeSync, constants, openSync } from 'node:fs'
 import { isatty } from 'node:tty'
-import { statOf } from '../../system/processes/stat.js'
-import { isHangUp } from './meaning.js'
+import { readProcessStat } from '../../system/processes/stat.js'
+import { isTerminalHangup } from './signal-actions.js'
 
 /** How often to check whether the terminal still exists. */
-const lookEvery = 1_000
+const pollIntervalMs = 1_000
 
 /**
  * Whether this process has a controlling terminal. The kernel removes it when the terminal or its
@@ -27,7 +27,7 @@ function hasTerminal(): boolean {
  * False if unknown.
  */
 export function isInForeground(): boolean {
-  const stat = statOf('self')
+  const stat = readProcessStat('self')
   return stat !== undefined && stat.group === stat.foreground
 }
 
@@ -35,42 +35,43 @@ export function isInForeground(): boolean {
  * Watches the terminal that this process was started on. There is none if no standard descriptor is
  * a TTY, as with `nohup`, or if the process has its own session, as with `setsid`.
  */
-export class Terminal {
-  readonly #hangsUp: () => void
-  #looking: NodeJS.Timeout | undefined
-  #goneAt: number | undefined
+export class TerminalWatcher {
+  readonly #onHangup: () => void
+  #pollTimer: NodeJS.Timeout | undefined
+  #closedAt: number | undefined
   #hupAt: number | undefined
 
   /**
    * Create this at startup. `onHangup` is called if the terminal closes just after a SIGHUP, which
    * was then a hangup.
    */
-  constructor(hangsUp: () => void) {
-    this.#hangsUp = hangsUp
+  constructor(onHangup: () => void) {
+    this.#onHangup = onHangup
     if (![0, 1, 2].some((fd) => isatty(fd)) || !hasTerminal()) return
-    this.#looking = setInterval(() => this.#look(), lookEvery).unref()
+    this.#pollTimer = setInterval(() => this.#poll(), pollIntervalMs).unref()
   }
 
   /**
    * Records a SIGHUP. Returns the milliseconds since the terminal closed; undefined if it is still
    * open or there is none.
    */
-  heard(): number | undefined {
+  recordSighup(): number | undefined {
     const now = performance.now()
-    this.#look()
+    this.#poll()
     this.#hupAt = now
-    return this.#goneAt === undefined ? undefined : Math.max(0, now - this.#goneAt)
+    return this.#closedAt === undefined ? undefined : Math.max(0, now - this.#closedAt)
   }
 
   close(): void {
-    clearInterval(this.#looking)
-    this.#looking = undefined
+    clearInterval(this.#pollTimer)
+    this.#pollTimer = undefined
   }
 
-  #look(): void {
-    if (this.#looking === undefined || hasTerminal()) return
+  #poll(): void {
+    if (this.#pollTimer === undefined || hasTerminal()) return
     this.close()
-    this.#goneAt = performance.now()
-    if (this.#hupAt !== undefined && isHangUp(this.#goneAt - this.#hupAt)) this.#hangsUp()
+    this.#closedAt = performance.now()
+    if (this.#hupAt !== undefined && isTerminalHangup(this.#closedAt - this.#hupAt))
+      this.#onHangup()
   }
 }

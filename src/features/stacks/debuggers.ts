@@ -1,19 +1,22 @@
 /** The addresses and flags of the kids' debuggers, for the `inspectKids` option. */
 
 import type { Options } from '../../options/registry.js'
-import type { DebuggerPlace } from './options.js'
+import type { DebuggerAddress } from './options.js'
 
-const lastPort = 65_535
+const maxPort = 65_535
 
 /**
  * The debugger address for the kid with this index; undefined without `inspectKids`, or if the port
  * would be too high.
  */
-export function debuggerOf({ inspectKids }: Options, index: number): DebuggerPlace | undefined {
+export function debuggerAddress(
+  { inspectKids }: Options,
+  index: number,
+): DebuggerAddress | undefined {
   if (inspectKids === undefined) return undefined
   const port = inspectKids.port + index
   // SIGTTIN may add a kid for which no port is left. That kid starts without a debugger.
-  return port > lastPort ? undefined : { host: inspectKids.host, port }
+  return port > maxPort ? undefined : { host: inspectKids.host, port }
 }
 
 /** Returns a startup warning if other machines can reach the debuggers. */
@@ -28,6 +31,6 @@ export function debuggerWarning({ inspectKids }: Options): string | undefined {
  * Silences Node's own inspector messages, which would be logged as warnings. The kid reports its
  * debugger's address itself.
  */
-export function debuggerFlags({ host, port }: DebuggerPlace): string[] {
+export function debuggerFlags({ host, port }: DebuggerAddress): string[] {
   return [`--inspect=${host}:${port}`, '--inspect-publish-uid=http']
 }

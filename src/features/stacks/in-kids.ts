@@ -1,15 +1,15 @@
 /** Reports and closes a kid's debugger, for the `inspectKids` option. */
 
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
-import { closeDebugger, tellDebugger } from './kid/debugger.js'
-import type { DebuggerPlace } from './options.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { closeDebugger, startDebugger } from './kid/debugger.js'
+import type { DebuggerAddress } from './options.js'
 
-export function attach({ inheritance, parts }: OwnKid): KidFeature {
-  tellDebugger(inheritance.settings.debugger as DebuggerPlace, parts.signal)
+export function attach({ inheritance, parts }: KidProcess): KidFeature {
+  startDebugger(inheritance.settings.debugger as DebuggerAddress, parts.signal)
   return {
-    close: (quits) => {
-      if (!quits) closeDebugger()
+    close: (isQuickStop) => {
+      if (!isQuickStop) closeDebugger()
     },
   }
 }

@@ -10,22 +10,22 @@ import type { KidProcess } from '../../parent/kids/kid-process.js'
 import { userOf } from '../../system/processes/process.js'
 import { InspectorClient } from './inspector-client.js'
 import type { InspectorNotices } from './inspector-notices.js'
-import { tellFrames } from './stack-frames.js'
-import { userListeningAt } from './system/listening-user.js'
-import { callOf } from './system/system-call.js'
-import { letGo, takeStack } from './take-stack.js'
+import { formatFrames } from './stack-frames.js'
+import { findListenerUid } from './system/listening-user.js'
+import { describeSyscall } from './system/system-call.js'
+import { resumeAndClose, takeStack } from './take-stack.js'
 
 /** How long the inspector may take to open. It opens when JavaScript runs, or at the next event. */
-const opening = 2_000
+const openTimeoutMs = 2_000
 /** How long a kid may take to pause. A kid that is waiting for events never does. */
-const pausing = 1_000
+const pauseTimeoutMs = 1_000
 /** The default time limit for a session, once the inspector is open. */
-const mostTime = 5_000
+const defaultSessionTimeoutMs = 5_000
 /** Enough for about a thousand stack frames. A larger message would block the parent. */
-const mostBytes = 1_048_576
+const maxMessageBytes = 1_048_576
 
 /** What a kid was doing when it was examined. */
-export interface Found {
+export interface InspectionResult {
   /** When it was examined, on the `performance.now` clock. */
   readonly at: number
   /** Innermost frame first; empty if no JavaScript was running or the stack could not be taken. */
@@ -52,7 +52,7 @@ export class Inspection {
    */
   #isRefused = false
   /** The result of the last examination; undefined until one has finished. */
-  found: Found | undefined
+  lastResult: InspectionResult | undefined
 
   constructor(kid: Pick<KidProcess, 'pid' | 'openInspector'>, notices: InspectorNotices) {
     this.#kid = kid
@@ -64,8 +64,8 @@ export class Inspection {
    * JavaScript runs.
    */
   get whyClosed(): string {
-    const { othersAt } = this.notices
-    if (othersAt !== undefined) return `it is already open at ${othersAt}`
+    const { foreignAddress } = this.notices
+    if (foreignAddress !== undefined) return `it is already open at ${foreignAddress}`
     return this.#isRefused ? 'Node.js does not allow it' : ''
   }
 
@@ -86,10 +86,12 @@ export class Inspection {
     const at = performance.now()
     // Let the current turn finish checking all kids. Loading the client takes 15 ms the first time.
     await nextTurn()
-    const frames = await this.use((client) => takeStack(client, pausing)).catch(() => undefined)
+    const frames = await this.use((client) => takeStack(client, pauseTimeoutMs)).catch(
+      () => undefined,
+    )
     const { pid } = this.#kid
-    const call = frames === undefined && pid !== undefined ? callOf(pid) : undefined
-    this.found = { at, stack: tellFrames(frames ?? []), call: call ?? '' }
+    const call = frames === undefined && pid !== undefined ? describeSyscall(pid) : undefined
+    this.lastResult = { at, stack: formatFrames(frames ?? []), call: call ?? '' }
   }
 
   /**
@@ -98,16 +100,16 @@ export class Inspection {
    * @throws SystemError
    */
   async use<Result>(
-    act: (client: InspectorClient) => Promise<Result>,
-    limit = mostTime,
+    action: (client: InspectorClient) => Promise<Result>,
+    timeoutMs = defaultSessionTimeoutMs,
   ): Promise<Result | undefined> {
     this.isBusy = true
     try {
       const open = () => this.notices.takeTurn(() => this.#open())
       const client =
-        (await this.#connect(limit)) ?? ((await open()) && (await this.#connect(limit)))
+        (await this.#connect(timeoutMs)) ?? ((await open()) && (await this.#connect(timeoutMs)))
       if (!client) return undefined
-      return await act(client).finally(() => letGo(client))
+      return await action(client).finally(() => resumeAndClose(client))
     } finally {
       this.isBusy = false
     }
@@ -124,10 +126,10 @@ export class Inspection {
       this.notices.expect((address) => {
         this.#address = address
         resolve(true)
-        if (!this.isBusy) void this.#connect().then((client) => client && letGo(client))
+        if (!this.isBusy) void this.#connect().then((client) => client && resumeAndClose(client))
       }, this),
     )
-    return pTimeout(opened, { milliseconds: opening, fallback: () => false })
+    return pTimeout(opened, { milliseconds: openTimeoutMs, fallback: () => false })
   }
 
   /**
@@ -137,16 +139,16 @@ export class Inspection {
    * kid's own user, which the kid could reach itself, and requests only a path that looks like a
    * UUID.
    */
-  async #connect(limit = mostTime): Promise<InspectorClient | undefined> {
+  async #connect(timeoutMs = defaultSessionTimeoutMs): Promise<InspectorClient | undefined> {
     const address = this.#address
     const { pid } = this.#kid
     if (address === undefined || pid === undefined) return undefined
-    const user = await userListeningAt(Number(new URL(address).port))
+    const user = await findListenerUid(Number(new URL(address).port))
     if (user === undefined || user !== userOf(pid)) return undefined
-    const over = new AbortController()
-    const timer = setTimeout(() => over.abort(), limit).unref()
-    this.notices.expectClient(() => over.abort())
-    const client = await InspectorClient.open(address, mostBytes, over.signal).catch(
+    const session = new AbortController()
+    const timer = setTimeout(() => session.abort(), timeoutMs).unref()
+    this.notices.expectClient(() => session.abort())
+    const client = await InspectorClient.open(address, maxMessageBytes, session.signal).catch(
       () => undefined,
     )
     void (client?.closed ?? Promise.resolve()).then(() => {

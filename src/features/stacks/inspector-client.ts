@@ -5,27 +5,27 @@
 
 import { Agent } from 'node:http'
 import type { WebSocket } from 'ws'
-import { SystemError } from '../../errors.js'
+import { SystemError } from '../../common/errors.js'
 
 /** The inspector's response to a call. */
-interface Answer {
+interface CallResponse {
   readonly id?: number
   readonly result?: unknown
   readonly error?: { readonly message?: string }
 }
 
 /** Receives an event's raw message, because most events are not worth parsing. */
-type Hear = (message: Buffer) => void
+type RawEventListener = (message: Buffer) => void
 
-interface Question {
+interface PendingCall {
   resolve(result: unknown): void
   reject(error: Error): void
 }
 
 export class InspectorClient {
   readonly #socket: WebSocket
-  readonly #questions = new Map<number, Question>()
-  readonly #events = new Map<string, Hear>()
+  readonly #pendingCalls = new Map<number, PendingCall>()
+  readonly #listeners = new Map<string, RawEventListener>()
   readonly address: string
   /** Resolves when the connection has closed for any reason. Never rejects. */
   readonly closed: Promise<void>
@@ -37,8 +37,8 @@ export class InspectorClient {
     socket.on('message', (data) => this.#onMessage(data as Buffer))
     this.closed = new Promise((resolve) => {
       socket.once('close', () => {
-        for (const { reject } of this.#questions.values()) reject(gone())
-        this.#questions.clear()
+        for (const { reject } of this.#pendingCalls.values()) reject(connectionClosedError())
+        this.#pendingCalls.clear()
         resolve()
       })
     })
@@ -47,14 +47,14 @@ export class InspectorClient {
   /**
    * Connects. A message larger than `maxMessageBytes` closes the connection. @throws SystemError
    */
-  static async open(address: string, mostBytes: number, signal: AbortSignal) {
+  static async open(address: string, maxMessageBytes: number, signal: AbortSignal) {
     // Loaded lazily, because most servers never need it.
     const { WebSocket } = await import('ws')
     // A dedicated agent bypasses any global proxy.
     const socket = new WebSocket(address, {
       agent: new Agent(),
       perMessageDeflate: false,
-      maxPayload: mostBytes,
+      maxPayload: maxMessageBytes,
     })
     const stop = () => socket.terminate()
     const client = new InspectorClient(socket)
@@ -75,17 +75,20 @@ export class InspectorClient {
    * Calls a protocol method and resolves with its result. Rejects if the call fails or the
    * connection closes.
    */
-  ask(method: string, params: object = {}): Promise<unknown> {
+  call(method: string, params: object = {}): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId
-      this.#questions.set(id, { resolve, reject })
-      this.#socket.send(JSON.stringify({ id, method, params }), (error) => error && reject(gone()))
+      this.#pendingCalls.set(id, { resolve, reject })
+      this.#socket.send(
+        JSON.stringify({ id, method, params }),
+        (error) => error && reject(connectionClosedError()),
+      )
     })
   }
 
   /** Calls `listener` for each event with this name. */
-  on(event: string, hear: Hear): void {
-    this.#events.set(event, hear)
+  on(event: string, listener: RawEventListener): void {
+    this.#listeners.set(event, listener)
   }
 
   /** Closes the connection immediately. */
@@ -96,21 +99,21 @@ export class InspectorClient {
   #onMessage(data: Buffer): void {
     const event = /^\{"method":"([\w.]+)"/.exec(data.toString('latin1', 0, 80))?.[1]
     if (event !== undefined) {
-      this.#events.get(event)?.(data)
+      this.#listeners.get(event)?.(data)
       return
     }
-    const answer = parsed(data)
-    const question = this.#questions.get(answer?.id ?? 0)
-    if (answer?.id === undefined || question === undefined) return
-    this.#questions.delete(answer.id)
-    if (answer.error === undefined) question.resolve(answer.result)
+    const response = parseMessage(data)
+    const pending = this.#pendingCalls.get(response?.id ?? 0)
+    if (response?.id === undefined || pending === undefined) return
+    this.#pendingCalls.delete(response.id)
+    if (response.error === undefined) pending.resolve(response.result)
     else
-      question.reject(new SystemError('querying the inspector', answer.error.message ?? 'failed'))
+      pending.reject(new SystemError('querying the inspector', response.error.message ?? 'failed'))
   }
 }
 
 /** Parses a message; undefined if it is not a JSON object. The peer is not trusted. */
-export function parsed(data: Buffer): Answer | undefined {
+export function parseMessage(data: Buffer): CallResponse | undefined {
   try {
     const value: unknown = JSON.parse(data.toString())
     return typeof value === 'object' && value !== null ? value : undefined
@@ -119,6 +122,6 @@ export function parsed(data: Buffer): Answer | undefined {
   }
 }
 
-function gone(): SystemError {
+function connectionClosedError(): SystemError {
   return new SystemError('querying the inspector', 'ECONNRESET')
 }

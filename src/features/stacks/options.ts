@@ -1,11 +1,11 @@
 /** The `inspectKids` option, which gives each kid a debugger. */
 
-import { type Kind, refuse } from '../../options/kinds.js'
+import { type Kind, rejectValue } from '../../options/kinds.js'
 import { addOptions, type Of, type Options } from '../../options/registry.js'
-import { onlyOfNode, type Rows } from '../../options/row.js'
+import { nodeKidsOnly, type Rows } from '../../options/row.js'
 
 /** The address of a kid's debugger. An IPv6 host is in brackets: `[::1]`. */
-export interface DebuggerPlace {
+export interface DebuggerAddress {
   readonly host: string
   readonly port: number
 }
@@ -14,32 +14,32 @@ export interface DebuggerPlace {
  * Parses a debugger address with the syntax and port range of Node's --inspect. Undefined means
  * off.
  */
-const debuggerPlace: Kind<'on' | 'off' | number | string, DebuggerPlace | undefined> = {
+const debuggerAddressKind: Kind<'on' | 'off' | number | string, DebuggerAddress | undefined> = {
   placeholder: '[HOST:PORT]',
   hasOff: true,
-  read(given, called) {
-    if (given === 'off') return undefined
-    if (given === 'on') return { host: '127.0.0.1', port: 9_229 }
-    const isWritten = typeof given === 'string' || typeof given === 'number'
+  read(input, label) {
+    if (input === 'off') return undefined
+    if (input === 'on') return { host: '127.0.0.1', port: 9_229 }
+    const isTextOrNumber = typeof input === 'string' || typeof input === 'number'
     const [, host = '127.0.0.1', digits] =
-      /^(?:([\w.-]+|\[[\da-f:.]+\]):)?(\d{4,5})$/i.exec(isWritten ? `${given}` : '') ?? []
+      /^(?:([\w.-]+|\[[\da-f:.]+\]):)?(\d{4,5})$/i.exec(isTextOrNumber ? `${input}` : '') ?? []
     const port = Number(digits)
     if (port >= 1_024 && port <= 65_535) return { host, port }
     const expected = 'on, off, a port from 1024 to 65535, or HOST:PORT with such a port'
-    return refuse(called, expected, given)
+    return rejectValue(label, expected, input)
   },
   write: ({ host, port }) => `${host}:${port}`,
 }
 
 export const debuggerRows = {
   inspectKids: {
-    kind: debuggerPlace,
+    kind: debuggerAddressKind,
     default: 'off',
     meaning:
       'Open a debugger in each Node.js kid, on consecutive ports starting at the given address or at 127.0.0.1:9229.',
     readers: ['parent'],
-    excludes: onlyOfNode,
-    isForServing: true,
+    excludes: nodeKidsOnly,
+    isIgnoredByCheck: true,
   },
 } satisfies Rows
 
@@ -51,7 +51,7 @@ addOptions(debuggerRows, 'nodeArgs', [
   {
     options: ['inspectKids'],
     rule: 'must leave a port for each of `maxKids`: 65535 is the last',
-    broken({ inspectKids }, { maxKids }) {
+    findViolation({ inspectKids }, { maxKids }) {
       const port = (inspectKids as Options['inspectKids'])?.port ?? 0
       return port + maxKids - 1 > 65_535
         ? `inspectKids (from port ${port}) must leave a port for each of ${maxKids} kids: 65535 is the last`
@@ -63,6 +63,6 @@ addOptions(debuggerRows, 'nodeArgs', [
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
     /** The address of the kid's debugger, if it has one. */
-    readonly debugger?: DebuggerPlace | undefined
+    readonly debugger?: DebuggerAddress | undefined
   }
 }

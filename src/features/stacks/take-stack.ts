@@ -4,13 +4,13 @@
  */
 
 import pTimeout from 'p-timeout'
-import { type InspectorClient, parsed } from './inspector-client.js'
+import { type InspectorClient, parseMessage } from './inspector-client.js'
 import type { Frame } from './stack-frames.js'
 
 /** Only this many of the innermost frames are read. */
-const mostLookedAt = 200
+const maxFramesRead = 200
 /** How much of a scriptParsed event is read. A large source map may follow. */
-const headOfScript = 4_096
+const scriptEventHeadBytes = 4_096
 
 /** A frame as the inspector reports it, with zero-based lines and columns. */
 interface CallFrame {
@@ -26,28 +26,28 @@ interface CallFrame {
  */
 export async function takeStack(
   client: InspectorClient,
-  patience: number,
+  timeoutMs: number,
 ): Promise<readonly Frame[] | undefined> {
   const files = new Map<string, string>()
   client.on('Debugger.scriptParsed', (message) => {
-    const head = message.toString('utf8', 0, headOfScript)
+    const head = message.toString('utf8', 0, scriptEventHeadBytes)
     const [, id, url] = /"scriptId":"(\d+)","url":"((?:[^"\\]|\\.)*)"/.exec(head) ?? []
     if (id !== undefined && url !== undefined) files.set(id, JSON.parse(`"${url}"`))
   })
   const paused = new Promise<Buffer>((resolve) => client.on('Debugger.paused', resolve))
-  await client.ask('Debugger.enable')
-  await client.ask('Debugger.pause')
+  await client.call('Debugger.enable')
+  await client.call('Debugger.pause')
   const message = await pTimeout(Promise.race([paused, client.closed.then(() => undefined)]), {
-    milliseconds: patience,
+    milliseconds: timeoutMs,
     fallback: () => undefined,
   })
-  return message && inSources(client, framesOf(message, files))
+  return message && applySourceMaps(client, parseFrames(message, files))
 }
 
-function framesOf(message: Buffer, files: ReadonlyMap<string, string>): Frame[] {
-  const { params } = (parsed(message) ?? {}) as { params?: { callFrames?: unknown } }
+function parseFrames(message: Buffer, files: ReadonlyMap<string, string>): Frame[] {
+  const { params } = (parseMessage(message) ?? {}) as { params?: { callFrames?: unknown } }
   const frames = Array.isArray(params?.callFrames) ? params.callFrames : []
-  return (frames.slice(0, mostLookedAt) as (CallFrame | null)[]).map((frame) => ({
+  return (frames.slice(0, maxFramesRead) as (CallFrame | null)[]).map((frame) => ({
     name: String(frame?.functionName ?? ''),
     file: files.get(String(frame?.location?.scriptId)) ?? '',
     line: Number(frame?.location?.lineNumber) + 1,
@@ -60,7 +60,7 @@ function framesOf(message: Buffer, files: ReadonlyMap<string, string>): Frame[] 
  * the parent. Node.js knows the maps only with --enable-source-maps, or if a loader such as tsx has
  * enabled them.
  */
-const findSources = `(frames) => {
+const sourceMapScript = `(frames) => {
   const { readFileSync } = require('node:fs')
   const { findSourceMap, SourceMap } = require('node:module')
   const maps = new Map()
@@ -91,17 +91,20 @@ const findSources = `(frames) => {
 }`
 
 /** Maps the frames to the original sources from which the app was compiled. */
-async function inSources(client: InspectorClient, frames: Frame[]): Promise<readonly Frame[]> {
-  const answer = (await client.ask('Runtime.evaluate', {
-    expression: `(${findSources})(${JSON.stringify(frames)})`,
+async function applySourceMaps(
+  client: InspectorClient,
+  frames: Frame[],
+): Promise<readonly Frame[]> {
+  const response = (await client.call('Runtime.evaluate', {
+    expression: `(${sourceMapScript})(${JSON.stringify(frames)})`,
     // This provides `require`.
     includeCommandLineAPI: true,
     returnByValue: true,
     silent: true,
   })) as { result?: { value?: unknown } } | undefined
-  const found = Array.isArray(answer?.result?.value) ? answer.result.value : []
-  return frames.map((frame, at) => {
-    const { file, line, column } = (found[at] ?? {}) as Partial<Frame>
+  const found = Array.isArray(response?.result?.value) ? response.result.value : []
+  return frames.map((frame, index) => {
+    const { file, line, column } = (found[index] ?? {}) as Partial<Frame>
     return typeof file === 'string'
       ? { ...frame, file, line: Number(line), column: Number(column) }
       : frame
@@ -113,18 +116,18 @@ async function inSources(client: InspectorClient, frames: Frame[]): Promise<read
  * loop turn if it is not open then. So a blocked kid closes it only after two turns, because the
  * first may have begun already.
  */
-const closeLater = `setImmediate(() => setImmediate(() => {
+const closeInspectorScript = `setImmediate(() => setImmediate(() => {
   // The next time it is to get any free port again.
   process.debugPort = 0
   process._debugEnd()
 }))`
 
 /** Resumes the kid, which closes its inspector as soon as its event loop turns. Never rejects. */
-export async function letGo(client: InspectorClient): Promise<void> {
+export async function resumeAndClose(client: InspectorClient): Promise<void> {
   try {
     // Otherwise the next expression would be paused too.
-    await client.ask('Debugger.disable')
-    await client.ask('Runtime.evaluate', { expression: closeLater, silent: true })
+    await client.call('Debugger.disable')
+    await client.call('Runtime.evaluate', { expression: closeInspectorScript, silent: true })
   } catch {
     // The kid has died, or someone else has closed the inspector.
   }

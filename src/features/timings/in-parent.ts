@@ -5,7 +5,7 @@
 import type { Event } from '../../core/events.js'
 import type { Kid } from '../../core/kids/kid-record.js'
 import type { ListenerState } from '../../core/listeners/listener-record.js'
-import type { State } from '../../core/scoreboard.js'
+import type { State } from '../../core/state.js'
 import type { Attached } from '../../parent/loop/attached.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { PARKED_SEQ } from '../../protocol/limits.js'
@@ -34,16 +34,16 @@ export class Timings implements Attached {
   allWaits(): number[] {
     return Array.from(
       this.waits.counts,
-      (count, at) => count + (this.#requestWaits.counts[at] ?? 0),
+      (count, bucket) => count + (this.#requestWaits.counts[bucket] ?? 0),
     )
   }
 
   /** A kid's status has not been validated yet, so each case checks it against the state. */
-  see(state: State, event: Event, now: number): void {
+  beforeStep(state: State, event: Event, now: number): void {
     if (event.type === 'turn') {
       for (const listener of state.listeners) {
         const depth = event.depths[listener.number] ?? 0
-        if (depth > 0) this.#queueOf(listener)?.look(listener.taken + depth, now)
+        if (depth > 0) this.#queueTimesFor(listener)?.sample(listener.taken + depth, now)
       }
       return
     }
@@ -64,7 +64,7 @@ export class Timings implements Attached {
         this.answers.add(now - order.at)
         const listener = state.listeners[order.listener]
         if (listener !== undefined) {
-          this.#queueOf(listener)?.accepted(status.count, listener.taken, now)
+          this.#queueTimesFor(listener)?.accepted(status.count, listener.taken, now)
         }
         return
       }
@@ -78,7 +78,7 @@ export class Timings implements Attached {
           begun: 0,
         }
         this.#requests.set(kid, waiting)
-        waiting.queue.look(waiting.begun + status.count, now)
+        waiting.queue.sample(waiting.begun + status.count, now)
         return
       }
       case 'resume': {
@@ -101,7 +101,7 @@ export class Timings implements Attached {
   }
 
   /** Returns undefined if the backlog's length is unknown. */
-  #queueOf({ number, depthKnown }: ListenerState): QueueTimes | undefined {
+  #queueTimesFor({ number, depthKnown }: ListenerState): QueueTimes | undefined {
     if (depthKnown) this.#queues[number] ??= new QueueTimes(this.waits)
     return this.#queues[number]
   }

@@ -6,7 +6,7 @@
 import type { Histogram } from './histogram.js'
 
 /** When the history is full, a new sample replaces the newest one. */
-const most = 256
+const maxSamples = 256
 
 /*
  * The backlog is FIFO. So the n-th connection had arrived by the first sample at which n
@@ -16,7 +16,7 @@ const most = 256
 export class QueueTimes {
   readonly #waits: Histogram
   /** The time of each sample, and how many connections had arrived by then. */
-  readonly #looks: { readonly at: number; readonly come: number }[] = []
+  readonly #samples: { readonly at: number; readonly arrived: number }[] = []
 
   constructor(waits: Histogram) {
     this.#waits = waits
@@ -25,17 +25,17 @@ export class QueueTimes {
   /**
    * Records that `arrived` connections have arrived in total, whether accepted or still waiting.
    */
-  look(come: number, now: number): void {
-    if (come <= (this.#looks.at(-1)?.come ?? 0)) return
-    if (this.#looks.length === most) this.#looks.pop()
-    this.#looks.push({ at: now, come })
+  sample(arrived: number, now: number): void {
+    if (arrived <= (this.#samples.at(-1)?.arrived ?? 0)) return
+    if (this.#samples.length === maxSamples) this.#samples.pop()
+    this.#samples.push({ at: now, arrived })
   }
 
   /** Records the waits of `count` connections that were accepted after `taken` earlier ones. */
   accepted(count: number, taken: number, now: number): void {
     for (let number = taken + 1; number <= taken + count; number++) {
-      while ((this.#looks[0]?.come ?? number) < number) this.#looks.shift()
-      this.#waits.add(now - (this.#looks[0]?.at ?? now))
+      while ((this.#samples[0]?.arrived ?? number) < number) this.#samples.shift()
+      this.#waits.add(now - (this.#samples[0]?.at ?? now))
     }
   }
 }

@@ -4,25 +4,30 @@
  */
 
 import { closeSync, readFileSync } from 'node:fs'
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import type { Certificates } from './certificates.js'
-import { behindTls } from './kid/receive.js'
-import { makeTlsServers } from './kid/server.js'
+import { withTlsHandshake } from './kid/handshake.js'
+import { createTlsServers } from './kid/server.js'
 
-export function attach({ inheritance }: OwnKid): KidFeature {
+export function attach({ inheritance }: KidProcess): KidFeature {
   const { settings } = inheritance
   const fd = settings.certificatesFd as number
   // Read the keys and close the pipe before any user code runs.
   const certificates = JSON.parse(readFileSync(fd, 'latin1')) as Certificates
   closeSync(fd)
   return {
-    receive: async (handler, spoken) => {
-      const servers = makeTlsServers(certificates, settings.tlsClients, spoken?.protocols)
-      const isHttp = spoken?.protocols !== undefined
-      const secure = behindTls(servers, handler, isHttp, settings.handshakeTimeout)
+    wrapHandler: async (handler, protocolHandler) => {
+      const servers = createTlsServers(
+        certificates,
+        settings.tlsClients,
+        protocolHandler?.protocols,
+      )
+      const isHttp = protocolHandler?.protocols !== undefined
+      const tlsHandler = withTlsHandshake(servers, handler, isHttp, settings.handshakeTimeout)
       const listeners = new Set(settings.tlsListeners)
-      return (socket, kid) => (listeners.has(kid.listener.number) ? secure : handler)(socket, kid)
+      return (socket, kid) =>
+        (listeners.has(kid.listener.number) ? tlsHandler : handler)(socket, kid)
     },
   }
 }

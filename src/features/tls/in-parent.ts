@@ -2,17 +2,17 @@
 
 import { Socket } from 'node:net'
 import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
-import type { WantedKid } from '../../parent/kids/spawn/wanted-kid.js'
+import type { KidSpec } from '../../parent/kids/spawn/kid-spec.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { close, openSocketPair } from '../../system/descriptors.js'
-import { certificatesFor, readCertificates } from './parent/certificates.js'
+import { readCertificates, serializeCertificates } from './parent/certificates.js'
 
 attachToServers(() => ({ check: readCertificates, forKid }))
 
-function forKid({ options, listeners }: WantedKid): KidPart | undefined {
-  const certificates = certificatesFor(options)
+function forKid({ options, listeners }: KidSpec): KidPart | undefined {
+  const certificates = serializeCertificates(options)
   if (certificates === undefined) return undefined
-  const fd = given(certificates)
+  const fd = openPipeWithText(certificates)
   return {
     fds: { certificatesFd: fd },
     settings: () => ({
@@ -27,11 +27,11 @@ function forKid({ options, listeners }: WantedKid): KidPart | undefined {
  * Returns a descriptor that yields `text` and then EOF.
  * @throws SystemError if no descriptors are left
  */
-function given(text: string): number {
-  const [ours, theirs] = openSocketPair()
-  const socket = new Socket({ fd: ours })
+function openPipeWithText(text: string): number {
+  const [writeFd, readFd] = openSocketPair()
+  const socket = new Socket({ fd: writeFd })
   // The kid died before reading everything. That is reported when it is reaped.
   socket.on('error', () => {})
   socket.end(text, 'latin1', () => socket.destroy())
-  return theirs
+  return readFd
 }

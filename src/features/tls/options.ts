@@ -1,11 +1,11 @@
 /** Options for TLS, which applies to the addresses with `?tls` in `listen`. */
 
-import { choice, duration, path, paths, show } from '../../options/kinds.js'
-import { writeListenAddress } from '../../options/listen-address.js'
+import { choice, describeValue, duration, path, paths } from '../../options/kinds.js'
+import { formatAddressWithTls } from '../../options/listen-address.js'
 import { addOptions, type Of, type Options } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-const certificate = {
+const needsCertificate = {
   options: { tlsCert: 'any' },
   why: 'TLS needs a certificate',
 } as const
@@ -29,10 +29,10 @@ export const tlsRows = {
   },
   tlsKey: {
     kind: paths('a private key'),
-    usually: 'the tlsCert file',
+    defaultDescription: 'the tlsCert file',
     meaning: 'Private key file (PEM); one for each tlsCert, in the same order.',
     readers: ['parent'],
-    needs: certificate,
+    needs: needsCertificate,
   },
   tlsClients: {
     kind: choice(['off', 'ask', 'require']),
@@ -59,7 +59,7 @@ export const tlsRows = {
     default: '10s',
     meaning: 'Timeout for the TLS handshake.',
     readers: ['kid'],
-    needs: certificate,
+    needs: needsCertificate,
   },
 } satisfies Rows
 
@@ -71,14 +71,14 @@ addOptions(tlsRows, 'trustedProxies', [
   {
     options: ['tlsCert'],
     rule: 'requires an address with `?tls` in `listen`, and vice versa',
-    broken({ tlsCert, listen = [], app }) {
+    findViolation({ tlsCert, listen = [], app }) {
       const secure = (listen as Options['listen']).find(({ tls }) => tls)
       if (secure === undefined) {
         return tlsCert === undefined
           ? undefined
           : 'tlsCert requires an address like "0.0.0.0:443?tls" in listen: other addresses do not use TLS'
       }
-      const written = `listen ${show(writeListenAddress(secure))}`
+      const written = `listen ${describeValue(formatAddressWithTls(secure))}`
       if (app !== undefined)
         return `${written} and app cannot be combined: an app sets up TLS itself, for example with https.createServer`
       return tlsCert === undefined
@@ -89,7 +89,7 @@ addOptions(tlsRows, 'trustedProxies', [
   {
     options: ['tlsKey'],
     rule: 'as many files as `tlsCert` has',
-    broken({ tlsCert, tlsKey }) {
+    findViolation({ tlsCert, tlsKey }) {
       const [certs, keys] = [tlsCert, tlsKey].map(
         (files) => (files as string[] | undefined)?.length,
       )

@@ -6,7 +6,7 @@
 import { createHash, hkdfSync, randomBytes } from 'node:crypto'
 
 /** How long one ticket key is in use. */
-export const ticketHour = 3_600_000
+export const ticketKeyLifetimeMs = 3_600_000
 
 /** The size of Node's ticket keys: a name, an HMAC key and an encryption key. */
 const keyBytes = 48
@@ -19,8 +19,8 @@ export interface TicketSecret {
 }
 
 /** Generates a random secret for the current hour. */
-export function makeSecret(now: number): TicketSecret {
-  return { hour: Math.floor(now / ticketHour), secret: randomBytes(32).toString('base64') }
+export function createTicketSecret(now: number): TicketSecret {
+  return { hour: Math.floor(now / ticketKeyLifetimeMs), secret: randomBytes(32).toString('base64') }
 }
 
 /**
@@ -28,9 +28,9 @@ export function makeSecret(now: number): TicketSecret {
  * agree without asking the parent, and earlier secrets cannot be recovered. If the clock was set
  * back, the secret is unchanged.
  */
-export function secretAt(before: TicketSecret, now: number): TicketSecret {
-  let { hour, secret } = before
-  for (; hour < Math.floor(now / ticketHour); hour++) {
+export function advanceSecret(previous: TicketSecret, now: number): TicketSecret {
+  let { hour, secret } = previous
+  for (; hour < Math.floor(now / ticketKeyLifetimeMs); hour++) {
     secret = createHash('sha256').update(secret, 'base64').digest('base64')
   }
   return { hour, secret }
@@ -40,6 +40,6 @@ export function secretAt(before: TicketSecret, now: number): TicketSecret {
  * Derives the ticket key from a secret. Tickets are valid only among servers with the same
  * `purpose`.
  */
-export function ticketKey({ secret }: TicketSecret, purpose: string): Buffer {
+export function deriveTicketKey({ secret }: TicketSecret, purpose: string): Buffer {
   return Buffer.from(hkdfSync('sha256', Buffer.from(secret, 'base64'), purpose, '', keyBytes))
 }

@@ -1,11 +1,11 @@
 /** Reports the files that this kid loads to the parent, for `--watch`. */
 
-import type { KidFeature } from '../../kid/life/feature.js'
-import type { OwnKid } from '../../kid/life/own-kid.js'
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { setCloseOnExec } from '../../system/descriptors.js'
-import { reportLoads } from './kid/loaded-files.js'
+import { reportLoads } from './kid/report-loads.js'
 
-export function attach({ inheritance }: OwnKid): KidFeature {
+export function attach({ inheritance }: KidProcess): KidFeature {
   const fd = inheritance.settings.loadedFd as number
   setCloseOnExec(fd)
   reportLoads(fd)

@@ -7,7 +7,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
  * If this variable is set, Node.js reports through `process.send` which files it loads or fails to
  * find.
  */
-export const reportsName = 'WATCH_REPORT_DEPENDENCIES'
+export const reportDependenciesVariable = 'WATCH_REPORT_DEPENDENCIES'
 
 /** A file and its version at the time when a kid loaded it. */
 export interface LoadedFile {
@@ -20,31 +20,31 @@ export interface LoadedFile {
  * A string that changes whenever the file is written or replaced. Empty if the file is missing;
  * undefined if it is inaccessible.
  */
-export function versionOf(path: string): string | undefined {
+export function fileVersion(path: string): string | undefined {
   try {
-    const found = statSync(path, { throwIfNoEntry: false })
-    return found === undefined ? '' : `${found.mtimeMs}-${found.size}`
+    const stats = statSync(path, { throwIfNoEntry: false })
+    return stats === undefined ? '' : `${stats.mtimeMs}-${stats.size}`
   } catch {
     return undefined
   }
 }
 
 /** Formats the line for one file. */
-export function formatLoaded({ path, version }: LoadedFile): string {
-  const known = version === undefined ? '' : ` ${version}`
-  return `${pathToFileURL(path).href}${known}\n`
+export function formatLoadedFile({ path, version }: LoadedFile): string {
+  const versionSuffix = version === undefined ? '' : ` ${version}`
+  return `${pathToFileURL(path).href}${versionSuffix}\n`
 }
 
 /**
  * Parses a line without its newline. Returns undefined if it is invalid, because kids are not
  * trusted.
  */
-export function parseLoaded(line: string): LoadedFile | undefined {
+export function parseLoadedFile(line: string): LoadedFile | undefined {
   // Check cheaply first: an invalid URL costs 5 us, and a kid can write 65,536 lines at once.
   if (!line.startsWith('file:///')) return undefined
-  const [address = '', version] = line.split(' ')
+  const [url = '', version] = line.split(' ')
   try {
-    const path = fileURLToPath(address)
+    const path = fileURLToPath(url)
     return path.includes('\0') ? undefined : { path, version }
   } catch {
     return undefined

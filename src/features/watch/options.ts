@@ -5,25 +5,25 @@ import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
 /** Extra paths to watch besides the files that kids load; empty for `on`. */
-const watched: Kind<boolean | string | readonly string[], readonly string[] | undefined> = {
+const watchPathsKind: Kind<boolean | string | readonly string[], readonly string[] | undefined> = {
   placeholder: '[PATH]',
   hasOff: true,
   isList: true,
   isPath: true,
   words: ['on', 'off'],
-  read(given, called) {
-    const all: unknown[] = Array.isArray(given) ? given : [given]
+  read(input, label) {
+    const all: unknown[] = Array.isArray(input) ? input : [input]
     if (all.length === 1 && (all[0] === false || all[0] === 'off')) return undefined
     return all
       .filter((each) => each !== true && each !== 'on')
-      .map((each) => path('PATH', 'a file or a folder; or on or off').read(each, called))
+      .map((each) => path('PATH', 'a file or a folder; or on or off').read(each, label))
   },
   write: (value) => (value.length === 0 ? 'on' : JSON.stringify(value)),
 }
 
 export const watchRows = {
   watch: {
-    kind: watched,
+    kind: watchPathsKind,
     default: 'off',
     meaning:
       'For development: reload when the configuration or a file loaded by kids changes. PATH adds another file or directory.',

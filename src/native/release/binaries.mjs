@@ -9,48 +9,48 @@ import { readFileSync } from 'node:fs'
 const isAddon = (path) => path.endsWith('.node')
 
 /** The entry point that Node.js looks up in an addon, and the symbols that Node.js provides. */
-const entry = 'napi_register_module_v1'
-const fromNode = /^(napi|uv|node_api)_/
+const entrySymbol = 'napi_register_module_v1'
+const nodeSymbolPattern = /^(napi|uv|node_api)_/
 
 /**
  * Lists the problems of a Linux binary. `inMusl` tests whether musl has a symbol. `readelf` comes
  * with every C toolchain there.
  */
-export function faultsOfElf(path, machine, inMusl) {
-  const questions = ['--file-header', '--program-headers', '--dynamic', '--dyn-syms']
-  const { stdout } = spawnSync('readelf', ['--wide', ...questions, path], { encoding: 'utf8' })
-  const faults = []
+export function checkElf(path, machine, inMusl) {
+  const readelfFlags = ['--file-header', '--program-headers', '--dynamic', '--dyn-syms']
+  const { stdout } = spawnSync('readelf', ['--wide', ...readelfFlags, path], { encoding: 'utf8' })
+  const problems = []
   const cpu = { x64: 'X86-64', arm64: 'AArch64' }[machine.split('-')[1]]
-  if (!stdout.match(/Machine: .*/)?.[0].endsWith(cpu)) faults.push(`is not for ${cpu}`)
+  if (!stdout.match(/Machine: .*/)?.[0].endsWith(cpu)) problems.push(`is not for ${cpu}`)
 
   const libraries = [...stdout.matchAll(/\(NEEDED\).*\[(.+)\]/g)].map(([, name]) => name)
   if (!isAddon(path)) {
-    if (libraries.length > 0 || / INTERP /.test(stdout)) faults.push('is not static')
-    return faults
+    if (libraries.length > 0 || / INTERP /.test(stdout)) problems.push('is not static')
+    return problems
   }
   // musl's loader resolves these two library names to itself.
-  const foreign = libraries.filter((name) => !/^lib(c\.so\.6|pthread\.so\.0)$/.test(name))
-  if (foreign.length > 0) faults.push(`needs ${foreign}`)
+  const unexpected = libraries.filter((name) => !/^lib(c\.so\.6|pthread\.so\.0)$/.test(name))
+  if (unexpected.length > 0) problems.push(`needs ${unexpected}`)
 
   const symbols = [...stdout.matchAll(/ (GLOBAL|WEAK) +DEFAULT +(\w+) (\w+)(?:@GLIBC_([\d.]+))?/g)]
-  if (!symbols.some(([, , at, name]) => at !== 'UND' && name === entry))
-    faults.push('is not an addon')
+  if (!symbols.some(([, , at, name]) => at !== 'UND' && name === entrySymbol))
+    problems.push('is not an addon')
   for (const [, binding, at, name, version] of symbols) {
-    if (at !== 'UND' || binding === 'WEAK' || fromNode.test(name)) continue
-    if (!inMusl(name)) faults.push(`needs ${name}, which musl lacks`)
-    if (version === undefined) faults.push(`needs ${name}, which glibc 2.17 lacks`)
-    else if (Number(version.split('.')[1]) > 17) faults.push(`needs glibc ${version} for ${name}`)
+    if (at !== 'UND' || binding === 'WEAK' || nodeSymbolPattern.test(name)) continue
+    if (!inMusl(name)) problems.push(`needs ${name}, which musl lacks`)
+    if (version === undefined) problems.push(`needs ${name}, which glibc 2.17 lacks`)
+    else if (Number(version.split('.')[1]) > 17) problems.push(`needs glibc ${version} for ${name}`)
   }
-  return faults
+  return problems
 }
 
 /** Lists the problems of a macOS binary. The constants are from <mach-o/loader.h>. */
-export function faultsOfMachO(path, machine) {
+export function checkMachO(path, machine) {
   const bytes = readFileSync(path)
-  const faults = []
+  const problems = []
   const cpu = { x64: 0x01000007, arm64: 0x0100000c }[machine.split('-')[1]]
   if (bytes.readUInt32LE(0) !== 0xfeedfacf || bytes.readUInt32LE(4) !== cpu) {
-    faults.push(`is not for ${machine}`)
+    problems.push(`is not for ${machine}`)
   }
   const libraries = []
   let signed = false
@@ -65,10 +65,10 @@ export function faultsOfMachO(path, machine) {
     if (command === 0x1d) signed = true
     at = end
   }
-  const foreign = libraries.filter((name) => name !== '/usr/lib/libSystem.B.dylib')
-  if (foreign.length > 0) faults.push(`needs ${foreign}`)
+  const unexpected = libraries.filter((name) => name !== '/usr/lib/libSystem.B.dylib')
+  if (unexpected.length > 0) problems.push(`needs ${unexpected}`)
   // Apple silicon refuses unsigned code; the linker's ad hoc signature is enough.
-  if (!signed && machine.endsWith('arm64')) faults.push('is not signed')
-  if (isAddon(path) && !bytes.includes(`_${entry}\0`)) faults.push('is not an addon')
-  return faults
+  if (!signed && machine.endsWith('arm64')) problems.push('is not signed')
+  if (isAddon(path) && !bytes.includes(`_${entrySymbol}\0`)) problems.push('is not an addon')
+  return problems
 }

@@ -7,13 +7,13 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 
 /** In a folder that both git and npm ignore. */
-const whole = 'node_modules/.package-of-the-clone.json'
+const backupPath = 'node_modules/.package-of-the-clone.json'
 
 if (process.env.npm_lifecycle_event === 'postpack') {
-  if (existsSync(whole)) renameSync(whole, 'package.json')
+  if (existsSync(backupPath)) renameSync(backupPath, 'package.json')
 } else {
   const text = readFileSync('package.json', 'utf8')
   const { scripts: _, devDependencies: __, ...rest } = JSON.parse(text)
-  writeFileSync(whole, text)
+  writeFileSync(backupPath, text)
   writeFileSync('package.json', `${JSON.stringify(rest, undefined, 2)}\n`)
 }

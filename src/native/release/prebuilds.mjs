@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
-import { faultsOfElf, faultsOfMachO } from './binaries.mjs'
+import { checkElf, checkMachO } from './binaries.mjs'
 import { stampPrebuilds } from './stamp.mjs'
 
 /**
@@ -46,7 +46,7 @@ function zigLibraryFolder() {
 }
 
 /** The Node.js headers that node-gyp used. This script runs after it. */
-function headers() {
+function nodeHeadersFolder() {
   const [, home] = readFileSync(join(sources, 'build/config.gypi'), 'utf8').match(
     /"nodedir": "(.+)"/,
   )
@@ -81,26 +81,26 @@ function compile(target, files, out, flags, linkFlags) {
 /** Builds all binaries for one platform into a subfolder of `output`. */
 function build(machine, output) {
   const { addon, program } = machines[machine]
-  const place = join(output, machine)
+  const folder = join(output, machine)
   const isMac = machine.startsWith('darwin')
-  const forAddon = ['-fPIC', '-DNAPI_VERSION=8', `-I${headers()}`, `-I${sources}`]
+  const forAddon = ['-fPIC', '-DNAPI_VERSION=8', `-I${nodeHeadersFolder()}`, `-I${sources}`]
   const shared = isMac ? ['-shared', '-Wl,-undefined,dynamic_lookup'] : ['-shared']
   const { launch, preforkd, herd } = sourceLists()
-  mkdirSync(place, { recursive: true })
-  compile(program, launch, join(place, 'launch'), [], isMac ? [] : ['-static'])
-  compile(addon, preforkd, join(place, 'preforkd.node'), forAddon, shared)
+  mkdirSync(folder, { recursive: true })
+  compile(program, launch, join(folder, 'launch'), [], isMac ? [] : ['-static'])
+  compile(addon, preforkd, join(folder, 'preforkd.node'), forAddon, shared)
   // The lab works only on Linux.
-  if (!isMac) compile(addon, herd, join(place, 'herd.node'), forAddon, shared)
+  if (!isMac) compile(addon, herd, join(folder, 'herd.node'), forAddon, shared)
 }
 
 /** Lists the problems of one platform's binaries. */
-function faultsOf(machine) {
-  const place = join('prebuilds', machine)
+function checkPlatform(machine) {
+  const folder = join('prebuilds', machine)
   const isMac = machine.startsWith('darwin')
-  return readdirSync(place).flatMap((file) => {
-    const path = join(place, file)
-    const faults = isMac ? faultsOfMachO(path, machine) : faultsOfElf(path, machine, inMusl)
-    return faults.map((fault) => `${path} ${fault}`)
+  return readdirSync(folder).flatMap((file) => {
+    const path = join(folder, file)
+    const problems = isMac ? checkMachO(path, machine) : checkElf(path, machine, inMusl)
+    return problems.map((problem) => `${path} ${problem}`)
   })
 }
 
@@ -112,8 +112,8 @@ rmSync(output, { recursive: true, force: true })
 for (const machine of Object.keys(machines)) build(machine, output)
 if (isCompileOnly) rmSync(output, { recursive: true })
 else {
-  const faults = Object.keys(machines).flatMap(faultsOf)
-  for (const fault of faults) console.error(fault)
-  if (faults.length > 0) process.exitCode = 1
+  const problems = Object.keys(machines).flatMap(checkPlatform)
+  for (const problem of problems) console.error(problem)
+  if (problems.length > 0) process.exitCode = 1
   else stampPrebuilds('.')
 }

@@ -16,8 +16,9 @@ const tools = {
   python3: [process.env.PYTHON, 'python3', 'python'],
 }
 
-const works = (name) => name && spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0
-const missing = Object.keys(tools).filter((tool) => !tools[tool].some(works))
+const isInstalled = (name) =>
+  name && spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0
+const missing = Object.keys(tools).filter((tool) => !tools[tool].some(isInstalled))
 if (missing.length > 0) {
   console.error(
     `preforkd must be built from source here, which requires a C compiler, make and python3; missing: ${missing.join(', ')}`,
@@ -32,12 +33,12 @@ removePrivateTypes('.')
 // The package ships its native code in prebuilds/. Keep the output of `npm run prebuilds` if it
 // matches these sources, because it is more portable. Anything else there may be stale.
 const built = 'src/native/build/Release'
-const place = `prebuilds/${process.platform}-${process.arch}`
+const prebuildFolder = `prebuilds/${process.platform}-${process.arch}`
 if (!hasCurrentPrebuilds('.')) {
   rmSync('prebuilds', { recursive: true, force: true })
-  mkdirSync(place, { recursive: true })
+  mkdirSync(prebuildFolder, { recursive: true })
   for (const file of readdirSync(built)) {
     if (file === 'launch' || file.endsWith('.node'))
-      copyFileSync(join(built, file), join(place, file))
+      copyFileSync(join(built, file), join(prebuildFolder, file))
   }
 }

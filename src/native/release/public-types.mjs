@@ -7,7 +7,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 /** The files that a declaration file imports. */
-function neededBy(file) {
+function importsOf(file) {
   const paths = readFileSync(file, 'utf8').matchAll(
     /(?:from |import |import\()['"](\.[^'"]+)\.js['"]/g,
   )
@@ -21,7 +21,7 @@ export function removePrivateTypes(home) {
   const add = (file) => {
     if (needed.has(file)) return
     needed.add(file)
-    neededBy(file).forEach(add)
+    importsOf(file).forEach(add)
   }
   for (const { types } of Object.values(exports)) if (types !== undefined) add(join(home, types))
   for (const name of readdirSync(join(home, 'dist'), { recursive: true, encoding: 'utf8' })) {

@@ -1,4 +1,7 @@
-/** Records which sources `npm run prebuilds` has compiled, so that outdated binaries are never packed. */
+/**
+ * Records which sources `npm run prebuilds` has compiled, so that outdated binaries are never
+ * packed.
+ */
 
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'

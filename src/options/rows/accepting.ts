@@ -1,6 +1,6 @@
 /** Options of the accept round: slots, timeouts and overload behavior. */
 
-import { UsageError } from '../../errors.js'
+import { UsageError } from '../../common/errors.js'
 import {
   choice,
   duration,
@@ -8,24 +8,24 @@ import {
   durationOrOff,
   integer,
   type Kind,
-  refuse,
+  rejectValue,
 } from '../kinds.js'
-import { notOfServers, type Rows } from '../row.js'
+import { notWithServer, type Rows } from '../row.js'
 
 /** The maximum size of `overloadReply`. It fits into any socket send buffer. */
-const MAX_REPLY = 4096
+const MAX_REPLY_BYTES = 4096
 
-const reply: Kind<string, string> = {
+const replyKind: Kind<string, string> = {
   placeholder: 'TEXT',
-  read(given, called) {
-    if (typeof given !== 'string') return refuse(called, 'text', given)
-    if (given.toLowerCase() === 'http') return 'http'
-    const length = Buffer.byteLength(given)
-    if (length >= 1 && length <= MAX_REPLY) return given
-    throw new UsageError(`${called} must be from 1 to ${MAX_REPLY} bytes long, not ${length}`)
+  read(input, label) {
+    if (typeof input !== 'string') return rejectValue(label, 'text', input)
+    if (input.toLowerCase() === 'http') return 'http'
+    const length = Buffer.byteLength(input)
+    if (length >= 1 && length <= MAX_REPLY_BYTES) return input
+    throw new UsageError(`${label} must be from 1 to ${MAX_REPLY_BYTES} bytes long, not ${length}`)
   },
   write: (value) => JSON.stringify(value),
-  fromText: decodeLineEnds,
+  fromText: decodeEscapes,
   isVerbatim: true,
 }
 
@@ -33,9 +33,9 @@ const reply: Kind<string, string> = {
  * Decodes the escapes `\r`, `\n`, `\t` and `\\`, because line breaks are hard to write in a shell
  * or a unit file.
  */
-export function decodeLineEnds(text: string): string {
-  const ends: Readonly<Record<string, string>> = { r: '\r', n: '\n', t: '\t', '\\': '\\' }
-  return text.replace(/\\([rnt\\])/g, (_, letter: string) => ends[letter] as string)
+export function decodeEscapes(text: string): string {
+  const escapes: Readonly<Record<string, string>> = { r: '\r', n: '\n', t: '\t', '\\': '\\' }
+  return text.replace(/\\([rnt\\])/g, (_, letter: string) => escapes[letter] as string)
 }
 
 export const acceptingRows = {
@@ -47,7 +47,7 @@ export const acceptingRows = {
     meaning:
       'Maximum number of concurrent connections per kid. For app, it is a hard limit only if you set it.',
     readers: ['core', 'kid'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   pick: {
     kind: choice(['warm', 'fair']),
@@ -58,10 +58,10 @@ export const acceptingRows = {
   },
   maxOrders: {
     kind: integer(1, 10_000),
-    usually: 'no limit',
+    defaultDescription: 'no limit',
     meaning: 'Maximum number of unanswered accept orders per listener; 1 gives the classic round.',
     readers: ['core', 'kid'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   lateAfter: {
     kind: durationOrNever,
@@ -81,14 +81,14 @@ export const acceptingRows = {
     meaning:
       'When all kids are busy and connections are waiting, send kids their next accept orders in advance.',
     readers: ['core'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   overload: {
     kind: choice(['graceful', 'abrupt']),
     default: 'graceful',
     meaning: 'When all slots are in use, let connections wait (graceful) or close them (abrupt).',
     readers: ['core', 'kid'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   queueOrder: {
     kind: choice(['adaptive', 'fifo']),
@@ -96,7 +96,7 @@ export const acceptingRows = {
     meaning:
       'In graceful overload, serve the newest HTTP request first while clients are giving up (adaptive), or always the oldest (fifo).',
     readers: ['core', 'kid'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   shedAfter: {
     kind: durationOrOff,
@@ -107,21 +107,21 @@ export const acceptingRows = {
     excludes: [
       { options: ['overload'], why: 'abrupt closes connections immediately, so none ever waits' },
     ],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   overloadReply: {
-    kind: reply,
-    usually: 'nothing',
+    kind: replyKind,
+    defaultDescription: 'nothing',
     meaning:
       'What to send before a connection is shed: `http` for a 503 with Retry-After, or any other text.',
     readers: ['parent'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   acceptTimeout: {
     kind: duration,
     // As in the essay that describes the classic round.
     default: '1s',
-    usually: '1s, but hangTimeout for blocked kids',
+    defaultDescription: '1s, but hangTimeout for blocked kids',
     meaning: 'A kid that does not answer an order within this time is killed.',
     readers: ['core'],
   },
@@ -138,17 +138,17 @@ export const acceptingRows = {
     default: 'off',
     meaning: 'Maximum time that a connection may hold its slot.',
     readers: ['core', 'kid'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   hangTimeout: {
     kind: durationOrOff,
     // Same as gunicorn.
     default: '30s',
-    usually: '30s, but kids with one slot are only logged',
+    defaultDescription: '30s, but kids with one slot are only logged',
     meaning:
       'A kid whose event loop is blocked for this long is killed. Until then it gets no new connections, but keeps those that it has.',
     readers: ['core'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   stopTimeout: {
     kind: duration,
@@ -160,7 +160,7 @@ export const acceptingRows = {
   leaveTimeout: {
     kind: duration,
     default: '30s',
-    usually: 'same as stopTimeout',
+    defaultDescription: 'same as stopTimeout',
     meaning:
       'How long a replaced kid may take to drain its connections. If memory is low, it may be ended once stopTimeout has passed.',
     readers: ['core', 'kid'],
@@ -171,6 +171,6 @@ export const acceptingRows = {
     meaning:
       'Keep serving for this long before a graceful shutdown while reporting not ready, so that load balancers can deregister the server.',
     readers: ['parent'],
-    isForServing: true,
+    isIgnoredByCheck: true,
   },
 } satisfies Rows

@@ -2,14 +2,14 @@
 
 import { choice, durationOrOff, integer } from '../kinds.js'
 import { requestLimits } from '../request-limits.js'
-import { onlyOfHandlers, type Rows } from '../row.js'
+import { handlersOnly, type Rows } from '../row.js'
 
-const requests = {
+const needsRequestProtocol = {
   options: { protocol: ['http', 'scgi'] },
   why: 'in a plain connection, preforkd cannot tell where a request begins',
 } as const
 
-const nextRequests = {
+const needsHttp = {
   options: { protocol: ['http'] },
   why: 'only HTTP has keep-alive connections',
 } as const
@@ -22,7 +22,7 @@ export const clientRows = {
     plainDefault: 'off',
     meaning: 'Close a connection if the client sends nothing for this long after connecting.',
     readers: ['kid'],
-    excludes: [onlyOfHandlers],
+    excludes: [handlersOnly],
   },
   headersTimeout: {
     kind: durationOrOff,
@@ -30,16 +30,16 @@ export const clientRows = {
     plainDefault: 'off',
     meaning: 'Timeout for receiving the request headers (http, scgi).',
     readers: ['kid'],
-    needs: requests,
+    needs: needsRequestProtocol,
   },
   requestTimeout: {
     kind: durationOrOff,
     default: requestLimits.requestTimeout,
-    usually: '1m, plus 1s for every 500 bytes received',
+    defaultDescription: '1m, plus 1s for every 500 bytes received',
     plainDefault: 'off',
     meaning: 'Timeout for receiving a whole request (http, scgi).',
     readers: ['kid'],
-    needs: requests,
+    needs: needsRequestProtocol,
   },
   sendTimeout: {
     kind: durationOrOff,
@@ -48,7 +48,7 @@ export const clientRows = {
     meaning:
       'Close a connection if the client reads none of its response for this long (http, scgi).',
     readers: ['kid'],
-    needs: requests,
+    needs: needsRequestProtocol,
   },
   keepAliveTimeout: {
     kind: durationOrOff,
@@ -57,15 +57,15 @@ export const clientRows = {
     meaning:
       'How long an idle keep-alive connection stays open; 650s by default for clients on the local network; off disables keep-alive (http).',
     readers: ['kid'],
-    needs: nextRequests,
+    needs: needsHttp,
   },
   drainGrace: {
     kind: durationOrOff,
-    usually: 'keepAliveTimeout, at most half of stopTimeout; 1 s in a stop',
+    defaultDescription: 'keepAliveTimeout, at most half of stopTimeout; 1 s in a stop',
     meaning:
       'How long a draining kid keeps idle connections open, so that the next response can send Connection: close (http).',
     readers: ['kid'],
-    needs: nextRequests,
+    needs: needsHttp,
     shorterThan: { option: 'stopTimeout', why: 'the grace period is part of that time' },
   },
   maxParked: {
@@ -74,7 +74,7 @@ export const clientRows = {
     meaning:
       'Maximum number of idle keep-alive connections per kid, if it has enough file descriptors (http).',
     readers: ['kid'],
-    needs: nextRequests,
+    needs: needsHttp,
   },
   maxDetached: {
     kind: integer(0, 100_000),
@@ -82,7 +82,7 @@ export const clientRows = {
     meaning:
       'Maximum number of detached connections per kid. For app, it is a limit only if you set it.',
     readers: ['kid'],
-    excludes: [onlyOfHandlers],
+    excludes: [handlersOnly],
   },
   skipGone: {
     kind: choice(['on', 'off']),
@@ -92,7 +92,7 @@ export const clientRows = {
     meaning:
       'Whether to skip a connection whose client disconnected while it was queued. For app, GET requests are skipped during an overload unless you set off.',
     readers: ['kid'],
-    excludes: [onlyOfHandlers],
+    excludes: [handlersOnly],
   },
   allowHalfOpen: {
     kind: choice(['auto', 'on', 'off']),
@@ -110,6 +110,6 @@ export const clientRows = {
     default: 'off',
     meaning: 'Idle time after which the kernel sends TCP keepalive probes.',
     readers: ['kid'],
-    excludes: [onlyOfHandlers],
+    excludes: [handlersOnly],
   },
 } satisfies Rows

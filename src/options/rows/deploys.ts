@@ -22,14 +22,18 @@ export const deployRows = {
 } satisfies Rows
 
 /** The settings that determine whether a server can run a canary. */
-interface Setup {
+interface CanarySetup {
   readonly reloadStep?: unknown
   readonly listen?: readonly ListenAddress[]
   readonly acceptsItself: boolean
 }
 
 /** Why two releases cannot be compared side by side; undefined if they can. */
-export function whyNoCanary({ reloadStep, listen = [], acceptsItself }: Setup): string | undefined {
+export function canaryUnavailableReason({
+  reloadStep,
+  listen = [],
+  acceptsItself,
+}: CanarySetup): string | undefined {
   if (reloadStep === 0) return 'with reloadStep 0, no new kid may run beside an old one'
   if (reloadStep === 'all') return 'with reloadStep "all", two releases never serve together'
   if (!hasClients({ listen })) return 'with listen "off", there is no traffic to compare'
@@ -40,10 +44,14 @@ export function whyNoCanary({ reloadStep, listen = [], acceptsItself }: Setup): 
 export const canaryRule: Rule = {
   options: ['canary'],
   rule: 'not with `reloadStep` 0 or "all", `listen` "off" or `server`: two releases must share the traffic',
-  broken({ canary, reloadStep, listen = [], server }) {
+  findViolation({ canary, reloadStep, listen = [], server }) {
     if (canary === undefined) return undefined
     const acceptsItself = server !== undefined
-    const why = whyNoCanary({ reloadStep, listen: listen as ListenAddress[], acceptsItself })
+    const why = canaryUnavailableReason({
+      reloadStep,
+      listen: listen as ListenAddress[],
+      acceptsItself,
+    })
     return why && `canary is not possible: ${why}`
   },
 }

@@ -3,9 +3,9 @@
 import { codeOnly } from '../kinds.js'
 import type { Rows } from '../row.js'
 
-function hook<Told extends unknown[]>(meaning: string) {
-  const isHook = (given: unknown) => typeof given === 'function'
-  const kind = codeOnly<(...told: Told) => unknown>('a function', isHook)
+function hook<Args extends unknown[]>(meaning: string) {
+  const isHook = (input: unknown) => typeof input === 'function'
+  const kind = codeOnly<(...told: Args) => unknown>('a function', isHook)
   return { kind, meaning, readers: ['parent' as const] }
 }
 

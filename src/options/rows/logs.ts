@@ -25,6 +25,6 @@ export const logRows = {
     kind: codeOnly<Logger>('a pino logger', isLogger),
     meaning: 'A pino logger for the parent to use instead of its own.',
     readers: ['parent'],
-    isForServing: true,
+    isIgnoredByCheck: true,
   },
 } satisfies Rows

@@ -1,13 +1,13 @@
 /** Options for the pool size, and for recycling and replacing kids. */
 
 import { durationOrOff, integer, integerOr, percentage } from '../kinds.js'
-import { type Exclusion, notOfServers, type Rows } from '../row.js'
+import { type Exclusion, notWithServer, type Rows } from '../row.js'
 
 /** The defaults of an elastic pool. Two kids per CPU leave headroom for some that block. */
-export const usualPool = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCore: 2 } as const
+export const poolDefaults = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCpu: 2 } as const
 
 /** Excludes an elastic-pool option for fixed pools and for `server`. */
-function onlyOfElastic(name: string): readonly Exclusion[] {
+function elasticPoolOnly(name: string): readonly Exclusion[] {
   return [
     {
       options: ['kids'],
@@ -28,33 +28,33 @@ export const poolRows = {
   },
   startKids: {
     kind: integer(0, 10_000),
-    usually: 'one per core, at most maxSpare; 0 on demand',
+    defaultDescription: 'one per core, at most maxSpare; 0 on demand',
     meaning: 'Number of kids to spawn at startup.',
     readers: ['core'],
-    excludedBy: onlyOfElastic('startKids'),
+    excludedBy: elasticPoolOnly('startKids'),
   },
   minSpare: {
     kind: integer(0, 10_000),
-    usually: `${usualPool.minSpare}`,
+    defaultDescription: `${poolDefaults.minSpare}`,
     meaning: 'Minimum number of idle kids; with 0, the first connection starts a kid (on demand).',
     readers: ['core'],
-    excludedBy: onlyOfElastic('minSpare'),
+    excludedBy: elasticPoolOnly('minSpare'),
   },
   maxSpare: {
     kind: integer(1, 10_000),
-    usually: `${usualPool.maxSpare}, at least minSpare`,
+    defaultDescription: `${poolDefaults.maxSpare}, at least minSpare`,
     meaning:
       'Maximum number of idle kids. After 10 s above it, one surplus kid is retired per second.',
     readers: ['core'],
-    excludedBy: onlyOfElastic('maxSpare'),
+    excludedBy: elasticPoolOnly('maxSpare'),
   },
   maxKids: {
     kind: integer(1, 10_000),
-    usually: `two per core, at least ${usualPool.maxKids}`,
+    defaultDescription: `two per core, at least ${poolDefaults.maxKids}`,
     meaning:
       'Maximum number of kids. If it is not set, available memory may lower the default (Linux).',
     readers: ['core', 'kid'],
-    excludedBy: onlyOfElastic('maxKids'),
+    excludedBy: elasticPoolOnly('maxKids'),
   },
   idleTimeout: {
     kind: durationOrOff,
@@ -67,7 +67,7 @@ export const poolRows = {
     default: 0,
     meaning: 'A kid is replaced after this many connections; 0 means never.',
     readers: ['core'],
-    excludedBy: [notOfServers],
+    excludedBy: [notWithServer],
   },
   maxConnectionsJitter: {
     kind: percentage,
@@ -84,7 +84,7 @@ export const poolRows = {
   },
   reloadStep: {
     kind: integerOr('all', 0, 10_000),
-    usually: 'a quarter of the pool, at least 1',
+    defaultDescription: 'a quarter of the pool, at least 1',
     meaning:
       'How many new kids a reload starts at a time; each one that comes up replaces an old one. With 0, a new kid starts only after the old one has exited, for apps that must run as a single instance. With all, all traffic switches to the new release at once.',
     readers: ['core', 'kid'],

@@ -1,35 +1,35 @@
 /** Options for the kid processes: user, environment and Node.js flags. */
 
-import { UsageError } from '../../errors.js'
-import { account, choice, type Kind, partOf, path, refuse, text } from '../kinds.js'
-import { checkFlags } from '../node-flags.js'
-import { onlyOfNode, type Rows } from '../row.js'
+import { UsageError } from '../../common/errors.js'
+import { account, choice, type Kind, labelForPart, path, rejectValue, text } from '../kinds.js'
+import { validateNodeFlags } from '../node-flags.js'
+import { nodeKidsOnly, type Rows } from '../row.js'
 
-const flags: Kind<readonly string[], readonly string[]> = {
+const nodeFlagsKind: Kind<readonly string[], readonly string[]> = {
   placeholder: 'FLAG',
   isList: true,
-  read(given, called) {
-    if (!Array.isArray(given)) return refuse(called, 'a list of Node.js flags', given)
-    for (const [at, word] of given.entries()) {
+  read(input, label) {
+    if (!Array.isArray(input)) return rejectValue(label, 'a list of Node.js flags', input)
+    for (const [at, word] of input.entries()) {
       if (typeof word === 'string' && word.trim() !== '' && !word.includes('\0')) continue
-      refuse(partOf(called, at), 'a Node.js flag or its value', word)
+      rejectValue(labelForPart(label, at), 'a Node.js flag or its value', word)
     }
-    checkFlags(given, called)
-    return [...given]
+    validateNodeFlags(input, label)
+    return [...input]
   },
   write: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
 }
 
 /** A umask. A string is read as octal. */
-const permissions: Kind<string | number, number> = {
+const umaskKind: Kind<string | number, number> = {
   placeholder: 'MODE',
-  read(given, called) {
-    const isText = typeof given === 'string' && /^0?[0-7]{1,3}$/.test(given)
-    const mode = isText ? Number.parseInt(given, 8) : given
+  read(input, label) {
+    const isText = typeof input === 'string' && /^0?[0-7]{1,3}$/.test(input)
+    const mode = isText ? Number.parseInt(input, 8) : input
     if (typeof mode === 'number' && Number.isInteger(mode) && mode >= 0 && mode <= 0o777) {
       return mode
     }
-    return refuse(called, 'an octal string such as 027, or a number from 0 to 0o777', given)
+    return rejectValue(label, 'an octal string such as 027, or a number from 0 to 0o777', input)
   },
   write: (value) => value.toString(8).padStart(3, '0'),
 }
@@ -37,28 +37,28 @@ const permissions: Kind<string | number, number> = {
 type Variables = Readonly<Record<string, string>>
 
 /** Environment variables that the parent sets for each kid, or reads itself. */
-export const variablesOfParent = /^(PREFORKD_|LISTEN_(FDS|FDNAMES|PID)$)/
+export const reservedEnvPattern = /^(PREFORKD_|LISTEN_(FDS|FDNAMES|PID)$)/
 
 /** Environment variables for kids. Reserved names are rejected. */
-const variables: Kind<Variables, Variables> = {
+const envKind: Kind<Variables, Variables> = {
   placeholder: undefined,
-  read(given, called) {
-    if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-      return refuse(called, 'an object with string values', given)
+  read(input, label) {
+    if (typeof input !== 'object' || input === null || Array.isArray(input)) {
+      return rejectValue(label, 'an object with string values', input)
     }
-    for (const [name, value] of Object.entries(given)) {
-      const part = partOf(called, name)
-      if (typeof value !== 'string') return refuse(part, 'text', value)
+    for (const [name, value] of Object.entries(input)) {
+      const part = labelForPart(label, name)
+      if (typeof value !== 'string') return rejectValue(part, 'text', value)
       if (!/^[^=\0]+$/.test(name) || value.includes('\0')) {
         throw new UsageError(
           `${part} must be a valid environment variable, without = in its name and without NUL`,
         )
       }
-      if (variablesOfParent.test(name)) {
+      if (reservedEnvPattern.test(name)) {
         throw new UsageError(`${part} is reserved: preforkd sets it for each kid`)
       }
     }
-    return { ...given }
+    return { ...input }
   },
   // Show only the names, because the values may be secret.
   write: (value) => JSON.stringify(Object.keys(value)),
@@ -67,13 +67,13 @@ const variables: Kind<Variables, Variables> = {
 export const processRows = {
   user: {
     kind: account('user'),
-    usually: "the parent's",
+    defaultDescription: "the parent's",
     meaning: 'The user that kids run as: a name or a uid.',
     readers: ['parent'],
   },
   group: {
     kind: account('group'),
-    usually: 'the primary group of user',
+    defaultDescription: 'the primary group of user',
     meaning: 'The group that kids run as: a name or a gid.',
     readers: ['parent'],
   },
@@ -90,17 +90,17 @@ export const processRows = {
       '1 to 32 printable characters, with no leading or trailing space',
       /^(?! )[ -~\p{L}\p{M}\p{N}]{1,32}(?<! )$/u,
     ),
-    usually: 'none',
+    defaultDescription: 'none',
     meaning: 'The name of the server, shown in process titles and in every log line.',
     readers: ['parent', 'kid', 'command'],
     change: 'upgrade',
   },
   nodeArgs: {
-    kind: flags,
+    kind: nodeFlagsKind,
     default: [],
     meaning: 'A Node.js flag for kids, added after the flags that the parent was started with.',
     readers: ['parent'],
-    excludes: onlyOfNode,
+    excludes: nodeKidsOnly,
   },
   preload: {
     kind: choice(['off', 'on', 'required'], '[off|on|required]'),
@@ -125,14 +125,14 @@ export const processRows = {
     change: 'restart',
   },
   umask: {
-    kind: permissions,
-    usually: "the parent's",
+    kind: umaskKind,
+    defaultDescription: "the parent's",
     meaning: 'File mode creation mask for kids, in octal, such as 027.',
     readers: ['parent'],
   },
   chdir: {
     kind: path('DIRECTORY', 'a directory'),
-    usually: "the parent's",
+    defaultDescription: "the parent's",
     meaning: 'Working directory of kids.',
     readers: ['parent'],
   },
@@ -144,7 +144,7 @@ export const processRows = {
     readers: ['parent'],
   },
   env: {
-    kind: variables,
+    kind: envKind,
     default: {},
     meaning:
       "Environment variables for kids, added to the parent's; an empty string removes a variable.",

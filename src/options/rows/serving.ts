@@ -1,64 +1,78 @@
 /** Options for what serves the connections, and where the server listens. */
 
-import { UsageError } from '../../errors.js'
-import { choice, command, integer, type Kind, module, refuse, show } from '../kinds.js'
+import { UsageError } from '../../common/errors.js'
 import {
+  choice,
+  command,
+  describeValue,
+  integer,
+  type Kind,
+  module,
+  rejectValue,
+} from '../kinds.js'
+import {
+  formatAddressWithTls,
   formatListenAddress,
   type ListenAddress,
   parseListenAddress,
-  writeListenAddress,
 } from '../listen-address.js'
 import type { Rows } from '../row.js'
 
 /** An address as a user may pass it. A number is a port. */
-type Place = string | number
+type AddressInput = string | number
 
 /**
  * The `listen` keyword for a program that opens its own listeners, as it does without preforkd. The
  * address list is then empty.
  */
-export const ofProgram = 'program'
+export const listenByProgram = 'program'
 
 /** A list of addresses, without duplicate addresses or names. */
-const addresses: Kind<Place | readonly Place[], readonly Readonly<ListenAddress>[]> = {
+const addressesKind: Kind<
+  AddressInput | readonly AddressInput[],
+  readonly Readonly<ListenAddress>[]
+> = {
   placeholder: 'ADDRESS',
   isList: true,
-  read(given, called) {
-    const places: unknown[] = Array.isArray(given) ? given : [given]
-    if (places.length === 1 && places[0] === ofProgram) return []
-    if (places.length === 0 || !places.every(isPlace)) {
-      return refuse(called, 'an address or a list of addresses', given)
+  read(input, label) {
+    const inputs: unknown[] = Array.isArray(input) ? input : [input]
+    if (inputs.length === 1 && inputs[0] === listenByProgram) return []
+    if (inputs.length === 0 || !inputs.every(isAddressInput)) {
+      return rejectValue(label, 'an address or a list of addresses', input)
     }
-    const listen = places.map((place) => parseListenAddress(String(place), called))
+    const listen = inputs.map((address) => parseListenAddress(String(address), label))
     if (listen.length > 1 && listen.some(({ kind }) => kind === 'none')) {
-      throw new UsageError(`${called} must be either addresses or off, not both`)
+      throw new UsageError(`${label} must be either addresses or off, not both`)
     }
-    refuseTwice(listen, called)
+    assertNoDuplicates(listen, label)
     return listen
   },
-  write: (value) => value.map(writeListenAddress).join(', ') || ofProgram,
+  write: (value) => value.map(formatAddressWithTls).join(', ') || listenByProgram,
 }
 
-function isPlace(given: unknown): given is Place {
-  return typeof given === 'string' || Number.isInteger(given)
+function isAddressInput(input: unknown): input is AddressInput {
+  return typeof input === 'string' || Number.isInteger(input)
 }
 
-function refuseTwice(listen: readonly ListenAddress[], called: string): void {
-  const twice = (texts: readonly string[]) => texts.find((text, i) => texts.indexOf(text) !== i)
+function assertNoDuplicates(listen: readonly ListenAddress[], label: string): void {
+  const findDuplicate = (texts: readonly string[]) =>
+    texts.find((text, i) => texts.indexOf(text) !== i)
   // Port 0 may repeat, because the system picks a free port each time.
-  const place = twice(listen.map(formatListenAddress).filter((each) => !/(^|:)0$/.test(each)))
-  if (place !== undefined) {
-    throw new UsageError(`${called} lists the address ${show(place)} twice`)
+  const duplicate = findDuplicate(
+    listen.map(formatListenAddress).filter((each) => !/(^|:)0$/.test(each)),
+  )
+  if (duplicate !== undefined) {
+    throw new UsageError(`${label} lists the address ${describeValue(duplicate)} twice`)
   }
-  const name = twice(listen.map((address) => address.name))
+  const name = findDuplicate(listen.map((address) => address.name))
   if (name !== undefined) {
     throw new UsageError(
-      `${called} lists the name ${show(name)} twice: put a unique NAME= before each address`,
+      `${label} lists the name ${describeValue(name)} twice: put a unique NAME= before each address`,
     )
   }
 }
 
-const oneServes = 'only one of them can serve the connections'
+const servingConflict = 'only one of them can serve the connections'
 
 export const servingRows = {
   handler: {
@@ -66,27 +80,27 @@ export const servingRows = {
     meaning:
       'Module that exports the connection handler. One of handler, app, program, kid and server is required.',
     readers: ['parent', 'kid'],
-    excludes: [{ options: ['program', 'kid', 'server'], why: oneServes }],
+    excludes: [{ options: ['program', 'kid', 'server'], why: servingConflict }],
   },
   app: {
     kind: module,
     meaning:
       "Node.js app that calls listen(). It runs unchanged, and gets its connections from the server's listeners.",
     readers: ['parent', 'kid'],
-    excludes: [{ options: ['handler', 'program', 'kid', 'server'], why: oneServes }],
+    excludes: [{ options: ['handler', 'program', 'kid', 'server'], why: servingConflict }],
   },
   program: {
     kind: command,
     meaning:
       'Shell command run for each connection, with the socket as its standard input and output.',
     readers: ['parent', 'kid'],
-    excludes: [{ options: ['kid', 'server'], why: oneServes }],
+    excludes: [{ options: ['kid', 'server'], why: servingConflict }],
   },
   kid: {
     kind: command,
     meaning: 'Shell command that runs a custom kid, which implements the kid protocol.',
     readers: ['parent'],
-    excludes: [{ options: ['server'], why: oneServes }],
+    excludes: [{ options: ['server'], why: servingConflict }],
   },
   server: {
     kind: command,
@@ -104,7 +118,7 @@ export const servingRows = {
     ],
   },
   listen: {
-    kind: addresses,
+    kind: addressesKind,
     // Without a host, only clients on this machine can connect.
     default: '8000',
     meaning:

@@ -2,14 +2,14 @@
 
 import { performance } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { whyMark } from '../../protocol/kid-settings.js'
+import { startFailurePrefix } from '../../protocol/kid-settings.js'
 import { type AppError, LastErrorFinder } from './last-error.js'
 import { OutputPipe } from './output-pipe.js'
 import { sanitizeLine } from './sanitize.js'
 import type { KidPart } from './spawn/kid-part.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
-export { escapeUnseen } from './sanitize.js'
+export { escapeInvisible } from './sanitize.js'
 
 /** Longer lines are truncated, because a kid may never send the newline. */
 export const maxLineBytes = 1_048_576
@@ -195,15 +195,16 @@ export class KidOutput implements KidPart, OutputSummary {
     const text = sanitizeLine(raw, 'strip') + cut
     if (text === '') return
     const colored = raw.includes('\x1b[') ? sanitizeLine(raw, 'keep') + cut : text
-    this.#pass(colored === text ? { stream, text } : { stream, text, colored })
+    this.#forward(colored === text ? { stream, text } : { stream, text, colored })
   }
 
-  #pass(line: OutputLine): void {
+  #forward(line: OutputLine): void {
     this.#errors.add(line, performance.now())
     this.#recent.push(line.text.slice(0, maxRecentLineLength))
     if (this.#recent.length > maxRecentLines) this.#recent.shift()
     const isReport =
-      line.stream === 'stderr' && (this.#held.length > 0 || line.text.startsWith(whyMark))
+      line.stream === 'stderr' &&
+      (this.#held.length > 0 || line.text.startsWith(startFailurePrefix))
     if (this.#isReleased || !isReport) this.#onLine(line)
     else if (this.#held.push(line) > maxRecentLines) this.release()
   }

@@ -3,11 +3,17 @@
 import { FEATURES, environmentNames as names, PROTOCOL_VERSION } from '../../protocol/limits.js'
 import { LineSplitter } from '../../protocol/line-splitter.js'
 import { parseStatus, type Status } from '../../protocol/statuses.js'
-import { close, mayGiveMore, read, setNonBlocking, writeText } from '../../system/descriptors.js'
+import {
+  close,
+  read,
+  setNonBlocking,
+  shouldRetryRead,
+  writeText,
+} from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
 import { type OnReadable, Watch } from '../../system/watch.js'
-import type { InKid, KidPart } from './spawn/kid-part.js'
-import { type OpenPipe, openBothWays } from './spawn/pipes.js'
+import type { KidPart, ToKidFd } from './spawn/kid-part.js'
+import { type OpenPipe, openPipePair } from './spawn/pipes.js'
 
 /*
  * One buffer for all kids, because each read is split into lines before the next. It has the size
@@ -18,16 +24,18 @@ const buffer = Buffer.allocUnsafe(65_536)
  * Limits the read from one kid per event loop turn to about 400 lines, which cost a millisecond. So
  * a kid that floods its pipe does not delay the others.
  */
-const share = buffer.subarray(0, 4_096)
+const perTurnBuffer = buffer.subarray(0, 4_096)
 
 /** The system calls that this class uses, named as in src/system. A simulation replaces them. */
-const real = {
+const realDescriptorOps = {
   watch: (fd: number, onReadable: OnReadable): Pick<Watch, 'start' | 'stop' | 'close'> =>
     new Watch(fd, onReadable),
   read: read as (fd: number, buffer: Buffer) => number,
-  ...{ writeText, setNonBlocking, close },
+  writeText,
+  setNonBlocking,
+  close,
 }
-export type Descriptors = typeof real
+export type DescriptorOps = typeof realDescriptorOps
 
 /** Callbacks for a kid's status pipe. */
 export interface PipeEvents {
@@ -44,12 +52,12 @@ export class KidPipes implements KidPart {
    * The kid's ends. They are passed in environment variables, so that kids in any language find
    * them.
    */
-  readonly spareFds: readonly [command: number, status: number]
+  readonly unnamedFds: readonly [command: number, status: number]
   readonly #on: PipeEvents
-  readonly #descriptors: Descriptors
+  readonly #descriptors: DescriptorOps
   readonly #commandFd: number
   readonly #statusFd: number
-  readonly #watch: ReturnType<Descriptors['watch']>
+  readonly #watch: ReturnType<DescriptorOps['watch']>
   readonly #lines: LineSplitter
   #commandsEnded = false
   /** Nothing more is read, because the kid is dead or about to be killed. */
@@ -57,35 +65,35 @@ export class KidPipes implements KidPart {
   #closed = false
 
   /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
-  constructor(on: PipeEvents, open: OpenPipe, descriptors: Descriptors = real) {
+  constructor(on: PipeEvents, open: OpenPipe, descriptors: DescriptorOps = realDescriptorOps) {
     this.#on = on
     this.#descriptors = descriptors
-    const { down: command, up: status } = openBothWays(open)
+    const { down: command, up: status } = openPipePair(open)
     this.#commandFd = command.writeFd
     this.#statusFd = status.readFd
-    this.spareFds = [command.readFd, status.writeFd]
+    this.unnamedFds = [command.readFd, status.writeFd]
     descriptors.setNonBlocking(this.#commandFd, true)
-    this.#lines = new LineSplitter(this.#hear, () => on.broke('a line is longer than 64 bytes'))
-    this.#watch = descriptors.watch(this.#statusFd, () => this.#read(share))
+    this.#lines = new LineSplitter(this.#onLine, () => on.broke('a line is longer than 64 bytes'))
+    this.#watch = descriptors.watch(this.#statusFd, () => this.#read(perTurnBuffer))
   }
 
-  env(inKid: InKid): NodeJS.ProcessEnv {
-    const [commandFd, statusFd] = this.spareFds
+  env(toKidFd: ToKidFd): NodeJS.ProcessEnv {
+    const [commandFd, statusFd] = this.unnamedFds
     return {
       [names.protocol]: PROTOCOL_VERSION,
       [names.features]: FEATURES.join(' '),
-      [names.commandFd]: String(inKid(commandFd)),
-      [names.statusFd]: String(inKid(statusFd)),
+      [names.commandFd]: String(toKidFd(commandFd)),
+      [names.statusFd]: String(toKidFd(statusFd)),
     }
   }
 
   start(): void {
-    for (const fd of this.spareFds) this.#descriptors.close(fd)
+    for (const fd of this.unnamedFds) this.#descriptors.close(fd)
     this.#watch.start()
   }
 
   abandon(): void {
-    for (const fd of this.spareFds) this.#descriptors.close(fd)
+    for (const fd of this.unnamedFds) this.#descriptors.close(fd)
     this.reaped()
   }
 
@@ -101,18 +109,18 @@ export class KidPipes implements KidPart {
   }
 
   /** Reads everything that the kid has sent so far. */
-  readDry(): void {
+  readPending(): void {
     this.#read(buffer)
   }
 
-  #read(room: Buffer): void {
+  #read(target: Buffer): void {
     if (this.#isIgnored) return
-    const bytes = this.#descriptors.read(this.#statusFd, room)
+    const bytes = this.#descriptors.read(this.#statusFd, target)
     if (bytes > 0) {
       this.#lines.feed(buffer, bytes)
       return
     }
-    if (mayGiveMore(bytes)) return
+    if (shouldRetryRead(bytes)) return
     this.#watch.stop()
     this.#on.hangup()
   }
@@ -137,14 +145,14 @@ export class KidPipes implements KidPart {
   /** Reads the remaining statuses, and closes the parent's ends. */
   reaped(): void {
     if (this.#closed) return
-    this.readDry()
+    this.readPending()
     this.#closed = true
     this.ignore()
     this.#descriptors.close(this.#statusFd)
     this.endCommands()
   }
 
-  readonly #hear = (line: string): void => {
+  readonly #onLine = (line: string): void => {
     const status = parseStatus(line)
     if (typeof status === 'string') this.#on.broke(status)
     else this.#on.status(status)

@@ -1,32 +1,32 @@
 /** The parent's handle on one kid: its process, its pipes and its output, from spawn to reaping. */
 
 import { performance } from 'node:perf_hooks'
-import { traitsOf } from '../../options/serves.js'
+import { kidTraits } from '../../options/serves.js'
 import { formatCommand } from '../../protocol/commands.js'
 import { openGuardedPipe, openPipe as openPlainPipe } from '../../system/descriptors.js'
 import { identityOf } from '../../system/processes/identity.js'
 import { KidOutput, type OutputLine } from './kid-output.js'
 import { KidPipes, type PipeEvents } from './kid-pipes.js'
 import type { KidPart } from './spawn/kid-part.js'
+import type { KidSpec } from './spawn/kid-spec.js'
 import { launchKid } from './spawn/launch.js'
 import type { OpenPipe } from './spawn/pipes.js'
-import type { ProcessEnd, SpawnedProcess } from './spawn/spawned-process.js'
-import type { WantedKid } from './spawn/wanted-kid.js'
-import { Starvation } from './starvation.js'
+import type { ProcessExit, SpawnedProcess } from './spawn/spawned-process.js'
+import { CpuStarvation } from './starvation.js'
 
 /** How a kid exited. */
-export interface KidEnd extends ProcessEnd {
+export interface KidExit extends ProcessExit {
   /**
    * The exit was requested: caused by a signal from the parent, or by a termination signal after
    * `leave`.
    */
-  readonly asked?: boolean
+  readonly wasRequested?: boolean
   /** The kernel's OOM killer killed the kid. */
   readonly outOfMemory?: boolean
 }
 
 /** The termination signals, and the matching exit codes (128 plus the signal number). */
-const endsOfLeaving: ReadonlySet<string | number> = new Set(['SIGINT', 'SIGTERM', 130, 143])
+const terminationExits: ReadonlySet<string | number> = new Set(['SIGINT', 'SIGTERM', 130, 143])
 
 /** Callbacks for a kid's pipes and process. */
 export interface KidEvents extends PipeEvents {
@@ -36,14 +36,14 @@ export interface KidEvents extends PipeEvents {
    * The process is dead or was given up on. All its statuses have been delivered. Called once; only
    * output may follow.
    */
-  end(end: KidEnd): void
+  end(end: KidExit): void
   output(line: OutputLine): void
 }
 
 /** Creates a feature's per-kid resources. */
-export interface PartMaker {
+export interface KidPartFactory {
   /** @throws SystemError if the parent is out of file descriptors */
-  forKid?(kid: WantedKid, process: KidProcess, open: OpenPipe): KidPart | undefined
+  forKid?(kid: KidSpec, process: KidProcess, open: OpenPipe): KidPart | undefined
 }
 
 /** What the parent can do with the process of a kid. */
@@ -52,7 +52,7 @@ export type RunningProcess = Pick<SpawnedProcess, 'pid' | 'signal' | 'openInspec
 export interface LaunchEvents {
   spawned(pid: number): void
   /** Called once, later. */
-  ended(end: KidEnd): void
+  ended(end: KidExit): void
 }
 
 /** Has another process spawn a kid, in place of the parent. */
@@ -60,33 +60,33 @@ export interface Launcher {
   /** The output that the kid shares with that process. */
   readonly output: KidOutput
   readonly open: OpenPipe
-  launch(wanted: WantedKid, parts: readonly KidPart[], on: LaunchEvents): RunningProcess
+  launch(spec: KidSpec, parts: readonly KidPart[], on: LaunchEvents): RunningProcess
 }
 
 export class KidProcess {
   readonly output: KidOutput
-  readonly bornAt = performance.now()
-  readonly starvation = new Starvation(() => this.pid, this.bornAt)
+  readonly spawnedAt = performance.now()
+  readonly starvation = new CpuStarvation(() => this.pid, this.spawnedAt)
   /** The command and status pipes; undefined for a server that takes no commands. */
   readonly pipes: KidPipes | undefined
   readonly #on: KidEvents
   readonly #process: RunningProcess | undefined
   /** The output, the pipes, and the parts that features add. */
   readonly #parts: KidPart[] = []
-  readonly #sent = new Set<NodeJS.Signals>()
-  #isToLeave = false
+  readonly #sentSignals = new Set<NodeJS.Signals>()
+  #isLeaving = false
 
   /**
    * Spawns the kid, from the open `files` of its spec or else from disk. Throws SystemError if
    * there are no file descriptors for its pipes. Any later failure is reported through `end`.
    */
   constructor(
-    wanted: WantedKid,
+    spec: KidSpec,
     on: KidEvents,
-    makers: readonly PartMaker[] = [],
+    factories: readonly KidPartFactory[] = [],
     launcher?: Launcher,
   ) {
-    const { options } = wanted
+    const { options } = spec
     this.#on = on
     // A kid that runs as another user must not be able to block the parent.
     const openPipe =
@@ -95,10 +95,10 @@ export class KidProcess {
       launcher?.output ?? new KidOutput((line) => on.output(line), openPipe, this.#parts)
     this.#parts.push(launcher === undefined ? this.output : this.output.share())
     try {
-      if (traitsOf(options.serves).isCommanded) {
+      if (kidTraits(options.serves).takesOrders) {
         this.pipes = new KidPipes(on, openPipe)
         this.#parts.push(this.pipes)
-        for (const each of makers) this.#parts.push(each.forKid?.(wanted, this, openPipe) ?? {})
+        for (const each of factories) this.#parts.push(each.forKid?.(spec, this, openPipe) ?? {})
       }
     } catch (error) {
       for (const part of this.#parts) part.abandon?.()
@@ -107,12 +107,12 @@ export class KidProcess {
     try {
       const events = {
         spawned: (pid: number) => on.spawned?.(pid),
-        ended: (end: KidEnd) => this.#end({ asked: this.#isAsked(end), ...end }),
+        ended: (end: KidExit) => this.#end({ wasRequested: this.#isRequestedExit(end), ...end }),
         broke: (detail: string) => on.broke(detail),
       }
       this.#process =
-        launcher?.launch(wanted, this.#parts, events) ??
-        launchKid(wanted, this.output.kidFds, this.#parts, events)
+        launcher?.launch(spec, this.#parts, events) ??
+        launchKid(spec, this.output.kidFds, this.#parts, events)
     } catch (error) {
       setImmediate(() => this.#end({ code: null, signal: null, spawnError: error as Error }))
     }
@@ -130,7 +130,7 @@ export class KidProcess {
    * `pipes.send`.
    */
   leave(): 'sent' | 'full' | 'gone' {
-    this.#isToLeave = true
+    this.#isLeaving = true
     if (this.pipes !== undefined) return this.pipes.send(formatCommand({ type: 'leave' }))
     this.signal('SIGTERM')
     return 'sent'
@@ -147,7 +147,7 @@ export class KidProcess {
 
   /** Sends a signal, unless the process has exited and its pid may have been reused. */
   signal(signal: NodeJS.Signals): void {
-    if (this.#process?.signal(signal)) this.#sent.add(signal)
+    if (this.#process?.signal(signal)) this.#sentSignals.add(signal)
     // kill() may fail if the kid runs as another user. Our own kids exit when the command pipe
     // closes.
     else this.pipes?.endCommands()
@@ -157,7 +157,7 @@ export class KidProcess {
    * Call this after the kid has died. Settles when all its output is read, or after a short
    * timeout. Never rejects.
    */
-  async lastWords(): Promise<void> {
+  async flushOutput(): Promise<void> {
     await Promise.all(this.#parts.map((part) => part.end?.()))
   }
 
@@ -165,12 +165,14 @@ export class KidProcess {
    * When it is drained, an `app` receives SIGTERM or SIGINT inside its kid, and may exit by that
    * signal.
    */
-  #isAsked({ code, signal }: ProcessEnd): boolean {
-    if (signal !== null && this.#sent.has(signal)) return true
-    return this.#isToLeave && (endsOfLeaving.has(signal ?? '') || endsOfLeaving.has(code ?? 0))
+  #isRequestedExit({ code, signal }: ProcessExit): boolean {
+    if (signal !== null && this.#sentSignals.has(signal)) return true
+    return (
+      this.#isLeaving && (terminationExits.has(signal ?? '') || terminationExits.has(code ?? 0))
+    )
   }
 
-  #end(end: KidEnd): void {
+  #end(end: KidExit): void {
     for (const part of this.#parts) part.reaped?.()
     this.#on.end(end)
   }

@@ -1,6 +1,6 @@
 /** Finds the last error that an app has thrown or printed in its output lines. */
 
-import { whyMark } from '../../protocol/kid-settings.js'
+import { startFailurePrefix } from '../../protocol/kid-settings.js'
 import { sanitizeLine } from './sanitize.js'
 
 /** An error in a kid's output. */
@@ -31,14 +31,14 @@ const followUpMs = 1_000
  * Lines that follow an error but are not one: stack frames, inspected objects, Node's footer and
  * warnings.
  */
-const detail =
+const detailPattern =
   /^(\s|[\]})]+[,;]?$|\d+: 0x|Node\.js v\d|\(node:\d+\) |\(Use `node |Debugger |For help, see: )/
 /** Node.js underlines the source line of an uncaught exception, and prints the error next. */
 const underline = /^\s*\^+$/
 /** The name of an error class with its message, or the level of a text logger. */
 const errorLabel =
   /(Error|Exception)( \[\w+\])?:|\b(ERROR|FATAL)\b|(^|[\s[])([Ee]rror|[Ff]atal|panic)[:\]]|^Uncaught /
-const complaint =
+const errorKeywords =
   /(error|exception)\b|\b(fatal|fail(ed|ure|s)?|cannot|can't|could not|couldn't|unable|refused|denied|missing|invalid|required|must|timed out|not (found|set|defined))\b/i
 const errorLevels = /^([56]0|err|error|fatal|crit|critical|alert|emerg)$/i
 /** A prefilter before JSON.parse, because most log records of a busy app are not errors. */
@@ -56,13 +56,13 @@ export class LastErrorFinder {
     const isFollowUp =
       found.kind === 'guess' && this.error?.kind === 'error' && now - this.error.at < followUpMs
     if (isFollowUp) return
-    this.error = { kind: found.kind, message: shorten(found.message), at: now }
+    this.error = { kind: found.kind, message: truncate(found.message), at: now }
   }
 
   #classify({ stream, text }: Line): Omit<AppError, 'at'> | undefined {
     const isStderr = stream === 'stderr'
-    if (isStderr && text.startsWith(whyMark)) {
-      return { kind: 'reported', message: text.slice(whyMark.length) }
+    if (isStderr && text.startsWith(startFailurePrefix)) {
+      return { kind: 'reported', message: text.slice(startFailurePrefix.length) }
     }
     if (text.startsWith('{"') && text.includes('"level":')) {
       const message = errorLevelField.test(text) ? errorInRecord(text) : undefined
@@ -71,9 +71,9 @@ export class LastErrorFinder {
     const start = text.slice(0, maxMessageLength)
     const isUncaught = isStderr && this.#followsUnderline
     if (isStderr) this.#followsUnderline = underline.test(text)
-    if (detail.test(start) || underline.test(start)) return undefined
+    if (detailPattern.test(start) || underline.test(start)) return undefined
     if (isUncaught || errorLabel.test(start)) return { kind: 'error', message: text }
-    if (complaint.test(start)) return { kind: isStderr ? 'error' : 'guess', message: text }
+    if (errorKeywords.test(start)) return { kind: isStderr ? 'error' : 'guess', message: text }
     return isStderr ? { kind: 'guess', message: text } : undefined
   }
 }
@@ -92,6 +92,6 @@ function errorInRecord(text: string): string | undefined {
   }
 }
 
-function shorten(message: string): string {
+function truncate(message: string): string {
   return message.length > maxMessageLength ? `${message.slice(0, maxMessageLength)}...` : message
 }

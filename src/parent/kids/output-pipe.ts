@@ -2,9 +2,9 @@
 
 import { performance } from 'node:perf_hooks'
 import pTimeout from 'p-timeout'
-import { close, mayGiveMore, read } from '../../system/descriptors.js'
+import { close, read, shouldRetryRead } from '../../system/descriptors.js'
 import { Watch } from '../../system/watch.js'
-import { Outcome } from './outcome.js'
+import { Deferred } from './deferred.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
 /*
@@ -14,30 +14,30 @@ import type { OpenPipe } from './spawn/pipes.js'
  */
 
 /** The normal read size. Even if all lines are empty, they cost the parent about a millisecond. */
-const little = Buffer.allocUnsafe(1_024)
+const smallBuffer = Buffer.allocUnsafe(1_024)
 /** The read size in bulk mode: a whole pipe. */
-const much = Buffer.allocUnsafe(65_536)
+const bulkBuffer = Buffer.allocUnsafe(65_536)
 /**
  * The pause between reads from a kid that writes too much. Its own writes may block for this long.
  */
-const rest = 20
+const throttlePauseMs = 20
 /** How long the output of all kids together may take in one event loop turn. */
-const mostOfTurn = 2
+const turnBudgetMs = 2
 /** How long to wait for EOF after a kid has died. Another process may keep its pipe open. */
-export const afterlife = 500
+export const eofTimeoutMs = 500
 
 /** When this turn's budget runs out; undefined if nothing was read in this turn yet. */
-let turnOver: number | undefined
+let budgetEndsAt: number | undefined
 
-function hasTime(): boolean {
+function hasTurnBudget(): boolean {
   const now = performance.now()
-  if (turnOver === undefined) {
-    turnOver = now + mostOfTurn
+  if (budgetEndsAt === undefined) {
+    budgetEndsAt = now + turnBudgetMs
     setImmediate(() => {
-      turnOver = undefined
+      budgetEndsAt = undefined
     })
   }
-  return now < turnOver
+  return now < budgetEndsAt
 }
 
 /** Callbacks for the data of a pipe. */
@@ -45,16 +45,16 @@ export interface OutputEvents {
   /** The chunk is valid only during the call. */
   bytes(chunk: Buffer): void
   /** Whether to read the whole pipe at once and then pause, for data that is cheap to process. */
-  isFlood?(): boolean
+  isBulk?(): boolean
   /** How long to pause after a bulk read of `bytes` bytes. Default: 20 ms. */
-  restAfter?(bytes: number): number
+  pauseMsAfter?(bytes: number): number
 }
 
 export class OutputPipe {
   /** The kid's end of the pipe. */
   readonly kidFd: number
   /** Settles when the pipe is closed. */
-  readonly #ended = new Outcome()
+  readonly #ended = new Deferred()
   readonly #fd: number
   readonly #on: OutputEvents
   readonly #watch: Watch
@@ -86,9 +86,9 @@ export class OutputPipe {
   /** Call this after the kid has died. Settles at EOF, or after a short timeout. Never rejects. */
   async end(): Promise<void> {
     this.#isKidDead = true
-    await pTimeout(this.#ended.promise, { milliseconds: afterlife, fallback: () => undefined })
+    await pTimeout(this.#ended.promise, { milliseconds: eofTimeoutMs, fallback: () => undefined })
     // A busy parent may not have read the kid's last lines yet, which usually explain its death.
-    if (!this.#closed) this.#readChunk(much)
+    if (!this.#closed) this.#readChunk(bulkBuffer)
     this.close()
   }
 
@@ -103,21 +103,21 @@ export class OutputPipe {
   }
 
   #read(): void {
-    if (!hasTime()) return
+    if (!hasTurnBudget()) return
     const began = performance.now()
     do {
-      const buffer = this.#on.isFlood?.() ? much : little
+      const buffer = this.#on.isBulk?.() ? bulkBuffer : smallBuffer
       const bytes = this.#readChunk(buffer)
       if (bytes <= 0 || this.#closed) return
-      if (this.#on.isFlood?.()) {
-        this.#pause(this.#on.restAfter?.(bytes) ?? rest)
+      if (this.#on.isBulk?.()) {
+        this.#pause(this.#on.pauseMsAfter?.(bytes) ?? throttlePauseMs)
         return
       }
       if (bytes < buffer.length) return
-    } while (hasTime())
+    } while (hasTurnBudget())
     // This pipe has used up the turn's budget. Without a pause, it would be first in the next turn
     // too.
-    if (!this.#isKidDead) this.#pause(Math.min(performance.now() - began, rest))
+    if (!this.#isKidDead) this.#pause(Math.min(performance.now() - began, throttlePauseMs))
   }
 
   /** Returns the result of read(2). */
@@ -125,7 +125,7 @@ export class OutputPipe {
     const bytes = read(this.#fd, buffer)
     if (bytes > 0) this.#on.bytes(buffer.subarray(0, bytes))
     // EOF: the last writer has closed the pipe. A read error is treated the same way.
-    else if (!mayGiveMore(bytes)) this.close()
+    else if (!shouldRetryRead(bytes)) this.close()
     return bytes
   }
 

@@ -11,8 +11,8 @@ const flagEmoji = String.raw`\u{1f3f4}[\u{e0061}-\u{e007a}]{4,6}\u{e007f}`
 const printable = String.raw`[\t\xad\u034f\u200c-\u200f\u061c\u0600-\u0605\u06dd\u070f\u08e2\p{VS}]`
 const invisible = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]`
 
-const unseen = new RegExp(`(${flagEmoji})|(?!${printable})${invisible}`, 'gu')
-const colorOrUnseen = new RegExp(`(${color})|${unseen.source}`, 'gu')
+const invisiblePattern = new RegExp(`(${flagEmoji})|(?!${printable})${invisible}`, 'gu')
+const colorOrInvisible = new RegExp(`(${color})|${invisiblePattern.source}`, 'gu')
 
 /**
  * Escaping costs the parent 0.2 us per character. Only binary data needs more escapes in one line.
@@ -24,8 +24,8 @@ const maxEscapes = 16_384
  * \u{NNNN}. Otherwise a kid could control the terminal of someone who reads the log, or make a line
  * look different from what it wrote.
  */
-export function escapeUnseen(text: string): string {
-  return text.replace(unseen, (match, flag?: string) => flag ?? escapeCharacter(match))
+export function escapeInvisible(text: string): string {
+  return text.replace(invisiblePattern, (match, flag?: string) => flag ?? escapeCharacter(match))
 }
 
 /** Like `escapeInvisible`, but keeps or strips colors, and truncates a line of binary data. */
@@ -33,8 +33,12 @@ export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
   let result = ''
   let from = 0
   let escapes = 0
-  colorOrUnseen.lastIndex = 0
-  for (let found = colorOrUnseen.exec(line); found !== null; found = colorOrUnseen.exec(line)) {
+  colorOrInvisible.lastIndex = 0
+  for (
+    let found = colorOrInvisible.exec(line);
+    found !== null;
+    found = colorOrInvisible.exec(line)
+  ) {
     const [match, sequence, flag] = found
     result += line.slice(from, found.index)
     from = found.index + match.length

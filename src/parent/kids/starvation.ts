@@ -4,45 +4,46 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import { coreTimesOf } from '../../system/processes/core-wait.js'
+import { cpuTimesOf } from '../../system/processes/cpu-wait.js'
 import { tracerOf } from '../../system/processes/process.js'
-import { hasReadyThread, statOf } from '../../system/processes/stat.js'
+import { hasRunnableThread, readProcessStat } from '../../system/processes/stat.js'
 
-export class Starvation {
+export class CpuStarvation {
   readonly #pid: () => number | undefined
-  #at: number
-  #ran = 0
-  #waited = 0
+  #sampledAt: number
+  #ranMs = 0
+  #waitedMs = 0
   /** The CPU time of all threads. */
-  #cpu = 0
+  #cpuMs = 0
 
   constructor(pid: () => number | undefined, bornAt: number) {
     this.#pid = pid
-    this.#at = bornAt
+    this.#sampledAt = bornAt
   }
 
   /**
    * The milliseconds for which the process was runnable but had no CPU, since the previous call.
    */
-  next(): number {
+  takeStarvedMs(): number {
     const pid = this.#pid()
-    const stat = pid === undefined ? undefined : statOf(pid)
+    const stat = pid === undefined ? undefined : readProcessStat(pid)
     if (pid === undefined || stat === undefined) return 0
-    const { ran, waited } = coreTimesOf(pid) ?? { ran: stat.cpu, waited: 0 }
+    const { ran, waited } = cpuTimesOf(pid) ?? { ran: stat.cpu, waited: 0 }
     const now = performance.now()
-    const passed = now - this.#at
-    let time = waited - this.#waited
+    const elapsedMs = now - this.#sampledAt
+    let starvedMs = waited - this.#waitedMs
     // The kernel has not accounted for the current wait yet. A kid that owes an answer does not
     // sleep, so any time in which it did not run was spent waiting.
-    if (stat.state === 'R') time = passed - (ran - this.#ran)
+    if (stat.state === 'R') starvedMs = elapsedMs - (ran - this.#ranMs)
     // It does sleep while other threads collect its garbage, and those may be waiting for a CPU
     // too.
-    else if (hasReadyThread(pid)) time = Math.max(time, passed - (stat.cpu - this.#cpu))
-    this.#at = now
-    this.#cpu = stat.cpu
-    this.#ran = ran
-    this.#waited = waited
-    return Math.max(0, Math.min(passed, time))
+    else if (hasRunnableThread(pid))
+      starvedMs = Math.max(starvedMs, elapsedMs - (stat.cpu - this.#cpuMs))
+    this.#sampledAt = now
+    this.#cpuMs = stat.cpu
+    this.#ranMs = ran
+    this.#waitedMs = waited
+    return Math.max(0, Math.min(elapsedMs, starvedMs))
   }
 
   /**
@@ -51,7 +52,7 @@ export class Starvation {
   get isStopped(): boolean {
     const pid = this.#pid()
     if (pid === undefined) return false
-    return /^t$/i.test(statOf(pid)?.state ?? '') || this.isTraced
+    return /^t$/i.test(readProcessStat(pid)?.state ?? '') || this.isTraced
   }
 
   /** Whether a tracer such as gdb or strace is attached. */

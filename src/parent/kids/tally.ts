@@ -3,21 +3,21 @@
  * second.
  */
 
-const period = 1_000
+const flushIntervalMs = 1_000
 
 export class Tally {
-  readonly #say: (count: number) => void
+  readonly #report: (count: number) => void
   #count = 0
   #timer: NodeJS.Timeout | undefined
 
-  constructor(say: (count: number) => void) {
-    this.#say = say
+  constructor(report: (count: number) => void) {
+    this.#report = report
   }
 
   add(count: number): void {
     this.#count += count
     // The timer does not keep the process alive, so call `flush` before the log is closed.
-    this.#timer ??= setTimeout(() => this.flush(), period).unref()
+    this.#timer ??= setTimeout(() => this.flush(), flushIntervalMs).unref()
   }
 
   /** Reports the current count immediately. */
@@ -26,6 +26,6 @@ export class Tally {
     this.#timer = undefined
     const count = this.#count
     this.#count = 0
-    if (count > 0) this.#say(count)
+    if (count > 0) this.#report(count)
   }
 }

@@ -1,71 +1,71 @@
 /** Performs the core's effects on kids and listeners, and reports them. */
 
-import type { Action, Effect, Event, ToldEffect } from '../../core/events.js'
+import { InternalError } from '../../common/errors.js'
+import type { Action, Effect, Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
-import type { State } from '../../core/scoreboard.js'
-import { InternalError } from '../../errors.js'
+import type { State } from '../../core/state.js'
 import { type Command, formatCommand } from '../../protocol/commands.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import type { KidEnd, KidEvents, KidProcess } from '../kids/kid-process.js'
-import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
+import type { KidEvents, KidExit, KidProcess } from '../kids/kid-process.js'
+import type { KidNumbers } from '../kids/spawn/kid-spec.js'
 import { LingeringClose } from './lingering-close.js'
 import type { ParentEvents } from './parent-events.js'
-import type { Wanted, World } from './world.js'
+import type { SpawnRequest, World } from './world.js'
 
 /** Each kill takes 0.3 ms, mostly in the kernel, and all kids may be blocked at the same time. */
-const mostKills = 5
+const maxKillsPerTurn = 5
 
 /** What `Actions` needs from the parent. */
-export abstract class Commander {
+export abstract class ActionsHost {
   abstract readonly state: State
   abstract readonly listeners: readonly Listener[]
   /** The reply for connections that are shed. */
   abstract readonly overloadReply: string | undefined
   /** Everything needed to spawn a kid. */
-  abstract wanted(numbers: KidNumbers): Wanted
+  abstract prepareSpawn(numbers: KidNumbers): SpawnRequest
   /** Whether a debugger may have paused the kids of a generation. */
   abstract isDebugged(generation: number): boolean
   /** Passes an event to the core. */
-  abstract tell(event: Event): void
+  abstract dispatch(event: Event): void
   /** Schedules a turn of the core in the current event loop iteration. */
-  abstract ask(): void
+  abstract requestTurn(): void
 
   /** Called just before a kid is killed. */
-  condemn(_kid: KidNumber): void {}
+  beforeKill(_kid: KidNumber): void {}
 }
 
 /** The handler for each type of action. */
-type Deeds = {
+type ActionHandlers = {
   readonly [Type in Action['type'] | 'up']: (effect: Effect & { readonly type: Type }) => void
 }
 
 export class Actions {
-  readonly #parent: Commander
+  readonly #parent: ActionsHost
   readonly #on: ParentEvents
   readonly #world: World
   readonly #watches: ReturnType<World['watch']>[] = []
   /** The processes of live kids, and of dead kids whose output may still explain a failed start. */
   readonly #processes = new Map<KidNumber, KidProcess>()
   /** Kills that are deferred to the next turns. */
-  readonly #kills: (Effect & { type: 'kill' })[] = []
-  #killed = 0
+  readonly #pendingKills: (Effect & { type: 'kill' })[] = []
+  #killsThisTurn = 0
   /** Settles when all output of dead kids has been read. */
-  lastWords: Promise<void> = Promise.resolve()
+  outputFlushed: Promise<void> = Promise.resolve()
   /** Connections that were shed with a reply, and that the client has not closed yet. */
   readonly lingering = new LingeringClose()
 
-  constructor(parent: Commander, on: ParentEvents, world: World) {
+  constructor(parent: ActionsHost, on: ParentEvents, world: World) {
     this.#parent = parent
     this.#on = on
     this.#world = world
-    for (const number of parent.listeners.keys()) this.opened(number)
+    for (const number of parent.listeners.keys()) this.addListener(number)
   }
 
   /** Creates the watch of a newly opened listener. A reopened listener keeps its existing watch. */
-  opened(listener: ListenerNumber): void {
+  addListener(listener: ListenerNumber): void {
     // A poll error also ends the watch. The next reading of the backlog length reveals the cause.
     this.#watches[listener] ??= this.#world.watch(this.#listenerOf(listener).fd, () =>
-      this.#parent.tell({ type: 'readable', listener }),
+      this.#parent.dispatch({ type: 'readable', listener }),
     )
   }
 
@@ -78,31 +78,33 @@ export class Actions {
   }
 
   /** Reports to the core how long a kid has waited for a CPU since the last report. */
-  noteStarving(kid: KidNumber): void {
-    const time = this.#processes.get(kid)?.starvation.next() ?? 0
-    if (time > 0) this.#parent.tell({ type: 'starved', kid, time })
+  reportStarvation(kid: KidNumber): void {
+    const time = this.#processes.get(kid)?.starvation.takeStarvedMs() ?? 0
+    if (time > 0) this.#parent.dispatch({ type: 'starved', kid, time })
   }
 
   /** Performs one effect, and reports it unless it failed. */
   perform(effect: Effect): void {
-    const deed = (this.#deeds as Partial<Record<string, (effect: Effect) => void>>)[effect.type]
-    if (deed === undefined) this.#on.news(effect as ToldEffect)
-    else deed(effect)
+    const handler = (this.#handlers as Partial<Record<string, (effect: Effect) => void>>)[
+      effect.type
+    ]
+    if (handler === undefined) this.#on.onEffect(effect as ReportedEffect)
+    else handler(effect)
   }
 
   /** Effects without a handler are only reported. */
-  readonly #deeds: Deeds = {
+  readonly #handlers: ActionHandlers = {
     order: (order) => {
       const { kid, seq, listener, count, standing, forQueue } = order
       const type = standing ? 'next' : forQueue ? 'queue' : 'accept'
-      if (this.#send(kid, { type, seq, listener, count })) this.#on.news(order)
+      if (this.#send(kid, { type, seq, listener, count })) this.#on.onEffect(order)
     },
     watch: ({ listener }) => this.#watches[listener]?.start(),
     unwatch: ({ listener }) => this.#watches[listener]?.stop(),
     spawn: (numbers) => this.#spawn({ ...numbers, number: numbers.kid }),
-    leave: ({ kid }) => this.#note(kid, this.#processes.get(kid)?.leave()),
-    ping: (command) => this.#question(command.kid, command),
-    report: (command) => this.#question(command.kid, command),
+    leave: ({ kid }) => this.#reportIfUnsent(kid, this.#processes.get(kid)?.leave()),
+    ping: (command) => this.#sendRequest(command.kid, command),
+    report: (command) => this.#sendRequest(command.kid, command),
     pressure: (command) => void this.#send(command.kid, command),
     lifo: (command) => void this.#send(command.kid, command),
     fifo: (command) => void this.#send(command.kid, command),
@@ -110,21 +112,21 @@ export class Actions {
     rebalance: (command) => void this.#send(command.kid, command),
     closing: (command) => void this.#send(command.kid, command),
     unpark: (command) => {
-      if (this.#send(command.kid, command)) this.#on.news(command)
+      if (this.#send(command.kid, command)) this.#on.onEffect(command)
     },
     quit: ({ kid }) => this.#processes.get(kid)?.signal('SIGQUIT'),
     kill: (kill) => {
       this.#processes.get(kill.kid)?.ignore()
-      this.#kills.push(kill)
-      if (this.#killed === 0) this.#world.setImmediate(this.#killMore)
-      if (this.#killed < mostKills) this.#killNext()
+      this.#pendingKills.push(kill)
+      if (this.#killsThisTurn === 0) this.#world.setImmediate(this.#killMore)
+      if (this.#killsThisTurn < maxKillsPerTurn) this.#killNext()
     },
     turnAway: ({ listener, count }) => {
       const { overloadReply } = this.#parent
       const reply =
         overloadReply === undefined ? undefined : { overloadReply, lingering: this.lingering }
       const result = this.#world.shed(this.#listenerOf(listener), count, reply)
-      this.#parent.tell({ type: 'shed', listener, ...result })
+      this.#parent.dispatch({ type: 'shed', listener, ...result })
     },
     shutListener: ({ listener }) => this.#world.shutListener(this.#listenerOf(listener)),
     closeListener: ({ listener: number, handedOver }) => {
@@ -134,11 +136,11 @@ export class Actions {
       this.#watches[number]?.close()
       // The new parent now owns the path of a Unix socket, so do not unlink it.
       if (handedOver) this.#world.close(listener.fd)
-      else if (this.#parent.state.settings.commanded) this.#world.retireListener(listener)
+      else if (this.#parent.state.settings.takesOrders) this.#world.retireListener(listener)
       // A server that calls accept() itself decides when to stop accepting, so do not shut it down.
       else this.#world.closeListener(listener)
     },
-    again: () => this.#parent.ask(),
+    again: () => this.#parent.requestTurn(),
     up: (up) => {
       this.#processes.get(up.kid)?.output.release()
       // The start has not failed, so the held output of dead kids can be logged now.
@@ -147,7 +149,7 @@ export class Actions {
         process.output.release()
         this.#processes.delete(number)
       }
-      this.#on.news(up)
+      this.#on.onEffect(up)
     },
   }
 
@@ -155,34 +157,34 @@ export class Actions {
    * Runs `callback` with an open listener unwatched, so that it can replace the socket behind the
    * fd (see `Listener.successor`). Does nothing if the listener is closed.
    */
-  whileUnwatched(listener: ListenerNumber, act: () => void): void {
+  whileUnwatched(listener: ListenerNumber, callback: () => void): void {
     if (!this.#parent.state.listeners[listener]?.open) return
     const watch = this.#watches[listener]
     const started = watch?.started
     watch?.stop()
-    act()
+    callback()
     if (started) watch?.start()
   }
 
   #killNext(): void {
-    const effect = this.#kills.shift()
+    const effect = this.#pendingKills.shift()
     if (effect === undefined) return
-    this.#killed++
-    this.#parent.condemn(effect.kid)
+    this.#killsThisTurn++
+    this.#parent.beforeKill(effect.kid)
     this.#processes.get(effect.kid)?.signal('SIGKILL')
-    this.#on.news(effect)
+    this.#on.onEffect(effect)
   }
 
   /** Performs the next batch of deferred kills. */
   readonly #killMore = (): void => {
-    this.#killed = 0
-    while (this.#killed < mostKills && this.#kills.length > 0) this.#killNext()
-    if (this.#killed > 0) this.#world.setImmediate(this.#killMore)
+    this.#killsThisTurn = 0
+    while (this.#killsThisTurn < maxKillsPerTurn && this.#pendingKills.length > 0) this.#killNext()
+    if (this.#killsThisTurn > 0) this.#world.setImmediate(this.#killMore)
   }
 
   /** Sends a command that needs an answer. Starvation is measured first, to set its baseline. */
-  #question(kid: KidNumber, command: Command): void {
-    this.noteStarving(kid)
+  #sendRequest(kid: KidNumber, command: Command): void {
+    this.reportStarvation(kid)
     this.#send(kid, command)
   }
 
@@ -190,32 +192,32 @@ export class Actions {
   #send(kid: KidNumber, command: Command): boolean {
     const sent = this.#processes.get(kid)?.pipes?.send(formatCommand(command))
     if (sent === 'sent') return true
-    this.#note(kid, sent, 'seq' in command ? command.seq : undefined)
+    this.#reportIfUnsent(kid, sent, 'seq' in command ? command.seq : undefined)
     return false
   }
 
   /**
    * Dispatches `unsent` if a command was not written, because the pipe is full or has no reader.
    */
-  #note(kid: KidNumber, sent: 'sent' | 'full' | 'gone' = 'gone', seq?: number): void {
+  #reportIfUnsent(kid: KidNumber, sent: 'sent' | 'full' | 'gone' = 'gone', seq?: number): void {
     if (sent === 'sent') return
-    this.#parent.tell({ type: 'unsent', kid, why: sent, ...(seq !== undefined && { seq }) })
+    this.#parent.dispatch({ type: 'unsent', kid, why: sent, ...(seq !== undefined && { seq }) })
   }
 
   #spawn(numbers: KidNumbers): void {
     const { number } = numbers
     const parent = this.#parent
     const on: KidEvents = {
-      status: (status) => parent.tell({ type: 'status', kid: number, status }),
-      broke: (detail) => parent.tell({ type: 'broke', kid: number, detail }),
-      hangup: () => parent.tell({ type: 'hangup', kid: number }),
+      status: (status) => parent.dispatch({ type: 'status', kid: number, status }),
+      broke: (detail) => parent.dispatch({ type: 'broke', kid: number, detail }),
+      hangup: () => parent.dispatch({ type: 'hangup', kid: number }),
       end: (end) => this.#reap(number, end),
       output: (line) => this.#on.output(number, line),
       spawned: (pid) => this.#on.spawned(number, pid),
     }
     let process: KidProcess
     try {
-      process = this.#world.spawn(parent.wanted(numbers), on)
+      process = this.#world.spawn(parent.prepareSpawn(numbers), on)
     } catch (error) {
       // Out of file descriptors. Report it later, because the current step's effects are still
       // being performed.
@@ -227,22 +229,22 @@ export class Actions {
     if (process.pid !== undefined) this.#on.spawned(number, process.pid)
   }
 
-  #reap(number: KidNumber, end: KidEnd): void {
+  #reap(number: KidNumber, end: KidExit): void {
     // If its kill was still deferred, report that first, so that `kill` always precedes the exit.
-    const at = this.#kills.findIndex(({ kid }) => kid === number)
-    for (const effect of at < 0 ? [] : this.#kills.splice(at, 1)) this.#on.news(effect)
+    const at = this.#pendingKills.findIndex(({ kid }) => kid === number)
+    for (const effect of at < 0 ? [] : this.#pendingKills.splice(at, 1)) this.#on.onEffect(effect)
     const { everUp } = this.#parent.state.pool
     const process = this.#processes.get(number)
     this.#on.ended(number, process?.pid, end)
     if (process !== undefined) {
       // Until a kid has been up, keep the output of dead kids: it explains a failed start.
       if (everUp) process.output.release()
-      const words = process.lastWords().finally(() => {
+      const flushed = process.flushOutput().finally(() => {
         if (this.#parent.state.pool.everUp) this.#processes.delete(number)
       })
-      this.lastWords = this.lastWords.then(() => words)
+      this.outputFlushed = this.outputFlushed.then(() => flushed)
     }
-    this.#parent.tell({ type: 'reaped', kid: number })
+    this.#parent.dispatch({ type: 'reaped', kid: number })
   }
 
   #listenerOf(number: ListenerNumber): Listener {

@@ -4,15 +4,15 @@
  */
 
 import type { Duplex } from 'node:stream'
-import type { Event, ToldEffect } from '../../core/events.js'
+import type { Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
 import type { Memory } from '../../core/pool/memory.js'
-import type { State } from '../../core/scoreboard.js'
+import type { State } from '../../core/state.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import type { KidEnd, Launcher, PartMaker } from '../kids/kid-process.js'
-import type { WantedKid } from '../kids/spawn/wanted-kid.js'
+import type { KidExit, KidPartFactory, Launcher } from '../kids/kid-process.js'
+import type { KidSpec } from '../kids/spawn/kid-spec.js'
 
 /** A listener, with the configured address that it was opened for as its key. */
 export interface KeyedListener {
@@ -21,10 +21,10 @@ export interface KeyedListener {
 }
 
 /** An address whose sockets were inherited from another program (socket activation). */
-export type HandedAddress = Extract<ListenAddress, { kind: 'fd' | 'handed' }>
+export type ActivatedAddress = Extract<ListenAddress, { kind: 'fd' | 'handed' }>
 
 /** Inherited listeners. Their fds are only borrowed until `keep` is called. */
-export interface Adopted {
+export interface AdoptedListeners {
   readonly listeners: readonly Listener[]
   keep(): void
   abandon(): void
@@ -59,7 +59,7 @@ export interface Task {
 }
 
 /** What a kid was doing, for log messages. */
-export interface Occupation {
+export interface KidActivity {
   /** A summary of the work for its clients. */
   readonly label?: string
   /** The individual tasks behind `label`. */
@@ -74,7 +74,7 @@ export interface Occupation {
   readonly missed?: string
 }
 
-export interface Attached extends PartMaker {
+export interface Attached extends KidPartFactory {
   /** Validates the options, at startup and on each reload. Returns warnings. @throws UsageError */
   check?(options: Options): readonly string[]
   /**
@@ -83,27 +83,27 @@ export interface Attached extends PartMaker {
    */
   inherit?(): Handover | undefined
   /** Whether this process was started with activated sockets. */
-  readonly areHanded?: boolean
+  readonly hasActivatedSockets?: boolean
   /**
    * Turns the inherited sockets of these addresses into listeners. @throws ListenError, UsageError
    */
-  adopt?(addresses: readonly HandedAddress[]): Adopted
+  adopt?(addresses: readonly ActivatedAddress[]): AdoptedListeners
   /**
    * Opens the feature's resources, or takes them from the handover, before the first kid is
    * spawned. A rejection fails the start.
    */
   open?(handover: Handover | undefined): Promise<void>
   /** The feature's own listeners, which the new parent inherits in an upgrade. */
-  readonly left?: readonly KeyedListener[]
+  readonly handoverListeners?: readonly KeyedListener[]
   /**
    * Sends the feature's other state over the socket, once the new parent requests it and `ready`
    * has settled. Never rejects.
    */
-  leave?(heir: Duplex, ready: () => Promise<void>): Promise<void>
+  sendToNewParent?(newParent: Duplex, ready: () => Promise<void>): Promise<void>
   /** The new parent now owns the feature's resources. */
   handOver?(): void
   /** Enables trial mode (`--check`): a running server may be using the same addresses and files. */
-  onlyTry?(): void
+  enableTrialMode?(): void
   /** Called just before the first kids are spawned. */
   begin?(): void
   /** Called when the first kids are up. */
@@ -111,25 +111,25 @@ export interface Attached extends PartMaker {
   /** Called when a program has opened or reopened a listener. */
   opened?(number: ListenerNumber, listener: Listener): void
   /** Returns who starts a kid, if the parent does not. */
-  launcherFor?(kid: WantedKid): Launcher | undefined
+  launcherFor?(kid: KidSpec): Launcher | undefined
   spawned?(kid: KidNumber, pid: number): void
   /** Called just before a kid is killed. */
-  condemned?(kid: KidNumber): void
+  beforeKill?(kid: KidNumber): void
   /** Called when a kid has exited, before its lost connections are reported. */
-  ended?(kid: KidNumber, end: KidEnd): void
-  hear?(news: ToldEffect): void
+  ended?(kid: KidNumber, end: KidExit): void
+  onEvent?(event: ReportedEffect): void
   /**
    * Observes each event before the core handles it. This is a hot path: many thousand calls per
    * second.
    */
-  see?(state: State, event: Event, now: number): void
+  beforeStep?(state: State, event: Event, now: number): void
   /**
    * Whether a debugger may pause kids with these options. If so, they are not killed for being
    * paused.
    */
   mayPause?(options: Options): boolean
   /** What a kid is doing, if known. Used to explain a kill, a death or a blocked kid. */
-  doing?(kid: KidNumber): Occupation | undefined
+  getKidActivity?(kid: KidNumber): KidActivity | undefined
   /**
    * Whether the OOM killer killed a process. Called for each SIGKILL that the parent did not send.
    */
@@ -137,15 +137,15 @@ export interface Attached extends PartMaker {
   /** The memory available to kids; undefined if memory does not limit the pool. */
   memory?(): Memory | undefined
   /** Runs before a reload or an upgrade, which waits for the returned promise. */
-  prepare?(what: 'reload' | 'upgrade', options: Options): Promise<void> | undefined
+  prepare?(change: 'reload' | 'upgrade', options: Options): Promise<void> | undefined
   /** Called when a reload has finished or was abandoned. */
   reloaded?(hasSucceeded: boolean): void
   /** Advice for the output of `--check`, which runs a single kid. */
   advise?(pid: number, options: Options): string
   /** Called once a second while there are kids. */
-  look?(): void
+  onTick?(): void
   /** The error for a failed start, if this feature knows why no kid could start. */
-  readonly refusal?: Error | undefined
+  readonly startError?: Error | undefined
   /** Called when a generation will get no more kids, so that its resources can be freed. */
   forget?(generation: number): void
   /** Reopens the feature's log files after a rotation. */

@@ -1,10 +1,16 @@
 /** Sends `overloadReply` to connections that are shed, and closes them without a reset. */
 
-import { SystemError } from '../../errors.js'
-import { closeAccepted, mayGiveMore, read, shutdownWrite, write } from '../../system/descriptors.js'
-import { descriptorLimit } from '../../system/processes/limits.js'
+import { SystemError } from '../../common/errors.js'
+import {
+  closeAccepted,
+  read,
+  shouldRetryRead,
+  shutdownWrite,
+  write,
+} from '../../system/descriptors.js'
+import { descriptorLimit } from '../../system/processes/descriptor-limits.js'
 import { Watch } from '../../system/watch.js'
-import { maxFirstBytes, replyTo } from './shed-reply.js'
+import { chooseShedReply, maxFirstBytes } from './shed-reply.js'
 
 /** The same two limits as for lingering close in kids. The timeout counts from accept(). */
 const lingerTimeoutMs = 2_000
@@ -109,7 +115,7 @@ function readAndReply(connection: Connection): boolean {
   connection.bytesRead += length
   if (firstBytes !== undefined) {
     const received = firstBytes + discarded.toString('latin1', 0, Math.min(length, maxFirstBytes))
-    const reply = replyTo(overloadReply, received)
+    const reply = chooseShedReply(overloadReply, received)
     connection.firstBytes = reply === undefined ? received : undefined
     if (reply !== undefined) {
       // The reply is at most 4 KiB, which fits any empty send buffer. If the client has
@@ -118,5 +124,5 @@ function readAndReply(connection: Connection): boolean {
       shutdownWrite(fd)
     }
   }
-  return result > 0 ? connection.bytesRead < maxLingerBytes : mayGiveMore(result)
+  return result > 0 ? connection.bytesRead < maxLingerBytes : shouldRetryRead(result)
 }

@@ -1,30 +1,30 @@
 /** The parent: connects the accept loop with the server's options, releases and features. */
 
-import type { Check, Event } from '../../core/events.js'
-import { shedBurst } from '../../core/listeners/overload.js'
+import type { CanaryCheck, Event } from '../../core/events.js'
+import { maxShedPerTurn } from '../../core/listeners/overload.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
 import type { Options } from '../../options/registry.js'
-import { isOwn } from '../../options/serves.js'
+import { usesOwnKid } from '../../options/serves.js'
 import { formatCommand } from '../../protocol/commands.js'
 import { closeKidFiles, openKidFiles } from '../../system/processes/kid-files.js'
 import type { Listener } from '../../system/sockets/listeners.js'
+import type { KidNumbers } from '../kids/spawn/kid-spec.js'
 import type { Release } from '../kids/spawn/release.js'
-import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
-import type { Attached, Occupation } from './attached.js'
+import { AcceptLoop } from './accept-loop.js'
+import type { Attached, KidActivity } from './attached.js'
+import { probeKids } from './liveness.js'
 import type { ParentEvents } from './parent-events.js'
-import { findPauses } from './pauses.js'
+import { createPauseDetector } from './pauses.js'
 import type { Releases } from './releases.js'
-import { rollCall } from './roll-call.js'
-import { Rounds } from './rounds.js'
-import { settingsOf } from './settings.js'
-import { realWorld, type Wanted } from './world.js'
+import { buildCoreSettings } from './settings.js'
+import { realWorld, type SpawnRequest } from './world.js'
 
 /**
  * How often the parent polls its listeners and the memory of kids, for which there are no events.
  */
-const lookEvery = 1_000
+const tickIntervalMs = 1_000
 
-export class Parent extends Rounds {
+export class Parent extends AcceptLoop {
   /** The open files that kids are started from. */
   readonly files = openKidFiles()
   /**
@@ -34,10 +34,10 @@ export class Parent extends Rounds {
   readonly releases: Releases
   readonly #on: ParentEvents
   readonly #attached: readonly Attached[]
-  readonly #observers: readonly NonNullable<Attached['see']>[]
-  readonly #findPause = findPauses(lookEvery)
-  #memoryLookAt = Number.NEGATIVE_INFINITY
-  #everySecond: NodeJS.Timeout | undefined
+  readonly #observers: readonly NonNullable<Attached['beforeStep']>[]
+  readonly #detectPause = createPauseDetector(tickIntervalMs)
+  #nextMemoryCheckAt = Number.NEGATIVE_INFINITY
+  #tickTimer: NodeJS.Timeout | undefined
 
   /**
    * Takes ownership of the listeners, and closes them when the server stops. `attached` are the
@@ -51,18 +51,24 @@ export class Parent extends Rounds {
     attached: readonly Attached[],
     firstKid = 1,
   ) {
-    super(realWorld(), settingsOf(releases.of(1).options, listeners), listeners, on, firstKid)
+    super(
+      realWorld(),
+      buildCoreSettings(releases.of(1).options, listeners),
+      listeners,
+      on,
+      firstKid,
+    )
     this.#on = on
     this.releases = releases
     this.#attached = attached
-    this.#observers = attached.flatMap((each) => each.see?.bind(each) ?? [])
+    this.#observers = attached.flatMap((each) => each.beforeStep?.bind(each) ?? [])
   }
 
   /** Starts the loop. The first turn spawns the first kid. */
   start(): void {
     // This timer also keeps the process alive while it is parked, with no kids and no watches.
-    this.#everySecond = setInterval(() => this.lookAround(), lookEvery)
-    this.ask()
+    this.#tickTimer = setInterval(() => this.tick(), tickIntervalMs)
+    this.requestTurn()
   }
 
   /**
@@ -70,15 +76,15 @@ export class Parent extends Rounds {
    * effects `reloaded`, `reloadFailed`, `reloadStuck`, `canaryFailed` and `canaryAborted`. Do not
    * call this again before then.
    */
-  reload(release: Release, check?: Check): void {
-    const settings = settingsOf(release.options, this.listeners)
+  reload(release: Release, check?: CanaryCheck): void {
+    const settings = buildCoreSettings(release.options, this.listeners)
     for (const generation of this.releases.prune(this.state)) {
       for (const each of this.#attached) each.forget?.(generation)
     }
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.
     this.releases.add(this.state, release)
-    this.tell({ type: 'reload', settings, check })
+    this.dispatch({ type: 'reload', settings, check })
   }
 
   /**
@@ -86,7 +92,7 @@ export class Parent extends Rounds {
    * afterwards.
    */
   rejectRelease(generation: number): void {
-    this.releases.noteFailure(this.state, generation)
+    this.releases.markFailed(this.state, generation)
     if (generation !== this.state.generations.current) {
       this.rejectDirectory(this.releases.of(generation).directory)
     }
@@ -94,7 +100,7 @@ export class Parent extends Rounds {
 
   /** Marks the code in a directory as failed. Freezes the pool if new kids would load that code. */
   rejectDirectory(directory: string): void {
-    if (this.releases.reject(this.state, directory)) this.tell({ type: 'freeze' })
+    if (this.releases.reject(this.state, directory)) this.dispatch({ type: 'freeze' })
   }
 
   /**
@@ -104,14 +110,14 @@ export class Parent extends Rounds {
   notify(type: 'interrupt' | 'closing' | 'hurry', only?: KidNumber): void {
     const line = formatCommand({ type })
     for (const { number, generation } of this.state.kids.values()) {
-      if (!isOwn(this.optionsOf(generation).serves) || (only ?? number) !== number) continue
+      if (!usesOwnKid(this.optionsOf(generation).serves) || (only ?? number) !== number) continue
       this.actions.processOf(number)?.pipes?.send(line)
     }
   }
 
   /** Pings the kids now, to find out which are blocked: see liveness.ts. */
-  rollCall(): Promise<void> {
-    return rollCall(this, this.actions)
+  probeKids(): Promise<void> {
+    return probeKids(this, this.actions)
   }
 
   /** Sends a signal to a kid. Returns false if its process is gone. */
@@ -130,18 +136,18 @@ export class Parent extends Rounds {
     const before = this.state.counters.shed
     const depth = this.depths()[listener] ?? 0
     if (depth > 0) {
-      this.tell({ type: 'turnAway', listener, count: Math.min(depth, shedBurst) })
+      this.dispatch({ type: 'turnAway', listener, count: Math.min(depth, maxShedPerTurn) })
     }
     return this.state.counters.shed - before
   }
 
   /** Registers a listener that a program has opened or reopened. Returns its number. */
-  opened(listener: Listener): ListenerNumber {
+  addListener(listener: Listener): ListenerNumber {
     if (!this.listeners.includes(listener)) this.listeners.push(listener)
     const number = this.listeners.indexOf(listener)
-    this.actions.opened(number)
+    this.actions.addListener(number)
     for (const each of this.#attached) each.opened?.(number, listener)
-    this.tell({ type: 'opened', listener: number, depthKnown: listener.depthKnown })
+    this.dispatch({ type: 'opened', listener: number, depthKnown: listener.depthKnown })
     return number
   }
 
@@ -149,15 +155,15 @@ export class Parent extends Rounds {
    * Shuts the listeners that no program serves. They had to stay open while the old parent was
    * using them.
    */
-  shutAgain(): void {
+  shutUnservedListeners(): void {
     for (const { number, open } of this.state.listeners) {
       if (!open) this.actions.perform({ type: 'shutListener', listener: number })
     }
   }
 
   /** Records that a kid's program has started or stopped serving a listener. */
-  serves(kid: KidNumber, listener: ListenerNumber, on: boolean): void {
-    this.tell({ type: 'listens', kid, listener, on })
+  setKidListening(kid: KidNumber, listener: ListenerNumber, on: boolean): void {
+    this.dispatch({ type: 'listens', kid, listener, on })
   }
 
   /** The options in effect: those of the current generation. */
@@ -171,20 +177,20 @@ export class Parent extends Rounds {
   }
 
   /** What the features know about a kid's current work. */
-  doing(kid: KidNumber): Occupation {
-    return Object.assign({}, ...this.#attached.map((each) => each.doing?.(kid)))
+  getKidActivity(kid: KidNumber): KidActivity {
+    return Object.assign({}, ...this.#attached.map((each) => each.getKidActivity?.(kid)))
   }
 
-  wanted(numbers: KidNumbers): Wanted {
+  prepareSpawn(numbers: KidNumbers): SpawnRequest {
     const release = this.releases.forKid(this.state, numbers)
     const { options } = release
     const kid = { options, release, listeners: this.listeners, files: this.files, numbers }
     const [launcher] = this.#attached.flatMap((each) => each.launcherFor?.(kid) ?? [])
-    return { kid, makers: this.#attached, launcher }
+    return { kid, factories: this.#attached, launcher }
   }
 
-  override condemn(kid: KidNumber): void {
-    for (const each of this.#attached) each.condemned?.(kid)
+  override beforeKill(kid: KidNumber): void {
+    for (const each of this.#attached) each.beforeKill?.(kid)
   }
 
   isDebugged(generation: number): boolean {
@@ -196,16 +202,16 @@ export class Parent extends Rounds {
     return this.options.overloadReply
   }
 
-  protected override see(event: Event, now: number): void {
-    for (const see of this.#observers) see(this.state, event, now)
+  protected override beforeStep(event: Event, now: number): void {
+    for (const observer of this.#observers) observer(this.state, event, now)
   }
 
   protected override prepareTurn(now: number): void {
-    if (now < this.#memoryLookAt) return
+    if (now < this.#nextMemoryCheckAt) return
     const [memory] = this.#attached.flatMap((each) => each.memory?.() ?? [])
     // Until the first kid is up, the size of a kid is unknown. So check again in every turn.
-    this.#memoryLookAt = memory?.ofKid === 0 ? now : now + lookEvery
-    this.tell({ type: 'memory', memory })
+    this.#nextMemoryCheckAt = memory?.kidAverage === 0 ? now : now + tickIntervalMs
+    this.dispatch({ type: 'memory', memory })
   }
 
   /** The options of a generation. */
@@ -213,17 +219,17 @@ export class Parent extends Rounds {
     return this.releases.of(generation).options
   }
 
-  override lookAround(): void {
-    super.lookAround()
+  override tick(): void {
+    super.tick()
     this.releases.logMovedLink(this.state)
-    for (const each of this.#attached) each.look?.()
-    const pause = this.#findPause()
+    for (const each of this.#attached) each.onTick?.()
+    const pause = this.#detectPause()
     if (pause !== undefined) this.#on.paused(pause)
   }
 
   protected override end(): void {
     super.end()
-    clearInterval(this.#everySecond)
+    clearInterval(this.#tickTimer)
     this.actions.lingering.closeAll()
     closeKidFiles(this.files)
   }

@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks'
 
 /** Shorter pauses are normal on a busy machine. */
-const shortest = 1_000
+const minPauseMs = 1_000
 
 /** A period in which the parent did not serve its kids. */
 export interface Pause {
@@ -20,13 +20,13 @@ export interface Pause {
  * Returns a function to call every `intervalMs`. It returns the pause since the previous call, if
  * any.
  */
-export function findPauses(every: number, begun = readClocks()) {
-  let before = begun
+export function createPauseDetector(intervalMs: number, initial = readClocks()) {
+  let before = initial
   return (clocks = readClocks()): Pause | undefined => {
-    const lasted = clocks.now - before.now - every
+    const lasted = clocks.now - before.now - intervalMs
     const ran = clocks.cpu - before.cpu > lasted / 2
     before = clocks
-    return lasted < shortest ? undefined : { lasted, ran }
+    return lasted < minPauseMs ? undefined : { lasted, ran }
   }
 }
 

@@ -4,15 +4,15 @@
  */
 
 import { existsSync } from 'node:fs'
-import { isGoing } from '../../core/kids/kid-states.js'
+import { resolveDirectories } from '../../common/directory.js'
+import { InternalError, UsageError } from '../../common/errors.js'
+import { isExiting } from '../../core/kids/kid-states.js'
 import { isFrozen } from '../../core/pool/freeze.js'
-import { keepsZero } from '../../core/pool/pool.js'
-import type { State } from '../../core/scoreboard.js'
-import { resolveDirectories } from '../../directory.js'
-import { InternalError, UsageError } from '../../errors.js'
+import { keepsIndexZero } from '../../core/pool/pool.js'
+import type { State } from '../../core/state.js'
 import type { Options } from '../../options/registry.js'
+import type { KidNumbers } from '../kids/spawn/kid-spec.js'
 import { pinRelease, type Release } from '../kids/spawn/release.js'
-import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
 
 /** The releases of a server, each identified by its directory with symlinks resolved. */
 export interface ReleaseStatus {
@@ -75,11 +75,11 @@ export class Releases {
   prune({ generations, kids }: State): number[] {
     if (generations.reload !== undefined) return []
     const living = new Set([...kids.values()].map(({ generation }) => generation))
-    const over = [...this.#generations.keys()].filter(
+    const finished = [...this.#generations.keys()].filter(
       (generation) => generation !== generations.current && !living.has(generation),
     )
-    for (const generation of over) this.#generations.delete(generation)
-    return over
+    for (const generation of finished) this.#generations.delete(generation)
+    return finished
   }
 
   /**
@@ -88,8 +88,8 @@ export class Releases {
   forKid(state: State, { number, generation }: KidNumbers): Release {
     const entry = this.#get(generation)
     const { release } = entry
-    const why = whyNotPinned(release) ?? whyFreeToMove(state, entry, number)
-    if (why !== undefined && release.paths.haveMoved()) {
+    const why = unpinnedReason(release) ?? emptyPoolFollowReason(state, entry, number)
+    if (why !== undefined && release.paths.hasMovedLink()) {
       entry.release = pinRelease(release.options, release.env)
       this.#log(
         `generation ${generation} follows ${release.link} to ${entry.release.directory}: ${why}`,
@@ -121,7 +121,7 @@ export class Releases {
     const entry = this.#get(generations.current)
     const { release } = entry
     entry.rejected = directory
-    const followed = whyNotPinned(release) && nextDirectory(release)
+    const followed = unpinnedReason(release) && nextDirectory(release)
     if ((followed ?? release.directory) !== directory) return false
     if ([...kids.values()].some(({ stage }) => stage === 'up')) {
       this.#log(
@@ -132,7 +132,7 @@ export class Releases {
   }
 
   /** Marks a generation's release as failed, so that no rollback returns to it. */
-  noteFailure({ generations }: State, generation: number): void {
+  markFailed({ generations }: State, generation: number): void {
     const failed = this.of(generation)
     const { previous } = this.#get(generations.current)
     // A rollback that failed to start may be retried: its database may just have been down.
@@ -147,16 +147,18 @@ export class Releases {
   rollbackTarget(generation: number): Release {
     const { release, previous } = this.#get(generation)
     if (previous === undefined) {
-      throw refusal('this parent has run no other release since it started')
+      throw rollbackError('this parent has run no other release since it started')
     }
-    if (previous === release) throw refusal(`${release.directory} has already been restored`)
+    if (previous === release) throw rollbackError(`${release.directory} has already been restored`)
     if (previous.directory === release.directory) {
-      throw refusal(`the previous generation ran from the same directory, ${release.directory}`)
+      throw rollbackError(
+        `the previous generation ran from the same directory, ${release.directory}`,
+      )
     }
     if (this.#failed.has(previous)) {
-      throw refusal(`the previous release, ${previous.directory}, was rejected`)
+      throw rollbackError(`the previous release, ${previous.directory}, was rejected`)
     }
-    checkRestorable(previous)
+    assertRestorable(previous)
     return previous
   }
 
@@ -183,24 +185,24 @@ export class Releases {
 
 /** Whether a new generation could start from this release. */
 export function isRestorable(release: Release): boolean {
-  return whyNotRestorable(release) === undefined
+  return unrestorableReason(release) === undefined
 }
 
 /** @throws UsageError if no new generation could start from this release */
-export function checkRestorable(release: Release): void {
-  const why = whyNotRestorable(release)
-  if (why !== undefined) throw refusal(why)
+export function assertRestorable(release: Release): void {
+  const why = unrestorableReason(release)
+  if (why !== undefined) throw rollbackError(why)
 }
 
-function whyNotRestorable({ directory, link, options, paths }: Release): string | undefined {
-  if (!existsSync(directory) || paths.areGone()) {
+function unrestorableReason({ directory, link, options, paths }: Release): string | undefined {
+  if (!existsSync(directory) || paths.hasDeletedTarget()) {
     return `the previous release, ${directory}, has been deleted`
   }
-  const follows = options.pinRelease === 'off' && paths.haveMoved()
+  const follows = options.pinRelease === 'off' && paths.hasMovedLink()
   return follows ? `with pinRelease off, kids always follow ${link}` : undefined
 }
 
-function refusal(why: string): UsageError {
+function rollbackError(why: string): UsageError {
   return new UsageError(`cannot roll back: ${why}`)
 }
 
@@ -213,23 +215,23 @@ export function nextDirectory({ link, directory }: Release): string | undefined 
 }
 
 /** Why kids must follow the symlink; undefined if they stay pinned to their release. */
-function whyNotPinned({ options, paths, directory }: Release): string | undefined {
+function unpinnedReason({ options, paths, directory }: Release): string | undefined {
   if (options.pinRelease === 'off') return 'pinRelease is off'
-  return paths.areGone() ? `${directory} has been deleted` : undefined
+  return paths.hasDeletedTarget() ? `${directory} has been deleted` : undefined
 }
 
 /**
  * An empty on-demand pool cannot mix releases, so it may follow the symlink, unless that leads to a
  * failed release or undoes a rollback.
  */
-function whyFreeToMove(
+function emptyPoolFollowReason(
   { generations, settings, kids }: State,
   { release, rejected, rolledBack }: Generation,
   newKid: number,
 ): string | undefined {
   const isReloading = generations.reload !== undefined || generations.canary !== undefined
-  if (keepsZero(settings) || isReloading) return undefined
-  if ([...kids.values()].some((kid) => kid.number !== newKid && !isGoing(kid))) return undefined
+  if (keepsIndexZero(settings) || isReloading) return undefined
+  if ([...kids.values()].some((kid) => kid.number !== newKid && !isExiting(kid))) return undefined
   const next = nextDirectory(release)
   return next === undefined || next === rejected || next === rolledBack
     ? undefined

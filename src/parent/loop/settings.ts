@@ -1,18 +1,18 @@
 /** Builds the core's settings from the options, at startup and on each reload. */
 
 import type { CoreSettings } from '../../core/settings.js'
-import { type NamesReadBy, type Options, valuesFor } from '../../options/registry.js'
-import { traitsOf } from '../../options/serves.js'
+import { type NamesReadBy, type Options, pickOptionsFor } from '../../options/registry.js'
+import { kidTraits } from '../../options/serves.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { kidEndsConnections } from '../kids/spawn/own-settings.js'
 
 const never = Number.POSITIVE_INFINITY
 
 /** Builds the core's settings. An option that is off becomes `Infinity`. */
-export function settingsOf(options: Options, listeners: readonly Listener[]): CoreSettings {
-  const { isCommanded, mayPark, startsAlone } = traitsOf(options.serves)
+export function buildCoreSettings(options: Options, listeners: readonly Listener[]): CoreSettings {
+  const { takesOrders, mayPark, startsAlone } = kidTraits(options.serves)
   const isApp = options.serves.kind === 'app'
-  const read = Object.entries(valuesFor('core', options)).map(([name, value]) => [
+  const read = Object.entries(pickOptionsFor('core', options)).map(([name, value]) => [
     name,
     value === undefined || value === 'never' ? never : value,
   ])
@@ -20,19 +20,19 @@ export function settingsOf(options: Options, listeners: readonly Listener[]): Co
     ...(Object.fromEntries(read) as { [Name in NamesReadBy<'core'>]: CoreSettings[Name] }),
     // An app may have a lot to do before it listens, so it has no limit unless the user sets one.
     readyTimeout: isApp && !options.given.includes('readyTimeout') ? never : options.readyTimeout,
-    asksFirst: isApp,
+    drainsOnReadyTimeout: isApp,
     programsListen: options.listen.length === 0,
     depthKnown: listeners.map(({ depthKnown }) => depthKnown),
-    leastKids: options.fixed ? options.maxKids : 0,
+    minKids: options.fixed ? options.maxKids : 0,
     maxConnections: options.maxConnections === 0 ? never : options.maxConnections,
     kidEndsConnections: kidEndsConnections(options),
-    inTurn: options.blocking === 'on',
+    isSequential: options.blocking === 'on',
     pressure: mayPark,
-    commanded: isCommanded,
+    takesOrders: takesOrders,
     startsAlone,
-    acceptGiven: options.given.includes('acceptTimeout'),
-    hangGiven: options.given.includes('hangTimeout'),
-    graceGiven: options.given.includes('drainGrace'),
-    spawnGap: options.warmupDelay ?? 0,
+    hasExplicitAcceptTimeout: options.given.includes('acceptTimeout'),
+    hasExplicitHangTimeout: options.given.includes('hangTimeout'),
+    hasExplicitDrainGrace: options.given.includes('drainGrace'),
+    minSpawnIntervalMs: options.warmupDelay ?? 0,
   }
 }

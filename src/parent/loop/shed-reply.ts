@@ -14,9 +14,9 @@ const maxRequestLineBytes = 1_024
 export const maxFirstBytes = 4_096 + maxRequestLineBytes
 
 /** The reply has no body, so that it is also valid for HEAD. */
-const rest = `503 Service Unavailable\r\nRetry-After: ${retryAfterSeconds}\r\nContent-Length: 0\r\n`
-const httpReply = `HTTP/1.1 ${rest}Connection: close\r\n\r\n`
-const scgiReply = `Status: ${rest}\r\n`
+const statusAndHeaders = `503 Service Unavailable\r\nRetry-After: ${retryAfterSeconds}\r\nContent-Length: 0\r\n`
+const httpReply = `HTTP/1.1 ${statusAndHeaders}Connection: close\r\n\r\n`
+const scgiReply = `Status: ${statusAndHeaders}\r\n`
 
 const proxyV2Signature = '\r\n\r\n\0\r\nQUIT\n'
 const scgiFirstHeader = 'CONTENT_LENGTH\0'
@@ -27,7 +27,7 @@ const scgiFirstHeader = 'CONTENT_LENGTH\0'
  * the parent does not know a program's protocol: an https.createServer listener looks like any
  * other, and plain text would look like a broken certificate setup.
  */
-export function replyTo(overloadReply: string, received: string): Reply {
+export function chooseShedReply(overloadReply: string, received: string): Reply {
   if (overloadReply !== 'http') return overloadReply
   const request = skipProxyHeader(received)?.slice(0, maxRequestLineBytes)
   const reply = request === undefined ? undefined : replyToRequest(request)

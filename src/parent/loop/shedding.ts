@@ -1,13 +1,13 @@
 /** Load shedding: accepts connections only to close them, because no kid can serve them. */
 
-import { mayAcceptAgain } from '../../core/listeners/accept-errors.js'
+import { canRetryAccept } from '../../core/listeners/accept-errors.js'
 import { accept, closeAccepted, setNonBlocking } from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { LingeringClose } from './lingering-close.js'
 
 /** How many connections were shed. `code` is the errno that stopped it early. */
-export interface Shed {
+export interface ShedResult {
   count: number
   code?: string
 }
@@ -19,7 +19,7 @@ export interface ShedReply {
 }
 
 /** Sheds at most `count` connections of a listener. Never blocks. */
-export function shed(listener: Listener, count: number, reply: ShedReply | undefined): Shed {
+export function shed(listener: Listener, count: number, reply: ShedReply | undefined): ShedResult {
   // A kid may have cleared O_NONBLOCK, and accept() would then block the parent.
   setNonBlocking(listener.fd, true)
   for (let done = 0; done < count; done++) {
@@ -31,7 +31,7 @@ export function shed(listener: Listener, count: number, reply: ShedReply | undef
     }
     const code = errnoName(fd)
     // A kid was faster, or the client has disconnected. Neither is an error here.
-    if (code === 'EAGAIN' || mayAcceptAgain(code)) return { count: done }
+    if (code === 'EAGAIN' || canRetryAccept(code)) return { count: done }
     return { count: done, code }
   }
   return { count }

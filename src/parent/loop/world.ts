@@ -3,20 +3,25 @@
 import { Alarm } from '../../system/alarm.js'
 import { close } from '../../system/descriptors.js'
 import {
+  backlogLength,
   closeListener,
   retireListener,
   shutListener,
-  waiting,
 } from '../../system/sockets/listeners.js'
 import { type OnReadable, Watch } from '../../system/watch.js'
-import { type KidEvents, KidProcess, type Launcher, type PartMaker } from '../kids/kid-process.js'
-import type { WantedKid } from '../kids/spawn/wanted-kid.js'
+import {
+  type KidEvents,
+  type KidPartFactory,
+  KidProcess,
+  type Launcher,
+} from '../kids/kid-process.js'
+import type { KidSpec } from '../kids/spawn/kid-spec.js'
 import { shed } from './shedding.js'
 
 /** The arguments for spawning a kid. */
-export interface Wanted {
-  readonly kid: WantedKid
-  readonly makers: readonly PartMaker[]
+export interface SpawnRequest {
+  readonly kid: KidSpec
+  readonly factories: readonly KidPartFactory[]
   readonly launcher?: Launcher | undefined
 }
 
@@ -28,16 +33,21 @@ export function realWorld() {
     /** Monotonic milliseconds. */
     now: performance.now.bind(performance),
     /** Runs the callback in the check phase, after all pending I/O has been handled. */
-    setImmediate: (act: () => void): void => void setImmediate(act),
+    setImmediate: (callback: () => void): void => void setImmediate(callback),
     alarm: (onTime: () => void): Pick<Alarm, 'set' | 'close'> => new Alarm(onTime),
     watch: (
       fd: number,
       onReadable: OnReadable,
     ): Pick<Watch, 'started' | 'start' | 'stop' | 'close'> => new Watch(fd, onReadable),
-    ...{ waiting, shed, shutListener, closeListener, retireListener, close },
+    waiting: backlogLength,
+    shed,
+    shutListener,
+    closeListener,
+    retireListener,
+    close,
     /** Spawns a kid. @throws SystemError if there are no file descriptors for its pipes */
-    spawn: ({ kid, makers, launcher }: Wanted, on: KidEvents) =>
-      new KidProcess(kid, on, makers, launcher),
+    spawn: ({ kid, factories, launcher }: SpawnRequest, on: KidEvents) =>
+      new KidProcess(kid, on, factories, launcher),
   }
 }
 

@@ -1,9 +1,18 @@
 /** Formats the messages about a canary, for the log and for the caller of the reload. */
 
 import { formatDuration } from '../../options/durations.js'
-import { describeEnd, type EndedKid, type LogLine, type NewsOf } from '../news/log-lines.js'
+import {
+  describeExit,
+  type ExitedKid,
+  type LogLine,
+  type ReportedEffectOf,
+} from '../reporting/log-lines.js'
 
-export function canaryUpLine({ generation, kid, durationMs }: NewsOf<'canaryUp'>): LogLine {
+export function canaryUpLogLine({
+  generation,
+  kid,
+  durationMs,
+}: ReportedEffectOf<'canaryUp'>): LogLine {
   const text =
     durationMs === 0
       ? `checking generation ${generation} on real traffic, with kid ${kid}`
@@ -11,19 +20,19 @@ export function canaryUpLine({ generation, kid, durationMs }: NewsOf<'canaryUp'>
   return ['info', { kid, generation }, text]
 }
 
-export function canaryPassedLine(news: NewsOf<'canaryPassed'>): LogLine {
-  const { generation, durationMs, isPromoted, requests, errors } = news
-  const how = isPromoted
+export function canaryPassedLogLine(effect: ReportedEffectOf<'canaryPassed'>): LogLine {
+  const { generation, durationMs, isPromoted, requests, errors } = effect
+  const outcome = isPromoted
     ? 'was promoted'
     : `has passed ${durationMs === 0 ? 'the check' : 'its canary'}`
-  const text = `generation ${generation} ${how}: ${errors} of ${requests} requests failed`
+  const text = `generation ${generation} ${outcome}: ${errors} of ${requests} requests failed`
   return ['info', { generation, requests, errors }, text]
 }
 
 /** Describes the evidence against a release. `crashed` is the last of its kids that died. */
-export function describeFailure(
-  { failure, fresh, old, failingPath }: NewsOf<'canaryFailed'>,
-  crashed: EndedKid | undefined,
+export function describeCanaryFailure(
+  { failure, fresh, old, failingPath }: ReportedEffectOf<'canaryFailed'>,
+  crashed: ExitedKid | undefined,
   lastError: string | undefined,
 ): string {
   const error = lastError === undefined ? '' : `; last error: ${lastError}`
@@ -36,8 +45,8 @@ export function describeFailure(
   return `${counts}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
 }
 
-function describeCrash({ kid, end, label = '' }: EndedKid): string {
-  const how =
-    end.asked && end.signal === 'SIGKILL' ? 'had to be killed' : `ended ${describeEnd(end)}`
-  return `kid ${kid} ${how}${label === '' ? '' : `, at: ${label}`}`
+function describeCrash({ kid, end, label = '' }: ExitedKid): string {
+  const outcome =
+    end.wasRequested && end.signal === 'SIGKILL' ? 'had to be killed' : `ended ${describeExit(end)}`
+  return `kid ${kid} ${outcome}${label === '' ? '' : `, at: ${label}`}`
 }

@@ -1,7 +1,7 @@
 /** The part of a server's status that shows a canary. */
 
-import type { Evidence } from '../../core/canary/verdict.js'
-import type { State } from '../../core/scoreboard.js'
+import type { ReleaseStats } from '../../core/canary/verdict.js'
+import type { State } from '../../core/state.js'
 
 /** The statistics of one release since the canary began. */
 export interface ComparedRelease {
@@ -30,10 +30,10 @@ export interface CanaryStatus {
 }
 
 /** `epoch` is the offset from the state's monotonic times to Unix time. @internal */
-export function canaryStatusOf({ generations }: State, epoch: number): CanaryStatus | undefined {
+export function getCanaryStatus({ generations }: State, epoch: number): CanaryStatus | undefined {
   const { canary, reload, current } = generations
   if (canary === undefined) return undefined
-  const compared = (generation: number, { requests, errors, crashes }: Evidence) => ({
+  const summarize = (generation: number, { requests, errors, crashes }: ReleaseStats) => ({
     generation,
     requests,
     errors,
@@ -42,7 +42,7 @@ export function canaryStatusOf({ generations }: State, epoch: number): CanarySta
   return {
     durationMs: canary.durationMs,
     since: canary.upAt === undefined ? undefined : Math.round(epoch + canary.upAt),
-    new: compared(canary.generation, canary.fresh),
-    old: compared(reload?.from ?? current, canary.old),
+    new: summarize(canary.generation, canary.fresh),
+    old: summarize(reload?.from ?? current, canary.old),
   }
 }

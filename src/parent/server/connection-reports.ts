@@ -2,8 +2,8 @@
 
 import pTimeout from 'p-timeout'
 import type { Kid } from '../../core/kids/kid-record.js'
-import { mayAsk } from '../../core/scoreboard.js'
-import { Outcome } from '../kids/outcome.js'
+import { canRequestReport } from '../../core/state.js'
+import { Deferred } from '../kids/deferred.js'
 import type { Parent } from '../loop/parent.js'
 
 /** A detached connection, which stays open without a slot. */
@@ -17,58 +17,60 @@ export interface DetachedStatus {
 }
 
 /** A kid's report on its connections. */
-export interface ToldConnections {
+export interface ConnectionReport {
   readonly detached: DetachedStatus[]
   /** The clients of the connections in slots, each with the number of its order. */
   readonly clients: { readonly seq: number; readonly text: string }[]
 }
 
-interface Inquiry {
+interface PendingReport {
   readonly kid: number
-  readonly told: ToldConnections
-  readonly end: Outcome
+  readonly report: ConnectionReport
+  readonly done: Deferred
 }
 
 /** @internal */
 export class ConnectionReports {
   /** The pending reports, by kid number. */
-  readonly #asked = new Map<number, Inquiry>()
+  readonly #pending = new Map<number, PendingReport>()
 
   /**
    * Requests a report from each matching kid that has something to report. Settles when all have
    * answered or died, or after `timeoutMs` with the answers so far, because a kid may be blocked.
    * Concurrent calls share the answers.
    */
-  async ask(
+  async collect(
     parent: Parent,
-    isMeant: (kid: Kid) => boolean,
-    patience: number,
-  ): Promise<readonly ToldConnections[]> {
-    const kids = [...parent.state.kids.values()].filter((kid) => isMeant(kid) && mayAsk(kid))
-    const inquiries = kids.map(
-      ({ number }) => this.#asked.get(number) ?? this.#begin(parent, number),
+    filter: (kid: Kid) => boolean,
+    timeoutMs: number,
+  ): Promise<readonly ConnectionReport[]> {
+    const kids = [...parent.state.kids.values()].filter(
+      (kid) => filter(kid) && canRequestReport(kid),
     )
-    const all = Promise.all(inquiries.map(({ end }) => end.promise))
-    await pTimeout(all, { milliseconds: patience, fallback: () => {} })
-    for (const each of inquiries) if (this.#asked.get(each.kid) === each) this.onEnd(each.kid)
-    return inquiries.map(({ told }) => told)
+    const requests = kids.map(
+      ({ number }) => this.#pending.get(number) ?? this.#begin(parent, number),
+    )
+    const all = Promise.all(requests.map(({ done: end }) => end.promise))
+    await pTimeout(all, { milliseconds: timeoutMs, fallback: () => {} })
+    for (const each of requests) if (this.#pending.get(each.kid) === each) this.finish(each.kid)
+    return requests.map(({ report }) => report)
   }
 
   /** A kid's partial report, to which new entries are added. Undefined if none is pending. */
-  toldBy(kid: number): ToldConnections | undefined {
-    return this.#asked.get(kid)?.told
+  pendingReportOf(kid: number): ConnectionReport | undefined {
+    return this.#pending.get(kid)?.report
   }
 
   /** Completes a kid's report, because the kid has finished it, or is dead or being killed. */
-  onEnd(kid: number): void {
-    this.#asked.get(kid)?.end.settle()
-    this.#asked.delete(kid)
+  finish(kid: number): void {
+    this.#pending.get(kid)?.done.settle()
+    this.#pending.delete(kid)
   }
 
-  #begin(parent: Parent, kid: number): Inquiry {
-    const inquiry = { kid, told: { detached: [], clients: [] }, end: new Outcome() }
-    this.#asked.set(kid, inquiry)
-    parent.tell({ type: 'ask', kid })
-    return inquiry
+  #begin(parent: Parent, kid: number): PendingReport {
+    const pending = { kid, report: { detached: [], clients: [] }, done: new Deferred() }
+    this.#pending.set(kid, pending)
+    parent.dispatch({ type: 'ask', kid })
+    return pending
   }
 }

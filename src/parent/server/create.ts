@@ -2,7 +2,7 @@
 
 import { parseOptions } from '../../options/parse.js'
 import type { PreforkerOptions } from '../../options/registry.js'
-import { usableCores } from '../../system/processes/control-groups.js'
+import { usableCpus } from '../../system/processes/cgroups.js'
 import { Preforker } from './preforker.js'
 
 /**
@@ -10,5 +10,5 @@ import { Preforker } from './preforker.js'
  * option.
  */
 export function createPreforker(options: PreforkerOptions): Preforker {
-  return new Preforker(parseOptions(options, usableCores()))
+  return new Preforker(parseOptions(options, usableCpus()))
 }

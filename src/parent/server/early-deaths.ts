@@ -1,13 +1,13 @@
 /** Explains a failed start or reload, from the exits of kids that died before they were up. */
 
-import { KidError, reasonOf } from '../../errors.js'
+import { KidError, reasonOf } from '../../common/errors.js'
 import type { Options } from '../../options/registry.js'
-import { whyMark } from '../../protocol/kid-settings.js'
+import { startFailurePrefix } from '../../protocol/kid-settings.js'
 import type { OutputSummary } from '../kids/kid-output.js'
-import { describeEnd, type EndedKid } from '../news/log-lines.js'
+import { describeExit, type ExitedKid } from '../reporting/log-lines.js'
 
 /** A kid that has exited, with its output. The last lines may not have been read yet. */
-export interface DeadKid extends EndedKid {
+export interface DeadKid extends ExitedKid {
   readonly output?: OutputSummary | undefined
   /** A program has forked it. Its end explains a failure only if it is blamed. */
   readonly isWorker?: boolean
@@ -18,38 +18,40 @@ const noKid: DeadKid = { kid: 0, pid: undefined, end: { code: null, signal: null
 
 export class EarlyDeaths {
   /** The exits from before the first kid was up. */
-  readonly #kept: DeadKid[] = []
+  readonly #heldExits: DeadKid[] = []
   #last = noKid
   #anyUp = false
   /** The worker whose crash has failed the start of its unit, and its end. */
   #blamed: number | undefined
   #culprit: DeadKid | undefined
   /** Kids that missed `readyTimeout`. */
-  readonly #tooSlow = new Set<number>()
+  readonly #timedOutKids = new Set<number>()
 
   /** Records a kid's exit. Returns the exits to log now: none until the first kid has been up. */
-  note(died: DeadKid, wasUp: boolean): EndedKid[] {
+  record(died: DeadKid, wasUp: boolean): ExitedKid[] {
     if (!wasUp && !died.isWorker) this.#last = died
     if (died.kid === this.#blamed) this.#culprit = died
     if (this.#anyUp) return [died]
-    this.#kept.push(died)
+    this.#heldExits.push(died)
     return []
   }
 
   /** A kid is up, so the start has not failed. Returns the held exits, which can now be logged. */
-  onUp(): EndedKid[] {
+  onUp(): ExitedKid[] {
     this.#anyUp = true
-    return this.#kept.splice(0)
+    return this.#heldExits.splice(0)
   }
 
-  /** This worker is about to end. It explains the failure better than the primary, which follows it. */
+  /**
+   * This worker is about to end. It explains the failure better than the primary, which follows it.
+   */
   blame(worker: number | undefined): void {
     this.#blamed = worker
   }
 
   /** Records that a kid missed `readyTimeout`. */
-  onTooSlow(kid: number): void {
-    this.#tooSlow.add(kid)
+  onReadyTimeout(kid: number): void {
+    this.#timedOutKids.add(kid)
   }
 
   /**
@@ -70,13 +72,13 @@ export class EarlyDeaths {
    * The error for a failed start. Its `cause` has the kid's last lines; with `isOutputShown`, only
    * those that have not been logged.
    */
-  whyNoStart(options: Options, isOutputShown = false): KidError {
-    const died = this.#culprit ?? this.#kept.find(({ isWorker }) => !isWorker) ?? noKid
-    const slow = this.#tooSlow.size > 0 ? tooSlow(options) : undefined
-    const sentence = whyNotUp(died, slow)
+  createStartError(options: Options, isOutputShown = false): KidError {
+    const died = this.#culprit ?? this.#heldExits.find(({ isWorker }) => !isWorker) ?? noKid
+    const timeoutText = this.#timedOutKids.size > 0 ? describeReadyTimeout(options) : undefined
+    const sentence = describeStartFailure(died, timeoutText)
     const lines = (isOutputShown ? died.output?.heldLines : died.output?.recentLines) ?? []
-    return new KidError(`no kid can start: ${sentence}${hintFor(sentence, options)}`, {
-      cause: lines.filter((text) => !text.startsWith(whyMark)).join('\n'),
+    return new KidError(`no kid can start: ${sentence}${addressInUseHint(sentence, options)}`, {
+      cause: lines.filter((text) => !text.startsWith(startFailurePrefix)).join('\n'),
     })
   }
 
@@ -84,36 +86,36 @@ export class EarlyDeaths {
    * The error for a reload whose kids did not come up. `kid` is the one that made it fail, and
    * `serving` describes what is serving now.
    */
-  whyNoReload(kid: number, now: string, options: Options): KidError {
-    const slow = this.#tooSlow.has(kid) ? tooSlow(options) : undefined
-    const isLocked = this.#last.output?.recentLines.some((text) => namesLock.test(text))
+  createReloadError(kid: number, serving: string, options: Options): KidError {
+    const timeoutText = this.#timedOutKids.has(kid) ? describeReadyTimeout(options) : undefined
+    const isLocked = this.#last.output?.recentLines.some((text) => lockErrorPattern.test(text))
     const hint =
       isLocked && options.reloadStep !== 0
         ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
         : ''
     return new KidError(
-      `reload failed: ${whyNotUp(this.#culprit ?? this.#last, slow)}${hint}; ${now}`,
+      `reload failed: ${describeStartFailure(this.#culprit ?? this.#last, timeoutText)}${hint}; ${serving}`,
     )
   }
 }
 
 /** Matches an app's error about a locked database, port or file. */
-const namesLock = /(\b|_)lock(ed)?\b/i
+const lockErrorPattern = /(\b|_)lock(ed)?\b/i
 
 /**
  * The hint for a handler module that calls listen() itself, and gets EADDRINUSE on its own server's
  * port.
  */
-function hintFor(sentence: string, { serves, listen }: Options): string {
+function addressInUseHint(sentence: string, { serves, listen }: Options): string {
   const port = /\bEADDRINUSE\b.*:(\d+)$/.exec(sentence)?.[1]
-  const isOwn = listen.some((address) => 'port' in address && `${address.port}` === port)
-  return isOwn && serves.kind === 'handler'
+  const isOwnPort = listen.some((address) => 'port' in address && `${address.port}` === port)
+  return isOwnPort && serves.kind === 'handler'
     ? ', and preforkd itself is using it: only export the app, and let preforkd call listen()'
     : ''
 }
 
 /** Describes a kid that missed `readyTimeout`. */
-function tooSlow({ readyTimeout, serves, waitReady }: Options): string {
+function describeReadyTimeout({ readyTimeout, serves, waitReady }: Options): string {
   const calls = waitReady === 'on' ? "listen() and process.send('ready')" : 'listen()'
   const why =
     serves.kind === 'app'
@@ -126,22 +128,25 @@ function tooSlow({ readyTimeout, serves, waitReady }: Options): string {
  * The dynamic linker's error. Kids run the same Node.js binary as the parent, but a system upgrade
  * may have removed its shared libraries.
  */
-const lostLibrary = /: error while loading shared libraries: ([^:]+): cannot open/
+const missingLibraryPattern = /: error while loading shared libraries: ([^:]+): cannot open/
 
 /** One sentence on why a kid did not come up. `timeoutText` is set if it missed `readyTimeout`. */
-function whyNotUp({ kid, end, output }: DeadKid, slow: string | undefined): string {
+function describeStartFailure(
+  { kid, end, output }: DeadKid,
+  timeoutText: string | undefined,
+): string {
   if (end.spawnError !== undefined) {
     return `kid ${kid} could not be spawned: ${reasonOf(end.spawnError)}`
   }
   const { kind, message } = output?.lastError ?? {}
-  if (slow !== undefined && kind !== 'reported') {
-    return `kid ${kid} ${slow}${kind === 'error' ? `; its last error: ${message}` : ''}`
+  if (timeoutText !== undefined && kind !== 'reported') {
+    return `kid ${kid} ${timeoutText}${kind === 'error' ? `; its last error: ${message}` : ''}`
   }
-  const ended = `kid ${kid} ended ${describeEnd(end)} before it was up`
+  const ended = `kid ${kid} ended ${describeExit(end)} before it was up`
   if (message === undefined) {
     return `${ended}, and ${output?.recentLines.length ? 'printed no error' : 'said nothing'}`
   }
-  const [, library] = lostLibrary.exec(message) ?? []
+  const [, library] = missingLibraryPattern.exec(message) ?? []
   if (library !== undefined) {
     return `${library}, which this Node.js needs, has been removed: restart the server`
   }

@@ -6,29 +6,29 @@ import type { Logger } from 'pino'
 import { formatListenAddress, type SocketAddress } from '../../options/listen-address.js'
 import { parseOptions } from '../../options/parse.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
-import { usableCores } from '../../system/processes/control-groups.js'
+import { usableCpus } from '../../system/processes/cgroups.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { Attached, KeyedListener } from '../loop/attached.js'
 import type { Parent } from '../loop/parent.js'
-import { Announcer } from '../news/announcer.js'
-import type { PreforkerEvents } from '../news/events.js'
+import type { PreforkerEvents } from '../reporting/events.js'
+import { Reporter } from '../reporting/reporter.js'
 import {
+  type ConnectionReport,
   ConnectionReports,
   type DetachedStatus,
-  type ToldConnections,
 } from './connection-reports.js'
-import { refuseKidsPlaces } from './kids-places.js'
-import { type Doing, Life } from './life.js'
-import { reactionsOf } from './reactions.js'
+import { type RunState, ServerLifecycle } from './lifecycle.js'
+import { createParentEvents } from './reactions.js'
 import type { ReloadMode } from './reload-mode.js'
 import { Reloads, type RollbackResult } from './reloads.js'
 import { readStatus, type ServerStatus } from './status.js'
+import { assertNotKidWritable } from './writable-paths.js'
 
 /** The operations that a service (`preforkd/service`) provides for its server. */
 export interface ServerService {
   reload(mode?: ReloadMode): Promise<void>
   rollback(): Promise<RollbackResult>
-  stop(how: { graceful: boolean }): Promise<void>
+  stop(options: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
   /** The source of an option, such as a flag or a file; empty if unknown. */
   originOf(name: string): string
@@ -39,14 +39,14 @@ export interface ServerService {
 /** Creates a feature's hooks for a new server; undefined if the feature is not used. */
 export type Attach = (server: Preforker) => Attached | undefined
 
-const attaching: Attach[] = []
+const attachers: Attach[] = []
 
 /**
  * Registers a function that is called for each new server before it starts. Features call this when
  * they are loaded.
  */
 export function attachToServers(attach: Attach): void {
-  attaching.push(attach)
+  attachers.push(attach)
 }
 
 /**
@@ -69,34 +69,34 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   /** The reload controller, for a service. @internal */
   readonly reloads: Reloads
   /** The server's lifecycle, for features. @internal */
-  readonly life: Life
+  readonly lifecycle: ServerLifecycle
   /** Writes log lines and emits events, for features. @internal */
-  readonly announcer: Announcer
+  readonly reporter: Reporter
   readonly #reports = new ConnectionReports()
 
   /** Use `createPreforker` instead of this constructor. */
   constructor(options: Options) {
     super()
     // Check this before any file is written.
-    refuseKidsPlaces(options)
-    this.announcer = new Announcer(this, options)
-    this.life = new Life(options, this.announcer)
-    this.reloads = new Reloads(this.life)
-    this.closed = this.life.closed.promise
+    assertNotKidWritable(options)
+    this.reporter = new Reporter(this, options)
+    this.lifecycle = new ServerLifecycle(options, this.reporter)
+    this.reloads = new Reloads(this.lifecycle)
+    this.closed = this.lifecycle.closed.promise
     try {
-      for (const attach of attaching) {
+      for (const attach of attachers) {
         const part = attach(this)
-        if (part !== undefined) this.life.attached.push(part)
+        if (part !== undefined) this.lifecycle.attached.push(part)
       }
     } catch (error) {
-      void this.life.closeParts()
+      void this.lifecycle.closeFeaturesAndLog()
       throw error
     }
   }
 
   /** The options in effect, with all defaults filled in. The object is frozen. */
   get options(): Options {
-    return this.life.options
+    return this.lifecycle.options
   }
 
   /** The address of the first listener. Undefined before `start`. */
@@ -109,7 +109,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * actual port.
    */
   get addresses(): SocketAddress[] {
-    return this.life.listeners.map(({ address }) => address)
+    return this.lifecycle.listeners.map(({ address }) => address)
   }
 
   /**
@@ -121,11 +121,11 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     const { address, options } = this
     if (address === undefined) return ''
     if (address.kind === 'unix') return formatListenAddress(address)
-    const isForAll = address.host === '::' || address.host === '0.0.0.0'
-    const place = isForAll ? `localhost:${address.port}` : formatListenAddress(address)
+    const isWildcard = address.host === '::' || address.host === '0.0.0.0'
+    const hostAndPort = isWildcard ? `localhost:${address.port}` : formatListenAddress(address)
     const protocol = options.serves.kind === 'handler' ? options.serves.protocol : 'tcp'
-    if (address.tls) return `${protocol === 'http' ? 'https' : 'tls'}://${place}`
-    return `${protocol}://${place}`
+    if (address.tls) return `${protocol === 'http' ? 'https' : 'tls'}://${hostAndPort}`
+    return `${protocol}://${hostAndPort}`
   }
 
   /**
@@ -134,7 +134,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * if no kid came up; no process or file is then left behind.
    */
   start(): Promise<void> {
-    return this.life.start(reactionsOf(this.life, this.reloads, this.#reports))
+    return this.lifecycle.start(createParentEvents(this.lifecycle, this.reloads, this.#reports))
   }
 
   /**
@@ -144,7 +144,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * progress. Settles like `closed`.
    */
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
-    const closed = this.life.stop(graceful)
+    const closed = this.lifecycle.stop(graceful)
     // End the canary now, because the server may keep running for stopDelay.
     this.reloads.abortCanary('the server is stopping')
     return closed
@@ -159,8 +159,8 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * `listen` has changed. Reloads that are requested during a reload are coalesced into one more.
    */
   async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {
-    const next = options === undefined ? undefined : parseOptions(options, usableCores())
-    return this.reloads.ask(next, mode)
+    const next = options === undefined ? undefined : parseOptions(options, usableCpus())
+    return this.reloads.request(next, mode)
   }
 
   /**
@@ -186,18 +186,18 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * elastic one. During a reload, it applies to the new kids.
    */
   resize(by: 1 | -1): void {
-    this.reloads.changes.afterReloads(() => this.life.parent?.tell({ type: 'resize', by }))
+    this.reloads.changes.afterReloads(() => this.lifecycle.parent?.dispatch({ type: 'resize', by }))
   }
 
   /** The server's pino logger. The embedding program may use it too. */
   get log(): Logger {
-    return this.announcer.logger
+    return this.reporter.logger
   }
 
   /** Reopens `logFile` and `accessLog` by path, after a log rotation. */
   reopenLog(): void {
-    this.announcer.log.reopen()
-    for (const each of this.life.attached) each.reopen?.()
+    this.reporter.log.reopen()
+    for (const each of this.lifecycle.attached) each.reopen?.()
   }
 
   /**
@@ -206,75 +206,81 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    */
   park(): void {
     this.reloads.abandon('the server was parked in the meantime')
-    this.life.parent?.tell({ type: 'park' })
+    this.lifecycle.parent?.dispatch({ type: 'park' })
   }
 
   /** Handles Ctrl-C, just before the server is stopped. @internal */
   interrupt(): void {
     // Skip stopDelay: a server in a terminal has no load balancer to wait for.
-    this.life.delay.end()
-    this.life.parent?.notify('interrupt')
+    this.lifecycle.stopDelay.end()
+    this.lifecycle.parent?.notify('interrupt')
   }
 
   /** Like `park`, but settles when the last kid has exited. @internal */
-  async vacate(): Promise<void> {
-    const { parent } = this.life
-    parent?.tell({ type: 'park' })
+  async parkAndWait(): Promise<void> {
+    const { parent } = this.lifecycle
+    parent?.dispatch({ type: 'park' })
     while (parent !== undefined && parent.state.kids.size > 0) await once(this, 'gone')
   }
 
   /** The listeners that the new parent inherits in an upgrade: see `handOver`. @internal */
-  get toHandOver(): readonly KeyedListener[] {
-    return [...this.life.left, ...this.life.attached.flatMap(({ left = [] }) => left)]
+  get handoverListeners(): readonly KeyedListener[] {
+    return [
+      ...this.lifecycle.openListeners,
+      ...this.lifecycle.attached.flatMap(({ handoverListeners: left = [] }) => left),
+    ]
   }
 
   /**
    * Sends the features' state to the new parent: see `Attached.sendToNewParent`. Returns whether
    * any feature has some. @internal
    */
-  leave(heir: Duplex, ready: () => Promise<void>): boolean {
-    const leaving = this.life.attached.map((each) => each.leave?.(heir, ready))
-    return leaving.some((each) => each !== undefined)
+  sendToNewParent(newParent: Duplex, ready: () => Promise<void>): boolean {
+    const transfers = this.lifecycle.attached.map((each) =>
+      each.sendToNewParent?.(newParent, ready),
+    )
+    return transfers.some((each) => each !== undefined)
   }
 
   /** The features' advice about one kid, for `--check`. @internal */
   adviceFor(pid: number, options: Options): string {
-    return this.life.attached.map((each) => each.advise?.(pid, options) ?? '').join('')
+    return this.lifecycle.attached.map((each) => each.advise?.(pid, options) ?? '').join('')
   }
 
   /** Finds a feature's hooks by class; undefined if the feature is not attached. @internal */
-  part<Part>(type: abstract new (...given: never[]) => Part): Part | undefined {
-    return this.life.attached.find((each) => each instanceof type) as Part | undefined
+  part<Part>(type: abstract new (...args: never[]) => Part): Part | undefined {
+    return this.lifecycle.attached.find((each) => each instanceof type) as Part | undefined
   }
 
   /** All listeners, by number. @internal */
   get sockets(): readonly Listener[] {
-    return this.life.listeners
+    return this.lifecycle.listeners
   }
 
   /** The parent, once it exists. For the admin interface. @internal */
   get parent(): Parent | undefined {
-    return this.life.parent
+    return this.lifecycle.parent
   }
 
   /** The server's state, as users see it. @internal */
-  get doing(): Doing {
+  get runState(): RunState {
     // A pending reload unparks the server.
-    const isWoken = this.life.doing === 'parked' && this.reloads.changes.isAsked('reload')
-    return isWoken ? 'running' : this.life.doing
+    const isResuming =
+      this.lifecycle.runState === 'parked' && this.reloads.changes.isPending('reload')
+    return isResuming ? 'running' : this.lifecycle.runState
   }
 
   /** Whether the server has begun to stop, for any reason. @internal */
-  get isEnding(): boolean {
-    return this.doing === 'draining' || this.doing === 'quitting'
+  get isStopping(): boolean {
+    return this.runState === 'draining' || this.runState === 'quitting'
   }
 
   /**
    * Enables trial mode, in which a running server may be using the same addresses and files. Call
    * this before `start`. @internal
    */
-  onlyTry(): void {
-    for (const each of this.life.attached) each.onlyTry?.()
+  enableTrialMode(): void {
+    for (const each of this.lifecycle.attached) each.enableTrialMode?.()
   }
 
   /**
@@ -283,17 +289,17 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    */
   handOver(): Promise<void> {
     this.log.info('hands over: draining open connections')
-    for (const each of this.life.attached) each.handOver?.()
-    this.life.parent?.tell({ type: 'handOver' })
-    this.life.sayWaiting()
+    for (const each of this.lifecycle.attached) each.handOver?.()
+    this.lifecycle.parent?.dispatch({ type: 'handOver' })
+    this.lifecycle.logStopProgress()
     return this.closed
   }
 
   /** A snapshot of the kids, the listeners and the counters. */
   status(): ServerStatus {
-    const { parent, listeners } = this.life
-    const lost = this.life.attached.reduce((sum, { dropped = 0 }) => sum + dropped, 0)
-    return readStatus(parent, listeners, this.announcer.log.dropped() + lost)
+    const { parent, listeners } = this.lifecycle
+    const lost = this.lifecycle.attached.reduce((sum, { dropped = 0 }) => sum + dropped, 0)
+    return readStatus(parent, listeners, this.reporter.log.dropped() + lost)
   }
 
   /**
@@ -301,22 +307,26 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * or after `acceptTimeout` with the answers so far. Each kid lists at most 512 connections.
    */
   async detached(): Promise<readonly DetachedStatus[]> {
-    const { parent } = this.life
+    const { parent } = this.lifecycle
     if (parent === undefined) return []
     const { acceptTimeout } = this.options
-    const told = await this.#reports.ask(parent, ({ detached }) => detached > 0, acceptTimeout)
-    return told.flatMap(({ detached }) => detached)
+    const reports = await this.#reports.collect(
+      parent,
+      ({ detached }) => detached > 0,
+      acceptTimeout,
+    )
+    return reports.flatMap(({ detached }) => detached)
   }
 
   /**
    * A kid's report on its connections; empty if it does not answer within `timeoutMs`. For the
    * admin interface. @internal
    */
-  async connectionsOf(kid: number, patience: number): Promise<ToldConnections | undefined> {
-    const { parent } = this.life
-    const told =
-      parent && (await this.#reports.ask(parent, ({ number }) => number === kid, patience))
-    return told?.[0]
+  async connectionsOf(kid: number, timeoutMs: number): Promise<ConnectionReport | undefined> {
+    const { parent } = this.lifecycle
+    const reports =
+      parent && (await this.#reports.collect(parent, ({ number }) => number === kid, timeoutMs))
+    return reports?.[0]
   }
 
   /**

@@ -1,30 +1,30 @@
 /** Turns the parent's notifications into public events, log lines and lifecycle changes. */
 
-import type { ToldEffect } from '../../core/events.js'
+import type { ReportedEffect } from '../../core/events.js'
 import { formatListenAddress } from '../../options/listen-address.js'
 import { Tally } from '../kids/tally.js'
 import type { ParentEvents } from '../loop/parent-events.js'
-import type { PublicEvent } from '../news/events.js'
+import type { PublicEvent } from '../reporting/events.js'
 import {
-  blockedLine,
-  connections,
-  endLine,
-  killLine,
+  blockedLogLine,
+  exitLogLine,
+  formatConnections,
+  killLogLine,
   type LogLine,
-  lossLine,
-  type NewsOf,
-  outputLine,
-  pauseLine,
-} from '../news/log-lines.js'
-import { canaryPassedLine, canaryUpLine } from './canary-lines.js'
+  lostConnectionsLogLine,
+  outputLogLine,
+  pauseLogLine,
+  type ReportedEffectOf,
+} from '../reporting/log-lines.js'
+import { canaryPassedLogLine, canaryUpLogLine } from './canary-lines.js'
 import type { ConnectionReports } from './connection-reports.js'
-import type { Life } from './life.js'
+import type { ServerLifecycle } from './lifecycle.js'
 import type { Reloads } from './reloads.js'
-import { orDoing, recordOf } from './status.js'
+import { getKidLogInfo, labelOrActivity } from './status.js'
 
 /** The server components that react to notifications. */
-interface Parts {
-  readonly life: Life
+interface ServerComponents {
+  readonly lifecycle: ServerLifecycle
   readonly reloads: Reloads
   readonly reports: ConnectionReports
   /** These connections are logged only as totals. */
@@ -33,18 +33,21 @@ interface Parts {
 }
 
 /** The reaction to one type of notification. The members are applied in this order. */
-interface Reaction<News> {
+interface Reaction<Payload> {
   /**
    * The public event: its name if the payload is the same, or else the whole event or a function
    * that builds it.
    */
-  event?: PublicEvent[0] | PublicEvent | ((news: News, life: Life) => PublicEvent)
+  event?:
+    | PublicEvent[0]
+    | PublicEvent
+    | ((notification: Payload, lifecycle: ServerLifecycle) => PublicEvent)
   /** The log line. Per-connection notifications have none. */
-  log?(news: News, life: Life): LogLine | undefined
-  act?(news: News, parts: Parts): void
+  log?(notification: Payload, lifecycle: ServerLifecycle): LogLine | undefined
+  act?(notification: Payload, components: ServerComponents): void
 }
 
-const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>> } = {
+const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedEffectOf<Type>> } = {
   order: { event: 'order' },
   done: { event: 'done' },
   skip: { event: 'skip' },
@@ -56,32 +59,34 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   up: {
     event: 'idle',
     log: ({ kid }) => ['debug', { kid }, `kid ${kid} is up`],
-    act: ({ kid }, { life }) => {
-      for (const end of life.deaths.onUp()) life.announcer.write(endLine(end))
-      life.onUp(kid)
+    act: ({ kid }, { lifecycle }) => {
+      for (const end of lifecycle.deaths.onUp()) lifecycle.reporter.write(exitLogLine(end))
+      lifecycle.onUp(kid)
     },
   },
   leaving: { log: ({ kid, reason }) => ['info', { kid }, `kid ${kid} leaves: ${reason}`] },
   tooSlow: {
     log: ({ kid, detail }) => ['warn', { kid }, `kid ${kid} ${detail}, so it is asked to end`],
-    act: ({ kid }, { life }) => life.deaths.onTooSlow(kid),
+    act: ({ kid }, { lifecycle }) => lifecycle.deaths.onReadyTimeout(kid),
   },
   unitFailed: {
     log: ({ kid, worker }) => {
       const who = worker === undefined ? 'all its workers have' : `its worker kid ${worker} has`
       return ['warn', { kid }, `kid ${kid} is asked to end: ${who} crashed during the start`]
     },
-    act: ({ worker }, { life }) => life.deaths.blame(worker),
+    act: ({ worker }, { lifecycle }) => lifecycle.deaths.blame(worker),
   },
   unserved: {
-    log: ({ listener }, life) => {
-      const at = addressOf(life, listener)
-      return life.listeners[listener]?.inherited
+    log: ({ listener }, lifecycle) => {
+      const at = listenerAddress(lifecycle, listener)
+      return lifecycle.listeners[listener]?.inherited
         ? ['warn', {}, `nobody serves ${at}, which was handed in: the app does not use LISTEN_FDS`]
         : ['debug', {}, `no program listens at ${at} any more`]
     },
   },
-  blocked: { log: (blocked, { parent }) => blockedLine(blocked, recordOf(parent, blocked.kid)) },
+  blocked: {
+    log: (blocked, { parent }) => blockedLogLine(blocked, getKidLogInfo(parent, blocked.kid)),
+  },
   unpark: {
     log: ({ kid, reason }) => {
       if (reason === 'stop') return undefined
@@ -95,48 +100,49 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   },
   kill: {
     event: ({ kid, reason, detail }, { parent }) => {
-      const { stack = [] } = parent?.doing(kid) ?? {}
+      const { stack = [] } = parent?.getKidActivity(kid) ?? {}
       return ['kill', { kid, reason, detail, stack }]
     },
-    log: (kill, { parent }) => killLine(kill, recordOf(parent, kill.kid)),
-    act: ({ kid, reason }, { life, reports }) => {
-      if (reason === 'ready timeout') life.deaths.onTooSlow(kid)
-      reports.onEnd(kid)
+    log: (kill, { parent }) => killLogLine(kill, getKidLogInfo(parent, kill.kid)),
+    act: ({ kid, reason }, { lifecycle, reports }) => {
+      if (reason === 'ready timeout') lifecycle.deaths.onReadyTimeout(kid)
+      reports.finish(kid)
     },
   },
   lost: {
     event: 'lost',
     // The last kid's death completes the stop in the same step, so check for `stopped` too.
     log: (lost, { parent }) =>
-      lossLine(lost, ['leaving', 'stopped'].includes(parent?.state.phase ?? '')),
+      lostConnectionsLogLine(lost, ['leaving', 'stopped'].includes(parent?.state.phase ?? '')),
   },
-  gone: { act: ({ kid }, { reports }) => reports.onEnd(kid) },
+  gone: { act: ({ kid }, { reports }) => reports.finish(kid) },
   detached: {
     act: ({ kid, id, text }, { reports }) =>
-      reports.toldBy(kid)?.detached.push({ kid, id, status: text }),
+      reports.pendingReportOf(kid)?.detached.push({ kid, id, status: text }),
   },
   client: {
-    act: ({ kid, seq, text }, { reports }) => reports.toldBy(kid)?.clients.push({ seq, text }),
+    act: ({ kid, seq, text }, { reports }) =>
+      reports.pendingReportOf(kid)?.clients.push({ seq, text }),
   },
-  reported: { act: ({ kid }, { reports }) => reports.onEnd(kid) },
+  reported: { act: ({ kid }, { reports }) => reports.finish(kid) },
   shutdownAsked: {},
   overloadBegan: { event: ['overload', { on: true }] },
   overloadEnded: { event: ['overload', { on: false }] },
   listenerRests: {
-    log: ({ listener, code }, life) => {
-      const at = addressOf(life, listener)
-      const what =
+    log: ({ listener, code }, lifecycle) => {
+      const at = listenerAddress(lifecycle, listener)
+      const message =
         code === 'EAGAIN'
           ? `connections wait at ${at}, but no kid finds one to accept`
           : `accepting at ${at} fails with ${code}: pausing it for 100 ms at a time`
-      return ['warn', { code }, what]
+      return ['warn', { code }, message]
     },
   },
   meddled: {},
   spawnsRest: {
     log: ({ early, rest }) => {
-      const what = early ? 'die before they are up' : 'misbehave or die as soon as they are up'
-      return ['error', {}, `kids ${what}: pausing spawns for ${rest / 1000} s`]
+      const message = early ? 'die before they are up' : 'misbehave or die as soon as they are up'
+      return ['error', {}, `kids ${message}: pausing spawns for ${rest / 1000} s`]
     },
   },
   poolFull: {
@@ -147,7 +153,7 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
     ],
   },
   // No more initial kids will be spawned, so stop waiting for them.
-  memoryShort: { act: (_, { life }) => life.ready.settle() },
+  memoryShort: { act: (_, { lifecycle }) => lifecycle.ready.settle() },
   resized: {
     log: ({ maxKids }) => ['info', { maxKids }, `resized: at most ${maxKids} kids from now on`],
   },
@@ -158,84 +164,88 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   reloadFailed: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   reloadStuck: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   canaryBegan: {},
-  canaryUp: { event: 'canary', log: canaryUpLine },
-  canaryPassed: { log: canaryPassedLine },
-  canaryFailed: { act: (news, { reloads }) => void reloads.onCanaryFailed(news) },
-  canaryAborted: { act: (news, { reloads }) => reloads.onCanaryAborted(news) },
+  canaryUp: { event: 'canary', log: canaryUpLogLine },
+  canaryPassed: { log: canaryPassedLogLine },
+  canaryFailed: { act: (notification, { reloads }) => void reloads.onCanaryFailed(notification) },
+  canaryAborted: { act: (notification, { reloads }) => reloads.onCanaryAborted(notification) },
   parked: {
     log: () => ['info', {}, 'parked: draining all kids; connections wait until the next reload'],
   },
   stopped: {
-    act: (_, { life, reloads, shed, cut }) => {
+    act: (_, { lifecycle, reloads, shed, cut }) => {
       shed.flush()
       cut.flush()
       reloads.abandon('the server has stopped')
-      void life.onStopped()
+      void lifecycle.onStopped()
     },
   },
 }
 
 /** Creates the callbacks that the parent reports to. */
-export function reactionsOf(
-  life: Life,
+export function createParentEvents(
+  lifecycle: ServerLifecycle,
   reloads: Reloads,
   reports: ConnectionReports,
 ): ParentEvents {
-  const { announcer, deaths, attached } = life
+  const { reporter, deaths, attached } = lifecycle
   const shed = new Tally((shed) =>
-    announcer.write(['warn', { shed }, `shed ${connections(shed)}, because every slot was taken`]),
+    reporter.write([
+      'warn',
+      { shed },
+      `shed ${formatConnections(shed)}, because every slot was taken`,
+    ]),
   )
   const cut = new Tally((cut) =>
-    announcer.write(['info', { cut }, `limits have ended ${connections(cut)}`]),
+    reporter.write(['info', { cut }, `limits have ended ${formatConnections(cut)}`]),
   )
-  const parts = { life, reloads, reports, shed, cut }
+  const components = { lifecycle, reloads, reports, shed, cut }
   // Collect the hooks once: there is a notification for each connection, and most features ignore
   // them.
-  const hearing = attached.flatMap((each) => each.hear?.bind(each) ?? [])
+  const eventHooks = attached.flatMap((each) => each.onEvent?.bind(each) ?? [])
   return {
-    news: (effect) => {
+    onEffect: (effect) => {
       // If the handler has not labeled its connections, use the kid's activity to describe what was
       // lost.
-      const news =
+      const notification =
         effect.type === 'lost'
-          ? { ...effect, label: orDoing(life.parent, effect.kid, effect.label) }
+          ? { ...effect, label: labelOrActivity(lifecycle.parent, effect.kid, effect.label) }
           : effect
-      const { event, log, act } = reactions[news.type] as Reaction<ToldEffect>
-      if (typeof event === 'string') announcer.emit(...([event, news] as PublicEvent))
-      else if (typeof event === 'function') announcer.emit(...event(news, life))
-      else if (event !== undefined) announcer.emit(...event)
-      const line = log?.(news, life)
-      if (line !== undefined) announcer.write(line)
-      act?.(news, parts)
-      for (const hear of hearing) hear(news)
+      const { event, log, act } = reactions[notification.type] as Reaction<ReportedEffect>
+      if (typeof event === 'string') reporter.emit(...([event, notification] as PublicEvent))
+      else if (typeof event === 'function') reporter.emit(...event(notification, lifecycle))
+      else if (event !== undefined) reporter.emit(...event)
+      const line = log?.(notification, lifecycle)
+      if (line !== undefined) reporter.write(line)
+      act?.(notification, components)
+      for (const onEvent of eventHooks) onEvent(notification)
     },
     spawned: (kid, pid) => {
       for (const each of attached) each.spawned?.(kid, pid)
-      announcer.emit('spawn', { kid, pid })
+      reporter.emit('spawn', { kid, pid })
     },
-    ended: (kid, pid, told) => {
-      const isKilled = told.signal === 'SIGKILL' && !told.asked && pid !== undefined
+    ended: (kid, pid, exit) => {
+      const isKilled = exit.signal === 'SIGKILL' && !exit.wasRequested && pid !== undefined
       const outOfMemory = isKilled && attached.some((each) => each.wasOutOfMemory?.(pid))
-      const end = { ...told, outOfMemory }
-      const { label, wasUp } = recordOf(life.parent, kid)
+      const end = { ...exit, outOfMemory }
+      const { label, wasUp } = getKidLogInfo(lifecycle.parent, kid)
       for (const each of attached) each.ended?.(kid, end)
-      if (end.left?.lives !== undefined)
-        life.survivors.set(`process ${pid} (kid ${kid})`, end.left.lives)
-      const output = life.parent?.actions.processOf(kid)?.output
-      const isWorker = life.parent?.state.kids.get(kid)?.workerOf !== undefined
+      if (end.unreaped?.isAlive !== undefined)
+        lifecycle.survivors.set(`process ${pid} (kid ${kid})`, end.unreaped.isAlive)
+      const output = lifecycle.parent?.actions.processOf(kid)?.output
+      const isWorker = lifecycle.parent?.state.kids.get(kid)?.workerOf !== undefined
       const dead = { kid, pid, end, label, output, isWorker }
       reloads.onKidEnded(dead)
-      for (const each of deaths.note(dead, wasUp)) announcer.write(endLine(each))
-      announcer.emit('gone', { kid, pid, code: end.code, signal: end.signal })
+      for (const each of deaths.record(dead, wasUp)) reporter.write(exitLogLine(each))
+      reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },
     output: (kid, line) =>
-      announcer.write(outputLine(kid, line, life.options.name, announcer.log.hasColors)),
-    paused: (pause) => announcer.write(pauseLine(pause)),
-    round: () => announcer.emit('round'),
+      reporter.write(outputLogLine(kid, line, lifecycle.options.name, reporter.log.hasColors)),
+    paused: (pause) => reporter.write(pauseLogLine(pause)),
+    round: () => reporter.emit('round'),
   }
 }
 
-function addressOf({ listeners }: Life, listener: number): string {
+function listenerAddress({ listeners }: ServerLifecycle, listener: number): string {
   const address = listeners[listener]?.address
   return address === undefined ? '' : formatListenAddress(address)
 }

@@ -1,12 +1,12 @@
 /** Decides how a reload tests its release, from the options and the caller's overrides. */
 
-import type { Check } from '../../core/events.js'
-import type { State } from '../../core/scoreboard.js'
-import { refuseIf } from '../../errors.js'
-import { type Duration, durationOrOff, show } from '../../options/kinds.js'
+import { throwUsageErrorIf } from '../../common/errors.js'
+import type { CanaryCheck } from '../../core/events.js'
+import type { State } from '../../core/state.js'
+import { type Duration, describeValue, durationOrOff } from '../../options/kinds.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
-import { whyNoCanary } from '../../options/rows/deploys.js'
+import { canaryUnavailableReason } from '../../options/rows/deploys.js'
 
 /** How one reload tests its release. Overrides the options `reloadCheck` and `canary`. */
 export interface ReloadMode {
@@ -23,9 +23,12 @@ export interface ReloadMode {
 export function validateReloadMode(mode: ReloadMode): void {
   const { force = false, canary = 'off', ...others } = mode
   const [unknown] = Object.keys(others)
-  refuseIf(unknown !== undefined, `a reload accepts only force and canary, not ${unknown}`)
-  refuseIf(typeof force !== 'boolean', `force must be true or false, not ${show(force)}`)
-  refuseIf(
+  throwUsageErrorIf(unknown !== undefined, `a reload accepts only force and canary, not ${unknown}`)
+  throwUsageErrorIf(
+    typeof force !== 'boolean',
+    `force must be true or false, not ${describeValue(force)}`,
+  )
+  throwUsageErrorIf(
     durationOrOff.read(canary, 'canary') !== undefined && force,
     'force and canary cannot be combined: force deploys without any check',
   )
@@ -34,20 +37,25 @@ export function validateReloadMode(mode: ReloadMode): void {
 /**
  * The canary check for a reload; undefined for none. @throws UsageError if a canary is not possible
  */
-export function checkOf(options: Options, mode: ReloadMode, state: State): Check | undefined {
+export function resolveCanaryCheck(
+  options: Options,
+  mode: ReloadMode,
+  state: State,
+): CanaryCheck | undefined {
   if (mode.force) return undefined
   const requested = durationOrOff.read(mode.canary ?? 'off', 'canary')
   if (requested !== undefined) {
-    const acceptsItself = options.serves.kind === 'server' || !state.settings.commanded
-    const why = whyNoCanary({ ...options, acceptsItself }) ?? whyNoCanaryNow(state)
-    refuseIf(why !== undefined, `canary is not possible: ${why}`)
+    const acceptsItself = options.serves.kind === 'server' || !state.settings.takesOrders
+    const why =
+      canaryUnavailableReason({ ...options, acceptsItself }) ?? canaryBlockedByState(state)
+    throwUsageErrorIf(why !== undefined, `canary is not possible: ${why}`)
   }
   const durationMs = mode.canary === undefined ? options.canary : requested
   if (durationMs !== undefined) return { durationMs }
   return options.reloadCheck === 'on' && hasClients(options) ? { durationMs: 0 } : undefined
 }
 
-function whyNoCanaryNow({ phase, pool, generations }: State): string | undefined {
+function canaryBlockedByState({ phase, pool, generations }: State): string | undefined {
   if (phase !== 'running' || !pool.everUp) return 'no old release is serving'
   return (
     generations.reload &&

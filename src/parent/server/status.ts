@@ -4,16 +4,15 @@ import { performance } from 'node:perf_hooks'
 import { type Counters, newCounters } from '../../core/counters.js'
 import type { HeldConnection } from '../../core/events.js'
 import type { Kid } from '../../core/kids/kid-record.js'
-import { type KidState, stateOf } from '../../core/kids/kid-states.js'
+import { getKidState, type KidState } from '../../core/kids/kid-states.js'
 import { timeOverloaded } from '../../core/listeners/overload.js'
-import type { Phase } from '../../core/scoreboard.js'
+import type { Phase } from '../../core/state.js'
 import { formatListenAddress } from '../../options/listen-address.js'
-import { type Backlog, backlogOf } from '../../system/sockets/backlog.js'
-import type { Listener } from '../../system/sockets/listeners.js'
+import { type Backlog, type Listener, readBacklogStats } from '../../system/sockets/listeners.js'
 import type { Parent } from '../loop/parent.js'
 import type { ReleaseStatus } from '../loop/releases.js'
-import type { KidRecord } from '../news/log-lines.js'
-import { type CanaryStatus, canaryStatusOf } from './canary-status.js'
+import type { KidLogInfo } from '../reporting/log-lines.js'
+import { type CanaryStatus, getCanaryStatus } from './canary-status.js'
 
 /** A kid's state in the status. A `booked` kid is shown as `busy`. */
 export type ShownState = Exclude<KidState, 'booked' | 'gone'>
@@ -120,7 +119,7 @@ export function readStatus(
   listeners: readonly Listener[],
   logDropped: number,
 ): ServerStatus {
-  if (parent === undefined) return unstarted
+  if (parent === undefined) return unstartedStatus
   const { state } = parent
   const now = performance.now()
   const epoch = Date.now() - now
@@ -131,7 +130,7 @@ export function readStatus(
     pid: parent.pidOf(kid.number),
     generation: kid.generation,
     state: shownState(kid),
-    booked: stateOf(kid) === 'booked',
+    booked: getKidState(kid) === 'booked',
     held: kid.held,
     slots: kid.slots,
     parked: kid.parked,
@@ -140,20 +139,20 @@ export function readStatus(
     served: kid.served,
     since: Math.round(epoch + kid.since),
     blockedSince: kid.ping?.isLate ? Math.round(epoch + kid.ping.since) : undefined,
-    label: labelOf(parent, kid),
+    label: getKidLabel(parent, kid),
   }))
   return {
     phase: state.phase,
     release: parent.releases.status(state),
-    canary: canaryStatusOf(state, epoch),
+    canary: getCanaryStatus(state, epoch),
     kids,
-    states: shownStates(state.kids.values()),
+    states: countKidStates(state.kids.values()),
     zygotes: [],
     listeners: listeners.map((listener, number) => ({
       name: listener.name,
       address: formatListenAddress(listener.address),
       waiting: Math.max(0, depths[number] ?? 0),
-      ...(state.listeners[number]?.open === true ? backlogOf(listener) : unknownBacklog),
+      ...(state.listeners[number]?.open === true ? readBacklogStats(listener) : unknownBacklog),
       accepted: state.listeners[number]?.accepted ?? 0,
     })),
     counters: {
@@ -168,60 +167,60 @@ export function readStatus(
 }
 
 /** How many kids are in each state, as users see it. @internal */
-export function shownStates(kids: Iterable<Kid>): ServerStatus['states'] {
-  const states = { ...noStates }
+export function countKidStates(kids: Iterable<Kid>): ServerStatus['states'] {
+  const states = { ...zeroStates }
   for (const kid of kids) states[shownState(kid)]++
   return states
 }
 
 function shownState(kid: Kid): ShownState {
-  const state = stateOf(kid)
+  const state = getKidState(kid)
   // A kid with a queue may have free slots, but no time for them.
   return state === 'booked' || (state === 'idle' && kid.queued > 0) ? 'busy' : state
 }
 
 /** Collects what the log shows about a kid. @internal */
-export function recordOf(parent: Parent | undefined, number: number): KidRecord {
+export function getKidLogInfo(parent: Parent | undefined, number: number): KidLogInfo {
   const kid = parent?.state.kids.get(number)
-  const { pid, bornAt = performance.now() } = parent?.actions.processOf(number) ?? {}
+  const { pid, spawnedAt: bornAt = performance.now() } = parent?.actions.processOf(number) ?? {}
   return {
     was: '',
-    ...parent?.doing(number),
+    ...parent?.getKidActivity(number),
     pid,
     age: Math.round(performance.now() - bornAt),
     wasUp: kid?.slots !== 0,
     held: kid?.held ?? 0,
-    label: kid === undefined ? '' : labelOf(parent, kid),
+    label: kid === undefined ? '' : getKidLabel(parent, kid),
   }
 }
 
 /** The handler's label for the kid's oldest labeled connection, or else the kid's activity. */
-function labelOf(parent: Parent | undefined, { number, holds }: Kid): string {
-  return orDoing(parent, number, holds.find(({ label }) => label !== '')?.label)
+function getKidLabel(parent: Parent | undefined, { number, holds }: Kid): string {
+  return labelOrActivity(parent, number, holds.find(({ label }) => label !== '')?.label)
 }
 
 /** Returns `label`, or the kid's activity if the label is empty. */
-export function orDoing(parent: Parent | undefined, kid: number, label = ''): string {
-  return label || (parent?.doing(kid).label ?? '')
+export function labelOrActivity(parent: Parent | undefined, kid: number, label = ''): string {
+  return label || (parent?.getKidActivity(kid).label ?? '')
 }
 
 /** Fills in the kid's activity for connections that the handler has not labeled. */
-export function withDoing(
+export function withActivityLabels(
   parent: Parent | undefined,
   held: readonly HeldConnection[],
 ): HeldConnection[] {
-  return held.map((each) => ({ ...each, label: orDoing(parent, each.kid, each.label) }))
+  return held.map((each) => ({ ...each, label: labelOrActivity(parent, each.kid, each.label) }))
 }
 
 /** Used for a closed listener, whose fd may already refer to another file. */
 const unknownBacklog: Backlog = { limit: undefined, overflows: undefined }
 
-const noStates = { pending: 0, idle: 0, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
+const zeroStates = { pending: 0, idle: 0, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
 
-const unstarted: ServerStatus = {
+const unstartedStatus: ServerStatus = {
   phase: 'new',
   kids: [],
-  states: noStates,
+  states: zeroStates,
   zygotes: [],
   listeners: [],
   counters: { ...newCounters(), kills: {}, held: 0, logDropped: 0 },

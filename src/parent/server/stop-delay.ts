@@ -1,8 +1,8 @@
 /** Delays a graceful stop, so that load balancers notice it and TCP handshakes can complete. */
 
-import { isConnecting, refuseNew } from '../../system/sockets/listeners.js'
+import { hasPendingHandshakes, refuseNewClients } from '../../system/sockets/listeners.js'
 import type { Parent } from '../loop/parent.js'
-import type { Announcer } from '../news/announcer.js'
+import type { Reporter } from '../reporting/reporter.js'
 
 /*
  * Clients whose handshake has begun when the stop starts must be served, but the kernel resets them
@@ -13,23 +13,23 @@ import type { Announcer } from '../news/announcer.js'
  * Always wait this long, for handshakes that the kernel does not track (SYN cookies under heavy
  * load).
  */
-const shortest = 50
+const minHandshakeWaitMs = 50
 /** Wait no longer than this, because some clients have gone or their SYN was spoofed. */
-const longest = 1_000
+const maxHandshakeWaitMs = 1_000
 /** How often to check whether all handshakes have completed. */
-const lookEvery = 20
+const pollIntervalMs = 20
 
 export class StopDelay {
-  readonly #announcer: Announcer
+  readonly #reporter: Reporter
   #timer: NodeJS.Timeout | undefined
   #isOver = false
 
-  constructor(announcer: Announcer) {
-    this.#announcer = announcer
+  constructor(reporter: Reporter) {
+    this.#reporter = reporter
   }
 
   /** Whether the stop is being delayed. */
-  get isOn(): boolean {
+  get isActive(): boolean {
     return this.#timer !== undefined
   }
 
@@ -39,12 +39,12 @@ export class StopDelay {
    */
   begin(parent: Parent, stop: () => void): void {
     const { stopDelay } = parent.options
-    if (this.isOn) return
+    if (this.isActive) return
     if (this.#isOver || parent.state.phase !== 'running') stop()
     else if (stopDelay === undefined) this.#refuseNew(parent, stop)
     else {
       parent.notify('closing')
-      this.#announcer.logger.info(
+      this.#reporter.logger.info(
         `goes on for ${stopDelay / 1_000} s before it stops, so that balancers learn of it (stopDelay)`,
       )
       this.#timer = setTimeout(() => this.#refuseNew(parent, stop), stopDelay)
@@ -53,14 +53,14 @@ export class StopDelay {
 
   /** Blocks new clients, and waits until those in mid-handshake have reached the backlog. */
   #refuseNew({ listeners, state }: Parent, stop: () => void): void {
-    const isRefused = state.settings.commanded && listeners.filter(refuseNew).length > 0
-    const latest = performance.now() + longest
-    const look = () => {
-      if (listeners.some(isConnecting) && performance.now() < latest)
-        this.#timer = setTimeout(look, lookEvery)
+    const isRefused = state.settings.takesOrders && listeners.filter(refuseNewClients).length > 0
+    const deadline = performance.now() + maxHandshakeWaitMs
+    const poll = () => {
+      if (listeners.some(hasPendingHandshakes) && performance.now() < deadline)
+        this.#timer = setTimeout(poll, pollIntervalMs)
       else stop()
     }
-    if (isRefused) this.#timer = setTimeout(look, shortest)
+    if (isRefused) this.#timer = setTimeout(poll, minHandshakeWaitMs)
     else stop()
   }
 

@@ -5,7 +5,7 @@
 
 import { accessSync, closeSync, constants, fstatSync, lstatSync, openSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { UsageError } from '../../errors.js'
+import { UsageError } from '../../common/errors.js'
 
 /**
  * Opens a file for a parent that may be root. The path must not be a symbolic link, and the file
@@ -14,34 +14,37 @@ import { UsageError } from '../../errors.js'
  * @param description names the file in errors, such as 'logFile /var/log/p.log'
  * @throws UsageError with the reason
  */
-export function openSafely(path: string, flags: number, what: string): number {
+export function openSafely(path: string, flags: number, description: string): number {
   // O_NONBLOCK, because opening a FIFO would wait forever for a reader. It has no effect on regular
   // files.
-  const safe = constants.O_NOFOLLOW | constants.O_NONBLOCK
+  const safeFlags = constants.O_NOFOLLOW | constants.O_NONBLOCK
   let fd: number
   try {
-    fd = openSync(path, flags | safe, 0o640)
+    fd = openSync(path, flags | safeFlags, 0o640)
   } catch (error) {
-    throw refusal(what, error)
+    throw cannotUseError(description, error)
   }
   const stats = fstatSync(fd)
   if (stats.isFile() && stats.nlink <= 1) return fd
   closeSync(fd)
   const reason = stats.isFile() ? `it has ${stats.nlink} hard links` : reasons.ENXIO
-  throw new UsageError(`${what} cannot be used: ${reason}`)
+  throw new UsageError(`${description} cannot be used: ${reason}`)
 }
 
-/** Checks whether `openSafely` could create or open the file, without doing so. @throws UsageError with the reason */
-export function checkSafely(path: string, what: string): void {
+/**
+ * Checks whether `openSafely` could create or open the file, without doing so. @throws UsageError
+ * with the reason
+ */
+export function checkSafely(path: string, description: string): void {
   try {
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) {
       accessSync(dirname(path), constants.W_OK | constants.X_OK)
       return
     }
   } catch (error) {
-    throw refusal(what, error)
+    throw cannotUseError(description, error)
   }
-  closeSync(openSafely(path, constants.O_WRONLY, what))
+  closeSync(openSafely(path, constants.O_WRONLY, description))
 }
 
 /** Messages for the most common errnos. */
@@ -60,7 +63,7 @@ const reasons: Readonly<Record<string, string>> = {
 }
 
 /** Creates the error for a file that cannot be opened. */
-function refusal(what: string, error: unknown): UsageError {
+function cannotUseError(description: string, error: unknown): UsageError {
   const { code = 'unknown reason' } = error as NodeJS.ErrnoException
-  return new UsageError(`${what} cannot be used: ${reasons[code] ?? code}`)
+  return new UsageError(`${description} cannot be used: ${reasons[code] ?? code}`)
 }

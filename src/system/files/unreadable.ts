@@ -2,19 +2,19 @@
 
 import { accessSync, constants, statSync } from 'node:fs'
 
-export const isDirectory = 'is a directory'
+export const isDirectoryMessage = 'is a directory'
 
 /** Messages for the most common errnos, phrased to follow the file name. */
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: 'does not exist',
   ENOTDIR: 'does not exist',
   EACCES: 'cannot be read: permission denied',
-  EISDIR: isDirectory,
+  EISDIR: isDirectoryMessage,
   ELOOP: 'is a symbolic link loop',
 }
 
 /** The message for an errno, phrased to follow the file name. */
-export function whyUnread(code: string): string {
+export function describeReadError(code: string): string {
   return reasons[code] ?? `cannot be read: ${code}`
 }
 
@@ -25,8 +25,8 @@ export function whyUnread(code: string): string {
 export function whyUnreadable(path: string): string | undefined {
   try {
     accessSync(path, constants.R_OK)
-    return statSync(path).isDirectory() ? isDirectory : undefined
+    return statSync(path).isDirectory() ? isDirectoryMessage : undefined
   } catch (error) {
-    return whyUnread((error as NodeJS.ErrnoException).code ?? String(error))
+    return describeReadError((error as NodeJS.ErrnoException).code ?? String(error))
   }
 }

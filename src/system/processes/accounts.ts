@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
 /** Timeout for a directory service such as LDAP, so that a dead one cannot block startup. */
-const directoryTimeout = 5_000
+const lookupTimeoutMs = 5_000
 /** A fixed PATH for the lookup tools, because root's own PATH is not trusted. */
 const systemPath = '/usr/bin:/bin:/usr/sbin:/sbin:/run/current-system/sw/bin'
 
@@ -27,8 +27,8 @@ export type Account = NonNullable<ReturnType<typeof parseAccount>>
 
 /** Finds a user by name or uid; undefined if there is none. */
 export function findUser(user: string | number, accounts: Accounts): Account | undefined {
-  const local = parseAccount(find(accounts.file('passwd'), user), true)
-  if (local !== undefined || !canBeAsked(user)) return local
+  const local = parseAccount(findEntry(accounts.file('passwd'), user), true)
+  if (local !== undefined || !isSafeLookupKey(user)) return local
   const key = String(user)
   // macOS prints more fields, but the first and last ones are the same.
   const line =
@@ -40,15 +40,18 @@ export function findUser(user: string | number, accounts: Accounts): Account | u
 
 /** Finds a gid by group name; undefined if there is none. */
 export function findGroup(name: string, accounts: Accounts): number | undefined {
-  const local = parseId(find(accounts.file('group'), name)?.[2])
-  if (local !== undefined || !canBeAsked(name)) return local
+  const local = parseId(findEntry(accounts.file('group'), name)?.[2])
+  if (local !== undefined || !isSafeLookupKey(name)) return local
   return parseId(accounts.ask('getent', 'group', name).trim().split(':')[2])
 }
 
 /** A user's supplementary groups. */
-export function furtherGroupsOf({ name, gid, isLocal }: Account, accounts: Accounts): number[] {
+export function supplementaryGroupsOf(
+  { name, gid, isLocal }: Account,
+  accounts: Accounts,
+): number[] {
   if (isLocal) {
-    return rows(accounts.file('group'))
+    return parseEntries(accounts.file('group'))
       .filter((fields) => fields[3]?.split(',').includes(name))
       .flatMap((fields) => parseId(fields[2]) ?? [])
   }
@@ -93,7 +96,7 @@ export function systemAccounts(): Accounts {
           env: { PATH: systemPath },
           encoding: 'utf8',
           stdio: ['ignore', 'pipe', 'ignore'],
-          timeout: directoryTimeout,
+          timeout: lookupTimeoutMs,
         })
       } catch {
         return ''
@@ -106,7 +109,7 @@ export function systemAccounts(): Accounts {
  * Whether the key is safe to pass to a lookup tool, which would misread a name that looks like an
  * option or an overlarge id.
  */
-function canBeAsked(key: string | number): boolean {
+function isSafeLookupKey(key: string | number): boolean {
   return typeof key === 'number' || !/^(-|\d+$)/.test(key)
 }
 
@@ -124,13 +127,13 @@ function parseAccount(fields: readonly string[] | undefined, isLocal: boolean) {
 }
 
 /** Finds an entry by name or id. In both files the name is the first field and the id the third. */
-function find(text: string, key: string | number): readonly string[] | undefined {
-  return rows(text).find((fields) =>
+function findEntry(text: string, key: string | number): readonly string[] | undefined {
+  return parseEntries(text).find((fields) =>
     typeof key === 'number' ? parseId(fields[2]) === key : fields[0] === key,
   )
 }
 
-function rows(text: string): string[][] {
+function parseEntries(text: string): string[][] {
   // Skip comments, and NIS lines, which start with a plus or a minus.
   return text
     .split('\n')

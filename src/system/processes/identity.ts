@@ -1,8 +1,14 @@
 /** Resolves the options `user` and `group` to the credentials that kids run with. */
 
-import { refuseIf, UsageError } from '../../errors.js'
+import { throwUsageErrorIf, UsageError } from '../../common/errors.js'
 import type { Options } from '../../options/registry.js'
-import { type Accounts, findGroup, findUser, furtherGroupsOf, systemAccounts } from './accounts.js'
+import {
+  type Accounts,
+  findGroup,
+  findUser,
+  supplementaryGroupsOf,
+  systemAccounts,
+} from './accounts.js'
 
 /** The user that kids run as. */
 export interface Identity {
@@ -24,7 +30,7 @@ export interface Identity {
 /** The options for the kids' user, before name lookup. */
 export type IdentityOptions = Partial<Pick<Options, 'user' | 'group'>>
 
-const known = new WeakMap<object, Identity | undefined>()
+const identityCache = new WeakMap<object, Identity | undefined>()
 
 /**
  * The user that kids run as; undefined without `user`. Cached per options object, so each reload
@@ -33,8 +39,9 @@ const known = new WeakMap<object, Identity | undefined>()
  * switch to
  */
 export function identityOf(options: IdentityOptions): Identity | undefined {
-  if (!known.has(options)) known.set(options, lookUpIdentity(options, systemAccounts()))
-  return known.get(options)
+  if (!identityCache.has(options))
+    identityCache.set(options, lookUpIdentity(options, systemAccounts()))
+  return identityCache.get(options)
 }
 
 /** A startup warning if kids run as root; otherwise undefined. */
@@ -54,7 +61,7 @@ export function lookUpIdentity(
   const isRoot = accounts.uid === 0
   if (user === undefined) {
     if (group === undefined) return undefined
-    refuseIf(isRoot, 'group requires user: otherwise kids would still run as root')
+    throwUsageErrorIf(isRoot, 'group requires user: otherwise kids would still run as root')
     refuseOtherGroup(group, accounts)
     return undefined
   }
@@ -65,30 +72,30 @@ export function lookUpIdentity(
       `user ${quote(user)} does not exist on this system: use an existing name or a uid`,
     )
   }
-  refuseIf(
+  throwUsageErrorIf(
     uid === 0,
     `user ${quote(user)} is root, which is not allowed: omit user to run kids as whoever starts preforkd`,
   )
-  refuseIf(
+  throwUsageErrorIf(
     !isRoot && uid !== accounts.uid,
     `user ${quote(user)} is not the user who started preforkd (uid ${accounts.uid}): only root can start kids as another user`,
   )
-  const who = { uid, name: account?.name, home: account?.home ?? '/', shell: account?.shell }
+  const userFields = { uid, name: account?.name, home: account?.home ?? '/', shell: account?.shell }
   if (!isRoot) {
     if (group !== undefined) refuseOtherGroup(group, accounts)
-    return { ...who, gid: accounts.gid, groups: [], changes: false }
+    return { ...userFields, gid: accounts.gid, groups: [], changes: false }
   }
-  const gid = group === undefined ? account?.gid : groupNumber(group, accounts)
+  const gid = group === undefined ? account?.gid : resolveGid(group, accounts)
   if (gid === undefined) {
     throw new UsageError(`user ${quote(user)} has no primary group on this system: set group too`)
   }
-  const further = account === undefined ? [] : furtherGroupsOf(account, accounts)
-  return { ...who, gid, groups: [...new Set([gid, ...further])], changes: true }
+  const supplementary = account === undefined ? [] : supplementaryGroupsOf(account, accounts)
+  return { ...userFields, gid, groups: [...new Set([gid, ...supplementary])], changes: true }
 }
 
 function refuseOtherGroup(group: string | number, accounts: Accounts): void {
-  refuseIf(
-    groupNumber(group, accounts) !== accounts.gid,
+  throwUsageErrorIf(
+    resolveGid(group, accounts) !== accounts.gid,
     `group ${quote(group)} is not the group that preforkd runs as (gid ${accounts.gid}): only root can start kids in another group`,
   )
 }
@@ -97,7 +104,7 @@ function quote(value: string | number): string {
   return typeof value === 'number' ? String(value) : JSON.stringify(value)
 }
 
-function groupNumber(group: string | number, accounts: Accounts): number {
+function resolveGid(group: string | number, accounts: Accounts): number {
   const gid = typeof group === 'number' ? group : findGroup(group, accounts)
   if (gid !== undefined) return gid
   throw new UsageError(

@@ -26,11 +26,11 @@ export const inspectorFlags = [
  * Installs the handler that opens the inspector on the parent's signal. Call it before adding a
  * SIGUSR1 listener, which replaces Node's own handler. Does nothing where unsupported.
  */
-export function obeyInspectorSignal(parent = process.ppid): void {
+export function installInspectorSignal(parent = process.ppid): void {
   const { execArgv } = process
-  const at = execArgv.lastIndexOf(inspectorFlags[0])
+  const index = execArgv.lastIndexOf(inspectorFlags[0])
   // The app's child processes need not inherit these flags.
-  if (at >= 0) execArgv.splice(at, inspectorFlags.length)
+  if (index >= 0) execArgv.splice(index, inspectorFlags.length)
   if (process.listenerCount('SIGUSR1') > 0 || binding.inspectAt(inspectorSignal, parent) < 0) return
   // Node.js aborts if its inspector thread is woken while the process is exiting.
   process.once('exit', () => binding.ignoreSignal(inspectorSignal))

@@ -4,8 +4,8 @@
  */
 
 import { existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
-import { PreforkdError, SystemError } from '../../errors.js'
-import { builtFile } from '../../package.js'
+import { PreforkdError, SystemError } from '../../common/errors.js'
+import { builtFile } from '../../common/package.js'
 import { binding } from '../binding.js'
 import { close, openMemoryFile, setCloseOnExec } from '../descriptors.js'
 import { orThrow } from '../errno.js'
@@ -15,7 +15,7 @@ import { nativeFile, programFd } from '../native-files.js'
  * The offsets of these files after a new process's other descriptors. The first three are for
  * Node.js kids, which find the second and third relative to the first (native-files.ts).
  */
-export const places = { program: 0, addon: 1, launcher: 2, node: 3 } as const
+export const kidFileOffsets = { program: 0, addon: 1, launcher: 2, node: 3 } as const
 
 /**
  * The descriptors, in the order of `kidFileOffsets`. Empty if programs must be run by path instead.
@@ -54,11 +54,15 @@ export function pathOfDescriptor(fd: number): string {
   return `/proc/self/fd/${fd}`
 }
 
-/** Closes them in a kid, which has loaded them. `launches`: it still needs the launcher, for programs of its own. `mayFork`: its workers will need them all. */
-export function leaveKidFiles(launches: boolean, mayFork = false): void {
+/**
+ * Closes them in a kid, which has loaded them. `needsLauncher`: it still needs the launcher, for
+ * programs of its own. `mayFork`: its workers will need them all.
+ */
+export function closeInheritedKidFiles(needsLauncher: boolean, mayFork = false): void {
   if (programFd === undefined) return
-  for (const offset of [places.program, places.addon, places.launcher]) {
-    if (mayFork || (launches && offset === places.launcher)) setCloseOnExec(programFd + offset)
+  for (const offset of [kidFileOffsets.program, kidFileOffsets.addon, kidFileOffsets.launcher]) {
+    if (mayFork || (needsLauncher && offset === kidFileOffsets.launcher))
+      setCloseOnExec(programFd + offset)
     else close(programFd + offset)
   }
 }

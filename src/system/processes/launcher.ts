@@ -4,7 +4,7 @@
  */
 
 import { accessSync, constants, statSync } from 'node:fs'
-import { SystemError } from '../../errors.js'
+import { SystemError } from '../../common/errors.js'
 import { nativeFile } from '../native-files.js'
 import type { Identity } from './identity.js'
 
@@ -28,7 +28,7 @@ export interface Launch {
   readonly seccomp?: boolean
 }
 
-let found: string | undefined
+let launcherPath: string | undefined
 
 /**
  * The path of the launcher. Call it before opening anything, so that a failure is not blamed on a
@@ -36,19 +36,19 @@ let found: string | undefined
  * @throws SystemError, UsageError with a remedy
  */
 export function findLauncher(): string {
-  found ??= executable(nativeFile('launch'))
-  return found
+  launcherPath ??= requireExecutable(nativeFile('launch'))
+  return launcherPath
 }
 
 /** Archives and build artifacts often lose file modes. */
-function executable(path: string): string {
+function requireExecutable(path: string): string {
   try {
     accessSync(path, constants.X_OK)
     return path
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException
-    const isAllowed = (statSync(path).mode & 0o111) !== 0
-    const remedy = isAllowed
+    const hasExecuteBit = (statSync(path).mode & 0o111) !== 0
+    const remedy = hasExecuteBit
       ? 'its file system is mounted with noexec, or you cannot access one of its parent directories'
       : `it is not executable: chmod +x ${path}`
     throw new SystemError('starting the kid launcher', code, `${path}: ${remedy}`)
@@ -56,25 +56,25 @@ function executable(path: string): string {
 }
 
 /** Matches quoted and escaped parts of a shell command. */
-const quoted = /'[^']*'|"(?:\\.|[^"\\])*"|\\./gs
+const quotedPattern = /'[^']*'|"(?:\\.|[^"\\])*"|\\./gs
 /** Matches the separators between shell commands. */
-const between = /[;|\n]|(?<![<>])&/
+const separatorPattern = /[;|\n]|(?<![<>])&/
 
 /**
  * Splits a command into program and arguments. A string is run by the shell with `exec`, unless it
  * holds several commands, of which `exec` would run only the first.
  */
-export function wordsOf(command: string | readonly string[]): [string, readonly string[]] {
-  if (typeof command === 'string') return ['/bin/sh', ['-c', inPlaceOfShell(command)]]
+export function splitCommand(command: string | readonly string[]): [string, readonly string[]] {
+  if (typeof command === 'string') return ['/bin/sh', ['-c', withExec(command)]]
   const [program = '', ...args] = command
   return [program, args]
 }
 
 /** Prefixes `exec`, unless the user already has. Leading variable assignments need `exec env`. */
-function inPlaceOfShell(line: string): string {
-  if (between.test(line.replace(quoted, 'x'))) return line
-  const own = line.replace(/^\s*exec\s+/, '')
-  return /^\s*[A-Za-z_]\w*=/.test(own) ? `exec env ${own}` : `exec ${own}`
+function withExec(line: string): string {
+  if (separatorPattern.test(line.replace(quotedPattern, 'x'))) return line
+  const command = line.replace(/^\s*exec\s+/, '')
+  return /^\s*[A-Za-z_]\w*=/.test(command) ? `exec env ${command}` : `exec ${command}`
 }
 
 /**
@@ -91,18 +91,18 @@ export function launchArguments(
   program: string,
   args: readonly string[],
 ): string[] {
-  const words = ['-p', String(process.pid), '-k', String(descriptors)]
-  if (isOpen) words.push('-x')
-  if (umask !== undefined) words.push('-m', umask.toString(8))
-  if (chdir !== undefined) words.push('-d', chdir)
-  if (identity !== undefined) words.push('-n')
-  if (identity !== undefined && seccomp) words.push('-s')
+  const flags = ['-p', String(process.pid), '-k', String(descriptors)]
+  if (isOpen) flags.push('-x')
+  if (umask !== undefined) flags.push('-m', umask.toString(8))
+  if (chdir !== undefined) flags.push('-d', chdir)
+  if (identity !== undefined) flags.push('-n')
+  if (identity !== undefined && seccomp) flags.push('-s')
   if (identity?.changes) {
-    words.push('-u', String(identity.uid), '-g', String(identity.gid))
-    words.push('-G', identity.groups.join(','))
+    flags.push('-u', String(identity.uid), '-g', String(identity.gid))
+    flags.push('-G', identity.groups.join(','))
     // Another user may not be able to enter every directory that root can, so the launcher checks
     // the files.
-    for (const file of reads) words.push('-r', file)
+    for (const file of reads) flags.push('-r', file)
   }
-  return [...words, '--', program, ...args]
+  return [...flags, '--', program, ...args]
 }

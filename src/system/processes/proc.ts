@@ -12,7 +12,7 @@ export function readOrEmpty(path: string): string {
 }
 
 /** Returns an empty list if the directory is gone or unreadable, or if this is not Linux. */
-export function namesIn(folder: string): string[] {
+export function listOrEmpty(folder: string): string[] {
   try {
     return readdirSync(folder)
   } catch {
@@ -25,7 +25,7 @@ export function namesIn(folder: string): string[] {
  */
 export function openFilesOf(pid: number | 'self'): (readonly [fd: number, target: string])[] {
   const folder = `/proc/${pid}/fd`
-  return namesIn(folder).flatMap((fd) => {
+  return listOrEmpty(folder).flatMap((fd) => {
     try {
       return [[Number(fd), readlinkSync(`${folder}/${fd}`)] as const]
     } catch {

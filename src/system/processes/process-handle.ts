@@ -9,12 +9,12 @@ import { close } from '../descriptors.js'
 import { Watch } from '../watch.js'
 
 /** P_PIDFD, the idtype for waitid. */
-const byPidfd = 3
+const P_PIDFD = 3
 
 /** The si_code values CLD_EXITED, CLD_KILLED and CLD_DUMPED. */
-const exited = 1
-const killed = 2
-const dumped = 3
+const CLD_EXITED = 1
+const CLD_KILLED = 2
+const CLD_DUMPED = 3
 
 /** Signal names by number. For aliases, Node.js uses the first name. */
 const signalNames = new Map(
@@ -29,7 +29,7 @@ const signalNames = new Map(
  * - `dead`: waiting to be reaped
  * - `reaped`: nothing is left to wait for, or the system cannot tell
  */
-export type Condition = 'alive' | 'dead' | 'reaped'
+export type ChildState = 'alive' | 'dead' | 'reaped'
 
 export class ProcessHandle {
   readonly #watch: Watch
@@ -54,10 +54,10 @@ export class ProcessHandle {
   }
 
   /** Polls the state without reaping. */
-  get condition(): Condition {
-    const found = binding.waitFor(byPidfd, this.#watch.fd, 0)
-    if (typeof found === 'number') return found === 0 ? 'alive' : 'reaped'
-    return isEnd(found[1]) ? 'dead' : 'alive'
+  get condition(): ChildState {
+    const result = binding.waitFor(P_PIDFD, this.#watch.fd, 0)
+    if (typeof result === 'number') return result === 0 ? 'alive' : 'reaped'
+    return isExitCode(result[1]) ? 'dead' : 'alive'
   }
 
   /**
@@ -65,10 +65,10 @@ export class ProcessHandle {
    * else waits for.
    */
   reap() {
-    const found = binding.waitFor(byPidfd, this.#watch.fd, 1)
-    if (typeof found === 'number' || !isEnd(found[1])) return undefined
-    const [, code, status] = found
-    return code === exited
+    const result = binding.waitFor(P_PIDFD, this.#watch.fd, 1)
+    if (typeof result === 'number' || !isExitCode(result[1])) return undefined
+    const [, code, status] = result
+    return code === CLD_EXITED
       ? { code: status, signal: null }
       : { code: null, signal: signalNames.get(status) ?? null }
   }
@@ -87,6 +87,6 @@ export class ProcessHandle {
 }
 
 /** waitid also reports stops of a traced process, which are not exits. */
-function isEnd(code: number): boolean {
-  return code === exited || code === killed || code === dumped
+function isExitCode(code: number): boolean {
+  return code === CLD_EXITED || code === CLD_KILLED || code === CLD_DUMPED
 }

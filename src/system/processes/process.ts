@@ -4,7 +4,7 @@
 
 import { constants } from 'node:os'
 import { binding } from '../binding.js'
-import { negated, orThrow } from '../errno.js'
+import { negatedErrno, orThrow } from '../errno.js'
 import { readOrEmpty } from './proc.js'
 
 /**
@@ -17,7 +17,7 @@ import { readOrEmpty } from './proc.js'
  */
 export function setParentDeathSignal(signal: NodeJS.Signals): void {
   const result = binding.parentDeathSignal(constants.signals[signal])
-  orUnable(result, 'setting the parent death signal', signal)
+  throwUnlessUnsupported(result, 'setting the parent death signal', signal)
 }
 
 /** Undoes `setParentDeathSignal`. */
@@ -31,7 +31,7 @@ export function clearParentDeathSignal(): void {
  * @throws SystemError (EINVAL)
  */
 export function forbidDump(): void {
-  orUnable(binding.forbidDump(), 'disabling core dumps')
+  throwUnlessUnsupported(binding.forbidDump(), 'disabling core dumps')
 }
 
 /**
@@ -43,7 +43,7 @@ export function forbidDump(): void {
  * Only an optimization. Does nothing if the process has another policy, if the kernel refuses, or
  * outside Linux.
  */
-export function yieldWhenWoken(): void {
+export function useBatchScheduling(): void {
   binding.scheduleAsBatch()
 }
 
@@ -71,6 +71,6 @@ export function exitAtOnce(code: number): never {
 }
 
 /** Throws on failure, except for ENOTSUP. */
-function orUnable(result: number, doing: string, detail?: string): void {
-  if (result !== negated('ENOTSUP')) orThrow(result, doing, detail)
+function throwUnlessUnsupported(result: number, operation: string, detail?: string): void {
+  if (result !== negatedErrno('ENOTSUP')) orThrow(result, operation, detail)
 }

@@ -4,7 +4,8 @@
  */
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
-import { SystemError } from '../../errors.js'
+import { existsSync } from 'node:fs'
+import { SystemError } from '../../common/errors.js'
 
 /*
  * Pitfalls of node:child_process when the system refuses a call:
@@ -25,15 +26,23 @@ export function startProcess(
 }
 
 /** Calls `callback` asynchronously if the spawn failed, but never for a failed signal. */
-export function whenNotStarted(child: ChildProcess, tell: (why: Error) => void): void {
+export function onSpawnError(child: ChildProcess, callback: (error: Error) => void): void {
   child.once('error', (error: NodeJS.ErrnoException) => {
     if (child.pid !== undefined) return
     // Node's own message for EMFILE has no remedy.
-    tell(error.code === 'EMFILE' ? new SystemError('spawn', error.code) : error)
+    callback(error.code === 'EMFILE' ? new SystemError('spawn', error.code) : error)
   })
 }
 
 /** Sends a signal. Returns false if there is no such process, or if it may not be signalled. */
 export function signalProcess(child: ChildProcess, signal: NodeJS.Signals): boolean {
   return child.pid !== undefined && child.kill(signal)
+}
+
+/**
+ * The path for spawning another Node.js. If a deploy has deleted the binary, Linux can still
+ * execute it through /proc/self/exe.
+ */
+export function nodeExecutable(): string {
+  return existsSync(process.execPath) ? process.execPath : '/proc/self/exe'
 }

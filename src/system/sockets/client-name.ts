@@ -3,17 +3,17 @@
 import type { ConnectionEnds } from './connection-ends.js'
 
 /** Describes the client of a connection that has no `net.Socket`. */
-export function nameClient({ local, remote, credentials }: ConnectionEnds): string {
+export function describeClient({ local, remote, credentials }: ConnectionEnds): string {
   if (local.family === 'unix') {
-    const who = credentials === undefined ? '' : ` (uid ${credentials.uid})`
-    return `a client of ${visible(local.path)}${who}`
+    const uidSuffix = credentials === undefined ? '' : ` (uid ${credentials.uid})`
+    return `a client of ${printableSocketPath(local.path)}${uidSuffix}`
   }
-  return placeOf(remote.host, remote.port)
+  return formatHostPort(remote.host, remote.port)
 }
 
 /** Formats `host:port`, with brackets around an IPv6 address. */
-export function placeOf(address: string, port: number): string {
-  const host = plain(address)
+export function formatHostPort(address: string, port: number): string {
+  const host = unmapIPv4(address)
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
@@ -21,7 +21,7 @@ export function placeOf(address: string, port: number): string {
  * Strips the `::ffff:` prefix that a dual-stack listener gives IPv4 clients, which address lists do
  * not expect.
  */
-export function plain(host: string): string {
+export function unmapIPv4(host: string): string {
   return host.replace(/^::ffff:(?=\d+\.)/, '')
 }
 
@@ -29,6 +29,6 @@ export function plain(host: string): string {
  * Replaces the NUL bytes of a Linux abstract socket name with `@`. An environment variable cannot
  * hold a NUL.
  */
-export function visible(path: string): string {
+export function printableSocketPath(path: string): string {
   return path.replaceAll('\0', '@')
 }

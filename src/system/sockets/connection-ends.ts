@@ -28,8 +28,8 @@ export function connectionEnds(fd: number) {
  * not report it.
  */
 function peerCredentials(fd: number) {
-  const found = binding.getPeerCredentials(fd)
-  if (typeof found === 'number' && errnoName(found) === 'ENOTSUP') return undefined
-  const [pid, uid, gid] = orThrow(found, 'reading the credentials of a client')
+  const result = binding.getPeerCredentials(fd)
+  if (typeof result === 'number' && errnoName(result) === 'ENOTSUP') return undefined
+  const [pid, uid, gid] = orThrow(result, 'reading the credentials of a client')
   return { pid, uid, gid }
 }

@@ -1,6 +1,6 @@
 /** Turns a failure to listen into a one-line error with the address, the cause and a remedy. */
 
-import { ListenError } from '../../errors.js'
+import { ListenError } from '../../common/errors.js'
 import {
   formatListenAddress,
   type ListenAddress,
@@ -8,14 +8,16 @@ import {
 } from '../../options/listen-address.js'
 
 /** Features register functions here that find the pid of a preforkd server that holds a port. */
-export const whoKnowHolders: ((port: number) => number | undefined)[] = []
+export const portHolderFinders: ((port: number) => number | undefined)[] = []
 
-type Sentences<Kind> = (address: Extract<ListenAddress, { kind: Kind }>) => Record<string, string>
+type MessagesByErrno<Kind> = (
+  address: Extract<ListenAddress, { kind: Kind }>,
+) => Record<string, string>
 
 /** sun_path has 108 bytes on Linux and 104 elsewhere, including the trailing NUL. */
-const pathLimit = process.platform === 'linux' ? 107 : 103
+const maxPathBytes = process.platform === 'linux' ? 107 : 103
 
-const forTcp: Sentences<'tcp'> = ({ host, port }) => ({
+const tcpMessages: MessagesByErrno<'tcp'> = ({ host, port }) => ({
   EADDRINUSE: 'another socket already listens there; stop its server or choose another port',
   EACCES: `port ${port} is privileged; start as root, grant CAP_NET_BIND_SERVICE, or choose port 1024 or higher`,
   EPERM: 'permission denied; check the firewall or sandbox rules',
@@ -26,7 +28,7 @@ const forTcp: Sentences<'tcp'> = ({ host, port }) => ({
   EAI_AGAIN: `the DNS server did not respond for ${host}; try again or use an IP address`,
 })
 
-const forUnix: Sentences<'unix'> = ({ path }) => ({
+const unixMessages: MessagesByErrno<'unix'> = ({ path }) => ({
   EADDRINUSE: 'another process has just taken the path; stop it or choose another path',
   EACCES:
     'no permission to write to its directory; change its mode or owner, or choose another path',
@@ -35,10 +37,10 @@ const forUnix: Sentences<'unix'> = ({ path }) => ({
   ENOENT: 'its directory does not exist; create it first',
   ENOTDIR: 'a part of the path is not a directory; choose another path',
   ENOSPC: 'the file system is full; free some space or choose another path',
-  ENAMETOOLONG: `the path is ${Buffer.byteLength(path)} bytes long, but the limit for a socket is ${pathLimit}; choose a shorter one`,
+  ENAMETOOLONG: `the path is ${Buffer.byteLength(path)} bytes long, but the limit for a socket is ${maxPathBytes}; choose a shorter one`,
 })
 
-const forBoth: Record<string, string> = {
+const commonMessages: Record<string, string> = {
   EMFILE: 'this process has too many open files; raise its limit (ulimit -n)',
   ENFILE: 'the system has too many open files; raise its limit or stop other processes',
   ENOBUFS: 'the system is low on memory; stop other processes or try again',
@@ -46,9 +48,9 @@ const forBoth: Record<string, string> = {
 }
 
 /** Creates a ListenError that names the address and the reason. */
-export function cannotListen(address: ListenAddress, why: string, cause?: unknown): ListenError {
-  const sentence = `cannot listen on ${formatListenAddress(address)}: ${why}`
-  return new ListenError(sentence, cause === undefined ? {} : { cause })
+export function cannotListen(address: ListenAddress, reason: string, cause?: unknown): ListenError {
+  const message = `cannot listen on ${formatListenAddress(address)}: ${reason}`
+  return new ListenError(message, cause === undefined ? {} : { cause })
 }
 
 /**
@@ -59,15 +61,16 @@ export function listenFailure(address: SocketAddress, call: string, caught: unkn
   if (caught instanceof ListenError) return caught
   const code = (caught as NodeJS.ErrnoException).code ?? 'an unknown error'
   const port = address.kind === 'tcp' && code === 'EADDRINUSE' ? address.port : undefined
-  const [ours] = port === undefined ? [] : whoKnowHolders.flatMap((of) => of(port) ?? [])
-  if (ours !== undefined) {
-    const why = `another preforkd already listens there, pid ${ours}; run \`preforkd stop\`, or choose another port`
-    return cannotListen(address, why, caught)
+  const [holderPid] =
+    port === undefined ? [] : portHolderFinders.flatMap((findHolder) => findHolder(port) ?? [])
+  if (holderPid !== undefined) {
+    const reason = `another preforkd already listens there, pid ${holderPid}; run \`preforkd stop\`, or choose another port`
+    return cannotListen(address, reason, caught)
   }
-  const known = address.kind === 'tcp' ? forTcp(address) : forUnix(address)
-  const why =
-    known[code] ??
-    forBoth[code] ??
+  const messages = address.kind === 'tcp' ? tcpMessages(address) : unixMessages(address)
+  const reason =
+    messages[code] ??
+    commonMessages[code] ??
     `${call} failed with ${code}; see the system's manual for this error`
-  return cannotListen(address, why, caught)
+  return cannotListen(address, reason, caught)
 }

@@ -3,7 +3,7 @@
 import type { SocketAddress } from '../../options/listen-address.js'
 import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
-import { negated, orThrow } from '../errno.js'
+import { negatedErrno, orThrow } from '../errno.js'
 import { listenFailure } from './listen-failure.js'
 import { type SocketFile, unlinkIfSame } from './socket-file.js'
 
@@ -36,8 +36,8 @@ export interface Listener {
   readonly inherited: boolean
 }
 
-const EBADF = negated('EBADF')
-const EINVAL = negated('EINVAL')
+const EBADF = negatedErrno('EBADF')
+const EINVAL = negatedErrno('EINVAL')
 
 /** Unlinks a Unix socket's file, if it is still the one that we created. */
 function removeFile({ file, inherited }: Listener): void {
@@ -110,7 +110,7 @@ export function reopenOnNewPort(listener: Listener, backlog: number): Listener |
  * Stops new clients from connecting. They are refused at once, or when they retry after a second
  * (see sockets.c). Returns false if that is unsupported, or if the listener is inherited.
  */
-export function refuseNew(listener: Listener): boolean {
+export function refuseNewClients(listener: Listener): boolean {
   return !listener.inherited && listener.depthKnown && binding.refuseNew(listener.fd) === 0
 }
 
@@ -118,7 +118,7 @@ export function refuseNew(listener: Listener): boolean {
  * Whether a handshake is still in progress after `refuseNewClients`, which takes one round trip.
  * True if the query fails.
  */
-export function isConnecting(listener: Listener): boolean {
+export function hasPendingHandshakes(listener: Listener): boolean {
   return !listener.inherited && listener.depthKnown && binding.halfOpen(listener.fd) !== 0
 }
 
@@ -128,7 +128,7 @@ export function isConnecting(listener: Listener): boolean {
  * means that the socket no longer listens (-EINVAL: shut down, -EBADF: closed). Called in every
  * round, so it is fast and never throws.
  */
-export function waiting(listener: Listener): number {
+export function backlogLength(listener: Listener): number {
   if (listener.depthKnown) return binding.queueDepth(listener.fd)
   const events = binding.pollIn(listener.fd)
   if (events <= 0) return events
@@ -137,4 +137,25 @@ export function waiting(listener: Listener): number {
   if ((events & binding.POLLRDHUP) !== 0) return EINVAL
   // An error counts as one connection, so that a kid's accept reports the errno.
   return 1
+}
+
+/** SO_MEMINFO is nine 32-bit values, of which the last is SK_MEMINFO_DROPS. */
+const memInfo = new Uint32Array(9)
+const bytes = new Uint8Array(memInfo.buffer)
+
+export type Backlog = ReturnType<typeof readBacklogStats>
+
+/** A listener's backlog capacity and overflow count, for the status. Linux only. Never throws. */
+export function readBacklogStats({ fd, depthKnown }: Listener) {
+  const limit = depthKnown ? binding.queueLimit(fd) : -1
+  const length = depthKnown ? binding.readOption(fd, 'SO_MEMINFO', bytes) : -1
+  return {
+    /** The backlog's capacity; undefined if unknown. */
+    limit: limit < 0 ? undefined : limit,
+    /**
+     * Connection attempts that the kernel dropped because the backlog was full or memory was short.
+     * A client retries after a second, and may be counted again. Undefined if unknown.
+     */
+    overflows: length === bytes.length ? memInfo[8] : undefined,
+  }
 }

@@ -1,17 +1,17 @@
 /** Opens all listeners of a server, or none of them. */
 
 import {
+  expandLoopback,
   isIPv6Only,
   type ListenAddress,
-  loopbackOf,
   type TcpAddress,
 } from '../../options/listen-address.js'
 import { ensureLoaded } from '../binding.js'
 import { closeListener, type Listener } from './listeners.js'
-import { openListener } from './new-listener.js'
+import { openListener } from './open-listener.js'
 
 /** Opens a listener like `openListener`, or adopts one from the previous parent. */
-export type Open = typeof openListener
+export type OpenListener = typeof openListener
 
 /**
  * Returns the listeners for each address. A bare port stands for up to two, minus those that
@@ -20,11 +20,11 @@ export type Open = typeof openListener
  * @param existing listeners that the server already has
  * @throws ListenError; UsageError for an unknown owner; SystemError if the addon does not load
  */
-export async function openEach(
+export async function openListenerGroups(
   addresses: readonly ListenAddress[],
   backlog: number,
-  there: readonly Listener[] = [],
-  open: Open = openListener,
+  existing: readonly Listener[] = [],
+  open: OpenListener = openListener,
 ): Promise<Listener[][]> {
   ensureLoaded()
   const opened: Listener[][] = addresses.map(() => [])
@@ -34,7 +34,7 @@ export async function openEach(
   const order = [...addresses.entries()].sort((a, b) => isLast(a) - isLast(b))
   try {
     for (const [i, address] of order) {
-      const others = [...there, ...opened.flat()]
+      const others = [...existing, ...opened.flat()]
       opened[i] =
         address.kind === 'loopback'
           ? await openLoopback(address, backlog, others, open)
@@ -48,8 +48,10 @@ export async function openEach(
 }
 
 /** Like `openListenerGroups`, but returns one flat list in the order of the addresses. */
-export async function openListeners(...given: Parameters<typeof openEach>): Promise<Listener[]> {
-  return (await openEach(...given)).flat()
+export async function openListeners(
+  ...args: Parameters<typeof openListenerGroups>
+): Promise<Listener[]> {
+  return (await openListenerGroups(...args)).flat()
 }
 
 /** Whether a listener already receives the connections to a loopback address. */
@@ -60,21 +62,21 @@ function covers({ address }: Listener, { host, port }: TcpAddress): boolean {
 }
 
 /** The errors if IPv6 is missing, or disabled on the loopback interface. */
-const withoutIPv6 = ['EAFNOSUPPORT', 'EADDRNOTAVAIL']
+const noIPv6Errors = ['EAFNOSUPPORT', 'EADDRNOTAVAIL']
 
 /** Opens the same port on 127.0.0.1 and ::1, except where `others` already listen. */
 async function openLoopback(
   address: Extract<ListenAddress, { kind: 'loopback' }>,
   backlog: number,
   others: readonly Listener[],
-  open: Open,
+  open: OpenListener,
 ): Promise<Listener[]> {
   const listeners: Listener[] = []
   let { port } = address
-  for (const place of loopbackOf(address)) {
-    if (others.some((other) => covers(other, place))) continue
+  for (const loopback of expandLoopback(address)) {
+    if (others.some((other) => covers(other, loopback))) continue
     try {
-      const listener = await open({ ...place, port }, backlog)
+      const listener = await open({ ...loopback, port }, backlog)
       port = (listener.address as TcpAddress).port
       listeners.push(listener)
     } catch (error) {
@@ -82,7 +84,7 @@ async function openLoopback(
       // A port that the system chose is known to be free only on 127.0.0.1, and no client expects
       // it on ::1.
       const isTaken = address.port === 0 && code === 'EADDRINUSE'
-      if (place.host === '::1' && (withoutIPv6.includes(code) || isTaken)) continue
+      if (loopback.host === '::1' && (noIPv6Errors.includes(code) || isTaken)) continue
       listeners.forEach(closeListener)
       throw error
     }

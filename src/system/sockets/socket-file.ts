@@ -7,7 +7,7 @@ import { connect } from 'node:net'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { binding } from '../binding.js'
-import { negated } from '../errno.js'
+import { negatedErrno } from '../errno.js'
 
 /**
  * Identifies a file by device and inode, so that another file at the same path is not mistaken for
@@ -24,19 +24,19 @@ export interface SocketFile {
 }
 
 /** What occupies a path: nothing, a socket in use, a stale socket, or another kind of file. */
-export type Occupant =
+export type PathOccupant =
   | { readonly kind: 'nothing' | 'running' | 'unclear' | 'no socket' | 'symbolic link' }
   | { readonly kind: 'stale'; readonly file: SocketFile }
 
-const EWOULDBLOCK = negated('EWOULDBLOCK')
-const EINTR = negated('EINTR')
+const EWOULDBLOCK = negatedErrno('EWOULDBLOCK')
+const EINTR = negatedErrno('EINTR')
 
 /** How long to wait for another server that is binding a path in the same directory. */
-const lockTimeout = 2000
-const lockPause = 10
+const lockTimeoutMs = 2000
+const lockRetryMs = 10
 
 /** Returns undefined if the path does not exist. Does not follow symbolic links. */
-function lookAt(path: string) {
+function lstatIfExists(path: string) {
   return lstatSync(path, { bigint: true, throwIfNoEntry: false })
 }
 
@@ -44,7 +44,7 @@ function lookAt(path: string) {
  * Identifies the socket file that was just bound.
  * @throws a node:fs error if it is already gone
  */
-export function identify(path: string): SocketFile {
+export function identifySocketFile(path: string): SocketFile {
   const { dev, ino } = lstatSync(path, { bigint: true })
   return { path, dev, ino }
 }
@@ -54,15 +54,15 @@ export function identify(path: string): SocketFile {
  * proves it stale; a running server sees a connection that closes at once.
  * @throws a node:fs error if the path cannot be read
  */
-export async function occupant(path: string): Promise<Occupant> {
-  const found = lookAt(path)
-  if (found === undefined) return { kind: 'nothing' }
+export async function probePath(path: string): Promise<PathOccupant> {
+  const stats = lstatIfExists(path)
+  if (stats === undefined) return { kind: 'nothing' }
   // Do not follow the link, or a user who can write here could choose which file we replace.
-  if (found.isSymbolicLink()) return { kind: 'symbolic link' }
-  if (!found.isSocket()) return { kind: 'no socket' }
+  if (stats.isSymbolicLink()) return { kind: 'symbolic link' }
+  if (!stats.isSocket()) return { kind: 'no socket' }
   const code = await tryToConnect(path)
   if (code === 'ECONNREFUSED') {
-    return { kind: 'stale', file: { path, dev: found.dev, ino: found.ino } }
+    return { kind: 'stale', file: { path, dev: stats.dev, ino: stats.ino } }
   }
   if (code === 'ENOENT') return { kind: 'nothing' }
   // EAGAIN: the backlog is full, so a server is listening.
@@ -82,11 +82,11 @@ function tryToConnect(path: string): Promise<string | undefined> {
 }
 
 /** Adds a backup hard link. Returns the file unchanged if that is not possible. */
-export function withLink(file: SocketFile): SocketFile {
+export function addBackupLink(file: SocketFile): SocketFile {
   const link = join(dirname(file.path), `.${basename(file.path)}.preforkd`)
   try {
     // A killed server may have left its link behind.
-    if (lookAt(link)?.isSocket()) unlinkSync(link)
+    if (lstatIfExists(link)?.isSocket()) unlinkSync(link)
     linkSync(file.path, link)
     return { ...file, link }
   } catch {
@@ -98,8 +98,8 @@ export function withLink(file: SocketFile): SocketFile {
  * Restores a deleted socket file from its backup link, if the path is free. Returns whether the
  * file is in place.
  */
-export function linkBack(file: SocketFile): boolean {
-  if (isThere(file)) return true
+export function restoreFromBackupLink(file: SocketFile): boolean {
+  if (isSameFileAtPath(file)) return true
   if (file.link === undefined) return false
   try {
     linkSync(file.link, file.path)
@@ -110,10 +110,10 @@ export function linkBack(file: SocketFile): boolean {
 }
 
 /** Whether the path still refers to the same file. */
-export function isThere({ path, dev, ino }: SocketFile): boolean {
+export function isSameFileAtPath({ path, dev, ino }: SocketFile): boolean {
   try {
-    const found = lookAt(path)
-    return found?.dev === dev && found.ino === ino
+    const stats = lstatIfExists(path)
+    return stats?.dev === dev && stats.ino === ino
   } catch {
     // A parent directory is missing or not searchable, so clients cannot reach the file either.
     return false
@@ -123,7 +123,7 @@ export function isThere({ path, dev, ino }: SocketFile): boolean {
 /** Unlinks the path if it is still the same file. A path that is already gone is no error. */
 export function unlinkIfSame(file: SocketFile): void {
   if (file.link !== undefined) unlinkIfSame({ ...file, path: file.link, link: undefined })
-  if (!isThere(file)) return
+  if (!isSameFileAtPath(file)) return
   try {
     unlinkSync(file.path)
   } catch (error) {
@@ -138,10 +138,10 @@ export function unlinkIfSame(file: SocketFile): void {
  * Best effort: if the directory cannot be opened or locked, or stays locked for 2 s, `action` runs
  * anyway.
  */
-export async function withPathLock<T>(path: string, take: () => Promise<T>): Promise<T> {
+export async function withPathLock<T>(path: string, action: () => Promise<T>): Promise<T> {
   const fd = await lockDirectory(dirname(path))
   try {
-    return await take()
+    return await action()
   } finally {
     if (fd !== undefined) closeSync(fd)
   }
@@ -156,10 +156,10 @@ async function lockDirectory(directory: string): Promise<number | undefined> {
     // write permission.
     return undefined
   }
-  const deadline = performance.now() + lockTimeout
+  const deadline = performance.now() + lockTimeoutMs
   let result = binding.lock(fd)
   while ((result === EWOULDBLOCK || result === EINTR) && performance.now() < deadline) {
-    await delay(lockPause)
+    await delay(lockRetryMs)
     result = binding.lock(fd)
   }
   if (result === 0) return fd

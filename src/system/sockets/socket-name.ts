@@ -8,20 +8,20 @@ import { orThrow } from '../errno.js'
  * @throws SystemError (EBADF, ENOTSOCK)
  */
 export function describeDescriptor(fd: number): string {
-  const found = nameOf(fd)
-  if (found.family === 'unix') return `unix:${found.path.replaceAll('\0', '@')}`
-  return found.family === 'tcp6' ? `[${found.host}]:${found.port}` : `${found.host}:${found.port}`
+  const name = getSocketName(fd)
+  if (name.family === 'unix') return `unix:${name.path.replaceAll('\0', '@')}`
+  return name.family === 'tcp6' ? `[${name.host}]:${name.port}` : `${name.host}:${name.port}`
 }
 
 /**
  * A listener's address as a path, or a host and a port.
  * @throws SystemError (EBADF, ENOTSOCK)
  */
-export function placeOfDescriptor(fd: number): { path: string } | { host: string; port: number } {
-  const found = nameOf(fd)
-  return found.family === 'unix' ? { path: found.path } : { host: found.host, port: found.port }
+export function addressOfDescriptor(fd: number): { path: string } | { host: string; port: number } {
+  const name = getSocketName(fd)
+  return name.family === 'unix' ? { path: name.path } : { host: name.host, port: name.port }
 }
 
-function nameOf(fd: number): SocketName {
+function getSocketName(fd: number): SocketName {
   return orThrow(binding.getSocketName(fd), 'getsockname', `descriptor ${fd}`)
 }

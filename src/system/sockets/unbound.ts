@@ -5,8 +5,8 @@
 
 import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
-import { negated } from '../errno.js'
-import { descriptorLimit } from '../processes/limits.js'
+import { negatedErrno } from '../errno.js'
+import { descriptorLimit } from '../processes/descriptor-limits.js'
 
 /** IPv4, IPv6, or Unix. */
 export type Family = 4 | 6 | 1
@@ -56,7 +56,7 @@ export class UnboundSockets implements SocketSource {
   }
 
   open(family: Family): number {
-    return this.#free.find((one) => one.family === family)?.fd ?? negated('ENOBUFS')
+    return this.#free.find((socket) => socket.family === family)?.fd ?? negatedErrno('ENOBUFS')
   }
 
   drop(fd: number): void {
@@ -73,8 +73,8 @@ export class UnboundSockets implements SocketSource {
    * pool.
    */
   take(fd: number): number | undefined {
-    const taken = this.#free.find((one) => one.fd === fd)
-    this.#free = this.#free.filter((one) => one !== taken)
+    const taken = this.#free.find((socket) => socket.fd === fd)
+    this.#free = this.#free.filter((socket) => socket !== taken)
     return taken?.id
   }
 

@@ -1,29 +1,29 @@
 /** The type of a conformance test case, and the functions that several cases share. */
 
-import type { Answered, Trial } from './trial.js'
+import type { AnsweredOrder, Harness } from './harness.js'
 
 /** One conformance test case. */
 export interface Case {
   readonly title: string
   /** Throws ConformanceFailure if the kid fails. May return a remark to print next to the title. */
-  run(trial: Trial): Promise<string | undefined>
+  run(harness: Harness): Promise<string | undefined>
   /** Returns the reason to skip the case for this kid, or undefined to run it. */
-  skip?(trial: Trial): string | undefined
+  skip?(harness: Harness): string | undefined
   /**
    * How to start the kid: `unready` does not wait until it is up, and `other version` passes it an
    * unsupported protocol version.
    */
   readonly start?: 'unready' | 'other version'
   /** The kid is no longer running after this case, because it has exited or failed. */
-  readonly ends?: true
+  readonly endsKid?: true
 }
 
 /** A `skip` function for cases that need a kid with more than one slot. */
-export const oneSlot = ({ kid }: Trial) =>
+export const skipIfOneSlot = ({ kid }: Harness) =>
   kid.slots === 1 ? 'it has only one slot, so this case does not apply' : undefined
 
 /** Makes the kid accept a connection whose client has not sent anything yet. */
-export async function inHand(trial: Trial): Promise<Answered> {
-  await trial.connect()
-  return trial.order()
+export async function acceptSilentClient(harness: Harness): Promise<AnsweredOrder> {
+  await harness.connect()
+  return harness.order()
 }

@@ -11,7 +11,7 @@ export class Client {
   /** The handshake is complete, so the connection is in the backlog. */
   connected = false
   /** Only the number of bytes is recorded, because their content does not matter. */
-  received = 0
+  bytesReceived = 0
   /** The connection has closed, for any reason. */
   closed = false
   /** The error code if the connection failed, such as ECONNREFUSED or ECONNRESET. */
@@ -20,7 +20,7 @@ export class Client {
   readonly settled: Promise<void>
 
   /** `onChange` is called whenever one of the public fields changes. */
-  constructor(address: SocketAddress, changed: () => void) {
+  constructor(address: SocketAddress, onChange: () => void) {
     const socket = connect(
       address.kind === 'unix' ? { path: address.path } : { host: address.host, port: address.port },
     )
@@ -30,29 +30,29 @@ export class Client {
     })
     socket.on('connect', () => {
       this.connected = true
-      changed()
+      onChange()
     })
     socket.on('data', (bytes: Buffer) => {
-      this.received += bytes.length
-      changed()
+      this.bytesReceived += bytes.length
+      onChange()
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
       this.error = error.code ?? error.message
     })
     socket.on('close', () => {
       this.closed = true
-      changed()
+      onChange()
     })
   }
 
   /** Sends the whole request and half-closes the connection. */
-  say(text: string): void {
+  sendAndEnd(text: string): void {
     // A kid may respond without reading, so it may have closed the connection already.
     if (this.#socket.writable) this.#socket.end(text)
   }
 
   /** Closes the connection without sending anything. */
-  drop(): void {
+  destroy(): void {
     this.#socket.destroy()
   }
 

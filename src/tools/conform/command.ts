@@ -1,19 +1,22 @@
-/** `preforkd conform --kid COMMAND`: tests whether a kid follows the protocol, and prints a line for each case. */
+/**
+ * `preforkd conform --kid COMMAND`: tests whether a kid follows the protocol, and prints a line for
+ * each case.
+ */
 
-import { convert } from '../../cli/configuration.js'
+import { parseOptionText } from '../../cli/configuration.js'
 import { flagName } from '../../cli/flag-names.js'
-import type { Texts } from '../../cli/flags.js'
-import { exitCodes, UsageError } from '../../errors.js'
+import type { OptionTexts } from '../../cli/flags.js'
+import { exitCodes, UsageError } from '../../common/errors.js'
 import { parseDuration } from '../../options/durations.js'
-import { show } from '../../options/kinds.js'
+import { describeValue } from '../../options/kinds.js'
 import { checkOption, parseOptions } from '../../options/parse.js'
 import type { Options } from '../../options/registry.js'
-import { decodeLineEnds } from '../../options/rows/accepting.js'
+import { decodeEscapes } from '../../options/rows/accepting.js'
 import { conformDefaults } from './flags.js'
-import { conform, type Limits, type Result, titles } from './run.js'
+import { caseTitles, conform, type Limits, type Result } from './run.js'
 
 /** The parsed command line: which cases to run, and how. */
-interface Wanted {
+interface ConformSettings {
   readonly options: Options
   readonly limits: Limits
   /** Only cases whose title contains this text are run. Empty to run all cases. */
@@ -21,43 +24,50 @@ interface Wanted {
 }
 
 /** Runs the conformance tests and resolves to the exit code. Throws UsageError. */
-export async function runConform(texts: Texts): Promise<number> {
-  const { options, limits, only } = read(texts)
+export async function runConform(flagValues: OptionTexts): Promise<number> {
+  const { options, limits, only } = parseConformFlags(flagValues)
   const counts = { ok: 0, FAIL: 0, skip: 0 }
   // EPIPE: the reader has closed the pipe, as `head` does. The kids exit with this process.
   process.stdout.once('error', () => process.exit(exitCodes.failed))
   for await (const result of conform(options, limits, only)) {
     counts[result.outcome]++
-    process.stdout.write(format(result))
+    process.stdout.write(formatResult(result))
   }
   const { ok, FAIL: failed, skip } = counts
-  const untried = titles.filter((title) => title.includes(only)).length - ok - failed - skip
-  const rest = untried === 0 ? '' : `, ${untried} not run, because the kid does not start`
-  process.stdout.write(`${ok} passed, ${failed} failed, ${skip} skipped${rest}\n`)
+  const notRun = caseTitles.filter((title) => title.includes(only)).length - ok - failed - skip
+  const suffix = notRun === 0 ? '' : `, ${notRun} not run, because the kid does not start`
+  process.stdout.write(`${ok} passed, ${failed} failed, ${skip} skipped${suffix}\n`)
   return failed === 0 ? exitCodes.stopped : exitCodes.failed
 }
 
 /** Formats the result of one case, followed by the kid's output if the case failed. */
-function format({ title, outcome, remark, output }: Result): string {
+function formatResult({ title, outcome, remark, output }: Result): string {
   const first = `${outcome.padEnd(4)} ${title}`
-  const rest = remark === undefined ? '' : outcome === 'ok' ? ` (${remark})` : `: ${remark}`
-  return [first + rest, ...output.map((line) => `     the kid wrote: ${line}`), ''].join('\n')
+  const suffix = remark === undefined ? '' : outcome === 'ok' ? ` (${remark})` : `: ${remark}`
+  return [first + suffix, ...output.map((line) => `     the kid wrote: ${line}`), ''].join('\n')
 }
 
 /** Flags that `conform` shares with the server. */
-const shared = ['kid', 'handler', 'protocol', 'slots', 'readyTimeout', 'acceptTimeout'] as const
+const serverFlags = [
+  'kid',
+  'handler',
+  'protocol',
+  'slots',
+  'readyTimeout',
+  'acceptTimeout',
+] as const
 
-function read(texts: Texts): Wanted {
-  const text = (name: string) => texts.get(name) as string | undefined
-  refuse(texts)
-  const given: Record<string, unknown> = {}
-  for (const name of shared) {
-    const value = text(name)
-    if (value !== undefined) given[name] = convert(name, value, flagName(name))
+function parseConformFlags(flagValues: OptionTexts): ConformSettings {
+  const flagValue = (name: string) => flagValues.get(name) as string | undefined
+  validateFlags(flagValues)
+  const input: Record<string, unknown> = {}
+  for (const name of serverFlags) {
+    const value = flagValue(name)
+    if (value !== undefined) input[name] = parseOptionText(name, value, flagName(name))
   }
   // Only hard timeouts matter here, so turn off the detection of late orders.
-  const options = parseOptions({ ...given, kids: 1, lateAfter: 'never' })
-  const done = text('doneTimeout') ?? conformDefaults.doneTimeout
+  const options = parseOptions({ ...input, kids: 1, lateAfter: 'never' })
+  const done = flagValue('doneTimeout') ?? conformDefaults.doneTimeout
   // --done-timeout is not a server option, so validate it with the rules of stopTimeout.
   checkOption('stopTimeout', done, '--done-timeout')
   return {
@@ -66,24 +76,24 @@ function read(texts: Texts): Wanted {
       ready: options.readyTimeout,
       accept: options.acceptTimeout,
       done: parseDuration(done),
-      send: decodeLineEnds(text('send') ?? conformDefaults.send),
+      send: decodeEscapes(flagValue('send') ?? conformDefaults.send),
     },
-    only: text('only') ?? '',
+    only: flagValue('only') ?? '',
   }
 }
 
-function refuse(texts: Texts): void {
-  if (!texts.has('kid') && !texts.has('handler')) {
+function validateFlags(flagValues: OptionTexts): void {
+  if (!flagValues.has('kid') && !flagValues.has('handler')) {
     throw new UsageError('conform needs a kid to test: --kid COMMAND or --handler FILE')
   }
   for (const name of ['handler', 'protocol', 'slots']) {
-    if (!texts.has('kid') || !texts.has(name)) continue
+    if (!flagValues.has('kid') || !flagValues.has(name)) continue
     throw new UsageError(
       `--kid and --${name} cannot be combined: --${name} is for preforkd's own kid`,
     )
   }
-  const only = (texts.get('only') as string | undefined) ?? ''
-  if (!titles.some((title) => title.includes(only))) {
-    throw new UsageError(`--only must be part of a case's title, not ${show(only)}`)
+  const only = (flagValues.get('only') as string | undefined) ?? ''
+  if (!caseTitles.some((title) => title.includes(only))) {
+    throw new UsageError(`--only must be part of a case's title, not ${describeValue(only)}`)
   }
 }

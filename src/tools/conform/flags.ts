@@ -4,9 +4,9 @@
  */
 
 import { Command } from 'commander'
-import { UsageError } from '../../errors.js'
-import { defaultText, rowOf } from '../../options/registry.js'
-import type { Subcommand } from '../../subcommand.js'
+import { UsageError } from '../../common/errors.js'
+import type { Subcommand } from '../../common/subcommand.js'
+import { defaultText, getOptionRow } from '../../options/registry.js'
 
 export const conformDefaults = {
   // Most protocols are line-based.
@@ -17,15 +17,15 @@ export const conformDefaults = {
 export const conform: Subcommand = {
   names: ['conform'],
   create: (run) => [
-    conformCommand((texts) => {
-      const given = new Map(Object.entries(texts))
-      run(async () => (await import('../all.js')).runConform(given))
+    conformCommand((flagValues) => {
+      const flagMap = new Map(Object.entries(flagValues))
+      run(async () => (await import('../all.js')).runConform(flagMap))
     }),
   ],
 }
 
 /** Creates the subcommand. `onFlags` receives the raw flag values, keyed by camelCase name. */
-function conformCommand(onTexts: (texts: Record<string, string>) => void): Command {
+function conformCommand(onFlags: (flagValues: Record<string, string>) => void): Command {
   // biome-ignore format: one flag per line
   const flags: readonly (readonly [flag: string, meaning: string, standard?: string])[] = [
     ['--kid <COMMAND>', 'Shell command that runs the kid, as for preforkd --kid.'],
@@ -34,7 +34,7 @@ function conformCommand(onTexts: (texts: Record<string, string>) => void): Comma
     ['--slots <N>', 'With --handler: concurrent connections per kid.', defaultText('slots')],
     ['--send <TEXT>', 'What a client sends before it closes its side of the connection.', conformDefaults.send],
     ['--ready-timeout <TIME>', 'Timeout from the start of a kid to its first line.', defaultText('readyTimeout')],
-    ['--accept-timeout <TIME>', 'Timeout from an order to its answer.', String(rowOf('acceptTimeout').default)],
+    ['--accept-timeout <TIME>', 'Timeout from an order to its answer.', String(getOptionRow('acceptTimeout').default)],
     ['--done-timeout <TIME>', "Timeout from a client's last byte to the end of its connection, and from leave to the kid's exit.", conformDefaults.doneTimeout],
     ['--only <TEXT>', 'Run only the cases whose title contains this text.'],
   ]
@@ -42,8 +42,11 @@ function conformCommand(onTexts: (texts: Record<string, string>) => void): Comma
     .description('Test whether a kid conforms to the protocol, and print one line per case.')
     .usage('--kid COMMAND [options]')
     .helpOption('--help', 'Print this help.')
-  for (const [flag, meaning, standard] of flags) {
-    command.option(flag, standard === undefined ? meaning : `${meaning} (default: ${standard})`)
+  for (const [flag, description, defaultValue] of flags) {
+    command.option(
+      flag,
+      defaultValue === undefined ? description : `${description} (default: ${defaultValue})`,
+    )
   }
   return command
     .addHelpText(
@@ -54,12 +57,13 @@ case of the protocol. A failed case shows what was expected and what happened. T
 (500ms, 5s). TEXT may contain the escapes \\r, \\n, \\t and \\\\.
 Exit codes: 0 all cases passed, 1 a case failed, 2 usage error.`,
     )
-    .action((texts: Record<string, string>, { args }: Command) => {
-      const [stray] = args
-      if (stray === undefined) return onTexts(texts)
-      const quoted = texts.kid === undefined ? 'COMMAND' : `${texts.kid} ${args.join(' ')}`
+    .action((flagValues: Record<string, string>, { args }: Command) => {
+      const [extraArgument] = args
+      if (extraArgument === undefined) return onFlags(flagValues)
+      const quoted =
+        flagValues.kid === undefined ? 'COMMAND' : `${flagValues.kid} ${args.join(' ')}`
       throw new UsageError(
-        `unexpected argument ${JSON.stringify(stray)}: a command with arguments needs quotes, as in --kid '${quoted}'`,
+        `unexpected argument ${JSON.stringify(extraArgument)}: a command with arguments needs quotes, as in --kid '${quoted}'`,
       )
     })
 }

@@ -7,10 +7,10 @@ import type { Options } from '../../options/registry.js'
 import { environmentNames } from '../../protocol/limits.js'
 import type { Case } from './case.js'
 import { cases } from './cases.js'
-import { Failure } from './driven-kid.js'
-import { type Limits, Trial } from './trial.js'
+import { Harness, type Limits } from './harness.js'
+import { ConformanceFailure } from './kid-under-test.js'
 
-export type { Limits } from './trial.js'
+export type { Limits } from './harness.js'
 
 /** The result of a case. */
 export interface Result {
@@ -23,10 +23,10 @@ export interface Result {
 }
 
 /** A protocol version that does not exist. */
-const otherVersion = '0'
+const unsupportedVersion = '0'
 
 /** The titles of all cases, in order. */
-export const titles: readonly string[] = cases.map(({ title }) => title)
+export const caseTitles: readonly string[] = cases.map(({ title }) => title)
 
 /**
  * Runs the cases whose titles contain `only`, against the kid that `options` describe. If a case
@@ -39,51 +39,54 @@ export async function* conform(
   limits: Limits,
   only = '',
 ): AsyncGenerator<Result> {
-  let trial: Trial | undefined
+  let harness: Harness | undefined
   let number = 0
   try {
-    for (const each of cases.filter(({ title }) => title.includes(only))) {
-      const { title, start, ends } = each
-      const started = start === 'other version' ? ofOtherVersion(options) : options
-      if (started === undefined) {
+    for (const testCase of cases.filter(({ title }) => title.includes(only))) {
+      const { title, start, endsKid } = testCase
+      const caseOptions = start === 'other version' ? withUnsupportedVersion(options) : options
+      if (caseOptions === undefined) {
         yield { title, outcome: 'skip', remark: "this is preforkd's own kid", output: [] }
         continue
       }
       // A kid that has sent `leaving` may exit at any time, so spawn a new one.
-      if (start !== undefined || trial?.kid.saidLeaving) {
-        await trial?.dispose()
-        trial = undefined
+      if (start !== undefined || harness?.kid.announcedLeaving) {
+        await harness?.dispose()
+        harness = undefined
       }
-      trial ??= await Trial.begin(started, ++number, limits)
-      const { kid } = trial
-      const result = await tryCase(each, trial)
+      harness ??= await Harness.begin(caseOptions, ++number, limits)
+      const { kid } = harness
+      const result = await runCase(testCase, harness)
       const failed = result.outcome === 'FAIL'
-      if (failed || (ends && result.outcome === 'ok')) {
-        await trial.dispose()
-        trial = undefined
+      if (failed || (endsKid && result.outcome === 'ok')) {
+        await harness.dispose()
+        harness = undefined
       }
       yield { title, ...result, output: failed ? [...kid.output] : [] }
       // The next kids would not come up either, and each would cost the full ready timeout.
-      if (failed && kid.slots === 0 && !(start && ends)) return
+      if (failed && kid.slots === 0 && !(start && endsKid)) return
     }
   } finally {
-    await trial?.dispose()
+    await harness?.dispose()
   }
 }
 
-async function tryCase(each: Case, trial: Trial): Promise<Pick<Result, 'outcome' | 'remark'>> {
+async function runCase(
+  testCase: Case,
+  harness: Harness,
+): Promise<Pick<Result, 'outcome' | 'remark'>> {
   try {
-    if (each.start === undefined) {
-      await trial.ready()
-      trial.kid.forget()
+    if (testCase.start === undefined) {
+      await harness.ready()
+      harness.kid.clearStatusLines()
     }
-    const reason = each.skip?.(trial)
+    const reason = testCase.skip?.(harness)
     if (reason !== undefined) return { outcome: 'skip', remark: reason }
-    const remark = await each.run(trial)
-    if (!each.ends) trial.kid.check()
+    const remark = await testCase.run(harness)
+    if (!testCase.endsKid) harness.kid.assertHealthy()
     return { outcome: 'ok', remark }
   } catch (error) {
-    if (!(error instanceof Failure)) throw error
+    if (!(error instanceof ConformanceFailure)) throw error
     return { outcome: 'FAIL', remark: error.message }
   }
 }
@@ -92,12 +95,12 @@ async function tryCase(each: Case, trial: Trial): Promise<Pick<Result, 'outcome'
  * Returns options that start the kid with an unsupported protocol version. Returns undefined for
  * preforkd's own kid, whose command is not the user's.
  */
-function ofOtherVersion(options: Options): Options | undefined {
+function withUnsupportedVersion(options: Options): Options | undefined {
   const { serves } = options
-  const change = ['env', `${environmentNames.protocol}=${otherVersion}`]
+  const envPrefix = ['env', `${environmentNames.protocol}=${unsupportedVersion}`]
   if (serves.kind !== 'kid') return undefined
   const { command } = serves
-  const changed =
-    typeof command === 'string' ? `${change.join(' ')} ${command}` : [...change, ...command]
-  return { ...options, serves: { kind: 'kid', command: changed } }
+  const prefixedCommand =
+    typeof command === 'string' ? `${envPrefix.join(' ')} ${command}` : [...envPrefix, ...command]
+  return { ...options, serves: { kind: 'kid', command: prefixedCommand } }
 }

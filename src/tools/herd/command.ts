@@ -5,25 +5,25 @@
 
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { exitCodes, SystemError, UsageError } from '../../errors.js'
-import type { HerdTexts } from './flags.js'
-import { checkGrants, readLabOptions } from './lab/lab-options.js'
+import { exitCodes, SystemError, UsageError } from '../../common/errors.js'
+import type { HerdFlags } from './flags.js'
+import { checkSystemLimits, parseLabOptions } from './lab/lab-options.js'
 import { type Progress, runLab } from './lab.js'
 import type { ResultLine, RunLine } from './results.js'
 import { writeReport } from './show/write-report.js'
-import { formatTables } from './table.js'
+import { formatTables } from './text-tables.js'
 
 /** Interval between progress lines when stderr is not a TTY. */
-const progressBeat = 10_000
+const progressIntervalMs = 10_000
 
 /** Runs the lab and resolves to the exit code. Throws UsageError before it starts any process. */
-export async function runHerd(texts: HerdTexts): Promise<number> {
+export async function runHerd(flagValues: HerdFlags): Promise<number> {
   if (process.platform !== 'linux') {
     throw new UsageError(`herd measures the Linux kernel: it cannot run on ${process.platform}`)
   }
-  const options = readLabOptions(texts, () => Math.floor(Math.random() * 1_000_000))
-  checkGrants(options)
-  const records = texts.out === undefined ? undefined : openRecords(texts.out)
+  const options = parseLabOptions(flagValues, () => Math.floor(Math.random() * 1_000_000))
+  checkSystemLimits(options)
+  const records = flagValues.out === undefined ? undefined : createResultsFile(flagValues.out)
   const lines: ResultLine[] = []
   const interrupted = new AbortController()
   const interrupt = () => {
@@ -48,13 +48,17 @@ export async function runHerd(texts: HerdTexts): Promise<number> {
   } finally {
     progress.end()
     process.off('SIGINT', interrupt).off('SIGTERM', interrupt)
-    tell(lines, texts.out, interrupted.signal.aborted)
+    outputResults(lines, flagValues.out, interrupted.signal.aborted)
   }
   return exitCodes.stopped
 }
 
 /** Prints and writes the results so far, even after an interruption or a failure. */
-function tell(lines: readonly ResultLine[], out: string | undefined, interrupted: boolean): void {
+function outputResults(
+  lines: readonly ResultLine[],
+  out: string | undefined,
+  interrupted: boolean,
+): void {
   const [run, ...others] = lines
   if (run?.type !== 'run') return
   process.stdout.write(`${formatTables(lines)}\n`)
@@ -65,7 +69,7 @@ function tell(lines: readonly ResultLine[], out: string | undefined, interrupted
 }
 
 /** Creates an empty results.jsonl and returns its path. */
-function openRecords(directory: string): string {
+function createResultsFile(directory: string): string {
   const file = join(directory, 'results.jsonl')
   if (existsSync(file)) {
     throw new UsageError(
@@ -93,17 +97,17 @@ function appendLine(file: string, line: ResultLine): void {
 
 /** Shows progress on stderr: one updating line on a TTY, otherwise a new line periodically. */
 class ProgressLine {
-  #shown = Number.NEGATIVE_INFINITY
+  #lastShownAt = Number.NEGATIVE_INFINITY
   #written = false
 
-  show({ unit, done, of, left }: Progress): void {
+  show({ unit, done, total, remainingMs }: Progress): void {
     const { strategy, kids, round } = unit
-    const text = `${done} of ${of} done, ${inWords(left)} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
+    const text = `${done} of ${total} done, ${formatTimeLeft(remainingMs)} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
     if (process.stderr.isTTY) {
       process.stderr.write(`\r\x1b[K${text}`)
       this.#written = true
-    } else if (performance.now() - this.#shown > progressBeat) {
-      this.#shown = performance.now()
+    } else if (performance.now() - this.#lastShownAt > progressIntervalMs) {
+      this.#lastShownAt = performance.now()
       process.stderr.write(`${text}\n`)
     }
   }
@@ -113,7 +117,7 @@ class ProgressLine {
   }
 }
 
-function inWords(milliseconds: number): string {
+function formatTimeLeft(milliseconds: number): string {
   const seconds = Math.ceil(milliseconds / 1000)
   return seconds < 120 ? `${seconds} s` : `${Math.ceil(seconds / 60)} min`
 }

@@ -4,7 +4,7 @@
  */
 
 import { readOrEmpty } from '../../system/processes/proc.js'
-import { threadsOf } from './lab/processes.js'
+import { threadIds } from './lab/processes.js'
 
 /** Scheduling cost of processes, either cumulative or between two readings. */
 export interface Cost {
@@ -21,12 +21,12 @@ export interface Cost {
   readonly delayNs: number | null
 }
 
-export const noCost: Cost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
+export const zeroCost: Cost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
 
 /** Sums the cost of the main threads, or all threads, of processes. Exited processes count as 0. */
-export function costOfAll(pids: readonly number[], threads: 'main' | 'all'): Cost {
-  const paths = pids.flatMap((pid) => (threads === 'main' ? [`/proc/${pid}`] : tasksOf(pid)))
-  return paths.map(costOfTask).reduce((sum, cost) => combine(sum, cost, 1), noCost)
+export function totalCost(pids: readonly number[], threads: 'main' | 'all'): Cost {
+  const paths = pids.flatMap((pid) => (threads === 'main' ? [`/proc/${pid}`] : taskPaths(pid)))
+  return paths.map(costOfTask).reduce((sum, cost) => combine(sum, cost, 1), zeroCost)
 }
 
 /** The cost between two readings. */
@@ -36,11 +36,11 @@ export function costBetween(before: Cost, after: Cost): Cost {
 
 /** The number of voluntary context switches of a process's main thread. */
 export function voluntarySwitches(pid: number): number {
-  return countIn(readOrEmpty(`/proc/${pid}/status`), /^voluntary_ctxt_switches:\s+(\d+)/m)
+  return matchNumber(readOrEmpty(`/proc/${pid}/status`), /^voluntary_ctxt_switches:\s+(\d+)/m)
 }
 
 /** The ListenOverflows and ListenDrops counters of a process's network namespace. */
-export function listenTroubles(pid: number | 'self' = 'self'): {
+export function readListenDrops(pid: number | 'self' = 'self'): {
   overflows: number
   drops: number
 } {
@@ -48,8 +48,8 @@ export function listenTroubles(pid: number | 'self' = 'self'): {
     .split('\n')
     .filter((line) => line.startsWith('TcpExt:'))
     .map((line) => line.split(' '))
-  const of = (name: string) => Number(values[names.indexOf(name)] ?? 0)
-  return { overflows: of('ListenOverflows'), drops: of('ListenDrops') }
+  const counter = (name: string) => Number(values[names.indexOf(name)] ?? 0)
+  return { overflows: counter('ListenOverflows'), drops: counter('ListenDrops') }
 }
 
 /** System-wide busy time of all CPUs, from /proc/stat. The resolution is 10 ms. */
@@ -68,28 +68,28 @@ function costOfTask(path: string): Cost {
   const [cpu, delay] = readOrEmpty(`${path}/schedstat`).split(' ')
   const known = delay !== undefined || status === ''
   return {
-    voluntary: countIn(status, /^voluntary_ctxt_switches:\s+(\d+)/m),
-    involuntary: countIn(status, /^nonvoluntary_ctxt_switches:\s+(\d+)/m),
+    voluntary: matchNumber(status, /^voluntary_ctxt_switches:\s+(\d+)/m),
+    involuntary: matchNumber(status, /^nonvoluntary_ctxt_switches:\s+(\d+)/m),
     cpuNs: known ? Number(cpu) : null,
     delayNs: known ? Number(delay ?? 0) : null,
   }
 }
 
 function combine(a: Cost, b: Cost, sign: 1 | -1): Cost {
-  const both = (x: number | null, y: number | null) =>
+  const combineNullable = (x: number | null, y: number | null) =>
     x === null || y === null ? null : x + sign * y
   return {
     voluntary: a.voluntary + sign * b.voluntary,
     involuntary: a.involuntary + sign * b.involuntary,
-    cpuNs: both(a.cpuNs, b.cpuNs),
-    delayNs: both(a.delayNs, b.delayNs),
+    cpuNs: combineNullable(a.cpuNs, b.cpuNs),
+    delayNs: combineNullable(a.delayNs, b.delayNs),
   }
 }
 
-function countIn(text: string, pattern: RegExp): number {
+function matchNumber(text: string, pattern: RegExp): number {
   return Number(pattern.exec(text)?.[1] ?? 0)
 }
 
-function tasksOf(pid: number): string[] {
-  return threadsOf(pid).map((thread) => `/proc/${pid}/task/${thread}`)
+function taskPaths(pid: number): string[] {
+  return threadIds(pid).map((thread) => `/proc/${pid}/task/${thread}`)
 }

@@ -1,28 +1,28 @@
 /** Runs the lab: measures each unit in turn and emits its records. */
 
-import { PreforkdError, reasonOf } from '../../errors.js'
-import { startHerd } from './herds.js'
-import { ClientGone, ClientProcess } from './lab/client-process.js'
+import { PreforkdError, reasonOf } from '../../common/errors.js'
+import { startHerd } from './herd-processes.js'
+import { ClientProcess, LoadClientError } from './lab/client-process.js'
 import { describeRun, whyUnavailable } from './machine.js'
-import { measure, warmServer } from './measure.js'
-import { timeLeft, type Unit, unitsOf } from './plan.js'
+import { measure, warmUpServer } from './measure.js'
+import { estimateRemainingMs, planUnits, type Unit } from './plan.js'
 import type { ResultLine, RunLine } from './results.js'
-import { type StrategyName, strategyOf } from './strategies.js'
+import { type StrategyName, strategyByName } from './strategies.js'
 import { recordTimeline } from './timeline.js'
 
 /** Time limit of a --quick run. Units that would exceed it are skipped. */
-const quickLimit = 52_000
+const quickRunLimitMs = 52_000
 
 /** The progress of a run. */
 export interface Progress {
   readonly unit: Unit
   readonly done: number
-  readonly of: number
+  readonly total: number
   /** The estimated remaining time. */
-  readonly left: number
+  readonly remainingMs: number
 }
 
-export interface Listeners {
+export interface LabCallbacks {
   /** Called with each record. The first record describes the run. */
   line(line: ResultLine): void
   /** Called before each unit. */
@@ -36,7 +36,7 @@ export interface Listeners {
  */
 export async function runLab(
   options: RunLine['options'],
-  listeners: Listeners,
+  callbacks: LabCallbacks,
   signal: AbortSignal,
 ): Promise<void> {
   const missing = new Map<StrategyName, string>()
@@ -45,12 +45,12 @@ export async function runLab(
     if (reason !== undefined) missing.set(strategy, reason)
   }
   const strategies = options.strategies.filter((name) => !missing.has(name))
-  listeners.line(describeRun({ ...options, strategies }))
+  callbacks.line(describeRun({ ...options, strategies }))
   for (const [strategy, reason] of missing)
-    listeners.line({ type: 'unavailable', strategy, reason })
+    callbacks.line({ type: 'unavailable', strategy, reason })
   const client = new ClientProcess()
   try {
-    await new Run({ ...options, strategies }, listeners, client, signal).all()
+    await new Run({ ...options, strategies }, callbacks, client, signal).measureAll()
   } catch (error) {
     if (!signal.aborted) throw error
   } finally {
@@ -60,36 +60,37 @@ export async function runLab(
 
 class Run {
   readonly #options: RunLine['options']
-  readonly #listeners: Listeners
+  readonly #callbacks: LabCallbacks
   readonly #client: ClientProcess
   readonly #signal: AbortSignal
-  readonly #drawn = new Set<StrategyName>()
+  readonly #timelinesRecorded = new Set<StrategyName>()
   readonly #failed = new Set<StrategyName>()
-  readonly #begun = performance.now()
+  readonly #startedAt = performance.now()
   #order = 0
 
   constructor(
     options: RunLine['options'],
-    listeners: Listeners,
+    callbacks: LabCallbacks,
     client: ClientProcess,
     signal: AbortSignal,
   ) {
     this.#options = options
-    this.#listeners = listeners
+    this.#callbacks = callbacks
     this.#client = client
     this.#signal = signal
   }
 
-  async all(): Promise<void> {
-    const units = unitsOf(this.#options)
+  async measureAll(): Promise<void> {
+    const units = planUnits(this.#options)
     const { seconds, quick } = this.#options
     for (const [i, unit] of units.entries()) {
       if (this.#failed.has(unit.strategy)) continue
-      const elapsed = performance.now() - this.#begun
-      const until = (rest: readonly Unit[]) => timeLeft(units.slice(0, i), rest, seconds, elapsed)
-      if (quick && elapsed + until([unit]) > quickLimit) return
-      const left = until(units.slice(i))
-      this.#listeners.progress({ unit, done: i, of: units.length, left })
+      const elapsed = performance.now() - this.#startedAt
+      const estimateMs = (remaining: readonly Unit[]) =>
+        estimateRemainingMs(units.slice(0, i), remaining, seconds, elapsed)
+      if (quick && elapsed + estimateMs([unit]) > quickRunLimitMs) return
+      const remainingMs = estimateMs(units.slice(i))
+      this.#callbacks.progress({ unit, done: i, total: units.length, remainingMs })
       await this.#measure(unit)
     }
   }
@@ -98,13 +99,17 @@ class Run {
     try {
       await this.#measureOrThrow(unit)
     } catch (error) {
-      if (this.#signal.aborted || error instanceof ClientGone || !(error instanceof PreforkdError))
+      if (
+        this.#signal.aborted ||
+        error instanceof LoadClientError ||
+        !(error instanceof PreforkdError)
+      )
         throw error
       const { strategy } = unit
       this.#failed.add(strategy)
-      const said = typeof error.cause === 'string' ? error.cause : ''
-      const reason = said === '' ? reasonOf(error) : `${reasonOf(error)}: ${said}`
-      this.#listeners.line({ type: 'unavailable', strategy, reason })
+      const cause = typeof error.cause === 'string' ? error.cause : ''
+      const reason = cause === '' ? reasonOf(error) : `${reasonOf(error)}: ${cause}`
+      this.#callbacks.line({ type: 'unavailable', strategy, reason })
     }
   }
 
@@ -112,30 +117,39 @@ class Run {
     const { seconds, clients, rate, seed } = this.#options
     const herd = await startHerd(strategy, kids, this.#signal)
     try {
-      if (strategyOf(strategy).kind === 'server')
-        await warmServer(herd, this.#client, this.#options, this.#signal)
+      if (strategyByName(strategy).kind === 'server')
+        await warmUpServer(herd, this.#client, this.#options, this.#signal)
       for (const shape of shapes) {
         this.#order++
-        const wanted = { strategy, shape, kids, round, order: this.#order, seconds, clients, rate }
+        const measurement = {
+          strategy,
+          shape,
+          kids,
+          round,
+          order: this.#order,
+          seconds,
+          clients,
+          rate,
+        }
         // All strategies in a round get the same seed, and so the same arrival times.
         const line = await measure(
           herd,
           this.#client,
-          { ...wanted, seed: seed + round },
+          { ...measurement, seed: seed + round },
           this.#signal,
         )
-        this.#listeners.line(line)
+        this.#callbacks.line(line)
       }
-      if (this.#draws(strategy, kids)) {
-        this.#drawn.add(strategy)
-        this.#listeners.line(await recordTimeline(herd, strategy, this.#signal))
+      if (this.#needsTimeline(strategy, kids)) {
+        this.#timelinesRecorded.add(strategy)
+        this.#callbacks.line(await recordTimeline(herd, strategy, this.#signal))
       }
     } finally {
       await herd.stop()
     }
   }
 
-  #draws(strategy: StrategyName, kids: number): boolean {
-    return kids === this.#options.kids[0] && !this.#drawn.has(strategy)
+  #needsTimeline(strategy: StrategyName, kids: number): boolean {
+    return kids === this.#options.kids[0] && !this.#timelinesRecorded.has(strategy)
   }
 }

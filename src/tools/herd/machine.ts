@@ -7,11 +7,11 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { availableParallelism, cpus, release, totalmem, type } from 'node:os'
 import { join } from 'node:path'
-import { SystemError } from '../../errors.js'
-import { packageFolder, version } from '../../package.js'
+import { SystemError } from '../../common/errors.js'
+import { packageFolder, version } from '../../common/package.js'
 import { close } from '../../system/descriptors.js'
-import { whyNoExclusive } from './lab/calls.js'
-import { format, type RunLine } from './results.js'
+import { checkEpollExclusive } from './lab/syscalls.js'
+import { formatVersion, type RunLine } from './results.js'
 import type { StrategyName } from './strategies.js'
 import { listenOnLoopback, reservePort } from './system/loopback.js'
 
@@ -19,7 +19,7 @@ import { listenOnLoopback, reservePort } from './system/loopback.js'
 export function describeRun(options: RunLine['options']): RunLine {
   return {
     type: 'run',
-    format,
+    format: formatVersion,
     version: version(),
     startedAt: new Date().toISOString(),
     machine: {
@@ -29,20 +29,20 @@ export function describeRun(options: RunLine['options']): RunLine {
     },
     kernel: `${type()} ${release()}`,
     node: process.version,
-    commit: commitOf(),
+    commit: currentCommit(),
     options,
   }
 }
 
-function commitOf(): string | null {
+function currentCommit(): string | null {
   // An installed package has no .git, and an enclosing repository would be another project's.
   const root = packageFolder()
   if (!existsSync(join(root, '.git'))) return null
   const git = (...args: string[]) =>
     execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })
   try {
-    const changed = git('status', '--porcelain', '--untracked-files=no') !== ''
-    return git('rev-parse', '--short', 'HEAD').trim() + (changed ? '+' : '')
+    const isDirty = git('status', '--porcelain', '--untracked-files=no') !== ''
+    return git('rev-parse', '--short', 'HEAD').trim() + (isDirty ? '+' : '')
   } catch {
     return null
   }
@@ -65,7 +65,7 @@ export function whyUnavailable(strategy: StrategyName): string | undefined {
 function whyNoEpollExclusive(): string | undefined {
   const { fd } = listenOnLoopback(0, 1, { reusePort: false })
   try {
-    return whyNoExclusive(fd)
+    return checkEpollExclusive(fd)
   } finally {
     close(fd)
   }

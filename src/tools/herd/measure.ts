@@ -8,23 +8,23 @@ import {
   busySeconds,
   type Cost,
   costBetween,
-  costOfAll,
-  listenTroubles,
-  noCost,
+  readListenDrops,
+  totalCost,
+  zeroCost,
 } from './counters.js'
-import type { Herd } from './herds.js'
+import type { Herd } from './herd-processes.js'
 import type { ClientProcess } from './lab/client-process.js'
-import { type LabLoad, loadOf } from './lab/lab-load.js'
-import type { SharedCounts } from './lab/shared-counts.js'
-import { type QueueSample, thinned } from './queue-samples.js'
+import { type LabLoad, loadForShape } from './lab/lab-load.js'
+import type { SharedCounters } from './lab/shared-counters.js'
+import { downsample, type QueueSample } from './queue-samples.js'
 import type { MeasurementLine, PerConnection } from './results.js'
 import type { ShapeName } from './shapes.js'
-import { tooShared } from './show/busy.js'
-import { spreadOf } from './statistics/fairness.js'
-import { type StrategyName, strategyOf } from './strategies.js'
+import { maxForeignCpuShare } from './show/noisy-machine.js'
+import { measureFairness } from './statistics/fairness.js'
+import { type StrategyName, strategyByName } from './strategies.js'
 
 /** The parameters of one measurement. */
-export interface Wanted {
+export interface MeasurementParams {
   readonly strategy: StrategyName
   readonly shape: ShapeName
   readonly kids: number
@@ -37,22 +37,22 @@ export interface Wanted {
 }
 
 /** The warm-up lasts `warmUpFraction` of the measurement, but at least this long. */
-const leastWarmUp = 150
-const warmUpPart = 0.2
+const minWarmUpMs = 150
+const warmUpFraction = 0.2
 /** How long to let kids go back to sleep after a spurious wakeup. */
-const settling = 10
+const settleMs = 10
 /**
  * Interval for sampling the backlog: five samples while a `stall` connection holds its kid. This
  * process reads TCP_INFO itself, so it does not disturb the kids or the parent. Each sample costs
  * 0.1 to 0.2 ms of CPU, nearly all for the Node.js timer, which is 1 to 2 % of a CPU. Sampling
  * twice as often, or never, changed the counts, p50 and p99 of `trickle` by no more than noise.
  */
-const queueBeat = 10
+const queueSampleIntervalMs = 10
 /** If the client used more than this fraction of a CPU, it was the bottleneck. */
-const tooBusy = 0.9
+const clientSaturationThreshold = 0.9
 
 /** A snapshot of all counters, taken before and after a load. */
-interface Reading {
+interface Snapshot {
   readonly kids: Cost
   readonly parent: Cost
   readonly accepted: readonly number[]
@@ -62,7 +62,7 @@ interface Reading {
   readonly drops: number
   /** System-wide busy CPU time, in seconds. */
   readonly busy: number
-  readonly ours: number
+  readonly ownCpuSeconds: number
   readonly at: number
 }
 
@@ -73,61 +73,66 @@ interface Reading {
 export async function measure(
   herd: Herd,
   client: ClientProcess,
-  wanted: Wanted,
+  params: MeasurementParams,
   signal: AbortSignal,
 ): Promise<MeasurementLine> {
-  const { strategy, shape, kids, round, order, seconds, seed } = wanted
-  const plan = loadOf(shape, wanted)
+  const { strategy, shape, kids, round, order, seconds, seed } = params
+  const plan = loadForShape(shape, params)
   const load: LabLoad = { ...plan, port: herd.port, milliseconds: seconds * 1000, seed }
-  await client.make(
-    { ...load, milliseconds: Math.max(leastWarmUp, seconds * 1000 * warmUpPart) },
+  await client.generateLoad(
+    { ...load, milliseconds: Math.max(minWarmUpMs, seconds * 1000 * warmUpFraction) },
     signal,
   )
-  await pause(settling)
-  const threads = strategyOf(strategy).kind === 'lab' ? 'main' : 'all'
-  const before = read(herd, threads)
+  await pause(settleMs)
+  const threads = strategyByName(strategy).kind === 'lab' ? 'main' : 'all'
+  const before = takeSnapshot(herd, threads)
   const queueDepth: QueueSample[] = []
-  const began = performance.now()
-  const look = () => {
+  const startedAt = performance.now()
+  const sampleQueue = () => {
     const depth = herd.depth()
-    if (depth !== undefined) queueDepth.push([Math.round(performance.now() - began), depth])
+    if (depth !== undefined) queueDepth.push([Math.round(performance.now() - startedAt), depth])
   }
-  look()
-  const sampler = setInterval(look, queueBeat)
-  const result = await client.make(load, signal).finally(() => clearInterval(sampler))
-  await pause(settling)
+  sampleQueue()
+  const sampler = setInterval(sampleQueue, queueSampleIntervalMs)
+  const result = await client.generateLoad(load, signal).finally(() => clearInterval(sampler))
+  await pause(settleMs)
   herd.check()
-  const after = read(herd, threads)
+  const after = takeSnapshot(herd, threads)
   const accepted = after.accepted.map((count, kid) => count - (before.accepted[kid] as number))
   const overflows = after.overflows - before.overflows
   const drops = after.drops - before.drops
-  const saturated = result.busy > tooBusy
+  const saturated = result.busy > clientSaturationThreshold
   const { answered, failed } = result
-  const others = othersShare(before, after, result.cpuUs / 1e6)
-  const figures = { overflows, drops, saturated, answered, failed, accepted, others }
+  const others = otherProcessesCpuShare(before, after, result.cpuUs / 1e6)
+  const stats = { overflows, drops, saturated, answered, failed, accepted, others }
   return {
     type: 'measurement',
-    ...{ round, order, strategy, shape, kids },
-    seconds: rounded(result.seconds, 4),
+    round,
+    order,
+    strategy,
+    shape,
+    kids,
+    seconds: roundTo(result.seconds, 4),
     connections: answered,
     failed,
-    perSecond: rounded(answered / result.seconds, 1),
+    perSecond: roundTo(answered / result.seconds, 1),
     latencyUs: result.latencyUs,
     histogram: result.histogram,
     perConnection: perConnection(before, after, answered, threads === 'main'),
     kidsAccepted: accepted,
-    ...spreadOf(accepted),
+    ...measureFairness(accepted),
     drain: result.drain,
-    queueDepth: thinned(queueDepth),
-    ...{ overflows, drops },
-    others: rounded(Math.max(0, others), 3),
+    queueDepth: downsample(queueDepth),
+    overflows,
+    drops,
+    others: roundTo(Math.max(0, others), 3),
     client: {
-      cpuUsPerConnection: rounded(result.cpuUs / answered, 2),
-      busy: rounded(result.busy, 3),
+      cpuUsPerConnection: roundTo(result.cpuUs / answered, 2),
+      busy: roundTo(result.busy, 3),
       saturated,
     },
     threads,
-    warnings: warningsOf(figures),
+    warnings: collectWarnings(stats),
   }
 }
 
@@ -135,63 +140,68 @@ export async function measure(
  * Puts load on a real server until the JIT has warmed up in every kid. The lab's own kids have too
  * little code to need this.
  */
-export async function warmServer(
+export async function warmUpServer(
   herd: Herd,
   client: ClientProcess,
-  { clients, seconds, seed }: Pick<Wanted, 'clients' | 'seconds' | 'seed'>,
+  { clients, seconds, seed }: Pick<MeasurementParams, 'clients' | 'seconds' | 'seed'>,
   signal: AbortSignal,
 ): Promise<void> {
-  const plan = loadOf('saturate', { kids: herd.kidPids.length, clients, rate: 0 })
-  await client.make({ ...plan, port: herd.port, milliseconds: seconds * 1000, seed }, signal)
+  const plan = loadForShape('saturate', { kids: herd.kidPids.length, clients, rate: 0 })
+  await client.generateLoad(
+    { ...plan, port: herd.port, milliseconds: seconds * 1000, seed },
+    signal,
+  )
 }
 
-function read(herd: Herd, threads: 'main' | 'all'): Reading {
+function takeSnapshot(herd: Herd, threads: 'main' | 'all'): Snapshot {
   const { kidPids, parentPid, counts } = herd
   const kids = kidPids.length
   return {
-    kids: costOfAll(kidPids, threads),
-    parent: parentPid === undefined ? noCost : costOfAll([parentPid], threads),
-    accepted: Array.from({ length: kids }, (_, kid) => counts.of(kid, 'accepted')),
+    kids: totalCost(kidPids, threads),
+    parent: parentPid === undefined ? zeroCost : totalCost([parentPid], threads),
+    accepted: Array.from({ length: kids }, (_, kid) => counts.get(kid, 'accepted')),
     empty: sum(counts, kids, 'empty'),
     waits: sum(counts, kids, 'waits'),
-    ...listenTroubles(),
+    ...readListenDrops(),
     busy: busySeconds(),
-    ours: process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6,
+    ownCpuSeconds: process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6,
     at: performance.now() / 1000,
   }
 }
 
 /** The fraction of all CPUs that was used by processes unrelated to the lab. */
-function othersShare(before: Reading, after: Reading, clientSeconds: number): number {
-  const spent = (of: (reading: Reading) => number | null) => Number(of(after)) - Number(of(before))
-  const herd = (spent(({ kids }) => kids.cpuNs) + spent(({ parent }) => parent.cpuNs)) / 1e9
-  const others = spent(({ busy }) => busy) - herd - clientSeconds - spent(({ ours }) => ours)
-  return others / (spent(({ at }) => at) * availableParallelism())
+function otherProcessesCpuShare(before: Snapshot, after: Snapshot, clientSeconds: number): number {
+  const delta = (select: (snapshot: Snapshot) => number | null) =>
+    Number(select(after)) - Number(select(before))
+  const herd = (delta(({ kids }) => kids.cpuNs) + delta(({ parent }) => parent.cpuNs)) / 1e9
+  const others =
+    delta(({ busy }) => busy) - herd - clientSeconds - delta(({ ownCpuSeconds }) => ownCpuSeconds)
+  return others / (delta(({ at }) => at) * availableParallelism())
 }
 
-function sum(counts: SharedCounts, kids: number, what: 'empty' | 'waits'): number {
+function sum(counts: SharedCounters, kids: number, counter: 'empty' | 'waits'): number {
   let total = 0
-  for (let kid = 0; kid < kids; kid++) total += counts.of(kid, what)
+  for (let kid = 0; kid < kids; kid++) total += counts.get(kid, counter)
   return total
 }
 
 function perConnection(
-  before: Reading,
-  after: Reading,
+  before: Snapshot,
+  after: Snapshot,
   connections: number,
-  counted: boolean,
+  hasKidCounters: boolean,
 ): PerConnection {
   const kids = costBetween(before.kids, after.kids)
   const parent = costBetween(before.parent, after.parent)
-  const each = (value: number) => (connections === 0 ? 0 : rounded(value / connections, 4))
-  const micros = (ns: number | null) => (ns === null ? null : each(ns / 1000))
+  const average = (value: number) => (connections === 0 ? 0 : roundTo(value / connections, 4))
+  const micros = (ns: number | null) => (ns === null ? null : average(ns / 1000))
   return {
-    emptyAccepts: counted ? each(after.empty - before.empty) : null,
-    waits: counted ? each(after.waits - before.waits) : null,
-    kidSwitchesVoluntary: each(kids.voluntary),
-    kidSwitchesInvoluntary: each(kids.involuntary),
-    parentSwitchesVoluntary: each(parent.voluntary),
-    parentSwitchesInvoluntary: each(parent.involuntary),
+    emptyAccepts: hasKidCounters ? average(after.empty - before.empty) : null,
+    waits: hasKidCounters ? average(after.waits - before.waits) : null,
+    kidSwitchesVoluntary: average(kids.voluntary),
+    kidSwitchesInvoluntary: average(kids.involuntary),
+    parentSwitchesVoluntary: average(parent.voluntary),
+    parentSwitchesInvoluntary: average(parent.involuntary),
     kidCpuUs: micros(kids.cpuNs),
     parentCpuUs: micros(parent.cpuNs),
     kidRunDelayUs: micros(kids.delayNs),
@@ -200,7 +210,7 @@ function perConnection(
 }
 
 /** Returns a warning for each condition that makes the measurement unreliable. */
-export function warningsOf(figures: {
+export function collectWarnings(stats: {
   readonly overflows: number
   readonly drops: number
   readonly saturated: boolean
@@ -209,7 +219,7 @@ export function warningsOf(figures: {
   readonly accepted: readonly number[]
   readonly others: number
 }): string[] {
-  const { overflows, drops, saturated, answered, failed, accepted, others } = figures
+  const { overflows, drops, saturated, answered, failed, accepted, others } = stats
   const total = accepted.reduce((sum, count) => sum + count, 0)
   const warnings: string[] = []
   if (answered === 0) warnings.push('No connection was answered.')
@@ -217,7 +227,7 @@ export function warningsOf(figures: {
   if (overflows > 0 || drops > 0)
     warnings.push(`Listeners of this machine overflowed ${overflows} times and dropped ${drops}.`)
   if (saturated) warnings.push('The client was the bottleneck, so this measures its capacity.')
-  if (others > tooShared)
+  if (others > maxForeignCpuShare)
     warnings.push(
       `Other programs used ${Math.round(others * 100)} % of all cores: trust the counts, not the times.`,
     )
@@ -228,7 +238,7 @@ export function warningsOf(figures: {
   return warnings
 }
 
-function rounded(value: number, digits: number): number {
+function roundTo(value: number, digits: number): number {
   const scale = 10 ** digits
   return Number.isFinite(value) ? Math.round(value * scale) / scale : 0
 }

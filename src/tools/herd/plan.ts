@@ -1,8 +1,8 @@
 /** Plans which measurements run in which order, and estimates their duration. Pure. */
 
 import type { RunLine } from './results.js'
-import { type ShapeName, sweepKids } from './shapes.js'
-import { randomFrom, shuffle } from './statistics/random.js'
+import { type ShapeName, sweepKidCounts } from './shapes.js'
+import { seededRandom, shuffle } from './statistics/random.js'
 import { baseline, type StrategyName } from './strategies.js'
 
 /** A unit of work: one herd that is started once and then measured under each of the shapes. */
@@ -19,29 +19,29 @@ type Options = Pick<
 >
 
 /** A quick run may end before every strategy has run, but a comparison needs these two. */
-const needed: readonly StrategyName[] = [baseline, 'preforkd']
+const essentialStrategies: readonly StrategyName[] = [baseline, 'preforkd']
 
 /**
  * Lists all units, round by round. Within a round and kid count, the strategies are shuffled, so
  * that drift in machine speed affects them equally. A quick run starts with the essential
  * strategies.
  */
-export function unitsOf(options: Options): Unit[] {
-  const random = randomFrom(options.seed)
+export function planUnits(options: Options): Unit[] {
+  const random = seededRandom(options.seed)
   const sizes = shapesByKids(options)
   return Array.from({ length: options.rounds }, (_, i) => i + 1).flatMap((round) =>
     sizes.flatMap(([kids, shapes]) =>
-      inOrder(shuffle(options.strategies, random), options.quick && round === 1).map(
+      prioritize(shuffle(options.strategies, random), options.quick && round === 1).map(
         (strategy) => ({ round, strategy, kids, shapes }),
       ),
     ),
   )
 }
 
-function inOrder(strategies: readonly StrategyName[], neededFirst: boolean) {
-  if (!neededFirst) return strategies
-  const [first, others] = [true, false].map((isNeeded) =>
-    strategies.filter((name) => needed.includes(name) === isNeeded),
+function prioritize(strategies: readonly StrategyName[], essentialFirst: boolean) {
+  if (!essentialFirst) return strategies
+  const [first, others] = [true, false].map((isEssential) =>
+    strategies.filter((name) => essentialStrategies.includes(name) === isEssential),
   )
   return [...(first ?? []), ...(others ?? [])]
 }
@@ -52,28 +52,30 @@ function shapesByKids({ kids, shapes }: Options): [number, ShapeName[]][] {
     sizes.set(count, [...(sizes.get(count) ?? []), shape])
   }
   for (const shape of shapes) {
-    for (const count of shape === 'sweep' ? sweepKids : kids) add(count, shape)
+    for (const count of shape === 'sweep' ? sweepKidCounts : kids) add(count, shape)
   }
   return [...sizes].sort(([a], [b]) => a - b)
 }
 
 /** Initial estimates: the time to start and stop a kid, and the overhead of a measurement. */
-const perKid = 60
-const perMeasurement = 350
+const msPerKid = 60
+const measurementOverheadMs = 350
 
 /** Estimates how long a unit takes. */
-export function durationOf({ kids, shapes }: Unit, seconds: number): number {
-  return 200 + kids * perKid + shapes.length * (seconds * 1000 + perMeasurement)
+export function estimateDurationMs({ kids, shapes }: Unit, seconds: number): number {
+  return 200 + kids * msPerKid + shapes.length * (seconds * 1000 + measurementOverheadMs)
 }
 
 /** Estimates the remaining time, scaled by how long the finished units actually took. */
-export function timeLeft(
+export function estimateRemainingMs(
   done: readonly Unit[],
-  rest: readonly Unit[],
+  remaining: readonly Unit[],
   seconds: number,
-  elapsed: number,
+  elapsedMs: number,
 ): number {
-  const guess = (units: readonly Unit[]) =>
-    units.reduce((sum, unit) => sum + durationOf(unit, seconds), 0)
-  return done.length === 0 ? guess(rest) : (guess(rest) * elapsed) / guess(done)
+  const estimate = (units: readonly Unit[]) =>
+    units.reduce((sum, unit) => sum + estimateDurationMs(unit, seconds), 0)
+  return done.length === 0
+    ? estimate(remaining)
+    : (estimate(remaining) * elapsedMs) / estimate(done)
 }

@@ -11,7 +11,7 @@ import type { StrategyName } from './strategies.js'
 export type ResultLine = RunLine | MeasurementLine | UnavailableLine | TimelineLine
 
 /** The version of the record format. docs/dev/contributing.md explains when to increment it. */
-export const format = 1
+export const formatVersion = 1
 
 /** The options and the environment of a run. */
 export interface RunLine {

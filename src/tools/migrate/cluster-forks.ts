@@ -1,4 +1,6 @@
-/** Finds out whether an app's own code calls `cluster.fork()`, by reading it. Packages do not count. */
+/**
+ * Finds out whether an app's own code calls `cluster.fork()`, by reading it. Packages do not count.
+ */
 
 import { readFileSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { basename, extname, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { runInNewContext } from 'node:vm'
-import { firstLine, UsageError } from '../../errors.js'
+import { summarizeError, UsageError } from '../../common/errors.js'
 import { whyUnreadable } from '../../system/files/unreadable.js'
 
 /** A pm2 app definition. Its fields are not validated. */
@@ -15,13 +15,13 @@ export interface Ecosystem {
   readonly file: string
   readonly apps: readonly Pm2App[]
   /** The environment variables that the file read while it was loaded. */
-  readonly asked: ReadonlySet<string>
+  readonly envVarsRead: ReadonlySet<string>
   /** Whether the file has a `deploy` section. */
-  readonly deploys: boolean
+  readonly hasDeploySection: boolean
 }
 
 /** Time limit for evaluating a JSON file as JavaScript. */
-const patience = 1_000
+const evalTimeoutMs = 1_000
 
 /**
  * Imports or parses the file.
@@ -29,14 +29,14 @@ const patience = 1_000
  */
 export async function readEcosystem(path: string): Promise<Ecosystem> {
   const file = resolve(path)
-  const asked = new Set<string>()
-  const exported = await load(file, asked)
+  const envVarsRead = new Set<string>()
+  const exported = await load(file, envVarsRead)
   const { apps, pm2, deploy } = exported as Pm2App
   const found = [apps ?? pm2 ?? exported].flat()
   if (found.length === 0 || !found.every(isApp)) {
     throw new UsageError(`${file} must define apps as for pm2, each an object with a script`)
   }
-  return { file, apps: found, asked, deploys: deploy !== undefined }
+  return { file, apps: found, envVarsRead, hasDeploySection: deploy !== undefined }
 }
 
 function isApp(app: unknown): app is Pm2App {
@@ -44,20 +44,20 @@ function isApp(app: unknown): app is Pm2App {
   return 'script' in app || 'exec' in app
 }
 
-async function load(file: string, asked: Set<string>): Promise<object> {
+async function load(file: string, envVarsRead: Set<string>): Promise<object> {
   const type = extname(file)
   if (type === '.yml' || type === '.yaml') {
     throw new UsageError(
       `${file} is YAML, which preforkd cannot read: convert it to JSON, for example with npx js-yaml ${basename(file)}`,
     )
   }
-  const why = whyUnreadable(file)
-  if (why !== undefined) throw new UsageError(`${file} ${why}`)
+  const reason = whyUnreadable(file)
+  if (reason !== undefined) throw new UsageError(`${file} ${reason}`)
   try {
-    const exported = type === '.json' ? readJson(file) : await run(file, asked)
+    const exported = type === '.json' ? readJson(file) : await importTrackingEnv(file, envVarsRead)
     if (typeof exported === 'object' && exported !== null) return exported
   } catch (error) {
-    throw new UsageError(`${file} failed to load: ${firstLine(error)}`)
+    throw new UsageError(`${file} failed to load: ${summarizeError(error)}`)
   }
   throw new UsageError(`${file} must export an object or a list of apps, as for pm2`)
 }
@@ -67,15 +67,15 @@ async function load(file: string, asked: Set<string>): Promise<object> {
  * JSON.
  */
 function readJson(file: string): unknown {
-  return runInNewContext(`(${readFileSync(file, 'utf8')}\n)`, {}, { timeout: patience })
+  return runInNewContext(`(${readFileSync(file, 'utf8')}\n)`, {}, { timeout: evalTimeoutMs })
 }
 
-async function run(file: string, asked: Set<string>): Promise<unknown> {
+async function importTrackingEnv(file: string, envVarsRead: Set<string>): Promise<unknown> {
   const { env } = process
   const { log, info } = console
   process.env = new Proxy(env, {
     get(target, name) {
-      if (typeof name === 'string') asked.add(name)
+      if (typeof name === 'string') envVarsRead.add(name)
       return Reflect.get(target, name)
     },
   })

@@ -1,12 +1,12 @@
 /** Defines the flags of `preforkd migrate` for commander. */
 
 import { Command } from 'commander'
-import { UsageError } from '../../errors.js'
-import type { Subcommand } from '../../subcommand.js'
+import { UsageError } from '../../common/errors.js'
+import type { Subcommand } from '../../common/subcommand.js'
 import type { MigrateFlags } from './migrate.js'
 
 /** The parsed command line. */
-export interface Migration extends MigrateFlags {
+export interface MigrateRequest extends MigrateFlags {
   /** The path of the pm2 ecosystem file. */
   readonly file: string
 }
@@ -14,12 +14,12 @@ export interface Migration extends MigrateFlags {
 export const migrate: Subcommand = {
   names: ['migrate'],
   create: (run) => [
-    migrateCommand((asked) => run(async () => (await import('../all.js')).runMigrate(asked))),
+    migrateCommand((request) => run(async () => (await import('../all.js')).runMigrate(request))),
   ],
 }
 
 /** Creates the subcommand. `onRequest` receives the parsed command line. */
-function migrateCommand(onAsked: (migration: Migration) => void): Command {
+function migrateCommand(onRequest: (migration: MigrateRequest) => void): Command {
   return new Command('migrate')
     .description('Convert a pm2 ecosystem.config.js, and print the preforkd configuration.')
     .usage('FILE [options]')
@@ -35,10 +35,11 @@ preforkd migrate ecosystem.config.js > preforkd.config.mjs
 Comments in the result list the pm2 settings that have no equivalent, and what to do instead.`,
     )
     .action((flags: MigrateFlags, { args }: Command) => {
-      const [file, stray] = args
+      const [file, extraArgument] = args
       if (file === undefined)
         throw new UsageError('migrate requires a file, such as ecosystem.config.js')
-      if (stray !== undefined) throw new UsageError(`unexpected argument ${JSON.stringify(stray)}`)
-      onAsked({ file, ...flags })
+      if (extraArgument !== undefined)
+        throw new UsageError(`unexpected argument ${JSON.stringify(extraArgument)}`)
+      onRequest({ file, ...flags })
     })
 }

@@ -1,10 +1,10 @@
 /** `preforkd migrate`: converts a pm2 ecosystem file to a preforkd configuration. */
 
 import { dirname } from 'node:path'
-import { UsageError } from '../../errors.js'
-import { configurationOf } from './configuration.js'
+import { UsageError } from '../../common/errors.js'
 import { readEcosystem } from './ecosystem.js'
-import { translate } from './translate.js'
+import { generateConfig } from './generate-config.js'
+import { translateApp } from './translate.js'
 
 export interface MigrateFlags {
   /** Also include the variables of `env_NAME`. */
@@ -18,21 +18,21 @@ export interface MigrateFlags {
  * @throws UsageError if preforkd can run none of the apps
  */
 export async function migrate(path: string, { env, only }: MigrateFlags): Promise<string> {
-  const { file, apps, asked, deploys } = await readEcosystem(path)
-  const place = { directory: dirname(file), environment: env, asked }
+  const { file, apps, envVarsRead, hasDeploySection } = await readEcosystem(path)
+  const context = { directory: dirname(file), environment: env, envVarsRead }
   if (env !== undefined && !apps.some((app) => `env_${env}` in app)) {
     throw new UsageError(`no app in ${file} has env_${env}`)
   }
-  const all = apps.map((app) => translate(app, place))
+  const all = apps.map((app) => translateApp(app, context))
   const chosen = all.filter(({ name }) => only === undefined || name === only)
   if (chosen.length === 0) {
     const names = all.map(({ name }) => name).join(', ')
     throw new UsageError(`${file} has no app ${JSON.stringify(only)}, only ${names}`)
   }
   const [first] = chosen
-  if (first !== undefined && chosen.every(({ leftOut }) => leftOut !== undefined)) {
+  if (first !== undefined && chosen.every(({ skipReason }) => skipReason !== undefined)) {
     const more = chosen.length === 1 ? '' : `, nor can the ${chosen.length - 1} others`
-    throw new UsageError(`${first.name} cannot run under preforkd${more}: ${first.leftOut}`)
+    throw new UsageError(`${first.name} cannot run under preforkd${more}: ${first.skipReason}`)
   }
-  return configurationOf(chosen, { file, deploys })
+  return generateConfig(chosen, { file, hasDeploySection })
 }

@@ -1,10 +1,10 @@
 /** Types for a simulated client, its requests and the outcome of its connection. */
 
-import type { Ended } from '../../kid/kernel/book/records.js'
+import type { EndStatus } from '../../kid/runtime/scheduler/types.js'
 
 /** How a connection ended, from the client's point of view. */
-export type Fate =
-  | Ended['type']
+export type ConnectionOutcome =
+  | EndStatus['type']
   | 'lost' // its kid died
   | 'shed' // closed by the parent because of overload
   | 'abandoned' // still in the backlog when the listener was closed
@@ -14,26 +14,26 @@ export type Fate =
  * One phase of a request handler. `compute` needs a CPU, `wait` is asynchronous I/O during which
  * the kid serves others, and `block` blocks the kid without using a CPU.
  */
-export interface Part {
-  readonly does: 'compute' | 'wait' | 'block'
-  readonly lasts: number
+export interface HandlerPhase {
+  readonly kind: 'compute' | 'wait' | 'block'
+  readonly durationMs: number
 }
 
 export interface Request {
   /** The delay between the previous response and this request, in milliseconds. */
   readonly after: number
   /** The phases that its handler goes through, in order. */
-  readonly parts: readonly Part[]
+  readonly parts: readonly HandlerPhase[]
   /** How many milliseconds the connection then stays open without a slot, like a WebSocket. */
   readonly detachedFor?: number
   /** Sent without waiting for the previous response, as in HTTP/2. */
-  readonly isBeside?: boolean
+  readonly isSideBySide?: boolean
 }
 
 export interface Client {
   readonly number: number
   readonly listener: number
-  readonly cameAt: number
+  readonly arrivedAt: number
   /** The requests that the client has yet to send, in order. */
   readonly requests: Request[]
   /** The client has disconnected while it was waiting. */
@@ -41,5 +41,5 @@ export interface Client {
   /** The kid's side of the connection, once a kid has accepted it. */
   visit?: { readonly kid: object; onClientEnd(): void }
   /** When the client last sent data. May be in the future. */
-  saidAt: number
+  lastSentAt: number
 }

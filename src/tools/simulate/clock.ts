@@ -10,7 +10,7 @@ interface Entry {
    * scheduled.
    */
   readonly number: number
-  readonly act: () => void
+  readonly callback: () => void
 }
 
 /**
@@ -20,15 +20,15 @@ interface Entry {
 export const tick = 1 / 1_024
 
 /** Rounds a time up to a multiple of `tick`. */
-export function exactly(milliseconds: number): number {
+export function roundUpToTick(milliseconds: number): number {
   return Math.ceil(milliseconds / tick) * tick
 }
 
 export class Clock {
   now = 0
   /** The number of entries that have run. */
-  happened = 0
-  #entered = 0
+  executedCount = 0
+  #nextNumber = 0
   /** A binary min-heap, ordered by due time. */
   readonly #entries: Entry[] = []
 
@@ -38,51 +38,55 @@ export class Clock {
   }
 
   /** Schedules a callback after a delay. A delay of Infinity means never. */
-  after(milliseconds: number, act: () => void): void {
+  after(milliseconds: number, callback: () => void): void {
     if (milliseconds === Number.POSITIVE_INFINITY) return
-    const entry = { at: this.now + exactly(milliseconds), number: this.#entered++, act }
-    const entries = this.#entries
-    let place = entries.length
-    while (place > 0) {
-      const above = (place - 1) >> 1
-      const other = entries[above] as Entry
-      if (isBefore(other, entry)) break
-      entries[place] = other
-      place = above
+    const entry = {
+      at: this.now + roundUpToTick(milliseconds),
+      number: this.#nextNumber++,
+      callback,
     }
-    entries[place] = entry
+    const entries = this.#entries
+    let index = entries.length
+    while (index > 0) {
+      const parentIndex = (index - 1) >> 1
+      const other = entries[parentIndex] as Entry
+      if (isBefore(other, entry)) break
+      entries[index] = other
+      index = parentIndex
+    }
+    entries[index] = entry
   }
 
   /** Advances to the next entry and runs it. Returns false if there is none. */
-  pass(): boolean {
+  runNext(): boolean {
     const entries = this.#entries
     const [first] = entries
     const last = entries.pop()
     if (first === undefined || last === undefined) return false
-    if (entries.length > 0) this.#sink(last)
+    if (entries.length > 0) this.#siftDown(last)
     this.now = first.at
-    this.happened++
-    first.act()
+    this.executedCount++
+    first.callback()
     return true
   }
 
   /** Runs all entries that are due up to `until`, or until none is left. */
   run(until = Number.POSITIVE_INFINITY): void {
-    while (this.next <= until && this.pass());
+    while (this.next <= until && this.runNext());
   }
 
   /** Puts an entry at the root of the heap and sifts it down. */
-  #sink(entry: Entry): void {
+  #siftDown(entry: Entry): void {
     const entries = this.#entries
-    let place = 0
-    for (let below = 1; below < entries.length; below = 2 * place + 1) {
-      const [left, right] = [entries[below] as Entry, entries[below + 1]]
+    let index = 0
+    for (let childIndex = 1; childIndex < entries.length; childIndex = 2 * index + 1) {
+      const [left, right] = [entries[childIndex] as Entry, entries[childIndex + 1]]
       const next = right !== undefined && isBefore(right, left) ? right : left
       if (isBefore(entry, next)) break
-      entries[place] = next
-      place = next === left ? below : below + 1
+      entries[index] = next
+      index = next === left ? childIndex : childIndex + 1
     }
-    entries[place] = entry
+    entries[index] = entry
   }
 }
 

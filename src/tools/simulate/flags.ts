@@ -5,14 +5,19 @@
 
 import { Command, type OptionValues } from 'commander'
 import { flagName } from '../../cli/flag-names.js'
-import { UsageError } from '../../errors.js'
-import { defaultText, type OptionName, rowOf, textNames } from '../../options/registry.js'
-import type { Subcommand } from '../../subcommand.js'
-import { balances } from './sizing/balancer.js'
+import { UsageError } from '../../common/errors.js'
+import type { Subcommand } from '../../common/subcommand.js'
+import {
+  defaultText,
+  getOptionRow,
+  type OptionName,
+  textOptionNames,
+} from '../../options/registry.js'
+import { balanceAlgorithms } from './sizing/balancer.js'
 
 /** The command line, with raw flag values. */
-export interface Simulation {
-  readonly texts: Readonly<Record<string, string>>
+export interface SimulateRequest {
+  readonly flagValues: Readonly<Record<string, string>>
   /** The values of --compare, each as `NAME=VALUE,VALUE`. */
   readonly compare: readonly string[]
 }
@@ -21,8 +26,8 @@ export interface Simulation {
 export const simulateDefaults = { clients: '50000', kidStarts: '60ms', seed: '1' } as const
 
 /** The server options that affect the simulation. */
-export const simulatedOptions: readonly OptionName[] = textNames.filter((name) => {
-  return name === 'protocol' || rowOf(name).readers.includes('core')
+export const simulatedOptions: readonly OptionName[] = textOptionNames.filter((name) => {
+  return name === 'protocol' || getOptionRow(name).readers.includes('core')
 })
 
 // biome-ignore format: one flag per line
@@ -34,7 +39,7 @@ const flags: readonly (readonly [flag: string, meaning: string])[] = [
   ['--timeout <TIME>', 'Clients hang up after this time. The result then includes goodput.'],
   ['--cores <N>', 'CPU cores per host (default: as many as this machine has).'],
   ['--hosts <N>', 'Number of hosts behind a load balancer (default: 1).'],
-  ['--balance <HOW>', `Load balancing algorithm: ${balances.join(', ')} (default: round-robin).`],
+  ['--balance <HOW>', `Load balancing algorithm: ${balanceAlgorithms.join(', ')} (default: round-robin).`],
   ['--clients <N>', `Total number of requests (default: ${simulateDefaults.clients}).`],
   ['--kid-starts <TIME>', `CPU time until a new kid is up (default: ${simulateDefaults.kidStarts}).`],
   ['--target <TEXT>', "Find the smallest pool that meets this target, such as 'p99 wait < 50ms'."],
@@ -48,28 +53,28 @@ const flags: readonly (readonly [flag: string, meaning: string])[] = [
 export const simulate: Subcommand = {
   names: ['simulate'],
   create: (run) => [
-    simulateCommand((asked) => run(async () => (await import('../all.js')).runSimulate(asked))),
+    simulateCommand((request) => run(async () => (await import('../all.js')).runSimulate(request))),
   ],
 }
 
 /** Creates the subcommand. `onRequest` receives the command line. */
-function simulateCommand(onAsked: (simulation: Simulation) => void): Command {
+function simulateCommand(onRequest: (simulation: SimulateRequest) => void): Command {
   const command = new Command('simulate')
     .description('Estimate how many kids and slots a load needs, without running a server.')
     .usage("--rate N/s --service '3ms cpu + 20ms wait' [options]")
     .helpOption('--help', 'Print this help.')
-  for (const [flag, meaning] of flags) command.option(flag, meaning)
+  for (const [flag, description] of flags) command.option(flag, description)
   command.option(
     '--compare <NAME=VALUES>',
     'Simulate each of these values, such as kids=4,8. Works for any flag, and can be repeated.',
     (text: string, before: string[] = []) => [...before, text],
   )
   for (const name of simulatedOptions) {
-    const standard = defaultText(name)
-    const meaning = rowOf(name).meaning
+    const defaultValue = defaultText(name)
+    const description = getOptionRow(name).meaning
     command.option(
-      `${flagName(name)} <${rowOf(name).kind.placeholder}>`,
-      standard === '' ? meaning : `${meaning} (default: ${standard})`,
+      `${flagName(name)} <${getOptionRow(name).kind.placeholder}>`,
+      defaultValue === '' ? description : `${description} (default: ${defaultValue})`,
     )
   }
   return command
@@ -80,11 +85,11 @@ PARTS are joined with +. Each is a time followed by a kind: cpu occupies a core,
 serve other requests, and block stalls the kid without using a core. A time is either fixed (3ms) or
 random: exp MEAN, lognormal MEDIAN P99, or a FILE with one number of milliseconds per line.`,
     )
-    .action(({ compare = [], ...texts }: OptionValues, { args }: Command) => {
-      const [stray] = args
-      if (stray === undefined) return onAsked({ texts, compare })
+    .action(({ compare = [], ...flagValues }: OptionValues, { args }: Command) => {
+      const [extraArgument] = args
+      if (extraArgument === undefined) return onRequest({ flagValues, compare })
       throw new UsageError(
-        `unexpected argument ${JSON.stringify(stray)}: a value with spaces needs quotes, as in --service '3ms cpu + 20ms wait'`,
+        `unexpected argument ${JSON.stringify(extraArgument)}: a value with spaces needs quotes, as in --service '3ms cpu + 20ms wait'`,
       )
     })
 }

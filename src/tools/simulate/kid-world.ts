@@ -1,11 +1,11 @@
 /** The World of a simulated kid: timers on the virtual clock, and fake file descriptors. */
 
-import type { Ages } from '../../kid/kernel/loop/resting.js'
-import type { Watching, World } from '../../kid/kernel/loop/world.js'
-import type { ConnectionEnd } from '../../system/descriptors.js'
-import { negated } from '../../system/errno.js'
+import type { TcpAges } from '../../kid/runtime/loop/idle-connections.js'
+import type { WatchControl, World } from '../../kid/runtime/loop/world.js'
+import type { PeerState } from '../../system/descriptors.js'
+import { negatedErrno } from '../../system/errno.js'
 import type { Client } from './client.js'
-import { later, Pipe } from './pipe.js'
+import { Pipe, wouldBlock } from './pipe.js'
 
 /**
  * The fake file descriptor numbers. A connection's fd is `connections` plus the number of its
@@ -17,7 +17,7 @@ export const fds = { orders: 3, statuses: 4, listeners: 10, connections: 1_000 }
 export interface Kernel {
   readonly now: number
   /** Schedules a kid's timer. It may fire slightly early or late. */
-  set(kid: number, timer: Timer, milliseconds: number): void
+  scheduleTimer(kid: number, timer: Timer, milliseconds: number): void
   /** How many milliseconds the kid stalls in the current system call. */
   stall(): number
   /** The number of connections in a listener's backlog. */
@@ -25,27 +25,27 @@ export interface Kernel {
   /** Returns the next connection in the backlog, undefined if it is empty, or an errno name. */
   accept(kid: number, listener: number): Client | string | undefined
   /** Wakes a kid because it has work to do. */
-  told(kid: number): void
+  wakeKid(kid: number): void
   /** A kid has written to its status pipe. */
-  wrote(kid: number): void
+  onKidWrote(kid: number): void
   /** A kid's process has exited. */
-  gone(kid: number): void
+  onKidExit(kid: number): void
   /** A kid has closed a connection without serving it. */
-  skipped(client: Client): void
+  onSkipped(client: Client): void
   /** The total milliseconds that a kid has waited for a CPU. */
-  coreWait(kid: number): number
+  cpuWaitMs(kid: number): number
   /** The total milliseconds that a kid has been idle. */
   idleTime(kid: number): number
 }
 
 export class Timer {
   /** undefined once the timer has been cleared. */
-  act: (() => void) | undefined
+  callback: (() => void) | undefined
   /** The timer does not keep the process alive. */
   isUnref = false
 
-  constructor(act: () => void) {
-    this.act = act
+  constructor(callback: () => void) {
+    this.callback = callback
   }
 
   unref(): this {
@@ -63,10 +63,10 @@ export class KidWorld implements World {
   readonly due: Timer[] = []
   immediates: (() => void)[] = []
   /** The callback for a readable command pipe; undefined while the pipe is not watched. */
-  hear: (() => void) | undefined
+  onCommandsReadable: (() => void) | undefined
   /** Milliseconds spent blocking in the current call, which `now` adds to the clock. */
-  spent = 0
-  isOver = false
+  blockedMs = 0
+  hasExited = false
   readonly #number: number
   readonly #kernel: Kernel
 
@@ -76,54 +76,54 @@ export class KidWorld implements World {
   }
 
   now(): number {
-    return this.#kernel.now + this.spent
+    return this.#kernel.now + this.blockedMs
   }
 
-  setTimeout(act: () => void, milliseconds: number): Timer {
-    const timer = new Timer(act)
+  setTimeout(callback: () => void, milliseconds: number): Timer {
+    const timer = new Timer(callback)
     // Node.js also truncates fractional delays.
-    this.#kernel.set(this.#number, timer, Math.max(1, Math.trunc(milliseconds)))
+    this.#kernel.scheduleTimer(this.#number, timer, Math.max(1, Math.trunc(milliseconds)))
     return timer
   }
 
   /** Queues the callback of a timer that has expired. */
-  ring(timer: Timer): void {
-    if (timer.act === undefined || this.isOver) return
+  fireTimer(timer: Timer): void {
+    if (timer.callback === undefined || this.hasExited) return
     this.due.push(timer)
-    this.#kernel.told(this.#number)
+    this.#kernel.wakeKid(this.#number)
   }
 
   clearTimeout(timer: object | undefined): void {
-    if (timer !== undefined) (timer as Timer).act = undefined
+    if (timer !== undefined) (timer as Timer).callback = undefined
   }
 
-  setImmediate(act: () => void): void {
-    this.immediates.push(act)
+  setImmediate(callback: () => void): void {
+    this.immediates.push(callback)
   }
 
-  watch(_fd: number, onReadable: (status: number) => void): Watching {
-    const hear = () => onReadable(0)
+  watch(_fd: number, onReadable: (status: number) => void): WatchControl {
+    const onCommandsReadable = () => onReadable(0)
     const start = () => {
-      this.hear = hear
-      this.#kernel.told(this.#number)
+      this.onCommandsReadable = onCommandsReadable
+      this.#kernel.wakeKid(this.#number)
     }
     const stop = () => {
-      this.hear = undefined
+      this.onCommandsReadable = undefined
     }
     return { start, stop, ref: () => {}, unref: () => {} }
   }
 
   accept(fd: number): number {
     const found = this.#kernel.accept(this.#number, fd - fds.listeners)
-    if (found === undefined) return later
-    if (typeof found === 'string') return negated(found as Parameters<typeof negated>[0])
+    if (found === undefined) return wouldBlock
+    if (typeof found === 'string') return negatedErrno(found as Parameters<typeof negatedErrno>[0])
     const accepted = fds.connections + found.number
     this.clients.set(accepted, found)
     return accepted
   }
 
   read(_fd: number, buffer: Buffer): number {
-    this.spent += this.#kernel.stall()
+    this.blockedMs += this.#kernel.stall()
     return this.orders.read(buffer)
   }
 
@@ -131,19 +131,21 @@ export class KidWorld implements World {
    * Never fails on a full pipe. Like a blocking write, it suspends the process until there is room.
    */
   writeText(_fd: number, text: string): number {
-    if (this.statuses.isEnded) return negated('EPIPE')
+    if (this.statuses.isClosed) return negatedErrno('EPIPE')
     this.statuses.text += text
-    this.#kernel.wrote(this.#number)
+    this.#kernel.onKidWrote(this.#number)
     return text.length
   }
 
   /** Whether the command pipe is watched and has data or EOF. */
-  get hasToHear(): boolean {
-    return this.hear !== undefined && (this.orders.text !== '' || this.orders.isEnded)
+  get hasPendingCommands(): boolean {
+    return (
+      this.onCommandsReadable !== undefined && (this.orders.text !== '' || this.orders.isClosed)
+    )
   }
 
   /** Whether the kid is blocked on a full status pipe. */
-  get isHeldUp(): boolean {
+  get isBlockedOnWrite(): boolean {
     return this.statuses.text.length > this.statuses.size
   }
 
@@ -151,12 +153,12 @@ export class KidWorld implements World {
     const client = this.clients.get(fd)
     if (client === undefined) return
     this.clients.delete(fd)
-    this.#kernel.skipped(client)
+    this.#kernel.onSkipped(client)
   }
 
   isReadable(fd: number): boolean {
     if (fd < fds.connections) return this.#kernel.depth(fd - fds.listeners) > 0
-    return this.agesOf(fd).received >= 0
+    return this.tcpAgesOf(fd).received >= 0
   }
 
   /** Never blocks: a command that has not arrived yet is read in a later turn. */
@@ -164,12 +166,12 @@ export class KidWorld implements World {
     return this.orders.text === '' ? 'late' : 'ready'
   }
 
-  clientIsGone(fd: number): boolean {
+  isClientGone(fd: number): boolean {
     return this.clients.get(fd)?.isGone === true
   }
 
-  pollEnd(fd: number): ConnectionEnd {
-    return this.clientIsGone(fd) ? 'ended' : 'open'
+  pollPeerState(fd: number): PeerState {
+    return this.isClientGone(fd) ? 'ended' : 'open'
   }
 
   hasUnreadBytes(fd: number): boolean {
@@ -180,8 +182,8 @@ export class KidWorld implements World {
     return this.#kernel.idleTime(this.#number)
   }
 
-  agesOf(fd: number): Ages {
-    const received = this.now() - (this.clients.get(fd)?.saidAt ?? Number.POSITIVE_INFINITY)
+  tcpAgesOf(fd: number): TcpAges {
+    const received = this.now() - (this.clients.get(fd)?.lastSentAt ?? Number.POSITIVE_INFINITY)
     return { sent: received, received }
   }
 
@@ -189,8 +191,8 @@ export class KidWorld implements World {
     return false
   }
 
-  coreWait(): number {
-    return this.#kernel.coreWait(this.#number)
+  cpuWaitMs(): number {
+    return this.#kernel.cpuWaitMs(this.#number)
   }
 
   descriptorLimit(): number {

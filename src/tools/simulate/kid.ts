@@ -4,16 +4,16 @@
  */
 
 import type { CoreSettings } from '../../core/settings.js'
-import { newKeeping } from '../../features/http/keeping.js'
-import type { Book, Ended, Event } from '../../kid/kernel/book/records.js'
-import type { Held } from '../../kid/kernel/contract.js'
-import type { Kid as Handle } from '../../kid/kernel/handler/handler.js'
-import type { Connection } from '../../kid/kernel/loop/connection.js'
-import { Connections } from '../../kid/kernel/loop/connections.js'
-import { DetachedConnections } from '../../kid/kernel/loop/detached.js'
-import type { Inheritance } from '../../kid/kernel/loop/inheritance.js'
-import type { HandleParts } from '../../kid/kernel/loop/kid-handle.js'
-import { Loop } from '../../kid/kernel/loop/loop.js'
+import { createKeepAlivePolicy } from '../../features/http/keep-alive-policy.js'
+import type { ServedConnection } from '../../kid/runtime/contract.js'
+import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
+import type { Connection } from '../../kid/runtime/loop/connection.js'
+import { Connections } from '../../kid/runtime/loop/connections.js'
+import { DetachedConnections } from '../../kid/runtime/loop/detached.js'
+import type { Inheritance } from '../../kid/runtime/loop/inheritance.js'
+import type { HandleParts } from '../../kid/runtime/loop/kid-handle.js'
+import { Loop } from '../../kid/runtime/loop/loop.js'
+import type { EndStatus, Event, Scheduler } from '../../kid/runtime/scheduler/types.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { FEATURES } from '../../protocol/limits.js'
 import type { Status } from '../../protocol/statuses.js'
@@ -21,48 +21,59 @@ import { fds, type Kernel, KidWorld } from './kid-world.js'
 
 const never = Number.POSITIVE_INFINITY
 /** As in a real kid, detached connections are terminated within this fraction of leaveTimeout. */
-const partForLongOnes = 0.5
+const detachedTimeoutFraction = 0.5
 
 /** Derives the settings of the kid runtime from those of the parent. */
-function settingsOf(core: CoreSettings, own: Partial<KidSettings>): KidSettings {
-  const { slots, inTurn, pressure, connectionTimeout, kidEndsConnections, lateAfter, maxKids } =
-    core
-  const given = (time: number) => (time === never ? undefined : time)
+function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): KidSettings {
+  const {
+    slots,
+    isSequential: inTurn,
+    pressure,
+    connectionTimeout,
+    kidEndsConnections,
+    lateAfter,
+    maxKids,
+  } = core
+  const unlessInfinite = (time: number) => (time === never ? undefined : time)
   const settings: Partial<KidSettings> = {
-    ...{ slots, maxKids, given: [], skipGone: 'on', maxParked: never },
+    slots,
+    maxKids,
+    given: [],
+    skipGone: 'on',
+    maxParked: never,
     queueOrder: core.queueOrder,
     overload: core.overload,
-    maxOrders: given(core.maxOrders),
+    maxOrders: unlessInfinite(core.maxOrders),
     serves: { kind: 'handler', path: '', protocol: pressure ? 'http' : 'tcp' },
     blocking: inTurn ? 'on' : 'off',
-    connectionTimeout: kidEndsConnections ? given(connectionTimeout) : undefined,
-    killedAfter: kidEndsConnections ? undefined : given(connectionTimeout),
+    connectionTimeout: kidEndsConnections ? unlessInfinite(connectionTimeout) : undefined,
+    killedAfter: kidEndsConnections ? undefined : unlessInfinite(connectionTimeout),
     renews: connectionTimeout < never,
-    shedAfter: given(core.shedAfter),
+    shedAfter: unlessInfinite(core.shedAfter),
     lateAfter: lateAfter === never ? 5 : lateAfter,
-    ...own,
+    ...overrides,
   }
   return settings as KidSettings
 }
 
 /** The protocol implementation that serves a kid's connections. */
 export interface Protocol {
-  serve(kid: Kid, fd: number, handle: Handle): Held
+  serve(kid: Kid, fd: number, handle: Handle): ServedConnection
   /** Starts draining: closes connections without a request, now and as they become idle. */
   drain(kid: Kid): void
   /** Closes connections without a request now. */
-  unpark(kid: Kid, most?: number): void
+  unpark(kid: Kid, maxConnections?: number): void
 }
 
 /** A Loop that reports each connection whose end is sent to the parent. */
 class ObservedLoop extends Loop {
-  onOver: ((connection: Connection, how: Ended['type']) => void) | undefined
+  onConnectionEnd: ((connection: Connection, outcome: EndStatus['type']) => void) | undefined
 
-  override feed(event: Event): void {
-    if (event.type === 'over' && (event.connection as Connection).held !== undefined) {
-      this.onOver?.(event.connection as Connection, event.how)
+  override dispatch(event: Event): void {
+    if (event.type === 'over' && (event.connection as Connection).served !== undefined) {
+      this.onConnectionEnd?.(event.connection as Connection, event.outcome)
     }
-    super.feed(event)
+    super.dispatch(event)
   }
 }
 
@@ -70,10 +81,10 @@ export class Kid {
   readonly number: number
   readonly world: KidWorld
   readonly loop: ObservedLoop
-  readonly shell: Connections
+  readonly runtime: Connections
   /** Connections that stay open without a slot. */
-  readonly detached = new Set<Held>()
-  readonly keeping = newKeeping(0)
+  readonly detached = new Set<ServedConnection>()
+  readonly keepAlivePolicy = createKeepAlivePolicy(0)
   isUp = false
   isAlive = true
   /** The kid has no work left, and exits as soon as the current call returns. */
@@ -89,7 +100,7 @@ export class Kid {
     core: CoreSettings,
     kernel: Kernel,
     protocol: Protocol,
-    own: Partial<KidSettings> = {},
+    overrides: Partial<KidSettings> = {},
   ) {
     this.number = number
     this.#kernel = kernel
@@ -98,10 +109,14 @@ export class Kid {
     this.#core = core
     this.#protocol = protocol
     const inheritance = {
-      ...{ number, index: number - 1, generation: 1, stretches: false },
-      ...{ commandFd: fds.orders, statusFd: fds.statuses },
+      number,
+      index: number - 1,
+      generation: 1,
+      isUnbounded: false,
+      commandFd: fds.orders,
+      statusFd: fds.statuses,
       features: new Set<string>(FEATURES),
-      settings: settingsOf(core, own),
+      settings: toKidSettings(core, overrides),
       listeners: core.depthKnown.map((_, at) => {
         return { number: at, name: '', address: '', fd: fds.listeners + at }
       }),
@@ -109,29 +124,30 @@ export class Kid {
     this.loop = new ObservedLoop(world, inheritance, {
       leave: () => this.leave(),
       pressure: () => {},
-      report: () => this.#detached.report(this.shell.report()),
-      room: () => this.shell.delays.room(),
+      report: () => this.#detached.report(this.runtime.reportClients()),
+      room: () => this.runtime.delays.onRoom(),
       unpark: () => {
-        for (const listener of [...this.shell.crowd.unpark]) listener()
+        for (const listener of [...this.runtime.crowd.unparkListeners]) listener()
       },
       interrupt: () => {},
-      closing: () => this.shell.crowd.close(),
-      rebalance: () => this.shell.crowd.rebalance(),
+      closing: () => this.runtime.crowd.close(),
+      rebalance: () => this.runtime.crowd.rebalance(),
       hurry: () => {},
     })
-    const tell = (status: Status) => this.loop.feed({ type: 'tell', status })
+    const sendStatus = (status: Status) => this.loop.dispatch({ type: 'tell', status })
     const end = () => this.#endIfDone()
     const fail = (error: unknown) => {
       throw error
     }
-    this.#detached = new DetachedConnections(world, tell, never, end, fail)
+    this.#detached = new DetachedConnections(world, sendStatus, never, end, fail)
     const parts: Partial<HandleParts> = {
-      ...{ inheritance, signal: this.#drain.signal },
-      detach: (socket, how) => this.shell.detach(socket, how),
+      inheritance,
+      signal: this.#drain.signal,
+      detach: (socket, how) => this.runtime.detach(socket, how),
     }
-    this.shell = new Connections(parts as HandleParts, this.loop, this.#detached, end)
-    this.shell.serve = (fd, handle) => protocol.serve(this, fd, handle)
-    if (core.pressure && !core.inTurn) this.loop.overload.httpAt = () => 'plain'
+    this.runtime = new Connections(parts as HandleParts, this.loop, this.#detached, end)
+    this.runtime.serve = (fd, handle) => protocol.serve(this, fd, handle)
+    if (core.pressure && !core.isSequential) this.loop.overload.httpKindAt = () => 'plain'
     this.loop.commands.start()
   }
 
@@ -139,13 +155,13 @@ export class Kid {
   readonly unpark = (): void => this.#protocol.unpark(this)
   readonly makeRoom = (excess: number): void => this.#protocol.unpark(this, excess)
 
-  get book(): Book {
-    return this.loop.book
+  get book(): Scheduler {
+    return this.loop.scheduler
   }
 
   /** All connections that are not detached. */
   get connections(): Connections['sockets'] {
-    return this.shell.sockets
+    return this.runtime.sockets
   }
 
   get isLeaving(): boolean {
@@ -158,15 +174,15 @@ export class Kid {
     this.isUp = true
     const { slots } = this.#core
     const status = { type: 'idle', slots, next: true, clients: true, pings: true } as const
-    this.loop.feed({ type: 'tell', status })
+    this.loop.dispatch({ type: 'tell', status })
   }
 
   /** Stops taking orders, and exits once no connections are left. */
   leave(): void {
     if (this.isLeaving) return
-    this.loop.leave()
+    this.loop.stopAccepting()
     this.#drain.abort()
-    this.#detached.terminateAll('drain', this.#core.leaveTimeout * partForLongOnes)
+    this.#detached.terminateAll('drain', this.#core.leaveTimeout * detachedTimeoutFraction)
     this.#protocol.drain(this)
     this.#endIfDone()
   }
@@ -175,14 +191,14 @@ export class Kid {
   quit(): void {
     this.leave()
     this.#detached.terminateAll('quit', 0)
-    this.shell.destroyAll()
+    this.runtime.destroyAll()
     this.#detached.destroyAll()
     this.isDone = true
   }
 
   /** Sends the final report and exits. */
   exit(): void {
-    this.loop.feed({ type: 'report' })
+    this.loop.dispatch({ type: 'report' })
     this.die()
   }
 
@@ -190,9 +206,9 @@ export class Kid {
   die(): void {
     if (!this.isAlive) return
     this.isAlive = false
-    this.world.isOver = true
-    this.world.statuses.isEnded = true
-    this.#kernel.gone(this.number)
+    this.world.hasExited = true
+    this.world.statuses.isClosed = true
+    this.#kernel.onKidExit(this.number)
   }
 
   #endIfDone(): void {

@@ -1,17 +1,17 @@
 /** The World of a simulated parent: its alarm, its listeners and its fake child processes. */
 
 import type { KidNumber } from '../../core/numbers.js'
-import { type Descriptors, KidPipes } from '../../parent/kids/kid-pipes.js'
+import { type DescriptorOps, KidPipes } from '../../parent/kids/kid-pipes.js'
 import type { KidEvents, KidProcess } from '../../parent/kids/kid-process.js'
-import type { Shed } from '../../parent/loop/shedding.js'
-import type { Wanted, World } from '../../parent/loop/world.js'
-import { negated } from '../../system/errno.js'
+import type { ShedResult } from '../../parent/loop/shedding.js'
+import type { SpawnRequest, World } from '../../parent/loop/world.js'
+import { negatedErrno } from '../../system/errno.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import type { Client, Fate } from './client.js'
+import type { Client, ConnectionOutcome } from './client.js'
 import type { Pipe } from './pipe.js'
 
 /** The parent's pipe fds start here, above the listener fds. There are two per kid. */
-const firstPipe = 1_000
+const firstPipeFd = 1_000
 const never = Number.POSITIVE_INFINITY
 
 /** The simulated kernel, as the parent uses it. */
@@ -27,25 +27,25 @@ export interface Kernel {
    */
   spawn(kid: KidNumber): void
   /** Wakes a kid because it has something to read, or room to write. */
-  told(kid: KidNumber): void
+  wakeKid(kid: KidNumber): void
   signal(kid: KidNumber, signal: NodeJS.Signals): void
   /** How many milliseconds a kid has waited for a CPU since the last call. */
-  starved(kid: KidNumber): number
+  takeStarvedMs(kid: KidNumber): number
   isStopped(kid: KidNumber): boolean
   /** Wakes the parent now. `wakeParentAt` does so at a given time. */
-  asked(): void
-  wake(at: number): void
+  wakeParent(): void
+  wakeParentAt(at: number): void
   /** Removes the process of a kid that has been reaped. */
   reaped(kid: KidNumber): void
-  ended(client: Client, fate: Fate): void
+  ended(client: Client, outcome: ConnectionOutcome): void
 }
 
-class Watched {
+class FakeWatcher {
   started = false
-  readonly hear: () => void
+  readonly notify: () => void
 
-  constructor(hear: () => void) {
-    this.hear = hear
+  constructor(notify: () => void) {
+    this.notify = notify
   }
 
   start(): void {
@@ -61,17 +61,17 @@ class Watched {
   }
 }
 
-export class ParentWorld implements World, Descriptors {
+export class ParentWorld implements World, DescriptorOps {
   /** Callbacks for the check phase. */
   immediates: (() => void)[] = []
   /** Kids whose status pipe has data or EOF. */
-  readonly talking = new Set<KidNumber>()
-  readonly spawned = new Map<KidNumber, Spawned>()
+  readonly readableKids = new Set<KidNumber>()
+  readonly spawned = new Map<KidNumber, FakeKidProcess>()
   /** When the alarm is due. */
   alarmAt = never
   readonly #kernel: Kernel
-  readonly #watches = new Map<number, Watched>()
-  #ring = (): void => {}
+  readonly #watches = new Map<number, FakeWatcher>()
+  #onAlarm = (): void => {}
 
   constructor(kernel: Kernel) {
     this.#kernel = kernel
@@ -81,32 +81,32 @@ export class ParentWorld implements World, Descriptors {
    * The poll phase of the event loop. Reads at most `maxBytes` at a time from each kid, and returns
    * the number of lines read.
    */
-  poll(piece = never): number {
+  poll(maxBytes = never): number {
     if (this.alarmAt <= this.#kernel.now) {
       this.alarmAt = never
-      this.#ring()
+      this.#onAlarm()
     }
     for (const [listener, { length }] of this.#kernel.backlogs.entries()) {
       const watch = length > 0 ? this.#watches.get(listener) : undefined
-      if (watch?.started) watch.hear()
+      if (watch?.started) watch.notify()
     }
     let lines = 0
-    for (const kid of this.talking) lines += this.hear(kid, piece)
+    for (const kid of this.readableKids) lines += this.readFromKid(kid, maxBytes)
     return lines
   }
 
   /** Reads from one kid's status pipe, and returns the number of lines read. */
-  hear(kid: KidNumber, piece: number): number {
+  readFromKid(kid: KidNumber, maxBytes: number): number {
     const pipe = this.#kernel.pipesOf(kid)?.statuses
-    const watch = this.#watches.get(firstPipe + 2 * kid + 1)
-    if (pipe === undefined || !watch?.started || (pipe.text === '' && !pipe.isEnded)) {
-      this.talking.delete(kid)
+    const watch = this.#watches.get(firstPipeFd + 2 * kid + 1)
+    if (pipe === undefined || !watch?.started || (pipe.text === '' && !pipe.isClosed)) {
+      this.readableKids.delete(kid)
       return 0
     }
     const { lines } = pipe
-    pipe.piece = piece
-    watch.hear()
-    pipe.piece = never
+    pipe.maxReadBytes = maxBytes
+    watch.notify()
+    pipe.maxReadBytes = never
     return lines - pipe.lines
   }
 
@@ -114,22 +114,22 @@ export class ParentWorld implements World, Descriptors {
     return this.#kernel.now
   }
 
-  setImmediate(act: () => void): void {
-    this.immediates.push(act)
-    this.#kernel.asked()
+  setImmediate(callback: () => void): void {
+    this.immediates.push(callback)
+    this.#kernel.wakeParent()
   }
 
   alarm(onTime: () => void): ReturnType<World['alarm']> {
-    this.#ring = onTime
+    this.#onAlarm = onTime
     const set = (at: number) => {
       this.alarmAt = at
-      this.#kernel.wake(at)
+      this.#kernel.wakeParentAt(at)
     }
     return { set, close: () => set(never) }
   }
 
-  watch(fd: number, onReadable: (status: number) => void): Watched {
-    const watched = new Watched(() => onReadable(0))
+  watch(fd: number, onReadable: (status: number) => void): FakeWatcher {
+    const watched = new FakeWatcher(() => onReadable(0))
     this.#watches.set(fd, watched)
     return watched
   }
@@ -139,14 +139,14 @@ export class ParentWorld implements World, Descriptors {
     return depthKnown ? length : Math.min(1, length)
   }
 
-  shed({ fd }: Listener, most: number): Shed {
-    return { count: this.#empty(fd, 'shed', most) }
+  shed({ fd }: Listener, maxCount: number): ShedResult {
+    return { count: this.#dropBacklog(fd, 'shed', maxCount) }
   }
 
   shutListener(): void {}
 
   closeListener({ fd }: Listener): void {
-    this.#empty(fd, 'abandoned')
+    this.#dropBacklog(fd, 'abandoned')
   }
 
   retireListener(listener: Listener): void {
@@ -158,46 +158,46 @@ export class ParentWorld implements World, Descriptors {
    * there.
    */
   close(fd: number): void {
-    if (fd >= firstPipe) {
-      const kid = (fd - firstPipe) >> 1
+    if (fd >= firstPipeFd) {
+      const kid = (fd - firstPipeFd) >> 1
       this.#watches.delete(fd)
       const orders = fd % 2 === 0 ? this.#kernel.pipesOf(kid)?.orders : undefined
       if (orders === undefined) return
-      orders.isEnded = true
-      this.#kernel.told(kid)
-    } else if (fd >= 0) this.#empty(fd, 'handed over')
+      orders.isClosed = true
+      this.#kernel.wakeKid(kid)
+    } else if (fd >= 0) this.#dropBacklog(fd, 'handed over')
   }
 
-  #empty(listener: number, fate: Fate, most = never): number {
-    const left = this.#kernel.backlogs[listener]?.splice(0, most) ?? []
-    for (const client of left) this.#kernel.ended(client, fate)
-    return left.length
+  #dropBacklog(listener: number, outcome: ConnectionOutcome, maxCount = never): number {
+    const dropped = this.#kernel.backlogs[listener]?.splice(0, maxCount) ?? []
+    for (const client of dropped) this.#kernel.ended(client, outcome)
+    return dropped.length
   }
 
   setNonBlocking(): void {}
 
   read(fd: number, buffer: Buffer): number {
-    const kid = (fd - firstPipe) >> 1
+    const kid = (fd - firstPipeFd) >> 1
     const pipe = this.#kernel.pipesOf(kid)?.statuses
     if (pipe === undefined) return 0
     // The kid is blocked on a full pipe, and this read makes room.
-    if (pipe.text.length > pipe.size) this.#kernel.told(kid)
+    if (pipe.text.length > pipe.size) this.#kernel.wakeKid(kid)
     return pipe.read(buffer)
   }
 
   writeText(fd: number, text: string): number {
-    const kid = (fd - firstPipe) >> 1
+    const kid = (fd - firstPipeFd) >> 1
     const orders = this.#kernel.pipesOf(kid)?.orders
-    if (orders === undefined || orders.isEnded) return negated('EPIPE')
+    if (orders === undefined || orders.isClosed) return negatedErrno('EPIPE')
     const written = orders.write(text)
-    if (written > 0) this.#kernel.told(kid)
+    if (written > 0) this.#kernel.wakeKid(kid)
     return written
   }
 
-  spawn({ kid: { numbers } }: Wanted, on: KidEvents): KidProcess {
+  spawn({ kid: { numbers } }: SpawnRequest, on: KidEvents): KidProcess {
     const { number } = numbers
     this.#kernel.spawn(number)
-    const spawned = new Spawned(number, on, this, this.#kernel)
+    const spawned = new FakeKidProcess(number, on, this, this.#kernel)
     this.spawned.set(number, spawned)
     return spawned as unknown as KidProcess
   }
@@ -206,33 +206,37 @@ export class ParentWorld implements World, Descriptors {
   reap(kid: KidNumber): void {
     const spawned = this.spawned.get(kid)
     this.spawned.delete(kid)
-    this.talking.delete(kid)
+    this.readableKids.delete(kid)
     spawned?.end()
   }
 }
 
 /** The part of `KidProcess` that the parent's loop uses, with the real KidPipes but no process. */
-class Spawned {
+class FakeKidProcess {
   /** The kid's number serves as its pid. */
   readonly pid: number
-  readonly bornAt: number
+  readonly spawnedAt: number
   readonly pipes: KidPipes
   readonly output = { release: () => {} }
-  readonly starvation: Pick<KidProcess['starvation'], 'next' | 'isStopped' | 'isTraced'>
+  readonly starvation: Pick<KidProcess['starvation'], 'takeStarvedMs' | 'isStopped' | 'isTraced'>
   readonly #on: KidEvents
   readonly #kernel: Kernel
 
   constructor(kid: KidNumber, on: KidEvents, world: ParentWorld, kernel: Kernel) {
     this.pid = kid
-    this.bornAt = kernel.now
+    this.spawnedAt = kernel.now
     this.#on = on
     this.#kernel = kernel
-    const ends = { writeFd: firstPipe + 2 * kid, readFd: firstPipe + 2 * kid + 1 }
-    const open = (ours: keyof typeof ends) => ({ readFd: -1, writeFd: -1, [ours]: ends[ours] })
+    const ends = { writeFd: firstPipeFd + 2 * kid, readFd: firstPipeFd + 2 * kid + 1 }
+    const open = (parentEnd: keyof typeof ends) => ({
+      readFd: -1,
+      writeFd: -1,
+      [parentEnd]: ends[parentEnd],
+    })
     this.pipes = new KidPipes(on, open, world)
     this.pipes.start()
     this.starvation = {
-      next: () => kernel.starved(kid),
+      takeStarvedMs: () => kernel.takeStarvedMs(kid),
       isTraced: false,
       get isStopped() {
         return kernel.isStopped(kid)
@@ -252,7 +256,7 @@ class Spawned {
     this.#kernel.signal(this.pid, signal)
   }
 
-  async lastWords(): Promise<void> {}
+  async flushOutput(): Promise<void> {}
 
   end(): void {
     this.pipes.reaped()

@@ -18,15 +18,15 @@ export class ParentProcess extends Process {
   /** Kids that have exited and are not reaped yet. */
   readonly dead = new Set<number>()
   /** The parent's once-per-second tick is due. */
-  isSecondOver = false
-  override readonly isFirst = true
+  isTickDue = false
+  override readonly hasPriority = true
   readonly #parent: Parent
   #hasPolled = false
   /**
    * The maximum number of bytes per read from a pipe. A low value simulates a read that races with
    * a write.
    */
-  piece = () => Number.POSITIVE_INFINITY
+  maxReadBytes = () => Number.POSITIVE_INFINITY
 
   constructor(machine: Machine, parent: Parent) {
     super(machine)
@@ -34,24 +34,24 @@ export class ParentProcess extends Process {
   }
 
   /** Runs the poll phase or the check phase, alternately, so that time passes between them. */
-  act(): number {
-    const { around, state } = this.#parent
+  runStep(): number {
+    const { simulatedWorld, state } = this.#parent
     if (this.#hasPolled) {
       this.#hasPolled = false
       const { orders } = state.counters
-      this.#parent.check()
+      this.#parent.runImmediates()
       return tick + costs.line * (state.counters.orders - orders)
     }
-    const isDue = this.isSecondOver
-    this.isSecondOver = false
-    if (isDue) this.#parent.lookAround()
-    const isTalking = around.talking.size > 0
-    const lines = around.poll(this.piece())
+    const isDue = this.isTickDue
+    this.isTickDue = false
+    if (isDue) this.#parent.tick()
+    const hasInput = simulatedWorld.readableKids.size > 0
+    const lines = simulatedWorld.poll(this.maxReadBytes())
     const hasDead = this.dead.size > 0
-    for (const kid of this.dead) around.reap(kid)
+    for (const kid of this.dead) simulatedWorld.reap(kid)
     this.dead.clear()
-    this.#hasPolled = around.immediates.length > 0
-    if (!this.#hasPolled && !isDue && !isTalking && !hasDead) return asleep
+    this.#hasPolled = simulatedWorld.immediates.length > 0
+    if (!this.#hasPolled && !isDue && !hasInput && !hasDead) return asleep
     return costs.turn + costs.line * lines
   }
 }
@@ -66,13 +66,13 @@ export class KidProcess extends Process {
   /** How many timers and events are left in this turn. */
   #timers = 0
   #events = 0
-  #hears = false
+  #hasCommands = false
   #isInTurn = false
   /** When the latest turn started. `previousTurnAt` is the start of the one before. */
-  turnedAt = 0
-  turnedBefore = 0
-  /** The value of `coreWait` at the last call of `takeStarvedMs`. */
-  #waitedThen = 0
+  turnStartedAt = 0
+  previousTurnAt = 0
+  /** The value of `cpuWaitMs` at the last call of `takeStarvedMs`. */
+  #lastCpuWaitMs = 0
 
   constructor(machine: Machine, kid: Kid) {
     super(machine)
@@ -80,67 +80,67 @@ export class KidProcess extends Process {
   }
 
   /** The total milliseconds that the kid was runnable but had no CPU. */
-  coreWait(now: number): number {
-    return this.waited + (this.doing === 'waits' ? now - this.waitsSince : 0)
+  cpuWaitMs(now: number): number {
+    return this.runQueueMs + (this.state === 'waits' ? now - this.queuedAt : 0)
   }
 
-  /** The increase of `coreWait` since the last call. */
-  starved(now: number): number {
-    const before = this.#waitedThen
-    this.#waitedThen = this.coreWait(now)
-    return this.#waitedThen - before
+  /** The increase of `cpuWaitMs` since the last call. */
+  takeStarvedMs(now: number): number {
+    const before = this.#lastCpuWaitMs
+    this.#lastCpuWaitMs = this.cpuWaitMs(now)
+    return this.#lastCpuWaitMs - before
   }
 
-  act(): number {
+  runStep(): number {
     const kid = this.#kid
     const call = this.calls.shift()
     if (call !== undefined) return call()
     const { world } = kid
     if (kid.isDone) kid.exit()
-    if (!kid.isAlive || world.isHeldUp) return asleep
+    if (!kid.isAlive || world.isBlockedOnWrite) return asleep
     if (this.#timers > 0) {
       this.#timers--
-      world.due.shift()?.act?.()
+      world.due.shift()?.callback?.()
       return tick
     }
     if (this.#events > 0) {
       this.#events--
       return (this.events.shift() as () => number)()
     }
-    if (this.#hears) {
-      this.#hears = false
-      return this.#hear()
+    if (this.#hasCommands) {
+      this.#hasCommands = false
+      return this.#readCommands()
     }
     if (this.#isInTurn) {
       this.#isInTurn = false
       if (world.immediates.length > 0) {
-        const all = world.immediates
+        const callbacks = world.immediates
         world.immediates = []
-        for (const act of all) act()
+        for (const act of callbacks) act()
         return tick
       }
     }
     return this.#beginTurn()
   }
 
-  #hear(): number {
+  #readCommands(): number {
     const { world, connections } = this.#kid
     const lines = world.orders.lines
     const before = connections.size
-    world.hear?.()
-    const { spent } = world
-    world.spent = 0
-    return spent + costs.line * lines + costs.accept * Math.max(0, connections.size - before)
+    world.onCommandsReadable?.()
+    const { blockedMs } = world
+    world.blockedMs = 0
+    return blockedMs + costs.line * lines + costs.accept * Math.max(0, connections.size - before)
   }
 
   #beginTurn(): number {
     const { world } = this.#kid
-    this.turnedBefore = this.turnedAt
-    this.turnedAt = world.now()
+    this.previousTurnAt = this.turnStartedAt
+    this.turnStartedAt = world.now()
     this.#timers = world.due.length
     this.#events = this.events.length
-    this.#hears = world.hasToHear
-    const isIdle = this.#timers + this.#events + world.immediates.length === 0 && !this.#hears
+    this.#hasCommands = world.hasPendingCommands
+    const isIdle = this.#timers + this.#events + world.immediates.length === 0 && !this.#hasCommands
     if (isIdle) return asleep
     this.#isInTurn = true
     return costs.turn

@@ -6,7 +6,7 @@
 import { step } from '../../core/round.js'
 import type { CoreSettings } from '../../core/settings.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
-import type { Client, Fate, Request } from './client.js'
+import type { Client, ConnectionOutcome, Request } from './client.js'
 import { Clock, tick } from './clock.js'
 import { Kid } from './kid.js'
 import type { Kernel as KidKernel, KidWorld, Timer } from './kid-world.js'
@@ -14,53 +14,53 @@ import { Machine } from './machine.js'
 import { Parent, type Step } from './parent.js'
 import type { Kernel as ParentKernel } from './parent-world.js'
 import { KidProcess, ParentProcess } from './processes.js'
-import { type Surroundings as AroundService, Service, type Visit } from './service.js'
+import { type ServiceHost as AroundService, Service, type SimulatedConnection } from './service.js'
 
-const second = 1_000
+const tickIntervalMs = 1_000
 const never = Number.POSITIVE_INFINITY
 
-export interface Place {
+export interface Environment {
   readonly cores: number
   /** The maximum length of each backlog. Further connections are refused. */
   readonly backlog: number
   /** The CPU time in milliseconds that a kid needs to start; undefined if it never comes up. */
-  loads(kid: number): number | undefined
+  startupCpuMs(kid: number): number | undefined
   /** The errno name with which a kid's next accept fails; undefined if it succeeds. */
-  failure(kid: Kid, listener: number): string | undefined
+  acceptError(kid: Kid, listener: number): string | undefined
   /**
    * Called when a handler starts on a request. `onRequestServed` is called when it has responded.
    */
-  begins(request: Request): void
-  serves(request: Request): void
+  onRequestStart(request: Request): void
+  onRequestServed(request: Request): void
   /** The minimum duration of an asynchronous wait that starts now, to simulate a slow backend. */
-  holds(): number
+  backendDelayMs(): number
   /** Called when a connection is closed because of a timeout. */
-  cut(visit: Visit): void
+  cut(visit: SimulatedConnection): void
   /** Called when a client's connection has ended, or was dropped from the backlog. */
-  ended(client: Client, fate: Fate): void
+  ended(client: Client, outcome: ConnectionOutcome): void
   /** How many milliseconds late a kid's next timer fires; negative if it fires early. */
-  slip(): number
+  timerDriftMs(): number
   /** How many milliseconds a kid stalls while it reads its commands. */
   stall(): number
   /** Kid settings in addition to those derived from the core's settings. */
-  readonly own: Partial<KidSettings>
+  readonly kidSettings: Partial<KidSettings>
   /** Replaces the core's `step`, so that tests can observe it. */
   readonly step: Step
 }
 
-const ordinary: Place = {
+const defaultEnvironment: Environment = {
   cores: 1,
   backlog: 2_048,
-  loads: () => 30,
-  failure: () => undefined,
-  begins: () => {},
-  serves: () => {},
-  holds: () => 0,
+  startupCpuMs: () => 30,
+  acceptError: () => undefined,
+  onRequestStart: () => {},
+  onRequestServed: () => {},
+  backendDelayMs: () => 0,
   cut: () => {},
   ended: () => {},
-  slip: () => 0,
+  timerDriftMs: () => 0,
   stall: () => 0,
-  own: {},
+  kidSettings: {},
   step,
 }
 
@@ -71,7 +71,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   readonly kids = new Map<number, Kid>()
   readonly processes = new Map<Kid, KidProcess>()
   readonly backlogs: Client[][]
-  readonly place: Place
+  readonly environment: Environment
   readonly process: ParentProcess
   readonly service: Service
   /** The number of clients that have connected so far. */
@@ -84,16 +84,16 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   #alarmAt = never
 
   /** Pass the same clock to several servers to simulate them together. */
-  constructor(settings: CoreSettings, place: Partial<Place> = {}, clock = new Clock()) {
+  constructor(settings: CoreSettings, environment: Partial<Environment> = {}, clock = new Clock()) {
     this.clock = clock
-    this.place = { ...ordinary, ...place }
-    this.machine = new Machine(this.clock, this.place.cores)
+    this.environment = { ...defaultEnvironment, ...environment }
+    this.machine = new Machine(this.clock, this.environment.cores)
     this.backlogs = settings.depthKnown.map(() => [])
-    this.parent = new Parent(settings, this, this.place.step)
+    this.parent = new Parent(settings, this, this.environment.step)
     this.process = new ParentProcess(this.machine, this.parent)
     this.service = new Service(this, settings)
-    this.parent.ask()
-    this.#everySecond()
+    this.parent.requestTurn()
+    this.#scheduleTick()
   }
 
   get now(): number {
@@ -111,11 +111,18 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   connect(listener: number, requests: Request[]): Client | undefined {
     const { open = false, watched = false } = this.parent.state.listeners[listener] ?? {}
     const backlog = this.backlogs[listener] as Client[]
-    if (!open || backlog.length >= this.place.backlog) return undefined
+    if (!open || backlog.length >= this.environment.backlog) return undefined
     const number = ++this.clients
-    const client = { number, listener, cameAt: this.now, requests, isGone: false, saidAt: this.now }
+    const client = {
+      number,
+      listener,
+      arrivedAt: this.now,
+      requests,
+      isGone: false,
+      lastSentAt: this.now,
+    }
     backlog.push(client)
-    if (watched) this.asked()
+    if (watched) this.wakeParent()
     return client
   }
 
@@ -124,7 +131,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     client.isGone = true
     const { visit } = client
     if (visit === undefined) return
-    this.later(visit.kid as Kid, 0, () => {
+    this.scheduleEvent(visit.kid as Kid, 0, () => {
       visit.onClientEnd()
       return tick
     })
@@ -136,7 +143,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   }
 
   stall(): number {
-    return this.place.stall()
+    return this.environment.stall()
   }
 
   depth(listener: number): number {
@@ -146,33 +153,33 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   accept(number: number, listener: number): Client | string | undefined {
     const backlog = this.backlogs[listener]
     if (backlog === undefined || backlog.length === 0) return undefined
-    return this.place.failure(this.kids.get(number) as Kid, listener) ?? backlog.shift()
+    return this.environment.acceptError(this.kids.get(number) as Kid, listener) ?? backlog.shift()
   }
 
   // The parent.
 
-  asked(): void {
-    this.machine.stir(this.process)
+  wakeParent(): void {
+    this.machine.wake(this.process)
   }
 
-  #everySecond(): void {
+  #scheduleTick(): void {
     if (this.parent.state.phase === 'stopped') return
-    this.clock.after(second, () => {
-      this.process.isSecondOver = true
-      this.asked()
-      this.#everySecond()
+    this.clock.after(tickIntervalMs, () => {
+      this.process.isTickDue = true
+      this.wakeParent()
+      this.#scheduleTick()
     })
   }
 
-  wake(at: number): void {
+  wakeParentAt(at: number): void {
     this.#wakesAt = at
     if (at >= this.#alarmAt) return
     this.#alarmAt = at
     this.clock.after(Math.max(tick, at - this.now), () => {
       if (this.#alarmAt !== at) return
       this.#alarmAt = never
-      if (this.#wakesAt > this.now) this.wake(this.#wakesAt)
-      else this.asked()
+      if (this.#wakesAt > this.now) this.wakeParentAt(this.#wakesAt)
+      else this.wakeParent()
     })
   }
 
@@ -182,17 +189,17 @@ export class Server implements KidKernel, ParentKernel, AroundService {
 
   spawn(number: number): void {
     const { settings } = this.parent.state
-    const kid = new Kid(number, settings, this, this.service, this.place.own)
-    kid.loop.onOver = ({ held }, how) => {
-      if (how === 'cut') this.place.cut(held as Visit)
-      this.ended((held as Visit).guest, how)
+    const kid = new Kid(number, settings, this, this.service, this.environment.kidSettings)
+    kid.loop.onConnectionEnd = ({ served: held }, outcome) => {
+      if (outcome === 'cut') this.environment.cut(held as SimulatedConnection)
+      this.ended((held as SimulatedConnection).peer, outcome)
     }
     const process = new KidProcess(this.machine, kid)
     this.kids.set(number, kid)
     this.processes.set(kid, process)
-    const load = this.place.loads(number)
+    const load = this.environment.startupCpuMs(number)
     if (load === undefined) return
-    this.later(kid, 0, () => {
+    this.scheduleEvent(kid, 0, () => {
       process.calls.push(() => {
         kid.comeUp()
         return tick
@@ -201,15 +208,15 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     })
   }
 
-  told(number: number): void {
+  wakeKid(number: number): void {
     const kid = this.kids.get(number)
     const process = kid && this.processes.get(kid)
-    if (process !== undefined && kid?.isAlive) this.machine.stir(process)
+    if (process !== undefined && kid?.isAlive) this.machine.wake(process)
   }
 
-  wrote(number: number): void {
-    this.parent.around.talking.add(number)
-    this.asked()
+  onKidWrote(number: number): void {
+    this.parent.simulatedWorld.readableKids.add(number)
+    this.wakeParent()
   }
 
   signal(number: number, signal: NodeJS.Signals): void {
@@ -217,7 +224,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     if (kid === undefined) return
     if (signal === 'SIGKILL') kid.die()
     else {
-      this.later(kid, 0, () => {
+      this.scheduleEvent(kid, 0, () => {
         kid.quit()
         return tick
       })
@@ -230,16 +237,16 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     if (kid !== undefined) this.processes.delete(kid)
   }
 
-  starved(number: number): number {
-    return this.#processOf(number)?.starved(this.now) ?? 0
+  takeStarvedMs(number: number): number {
+    return this.#processOf(number)?.takeStarvedMs(this.now) ?? 0
   }
 
   isStopped(number: number): boolean {
     return this.#processOf(number)?.isStopped === true
   }
 
-  coreWait(number: number): number {
-    return this.#processOf(number)?.coreWait(this.now) ?? 0
+  cpuWaitMs(number: number): number {
+    return this.#processOf(number)?.cpuWaitMs(this.now) ?? 0
   }
 
   idleTime(number: number): number {
@@ -254,55 +261,55 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   // Kids.
 
   /** Delivers an event to a kid after a delay. */
-  later(kid: Kid, milliseconds: number, event: () => number): void {
+  scheduleEvent(kid: Kid, milliseconds: number, event: () => number): void {
     const process = this.processes.get(kid)
-    const come = () => {
+    const deliver = () => {
       if (!kid.isAlive) return
       process?.events.push(event)
-      this.told(kid.number)
+      this.wakeKid(kid.number)
     }
-    if (milliseconds === 0) come()
-    else this.clock.after(milliseconds, come)
+    if (milliseconds === 0) deliver()
+    else this.clock.after(milliseconds, deliver)
   }
 
-  next(kid: Kid, call: () => number, isFirst: boolean): void {
+  queueContinuation(kid: Kid, call: () => number, isFirst: boolean): void {
     const calls = this.processes.get(kid)?.calls
     if (isFirst) calls?.unshift(call)
     else calls?.push(call)
   }
 
-  stand(kid: Kid, milliseconds: number): void {
+  blockFor(kid: Kid, milliseconds: number): void {
     const process = this.processes.get(kid)
-    if (process !== undefined) process.standsFor = milliseconds
+    if (process !== undefined) process.blockForMs = milliseconds
   }
 
-  set(kid: number, timer: Timer, milliseconds: number): void {
-    const after = Math.max(0, milliseconds + this.place.slip())
-    this.clock.after(after, () => this.kids.get(kid)?.world.ring(timer))
+  scheduleTimer(kid: number, timer: Timer, milliseconds: number): void {
+    const after = Math.max(0, milliseconds + this.environment.timerDriftMs())
+    this.clock.after(after, () => this.kids.get(kid)?.world.fireTimer(timer))
   }
 
-  gone(number: number): void {
+  onKidExit(number: number): void {
     const kid = this.kids.get(number)
     const process = kid && this.processes.get(kid)
     if (kid === undefined || process === undefined) return
-    process.doing = 'gone'
-    const all = [...[...kid.connections].map(({ held }) => held), ...kid.detached]
-    for (const held of all) this.ended((held as Visit).guest, 'lost')
+    process.state = 'gone'
+    const all = [...[...kid.connections].map(({ served: held }) => held), ...kid.detached]
+    for (const held of all) this.ended((held as SimulatedConnection).peer, 'lost')
     kid.connections.clear()
     kid.detached.clear()
     this.process.dead.add(number)
-    this.asked()
+    this.wakeParent()
   }
 
-  skipped(client: Client): void {
+  onSkipped(client: Client): void {
     this.ended(client, 'skip')
   }
 
-  left(client: Client): void {
+  onDetachedEnd(client: Client): void {
     this.ended(client, 'done')
   }
 
-  ended(client: Client, fate: Fate): void {
-    this.place.ended(client, fate)
+  ended(client: Client, outcome: ConnectionOutcome): void {
+    this.environment.ended(client, outcome)
   }
 }

@@ -5,83 +5,89 @@
 
 import type { Socket } from 'node:net'
 import type { CoreSettings } from '../../core/settings.js'
-import { endsWith } from '../../features/http/keeping.js'
-import { type Held, type HeldEvents, type Slot, slotOf, Work } from '../../kid/kernel/contract.js'
-import type { Kid as Handle } from '../../kid/kernel/handler/handler.js'
+import { shouldCloseAfterResponse } from '../../features/http/keep-alive-policy.js'
+import {
+  type ConnectionEvents,
+  type ServedConnection,
+  type Slot,
+  slotOf,
+  Work,
+} from '../../kid/runtime/contract.js'
+import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
 import type { Client, Request } from './client.js'
 import { tick } from './clock.js'
 import type { Kid } from './kid.js'
 
 /** As in the HTTP feature, a client that has sent nothing for this long counts as idle. */
-const silentFor = 1_000
+const idleAfterMs = 1_000
 /** How long a blocking handler takes for a request without phases. */
-const inCall = 20
+const blockingCallMs = 20
 const never = Number.POSITIVE_INFINITY
 
 /** What the service needs from the simulated server. */
-export interface Surroundings {
+export interface ServiceHost {
   readonly now: number
-  readonly place: {
-    begins(request: Request): void
-    serves(request: Request): void
+  readonly environment: {
+    onRequestStart(request: Request): void
+    onRequestServed(request: Request): void
     /** The minimum duration of an asynchronous wait that starts now. */
-    holds(): number
+    backendDelayMs(): number
   }
   /** Delivers an event to a kid after a delay. The event returns its CPU time. */
-  later(kid: Kid, milliseconds: number, event: () => number): void
+  scheduleEvent(kid: Kid, milliseconds: number, event: () => number): void
   /**
    * Queues a continuation that runs before the kid's other events. `isFirst` puts it ahead of other
    * continuations too.
    */
-  next(kid: Kid, call: () => number, isFirst: boolean): void
+  queueContinuation(kid: Kid, call: () => number, isFirst: boolean): void
   /** Blocks the kid's current call for this long, without using a CPU. */
-  stand(kid: Kid, milliseconds: number): void
+  blockFor(kid: Kid, milliseconds: number): void
   connect(listener: number, requests: Request[]): void
   /** A detached connection has ended. */
-  left(client: Client): void
+  onDetachedEnd(client: Client): void
 }
 
 export class Service {
   /** The number of requests that got a response. */
   answered = 0
   /** The number of requests that were served after they had been refused. Must stay 0. */
-  mistakes = 0
-  readonly around: Surroundings
+  servedAfterRefusal = 0
+  readonly host: ServiceHost
   readonly settings: CoreSettings
 
-  constructor(around: Surroundings, settings: CoreSettings) {
-    this.around = around
+  constructor(host: ServiceHost, settings: CoreSettings) {
+    this.host = host
     this.settings = settings
   }
 
-  serve(kid: Kid, fd: number, handle: Handle): Held {
-    return new Visit(this, kid, fd, handle)
+  serve(kid: Kid, fd: number, handle: Handle): ServedConnection {
+    return new SimulatedConnection(this, kid, fd, handle)
   }
 
   /** Closes idle connections, and repeats periodically until the kid has no connections left. */
   drain(kid: Kid): void {
     this.unpark(kid)
     if (kid.connections.size === 0) return
-    this.around.later(kid, silentFor, () => {
+    this.host.scheduleEvent(kid, idleAfterMs, () => {
       this.drain(kid)
       return tick
     })
   }
 
-  unpark(kid: Kid, most = never): void {
-    let left = most
-    for (const { held } of kid.connections) {
-      if (left === 0) break
-      if (!(held as Visit).isIdle) continue
-      left--
+  unpark(kid: Kid, maxConnections = never): void {
+    let remaining = maxConnections
+    for (const { served: held } of kid.connections) {
+      if (remaining === 0) break
+      if (!(held as SimulatedConnection).isIdle) continue
+      remaining--
       held?.destroy()
     }
   }
 }
 
 /** The kid's side of one simulated connection. */
-export class Visit implements Held {
-  readonly guest: Client
+export class SimulatedConnection implements ServedConnection {
+  readonly peer: Client
   readonly client: string
   /** Imitates the property of net.Socket. */
   destroyed = false
@@ -89,26 +95,26 @@ export class Visit implements Held {
   bytesRead = 0
   /** When the connection entered its current state, busy or idle. */
   since: number
-  endedAtWork = false
+  closedWhileBusy = false
   endedAt = 0
   readonly kid: Kid
   readonly #service: Service
   readonly #fd: number
   readonly #handle: Handle
   readonly #slot: Slot
-  #events: HeldEvents | undefined
+  #events: ConnectionEvents | undefined
   /** The client has received at least one response. */
   isAnswered = false
   /** When the next request arrives; Infinity if none is expected. */
-  #asksAt = never
+  #nextRequestAt = never
   /** Requests that were sent or are about to be, and have no response yet. */
-  readonly #asked = new Set<Request>()
+  readonly #pendingRequests = new Set<Request>()
   /** The number of requests that the app is working on. */
-  #begun = 0
+  #activeRequests = 0
   /** The Work object of the latest request. */
   #work: Work | undefined
   /** Close after this response, so that the client reconnects to a kid that has room. */
-  #isLast = false
+  #closeAfterResponse = false
 
   constructor(service: Service, kid: Kid, fd: number, handle: Handle) {
     this.#service = service
@@ -116,10 +122,10 @@ export class Visit implements Held {
     this.#fd = fd
     this.#handle = handle
     this.#slot = slotOf(handle) as Slot
-    this.guest = kid.world.clients.get(fd) as Client
-    this.guest.visit = this
-    this.client = `client ${this.guest.number}`
-    this.since = service.around.now
+    this.peer = kid.world.clients.get(fd) as Client
+    this.peer.visit = this
+    this.client = `client ${this.peer.number}`
+    this.since = service.host.now
   }
 
   /** This object doubles as the socket: it has the few members that the kid runtime reads. */
@@ -129,45 +135,45 @@ export class Visit implements Held {
 
   /** Whether the connection has no request and can be closed safely. */
   get isIdle(): boolean {
-    const { now } = this.#service.around
-    if (this.#begun > 0 || this.#asksAt <= now) return false
-    return this.isAnswered || now - this.since >= silentFor
+    const { now } = this.#service.host
+    if (this.#activeRequests > 0 || this.#nextRequestAt <= now) return false
+    return this.isAnswered || now - this.since >= idleAfterMs
   }
 
-  start(events: HeldEvents): void {
+  start(events: ConnectionEvents): void {
     this.#events = events
     if (!this.#service.settings.pressure) {
-      this.#serve(this.guest.requests.shift())
+      this.#serve(this.peer.requests.shift())
       return
     }
     const slot = this.#slot
-    const isAtWork = () => this.#begun > 0
+    const isAtWork = () => this.#activeRequests > 0
     slot.isAtWork = isAtWork
     slot.worksOn = isAtWork
     slot.onUnpark(this.kid.unpark)
     slot.onCrowd(this.kid.makeRoom)
     // A keep-alive connection needs no slot until its client sends a request.
     slot.end()
-    this.#await()
+    this.#scheduleNextRequests()
   }
 
   /** Closes the socket. A client that has requests left reconnects. */
   destroy(): void {
     if (this.destroyed) return
-    const { around } = this.#service
-    const { guest } = this
+    const { host } = this.#service
+    const { peer } = this
     this.destroyed = true
-    this.endedAtWork = this.#begun > 0
-    this.endedAt = around.now
+    this.closedWhileBusy = this.#activeRequests > 0
+    this.endedAt = host.now
     this.kid.world.clients.delete(this.#fd)
-    if (this.kid.detached.delete(this)) around.left(guest)
+    if (this.kid.detached.delete(this)) host.onDetachedEnd(peer)
     this.#events?.closed()
-    const [next, ...others] = guest.isGone ? [] : [...this.#asked, ...guest.requests]
-    if (next !== undefined) around.connect(guest.listener, [{ ...next, after: 0 }, ...others])
+    const [next, ...others] = peer.isGone ? [] : [...this.#pendingRequests, ...peer.requests]
+    if (next !== undefined) host.connect(peer.listener, [{ ...next, after: 0 }, ...others])
   }
 
-  look(): void {
-    if (!this.guest.isGone) return
+  onTick(): void {
+    if (!this.peer.isGone) return
     this.#events?.clientGone()
     this.destroy()
   }
@@ -178,38 +184,38 @@ export class Visit implements Held {
     if (this.destroyed) return
     if (work?.state === 'waits' && this.#slot.clientClosed?.(work)) return
     if (work?.state === 'runs') this.#slot.countAbandoned?.(work)
-    this.look()
+    this.onTick()
   }
 
   /** Schedules the next request of a keep-alive connection, and any that are concurrent with it. */
-  #await(): void {
-    const { requests } = this.guest
+  #scheduleNextRequests(): void {
+    const { requests } = this.peer
     const next = requests.shift()
     if (next === undefined) {
       this.destroy()
       return
     }
-    this.since = this.#service.around.now
-    this.#asksAt = this.since + next.after
-    this.#ask(next)
-    while (requests[0]?.isBeside) this.#ask(requests.shift() as Request)
+    this.since = this.#service.host.now
+    this.#nextRequestAt = this.since + next.after
+    this.#scheduleRequest(next)
+    while (requests[0]?.isSideBySide) this.#scheduleRequest(requests.shift() as Request)
   }
 
-  #ask(request: Request): void {
-    const { around } = this.#service
-    this.#asked.add(request)
-    this.guest.saidAt = around.now + request.after
+  #scheduleRequest(request: Request): void {
+    const { host } = this.#service
+    this.#pendingRequests.add(request)
+    this.peer.lastSentAt = host.now + request.after
     const work: Work = new Work(
       () => this.#serve(request, work),
       (hasSlot) => this.#refuse(request, hasSlot),
     )
     // All simulated requests are GET requests.
     Object.assign(work, { isSafe: true, hasResponse: false })
-    around.later(this.kid, request.after, () => {
+    host.scheduleEvent(this.kid, request.after, () => {
       this.bytesRead++
       if (this.destroyed) return tick
       this.#work = work
-      this.#slot.checkClient?.(work, around.now)
+      this.#slot.checkClient?.(work, host.now)
       this.#slot.ask(work)
       return tick
     })
@@ -218,12 +224,12 @@ export class Visit implements Held {
   /** Responds with an overload error and closes the connection. */
   #refuse(request: Request, hasSlot: boolean): boolean {
     const service = this.#service
-    this.#asked.delete(request)
+    this.#pendingRequests.delete(request)
     service.answered++
     if (hasSlot) this.destroy()
     else {
       // Allow a moment for the response to be flushed.
-      service.around.later(this.kid, 1, () => {
+      service.host.scheduleEvent(this.kid, 1, () => {
         this.destroy()
         return tick
       })
@@ -233,86 +239,92 @@ export class Visit implements Held {
 
   /** Serves a request that has got its slot. One without phases is answered synchronously. */
   #serve(request?: Request, work?: Work): void {
-    const { around } = this.#service
+    const { host } = this.#service
     const { parts = [] } = request ?? {}
-    if (this.#begun++ === 0) this.since = around.now
+    if (this.#activeRequests++ === 0) this.since = host.now
     if (work !== undefined) {
-      if (!this.#asked.has(request as Request)) this.#service.mistakes++
-      this.#isLast = this.#shouldMove()
+      if (!this.#pendingRequests.has(request as Request)) this.#service.servedAfterRefusal++
+      this.#closeAfterResponse = this.#shouldCloseAfterResponse()
     }
     if (parts.length === 0) {
-      if (this.#service.settings.inTurn) this.kid.world.spent += inCall
-      this.#answer(request, work)
+      if (this.#service.settings.isSequential) this.kid.world.blockedMs += blockingCallMs
+      this.#respond(request, work)
       return
     }
     const begin = () => {
-      around.place.begins(request as Request)
-      return this.#perform(request as Request, work, 0)
+      host.environment.onRequestStart(request as Request)
+      return this.#runPhase(request as Request, work, 0)
     }
-    around.next(this.kid, begin, false)
+    host.queueContinuation(this.kid, begin, false)
   }
 
   /** Whether to close after this response, by the HTTP keep-alive policy for a local proxy. */
-  #shouldMove(): boolean {
-    const { now } = this.#service.around
-    const { connections, keeping } = this.kid
+  #shouldCloseAfterResponse(): boolean {
+    const { now } = this.#service.host
+    const { connections, keepAlivePolicy } = this.kid
     const hasWaited = this.isAnswered && (this.#slot.waitedAt?.(now) ?? 0) > 0
-    const idle = () => [...connections].filter(({ held }) => (held as Visit).isIdle).length
-    return endsWith(keeping, { now, hasWaited, idle, kids: this.#slot.mostKids ?? 1 })
+    const idle = () =>
+      [...connections].filter(({ served: held }) => (held as SimulatedConnection).isIdle).length
+    return shouldCloseAfterResponse(keepAlivePolicy, {
+      now,
+      hasWaited,
+      idle,
+      kids: this.#slot.mostKids ?? 1,
+    })
   }
 
   /**
    * Runs the handler from phase number `at`. Returns the CPU time until the kid can do anything
    * else.
    */
-  #perform(request: Request, work: Work | undefined, at: number): number {
-    const { around, settings } = this.#service
-    const part = request.parts[at]
-    const isBlocking = settings.inTurn || part?.does !== 'wait'
-    if (part === undefined) {
-      this.#answer(request, work)
+  #runPhase(request: Request, work: Work | undefined, at: number): number {
+    const { host, settings } = this.#service
+    const phase = request.parts[at]
+    const isBlocking = settings.isSequential || phase?.kind !== 'wait'
+    if (phase === undefined) {
+      this.#respond(request, work)
       return tick
     }
     if (!isBlocking) {
-      const lasts = Math.max(part.lasts, around.place.holds())
-      around.later(this.kid, lasts, () => this.#perform(request, work, at + 1))
+      const durationMs = Math.max(phase.durationMs, host.environment.backendDelayMs())
+      host.scheduleEvent(this.kid, durationMs, () => this.#runPhase(request, work, at + 1))
       return tick
     }
     // A blocking handler stalls its whole kid while it waits.
-    around.next(this.kid, () => this.#perform(request, work, at + 1), true)
-    if (part.does === 'compute') return part.lasts
-    around.stand(this.kid, part.lasts)
+    host.queueContinuation(this.kid, () => this.#runPhase(request, work, at + 1), true)
+    if (phase.kind === 'compute') return phase.durationMs
+    host.blockFor(this.kid, phase.durationMs)
     return tick
   }
 
-  #answer(request?: Request, work?: Work): void {
-    this.#begun--
+  #respond(request?: Request, work?: Work): void {
+    this.#activeRequests--
     if (this.destroyed) return
     const service = this.#service
-    const { settings, around } = service
-    const { requests } = this.guest
+    const { settings, host } = service
+    const { requests } = this.peer
     service.answered++
-    if (request !== undefined) around.place.serves(request)
-    if (request?.detachedFor !== undefined && this.#asked.size <= 1) this.#detach(request)
+    if (request !== undefined) host.environment.onRequestServed(request)
+    if (request?.detachedFor !== undefined && this.#pendingRequests.size <= 1) this.#detach(request)
     else if (settings.pressure) {
       // Decide before releasing the slot, because the next request has not waited yet.
-      const isLast = this.#slot.shouldEnd || this.#isLast
+      const isLast = this.#slot.shouldEnd || this.#closeAfterResponse
       this.#slot.end(work)
       this.isAnswered = true
-      if (request !== undefined) this.#asked.delete(request)
-      if (this.#asked.size > 0) return
+      if (request !== undefined) this.#pendingRequests.delete(request)
+      if (this.#pendingRequests.size > 0) return
       if (isLast || this.kid.isLeaving) this.destroy()
-      else this.#await()
+      else this.#scheduleNextRequests()
     } else if (requests.length === 0) this.destroy()
     else this.#serve(requests.shift())
   }
 
   #detach(request: Request): void {
-    this.#asked.clear()
+    this.#pendingRequests.clear()
     this.kid.detached.add(this)
     this.#handle.detach(this.socket, { status: () => this.client, terminate: () => this.destroy() })
-    const left = this.kid.isLeaving ? 0 : (request.detachedFor ?? 0)
-    this.#service.around.later(this.kid, left, () => {
+    const remainingMs = this.kid.isLeaving ? 0 : (request.detachedFor ?? 0)
+    this.#service.host.scheduleEvent(this.kid, remainingMs, () => {
       this.destroy()
       return tick
     })

@@ -73,13 +73,13 @@ export function readArguments(args: readonly string[]) {
   if (values.help) return undefined
   if (draw && results === undefined) throw new Error('--draw needs --results')
 
-  const keys = <Key extends string>(
+  const parseList = <Key extends string>(
     flag: 'servers' | 'pages' | 'routes',
     names: Record<Key, string>,
   ) => {
-    const given = values[flag]?.split(',')
-    const unknown = given?.find((key) => !Object.hasOwn(names, key))
-    if (unknown === undefined) return given as Key[] | undefined
+    const requested = values[flag]?.split(',')
+    const unknown = requested?.find((key) => !Object.hasOwn(names, key))
+    if (unknown === undefined) return requested as Key[] | undefined
     throw new Error(`--${flag} must be a list of ${Object.keys(names).join(', ')}, not ${unknown}`)
   }
   const seconds = (flag: 'seconds' | 'recovery', min: number) => {
@@ -91,7 +91,7 @@ export function readArguments(args: readonly string[]) {
   if (loads?.some((load) => !(load > 0 && load <= 20))) {
     throw new Error(`--loads must be a list of numbers above 0 and up to 20, not ${values.loads}`)
   }
-  const servers = keys('servers', serverNames)
+  const servers = parseList('servers', serverNames)
   if (servers?.includes('baseline') && baseline === undefined && !draw) {
     throw new Error('the server "baseline" needs --baseline')
   }
@@ -99,14 +99,14 @@ export function readArguments(args: readonly string[]) {
     /** Each list is undefined if its flag was not given. */
     lists: {
       servers,
-      pages: keys('pages', pageNames),
-      routes: keys('routes', routeNames),
+      pages: parseList('pages', pageNames),
+      routes: parseList('routes', routeNames),
       loads: loads?.sort((a, b) => a - b),
     },
     seconds: seconds('seconds', settleSeconds + 1),
     recoverySeconds: seconds('recovery', 2),
-    dist: distIn(values.dist),
-    baseline: baseline === undefined ? undefined : distIn(baseline),
+    dist: findDist(values.dist),
+    baseline: baseline === undefined ? undefined : findDist(baseline),
     flags: values.preforkd.split(/\s+/).filter(Boolean),
     results,
     draw,
@@ -115,7 +115,7 @@ export function readArguments(args: readonly string[]) {
 }
 
 /** Accepts either a checkout or its `dist` folder. */
-function distIn(folder: string): string {
+function findDist(folder: string): string {
   const found = [resolve(folder, 'dist'), resolve(folder)].find((dist) =>
     existsSync(join(dist, 'cli/main.js')),
   )

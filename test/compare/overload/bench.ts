@@ -3,8 +3,8 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { randomFrom } from '../../../src/tools/herd/statistics/random.js'
-import { machine } from '../contest.js'
+import { seededRandom } from '../../../src/tools/herd/statistics/random.js'
+import { describeMachine } from '../comparison.js'
 import {
   type OverloadArguments,
   type Page,
@@ -16,37 +16,37 @@ import {
   serverNames,
   usage,
 } from './arguments.js'
-import { arrivalsOf, type Cell, figuresOf, formatCell, formatTables } from './figures.js'
-import { offer, saturationRate } from './load.js'
+import { offerLoad, saturationRate } from './load.js'
 import { plot } from './plot.js'
-import { installPackages, startTarget, type Target, whyNot } from './servers.js'
+import { installPackages, skipReason, startTarget, type Target } from './servers.js'
+import { type Cell, computeStats, formatCell, formatTables, generateArrivals } from './stats.js'
 
 const capacitySeconds = 6
 /**
  * A pause after the warm-up, because Fastify's under-pressure samples once per second and must
  * forget it.
  */
-const restMs = 1_200
+const cooldownMs = 1_200
 
 /** The conditions under which a group of servers is measured. */
 interface Setup {
-  readonly given: OverloadArguments
+  readonly options: OverloadArguments
   readonly folder: string
   readonly page: Page
   readonly route: Route
   readonly capacity: number
-  readonly keep: (cell: Cell) => void
+  readonly record: (cell: Cell) => void
 }
 
-export async function overload(args: readonly string[]): Promise<void> {
-  const given = readArguments(args)
-  if (given === undefined) {
+export async function benchOverload(args: readonly string[]): Promise<void> {
+  const options = readArguments(args)
+  if (options === undefined) {
     process.stdout.write(usage)
     return
   }
-  const { results, draw, svg, lists } = given
+  const { results, draw, svg, lists } = options
   const all = results !== undefined && existsSync(results) ? readResults(results) : []
-  if (!draw) await measure(given, all)
+  if (!draw) await measure(options, all)
 
   // A later result replaces an earlier one.
   const latest = new Map(
@@ -79,43 +79,48 @@ function readResults(file: string): Cell[] {
 }
 
 /** Appends new cells to `all`. If `all` already has a capacity for a page, that is reused. */
-async function measure(given: OverloadArguments, all: Cell[]): Promise<void> {
-  const { lists, results, baseline } = given
-  console.log(machine())
+async function measure(options: OverloadArguments, all: Cell[]): Promise<void> {
+  const { lists, results, baseline } = options
+  console.log(describeMachine())
   process.env.NEXT_TELEMETRY_DISABLED = '1'
   const folder = installPackages()
   if (results !== undefined) mkdirSync(dirname(results), { recursive: true })
-  const keep = (cell: Cell) => {
+  const record = (cell: Cell) => {
     all.push(cell)
     if (results !== undefined) appendFileSync(results, `${JSON.stringify(cell)}\n`)
-    const where = `${pageNames[cell.page]}, ${routeNames[cell.route]}, ${cell.load}x`
-    console.log(`${where}, ${serverNames[cell.server]}: ${formatCell(cell)}`)
+    const label = `${pageNames[cell.page]}, ${routeNames[cell.route]}, ${cell.load}x`
+    console.log(`${label}, ${serverNames[cell.server]}: ${formatCell(cell)}`)
   }
   const known = Object.keys(serverNames) as Server[]
-  const wanted =
+  const selectedServers =
     lists.servers ?? known.filter((name) => name !== 'baseline' || baseline !== undefined)
 
   for (const page of lists.pages ?? (['synthetic', 'next'] as const)) {
     const capacity =
-      all.find((cell) => cell.page === page)?.capacity ?? (await capacityOf(given, folder, page))
+      all.find((cell) => cell.page === page)?.capacity ??
+      (await measureCapacity(options, folder, page))
     console.log(`${pageNames[page]}: capacity ${capacity.toFixed(1)} requests/s`)
     for (const route of lists.routes ?? (['direct', 'nginx'] as const)) {
-      const servers = wanted.filter((server) => {
-        const why = whyNot(folder, server, route)
-        if (why !== undefined) console.log(`${serverNames[server]} is left out: ${why}`)
-        return why === undefined
+      const servers = selectedServers.filter((server) => {
+        const reason = skipReason(folder, server, route)
+        if (reason !== undefined) console.log(`${serverNames[server]} is left out: ${reason}`)
+        return reason === undefined
       })
       // The synthetic page needs hardly any CPU, so all its servers run side by side.
       const groups = page === 'synthetic' ? [servers] : servers.map((server) => [server])
       for (const group of groups)
-        await measureTogether({ given, folder, page, route, capacity, keep }, group)
+        await measureTogether({ options, folder, page, route, capacity, record }, group)
     }
   }
 }
 
 /** Measures the saturation rate of the baseline, or else of this build, without a proxy. */
-async function capacityOf(given: OverloadArguments, folder: string, page: Page): Promise<number> {
-  const target = await startTarget(given, folder, { server: 'baseline', page, route: 'direct' })
+async function measureCapacity(
+  options: OverloadArguments,
+  folder: string,
+  page: Page,
+): Promise<number> {
+  const target = await startTarget(options, folder, { server: 'baseline', page, route: 'direct' })
   const capacity = await saturationRate(target.port, capacitySeconds).finally(target.kill)
   if (capacity === 0) throw new Error(`${pageNames[page]} was not served, so it has no capacity`)
   return capacity
@@ -123,28 +128,34 @@ async function capacityOf(given: OverloadArguments, folder: string, page: Page):
 
 /** Offers each load in turn. A server that has not recovered from one load is restarted. */
 async function measureTogether(setup: Setup, servers: readonly Server[]): Promise<void> {
-  const { given, folder, page, route, capacity, keep } = setup
+  const { options, folder, page, route, capacity, record } = setup
   const targets = new Map<Server, Target>()
   try {
-    for (const load of given.lists.loads ?? [0.5, 1, 2, 5]) {
+    for (const load of options.lists.loads ?? [0.5, 1, 2, 5]) {
       const missing = servers.filter((server) => !targets.has(server))
       for (const server of missing)
-        targets.set(server, await startTarget(given, folder, { server, page, route }))
-      if (missing.length > 0) await sleep(restMs)
+        targets.set(server, await startTarget(options, folder, { server, page, route }))
+      if (missing.length > 0) await sleep(cooldownMs)
 
-      const recoverySeconds = load > 0.5 ? given.recoverySeconds : 0
-      const spike = { capacity, load, seconds: given.seconds, recoverySeconds }
+      const recoverySeconds = load > 0.5 ? options.recoverySeconds : 0
+      const spike = { capacity, load, seconds: options.seconds, recoverySeconds }
       // Every server gets the same arrivals. Within a group they are staggered, to spread the
       // clients' CPU use.
-      const arrivals = arrivalsOf(spike, randomFrom(1))
+      const arrivals = generateArrivals(spike, seededRandom(1))
       const cells = await Promise.all(
         [...targets].map(async ([server, { port }], at): Promise<Cell> => {
           await sleep(37 * at)
-          return { server, page, route, ...spike, ...figuresOf(spike, await offer(port, arrivals)) }
+          return {
+            server,
+            page,
+            route,
+            ...spike,
+            ...computeStats(spike, await offerLoad(port, arrivals)),
+          }
         }),
       )
       for (const cell of cells) {
-        keep(cell)
+        record(cell)
         if (cell.recoveryMs !== null) continue
         await targets.get(cell.server)?.kill()
         targets.delete(cell.server)

@@ -1,17 +1,17 @@
 /** Plots goodput against offered load as SVG, with a panel for each page and route. Pure. */
 
 import { type Server, serverNames } from './arguments.js'
-import { type Cell, loadsOf, panelsOf, present } from './figures.js'
+import { type Cell, distinctLoads, groupIntoPanels, presentKeys } from './stats.js'
 
 /*
  * The theme of a web page can differ from the system's, so a media query cannot determine the
  * background. The plot is therefore transparent, and every color has a contrast ratio of at least 3
  * against both white and black.
  */
-const ink = '#777f89'
+const textColor = '#777f89'
 const styles: Record<Server, { readonly color: string; readonly marker: string }> = {
   preforkd: { color: '#2f81f7', marker: 'M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0' },
-  baseline: { color: ink, marker: 'M-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0' },
+  baseline: { color: textColor, marker: 'M-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0' },
   'cluster-rr': { color: '#d9690f', marker: 'M-3.5-3.5h7v7h-7z' },
   'cluster-none': { color: '#a88500', marker: 'M0-5l5 5l-5 5l-5-5z' },
   pm2: { color: '#a062e8', marker: 'M0-5l4.5 8h-9z' },
@@ -25,8 +25,8 @@ const margin = 26
 const maxGoodput = 1.1
 
 export function plot(cells: readonly Cell[]): string {
-  const rows = panelsOf(cells)
-  const servers = present(
+  const rows = groupIntoPanels(cells)
+  const servers = presentKeys(
     serverNames,
     cells.map(({ server }) => server),
   )
@@ -52,26 +52,26 @@ export function plot(cells: readonly Cell[]): string {
       [26, 0],
     ]) + text(34, 4, 'ideal'),
   ].map((key, at) =>
-    moved(
+    translate(
       margin + legend.width * (at % perLine),
       16 + legend.lineHeight * Math.floor(at / perLine),
       key,
     ),
   )
   const panels = rows.flatMap((row, y) =>
-    row.map(({ title, cells: own }, x) =>
-      own.length === 0
+    row.map(({ title, cells: panelCells }, x) =>
+      panelCells.length === 0
         ? ''
-        : moved(
+        : translate(
             margin + panel.width * x,
             top + panel.height * y,
-            drawPanel(title, own, loadsOf(cells), servers),
+            drawPanel(title, panelCells, distinctLoads(cells), servers),
           ),
     ),
   )
   const middle = 'text-anchor="middle"'
   return `${[
-    `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" font-family="system-ui, sans-serif" font-size="13" fill="${ink}">`,
+    `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" font-family="system-ui, sans-serif" font-size="13" fill="${textColor}">`,
     '<title>Goodput against offered load</title>',
     ...keys,
     ...panels,
@@ -118,7 +118,7 @@ function drawPanel(
             [x(0), y(share)],
             [right, y(share)],
           ],
-          `stroke="${ink}" stroke-opacity="0.25"`,
+          `stroke="${textColor}" stroke-opacity="0.25"`,
         ) + text(panel.left - 8, y(share) + 4, `${100 * share}%`, 'text-anchor="end"'),
     ),
     ...loads.map((load) => text(x(load), bottom + 20, `${load}x`, 'text-anchor="middle"')),
@@ -134,13 +134,13 @@ function drawPanel(
 
 function series(server: Server, points: readonly Point[], markers: readonly Point[]): string {
   const { color, marker } = styles[server]
-  const drawn = markers.map(([x, y]) => moved(x, y, `<path d="${marker}" fill="${color}"/>`))
+  const drawn = markers.map(([x, y]) => translate(x, y, `<path d="${marker}" fill="${color}"/>`))
   const strokeWidth = server === 'preforkd' ? 3 : 1.5
   return line(points, `stroke="${color}" stroke-width="${strokeWidth}"`) + drawn.join('')
 }
 
 function idealLine(points: readonly Point[]): string {
-  return line(points, `stroke="${ink}" stroke-dasharray="4 4"`)
+  return line(points, `stroke="${textColor}" stroke-dasharray="4 4"`)
 }
 
 function line(points: readonly Point[], attributes: string): string {
@@ -152,7 +152,7 @@ function text(x: number, y: number, content: string, attributes = ''): string {
   return `<text x="${round(x)}" y="${round(y)}" ${attributes}>${content}</text>`
 }
 
-function moved(x: number, y: number, content: string): string {
+function translate(x: number, y: number, content: string): string {
   return `<g transform="translate(${round(x)} ${round(y)})">${content}</g>`
 }
 

@@ -5,11 +5,11 @@
 
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from '../../harness/places.js'
-import { buildNext, installIn } from '../../programs/folder.js'
+import { freePort } from '../../harness/addresses.js'
+import { buildNext, installManifest } from '../../programs/folder.js'
+import { noTelemetry, packages, writeWattProject } from '../process-managers.js'
 import { startProxy } from '../proxies.js'
-import { beside, type Running, startCommand } from '../servers.js'
-import { noTelemetry, packages, writeWatt } from '../unchanged.js'
+import { type RunningServer, siblingPath, startCommand } from '../servers.js'
 import type { OverloadArguments, Page, Route, Server } from './arguments.js'
 import { type Address, warmUp } from './load.js'
 
@@ -24,7 +24,7 @@ export interface Target {
 
 /** Installs the third-party packages outside the project, and returns their folder. */
 export function installPackages(): string {
-  return installIn(
+  return installManifest(
     'preforkd-overload',
     JSON.stringify({
       private: true,
@@ -37,45 +37,45 @@ export function installPackages(): string {
 }
 
 /** Returns why a server cannot be benchmarked, or undefined if it can. */
-export function whyNot(folder: string, server: Server, route: Route): string | undefined {
+export function skipReason(folder: string, server: Server, route: Route): string | undefined {
   if (server === 'watt' && route === 'nginx-unix') return 'it listens only at ports'
-  const needs: Partial<Record<Server, string>> = {
+  const requiredPackages: Partial<Record<Server, string>> = {
     pm2: 'pm2',
     watt: 'wattpm',
     fastify: '@fastify/under-pressure',
   }
-  const name = needs[server]
+  const name = requiredPackages[server]
   if (name === undefined || existsSync(join(folder, 'node_modules', name))) return undefined
   return `${name} could not be installed for Node.js ${process.version}`
 }
 
 export async function startTarget(
-  given: OverloadArguments,
+  options: OverloadArguments,
   folder: string,
   { server, page, route }: { server: Server; page: Page; route: Route },
 ): Promise<Target> {
   if (page === 'next') buildNext(folder)
-  const own = mkdtempSync(join(folder, 'run-'))
-  const running: Running[] = []
+  const runFolder = mkdtempSync(join(folder, 'run-'))
+  const running: RunningServer[] = []
   const kill = async () => {
     for (const each of running.splice(0)) await each.kill()
-    rmSync(own, { recursive: true, force: true })
+    rmSync(runFolder, { recursive: true, force: true })
   }
   try {
-    const address = route === 'nginx-unix' ? join(own, 'app.sock') : await freePort()
+    const address = route === 'nginx-unix' ? join(runFolder, 'app.sock') : await freePort()
     const env = {
       ADDRESS: `${address}`,
       PACKAGES: folder,
       NEXT_APP: page === 'next' ? join(folder, 'next-app') : '',
       NODE_ENV: 'production',
       ...noTelemetry,
-      PM2_HOME: own,
-      XDG_RUNTIME_DIR: own,
-      TMPDIR: own,
+      PM2_HOME: runFolder,
+      XDG_RUNTIME_DIR: runFolder,
+      TMPDIR: runFolder,
     }
-    const words = commandOf(given, server, { folder, own, address })
-    const app = await startCommand([process.execPath, ...words], env, async (started) => {
-      await started.listens(address)
+    const args = buildCommand(options, server, { folder, runFolder, address })
+    const app = await startCommand([process.execPath, ...args], env, async (started) => {
+      await started.waitUntilListening(address)
       return typeof address === 'number' ? address : 0
     })
     running.push(app)
@@ -90,19 +90,19 @@ export async function startTarget(
   }
 }
 
-function commandOf(
+function buildCommand(
   { dist, baseline = dist, flags }: OverloadArguments,
   server: Server,
-  { folder, own, address }: { folder: string; own: string; address: Address },
+  { folder, runFolder, address }: { folder: string; runFolder: string; address: Address },
 ): string[] {
-  const program = beside('./overload/served/listens.mjs')
+  const program = siblingPath('./overload/served/listens.mjs')
   const preforkd = (built: string) => [
     join(built, 'cli/main.js'),
     '--no-config',
     '--kids',
     `${workers}`,
   ]
-  const cluster = (policy: string) => [beside('./served/cluster.mjs'), policy, `${workers}`]
+  const cluster = (policy: string) => [siblingPath('./served/cluster.mjs'), policy, `${workers}`]
   switch (server) {
     case 'preforkd':
       return [...preforkd(dist), ...flags, program]
@@ -113,7 +113,7 @@ function commandOf(
     case 'cluster-none':
       return [...cluster('none'), program]
     case 'fastify':
-      return [...cluster('rr'), beside('./overload/served/fastify.mjs')]
+      return [...cluster('rr'), siblingPath('./overload/served/fastify.mjs')]
     case 'pm2':
       return [
         join(folder, 'node_modules/pm2/bin/pm2-runtime'),
@@ -123,7 +123,7 @@ function commandOf(
         `${workers}`,
       ]
     case 'watt':
-      writeWatt(own, program, Number(address), workers)
-      return [join(folder, 'node_modules/wattpm/bin/cli.js'), 'start', own]
+      writeWattProject(runFolder, program, Number(address), workers)
+      return [join(folder, 'node_modules/wattpm/bin/cli.js'), 'start', runFolder]
   }
 }

@@ -3,9 +3,9 @@
  * servers.
  */
 
-const answer = 'HTTP/1.1 200 OK\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx'
+const response = 'HTTP/1.1 200 OK\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx'
 
 export default function handle(connection) {
   connection.read()
-  connection.write(answer)
+  connection.write(response)
 }

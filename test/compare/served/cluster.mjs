@@ -9,7 +9,7 @@ const [policy, processes, exec] = process.argv.slice(2)
 cluster.schedulingPolicy = policy === 'none' ? cluster.SCHED_NONE : cluster.SCHED_RR
 cluster.setupPrimary({ exec, args: [] })
 for (let i = 0; i < Number(processes); i++) cluster.fork()
-cluster.on('exit', (gone) => gone.exitedAfterDisconnect || cluster.fork())
+cluster.on('exit', (worker) => worker.exitedAfterDisconnect || cluster.fork())
 
 // Rolling restart: fork a new worker, and disconnect an old one once the new one listens.
 process.on('SIGHUP', async () => {

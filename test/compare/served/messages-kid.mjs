@@ -6,7 +6,7 @@
 export { default } from './tcp.mjs'
 
 /** A small payload, as most messages are. */
-const small = { path: '/fast', status: 200, milliseconds: 1.5 }
+const payload = { path: '/fast', status: 200, milliseconds: 1.5 }
 
 /**
  * Sends messages for the given time. `send` returns a promise if the sender must wait for
@@ -16,7 +16,7 @@ export async function flood(milliseconds, send) {
   const until = performance.now() + milliseconds
   let sent = 0
   for (; sent % 64 !== 0 || performance.now() < until; sent++) {
-    const wait = send('tick', small)
+    const wait = send('tick', payload)
     if (wait !== undefined) await wait
   }
   send('flooded', sent)

@@ -13,16 +13,20 @@ const [kind, dist, kids] = process.argv.slice(2)
 process.on('disconnect', () => process.exit())
 
 /** How many node:cluster messages may be in flight before the sender waits. */
-const window = 256
+const maxInFlight = 256
 
-async function preforkd(heard) {
+async function startPreforkd(onMessage) {
   const { createPreforker } = await import(pathToFileURL(`${dist}/index.js`).href)
   const handler = fileURLToPath(new URL('./messages-kid.mjs', import.meta.url))
   const server = createPreforker({
-    ...{ handler, messages: 'on', kids: Number(kids), slots: 8 },
-    ...{ listen: '127.0.0.1:0', logLevel: 'warn' },
+    handler,
+    messages: 'on',
+    kids: Number(kids),
+    slots: 8,
+    listen: '127.0.0.1:0',
+    logLevel: 'warn',
   })
-  server.on('message', ({ type, data }) => heard(type, data))
+  server.on('message', ({ type, data }) => onMessage(type, data))
   await server.start()
   return {
     flood: (milliseconds) => server.broadcast('flood', milliseconds),
@@ -30,36 +34,39 @@ async function preforkd(heard) {
   }
 }
 
-async function withCluster(heard) {
+async function startCluster(onMessage) {
   cluster.schedulingPolicy = kind === 'none' ? cluster.SCHED_NONE : cluster.SCHED_RR
   let echoed
   const workers = Array.from({ length: Number(kids) }, () => cluster.fork())
-  cluster.on('message', (_, { type, data }) => (type === 'echo' ? echoed(data) : heard(type, data)))
+  cluster.on('message', (_, { type, data }) =>
+    type === 'echo' ? echoed(data) : onMessage(type, data),
+  )
   await Promise.all(workers.map((worker) => once(worker, 'listening')))
-  const tell = (worker, type, data) => worker.send({ type, data })
+  const sendToWorker = (worker, type, data) => worker.send({ type, data })
   return {
-    flood: (milliseconds) => workers.forEach((worker) => void tell(worker, 'flood', milliseconds)),
+    flood: (milliseconds) =>
+      workers.forEach((worker) => void sendToWorker(worker, 'flood', milliseconds)),
     ask: (data) =>
       new Promise((resolve) => {
         echoed = resolve
-        tell(workers[0], 'echo', data)
+        sendToWorker(workers[0], 'echo', data)
       }),
   }
 }
 
 /** Runs in a node:cluster worker. */
-function serve() {
-  let open = 0
-  let goOn = () => {}
+function runWorker() {
+  let inFlight = 0
+  let resume = () => {}
   const send = (type, data) => {
-    open++
+    inFlight++
     process.send({ type, data }, () => {
-      open--
-      goOn()
+      inFlight--
+      resume()
     })
-    if (open < window) return undefined
+    if (inFlight < maxInFlight) return undefined
     return new Promise((resolve) => {
-      goOn = resolve
+      resume = resolve
     })
   }
   process.on('message', ({ type, data }) =>
@@ -72,27 +79,27 @@ function serve() {
  * Runs one measurement for each message from the benchmark, which holds its duration in
  * milliseconds.
  */
-async function lead() {
+async function runPrimary() {
   let ticks = 0
   let sent = 0
   let ended = 0
   let flooded = () => {}
-  const heard = (type, data) => {
+  const onMessage = (type, data) => {
     if (type === 'tick') ticks++
     if (type !== 'flooded') return
     sent += data
     if (++ended === Number(kids)) flooded()
   }
-  const program = await (kind === 'preforkd' ? preforkd(heard) : withCluster(heard))
+  const program = await (kind === 'preforkd' ? startPreforkd(onMessage) : startCluster(onMessage))
   process.on('message', async (milliseconds) => {
     ticks = sent = ended = 0
-    const begun = performance.now()
+    const startedAt = performance.now()
     const end = new Promise((resolve) => {
       flooded = resolve
     })
     program.flood(milliseconds)
     await end
-    const perSecond = (1_000 * ticks) / (performance.now() - begun)
+    const perSecond = (1_000 * ticks) / (performance.now() - startedAt)
     const times = []
     const until = performance.now() + milliseconds
     for (let now = performance.now(); now < until; ) {
@@ -106,5 +113,5 @@ async function lead() {
   process.send('up')
 }
 
-if (cluster.isWorker) serve()
-else await lead()
+if (cluster.isWorker) runWorker()
+else await runPrimary()

@@ -4,13 +4,13 @@
  */
 
 /** How long a slow connection or request blocks its process. */
-const blockFor = 50
+const blockMs = 50
 
-const nobody = new Int32Array(new SharedArrayBuffer(4))
+const neverNotified = new Int32Array(new SharedArrayBuffer(4))
 
 /** Sleeps instead of computing, so that the benchmark does not depend on the number of CPUs. */
 export function block() {
-  Atomics.wait(nobody, 0, 0, blockFor)
+  Atomics.wait(neverNotified, 0, 0, blockMs)
 }
 
 export default function handle(socket) {

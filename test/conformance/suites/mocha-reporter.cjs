@@ -5,11 +5,11 @@ const { appendFileSync } = require('node:fs')
 
 module.exports = function Reporter(runner, { reporterOption, reporterOptions }) {
   const { output } = reporterOption ?? reporterOptions
-  const note = (passed) => (test) => {
+  const record = (passed) => (test) => {
     const line = JSON.stringify({ file: test.file, name: test.fullTitle(), passed })
     // Write synchronously, because mocha runs with --exit.
     appendFileSync(output, `${line}\n`)
   }
-  runner.on('pass', note(true))
-  runner.on('fail', note(false))
+  runner.on('pass', record(true))
+  runner.on('fail', record(false))
 }

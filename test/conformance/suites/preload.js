@@ -16,7 +16,7 @@ const { prototype } = Server
 const { listen, close, address, getConnections, ref, unref } = prototype
 const { get: isListening } = Object.getOwnPropertyDescriptor(prototype, 'listening')
 /** The net.Server that listens for each HTTP server. */
-const fronts = new WeakMap()
+const frontServers = new WeakMap()
 /** Servers on which unref() was called, possibly before listen(). */
 const unreffed = new WeakSet()
 
@@ -35,7 +35,7 @@ const kid = {
   detach() {},
 }
 
-function frontOf(server) {
+function createFrontServer(server) {
   const handler = http(server)
   const front = createServer((socket) => {
     socket.on('error', () => {})
@@ -49,15 +49,15 @@ function frontOf(server) {
     set: () => {},
   })
   for (const event of ['listening', 'close', 'error', 'drop']) {
-    front.on(event, (...told) => server.emit(event, ...told))
+    front.on(event, (...eventArgs) => server.emit(event, ...eventArgs))
   }
-  fronts.set(server, front)
+  frontServers.set(server, front)
   return front
 }
 
 prototype.listen = function (...args) {
   if (!(this instanceof HttpServer)) return listen.apply(this, args)
-  const front = fronts.get(this) ?? frontOf(this)
+  const front = frontServers.get(this) ?? createFrontServer(this)
   const last = args.at(-1)
   if (typeof last === 'function') this.once('listening', args.pop())
   front.listen(...args)
@@ -66,7 +66,7 @@ prototype.listen = function (...args) {
 }
 
 prototype.close = function (callback) {
-  const front = fronts.get(this)
+  const front = frontServers.get(this)
   // Let Node.js report ERR_SERVER_NOT_RUNNING.
   if (!front?.listening) return close.call(this, callback)
   if (typeof callback === 'function') this.once('close', callback)
@@ -77,29 +77,29 @@ prototype.close = function (callback) {
 }
 
 prototype.address = function () {
-  return address.call(fronts.get(this) ?? this)
+  return address.call(frontServers.get(this) ?? this)
 }
 
 prototype.getConnections = function (callback) {
-  getConnections.call(fronts.get(this) ?? this, callback)
+  getConnections.call(frontServers.get(this) ?? this, callback)
   return this
 }
 
 prototype.ref = function () {
   unreffed.delete(this)
-  ref.call(fronts.get(this) ?? this)
+  ref.call(frontServers.get(this) ?? this)
   return this
 }
 
 prototype.unref = function () {
   unreffed.add(this)
-  unref.call(fronts.get(this) ?? this)
+  unref.call(frontServers.get(this) ?? this)
   return this
 }
 
 Object.defineProperty(prototype, 'listening', {
   configurable: true,
   get() {
-    return isListening.call(fronts.get(this) ?? this)
+    return isListening.call(frontServers.get(this) ?? this)
   },
 })

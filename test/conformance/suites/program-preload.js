@@ -22,12 +22,14 @@ const watches = new Map()
 let count = 0
 
 const claims = {
-  ...{ areComplete: true, areOpened: false, patience: 0 },
-  claim(asked) {
-    const fd = open(asked)
+  isComplete: true,
+  opensOnRequest: false,
+  nextListenTimeoutMs: 0,
+  claim(request) {
+    const fd = openListener(request)
     if (fd < 0) return 'alone'
-    const place = { number: count++, ...nameOf(fd, asked) }
-    const watch = new Watch(fd, () => takeAll(fd, place))
+    const place = { number: count++, ...socketName(fd, request) }
+    const watch = new Watch(fd, () => acceptAll(fd, place))
     watches.set(place.number, watch)
     watch.start()
     return [place]
@@ -42,7 +44,7 @@ const claims = {
   },
 }
 
-function open({ path, host, port, options }) {
+function openListener({ path, host, port, options }) {
   // Leave these to Node.js: a socket path may need unlinking, and a host name a DNS lookup.
   if (path !== undefined || options?.ipv6Only) return -1
   const address = host === 'localhost' ? '127.0.0.1' : (host ?? '::')
@@ -54,22 +56,22 @@ function open({ path, host, port, options }) {
   return -1
 }
 
-function nameOf(fd) {
+function socketName(fd) {
   const { host, port } = binding.getSocketName(fd)
   return { host, port }
 }
 
-function takeAll(listener, place) {
+function acceptAll(listener, place) {
   for (;;) {
     const fd = accept(listener)
     if (fd < 0) return
-    const held = serving.serve(fd, kidFor(place))
+    const held = serving.serve(fd, fakeKid(place))
     held.start({ complete() {}, clientGone() {}, closed() {} })
   }
 }
 
 /** A fake kid that always has a free slot and never drains. */
-const kidFor = ({ number }) => ({
+const fakeKid = ({ number }) => ({
   number: 1,
   index: 0,
   generation: 1,
@@ -87,29 +89,29 @@ const unreffed = new WeakSet()
  * Forwards ref() or unref() to the listener. In a real kid other handles keep the process alive,
  * but here the listener does, as in plain Node.js.
  */
-function referTo(method) {
+function patchRefMethod(method) {
   const own = Server.prototype[method]
   Server.prototype[method] = function () {
     if (method === 'ref') unreffed.delete(this)
     else unreffed.add(this)
-    refer(this, method)
+    applyRefMethod(this, method)
     return own.call(this)
   }
 }
 
-function refer(server, method) {
+function applyRefMethod(server, method) {
   const address = server.address()
   for (const watch of watches.values()) {
-    if (nameOf(watch.fd).port === address?.port) watch[method]()
+    if (socketName(watch.fd).port === address?.port) watch[method]()
   }
 }
 
 /** Applies an earlier unref() on listen(), because many tests call it first. */
-function referOnListen() {
+function patchListen() {
   const { listen } = Server.prototype
   Server.prototype.listen = function (...args) {
     listen.apply(this, args)
-    if (unreffed.has(this)) refer(this, 'unref')
+    if (unreffed.has(this)) applyRefMethod(this, 'unref')
     return this
   }
 }
@@ -117,12 +119,16 @@ function referOnListen() {
 const own = {
   // A test file's exports must not be served as a handler.
   load: () => Promise.reject(new Error('no module')),
-  behindFeatures: async (handler) => handler,
-  handle: kidFor({ number: 0 }),
+  wrapWithFeatures: async (handler) => handler,
+  handle: fakeKid({ number: 0 }),
   inheritance: {
     settings: {
-      ...{ logLevel: 'error', tcpKeepAlive: undefined, waitReady: 'off', maxKids: 1 },
-      ...{ connectionTimeout: Number.POSITIVE_INFINITY, stopTimeout: 30_000 },
+      logLevel: 'error',
+      tcpKeepAlive: undefined,
+      waitReady: 'off',
+      maxKids: 1,
+      connectionTimeout: Number.POSITIVE_INFINITY,
+      stopTimeout: 30_000,
       waitForWork: 'off',
     },
   },
@@ -134,8 +140,8 @@ const role = { id: 1, isPrimary: false }
 const app = isMainThread && process.send === undefined ? new App(own, claims, role) : undefined
 let serving
 if (app !== undefined) {
-  referTo('ref')
-  referTo('unref')
-  referOnListen()
-  serving = await app.listens()
+  patchRefMethod('ref')
+  patchRefMethod('unref')
+  patchListen()
+  serving = await app.waitUntilListening()
 }

@@ -5,7 +5,7 @@
 
 import { existsSync, realpathSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { reasonFor } from './exceptions.js'
+import { exceptionReason } from './exceptions.js'
 import { type Results, type Suite, suites } from './suites.js'
 
 /** The preload script for each way of serving a suite. */
@@ -39,46 +39,54 @@ export async function runSuites(folder: string | undefined, by?: string): Promis
 }
 
 async function compareSuite(suite: Suite, checkout: string): Promise<number> {
-  const ours = environmentFor(suite)
+  const preloadEnv = environmentFor(suite)
   const files = suite.files(checkout)
-  const begun = performance.now()
+  const startedAt = performance.now()
   const plain = await suite.run(checkout, files, {})
   if (plain.size === 0) {
     console.log(`suite of ${suite.name}: not one test of it has run in ${checkout}`)
     return 1
   }
-  const served = await suite.run(checkout, files, ours)
-  const seconds = ((performance.now() - begun) / 1_000).toFixed(0)
+  const served = await suite.run(checkout, files, preloadEnv)
+  const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0)
   console.log(
-    `suite of ${suite.name}, ${suite.by}: plain ${counts(plain)}, by preforkd ${counts(served)}, ${seconds} s`,
+    `suite of ${suite.name}, ${suite.by}: plain ${formatPassCount(plain)}, by preforkd ${formatPassCount(served)}, ${seconds} s`,
   )
-  const suspects = differing(plain, served)
+  const suspects = differingTests(plain, served)
   if (suspects.length === 0) return 0
   // Rerun the differing files, because some tests are flaky on a busy machine.
-  const again = files.filter((file) => suspects.some((test) => fileOf(test) === file))
-  const plainAgain = await suite.run(checkout, again, {})
-  const servedAgain = await suite.run(checkout, again, ours)
-  const kept = differing(plainAgain, servedAgain).filter((test) => suspects.includes(test))
+  const filesToRerun = files.filter((file) => suspects.some((test) => fileOf(test) === file))
+  const plainAgain = await suite.run(checkout, filesToRerun, {})
+  const servedAgain = await suite.run(checkout, filesToRerun, preloadEnv)
+  const reproduced = differingTests(plainAgain, servedAgain).filter((test) =>
+    suspects.includes(test),
+  )
   let unexplained = 0
   for (const test of suspects) {
-    const why = reasonFor(suite, test)
-    const isKept = kept.includes(test)
-    if (isKept && why === undefined) unexplained++
-    const word = !isKept ? 'differed once' : why === undefined ? 'differs' : 'on purpose'
+    const reason = exceptionReason(suite, test)
+    const isReproduced = reproduced.includes(test)
+    if (isReproduced && reason === undefined) unexplained++
+    const verdict = !isReproduced
+      ? 'differed once'
+      : reason === undefined
+        ? 'differs'
+        : 'on purpose'
     const result =
       plain.get(test) === undefined ? 'is not run' : plain.get(test) ? 'passes' : 'fails'
-    console.log(`  ${word}: ${test} (${result} plain${why === undefined ? '' : `; ${why}`})`)
+    console.log(
+      `  ${verdict}: ${test} (${result} plain${reason === undefined ? '' : `; ${reason}`})`,
+    )
   }
   return unexplained
 }
 
-function counts(results: Results): string {
+function formatPassCount(results: Results): string {
   const passed = [...results.values()].filter((each) => each).length
   return `${passed} of ${results.size} pass`
 }
 
 /** The tests whose results differ between the two runs. */
-function differing(plain: Results, served: Results): string[] {
+function differingTests(plain: Results, served: Results): string[] {
   const names = new Set([...plain.keys(), ...served.keys()])
   return [...names].filter((name) => plain.get(name) !== served.get(name))
 }

@@ -7,7 +7,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { runNode } from './running.js'
+import { runNode } from './run-node.js'
 
 /** Whether each test passed, keyed by its file path and name. */
 export type Results = Map<string, boolean>
@@ -28,11 +28,11 @@ export interface Suite {
 
 const nodeReporter = fileURLToPath(new URL('node-reporter.js', import.meta.url))
 const mochaReporter = fileURLToPath(new URL('mocha-reporter.cjs', import.meta.url))
-const minute = 60_000
+const minuteMs = 60_000
 /** The timeout for one test file of Node.js. Most take less than a second. */
-const fileTimeout = minute / 2
+const fileTimeoutMs = minuteMs / 2
 /** The timeout for the whole suite of a framework. */
-const suiteTimeout = 10 * minute
+const suiteTimeoutMs = 10 * minuteMs
 /** How many files run concurrently. Most of them spend their time waiting. */
 const jobs = 4
 
@@ -40,43 +40,44 @@ export const suites: readonly Suite[] = [
   {
     name: 'node',
     by: 'http',
-    files: (checkout) => below(checkout, 'test/parallel', /^test-http-.*\.m?js$/),
-    run: runOwn,
+    files: (checkout) => listFiles(checkout, 'test/parallel', /^test-http-.*\.m?js$/),
+    run: runNodeCoreTests,
   },
   {
     name: 'node',
     by: 'program',
-    files: (checkout) => below(checkout, 'test/parallel', /^test-(net|tls|https?|http2)-.*\.m?js$/),
-    run: runOwn,
+    files: (checkout) =>
+      listFiles(checkout, 'test/parallel', /^test-(net|tls|https?|http2)-.*\.m?js$/),
+    run: runNodeCoreTests,
   },
   {
     name: 'express',
     by: 'http',
-    files: (checkout) => below(checkout, 'test', /^[^/]+\.js$|^acceptance\/.*\.js$/),
+    files: (checkout) => listFiles(checkout, 'test', /^[^/]+\.js$|^acceptance\/.*\.js$/),
     run: runMocha(['--require', 'test/support/env', '--check-leaks']),
   },
   {
     name: 'koa',
     by: 'http',
-    files: (checkout) => below(checkout, '__tests__', /\.test\.js$/),
+    files: (checkout) => listFiles(checkout, '__tests__', /\.test\.js$/),
     run: runNodeTest,
   },
   {
     name: 'fastify',
     by: 'http',
-    files: (checkout) => below(checkout, 'test', /\.test\.m?js$/),
+    files: (checkout) => listFiles(checkout, 'test', /\.test\.m?js$/),
     run: runNodeTest,
   },
   {
     name: 'ws',
     by: 'http',
-    files: (checkout) => below(checkout, 'test', /\.test\.js$/),
+    files: (checkout) => listFiles(checkout, 'test', /\.test\.js$/),
     run: runMocha(['--throw-deprecation']),
   },
 ]
 
 /** Lists the matching files in a folder, relative to the checkout. */
-function below(checkout: string, folder: string, pattern: RegExp): string[] {
+function listFiles(checkout: string, folder: string, pattern: RegExp): string[] {
   return readdirSync(join(checkout, folder), { recursive: true, encoding: 'utf8' })
     .filter((path) => pattern.test(path))
     .map((path) => join(folder, path))
@@ -84,7 +85,7 @@ function below(checkout: string, folder: string, pattern: RegExp): string[] {
 }
 
 /** Runs tests of Node.js core. Each file is one test, which passes if it exits with 0. */
-async function runOwn(
+async function runNodeCoreTests(
   checkout: string,
   files: readonly string[],
   env: Readonly<Record<string, string>>,
@@ -99,7 +100,7 @@ async function runOwn(
         cwd: checkout,
         // These give each job its own temporary directory.
         env: { ...env, TEST_THREAD_ID: `${job}`, TEST_SERIAL_ID: `${job}` },
-        timeout: fileTimeout,
+        timeout: fileTimeoutMs,
       })
       results.set(file, code === 0)
     }
@@ -110,7 +111,7 @@ async function runOwn(
 
 function runMocha(flags: readonly string[]): Suite['run'] {
   return (checkout, files, env) =>
-    withOutput(checkout, (output) =>
+    collectResults(checkout, (output) =>
       runNode(
         [
           'node_modules/.bin/mocha',
@@ -118,10 +119,13 @@ function runMocha(flags: readonly string[]): Suite['run'] {
           // Do not wait for leftover servers: supertest closes only those that it knows to be
           // listening.
           '--exit',
-          ...['--reporter', mochaReporter, '--reporter-option', `output=${output}`],
+          '--reporter',
+          mochaReporter,
+          '--reporter-option',
+          `output=${output}`,
           ...files,
         ],
-        { cwd: checkout, env, timeout: suiteTimeout },
+        { cwd: checkout, env, timeout: suiteTimeoutMs },
       ),
     )
 }
@@ -131,14 +135,17 @@ function runNodeTest(
   files: readonly string[],
   env: Readonly<Record<string, string>>,
 ): Promise<Results> {
-  return withOutput(checkout, (output) =>
+  return collectResults(checkout, (output) =>
     runNode(
       [
-        ...['--test', '--test-force-exit', `--test-concurrency=${jobs}`],
+        '--test',
+        '--test-force-exit',
+        `--test-concurrency=${jobs}`,
         `--test-reporter=${nodeReporter}`,
-        ...[`--test-reporter-destination=${output}`, ...files],
+        `--test-reporter-destination=${output}`,
+        ...files,
       ],
-      { cwd: checkout, env, timeout: suiteTimeout },
+      { cwd: checkout, env, timeout: suiteTimeoutMs },
     ),
   )
 }
@@ -147,7 +154,7 @@ function runNodeTest(
  * Calls `run` with a private temporary file, and parses the results that it writes there, one test
  * per line.
  */
-async function withOutput(
+async function collectResults(
   checkout: string,
   run: (output: string) => Promise<unknown>,
 ): Promise<Results> {
@@ -160,8 +167,8 @@ async function withOutput(
     const results: Results = new Map()
     for (const line of readFileSync(output, 'utf8').split('\n')) {
       if (line === '') continue
-      const { file, name, passed } = JSON.parse(line) as Line
-      add(results, relative(checkout, file), name, passed)
+      const { file, name, passed } = JSON.parse(line) as ReporterLine
+      addResult(results, relative(checkout, file), name, passed)
     }
     return results
   } finally {
@@ -170,14 +177,14 @@ async function withOutput(
 }
 
 /** The line format of both reporters. */
-interface Line {
+interface ReporterLine {
   readonly file: string
   readonly name: string
   readonly passed: boolean
 }
 
 /** Adds a result. Test names need not be unique, so duplicates get a number. */
-function add(results: Results, path: string, name: string, passed: boolean): void {
+function addResult(results: Results, path: string, name: string, passed: boolean): void {
   for (let i = 1; ; i++) {
     const key = i === 1 ? `${path}: ${name}` : `${path}: ${name} (${i})`
     if (results.has(key)) continue

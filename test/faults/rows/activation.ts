@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { pass, signal, until } from '../../harness/processes.js'
-import { Started } from '../../harness/started.js'
-import type { Bed } from '../bed.js'
-import { neverStarts, ownChanges } from '../reasons.js'
+import { letTimePass, signal, waitUntil } from '../../harness/processes.js'
+import { TestProcess } from '../../harness/test-process.js'
 import type { Row } from '../row.js'
+import { skipIfNeverStarts, skipReloadAndUpgrade } from '../skip-reasons.js'
+import type { TestBed } from '../test-bed.js'
 
 /** Invalid values of LISTEN_FDS or fd 3, and the expected error message. */
-const handedIn: [what: string, fds: string, redirections: string, sentence: RegExp][] = [
+const invalidActivations: [what: string, fds: string, redirections: string, sentence: RegExp][] = [
   ['none', '0', '', /no socket was passed in/],
   ['negative', '-1', '', /LISTEN_FDS/],
   ['not a number', 'abc', '', /LISTEN_FDS/],
@@ -20,13 +20,21 @@ const handedIn: [what: string, fds: string, redirections: string, sentence: RegE
 ]
 
 /** Asserts that the CLI rejects this socket activation. `listenPid` is the value of LISTEN_PID. */
-function refuses(bed: Bed, fds: string, redirections: string, why: RegExp, whose = '$$') {
-  const hand = `export LISTEN_PID=${whose} LISTEN_FDS=${fds}; exec "$@" ${redirections}`
-  return bed.refused(['--listen', 'systemd'], [2, 4], why, { prefix: ['sh', '-c', hand, 'sh'] })
+function assertActivationRejected(
+  testBed: TestBed,
+  fds: string,
+  redirections: string,
+  errorPattern: RegExp,
+  listenPid = '$$',
+) {
+  const script = `export LISTEN_PID=${listenPid} LISTEN_FDS=${fds}; exec "$@" ${redirections}`
+  return testBed.assertStartFails(['--listen', 'systemd'], [2, 4], errorPattern, {
+    prefix: ['sh', '-c', script, 'sh'],
+  })
 }
 
 /** A fake service manager that prints the sd_notify messages it receives. */
-const manager = `
+const fakeManagerSource = `
 import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 s.bind(sys.argv[1])
@@ -36,16 +44,20 @@ while True:
 `
 
 /** Starts the fake service manager on a socket path. Messages accumulate in its stdout. */
-async function receive(bed: Bed, path: string): Promise<Started> {
-  const receiver = new Started(['python3', '-c', manager, path])
-  bed.finally(() => receiver.killAll())
-  await receiver.prints('bound\n')
+async function startFakeManager(testBed: TestBed, path: string): Promise<TestProcess> {
+  const receiver = new TestProcess(['python3', '-c', fakeManagerSource, path])
+  testBed.finally(() => receiver.killAll())
+  await receiver.waitForOutput('bound\n')
   return receiver
 }
 
 /** Starts a server with NOTIFY_SOCKET set to `path`, and checks that kids do not inherit it. */
-async function serveTelling(bed: Bed, path: string, env: Record<string, string> = {}) {
-  const server = await bed.command(['--kids', '2'], { env: { NOTIFY_SOCKET: path, ...env } })
+async function serveWithNotifySocket(
+  testBed: TestBed,
+  path: string,
+  env: Record<string, string> = {},
+) {
+  const server = await testBed.startCli(['--kids', '2'], { env: { NOTIFY_SOCKET: path, ...env } })
   for (const kid of server.kids) {
     const environment = readFileSync(`/proc/${kid}/environ`, 'latin1')
     assert.ok(
@@ -57,15 +69,16 @@ async function serveTelling(bed: Bed, path: string, env: Record<string, string> 
   return server
 }
 
-export const activation: readonly Row[] = [
+export const activationRows: readonly Row[] = [
   {
     number: 76,
     group: 'G',
     fault: 'socket activation passes a non-listener or an invalid count',
-    inject: `LISTEN_FDS of ${handedIn.map(([what]) => what).join(', ')}`,
-    without: neverStarts,
-    async run(bed) {
-      for (const [, fds, redirections, why] of handedIn) await refuses(bed, fds, redirections, why)
+    inject: `LISTEN_FDS of ${invalidActivations.map(([what]) => what).join(', ')}`,
+    skipColumns: skipIfNeverStarts,
+    async run(testBed) {
+      for (const [, fds, redirections, errorPattern] of invalidActivations)
+        await assertActivationRejected(testBed, fds, redirections, errorPattern)
     },
   },
   {
@@ -74,9 +87,9 @@ export const activation: readonly Row[] = [
     part: 'wrong LISTEN_PID',
     fault: 'socket activation passes a non-listener or an invalid count',
     inject: 'LISTEN_PID of another process',
-    without: neverStarts,
-    async run(bed) {
-      await refuses(bed, '1', '', /no socket|nothing|handed in/i, '1')
+    skipColumns: skipIfNeverStarts,
+    async run(testBed) {
+      await assertActivationRejected(testBed, '1', '', /no socket|nothing|handed in/i, '1')
     },
   },
   {
@@ -85,9 +98,9 @@ export const activation: readonly Row[] = [
     part: 'absent',
     fault: 'the service manager cannot be notified',
     inject: 'a NOTIFY_SOCKET path that does not exist, and an unbound abstract address',
-    async run(bed) {
-      await serveTelling(bed, bed.path('nowhere'))
-      await serveTelling(bed, `@preforkd-nowhere-${bed.seed}`)
+    async run(testBed) {
+      await serveWithNotifySocket(testBed, testBed.path('nowhere'))
+      await serveWithNotifySocket(testBed, `@preforkd-nowhere-${testBed.seed}`)
     },
   },
   {
@@ -97,18 +110,18 @@ export const activation: readonly Row[] = [
     fault: 'the service manager cannot be notified',
     inject: 'a receiver that is stopped during 20 reloads',
     needs: ['python3'],
-    without: ownChanges,
-    async run(bed) {
-      const receiver = await receive(bed, bed.path('notify'))
-      const server = await serveTelling(bed, bed.path('notify'))
-      await receiver.prints('READY=1')
+    skipColumns: skipReloadAndUpgrade,
+    async run(testBed) {
+      const receiver = await startFakeManager(testBed, testBed.path('notify'))
+      const server = await serveWithNotifySocket(testBed, testBed.path('notify'))
+      await receiver.waitForOutput('READY=1')
       await signal(receiver.pid, 'SIGSTOP')
       for (let i = 0; i < 20; i++) {
         server.signal('SIGHUP')
-        await pass(20)
+        await letTimePass(20)
         assert.equal(await server.client().ended, 'ok')
       }
-      await until(
+      await waitUntil(
         () => server.lines(/^reloaded: /).length === server.lines(/^reloads: /).length,
         'the last reload to end',
       )
@@ -116,9 +129,9 @@ export const activation: readonly Row[] = [
       receiver.signal('SIGCONT')
       // While the receiver's queue is full, notifications are dropped instead of blocking the
       // parent.
-      await until(() => receiver.stdout !== before, 'the receiver to read again')
+      await waitUntil(() => receiver.stdout !== before, 'the receiver to read again')
       await server.stop()
-      await receiver.prints('STOPPING=1')
+      await receiver.waitForOutput('STOPPING=1')
     },
   },
   {
@@ -126,21 +139,23 @@ export const activation: readonly Row[] = [
     group: 'G',
     fault: "the parent's event loop is stuck, so the watchdog must not be fed",
     inject: 'WATCHDOG_USEC of 400 ms, SIGSTOP to the parent, and SIGCONT',
-    halts: true,
+    suspendsParent: true,
     needs: ['python3'],
-    async run(bed) {
-      const receiver = await receive(bed, bed.path('notify'))
-      const server = await serveTelling(bed, bed.path('notify'), { WATCHDOG_USEC: '400000' })
-      const fed = () => receiver.stdout.split('WATCHDOG=1').length - 1
-      await until(() => fed() >= 2, 'the watchdog to be fed')
+    async run(testBed) {
+      const receiver = await startFakeManager(testBed, testBed.path('notify'))
+      const server = await serveWithNotifySocket(testBed, testBed.path('notify'), {
+        WATCHDOG_USEC: '400000',
+      })
+      const watchdogPings = () => receiver.stdout.split('WATCHDOG=1').length - 1
+      await waitUntil(() => watchdogPings() >= 2, 'the watchdog to be fed')
       await signal(server.pid, 'SIGSTOP')
       // Let earlier notifications arrive.
-      await pass(100)
-      const before = fed()
-      await pass(800)
-      assert.equal(fed(), before)
+      await letTimePass(100)
+      const before = watchdogPings()
+      await letTimePass(800)
+      assert.equal(watchdogPings(), before)
       process.kill(server.pid, 'SIGCONT')
-      await until(() => fed() > before, 'the watchdog to be fed again')
+      await waitUntil(() => watchdogPings() > before, 'the watchdog to be fed again')
     },
   },
 ]

@@ -3,82 +3,87 @@
 import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import type { PreforkerOptions, SocketAddress } from 'preforkd'
-import { ask } from '../../clients/http.js'
-import { descriptorsOf, pass, until } from '../../harness/processes.js'
-import type { Bed } from '../bed.js'
-import { web } from '../kids.js'
-import { inTurns, rawClient } from '../raw.js'
-import { ownTimeouts, sameKids } from '../reasons.js'
+import { sendRequest } from '../../clients/http.js'
+import { letTimePass, listOpenFds, waitUntil } from '../../harness/processes.js'
+import { httpHandlerPath } from '../kids.js'
+import { connectRaw, forEachConcurrently } from '../raw-clients.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
-import { cpuOf, memoryOf } from '../usage.js'
+import { skipProgramTimeouts, skipReload } from '../skip-reasons.js'
+import type { TestBed } from '../test-bed.js'
+import { cpuTimeMs, residentKiB } from '../usage.js'
 
 /**
  * An HTTP server cannot answer the fault client's final check, so these rows check it themselves.
  */
-const overHttp = { outOfService: true } as const
+const httpLaunch = { outOfService: true } as const
 const request = (path = '/') => `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`
 
 /** Makes a request and returns its latency in milliseconds. */
-async function served(address: SocketAddress): Promise<number> {
-  const { status, failed, text, askedAt, endedAt } = await ask(address, { path: '/' })
+async function measureLatencyMs(address: SocketAddress): Promise<number> {
+  const { status, failed, text, askedAt, endedAt } = await sendRequest(address, { path: '/' })
   assert.match(failed ?? `${status} ${text}`, /^200 .*pid \d+$/)
   return endedAt - askedAt
 }
 
-async function http(bed: Bed, options: PreforkerOptions): Promise<Server> {
-  return bed.serve({ handler: web, protocol: 'http', ...options }, overHttp)
+async function serveHttp(testBed: TestBed, options: PreforkerOptions): Promise<Server> {
+  return testBed.serve({ handler: httpHandlerPath, protocol: 'http', ...options }, httpLaunch)
 }
 
-const each = 250
-const total = 10_000
+const batchSize = 250
+const totalClients = 10_000
 /**
  * The KiB of uncollected garbage that 5,000 connections may add. Leaking their sockets would add
  * more.
  */
-const kidMayGrow = 20_000
-const parentMayGrow = 8_000
+const maxKidGrowthKiB = 20_000
+const maxParentGrowthKiB = 8_000
 
 /** Queues 10,000 clients in batches behind a busy kid. All disconnect before it accepts them. */
-async function manyThatGo(bed: Bed, go: (socket: Socket) => void): Promise<void> {
-  const server = await bed.serve({ kids: 1, logLevel: 'info' })
+async function disconnectManyClients(
+  testBed: TestBed,
+  disconnect: (socket: Socket) => void,
+): Promise<void> {
+  const server = await testBed.serve({ kids: 1, logLevel: 'info' })
   const [kid = 0] = server.kids
-  const begin = { parent: 0, kid: 0, descriptors: 0 }
-  for (let done = 0; done < total; done += each) {
+  const baseline = { parent: 0, kid: 0, descriptors: 0 }
+  for (let done = 0; done < totalClients; done += batchSize) {
     const busy = server.client('keep')
-    await inTurns(each, 50, async () => go(await rawClient(server.address())))
+    await forEachConcurrently(batchSize, 50, async () =>
+      disconnect(await connectRaw(server.address())),
+    )
     busy.release()
     assert.equal(await busy.ended, 'ok')
     // Take the baseline halfway, to exclude the one-time costs of the first connections.
-    if (done + each !== total / 2) continue
-    await server.statusIs(({ counters }) => counters.held === 0, 'rest')
-    const descriptors = descriptorsOf(kid).length
-    Object.assign(begin, { parent: memoryOf(server.pid), kid: memoryOf(kid), descriptors })
+    if (done + batchSize !== totalClients / 2) continue
+    await server.waitForStatus(({ counters }) => counters.held === 0, 'rest')
+    const descriptors = listOpenFds(kid).length
+    Object.assign(baseline, { parent: residentKiB(server.pid), kid: residentKiB(kid), descriptors })
   }
   assert.equal(await server.client().servedBy(), kid, 'the same kid serves')
-  const { counters } = await server.statusIs(({ counters }) => counters.held === 0, 'rest')
+  const { counters } = await server.waitForStatus(({ counters }) => counters.held === 0, 'rest')
   // Plus one client per batch to keep the kid busy, and one for the final check.
-  assert.equal(counters.accepted, total + total / each + 1)
+  assert.equal(counters.accepted, totalClients + totalClients / batchSize + 1)
   assert.equal(counters.deaths, 0)
-  await until(() => descriptorsOf(kid).length <= begin.descriptors, 'descriptors to be closed')
-  for (const [who, pid, most] of [
-    ['parent', server.pid, parentMayGrow],
-    ['kid', kid, kidMayGrow],
+  await waitUntil(() => listOpenFds(kid).length <= baseline.descriptors, 'descriptors to be closed')
+  for (const [who, pid, max] of [
+    ['parent', server.pid, maxParentGrowthKiB],
+    ['kid', kid, maxKidGrowthKiB],
   ] as const) {
-    const [before, after] = [begin[who], memoryOf(pid)]
-    assert.ok(after < before + most, `${who}: ${before} KiB after half of them, then ${after}`)
+    const [before, after] = [baseline[who], residentKiB(pid)]
+    assert.ok(after < before + max, `${who}: ${before} KiB after half of them, then ${after}`)
   }
 }
 
-export const clients: readonly Row[] = [
+export const clientRows: readonly Row[] = [
   {
     number: 52,
     group: 'E',
     fault: 'clients reset their connections before they are accepted',
     inject: '10,000 with SO_LINGER 0, in the backlog behind a busy kid',
     repeats: 5,
-    without: { ...sameKids, TLS: 'Node.js cannot reset a TLS socket' },
-    run: (bed) => manyThatGo(bed, (socket) => socket.resetAndDestroy()),
+    skipColumns: { ...skipReload, TLS: 'Node.js cannot reset a TLS socket' },
+    run: (testBed) => disconnectManyClients(testBed, (socket) => socket.resetAndDestroy()),
   },
   {
     number: 53,
@@ -86,8 +91,8 @@ export const clients: readonly Row[] = [
     fault: 'clients connect and close immediately',
     inject: '10,000 of them, like a port scan',
     repeats: 5,
-    without: sameKids,
-    run: (bed) => manyThatGo(bed, (socket) => socket.destroy()),
+    skipColumns: skipReload,
+    run: (testBed) => disconnectManyClients(testBed, (socket) => socket.destroy()),
   },
   {
     number: 54,
@@ -95,10 +100,10 @@ export const clients: readonly Row[] = [
     fault: 'slow clients trickle their requests (slowloris)',
     inject: 'twice as many as there are slots, over HTTP, a byte every 200 ms',
     repeats: 5,
-    without: ownTimeouts,
-    async run(bed) {
-      const server = await http(bed, { kids: 2, slots: 4, headersTimeout: 1_000 })
-      const slow = await Promise.all(Array.from({ length: 16 }, () => rawClient(server.address())))
+    skipColumns: skipProgramTimeouts,
+    async run(testBed) {
+      const server = await serveHttp(testBed, { kids: 2, slots: 4, headersTimeout: 1_000 })
+      const slow = await Promise.all(Array.from({ length: 16 }, () => connectRaw(server.address())))
       const bytes = request()
       let sent = 0
       const drip = setInterval(() => {
@@ -109,21 +114,24 @@ export const clients: readonly Row[] = [
         clearInterval(drip)
         for (const socket of slow) socket.destroy()
       }
-      bed.finally(end)
-      await server.statusIs(
+      testBed.finally(end)
+      await server.waitForStatus(
         ({ counters }) => counters.accepted >= 8,
         'every slot to have been taken',
       )
-      const before = cpuOf(server.pid)
-      const begun = performance.now()
+      const before = cpuTimeMs(server.pid)
+      const startedAt = performance.now()
       // This client queues behind eight slow ones, which each get their one-second timeout too.
-      const took = await served(server.address())
+      const latencyMs = await measureLatencyMs(server.address())
       // Measure for at least a second, because CPU time has a resolution of 10 ms.
-      await pass(Math.max(0, 1_000 - took))
-      const share = (cpuOf(server.pid) - before) / (performance.now() - begun)
-      assert.ok(took < 2 * 1_000 + 1_500, `a good client was served after ${took.toFixed()} ms`)
+      await letTimePass(Math.max(0, 1_000 - latencyMs))
+      const share = (cpuTimeMs(server.pid) - before) / (performance.now() - startedAt)
+      assert.ok(
+        latencyMs < 2 * 1_000 + 1_500,
+        `a good client was served after ${latencyMs.toFixed()} ms`,
+      )
       assert.ok(share < 0.2, `the parent used ${(share * 100).toFixed(1)} % of a CPU`)
-      bed.figures['a good client behind slow ones'] = took
+      testBed.figures['a good client behind slow ones'] = latencyMs
       assert.equal((await server.status()).counters.deaths, 0)
       end()
     },
@@ -134,24 +142,24 @@ export const clients: readonly Row[] = [
     fault: 'clients hold idle keep-alive connections',
     inject: 'one more than there are kids, over HTTP, with keepAliveTimeout of a minute',
     quick: true,
-    without: ownTimeouts,
-    async run(bed) {
-      const server = await http(bed, { kids: 2, keepAliveTimeout: '1m' })
+    skipColumns: skipProgramTimeouts,
+    async run(testBed) {
+      const server = await serveHttp(testBed, { kids: 2, keepAliveTimeout: '1m' })
       const idle: Socket[] = []
       const end = () => {
         for (const socket of idle) socket.destroy()
       }
-      bed.finally(end)
+      testBed.finally(end)
       for (let i = 0; i < 3; i++) {
-        const socket = await rawClient(server.address())
+        const socket = await connectRaw(server.address())
         idle.push(socket)
         const answered = new Promise((resolve) => socket.once('data', resolve))
         socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
         assert.match(String(await answered), /200 OK/)
       }
-      const took = await served(server.address())
-      assert.ok(took < 2_000, `served after ${took.toFixed()} ms`)
-      bed.figures['a client behind others that are kept alive'] = took
+      const latencyMs = await measureLatencyMs(server.address())
+      assert.ok(latencyMs < 2_000, `served after ${latencyMs.toFixed()} ms`)
+      testBed.figures['a client behind others that are kept alive'] = latencyMs
       end()
     },
   },
@@ -161,16 +169,16 @@ export const clients: readonly Row[] = [
     part: 'over HTTP',
     fault: 'a client does not read its response',
     inject: 'a 10 MB response that is never read',
-    without: ownTimeouts,
-    async run(bed) {
-      const server = await http(bed, { kids: 1, sendTimeout: 500 })
-      const deaf = await rawClient(server.address())
-      bed.finally(() => deaf.destroy())
-      deaf.pause()
-      deaf.write(request('/much'))
-      await server.statusIs(({ counters }) => counters.held === 1, 'the slot to be taken')
-      const took = await served(server.address())
-      assert.ok(took < 3_000, `the next client was served after ${took.toFixed()} ms`)
+    skipColumns: skipProgramTimeouts,
+    async run(testBed) {
+      const server = await serveHttp(testBed, { kids: 1, sendTimeout: 500 })
+      const nonReader = await connectRaw(server.address())
+      testBed.finally(() => nonReader.destroy())
+      nonReader.pause()
+      nonReader.write(request('/much'))
+      await server.waitForStatus(({ counters }) => counters.held === 1, 'the slot to be taken')
+      const latencyMs = await measureLatencyMs(server.address())
+      assert.ok(latencyMs < 3_000, `the next client was served after ${latencyMs.toFixed()} ms`)
       assert.equal((await server.status()).counters.deaths, 0)
     },
   },
@@ -180,14 +188,14 @@ export const clients: readonly Row[] = [
     part: 'over plain TCP, with only connectionTimeout',
     fault: 'a client does not read its response',
     inject: 'a 10 MB response that is never read',
-    async run(bed) {
-      const server = await bed.serve({ kids: 1, slots: 2, connectionTimeout: 700 })
-      const deaf = await rawClient(server.address())
-      bed.finally(() => deaf.destroy())
-      deaf.pause()
-      deaf.write(`${2 ** 31} much 10000000\n`)
-      await server.statusIs(({ counters }) => counters.held === 1, 'a slot to be taken')
-      await server.statusIs(({ counters }) => counters.held === 0, 'the slot to be freed')
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 1, slots: 2, connectionTimeout: 700 })
+      const nonReader = await connectRaw(server.address())
+      testBed.finally(() => nonReader.destroy())
+      nonReader.pause()
+      nonReader.write(`${2 ** 31} much 10000000\n`)
+      await server.waitForStatus(({ counters }) => counters.held === 1, 'a slot to be taken')
+      await server.waitForStatus(({ counters }) => counters.held === 0, 'the slot to be freed')
       assert.deepEqual((await server.status()).counters.kills, {})
     },
   },
@@ -196,19 +204,19 @@ export const clients: readonly Row[] = [
     group: 'E',
     fault: 'overload in graceful mode',
     inject: 'ten times as many clients as kids, at a backlog of 16',
-    without: sameKids,
-    async run(bed) {
-      const server = await bed.serve({ kids: 2, slots: 1, backlog: 16 })
+    skipColumns: skipReload,
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 2, slots: 1, backlog: 16 })
       const busy = [server.client('keep'), server.client('keep')]
-      await server.statusIs(({ states }) => states.busy === 2, 'every kid to be busy')
+      await server.waitForStatus(({ states }) => states.busy === 2, 'every kid to be busy')
       const waiting = Array.from({ length: 20 }, () => server.client())
       // Linux queues one connection more than the backlog argument.
-      await server.statusIs(
+      await server.waitForStatus(
         ({ listeners, kids }) => listeners[0]?.waiting === 17 && kids.every(({ booked }) => booked),
         'a full queue, and standing orders',
       )
       const { counters: before } = await server.status()
-      await pass(300)
+      await letTimePass(300)
       const { counters: after, listeners } = await server.status()
       assert.equal(after.orders, before.orders, 'no new orders are sent')
       assert.ok(after.rounds - before.rounds < 100, `${after.rounds - before.rounds} rounds`)
@@ -223,20 +231,20 @@ export const clients: readonly Row[] = [
     fault: 'overload in abrupt mode',
     inject: 'a hundred times as many clients as kids',
     quick: true,
-    without: sameKids,
-    async run(bed) {
-      const server = await bed.serve({ kids: 2, slots: 1, overload: 'abrupt' })
+    skipColumns: skipReload,
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 2, slots: 1, overload: 'abrupt' })
       const busy = [server.client('keep'), server.client('keep')]
-      await server.statusIs(({ states }) => states.busy === 2, 'every kid to be busy')
-      const turned = Array.from({ length: 200 }, () => server.client())
-      for (const client of turned) {
+      await server.waitForStatus(({ states }) => states.busy === 2, 'every kid to be busy')
+      const shedClients = Array.from({ length: 200 }, () => server.client())
+      for (const client of shedClients) {
         const end = await client.ended
         assert.ok(['eof', 'rst'].includes(end), `a client ended with ${end}`)
       }
       const { counters } = await server.status()
       assert.equal(counters.shed, 200)
-      const most = Math.max(...server.events('shed').map(({ count }) => count))
-      assert.ok(most <= 64, `${most} were shed in one turn`)
+      const max = Math.max(...server.events('shed').map(({ count }) => count))
+      assert.ok(max <= 64, `${max} were shed in one turn`)
       for (const client of busy) client.release()
       for (const client of busy) assert.equal(await client.ended, 'ok')
     },
@@ -247,21 +255,21 @@ export const clients: readonly Row[] = [
     fault: "load right at the server's capacity",
     inject: 'alternately one client more and one fewer than there are slots, for 5 s',
     repeats: 5,
-    async run(bed) {
-      const server = await bed.serve({ kids: 4, slots: 1, logLevel: 'info' })
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 4, slots: 1, logLevel: 'info' })
       const end = performance.now() + 5_000
       let slowest = 0
       while (performance.now() < end) {
-        const begun = performance.now()
-        const some = Array.from({ length: bed.random() < 0.5 ? 5 : 3 }, () =>
+        const startedAt = performance.now()
+        const batch = Array.from({ length: testBed.random() < 0.5 ? 5 : 3 }, () =>
           server.client('hold 10'),
         )
-        for (const client of some) assert.equal(await client.ended, 'ok')
-        slowest = Math.max(slowest, performance.now() - begun)
+        for (const client of batch) assert.equal(await client.ended, 'ok')
+        slowest = Math.max(slowest, performance.now() - startedAt)
       }
       // Two turns of 10 ms, with a wide margin for a busy machine.
       assert.ok(slowest < 1_000, `a client waited for ${slowest.toFixed()} ms`)
-      bed.figures['slowest at the edge of overload'] = slowest
+      testBed.figures['slowest at the edge of overload'] = slowest
     },
   },
 ]

@@ -3,16 +3,16 @@
 import assert from 'node:assert/strict'
 import { chmodSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
-import { ask } from '../../features/admin/asking.js'
-import { until, within } from '../../harness/processes.js'
-import type { Bed } from '../bed.js'
-import { ownChanges } from '../reasons.js'
+import { ask } from '../../features/admin/admin-client.js'
+import { waitUntil, withTimeout } from '../../harness/processes.js'
 import type { Row } from '../row.js'
+import { skipReloadAndUpgrade } from '../skip-reasons.js'
+import type { TestBed } from '../test-bed.js'
 
 const fault = 'an unauthorized or misbehaving client uses the control socket'
 
 /** A handler whose setup sends POST /stop to the control socket. */
-const asksForTheEnd = `
+const stopRequesterSource = `
 import { connect } from 'node:net'
 export function setup(kid) {
   return new Promise((resolve) => {
@@ -27,7 +27,7 @@ export function setup(kid) {
 export default (socket) => socket.end('served\\n')
 `
 
-export const control: readonly Row[] = [
+export const controlRows: readonly Row[] = [
   {
     number: 89,
     part: 'a kid',
@@ -36,13 +36,13 @@ export const control: readonly Row[] = [
     inject: 'a kid of another user requests a stop, through a socket that was made world-writable',
     needs: ['kids of another user'],
     quick: true,
-    without: { ...ownChanges, program: 'a program has no setup' },
-    async run(bed) {
-      const path = bed.path('control')
-      const handler = bed.path('h.mjs')
-      writeFileSync(handler, asksForTheEnd)
+    skipColumns: { ...skipReloadAndUpgrade, program: 'a program has no setup' },
+    async run(testBed) {
+      const path = testBed.path('control')
+      const handler = testBed.path('h.mjs')
+      writeFileSync(handler, stopRequesterSource)
       const options = { handler, kids: 1, user: 'nobody', control: path, env: { CONTROL: path } }
-      const server = await bed.serve(options, { outOfService: true })
+      const server = await testBed.serve(options, { outOfService: true })
       // At first the socket's file mode keeps the kid out.
       assert.equal((await server.logged(/^control: /)).msg, 'control: EACCES')
       chmodSync(path, 0o666)
@@ -61,24 +61,27 @@ export const control: readonly Row[] = [
     fault,
     inject:
       'garbage, megabytes in one line, 1000 idle clients, half-closed ones, one that subscribes and reads nothing',
-    async run(bed) {
-      const path = bed.path('control')
-      const server = await bed.serve({ kids: 2, control: path })
-      const sockets = Array.from({ length: 1_000 }, () => open(bed, path))
-      const garbage = Buffer.from(Array.from({ length: 20_000 }, () => bed.between(0, 255)))
-      for (const said of [
+    async run(testBed) {
+      const path = testBed.path('control')
+      const server = await testBed.serve({ kids: 2, control: path })
+      const sockets = Array.from({ length: 1_000 }, () => connectControl(testBed, path))
+      const garbage = Buffer.from(Array.from({ length: 20_000 }, () => testBed.randomInt(0, 255)))
+      for (const payload of [
         garbage,
         Buffer.alloc(4_000_000, 'x'),
         'GET /sta',
         'GET /kids HTTP/1.1\r\n',
       ]) {
-        const socket = open(bed, path)
-        socket.end(said)
-        await within(new Promise((resolve) => socket.resume().once('close', resolve)), 'an end')
+        const socket = connectControl(testBed, path)
+        socket.end(payload)
+        await withTimeout(
+          new Promise((resolve) => socket.resume().once('close', resolve)),
+          'an end',
+        )
       }
       // A subscriber that never reads: its buffer fills up and it is dropped.
-      const deaf = open(bed, path)
-      deaf.write('GET /events?after=0&kind=order,done HTTP/1.1\r\nHost: l\r\n\r\n')
+      const nonReader = connectControl(testBed, path)
+      nonReader.write('GET /events?after=0&kind=order,done HTTP/1.1\r\nHost: l\r\n\r\n')
       // The backlog may be full until the idle clients have been dropped.
       const isAnswered = () =>
         ask(path, '/status').then(
@@ -87,17 +90,17 @@ export const control: readonly Row[] = [
         )
       for (let i = 0; i < 20; i++) {
         assert.equal(await server.client().ended, 'ok')
-        await until(isAnswered, 'a response from the control socket')
+        await waitUntil(isAnswered, 'a response from the control socket')
       }
-      for (const socket of [...sockets, deaf]) socket.destroy()
-      await until(() => sockets.every(({ destroyed }) => destroyed), 'the clients to close')
+      for (const socket of [...sockets, nonReader]) socket.destroy()
+      await waitUntil(() => sockets.every(({ destroyed }) => destroyed), 'the clients to close')
       assert.equal((await ask(path, '/status')).json.phase, 'running')
     },
   },
 ]
 
-function open(bed: Bed, path: string): Socket {
+function connectControl(testBed: TestBed, path: string): Socket {
   const socket = connect(path).on('error', () => {})
-  bed.finally(() => socket.destroy())
+  testBed.finally(() => socket.destroy())
   return socket
 }

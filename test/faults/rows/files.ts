@@ -4,32 +4,36 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { linkSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { Client } from '../../clients/tcp.js'
-import { descriptorsOf, descriptorsOfKid, signal, until } from '../../harness/processes.js'
-import { fixture, Started } from '../../harness/started.js'
-import { neverStarts, unheard } from '../reasons.js'
+import { idleKidFds, listOpenFds, signal, waitUntil } from '../../harness/processes.js'
+import { fixture, TestProcess } from '../../harness/test-process.js'
 import type { Row } from '../row.js'
+import { skipIfLogUnread, skipIfNeverStarts } from '../skip-reasons.js'
 
-export const files: readonly Row[] = [
+export const fileRows: readonly Row[] = [
   {
     number: 82,
     group: 'G',
     fault: 'the pid file or log file is not a plain file',
     inject: 'symbolic link, FIFO, hard link, directory',
-    without: neverStarts,
-    async run(bed) {
-      const target = bed.path('target')
+    skipColumns: skipIfNeverStarts,
+    async run(testBed) {
+      const target = testBed.path('target')
       writeFileSync(target, 'precious')
-      const make: [string, (path: string) => void][] = [
+      const fileKinds: [string, (path: string) => void][] = [
         ['link', (path) => symlinkSync(target, path)],
         ['fifo', (path) => execFileSync('mkfifo', [path])],
         ['hard', (path) => linkSync(target, path)],
         ['directory', (path) => mkdirSync(path)],
       ]
       for (const flag of ['--log-file', '--pid-file']) {
-        for (const [name, put] of make) {
-          const path = bed.path(name)
-          put(path)
-          await bed.refused([flag, path], [2], /cannot be used|is not|it is|pidFile|logFile/)
+        for (const [name, create] of fileKinds) {
+          const path = testBed.path(name)
+          create(path)
+          await testBed.assertStartFails(
+            [flag, path],
+            [2],
+            /cannot be used|is not|it is|pidFile|logFile/,
+          )
           rmSync(path, { recursive: true })
           assert.equal(readFileSync(target, 'utf8'), 'precious', `${flag} ${name}`)
         }
@@ -42,9 +46,11 @@ export const files: readonly Row[] = [
     fault: 'a user with read-only access locks the pid file',
     inject: 'flock and a shared lock on the file that a dead server left behind',
     needs: ['python3'],
-    async run(bed) {
-      const path = bed.path('p.pid')
-      const dead = await bed.command(['--kids', '1', '--pid-file', path], { mayEnd: ['SIGKILL'] })
+    async run(testBed) {
+      const path = testBed.path('p.pid')
+      const dead = await testBed.startCli(['--kids', '1', '--pid-file', path], {
+        allowedExits: ['SIGKILL'],
+      })
       await signal(dead.pid, 'SIGKILL')
       const program = [
         'import fcntl, signal, sys',
@@ -54,10 +60,10 @@ export const files: readonly Row[] = [
         'print("locked", flush=True)',
         'signal.pause()',
       ]
-      const reader = new Started(['python3', '-c', program.join('\n'), path])
-      bed.finally(() => reader.killAll())
-      await reader.prints('locked\n')
-      const server = await bed.command(['--kids', '1', '--pid-file', path])
+      const reader = new TestProcess(['python3', '-c', program.join('\n'), path])
+      testBed.finally(() => reader.killAll())
+      await reader.waitForOutput('locked\n')
+      const server = await testBed.startCli(['--kids', '1', '--pid-file', path])
       assert.equal(readFileSync(path, 'utf8'), `${server.pid}\n`)
     },
   },
@@ -66,10 +72,10 @@ export const files: readonly Row[] = [
     group: 'G',
     fault: 'a forged upgrade handover in the environment',
     inject: 'PREFORKD_BEQUEST=[1]',
-    without: neverStarts,
-    async run(bed) {
-      const why = /PREFORKD_BEQUEST is set, but not by preforkd: unset it/
-      await bed.refused([], [2], why, { env: { PREFORKD_BEQUEST: '[1]' } })
+    skipColumns: skipIfNeverStarts,
+    async run(testBed) {
+      const errorPattern = /PREFORKD_BEQUEST is set, but not by preforkd: unset it/
+      await testBed.assertStartFails([], [2], errorPattern, { env: { PREFORKD_BEQUEST: '[1]' } })
     },
   },
   {
@@ -78,19 +84,19 @@ export const files: readonly Row[] = [
     fault: 'the disk with the log is full',
     inject: 'a file system of 4 KiB',
     needs: ['root'],
-    without: {
-      ...unheard,
+    skipColumns: {
+      ...skipIfLogUnread,
       TLS: 'the test cannot read the listen address from the log',
       program: 'a program has no kid.log',
     },
-    async run(bed) {
-      const disk = bed.path('disk')
+    async run(testBed) {
+      const disk = testBed.path('disk')
       mkdirSync(disk)
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4k', 'tmpfs', disk])
-      bed.finally(() => execFileSync('umount', ['-l', disk]))
+      testBed.finally(() => execFileSync('umount', ['-l', disk]))
       // The log goes to the file, so the test cannot read the address from it. Use a known path.
-      const path = bed.path('s')
-      const server = bed.launch({
+      const path = testBed.path('s')
+      const server = testBed.launch({
         options: {
           kids: 1,
           listen: `unix:${path}`,
@@ -100,13 +106,16 @@ export const files: readonly Row[] = [
         },
         outOfService: true,
       })
-      await server.event('idle')
+      await server.waitForEvent('idle')
       for (let i = 0; i < 100; i++) {
         const client = new Client({ kind: 'unix', name: '', path })
         assert.equal((await client.outcome).result, 'ok')
       }
-      const { counters } = await server.statusIs(({ counters }) => counters.logDropped > 0, 'loss')
-      bed.figures['log lines dropped'] = counters.logDropped
+      const { counters } = await server.waitForStatus(
+        ({ counters }) => counters.logDropped > 0,
+        'loss',
+      )
+      testBed.figures['log lines dropped'] = counters.logDropped
     },
   },
   {
@@ -114,13 +123,18 @@ export const files: readonly Row[] = [
     group: 'G',
     fault: 'the handler and the working directory are removed',
     inject: 'rm -r while it runs, and a kid that is killed',
-    without: { reload: 'there is nothing left to load', upgrade: 'there is nothing left to load' },
-    async run(bed) {
-      const home = bed.path('home')
+    skipColumns: {
+      reload: 'there is nothing left to load',
+      upgrade: 'there is nothing left to load',
+    },
+    async run(testBed) {
+      const home = testBed.path('home')
       mkdirSync(home)
-      const own = readFileSync(new URL('../handler.js', import.meta.url), 'utf8')
-      writeFileSync(`${home}/h.mjs`, own)
-      const server = await bed.command(['--kids', '2', '--handler', `${home}/h.mjs`], { cwd: home })
+      const handlerSource = readFileSync(new URL('../handler.js', import.meta.url), 'utf8')
+      writeFileSync(`${home}/h.mjs`, handlerSource)
+      const server = await testBed.startCli(['--kids', '2', '--handler', `${home}/h.mjs`], {
+        cwd: home,
+      })
       const [victim = 0, other = 0] = server.kids
       rmSync(home, { recursive: true })
       assert.equal(await server.client().ended, 'ok')
@@ -138,26 +152,22 @@ export const files: readonly Row[] = [
     group: 'G',
     fault: 'the parent is started with fds 0 and 1 closed, and 200 stray fds open',
     inject: 'bash closes and opens them before exec; a foreign kid',
-    without: neverStarts,
-    async run(bed) {
+    skipColumns: skipIfNeverStarts,
+    async run(testBed) {
       const strays = 'for i in {20..219}; do eval "exec $i</dev/null"; done'
-      const server = bed.launch({
+      const server = testBed.launch({
         args: ['--kid', 'sleep 60', '--kids', '1', '--ready-timeout', '30s'],
         prefix: ['bash', '-c', `${strays}; exec "$@" 0<&- 1>&-`, 'bash'],
         outOfService: true,
         unfinished: true,
       })
       const isSleep = (pid: number) => readFileSync(`/proc/${pid}/comm`, 'latin1') === 'sleep\n'
-      await until(() => server.kids.some(isSleep), 'a kid')
+      await waitUntil(() => server.kids.some(isSleep), 'a kid')
       const [kid = 0] = server.kids
-      assert.ok(
-        descriptorsOf(server.pid).includes('219 -> /dev/null'),
-        'the parent has the stray fd',
-      )
-      const open = descriptorsOf(kid)
-      assert.equal(open.length, descriptorsOfKid.length, open.join(', '))
-      for (const [at, pattern] of descriptorsOfKid.entries())
-        assert.match(open[at] as string, pattern)
+      assert.ok(listOpenFds(server.pid).includes('219 -> /dev/null'), 'the parent has the stray fd')
+      const open = listOpenFds(kid)
+      assert.equal(open.length, idleKidFds.length, open.join(', '))
+      for (const [at, pattern] of idleKidFds.entries()) assert.match(open[at] as string, pattern)
       await server.stop(false)
     },
   },

@@ -1,33 +1,37 @@
 /** Group A: kids that use ptrace to hide from their parent whether they are alive. */
 
 import assert from 'node:assert/strict'
-import { isAlive, lookAt, signal, until } from '../../harness/processes.js'
-import type { Bed } from '../bed.js'
-import { foreign } from '../kids.js'
-import { foreignKids } from '../reasons.js'
+import { isAlive, readProcStat, signal, waitUntil } from '../../harness/processes.js'
+import { foreignKidOptions } from '../kids.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
+import { skipForForeignKids } from '../skip-reasons.js'
+import type { TestBed } from '../test-bed.js'
 
 /**
  * Starts a server whose first kid hides its death in the given way. Returns the server and that
  * kid's pid.
  */
-async function serveHider(bed: Bed, how: string, mayEnd: readonly number[] = []) {
-  const options = { ...foreign('python3', 'hides-its-death.py'), env: { HOW: how }, kids: 2 }
-  const server = await bed.serve(options, { mayEnd })
-  const { pid } = await server.event('gone', ({ kid }) => kid === 1)
+async function serveWithHidingKid(testBed: TestBed, mode: string, mayEnd: readonly number[] = []) {
+  const options = {
+    ...foreignKidOptions('python3', 'hides-its-death.py'),
+    env: { HOW: mode },
+    kids: 2,
+  }
+  const server = await testBed.serve(options, { allowedExits: mayEnd })
+  const { pid } = await server.waitForEvent('gone', ({ kid }) => kid === 1)
   return { server, pid: pid as number }
 }
 
 /** Kills the process that is tracing kid 1. */
-async function endTracer(server: Server): Promise<void> {
+async function killTracer(server: Server): Promise<void> {
   const { msg: line } = await server.logged(/^kid 1 .*: process \d+ is tracing it/)
   await signal(Number(/process (\d+) is tracing/.exec(line)?.[1]), 'SIGKILL')
 }
 
 const needs = ['python3'] as const
 
-export const hiddenDeaths: readonly Row[] = [
+export const hiddenDeathRows: readonly Row[] = [
   {
     number: 101,
     group: 'A',
@@ -35,9 +39,9 @@ export const hiddenDeaths: readonly Row[] = [
     inject: 'a foreign kid that makes its parent trace it (PTRACE_TRACEME)',
     needs,
     quick: true,
-    without: foreignKids,
-    async run(bed) {
-      const { server, pid } = await serveHider(bed, 'stops')
+    skipColumns: skipForForeignKids,
+    async run(testBed) {
+      const { server, pid } = await serveWithHidingKid(testBed, 'stops')
       assert.ok(!isAlive(pid), 'the kid does not keep running untracked')
       const { counters } = await server.status()
       assert.deepEqual(counters.kills, { protocol: 1 })
@@ -49,12 +53,12 @@ export const hiddenDeaths: readonly Row[] = [
     fault: 'a dead kid cannot be reaped',
     inject: 'a foreign kid that another process traces when it dies',
     needs,
-    without: foreignKids,
-    async run(bed) {
-      const { server, pid } = await serveHider(bed, 'zombie')
-      assert.equal(lookAt(pid)?.state, 'Z')
+    skipColumns: skipForForeignKids,
+    async run(testBed) {
+      const { server, pid } = await serveWithHidingKid(testBed, 'zombie')
+      assert.equal(readProcStat(pid)?.state, 'Z')
       assert.equal(await server.client().ended, 'ok')
-      await endTracer(server)
+      await killTracer(server)
     },
   },
   {
@@ -64,18 +68,18 @@ export const hiddenDeaths: readonly Row[] = [
     inject: 'a foreign kid whose tracer stops it while it exits',
     needs,
     repeats: 3,
-    without: foreignKids,
-    async run(bed) {
-      const { server, pid } = await serveHider(bed, 'lingers', [1])
+    skipColumns: skipForForeignKids,
+    async run(testBed) {
+      const { server, pid } = await serveWithHidingKid(testBed, 'lingers', [1])
       assert.ok(isAlive(pid))
       assert.equal(await server.client().ended, 'ok')
-      const begun = performance.now()
+      const startedAt = performance.now()
       await server.stop()
-      bed.figures['stop without a kid that cannot be killed'] = performance.now() - begun
+      testBed.figures['stop without a kid that cannot be killed'] = performance.now() - startedAt
       assert.equal(server.exit, 1)
       assert.match(server.stderr, new RegExp(`killing process ${pid} \\(kid 1\\)`))
-      await endTracer(server)
-      await until(() => !isAlive(pid), 'the kid to end with its tracer')
+      await killTracer(server)
+      await waitUntil(() => !isAlive(pid), 'the kid to end with its tracer')
     },
   },
 ]

@@ -2,24 +2,28 @@
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
-import { fairNow } from '../../harness/fair-time.js'
+import { adjustedNow } from '../../harness/adjusted-timeout.js'
 import { signal } from '../../harness/processes.js'
-import type { Bed } from '../bed.js'
-import { foreign, hex, hostile, played } from '../kids.js'
-import { foreignKids, sameKids } from '../reasons.js'
-import type { BuiltRow, Row } from '../row.js'
+import { foreignKidOptions, hostileKidOptions, scriptedKidOptions, toHex } from '../kids.js'
+import type { Row, RunnableRow } from '../row.js'
 import type { Server } from '../server.js'
+import { skipForForeignKids, skipReload } from '../skip-reasons.js'
+import type { TestBed } from '../test-bed.js'
 
 /**
  * Starts one kid per script, plus a well-behaved one. With pick: 'fair', each of them soon gets an
  * order.
  */
-function play(bed: Bed, scripts: readonly string[], changes: PreforkerOptions = {}) {
-  return bed.serve({
-    ...played(bed, scripts),
+function serveScripted(
+  testBed: TestBed,
+  scripts: readonly string[],
+  overrides: PreforkerOptions = {},
+) {
+  return testBed.serve({
+    ...scriptedKidOptions(testBed, scripts),
     kids: scripts.length + 1,
     pick: 'fair',
-    ...changes,
+    ...overrides,
   })
 }
 
@@ -27,10 +31,14 @@ function play(bed: Bed, scripts: readonly string[], changes: PreforkerOptions = 
  * Sends clients one at a time, all of which must be served, until `count` kids have been killed for
  * the expected reason.
  */
-async function untilKilled(server: Server, count: number, reason: RegExp): Promise<void> {
-  const deadline = fairNow() + 15_000
+async function sendClientsUntilKilled(
+  server: Server,
+  count: number,
+  reason: RegExp,
+): Promise<void> {
+  const deadline = adjustedNow() + 15_000
   while (server.events('kill').length < count) {
-    assert.ok(fairNow() < deadline, `only ${server.events('kill').length} were killed`)
+    assert.ok(adjustedNow() < deadline, `only ${server.events('kill').length} were killed`)
     assert.equal(await server.client().ended, 'ok')
   }
   for (const { kid, reason: why, detail } of server.events('kill')) {
@@ -39,68 +47,87 @@ async function untilKilled(server: Server, count: number, reason: RegExp): Promi
 }
 
 /** The median latency of 50 sequential clients. */
-async function usualTime(server: Server): Promise<number> {
+async function medianLatencyMs(server: Server): Promise<number> {
   const times: number[] = []
   for (let i = 0; i < 50; i++) {
-    const begun = performance.now()
+    const startedAt = performance.now()
     assert.equal(await server.client().ended, 'ok')
-    times.push(performance.now() - begun)
+    times.push(performance.now() - startedAt)
   }
   return times.sort((a, b) => a - b)[25] as number
 }
 
-const wrongSeqs: readonly string[] = [
-  ...['0', '-1', '+1', '01', '1.0', '1e0', '0x1', 'NaN', 'null', ''],
-  ...['9007199254740991', '9007199254740992', '9007199254740993', '18446744073709551616'],
+const invalidSeqs: readonly string[] = [
+  '0',
+  '-1',
+  '+1',
+  '01',
+  '1.0',
+  '1e0',
+  '0x1',
+  'NaN',
+  'null',
+  '',
+  '9007199254740991',
+  '9007199254740992',
+  '9007199254740993',
+  '18446744073709551616',
 ]
 
-const outOfTurn: readonly string[] = [
-  ...['accepted 1 1', 'accepted 1 0', 'failed 1 0 EAGAIN', 'done 1 1', 'detach 1 1', 'label 1 x'],
-  ...['ended 1', 'detached 1 x', 'reported 0'],
+const outOfTurnLines: readonly string[] = [
+  'accepted 1 1',
+  'accepted 1 0',
+  'failed 1 0 EAGAIN',
+  'done 1 1',
+  'detach 1 1',
+  'label 1 x',
+  'ended 1',
+  'detached 1 x',
+  'reported 0',
 ]
 
-const wrong = [
+const invalidLineRows = [
   {
     number: 24,
     fault: 'kids reply with impossible sequence numbers',
-    scripts: wrongSeqs.map((seq) => `say idle 1; order; say accepted ${seq} 1; linger`),
+    scripts: invalidSeqs.map((seq) => `say idle 1; order; say accepted ${seq} 1; linger`),
     reason: /^protocol: /,
   },
   {
     number: 25,
     fault: 'kids without connections send each line out of turn',
-    scripts: outOfTurn.map((line) => `say idle 1; say ${line}; linger`),
+    scripts: outOfTurnLines.map((line) => `say idle 1; say ${line}; linger`),
     reason: /^protocol: /,
   },
   {
     number: 25,
     fault: 'kids send each line before they are up',
-    scripts: [...outOfTurn, 'leaving x', 'shutdown now'].map(
+    scripts: [...outOfTurnLines, 'leaving x', 'shutdown now'].map(
       (line) => `sleep 300; say ${line}; linger`,
     ),
     reason: /^protocol: sent \w+ before idle$/,
   },
 ].map(
-  ({ number, fault, scripts, reason }): BuiltRow => ({
+  ({ number, fault, scripts, reason }): RunnableRow => ({
     number,
     group: 'B',
     fault,
     inject: `${scripts.length} kids, each sending a different line`,
     needs: ['perl'],
-    async run(bed) {
+    async run(testBed) {
       // Sequence number 1 could match a real order by chance, so it is not among the invalid ones.
-      const server = await play(bed, scripts, { acceptTimeout: 30_000 })
-      await untilKilled(server, scripts.length, reason)
+      const server = await serveScripted(testBed, scripts, { acceptTimeout: 30_000 })
+      await sendClientsUntilKilled(server, scripts.length, reason)
     },
   }),
 )
 
-const pollution =
+const pollutingRecord =
   '{"level":50,"__proto__":{"polluted":1},"msg":"m","constructor":{"prototype":{"polluted":1}}}'
-const deep = `{"level":50,"msg":${'['.repeat(20_000)}${']'.repeat(20_000)}}`
+const deeplyNestedRecord = `{"level":50,"msg":${'['.repeat(20_000)}${']'.repeat(20_000)}}`
 
-const lines: readonly BuiltRow[] = [
-  ...wrong,
+const baseRows: readonly RunnableRow[] = [
+  ...invalidLineRows,
   {
     number: 27,
     group: 'B',
@@ -108,15 +135,15 @@ const lines: readonly BuiltRow[] = [
     inject: 'a kid that writes one byte per millisecond',
     needs: ['perl'],
     quick: true,
-    async run(bed) {
-      const life = 'order; take; answer 0 1; serve; say done SEQ 1; '
-      const server = await bed.serve({
-        ...played(bed, [`slowly; say idle 1; ${life}${life}exit`]),
+    async run(testBed) {
+      const serveOnce = 'order; take; answer 0 1; serve; say done SEQ 1; '
+      const server = await testBed.serve({
+        ...scriptedKidOptions(testBed, [`slowly; say idle 1; ${serveOnce}${serveOnce}exit`]),
         kids: 1,
       })
       const [kid] = server.kids
       for (let i = 0; i < 2; i++) assert.equal(await server.client().servedBy(), kid)
-      await server.event('idle', () => true, 2)
+      await server.waitForEvent('idle', () => true, 2)
       const { counters } = await server.status()
       assert.deepEqual([counters.done, counters.kills], [2, {}])
     },
@@ -127,17 +154,22 @@ const lines: readonly BuiltRow[] = [
     fault: 'a kid floods valid lines',
     inject: 'a kid that relabels its connection as fast as it can',
     needs: ['perl'],
-    async run(bed) {
-      const flood = `write ${hex('label 1 flooding\n'.repeat(500))} 1000000`
-      const server = await bed.serve({
-        ...played(bed, [`say idle 1; order; take; answer 0 1; ${flood}`]),
-        ...{ startKids: 1, maxKids: 3, connectionTimeout: 3_000 },
+    async run(testBed) {
+      const flood = `write ${toHex('label 1 flooding\n'.repeat(500))} 1000000`
+      const server = await testBed.serve({
+        ...scriptedKidOptions(testBed, [`say idle 1; order; take; answer 0 1; ${flood}`]),
+        startKids: 1,
+        maxKids: 3,
+        connectionTimeout: 3_000,
       })
       const victim = server.client()
       const isFlooding = ({ label }: { label?: string | undefined }) => label === 'flooding'
-      await server.statusIs(({ kids }) => kids.some(isFlooding), 'the flood to begin')
-      bed.figures['a client beside a flood'] = await usualTime(server)
-      await server.event('kill', ({ kid, reason }) => kid === 1 && reason === 'connection timeout')
+      await server.waitForStatus(({ kids }) => kids.some(isFlooding), 'the flood to begin')
+      testBed.figures['a client beside a flood'] = await medianLatencyMs(server)
+      await server.waitForEvent(
+        'kill',
+        ({ kid, reason }) => kid === 1 && reason === 'connection timeout',
+      )
       await victim.ended
     },
   },
@@ -146,12 +178,12 @@ const lines: readonly BuiltRow[] = [
     group: 'B',
     fault: 'kids flood their stdout and stderr',
     inject: 'four kids that write short lines as fast as they can while they serve',
-    async run(bed) {
-      const flooders = hostile('floods-its-output', { BAD_KIDS: '1,2,3,4' })
+    async run(testBed) {
+      const flooders = hostileKidOptions('floods-its-output', { BAD_KIDS: '1,2,3,4' })
       // Output is never dropped, so a flooding kid blocks for seconds in each write, and it does
       // not answer pings.
-      const server = await bed.serve({ ...flooders, kids: 5, acceptTimeout: 60_000 })
-      bed.figures['a client beside four floods of output'] = await usualTime(server)
+      const server = await testBed.serve({ ...flooders, kids: 5, acceptTimeout: 60_000 })
+      testBed.figures['a client beside four floods of output'] = await medianLatencyMs(server)
       const { counters } = await server.status()
       assert.deepEqual(counters.kills, {}, 'no kid is killed for its output')
       await server.logged(/^a$/)
@@ -163,15 +195,15 @@ const lines: readonly BuiltRow[] = [
     fault: 'a kid accepts a connection but reports 0',
     inject: 'a kid that then drops the connection',
     needs: ['perl'],
-    async run(bed) {
-      const server = await play(bed, ['say idle 1; order; take; answer 0 0; exit'])
+    async run(testBed) {
+      const server = await serveScripted(testBed, ['say idle 1; order; take; answer 0 0; exit'])
       // One of these clients gets that kid. The kernel does not reveal which process accepted.
-      const ends = []
-      for (let i = 0; i < 4; i++) ends.push(await server.client().ended)
-      const inVain = ends.filter((end) => end !== 'ok').length
-      bed.excuse(inVain, 'the parent cannot see which process accepts')
-      assert.ok(inVain <= 1, ends.join())
-      await server.event('gone', ({ kid }) => kid === 1)
+      const outcomes = []
+      for (let i = 0; i < 4; i++) outcomes.push(await server.client().ended)
+      const failedCount = outcomes.filter((end) => end !== 'ok').length
+      testBed.expectFailures(failedCount, 'the parent cannot see which process accepts')
+      assert.ok(failedCount <= 1, outcomes.join())
+      await server.waitForEvent('gone', ({ kid }) => kid === 1)
     },
   },
   {
@@ -181,11 +213,14 @@ const lines: readonly BuiltRow[] = [
     fault: 'a kid requests a server shutdown',
     inject: 'shutdown now, sent repeatedly, with kidShutdown off',
     needs: ['perl'],
-    async run(bed) {
-      const script = `say idle 1; write ${hex('shutdown now\n')} 50; linger`
-      const server = await play(bed, [script], { kidShutdown: 'off', acceptTimeout: 500 })
+    async run(testBed) {
+      const script = `say idle 1; write ${toHex('shutdown now\n')} 50; linger`
+      const server = await serveScripted(testBed, [script], {
+        kidShutdown: 'off',
+        acceptTimeout: 500,
+      })
       await server.logged(/asks the server to stop.*, which kids may not/)
-      await untilKilled(server, 1, /^accept timeout: /)
+      await sendClientsUntilKilled(server, 1, /^accept timeout: /)
     },
   },
   {
@@ -195,9 +230,12 @@ const lines: readonly BuiltRow[] = [
     fault: 'a kid requests a server shutdown',
     inject: 'shutdown graceful, from a kid that runs as the same user as the parent',
     needs: ['perl'],
-    async run(bed) {
+    async run(testBed) {
       const script = 'sleep 1000; say idle 1; say shutdown graceful; exit'
-      const server = bed.launch({ options: { ...played(bed, [script]), kids: 2 }, mayEnd: [0] })
+      const server = testBed.launch({
+        options: { ...scriptedKidOptions(testBed, [script]), kids: 2 },
+        allowedExits: [0],
+      })
       assert.equal(await server.ended, 0)
     },
   },
@@ -208,22 +246,25 @@ const lines: readonly BuiltRow[] = [
     inject: 'in labels, which are text, and as log records, which are JSON',
     needs: ['perl'],
     quick: true,
-    async run(bed) {
-      const records = [pollution, deep, deep.slice(0, 9_000)]
+    async run(testBed) {
+      const records = [pollutingRecord, deeplyNestedRecord, deeplyNestedRecord.slice(0, 9_000)]
       const script = [
         'say idle 1; order; take; answer 0 1; say label 1 {"__proto__":{"held":-9}}',
-        ...records.map((text) => `stderr ${hex(`${text}\n`)}`),
+        ...records.map((text) => `stderr ${toHex(`${text}\n`)}`),
         'serve; say done 1 1; linger',
       ]
-      const server = await bed.serve({ ...played(bed, [script.join('; ')]), kids: 1 })
+      const server = await testBed.serve({
+        ...scriptedKidOptions(testBed, [script.join('; ')]),
+        kids: 1,
+      })
       assert.equal(await server.client().ended, 'ok')
-      const { kids } = await server.statusIs(
+      const { kids } = await server.waitForStatus(
         ({ counters }) => counters.done === 1,
         'the connection to end',
       )
       await server.logged(/^m$/)
       await signal(kids[0]?.pid as number, 'SIGKILL')
-      await server.event('idle', () => true, 2)
+      await server.waitForEvent('idle', () => true, 2)
       const polluted = server.log.filter((line) => 'polluted' in line)
       assert.deepEqual(polluted, [], 'no log record is polluted')
     },
@@ -235,9 +276,12 @@ const lines: readonly BuiltRow[] = [
     inject: 'sendmsg with SCM_RIGHTS on all its fds, which are pipes and cannot carry any',
     needs: ['python3'],
     quick: true,
-    without: { upgrade: 'it counts descriptors' },
-    async run(bed) {
-      const server = await bed.serve({ ...foreign('python3', 'sends-descriptors.py'), kids: 1 })
+    skipColumns: { upgrade: 'it counts descriptors' },
+    async run(testBed) {
+      const server = await testBed.serve({
+        ...foreignKidOptions('python3', 'sends-descriptors.py'),
+        kids: 1,
+      })
       const before = (await server.status()).descriptors
       await server.logged(/^refused by 3$/)
       assert.equal(await server.client().ended, 'ok')
@@ -247,7 +291,7 @@ const lines: readonly BuiltRow[] = [
   },
 ]
 
-export const hostileLines: readonly Row[] = lines.map((row) => ({
+export const hostileLineRows: readonly Row[] = baseRows.map((row) => ({
   ...row,
-  without: { ...row.without, ...foreignKids, ...sameKids },
+  skipColumns: { ...row.skipColumns, ...skipForForeignKids, ...skipReload },
 }))

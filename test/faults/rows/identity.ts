@@ -2,24 +2,24 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { foreign } from '../kids.js'
-import { foreignKids, neverStarts } from '../reasons.js'
+import { foreignKidOptions } from '../kids.js'
 import type { Row } from '../row.js'
+import { skipForForeignKids, skipIfNeverStarts } from '../skip-reasons.js'
 
-function entry(pid: number, name: string): string {
+function procStatusField(pid: number, name: string): string {
   const status = readFileSync(`/proc/${pid}/status`, 'latin1')
   return new RegExp(`^${name}:\\s*(.*?)\\s*$`, 'm').exec(status)?.[1] ?? ''
 }
 
-export const identity: readonly Row[] = [
+export const identityRows: readonly Row[] = [
   {
     number: 86,
     group: 'G',
     fault: "root's environment would make kids load untrusted code",
     inject: 'NODE_OPTIONS, LD_LIBRARY_PATH and 100 kB of another variable; user nobody',
     needs: ['kids of another user'],
-    async run(bed) {
-      const server = await bed.command(['--kids', '1', '--user', 'nobody'], {
+    async run(testBed) {
+      const server = await testBed.startCli(['--kids', '1', '--user', 'nobody'], {
         env: {
           NODE_OPTIONS: '--no-deprecation',
           LD_LIBRARY_PATH: '/nowhere',
@@ -43,11 +43,12 @@ export const identity: readonly Row[] = [
     fault: 'a kid of another user keeps its pipes locked',
     inject: 'a blocking sendfile from an idle socket into every pipe that the parent reads',
     needs: ['kids of another user', 'python3', 'guarded pipes'],
-    without: foreignKids,
-    async run(bed) {
-      const server = await bed.serve({
-        ...foreign('python3', 'holds-its-pipes.py'),
-        ...{ kids: 2, user: 'nobody' },
+    skipColumns: skipForForeignKids,
+    async run(testBed) {
+      const server = await testBed.serve({
+        ...foreignKidOptions('python3', 'holds-its-pipes.py'),
+        kids: 2,
+        user: 'nobody',
       })
       await server.logged(/^held$/, 2)
       for (let i = 0; i < 5; i++) assert.equal(await server.client().ended, 'ok')
@@ -60,19 +61,19 @@ export const identity: readonly Row[] = [
     inject: 'user nobody: uids, gids, groups, capabilities, new privileges in /proc',
     needs: ['kids of another user'],
     quick: true,
-    async run(bed) {
+    async run(testBed) {
       const [, uid, gid] = /^nobody:[^:]*:(\d+):(\d+):/m.exec(
         readFileSync('/etc/passwd', 'latin1'),
       ) as unknown as [string, string, string]
-      const server = await bed.command(['--kids', '2', '--user', 'nobody'])
+      const server = await testBed.startCli(['--kids', '2', '--user', 'nobody'])
       for (const kid of server.kids) {
-        assert.equal(entry(kid, 'Uid'), Array(4).fill(uid).join('\t'))
-        assert.equal(entry(kid, 'Gid'), Array(4).fill(gid).join('\t'))
-        assert.equal(entry(kid, 'Groups'), gid)
+        assert.equal(procStatusField(kid, 'Uid'), Array(4).fill(uid).join('\t'))
+        assert.equal(procStatusField(kid, 'Gid'), Array(4).fill(gid).join('\t'))
+        assert.equal(procStatusField(kid, 'Groups'), gid)
         for (const name of ['CapInh', 'CapPrm', 'CapEff', 'CapAmb']) {
-          assert.match(entry(kid, name), /^0+$/, name)
+          assert.match(procStatusField(kid, name), /^0+$/, name)
         }
-        assert.equal(entry(kid, 'NoNewPrivs'), '1')
+        assert.equal(procStatusField(kid, 'NoNewPrivs'), '1')
       }
       assert.equal(await server.client().ended, 'ok')
     },
@@ -83,11 +84,11 @@ export const identity: readonly Row[] = [
     fault: 'the parent may not signal its kids',
     inject: 'kids of another user, a parent without CAP_KILL, and a quick stop',
     needs: ['kids of another user', 'setpriv'],
-    async run(bed) {
+    async run(testBed) {
       const prefix = ['setpriv', '--bounding-set=-kill', '--inh-caps=-kill', '--']
-      const server = await bed.serve({ kids: 2, user: 'nobody' }, { prefix })
+      const server = await testBed.serve({ kids: 2, user: 'nobody' }, { prefix })
       assert.equal(await server.client().ended, 'ok')
-      await server.ask('resize', -1)
+      await server.sendCommand('resize', -1)
       assert.equal(await server.client().ended, 'ok')
       await server.stop(false)
       assert.equal(server.exit, 0)
@@ -99,15 +100,21 @@ export const identity: readonly Row[] = [
     fault: 'kids cannot switch to the requested user',
     inject: 'an unknown user, root, a uid without a group, and a parent without CAP_SETGID',
     needs: ['kids of another user', 'setpriv'],
-    without: neverStarts,
-    async run(bed) {
+    skipColumns: skipIfNeverStarts,
+    async run(testBed) {
       const codes = [1, 2, 3]
-      await bed.refused(['--user', 'no-such-user'], codes, /user "no-such-user" is not known/)
-      await bed.refused(['--user', 'root'], codes, /is root, which is not allowed/)
-      await bed.refused(['--user', '12345'], codes, /user 12345 has no primary group/)
+      await testBed.assertStartFails(
+        ['--user', 'no-such-user'],
+        codes,
+        /user "no-such-user" is not known/,
+      )
+      await testBed.assertStartFails(['--user', 'root'], codes, /is root, which is not allowed/)
+      await testBed.assertStartFails(['--user', '12345'], codes, /user 12345 has no primary group/)
       // Root without CAP_SETGID, as in a user namespace, so setgroups is denied.
-      const powerless = ['setpriv', '--bounding-set=-setgid', '--inh-caps=-setgid', '--']
-      await bed.refused(['--user', 'nobody'], codes, /preforkd: /, { prefix: powerless })
+      const withoutSetgid = ['setpriv', '--bounding-set=-setgid', '--inh-caps=-setgid', '--']
+      await testBed.assertStartFails(['--user', 'nobody'], codes, /preforkd: /, {
+        prefix: withoutSetgid,
+      })
     },
   },
 ]

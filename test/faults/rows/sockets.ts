@@ -12,38 +12,38 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { createServer } from 'node:net'
-import { isAlive, pass, signal, until } from '../../harness/processes.js'
-import { changes } from '../meanwhile.js'
-import { neverStarts, ownChanges } from '../reasons.js'
+import { isAlive, letTimePass, signal, waitUntil } from '../../harness/processes.js'
+import { concurrentChanges } from '../concurrent-change.js'
 import type { Row } from '../row.js'
+import { skipIfNeverStarts, skipReloadAndUpgrade } from '../skip-reasons.js'
 
 /**
  * The number of concurrent starts. The fault matrix specifies 50, but each takes half a second of
  * CPU.
  */
-const racers = 6
+const concurrentStarts = 6
 
-export const sockets: readonly Row[] = [
+export const unixSocketRows: readonly Row[] = [
   {
     number: 79,
     group: 'G',
     fault: 'several servers start at once on the same Unix socket path',
-    inject: `${racers} concurrent starts, on a path that a dead server left behind`,
+    inject: `${concurrentStarts} concurrent starts, on a path that a dead server left behind`,
     repeats: 5,
-    async run(bed) {
-      const path = bed.path('s')
-      const dead = await bed.command(['--listen', `unix:${path}`, '--kids', '1'], {
-        mayEnd: ['SIGKILL'],
+    async run(testBed) {
+      const path = testBed.path('s')
+      const dead = await testBed.startCli(['--listen', `unix:${path}`, '--kids', '1'], {
+        allowedExits: ['SIGKILL'],
       })
       await signal(dead.pid, 'SIGKILL')
-      const all = Array.from({ length: racers }, () =>
-        bed.launch({ args: ['--listen', `unix:${path}`, '--kids', '1'], mayEnd: [4] }),
+      const all = Array.from({ length: concurrentStarts }, () =>
+        testBed.launch({ args: ['--listen', `unix:${path}`, '--kids', '1'], allowedExits: [4] }),
       )
       const decided = () =>
         all.every(
           ({ exit, log }) => exit !== undefined || log.some(({ msg }) => /^ready/.test(msg)),
         )
-      await until(decided, 'all to be ready or to have ended', 60_000)
+      await waitUntil(decided, 'all to be ready or to have ended', 60_000)
       const winners = all.filter(({ exit }) => exit === undefined)
       assert.equal(winners.length, 1, 'exactly one server gets the path')
       assert.equal(await winners[0]?.client().ended, 'ok')
@@ -54,29 +54,29 @@ export const sockets: readonly Row[] = [
     group: 'G',
     fault: 'the path of a Unix socket is taken, or too long',
     inject: 'a symbolic link, a file, a directory, 108 bytes, a running server',
-    without: neverStarts,
-    async run(bed) {
-      const path = bed.path('s')
+    skipColumns: skipIfNeverStarts,
+    async run(testBed) {
+      const path = testBed.path('s')
       const listen = ['--listen', `unix:${path}`]
-      const left = bed.path('target')
-      symlinkSync(left, path)
-      await bed.refused(listen, [4], /cannot listen/)
+      const linkTarget = testBed.path('target')
+      symlinkSync(linkTarget, path)
+      await testBed.assertStartFails(listen, [4], /cannot listen/)
       assert.ok(
-        lstatSync(path).isSymbolicLink() && !existsSync(left),
+        lstatSync(path).isSymbolicLink() && !existsSync(linkTarget),
         'the symlink still exists, and its target was not created',
       )
       rmSync(path)
       writeFileSync(path, 'precious')
-      await bed.refused(listen, [4], /cannot listen/)
+      await testBed.assertStartFails(listen, [4], /cannot listen/)
       assert.equal(readFileSync(path, 'utf8'), 'precious')
       rmSync(path)
       mkdirSync(path)
-      await bed.refused(listen, [4], /cannot listen/)
-      await bed.refused(['--listen', `unix:/${'x'.repeat(107)}`], [4], /too long|107/)
+      await testBed.assertStartFails(listen, [4], /cannot listen/)
+      await testBed.assertStartFails(['--listen', `unix:/${'x'.repeat(107)}`], [4], /too long|107/)
       rmSync(path, { recursive: true })
       const running = createServer().listen(path)
       await new Promise((resolve) => running.once('listening', resolve))
-      await bed.refused(listen, [4], /cannot listen/)
+      await testBed.assertStartFails(listen, [4], /cannot listen/)
       assert.ok(lstatSync(path).isSocket(), 'it is a socket')
       running.close()
     },
@@ -86,11 +86,11 @@ export const sockets: readonly Row[] = [
     group: 'G',
     fault: "the socket's path has been replaced when the server stops",
     inject: 'the socket renamed away, and a file in its place',
-    async run(bed) {
-      const path = bed.path('s')
-      const server = await bed.command(['--listen', `unix:${path}`, '--kids', '1'])
+    async run(testBed) {
+      const path = testBed.path('s')
+      const server = await testBed.startCli(['--listen', `unix:${path}`, '--kids', '1'])
       assert.equal(await server.client().ended, 'ok')
-      renameSync(path, bed.path('elsewhere'))
+      renameSync(path, testBed.path('elsewhere'))
       writeFileSync(path, 'precious')
       await server.stop()
       assert.equal(readFileSync(path, 'utf8'), 'precious')
@@ -103,50 +103,54 @@ export const sockets: readonly Row[] = [
       part: change,
       fault: 'the socket file is removed',
       inject: 'rm while a client is served and another waits; then HUP or USR2',
-      without: ownChanges,
-      async run(bed) {
-        const path = bed.path('s')
-        const gone =
+      skipColumns: skipReloadAndUpgrade,
+      async run(testBed) {
+        const path = testBed.path('s')
+        const fileGoneLog =
           /^the file of unix:\S+ has gone, so no client can connect: reload to recreate it$/
         const flags = ['--kids', '1', '--ready-timeout', '1m']
-        const server = await bed.command(['--listen', `unix:${path}`, ...flags])
+        const server = await testBed.startCli(['--listen', `unix:${path}`, ...flags])
         const [old = 0] = server.kids
         const held = server.client('keep')
-        await until(() => bed.begun().length > 0, 'the connection to be accepted')
+        await waitUntil(() => testBed.servedClients().length > 0, 'the connection to be accepted')
         const waiting = server.client()
         await waiting.connected
         rmSync(path)
-        await server.logged(gone)
+        await server.logged(fileGoneLog)
         assert.equal(await server.client().ended, 'refused')
-        bed.excuse(1, 'there is no file')
-        server.signal(changes[change].signal)
+        testBed.expectFailures(1, 'there is no file')
+        server.signal(concurrentChanges[change].signal)
         held.release()
         assert.equal(
           await waiting.servedBy(),
           old,
           'the old kid serves the client that waited at the old socket',
         )
-        await until(() => existsSync(path) && !isAlive(old), 'another socket and another kid')
+        await waitUntil(() => existsSync(path) && !isAlive(old), 'another socket and another kid')
         if (change === 'reload') {
           rmSync(path)
           writeFileSync(path, '')
-          await server.logged(gone, 2)
+          await server.logged(fileGoneLog, 2)
           server.signal('SIGHUP')
           await server.logged(/^cannot listen on unix:.* is not a socket/)
           rmSync(path)
           server.signal('SIGHUP')
-          await until(() => existsSync(path), 'a third socket')
+          await waitUntil(() => existsSync(path), 'a third socket')
         }
-        const times = server.lines(gone).length
+        const times = server.lines(fileGoneLog).length
         const last = server.client('keep')
-        await until(() => bed.begun().length === 3, 'a client')
+        await waitUntil(() => testBed.servedClients().length === 3, 'a client')
         server.signal('SIGTERM')
         // Wait longer than the interval at which the parent checks for the file.
-        await until(() => !existsSync(path), 'the file to go').then(() => pass(1_200))
+        await waitUntil(() => !existsSync(path), 'the file to go').then(() => letTimePass(1_200))
         last.release()
         assert.equal(await last.ended, 'ok')
         await server.stop()
-        assert.equal(server.lines(gone).length, times, 'a stop does not report the file as missing')
+        assert.equal(
+          server.lines(fileGoneLog).length,
+          times,
+          'a stop does not report the file as missing',
+        )
       },
     }),
   ),

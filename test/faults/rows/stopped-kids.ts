@@ -5,12 +5,12 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { setPriority } from 'node:os'
-import { isAlive, pass, signal } from '../../harness/processes.js'
-import { sameKids } from '../reasons.js'
-import type { BuiltRow, Row } from '../row.js'
+import { isAlive, letTimePass, signal } from '../../harness/processes.js'
+import type { Row, RunnableRow } from '../row.js'
+import { skipReload } from '../skip-reasons.js'
 
 /** How many kids keep running, and which kills are expected among the stopped ones. */
-const crowds = [
+const variants = [
   { part: 'all', spared: 0, options: { acceptTimeout: 2_000 }, kills: { 'accept timeout': 4 } },
   { part: 'all but one', spared: 1, options: { acceptTimeout: 20_000 }, kills: {} },
   {
@@ -21,16 +21,16 @@ const crowds = [
   },
 ] as const
 
-export const stoppedKids: readonly Row[] = [
+export const stoppedKidRows: readonly Row[] = [
   {
     number: 5,
     group: 'A',
     fault: 'an idle kid is stopped and then gets an order',
     inject: 'SIGSTOP to the only kid',
     quick: true,
-    without: sameKids,
-    async run(bed) {
-      const server = await bed.serve({ kids: 1, acceptTimeout: 500 })
+    skipColumns: skipReload,
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 1, acceptTimeout: 500 })
       const victim = server.kids[0] as number
       await signal(victim, 'SIGSTOP')
       const client = server.client()
@@ -47,8 +47,8 @@ export const stoppedKids: readonly Row[] = [
     part: 'with connectionTimeout',
     fault: 'a kid is stopped while it is busy',
     inject: 'SIGSTOP while its handler holds a connection',
-    async run(bed) {
-      const server = await bed.serve({ kids: 2, connectionTimeout: 1_000 })
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 2, connectionTimeout: 1_000 })
       const client = server.client('never')
       await signal(await server.busyKid(), 'SIGSTOP')
       for (let i = 0; i < 5; i++) assert.equal(await server.client().ended, 'ok')
@@ -63,15 +63,15 @@ export const stoppedKids: readonly Row[] = [
     part: 'without connectionTimeout',
     fault: 'a kid is stopped while it is busy',
     inject: 'SIGSTOP while its handler holds a connection, SIGCONT 1.5 s later',
-    without: sameKids,
-    async run(bed) {
-      const server = await bed.serve({ kids: 2 })
+    skipColumns: skipReload,
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 2 })
       const client = server.client('keep')
       const victim = await server.busyKid()
       await signal(victim, 'SIGSTOP')
       for (let i = 0; i < 5; i++) assert.equal(await server.client().ended, 'ok')
       // Wait longer than acceptTimeout, which must not apply because the kid has no open order.
-      await pass(1_500)
+      await letTimePass(1_500)
       const { counters, states } = await server.status()
       assert.deepEqual([counters.kills, states.busy], [{}, 1])
       await signal(victim, 'SIGCONT')
@@ -79,23 +79,23 @@ export const stoppedKids: readonly Row[] = [
       assert.equal(await client.ended, 'ok')
     },
   },
-  ...crowds.map(
-    ({ part, spared, options, kills }): BuiltRow => ({
+  ...variants.map(
+    ({ part, spared, options, kills }): RunnableRow => ({
       number: 8,
       group: 'A',
       part,
       fault: 'all kids are stopped, or all but one',
       inject: 'SIGSTOP to each, then as many clients',
-      without: sameKids,
-      async run(bed) {
-        const server = await bed.serve({ kids: 4, ...options })
+      skipColumns: skipReload,
+      async run(testBed) {
+        const server = await testBed.serve({ kids: 4, ...options })
         const stopped = server.kids.slice(spared)
         for (const pid of stopped) await signal(pid, 'SIGSTOP')
-        const begun = performance.now()
+        const startedAt = performance.now()
         const clients = Array.from({ length: 4 }, () => server.client())
         for (const client of clients) assert.equal(await client.ended, 'ok')
-        const took = performance.now() - begun
-        bed.figures[`four clients when kids were stopped, ${part}`] = took
+        const elapsedMs = performance.now() - startedAt
+        testBed.figures[`four clients when kids were stopped, ${part}`] = elapsedMs
         const { counters } = await server.status()
         assert.equal(counters.lost, 0)
         if (kills === undefined) return
@@ -108,27 +108,27 @@ export const stoppedKids: readonly Row[] = [
     }),
   ),
   ...[{ acceptTimeout: 200 }, { hangTimeout: 200 }].map(
-    (limit): BuiltRow => ({
+    (limit): RunnableRow => ({
       number: 118,
       group: 'A',
       part: `with ${Object.keys(limit)}`,
       fault: 'a kid is starved of CPU',
       inject: 'nice 19 on the same CPU as a busy-looping process',
       needs: ['root', 'taskset'],
-      without: sameKids,
-      async run(bed) {
-        const server = await bed.serve({ kids: 1, ...limit }, { tell: ['order'] })
+      skipColumns: skipReload,
+      async run(testBed) {
+        const server = await testBed.serve({ kids: 1, ...limit }, { extraEvents: ['order'] })
         const [kid = 0] = server.kids
-        const spin = ['taskset', '--cpu-list', lastCore(), process.execPath, '-e', 'for (;;) {}']
+        const spin = ['taskset', '--cpu-list', lastCpu(), process.execPath, '-e', 'for (;;) {}']
         const busy = spawn(spin[0] as string, spin.slice(1))
-        bed.finally(() => busy.kill('SIGKILL'))
+        testBed.finally(() => busy.kill('SIGKILL'))
         await once(busy, 'spawn')
-        execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', lastCore(), `${kid}`])
+        execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', lastCpu(), `${kid}`])
         // From now on the kid gets about 1 % of this CPU.
         setNice(kid, 19)
         // Send several orders, so that one arrives just after the kid has used up its time slice.
-        for (const what of ['compute', '', '', '', '']) {
-          assert.equal(await server.client(what).ended, 'ok')
+        for (const command of ['compute', '', '', '', '']) {
+          assert.equal(await server.client(command).ended, 'ok')
         }
         // On a busy machine even ten times the timeout may not be enough, so only check that no
         // kill came early.
@@ -155,7 +155,7 @@ function setNice(kid: number, nice: number): void {
 }
 
 /** The last CPU that this process may run on. */
-function lastCore(): string {
+function lastCpu(): string {
   const status = readFileSync('/proc/self/status', 'latin1')
   return /^Cpus_allowed_list:.*?(\d+)$/m.exec(status)?.[1] ?? '0'
 }

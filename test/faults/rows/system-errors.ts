@@ -1,44 +1,47 @@
 /** Group D: failing or slow system calls that affect more than one connection. */
 
 import assert from 'node:assert/strict'
-import { pass, signal, until } from '../../harness/processes.js'
-import type { Bed } from '../bed.js'
-import { limitGroup } from '../control-group.js'
-import { load } from '../load.js'
-import { neverServes, ownChanges, sameKids } from '../reasons.js'
+import { letTimePass, signal, waitUntil } from '../../harness/processes.js'
+import { limitWithCgroup } from '../cgroups.js'
+import { limitDescriptors } from '../fd-limit.js'
+import { startLoad } from '../load.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
-import { limitDescriptors } from '../shortage.js'
-import { tamper, tampered } from '../strace.js'
+import { skipIfNeverServes, skipReload, skipReloadAndUpgrade } from '../skip-reasons.js'
+import { injectFromStart, injectIntoProcess } from '../strace.js'
+import type { TestBed } from '../test-bed.js'
 
 /**
  * A kid dies while the parent cannot spawn. The other kid must keep serving, and the pool must
  * recover afterwards.
  */
-async function cannotSpawn(bed: Bed, prevent: (server: Server) => Promise<() => unknown>) {
-  const server = await bed.serve({ kids: 2 })
+async function survivesSpawnFailures(
+  testBed: TestBed,
+  prevent: (server: Server) => Promise<() => unknown>,
+) {
+  const server = await testBed.serve({ kids: 2 })
   const allow = await prevent(server)
   try {
     await signal(server.kids[0] as number, 'SIGKILL')
     const failed = /^kid \d+ could not be spawned/
     await server.logged(failed)
-    const rests = await server.logged(/pausing spawns for \d+ s$/)
+    const backoffLine = await server.logged(/pausing spawns for \d+ s$/)
     for (let i = 0; i < 20; i++) assert.equal(await server.client().ended, 'ok')
-    await pass(500)
-    const more = server.log.filter(({ msg, time }) => failed.test(msg) && time > rests.time)
+    await letTimePass(500)
+    const more = server.log.filter(({ msg, time }) => failed.test(msg) && time > backoffLine.time)
     // One attempt per backoff period (1 s, 2 s and so on), and one more if there is a reload.
-    const most = Math.log2(1 + (Date.now() - rests.time) / 1_000) + 2
-    assert.ok(more.length <= most, `${more.length} more spawn attempts during the backoff`)
+    const maxAttempts = Math.log2(1 + (Date.now() - backoffLine.time) / 1_000) + 2
+    assert.ok(more.length <= maxAttempts, `${more.length} more spawn attempts during the backoff`)
     assert.equal(server.kids.length, 1)
   } finally {
     await allow()
   }
-  const begun = performance.now()
-  await server.event('idle', () => true, 3, 40_000)
-  bed.figures['as many kids as before again after'] = performance.now() - begun
+  const startedAt = performance.now()
+  await server.waitForEvent('idle', () => true, 3, 40_000)
+  testBed.figures['as many kids as before again after'] = performance.now() - startedAt
 }
 
-export const systemErrors: readonly Row[] = [
+export const systemErrorRows: readonly Row[] = [
   {
     number: 46,
     group: 'D',
@@ -47,11 +50,11 @@ export const systemErrors: readonly Row[] = [
     needs: ['prlimit'],
     quick: true,
     repeats: 5,
-    run: (bed) =>
-      cannotSpawn(bed, async ({ pid, launch }) => {
+    run: (testBed) =>
+      survivesSpawnFailures(testBed, async ({ pid, launch }) => {
         // Vary which of the parent's opens fails. With TLS there are more, and the dead kid frees a
         // few fds.
-        return limitDescriptors(pid, bed.between(0, launch.secure ? 6 : 3))
+        return limitDescriptors(pid, testBed.randomInt(0, launch.secure ? 6 : 3))
       }),
   },
   {
@@ -62,13 +65,13 @@ export const systemErrors: readonly Row[] = [
     inject: 'prlimit --nofile on the parent, one more for each reload until one succeeds',
     needs: ['prlimit'],
     quick: true,
-    without: ownChanges,
-    async run(bed) {
-      const server = await bed.serve({ kids: 1 })
+    skipColumns: skipReloadAndUpgrade,
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 1 })
       for (let spare = 0, isDone = false; !isDone; spare++) {
         assert.ok(spare < 50, 'a reload eventually succeeds')
         const allow = limitDescriptors(server.pid, spare)
-        const failure = await server.ask('reload').then(
+        const failure = await server.sendCommand('reload').then(
           () => undefined,
           (error: Error) => error.message,
         )
@@ -87,11 +90,11 @@ export const systemErrors: readonly Row[] = [
       fault: "a kid's listener fd is no longer a listener",
       inject: `strace: ${error} for every accept of one kid`,
       needs: ['strace'],
-      without: sameKids,
-      async run(bed) {
-        const server = await bed.serve({ kids: 2, pick: 'fair' })
+      skipColumns: skipReload,
+      async run(testBed) {
+        const server = await testBed.serve({ kids: 2, pick: 'fair' })
         const victim = server.kids[0] as number
-        await tamper(bed, victim, `accept4:error=${error}`)
+        await injectIntoProcess(testBed, victim, `accept4:error=${error}`)
         // The parent needs another client to find out whether the listener itself is broken.
         const isGone = () => server.events('gone').some(({ pid }) => pid === victim)
         for (let i = 0; i < 4 || !isGone(); i++) {
@@ -111,13 +114,16 @@ export const systemErrors: readonly Row[] = [
     fault: "a kid's listener fd is no longer a listener",
     inject: 'strace: EINVAL for every accept of every kid, including future ones',
     needs: ['strace'],
-    without: neverServes,
-    async run(bed) {
-      const { prefix } = tampered(bed, 'accept4:error=EINVAL')
-      const server = await bed.serve({ kids: 2 }, { prefix, outOfService: true, unfinished: true })
+    skipColumns: skipIfNeverServes,
+    async run(testBed) {
+      const { prefix } = injectFromStart(testBed, 'accept4:error=EINVAL')
+      const server = await testBed.serve(
+        { kids: 2 },
+        { prefix, outOfService: true, unfinished: true },
+      )
       server.client()
-      await server.event('kill', () => true, 2)
-      await pass(2_000)
+      await server.waitForEvent('kill', () => true, 2)
+      await letTimePass(2_000)
       const kills = server.events('kill')
       assert.ok(
         kills.every(({ reason }) => reason === 'bad listener'),
@@ -135,9 +141,9 @@ export const systemErrors: readonly Row[] = [
     inject: 'a cgroup for the parent with pids.max=1, and a killed kid',
     needs: ['root', 'process groups'],
     repeats: 5,
-    run: (bed) =>
-      cannotSpawn(bed, async ({ pid }) => {
-        const set = limitGroup(bed, pid, 'pids', 'pids.max=1')
+    run: (testBed) =>
+      survivesSpawnFailures(testBed, async ({ pid }) => {
+        const set = limitWithCgroup(testBed, pid, 'pids', 'pids.max=1')
         return () => set('pids.max=max')
       }),
   },
@@ -149,9 +155,9 @@ export const systemErrors: readonly Row[] = [
     inject: 'strace: EAGAIN for fork, vfork, clone and clone3 of the parent, and a kid killed',
     needs: ['strace'],
     repeats: 5,
-    run: (bed) =>
-      cannotSpawn(bed, async ({ pid }) => {
-        const trace = await tamper(bed, pid, 'fork,vfork,clone,clone3:error=EAGAIN')
+    run: (testBed) =>
+      survivesSpawnFailures(testBed, async ({ pid }) => {
+        const trace = await injectIntoProcess(testBed, pid, 'fork,vfork,clone,clone3:error=EAGAIN')
         return () => trace.stop()
       }),
   },
@@ -162,20 +168,22 @@ export const systemErrors: readonly Row[] = [
     fault: "the parent's epoll_wait is interrupted repeatedly",
     inject:
       'SIGUSR1 and SIGCHLD to the parent, a thousand a second, for 2 s and 100 clients at least',
-    async run(bed) {
-      const server = await bed.command(['--kids', '2'])
-      const clients = load(server, 4)
-      const begun = performance.now()
+    async run(testBed) {
+      const server = await testBed.startCli(['--kids', '2'])
+      const clients = startLoad(server, 4)
+      const startedAt = performance.now()
       let sent = 0
       const storm = setInterval(() => {
         // Catch up on all signals that are due, even if this timer is late.
-        for (; sent < performance.now() - begun; sent++) {
+        for (; sent < performance.now() - startedAt; sent++) {
           server.signal('SIGUSR1')
           server.signal('SIGCHLD')
         }
       }, 1)
-      await Promise.all([pass(2_000), clients.serves(100)]).finally(() => clearInterval(storm))
-      await clients.servedAll(0)
+      await Promise.all([letTimePass(2_000), clients.waitForServed(100)]).finally(() =>
+        clearInterval(storm),
+      )
+      await clients.stopAndAssertAllServed(0)
     },
   },
   {
@@ -185,14 +193,14 @@ export const systemErrors: readonly Row[] = [
     fault: "the parent's epoll_wait is interrupted repeatedly",
     inject: 'strace: EINTR for every second epoll_wait of the parent, 300 times',
     needs: ['strace'],
-    async run(bed) {
-      const server = await bed.serve({ kids: 2 })
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 2 })
       // Limit the injections: detaching strace during an injected call makes it fail with ENOSYS,
       // which crashes Node.js.
       const calls = 'epoll_wait,epoll_pwait:error=EINTR:when=1..600+2'
-      const trace = await tamper(bed, server.pid, calls)
-      const clients = load(server, 4)
-      await until(() => trace.lines().length >= 300, '300 calls to be interrupted')
+      const trace = await injectIntoProcess(testBed, server.pid, calls)
+      const clients = startLoad(server, 4)
+      await waitUntil(() => trace.lines().length >= 300, '300 calls to be interrupted')
       const { ok: served } = await clients.stop()
       await trace.stop()
       assert.ok(served >= 50, `${served} served`)
@@ -205,9 +213,9 @@ export const systemErrors: readonly Row[] = [
     fault: 'accept is slow',
     inject: 'strace: accept of every kid is delayed by 300 ms',
     needs: ['strace'],
-    async run(bed) {
-      const { prefix } = tampered(bed, 'accept4:delay_enter=300000')
-      const server = await bed.serve({ kids: 2 }, { prefix })
+    async run(testBed) {
+      const { prefix } = injectFromStart(testBed, 'accept4:delay_enter=300000')
+      const server = await testBed.serve({ kids: 2 }, { prefix })
       const clients = Array.from({ length: 4 }, () => server.client())
       for (const client of clients) assert.equal(await client.ended, 'ok')
       const { counters } = await server.status()
@@ -222,11 +230,11 @@ export const systemErrors: readonly Row[] = [
     fault: 'accept is slow',
     inject: 'strace: accept of one kid is delayed by 3 s, three times acceptTimeout',
     needs: ['strace'],
-    without: sameKids,
-    async run(bed) {
-      const server = await bed.serve({ kids: 1, acceptTimeout: 1_000 })
+    skipColumns: skipReload,
+    async run(testBed) {
+      const server = await testBed.serve({ kids: 1, acceptTimeout: 1_000 })
       const victim = server.kids[0] as number
-      await tamper(bed, victim, 'accept4:delay_enter=3000000')
+      await injectIntoProcess(testBed, victim, 'accept4:delay_enter=3000000')
       const client = server.client()
       assert.equal(await client.ended, 'ok')
       assert.notEqual(await client.servedBy(), victim)

@@ -2,46 +2,46 @@
 
 import assert from 'node:assert/strict'
 import { readdirSync, writeFileSync } from 'node:fs'
-import { pass, signal } from '../../harness/processes.js'
-import type { Bed } from '../bed.js'
-import { load } from '../load.js'
-import { sameKids } from '../reasons.js'
+import { letTimePass, signal } from '../../harness/processes.js'
+import { startLoad } from '../load.js'
 import type { Row } from '../row.js'
+import { skipReload } from '../skip-reasons.js'
+import type { TestBed } from '../test-bed.js'
 
 /** The value of acceptTimeout and connectionTimeout. The suspension lasts three times as long. */
-const timeout = 750
-const sleep = 3 * timeout
+const timeoutMs = 750
+const suspendMs = 3 * timeoutMs
 
-async function sleeps(bed: Bed, whole: boolean): Promise<void> {
-  const server = await bed.serve({
+async function suspendAndResume(testBed: TestBed, includeKids: boolean): Promise<void> {
+  const server = await testBed.serve({
     kids: 2,
-    acceptTimeout: timeout,
-    connectionTimeout: timeout,
+    acceptTimeout: timeoutMs,
+    connectionTimeout: timeoutMs,
     readyTimeout: 10_000,
   })
   const kids = server.kids.sort()
-  const traffic = load(server, 8)
-  await server.statusIs(({ counters }) => counters.done > 20, 'traffic')
-  const asleep = whole ? [...kids, server.pid] : [server.pid]
-  for (const pid of asleep) await signal(pid, 'SIGSTOP')
-  await pass(sleep)
+  const traffic = startLoad(server, 8)
+  await server.waitForStatus(({ counters }) => counters.done > 20, 'traffic')
+  const suspended = includeKids ? [...kids, server.pid] : [server.pid]
+  for (const pid of suspended) await signal(pid, 'SIGSTOP')
+  await letTimePass(suspendMs)
   // Resume the parent first: it must not time out kids that have not run yet.
-  for (const pid of asleep.reverse()) process.kill(pid, 'SIGCONT')
+  for (const pid of suspended.reverse()) process.kill(pid, 'SIGCONT')
   const { counters } = await server.status()
-  await server.statusIs((now) => now.counters.done > counters.done + 20, 'traffic again')
-  await traffic.servedAll(40)
+  await server.waitForStatus((now) => now.counters.done > counters.done + 20, 'traffic again')
+  await traffic.stopAndAssertAllServed(40)
   assert.deepEqual(server.events('kill'), [], 'no kid was killed')
   assert.deepEqual(server.kids.sort(), kids, 'the kids are the same')
   assert.equal(server.lines(/^goes on after [12]\.\d s: this process was suspended/).length, 1)
   // The stall is deliberate here, so record the false kills instead.
-  bed.figures['false kills'] = server.events('kill').length
+  testBed.figures['false kills'] = server.events('kill').length
 }
 
 /**
  * The path of libfaketime. It is preloaded directly, because the faketime command cannot make the
  * time jump.
  */
-function fakeClock(): string {
+function findLibfaketime(): string {
   for (const directory of readdirSync('/usr/lib', { withFileTypes: true })) {
     if (!directory.isDirectory()) continue
     const path = `/usr/lib/${directory.name}/faketime`
@@ -54,24 +54,24 @@ function fakeClock(): string {
   throw new Error('faketime is there, and libfaketimeMT.so.1 is not')
 }
 
-export const time: readonly Row[] = [
+export const timeRows: readonly Row[] = [
   {
     number: 67,
     group: 'F',
     fault: 'the parent is suspended for three times every timeout, then resumed',
     inject: 'SIGSTOP and SIGCONT under load',
-    halts: true,
-    without: sameKids,
-    run: (bed) => sleeps(bed, false),
+    suspendsParent: true,
+    skipColumns: skipReload,
+    run: (testBed) => suspendAndResume(testBed, false),
   },
   {
     number: 68,
     group: 'F',
     fault: 'the parent and its kids are suspended for three times every timeout, then resumed',
     inject: 'SIGSTOP and SIGCONT to all of them under load',
-    halts: true,
-    without: sameKids,
-    run: (bed) => sleeps(bed, true),
+    suspendsParent: true,
+    skipColumns: skipReload,
+    run: (testBed) => suspendAndResume(testBed, true),
   },
   {
     number: 71,
@@ -79,25 +79,25 @@ export const time: readonly Row[] = [
     fault: 'the wall clock jumps back an hour and forward a day',
     inject: 'libfaketime in the parent and its kids, the monotonic clock left alone',
     needs: ['faketime'],
-    without: sameKids,
-    async run(bed) {
-      const file = bed.path('clock')
+    skipColumns: skipReload,
+    async run(testBed) {
+      const file = testBed.path('clock')
       writeFileSync(file, '+0\n')
-      const server = await bed.command(['--kids', '2', '--connection-timeout', '5s'], {
+      const server = await testBed.startCli(['--kids', '2', '--connection-timeout', '5s'], {
         env: {
-          LD_PRELOAD: fakeClock(),
+          LD_PRELOAD: findLibfaketime(),
           FAKETIME_TIMESTAMP_FILE: file,
           FAKETIME_NO_CACHE: '1',
           FAKETIME_DONT_FAKE_MONOTONIC: '1',
         },
       })
       const kids = server.kids.sort()
-      const traffic = load(server, 4)
+      const traffic = startLoad(server, 4)
       for (const jump of ['-1h', '+1d', '+0']) {
         writeFileSync(file, `${jump}\n`)
-        await Promise.all([pass(400), traffic.serves(10)])
+        await Promise.all([letTimePass(400), traffic.waitForServed(10)])
       }
-      await traffic.servedAll(20)
+      await traffic.stopAndAssertAllServed(20)
       assert.deepEqual(server.lines(/^killed/), [])
       assert.deepEqual(server.kids.sort(), kids)
       // Verify that libfaketime really changed the parent's clock.

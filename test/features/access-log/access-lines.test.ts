@@ -4,15 +4,27 @@
  */
 
 import { test } from 'tap'
-import { accessLine, type Exchange } from '../../../src/features/access-log/access-lines.js'
-import { statusIn } from '../../../src/features/scgi/notes.js'
+import {
+  type CompletedRequest,
+  formatAccessLine,
+} from '../../../src/features/access-log/access-lines.js'
+import { parseCgiStatus } from '../../../src/features/scgi/report-request.js'
 import fc from '../../fast-check.js'
 
-const times = { at: 0, duration: 1.5 }
-const plain: Exchange = {
-  ...{ address: '192.0.2.1', method: 'GET', url: '/', protocol: 'HTTP/1.1' },
-  ...{ referer: undefined, userAgent: 'a', begun: 0, status: 200, bytes: 5 },
-  ...{ kid: 3, request: 2, waited: 7 },
+const timing = { at: 0, duration: 1.5 }
+const plainRequest: CompletedRequest = {
+  address: '192.0.2.1',
+  method: 'GET',
+  url: '/',
+  protocol: 'HTTP/1.1',
+  referer: undefined,
+  userAgent: 'a',
+  begun: 0,
+  status: 200,
+  bytes: 5,
+  kid: 3,
+  request: 2,
+  waited: 7,
 }
 
 test('access log: any client input yields exactly one printable line', async (t) => {
@@ -28,8 +40,8 @@ test('access log: any client input yields exactly one printable line', async (t)
     address: text,
   })
   fc.assert(
-    fc.property(texts, fc.constantFrom('combined', 'json'), (given, format) => {
-      const line = accessLine({ ...plain, ...given }, times, format)
+    fc.property(texts, fc.constantFrom('combined', 'json'), (overrides, format) => {
+      const line = formatAccessLine({ ...plainRequest, ...overrides }, timing, format)
       if (format === 'json') JSON.parse(line)
       return /^[ -~]{20,4095}\n$/.test(line)
     }),
@@ -39,10 +51,19 @@ test('access log: any client input yields exactly one printable line', async (t)
 })
 
 test('access log: the JSON format has every field', async (t) => {
-  t.strictSame(JSON.parse(accessLine({ ...plain, url: '/é' }, times, 'json')), {
+  t.strictSame(JSON.parse(formatAccessLine({ ...plainRequest, url: '/é' }, timing, 'json')), {
     time: '1970-01-01T00:00:00.000Z',
-    ...{ address: '192.0.2.1', method: 'GET', url: '/é', protocol: 'HTTP/1.1', userAgent: 'a' },
-    ...{ duration: 1.5, waited: 7, status: 200, bytes: 5, kid: 3, request: 2 },
+    address: '192.0.2.1',
+    method: 'GET',
+    url: '/é',
+    protocol: 'HTTP/1.1',
+    userAgent: 'a',
+    duration: 1.5,
+    waited: 7,
+    status: 200,
+    bytes: 5,
+    kid: 3,
+    request: 2,
   })
 })
 
@@ -55,6 +76,6 @@ test('access log: the status is parsed from a CGI response', async (t) => {
     ['HTTP/1.1 201 Created\r\n\r\n', 201],
     ['Location: /\r\n\r\n', 302],
   ] as const) {
-    t.equal(statusIn(text), status, text)
+    t.equal(parseCgiStatus(text), status, text)
   }
 })

@@ -2,26 +2,26 @@
 
 import { type Test, test } from 'tap'
 import { AccessPipe } from '../../../src/features/access-log/kid/access-pipe.js'
-import { linesOfKid, readLines } from '../../../src/parent/kids/line-pipe.js'
+import { openLinePipe, readLines } from '../../../src/parent/kids/line-pipe.js'
 import { openPipe, read, setNonBlocking, write } from '../../../src/system/descriptors.js'
-import { until } from '../../harness/processes.js'
-import { pipe } from '../../system/sockets.js'
+import { waitUntil } from '../../harness/processes.js'
+import { openTestPipe } from '../../system/sockets.js'
 
 test('access pipe: the parent escapes control characters and truncates long lines', async (t) => {
-  const heard: string[] = []
+  const received: string[] = []
   let lines = 0
-  const hear = (text: string, count: number) => {
-    heard.push(text)
+  const onLines = (text: string, count: number) => {
+    received.push(text)
     lines += count
   }
-  const pipe = linesOfKid('accessFd', hear, openPipe)
-  const say = (text: string) => write(pipe.fds?.accessFd as number, Buffer.from(text, 'latin1'))
-  say('good\nhalf ')
-  say('\x1b[2J\t\xff\n')
-  say(`${'x'.repeat(9_000)}\nno end`)
+  const pipe = openLinePipe('accessFd', onLines, openPipe)
+  const send = (text: string) => write(pipe.fds?.accessFd as number, Buffer.from(text, 'latin1'))
+  send('good\nhalf ')
+  send('\x1b[2J\t\xff\n')
+  send(`${'x'.repeat(9_000)}\nno end`)
   pipe.start?.()
   await pipe.end?.()
-  t.equal(heard.join(''), `good\nhalf \\x1b[2J\\x09\\xff\n${'x'.repeat(4_095)}\n`)
+  t.equal(received.join(''), `good\nhalf \\x1b[2J\\x09\\xff\n${'x'.repeat(4_095)}\n`)
   t.equal(lines, 3)
   for (const length of [4_095, 4_096]) {
     readLines((text) => t.equal(text.length, 4_096)).bytes(Buffer.from(`${'x'.repeat(length)}\n`))
@@ -34,29 +34,29 @@ test('access pipe: every non-printable byte is escaped, even on its own', async 
     const line = Buffer.of(byte, 0x0a)
     readLines((text) => text === line.toString('latin1') && passed.push(byte)).bytes(line)
   }
-  t.strictSame(passed, [0x0a, ...Array.from({ length: 95 }, (_, at) => 0x20 + at)])
+  t.strictSame(passed, [0x0a, ...Array.from({ length: 95 }, (_, index) => 0x20 + index)])
 })
 
 /** The kid's end of a pipe, and the drop counts that it reports. */
-function ofKid(t: Test) {
-  const { readFd, writeFd } = pipe(t)
+function createKidPipe(t: Test) {
+  const { readFd, writeFd } = openTestPipe(t)
   setNonBlocking(readFd, true)
   const lost: number[] = []
   return { readFd, lost, pipe: new AccessPipe(writeFd, (lines) => lost.push(lines)) }
 }
 
 test('AccessPipe: an exiting kid waits briefly for its parent, and reports what it could not write', async (t) => {
-  const { readFd, pipe, lost } = ofKid(t)
+  const { readFd, pipe, lost } = createKidPipe(t)
   const line = `${'x'.repeat(1_023)}\n`
   // 64 of these lines fill the pipe.
   for (let number = 0; number < 100; number++) pipe.write(line)
-  await pipe.written(30)
+  await pipe.waitUntilFlushed(30)
   t.strictSame(lost, [])
   pipe.end()
   t.strictSame(lost, [36])
   for (let number = 0; number < 100; number++) pipe.write(line)
   let isWritten = false
-  const written = pipe.written(60_000).then(() => {
+  const written = pipe.waitUntilFlushed(60_000).then(() => {
     isWritten = true
   })
   await new Promise((resolve) => setImmediate(resolve))
@@ -72,14 +72,14 @@ test('AccessPipe: an exiting kid waits briefly for its parent, and reports what 
 })
 
 test('AccessPipe: with a full pipe, a kid buffers some lines, drops the rest, and reports them', async (t) => {
-  const { readFd, pipe, lost } = ofKid(t)
+  const { readFd, pipe, lost } = createKidPipe(t)
   const line = (number: number) => `${String(number).padStart(4_090)}\n`
   // The pipe holds 16 of these lines, and the kid buffers 64.
   for (let number = 0; number < 1_100; number++) pipe.write(line(number))
   t.strictSame(lost, [])
   const buffer = Buffer.alloc(65_536)
   let text = ''
-  await until(() => {
+  await waitUntil(() => {
     // A negative result (EAGAIN) counts as 0 bytes.
     const bytes = lost.length === 0 ? read(readFd, buffer) : 0
     if (bytes > 0) text += buffer.toString('latin1', 0, bytes)

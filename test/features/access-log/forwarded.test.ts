@@ -4,12 +4,12 @@
  */
 
 import { test } from 'tap'
-import { Forwarded } from '../../../src/features/access-log/kid/forwarded.js'
+import { ForwardedHeaders } from '../../../src/features/access-log/kid/forwarded.js'
 
-const forwarded = new Forwarded(['loopback', '10.0.0.0/8'])
+const forwarded = new ForwardedHeaders(['loopback', '10.0.0.0/8'])
 
 test('X-Forwarded-For: the client is the last address that is not a trusted proxy', async (t) => {
-  for (const [peer, named, client] of [
+  for (const [peer, header, client] of [
     ['127.0.0.1', '192.0.2.7', '192.0.2.7'],
     ['127.0.0.1', undefined, '127.0.0.1'],
     ['127.0.0.1', '203.0.113.9, 192.0.2.7, 10.1.2.3', '192.0.2.7'],
@@ -28,22 +28,30 @@ test('X-Forwarded-For: the client is the last address that is not a trusted prox
     ['127.0.0.1', 'unknown', '127.0.0.1'],
     ['127.0.0.1', '192.0.2.7:http', '127.0.0.1'],
   ] as const) {
-    t.equal(forwarded.clientOf(peer, { 'x-forwarded-for': named }), client, `${peer}: ${named}`)
+    t.equal(
+      forwarded.clientAddress(peer, { 'x-forwarded-for': header }),
+      client,
+      `${peer}: ${header}`,
+    )
   }
 })
 
 test('X-Request-Start: may be in seconds, milliseconds or microseconds', async (t) => {
-  const begun = Date.now() - 2_000
-  const ago = (factor: number) => begun * factor
-  const waited = (peer: string, said: string) =>
-    forwarded.waitedOf(peer, { 'x-request-start': said })
-  for (const said of [`t=${ago(0.001)}`, `${ago(1)}`, `t=${ago(1_000)}`]) {
-    const time = waited('127.0.0.1', said) ?? 0
-    t.ok(time >= 1_999 && time <= Date.now() - begun + 1, `${said}: ${time} ms`)
+  const receivedAt = Date.now() - 2_000
+  const inUnit = (factor: number) => receivedAt * factor
+  const waited = (peer: string, header: string) =>
+    forwarded.queueTimeMs(peer, { 'x-request-start': header })
+  for (const header of [`t=${inUnit(0.001)}`, `${inUnit(1)}`, `t=${inUnit(1_000)}`]) {
+    const time = waited('127.0.0.1', header) ?? 0
+    t.ok(time >= 1_999 && time <= Date.now() - receivedAt + 1, `${header}: ${time} ms`)
   }
-  t.equal(waited('192.0.2.1', `${ago(1)}`), undefined, 'the header of an untrusted peer is ignored')
+  t.equal(
+    waited('192.0.2.1', `${inUnit(1)}`),
+    undefined,
+    'the header of an untrusted peer is ignored',
+  )
   t.equal(waited('127.0.0.1', `${Date.now() + 9_000}`), 0, 'a proxy clock that is ahead gives 0')
-  for (const said of ['', 't=', 'soon', '1', `${Date.now() - 4e6}`]) {
-    t.equal(waited('127.0.0.1', said), undefined, said)
+  for (const header of ['', 't=', 'soon', '1', `${Date.now() - 4e6}`]) {
+    t.equal(waited('127.0.0.1', header), undefined, header)
   }
 })

@@ -7,14 +7,19 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
 import { test } from 'tap'
 import { Client } from '../../clients/tcp.js'
-import { descriptorsOf, within } from '../../harness/processes.js'
-import { handler, type Served, socketPath, withServer } from '../../harness/served.js'
-import { adminAt, ask, askUntil, Subscription } from './asking.js'
-import { faultsOf, hasPromtool } from './promtool.js'
+import { listOpenFds, withTimeout } from '../../harness/processes.js'
+import {
+  handlerOptions,
+  socketPath,
+  type TestServer,
+  withServer,
+} from '../../harness/test-server.js'
+import { adminPort, ask, pollUntil, Subscription } from './admin-client.js'
+import { hasPromtool, promtoolProblems } from './promtool.js'
 
 /** Returns the server's reply to an agent-check. */
-async function agentOf(served: Served): Promise<string> {
-  return (await new Client(await adminAt(served, 'agent')).outcome).text
+async function readAgentCheck(served: TestServer): Promise<string> {
+  return (await new Client(await adminPort(served, 'agent')).outcome).text
 }
 
 let control = ''
@@ -25,51 +30,52 @@ withServer(
   (t) => {
     control = `${socketPath(t)}.control`
     return {
-      ...handler('holds'),
-      ...{ control, status: '127.0.0.1:0', agent: '127.0.0.1:0', statusHosts: 'known.example' },
-      ...{
-        kids: 2,
-        slots: 2,
-        name: 'shown',
-        logs: [/^killed kid \d: asked/, /^kid \d died: 1 connection lost/],
-      },
+      ...handlerOptions('holds'),
+      control,
+      status: '127.0.0.1:0',
+      agent: '127.0.0.1:0',
+      statusHosts: 'known.example',
+      kids: 2,
+      slots: 2,
+      name: 'shown',
+      logs: [/^killed kid \d: asked/, /^kid \d died: 1 connection lost/],
     }
   },
   async (t, served) => {
-    const status = await adminAt(served, 'status')
+    const status = await adminPort(served, 'status')
     const client = served.client()
     const pid = Number(await client.answered)
 
     t.equal(statSync(control).mode & 0o777, 0o600, "only the server's user may connect")
-    const { json: whole } = await ask(control, '/status')
-    t.match(whole, {
+    const { json: fullStatus } = await ask(control, '/status')
+    t.match(fullStatus, {
       name: 'shown',
       pid: process.pid,
       phase: 'running',
       generation: 1,
       reloads: [],
     })
-    t.equal(whole.counters.accepted, 1)
-    t.match(whole.options, [{ name: 'protocol' }].slice(1))
+    t.equal(fullStatus.counters.accepted, 1)
+    t.match(fullStatus.options, [{ name: 'protocol' }].slice(1))
     t.match(
-      whole.options.find(({ name }: { name: string }) => name === 'slots'),
+      fullStatus.options.find(({ name }: { name: string }) => name === 'slots'),
       { value: '2' },
     )
-    const holder = whole.kids.find((kid: { pid: number }) => kid.pid === pid)
+    const holder = fullStatus.kids.find((kid: { pid: number }) => kid.pid === pid)
     t.match(holder, { held: 1, slots: 2, state: 'idle', label: /^holds \d+$/ })
     t.ok(
-      holder.oldest > whole.startedAt && holder.oldest <= whole.now,
+      holder.oldest > fullStatus.startedAt && holder.oldest <= fullStatus.now,
       'the age of its oldest connection is reported',
     )
     const { json: kid } = await ask(control, `/kids/${holder.number}`)
     t.match(kid.connections, [{ count: 1, label: holder.label, since: Number }])
     t.match(kid.connections[0].clients, [/^127\.0\.0\.1:\d+$/], "the client's address is reported")
-    const samples = await askUntil(control, '/samples', (json) => json.length > 0)
+    const samples = await pollUntil(control, '/samples', (json) => json.length > 0)
     t.match(samples[0], { accepted: Number, waiting: Number, states: { idle: Number } })
 
     t.comment('Prometheus, PHP-FPM and Apache formats')
-    const { text: page, headers: typed } = await ask(control, '/metrics')
-    t.match(typed['content-type'], /^text\/plain; version=0\.0\.4/)
+    const { text: page, headers: metricsHeaders } = await ask(control, '/metrics')
+    t.match(metricsHeaders['content-type'], /^text\/plain; version=0\.0\.4/)
     metrics = page
     const metric = (name: string) =>
       Number(
@@ -85,8 +91,8 @@ withServer(
     t.equal(metric('preforkd_order_answer_seconds_count'), counters.orders)
     t.equal(metric('preforkd_kid_start_seconds_count'), 2)
     t.equal(metric('preforkd_kids{state="idle"}'), 2)
-    const { json: fpm, text: written } = await ask(control, '/fpm?json&full')
-    t.match(written, /"last request cpu":\d+\.\d\d,/)
+    const { json: fpm, text: fpmText } = await ask(control, '/fpm?json&full')
+    t.match(fpmText, /"last request cpu":\d+\.\d\d,/)
     t.match(fpm, { pool: 'shown', 'process manager': 'static', 'accepted conn': 1 })
     t.equal(fpm['idle processes'] + fpm['active processes'], fpm['total processes'])
     t.match(fpm.processes, [{ state: 'Idle', 'request uri': String }, { pid: Number }])
@@ -97,12 +103,12 @@ withServer(
     )
     t.match((await ask(status, '/server-status?auto')).text, /\nIdleWorkers: 2\nScoreboard: __\n$/)
     for (const path of ['/healthz', '/readyz']) t.equal((await ask(status, path)).status, 200)
-    t.equal(await agentOf(served), 'up ready 100%\n')
+    t.equal(await readAgentCheck(served), 'up ready 100%\n')
 
     t.comment('what untrusted clients may read')
-    const { json: shown, headers } = await ask(status, '/status')
-    t.notMatch(JSON.stringify(shown), /holds \d|"pid"|127\.0\.0\.1|options/)
-    t.equal(shown.kids.length, 2)
+    const { json: publicStatus, headers } = await ask(status, '/status')
+    t.notMatch(JSON.stringify(publicStatus), /holds \d|"pid"|127\.0\.0\.1|options/)
+    t.equal(publicStatus.kids.length, 2)
     t.notOk(Object.keys(headers).some((name) => name.startsWith('access-control')))
     for (const host of [
       '127.0.0.1:9000',
@@ -152,23 +158,25 @@ withServer(
     const killed = holder.number
     const recycled = 3 - killed
     const events = new Subscription(control)
-    const only = new Subscription(control, `/events?kind=done,gone&kid=${killed}`)
-    await within(new Promise((resolve) => setImmediate(resolve)), 'a turn')
+    const filtered = new Subscription(control, `/events?kind=done,gone&kid=${killed}`)
+    await withTimeout(new Promise((resolve) => setImmediate(resolve)), 'a turn')
     t.equal((await ask(control, `/kids/${killed}/kill`, { method: 'POST' })).status, 200)
     t.match(await events.event('kill'), { kid: killed, reason: 'asked' })
     const { id } = await events.event('gone')
     t.equal(events.type, 'text/event-stream', 'browsers require this content type')
     t.match(await events.event('idle'), { kid: 3 })
-    await only.event('gone')
-    t.ok(only.heard.every(({ kid, kind }) => kid === killed && kind === 'gone'))
+    await filtered.event('gone')
+    t.ok(filtered.received.every(({ kid, kind }) => kid === killed && kind === 'gone'))
     await events.close()
-    await only.close()
-    const again = new Subscription(control, '/events', { headers: { 'last-event-id': String(id) } })
-    t.match(await again.event('idle'), { kid: 3 }, 'a client that reconnects misses nothing')
-    t.ok(again.heard.every((event) => event.id > id))
-    const stranger = new Subscription(status, '/events?after=0')
-    t.notMatch(await stranger.event('spawn'), { pid: Number })
-    await stranger.close()
+    await filtered.close()
+    const resumed = new Subscription(control, '/events', {
+      headers: { 'last-event-id': String(id) },
+    })
+    t.match(await resumed.event('idle'), { kid: 3 }, 'a client that reconnects misses nothing')
+    t.ok(resumed.received.every((event) => event.id > id))
+    const untrusted = new Subscription(status, '/events?after=0')
+    t.notMatch(await untrusted.event('spawn'), { pid: Number })
+    await untrusted.close()
     t.ok(await served.logged(/^steered: \/kids\/\d\/kill, by process \d+ of user \d+$/))
 
     t.comment('control routes')
@@ -181,37 +189,37 @@ withServer(
     t.equal((await ask(control, '/park', { method: 'POST' })).status, 200)
     t.equal((await ask(control, '/status')).json.phase, 'parked')
     t.match(await ask(status, '/readyz'), { status: 503, text: 'the server is parked\n' })
-    t.equal(await agentOf(served), 'maint\n')
+    t.equal(await readAgentCheck(served), 'maint\n')
     t.equal((await ask(control, '/resume', { method: 'POST' })).status, 200)
     t.equal((await ask(control, '/log-level?level=debug', { method: 'POST' })).status, 200)
     const inode = readFileSync('/proc/net/unix', 'utf8')
       .split('\n')
       .find((line) => line.endsWith(` ${control}`))
       ?.split(/ +/)[6]
-    const hasIt = (pid: number | 'self') =>
-      descriptorsOf(pid).some((each) => each.endsWith(`socket:[${inode}]`))
-    t.ok(hasIt('self'))
-    t.strictSame(served.living.filter(hasIt), [], 'no kid has the control socket')
+    const hasControlSocket = (pid: number | 'self') =>
+      listOpenFds(pid).some((each) => each.endsWith(`socket:[${inode}]`))
+    t.ok(hasControlSocket('self'))
+    t.strictSame(served.livePids.filter(hasControlSocket), [], 'no kid has the control socket')
 
     t.comment('many clients, and bad ones')
-    const asked = Array.from({ length: 100 }, () => ask(control, '/kids').catch(String))
-    const unanswered = (await Promise.all(asked)).filter((each) => typeof each === 'string')
+    const responses = Array.from({ length: 100 }, () => ask(control, '/kids').catch(String))
+    const unanswered = (await Promise.all(responses)).filter((each) => typeof each === 'string')
     t.strictSame(unanswered, [], 'all of 100 concurrent requests get a response')
     const idle = Array.from({ length: 100 }, () => connect(control).on('error', () => {}))
     t.equal((await ask(control, '/kids')).status, 200, 'a request succeeds among 100 idle clients')
     const garbage = connect(control).on('error', () => {})
     garbage.end('\0\xff garbage\n'.repeat(1_000))
-    await within(new Promise((resolve) => garbage.resume().once('close', resolve)), 'an end')
+    await withTimeout(new Promise((resolve) => garbage.resume().once('close', resolve)), 'an end')
     t.equal((await ask(control, '/kids')).status, 200, 'after garbage')
-    const { clients } = await askUntil(control, '/status', (json) => json.clients.dropped > 0)
+    const { clients } = await pollUntil(control, '/status', (json) => json.clients.dropped > 0)
     t.ok(clients.dropped >= 84, 'idle clients were dropped to make room')
     for (const socket of idle) socket.destroy()
 
     t.comment('/stop responds before the server exits')
     const { status: stopped, headers: last } = await ask(control, '/stop', { method: 'POST' })
     t.match([stopped, last.connection], [200, 'close'])
-    await again.ended
-    t.match(again.heard.at(-1), { kind: 'stop' })
+    await resumed.ended
+    t.match(resumed.received.at(-1), { kind: 'stop' })
     await served.server.closed
     t.notOk(existsSync(control), 'the control socket is removed')
   },
@@ -219,7 +227,7 @@ withServer(
 
 withServer(
   'admin: a kid with too many clients for one response lists the first 512',
-  (t) => ({ ...handler('holds'), kids: 1, slots: 600, control: socketPath(t) }),
+  (t) => ({ ...handlerOptions('holds'), kids: 1, slots: 600, control: socketPath(t) }),
   async (t, served) => {
     const clients = Array.from({ length: 513 }, () => served.client())
     await Promise.all(clients.map(({ answered }) => answered))
@@ -231,6 +239,6 @@ withServer(
 void test('admin: promtool accepts /metrics', {
   skip: hasPromtool ? false : 'needs promtool',
 }, async (t) => {
-  t.equal(faultsOf(metrics), '')
-  t.match(faultsOf(metrics.replaceAll('preforkd_orders_total', 'Orders')), /Orders/)
+  t.equal(promtoolProblems(metrics), '')
+  t.match(promtoolProblems(metrics.replaceAll('preforkd_orders_total', 'Orders')), /Orders/)
 })

@@ -5,15 +5,15 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { portOf } from '../../clients/tcp.js'
-import { shortDirectory } from '../../harness/places.js'
-import { signal, until } from '../../harness/processes.js'
-import { handler, withServer } from '../../harness/served.js'
-import { startPeer, without } from '../../process/peers.js'
-import { withServerUnless } from '../../process/usual.js'
-import { adminAt } from './asking.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import { signal, waitUntil } from '../../harness/processes.js'
+import { handlerOptions, withServer } from '../../harness/test-server.js'
+import { withServerUnless } from '../../process/helpers.js'
+import { skipIfMissing, startPeer } from '../../process/peers.js'
+import { adminPort } from './admin-client.js'
 
 /** HAProxy's current status and weight for the server `s`. */
-async function seenBy(stats: string): Promise<string> {
+async function haproxyState(stats: string): Promise<string> {
   const socket = connect(stats)
   socket.end('show stat\n')
   const [head = '', ...lines] = (await text(socket)).replace('# ', '').split('\n')
@@ -23,37 +23,39 @@ async function seenBy(stats: string): Promise<string> {
 }
 
 /** The weight, in percent, that the server reports. */
-async function shareOf(port: number): Promise<number> {
+async function readWeight(port: number): Promise<number> {
   return Number(/^up ready (\d+)%\n$/.exec(await text(connect(port, '127.0.0.1')))?.[1])
 }
 
 withServer(
   'agent-check: a blocked kid counts as full, however many slots it has',
   {
-    ...handler('blocks'),
+    ...handlerOptions('blocks'),
     env: { BLOCKS: '60000' },
-    ...{ agent: '127.0.0.1:0', kids: 1, slots: 2 },
+    agent: '127.0.0.1:0',
+    kids: 1,
+    slots: 2,
     logs: [/^kid \d died: 1 connection lost/, /^kid \d ended by SIGKILL/],
   },
   async (t, served) => {
-    const port = await adminAt(served, 'agent')
-    t.equal(await shareOf(port), 100)
+    const port = await adminPort(served, 'agent')
+    t.equal(await readWeight(port), 100)
     const client = served.client()
-    await until(async () => (await shareOf(port)) <= 90, 'a weight of at most 90 %')
+    await waitUntil(async () => (await readWeight(port)) <= 90, 'a weight of at most 90 %')
     await signal(served.server.status().kids[0]?.pid as number, 'SIGKILL')
     await client.outcome
   },
 )
 
 withServerUnless(
-  without('haproxy'),
+  skipIfMissing('haproxy'),
   'agent-check: HAProxy lowers the weight of a server that fills up, and drains one that stops',
-  { ...handler('holds'), agent: '127.0.0.1:0', kids: 2, slots: 2 },
+  { ...handlerOptions('holds'), agent: '127.0.0.1:0', kids: 2, slots: 2 },
   async (t, served) => {
-    const directory = shortDirectory(t)
+    const directory = shortTempDirectory(t)
     const stats = join(directory, 'stats')
     const file = join(directory, 'haproxy.cfg')
-    const agent = `agent-check agent-addr 127.0.0.1 agent-port ${await adminAt(served, 'agent')}`
+    const agent = `agent-check agent-addr 127.0.0.1 agent-port ${await adminPort(served, 'agent')}`
     writeFileSync(
       file,
       `global
@@ -68,20 +70,20 @@ backend b
 `,
     )
     const haproxy = startPeer(t, 'haproxy', ['-db', '-f', file])
-    const becomes = async (wanted: RegExp) => {
-      const isSo = async () => wanted.test(await seenBy(stats).catch(() => ''))
-      await until(isSo, `HAProxy to see ${wanted}`)
+    const waitForState = async (wanted: RegExp) => {
+      const matches = async () => wanted.test(await haproxyState(stats).catch(() => ''))
+      await waitUntil(matches, `HAProxy to see ${wanted}`)
     }
-    await becomes(/^no check 100$/)
+    await waitForState(/^no check 100$/)
     const clients = Array.from({ length: 4 }, () => served.client())
     for (const client of clients) await client.answered
-    await becomes(/^no check [1-8]\d$/)
+    await waitForState(/^no check [1-8]\d$/)
     await clients.pop()?.drop()
-    await becomes(/^no check 100$/)
+    await waitForState(/^no check 100$/)
     const stopped = served.server.stop()
-    await becomes(/^DRAIN \(agent\) /)
+    await waitForState(/^DRAIN \(agent\) /)
     for (const client of clients) await client.drop()
     await stopped
-    await haproxy.endBy('SIGKILL')
+    await haproxy.signalAndWait('SIGKILL')
   },
 )

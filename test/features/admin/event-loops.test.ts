@@ -7,7 +7,7 @@ import {
 } from '../../../src/features/admin/report/event-loops.js'
 import { eventLoopRecordBytes, readEventLoopRecord } from '../../../src/system/event-loop.js'
 
-interface Second {
+interface SampleInput {
   busy: number
   busySince?: number
   longest?: { second: number; turn: number }[]
@@ -16,13 +16,13 @@ interface Second {
 }
 
 /** Returns the report after one sample per second, starting at second 100. */
-function reportAfter(seconds: readonly Second[]) {
+function reportAfter(seconds: readonly SampleInput[]) {
   let history: EventLoopHistory | undefined
-  for (const [at, second] of seconds.entries()) {
+  for (const [index, second] of seconds.entries()) {
     const { busy, busySince = 0, longest = [], cpuTime, unresponsiveFor = 0 } = second
     const record = { busy, busySince, longest }
     history = addEventLoopSample(history, {
-      now: 1_000 * (100 + at),
+      now: 1_000 * (100 + index),
       record,
       cpuTime,
       unresponsiveFor,
@@ -33,7 +33,7 @@ function reportAfter(seconds: readonly Second[]) {
 
 const longest = [{ second: 99, turn: 40 }]
 // biome-ignore format: one per line
-const rows: readonly (readonly [string, Second[], utilization: number, delay: number])[] = [
+const rows: readonly (readonly [string, SampleInput[], utilization: number, delay: number])[] = [
   ['an idle kid', [{ busy: 5, cpuTime: 9 }, { busy: 5, cpuTime: 9 }], 0, 0],
   ['a kid that is busy for a quarter of the time', [{ busy: 5 }, { busy: 255, longest }], 0.25, 40],
   ['work that is older than the window', [{ busy: 5 }, ...Array(6).fill({ busy: 900, longest })], 0, 0],

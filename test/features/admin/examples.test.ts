@@ -7,18 +7,18 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { handler, socketPath, withServer } from '../../harness/served.js'
-import { without } from '../../process/peers.js'
-import { ask } from './asking.js'
+import { handlerOptions, socketPath, withServer } from '../../harness/test-server.js'
+import { skipIfMissing } from '../../process/peers.js'
+import { ask } from './admin-client.js'
 
 const home = fileURLToPath(new URL('../../..', import.meta.url))
 const root = `${home}examples/`
 
 /** The labels that Prometheus adds itself, and the histogram label. */
-const ofPrometheus = ['instance', 'job', 'le']
+const builtInLabels = ['instance', 'job', 'le']
 
 /** The queries of the alerts and the dashboard, each with its legend. */
-function queriesOf(): string[] {
+function readQueries(): string[] {
   const read = (file: string) => readFileSync(`${root}prometheus/${file}`, 'utf8')
   const { panels } = JSON.parse(read('dashboard.json')) as {
     panels: { targets: { expr: string; legendFormat: string }[] }[]
@@ -32,20 +32,20 @@ function queriesOf(): string[] {
 function labelsOf(query: string): string[] {
   const lists = [...query.matchAll(/ by \(([^)]*)\)/g)].flatMap(([, list = '']) => list.split(', '))
   const others = [...query.matchAll(/(?:\{\{|\{|,)(\w+)(?:\}\}|=)/g)].map(([, name = '']) => name)
-  return [...lists, ...others].filter((name) => !ofPrometheus.includes(name))
+  return [...lists, ...others].filter((name) => !builtInLabels.includes(name))
 }
 
 withServer(
   'examples: a server exports every metric that the alerts and the dashboard use',
-  (t) => ({ ...handler('holds'), kids: 1, control: `${socketPath(t)}.control` }),
+  (t) => ({ ...handlerOptions('holds'), kids: 1, control: `${socketPath(t)}.control` }),
   async (t, served) => {
     const { text } = await ask(served.server.options.control as string, '/metrics')
     const known = new Set(
       [...text.matchAll(/^(?:# TYPE )?(preforkd_\w+)/gm)].map(([, name]) => name),
     )
     for (const file of ['alerts.yml', 'dashboard.json']) {
-      const asked = readFileSync(`${root}prometheus/${file}`, 'utf8')
-      const names = new Set([...asked.matchAll(/\b(preforkd_\w+)/g)].map(([, name]) => name))
+      const contents = readFileSync(`${root}prometheus/${file}`, 'utf8')
+      const names = new Set([...contents.matchAll(/\b(preforkd_\w+)/g)].map(([, name]) => name))
       t.ok(names.size > 3, file)
       t.strictSame(
         [...names].filter((name) => !known.has(name)),
@@ -53,7 +53,7 @@ withServer(
         file,
       )
     }
-    const queries = queriesOf()
+    const queries = readQueries()
     t.ok(queries.length > 15 && queries.flatMap(labelsOf).length > 5)
     for (const query of queries) {
       const name = /preforkd_\w+/.exec(query)?.[0] ?? 'none'
@@ -68,7 +68,7 @@ for (const [program, ...args] of [
   ['haproxy', '-c', '-f', `${root}haproxy/haproxy.cfg`],
 ] as const) {
   void test(`examples: ${program} accepts its configuration`, {
-    skip: without(program),
+    skip: skipIfMissing(program),
   }, async (t) => {
     const { status, stdout, stderr } = spawnSync(program, args, { encoding: 'utf8' })
     t.equal(status, 0, `${stdout}${stderr}`)
@@ -77,7 +77,7 @@ for (const [program, ...args] of [
 
 void test('docs/steering.md lists every admin route', async (t) => {
   const page = readFileSync(`${home}docs/steering.md`, 'utf8')
-  const rows = ['resources', 'steering'].flatMap((name) => {
+  const rows = ['read-routes', 'control-routes'].flatMap((name) => {
     const text = readFileSync(`${home}src/features/admin/${name}.ts`, 'utf8')
     // Skip the inspector route, which is internal to `preforkd ctl profile`, `heap` and `record`.
     return [...text.matchAll(/^ +'(\/(?!kids\/N\/inspector)[^']*)':/gm)].map(

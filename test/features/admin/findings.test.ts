@@ -4,7 +4,7 @@
  */
 
 import t from 'tap'
-import { type Facts, findingsOf } from '../../../src/features/admin/report/findings.js'
+import { type DiagnosisInput, diagnose } from '../../../src/features/admin/report/findings.js'
 import type { MachineReport } from '../../../src/features/admin/report/machine.js'
 import type { RequestRecord } from '../../../src/features/scoreboard/parent/request-records.js'
 
@@ -17,7 +17,7 @@ const machine: MachineReport = {
 }
 const now = 1_000_000
 
-function requests(shareOf5xx: number, failed?: RequestRecord[]): Facts['requests'] {
+function requests(shareOf5xx: number, failed?: RequestRecord[]): DiagnosisInput['requests'] {
   return {
     total: 9,
     perSecond: 1,
@@ -30,15 +30,19 @@ function requests(shareOf5xx: number, failed?: RequestRecord[]): Facts['requests
 }
 
 const record = (path: string, count: number, until = now): RequestRecord => ({
-  ...{ path, status: 502, count, since: now - 840_000, until, at: until },
-  ...{ lasted: 1, kid: 1, text: path },
+  path,
+  status: 502,
+  count,
+  since: now - 840_000,
+  until,
+  at: until,
+  lasted: 1,
+  kid: 1,
+  text: path,
 })
 
-const titles = (facts: Partial<Facts>) =>
-  findingsOf({ now, machine, requests: undefined, ...facts }).map(({ kind, title }) => [
-    kind,
-    title,
-  ])
+const titles = (facts: Partial<DiagnosisInput>) =>
+  diagnose({ now, machine, requests: undefined, ...facts }).map(({ kind, title }) => [kind, title])
 
 t.test(
   'diagnose: distinguishes a busy machine from a server that uses all CPUs itself',
@@ -50,25 +54,25 @@ t.test(
     ])
     const own = { ...machine, missed: 4, used: 3.9 }
     t.strictSame(titles({ machine: own }), [['warn', '']])
-    t.match(findingsOf({ now, machine: own, requests: undefined })[0]?.text, 'by itself')
+    t.match(diagnose({ now, machine: own, requests: undefined })[0]?.text, 'by itself')
   },
 )
 
 t.test('diagnose: reports memory that is running out', async (t) => {
-  const memoryOf = (used: number) => ({ ...machine, memory: { limit: 2e9, used } })
-  t.strictSame(titles({ machine: memoryOf(1.8e9) }), [])
-  t.strictSame(titles({ machine: memoryOf(1.95e9) }), [['bad', 'Low on memory']])
-  t.strictSame(titles({ machine: memoryOf(3e9) }), [['bad', 'Low on memory']])
+  const machineUsing = (used: number) => ({ ...machine, memory: { limit: 2e9, used } })
+  t.strictSame(titles({ machine: machineUsing(1.8e9) }), [])
+  t.strictSame(titles({ machine: machineUsing(1.95e9) }), [['bad', 'Low on memory']])
+  t.strictSame(titles({ machine: machineUsing(3e9) }), [['bad', 'Low on memory']])
 })
 
 t.test('diagnose: names the path that currently fails most', async (t) => {
   t.strictSame(titles({ requests: requests(0.009) }), [])
   t.strictSame(titles({ requests: requests(0.02, [record('GET /a', 1)]) }), [['warn', '']])
   const failed = [record('GET /once', 1), record('GET /old', 99, now - 20_000), record('GET /a', 5)]
-  const [finding] = findingsOf({ now, machine, requests: requests(0.14, failed) })
+  const [finding] = diagnose({ now, machine, requests: requests(0.14, failed) })
   t.equal(finding?.title, 'Requests are failing: GET /a')
   t.match(finding?.text, /^14 % of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
-  const [hidden] = findingsOf({ now, machine, requests: requests(0.14) })
+  const [hidden] = diagnose({ now, machine, requests: requests(0.14) })
   t.match(
     hidden,
     { title: 'Requests are failing', text: /preforkd ctl requests/ },

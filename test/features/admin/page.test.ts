@@ -3,15 +3,15 @@
 import { execFileSync } from 'node:child_process'
 import { type Test, test } from 'tap'
 import { signal } from '../../harness/processes.js'
-import { handler, type ServerOptions, withServer } from '../../harness/served.js'
-import { without } from '../../process/peers.js'
-import { ask } from './asking.js'
-import { servePage } from './made/server.js'
+import { handlerOptions, type ServerOptions, withServer } from '../../harness/test-server.js'
+import { skipIfMissing } from '../../process/peers.js'
+import { ask } from './admin-client.js'
+import { servePage } from './fake/server.js'
 
 /** Longer than any step takes, even on a busy machine. */
-const patience = 60_000
+const timeoutMs = 60_000
 
-interface Located {
+interface Locator {
   waitFor(): Promise<void>
   count(): Promise<number>
   click(): Promise<void>
@@ -20,54 +20,61 @@ interface Located {
 }
 
 /** The subset of Playwright's Page that is used here. */
-interface Shown {
+interface BrowserPage {
   setDefaultTimeout(milliseconds: number): void
   goto(url: string): Promise<unknown>
-  locator(selector: string, options?: { hasText: string }): Located
-  on(event: 'pageerror' | 'load', listener: (told: unknown) => void): void
+  locator(selector: string, options?: { hasText: string }): Locator
+  on(event: 'pageerror' | 'load', listener: (payload: unknown) => void): void
   readonly keyboard: { press(key: string): Promise<void> }
 }
 
 // Imported through a variable, so that type checking works without this large package.
 const library = 'playwright-core' as string
 const playwright = await import(library).catch(() => undefined)
-const skip = without('chromium') || (playwright === undefined && 'needs playwright-core')
+const skip = skipIfMissing('chromium') || (playwright === undefined && 'needs playwright-core')
 
 const title = 'status page: a browser shows changes in the server as they happen'
 const markup = '<img src=x onerror=alert(1)>'
 
 const options: ServerOptions = {
-  ...handler('labels'),
-  ...{ kids: 2, status: '127.0.0.1:0', statusFull: 'on', name: 'seen' },
+  ...handlerOptions('labels'),
+  kids: 2,
+  status: '127.0.0.1:0',
+  statusFull: 'on',
+  name: 'seen',
   logs: [/^kid \d died: 1 connection lost/],
   mayLog: [/^kid \d ended/],
 }
 
 /** Opens the page in a browser, and closes the browser afterwards. */
-async function withPage(t: Test, url: string, use: (page: Shown) => Promise<void>): Promise<void> {
+async function withPage(
+  t: Test,
+  url: string,
+  use: (page: BrowserPage) => Promise<void>,
+): Promise<void> {
   const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' })
   const browser = await playwright.chromium.launch({
     executablePath: executablePath.trim(),
     // Chromium's sandbox does not work as root.
     args: process.geteuid?.() === 0 ? ['--no-sandbox'] : [],
-    timeout: patience,
+    timeout: timeoutMs,
   })
   try {
-    const page: Shown = await browser.newPage()
-    page.setDefaultTimeout(patience)
-    const complaints: string[] = []
-    page.on('pageerror', (error) => complaints.push(String(error)))
+    const page: BrowserPage = await browser.newPage()
+    page.setDefaultTimeout(timeoutMs)
+    const pageErrors: string[] = []
+    page.on('pageerror', (error) => pageErrors.push(String(error)))
     await page.goto(url)
     await use(page)
     t.equal(await page.locator('img').count(), 0, 'markup from kids and clients is escaped')
-    t.strictSame(complaints, [])
+    t.strictSame(pageErrors, [])
   } finally {
     await browser.close()
   }
 }
 
 /** Returns a function that waits until the element with `id` contains `text`. */
-function reader(t: Test, page: Shown) {
+function textWaiter(t: Test, page: BrowserPage) {
   return async (id: string, text: string) => {
     await page.locator(`#${id}`, { hasText: text }).waitFor()
     t.pass(`${id}: ${text}`)
@@ -82,41 +89,41 @@ else {
     await withPage(t, url, async (page) => {
       let loads = 0
       page.on('load', () => loads++)
-      const has = reader(t, page)
-      await has('phase', 'Serving')
-      await has('about', 'server seen')
+      const waitForText = textWaiter(t, page)
+      await waitForText('phase', 'Serving')
+      await waitForText('about', 'server seen')
       for (const summary of ['Effective options', 'Kid starts and exits']) {
         await page.locator('summary', { hasText: summary }).click()
       }
-      await has('options', 'statusFull')
+      await waitForText('options', 'statusFull')
 
       t.comment('an overload begins and ends')
-      const holders = [1, 2].map(() => served.client({ send: markup, timeout: patience }))
+      const holders = [1, 2].map(() => served.client({ send: markup, timeout: timeoutMs }))
       await Promise.all(holders.map(({ answered }) => answered))
-      await has('held', markup)
-      await has('kids', markup)
-      const late = served.client({ send: markup, timeout: patience })
-      await has('phase', 'Overloaded')
-      await has('troubles', 'no slot is free')
-      await has('events', 'Overload began')
+      await waitForText('held', markup)
+      await waitForText('kids', markup)
+      const late = served.client({ send: markup, timeout: timeoutMs })
+      await waitForText('phase', 'Overloaded')
+      await waitForText('troubles', 'no slot is free')
+      await waitForText('events', 'Overload began')
       for (const client of holders) client.socket.destroy()
-      await has('events', 'Overload ended')
-      await has('phase', 'Serving')
+      await waitForText('events', 'Overload ended')
+      await waitForText('phase', 'Serving')
 
       t.comment('a kid dies and is replaced')
       await late.answered
       const holder = served.server.status().kids.find(({ held }) => held === 1)
       await signal(holder?.pid as number, 'SIGKILL')
-      await has('events', `Kid ${holder?.number} died with 1 connection: ${markup}`)
-      await has('events', `Kid ${holder?.number} exited on SIGKILL`)
-      await has('troubles', '1 lost connection, at ')
-      await has('lifecycle', 'came up. The last was kid 3')
-      await has('kids', '3idle')
+      await waitForText('events', `Kid ${holder?.number} died with 1 connection: ${markup}`)
+      await waitForText('events', `Kid ${holder?.number} exited on SIGKILL`)
+      await waitForText('troubles', '1 lost connection, at ')
+      await waitForText('lifecycle', 'came up. The last was kid 3')
+      await waitForText('kids', '3idle')
 
       t.comment('a reload')
       await served.server.reload()
-      await has('events', 'Generation 2 is serving')
-      await has('about', 'generation 2')
+      await waitForText('events', 'Generation 2 is serving')
+      await waitForText('about', 'generation 2')
       t.equal(loads, 0, 'the page was not reloaded')
     })
     const { port, hostname: host } = new URL(url)
@@ -128,23 +135,23 @@ else {
     const served = await servePage({ scene: 'trouble', kids: 400, requests: true })
     t.teardown(() => served.close())
     await withPage(t, served.url, async (page) => {
-      const has = reader(t, page)
-      await has('phase', 'Overloaded')
-      await has('troubles', '21 kids are blocked')
-      await has('troubles', '8.3 % of responses are server errors')
-      await has('troubles', 'The last reload failed')
-      await has('failed', 'POST /orders/*/pay')
-      await has('first', 'Response time, p992.3s')
-      await has('states', '21 blocked')
+      const waitForText = textWaiter(t, page)
+      await waitForText('phase', 'Overloaded')
+      await waitForText('troubles', '21 kids are blocked')
+      await waitForText('troubles', '8.3 % of responses are server errors')
+      await waitForText('troubles', 'The last reload failed')
+      await waitForText('failed', 'POST /orders/*/pay')
+      await waitForText('first', 'Response time, p992.3s')
+      await waitForText('states', '21 blocked')
       t.equal(await page.locator('#kids > *').count(), 400)
       // This scene has 120 routine kid events, which must not hide these.
-      await has('events', '3 kids were killed: hangs')
-      await has('events', 'The server is ready')
+      await waitForText('events', '3 kids were killed: hangs')
+      await waitForText('events', 'The server is ready')
 
       t.comment('keys select a kid, and a point in the charts')
       await page.locator('#kids').focus()
       await page.keyboard.press('End')
-      await has('kid', 'Kid 440: ')
+      await waitForText('kid', 'Kid 440: ')
       const charts = page.locator('#charts')
       await charts.focus()
       await page.keyboard.press('PageDown')
@@ -155,14 +162,14 @@ else {
 
       t.comment('the 24-hour view')
       await page.locator('#day').click()
-      await has('times', '24 h ago')
-      await has('charts', 'Errors (5xx), in %')
+      await waitForText('times', '24 h ago')
+      await waitForText('charts', 'Errors (5xx), in %')
 
       t.comment('another server, which counts no requests, takes over the address')
       served.show({ scene: 'empty', kids: 4 })
-      await has('phase', 'Serving')
-      await has('first', 'Connections0per second')
-      await has('first', 'Lost in 10 min0none since startup')
+      await waitForText('phase', 'Serving')
+      await waitForText('first', 'Connections0per second')
+      await waitForText('first', 'Lost in 10 min0none since startup')
       t.notMatch(
         await charts.getAttribute('aria-valuetext'),
         '-',
@@ -171,7 +178,7 @@ else {
       t.equal(await page.locator('#kids > *').count(), 4)
 
       await served.close()
-      await has('phase', 'No response')
+      await waitForText('phase', 'No response')
     })
   })
 }

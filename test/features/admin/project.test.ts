@@ -7,17 +7,17 @@ import { findProject, isOtherProject, type Project } from '../../../src/features
 /** Parses `PATH`, optionally followed by `->REAL_PATH`, `name=PACKAGE` and `config`. */
 function project(text: string): Project {
   const [path = '', ...words] = text.split(' ')
-  const after = (prefix: string) =>
+  const valueAfter = (prefix: string) =>
     words.find((word) => word.startsWith(prefix))?.slice(prefix.length)
   return {
     path,
-    realPath: after('->') ?? path,
-    packageName: after('name=') ?? '',
+    realPath: valueAfter('->') ?? path,
+    packageName: valueAfter('name=') ?? '',
     hasConfiguration: words.includes('config'),
   }
 }
 
-const same = [
+const sameProjectPairs = [
   ['/srv/shop', '/srv/shop'],
   ['/data/shop', '/srv/shop ->/data/shop'],
   ['/srv/shop/releases/b', '/srv/shop/releases/a'],
@@ -39,7 +39,7 @@ const same = [
   ['/repo name=all', '/repo/apps/shop name=shop config'],
 ] as const
 
-const other = [
+const otherProjectPairs = [
   ['/srv/blog', '/srv/shop'],
   ['/srv/shop', '/srv/shop-admin'],
   ['/srv/app1', '/srv/app2'],
@@ -60,8 +60,8 @@ const other = [
 
 test('isOtherProject: releases of one app are one project, and other apps are not', async (t) => {
   for (const [expected, pairs] of [
-    [false, same],
-    [true, other],
+    [false, sameProjectPairs],
+    [true, otherProjectPairs],
   ] as const) {
     for (const [own, server] of pairs) {
       t.equal(isOtherProject(project(own), [project(server)]), expected, `${own} | ${server}`)

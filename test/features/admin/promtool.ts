@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process'
 export const hasPromtool = spawnSync('promtool', ['--version']).error === undefined
 
 /** Returns promtool's complaints; empty if there are none. */
-export function faultsOf(page: string): string {
+export function promtoolProblems(page: string): string {
   const { stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], {
     input: page,
     encoding: 'utf8',

@@ -14,10 +14,10 @@ import {
   write,
 } from '../../../src/system/descriptors.js'
 import { closeListener } from '../../../src/system/sockets/listeners.js'
-import { openListener } from '../../../src/system/sockets/new-listener.js'
+import { openListener } from '../../../src/system/sockets/open-listener.js'
 
 /** Creates a connection and returns it with the client's descriptor. */
-async function meet(t: Test): Promise<{ connection: BlockingConnection; client: number }> {
+async function connectPair(t: Test): Promise<{ connection: BlockingConnection; client: number }> {
   const listener = await openListener({ kind: 'tcp', name: 'here', host: '127.0.0.1', port: 0 }, 1)
   if (listener.address.kind !== 'tcp') throw new Error('no port')
   const client = connect(listener.address.host, listener.address.port)
@@ -36,7 +36,12 @@ function send(fd: number, text: string): void {
   write(fd, Buffer.from(text))
 }
 
-const lines: { sent: string; ends?: boolean; most?: number; found: (string | undefined)[] }[] = [
+const readLineCases: {
+  sent: string
+  ends?: boolean
+  most?: number
+  found: (string | undefined)[]
+}[] = [
   { sent: 'one\ntwo\r\n\nrest', ends: true, found: ['one', 'two', '', 'rest', undefined] },
   { sent: 'caf\u00e9\r\n', found: ['caf\u00e9'] },
   { sent: 'a\rb\n', found: ['a\rb'] },
@@ -47,9 +52,9 @@ const lines: { sent: string; ends?: boolean; most?: number; found: (string | und
   { sent: 'half', found: ['TIMEOUT'] },
 ]
 
-for (const { sent, ends = false, most, found } of lines) {
+for (const { sent, ends = false, most, found } of readLineCases) {
   t.test(`BlockingConnection.readLine: ${JSON.stringify(sent)} with limit ${most}`, async (t) => {
-    const { connection, client } = await meet(t)
+    const { connection, client } = await connectPair(t)
     send(client, sent)
     if (ends) shutdownWrite(client)
     const next = () => {
@@ -64,7 +69,7 @@ for (const { sent, ends = false, most, found } of lines) {
 }
 
 t.test('BlockingConnection: bytes left over by one read are available to the next', async (t) => {
-  const { connection, client } = await meet(t)
+  const { connection, client } = await connectPair(t)
   send(client, 'line\nexactly and the rest')
   t.equal(connection.readLine(), 'line')
   t.equal(connection.readExactly(7).toString(), 'exactly')
@@ -77,12 +82,12 @@ t.test('BlockingConnection: bytes left over by one read are available to the nex
 })
 
 t.test('BlockingConnection: a write times out if the client does not read', async (t) => {
-  const { connection } = await meet(t)
+  const { connection } = await connectPair(t)
   t.throws(() => connection.write(Buffer.alloc(50_000_000)), { code: 'TIMEOUT' })
 })
 
 t.test('BlockingConnection: after end() it can still read, but not write', async (t) => {
-  const { connection, client } = await meet(t)
+  const { connection, client } = await connectPair(t)
   connection.write('answer')
   connection.end()
   connection.end()
@@ -100,11 +105,11 @@ t.test('BlockingConnection: after end() it can still read, but not write', async
 t.test(
   'BlockingConnection: complete() detects unread bytes in its buffer and in the kernel',
   async (t) => {
-    const first = await meet(t)
+    const first = await connectPair(t)
     send(first.client, 'ab')
     first.connection.read(1)
     t.ok(first.connection.complete())
-    const second = await meet(t)
+    const second = await connectPair(t)
     send(second.client, 'ab')
     t.ok(second.connection.complete())
   },

@@ -4,20 +4,20 @@ import { EventEmitter } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
 import { attachHooks } from '../../../src/features/hooks/hooks.js'
-import { until } from '../../harness/processes.js'
+import { waitUntil } from '../../harness/processes.js'
 
 test("attachHooks: each hook is called on its event, with the event's payload", async (t) => {
   const emitter = new EventEmitter()
-  const told: unknown[] = []
+  const calls: unknown[] = []
   const names = ['Ready', 'Spawn', 'Idle', 'Gone', 'Round', 'Overload', 'Reload', 'Stop']
   const events = names.map((name) => name.toLowerCase())
   const hooks = Object.fromEntries(
-    names.map((name) => [`on${name}`, (what: unknown) => told.push([name, what])]),
+    names.map((name) => [`on${name}`, (payload: unknown) => calls.push([name, payload])]),
   )
   const detach = attachHooks(emitter, hooks, pino({ level: 'silent' }))
   events.forEach((event, i) => void emitter.emit(event, i))
   t.strictSame(
-    told,
+    calls,
     names.map((name, i) => [name, i]),
   )
   detach()
@@ -25,8 +25,8 @@ test("attachHooks: each hook is called on its event, with the event's payload", 
 })
 
 test('attachHooks: a hook that throws or rejects is only logged', async (t) => {
-  const said: string[] = []
-  const log = pino({ level: 'info' }, { write: (line: string) => said.push(JSON.parse(line)) })
+  const logLines: string[] = []
+  const log = pino({ level: 'info' }, { write: (line: string) => logLines.push(JSON.parse(line)) })
   const emitter = new EventEmitter()
   const hooks = {
     onReady: () => {
@@ -39,8 +39,8 @@ test('attachHooks: a hook that throws or rejects is only logged', async (t) => {
   attachHooks(emitter, hooks, log)
   t.doesNotThrow(() => emitter.emit('ready'))
   t.doesNotThrow(() => emitter.emit('stop'))
-  await until(() => said.length === 2, 'both to be logged')
-  t.match(said, [
+  await waitUntil(() => logLines.length === 2, 'both to be logged')
+  t.match(logLines, [
     { level: 50, msg: 'hook onReady failed', err: { message: 'a' } },
     { level: 50, msg: 'hook onStop failed', err: { message: 'b' } },
   ])

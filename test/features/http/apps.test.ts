@@ -8,17 +8,17 @@ import t from 'tap'
 import { kidOf } from '../../../src/features/http/index.js'
 import { httpLimits } from '../../../src/features/http/limits/limits.js'
 import { http, prepareHttp } from '../../../src/features/http/server/http-service.js'
-import { ask, bodyOf } from '../../clients/http.js'
-import { until, within } from '../../harness/processes.js'
-import { fixture } from '../../harness/served.js'
-import { get, Serving, serve } from './serving.js'
+import { fetchBody, sendRequest } from '../../clients/http.js'
+import { waitUntil, withTimeout } from '../../harness/processes.js'
+import { fixture } from '../../harness/test-server.js'
+import { get, HttpTestServer, serve } from './test-server.js'
 
 const path = fixture('apps/none.js')
 type Module = Parameters<typeof prepareHttp>[0]
 const prepare = (module: Module, from = path) => prepareHttp(module, from, httpLimits())
 const app = (_: IncomingMessage, res: ServerResponse) => res.end('app')
 
-const wanted =
+const expectedKinds =
   'must be a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
 t.test('prepareHttp: an export that is not an app is described in the error', async (t) => {
@@ -35,17 +35,17 @@ t.test('prepareHttp: an export that is not an app is described in the error', as
   ] as const) {
     await t.rejects(prepare({ default: found }), {
       name: 'KidError',
-      message: `the default export of handler ${path} is not an app: it is ${name}, but ${wanted}`,
+      message: `the default export of handler ${path} is not an app: it is ${name}, but ${expectedKinds}`,
     })
   }
   // A caller of http() can await a promise first. A CommonJS module cannot, so its promise is
   // accepted.
   t.throws(() => http(Promise.resolve(app)), {
-    message: `the app given to http() is not an app: it is a promise, which must be awaited first, but ${wanted}`,
+    message: `the app given to http() is not an app: it is a promise, which must be awaited first, but ${expectedKinds}`,
   })
   await t.resolves(prepare({ default: Promise.resolve(app) }))
   t.throws(() => http(null), {
-    message: `the app given to http() is not an app: it is null, but ${wanted}`,
+    message: `the app given to http() is not an app: it is null, but ${expectedKinds}`,
   })
   await t.rejects(prepare({ default: app, upgrade: 'yes' }), {
     message: `handler ${path} exports upgrade, but it is not a function: string`,
@@ -61,24 +61,24 @@ t.test('prepareHttp: an export that is not an app is described in the error', as
 
 t.test('prepareHttp: a handler may use http() from another release', async (t) => {
   const service = await prepare({ default: http(app) })
-  const madeBy = (other: object) =>
+  const prepareWithService = (other: object) =>
     prepare({ default: Object.assign(() => {}, { [Symbol.for('preforkd.http')]: other }) })
   const { version, ...first } = service
   t.equal(version, 1)
-  t.equal(await madeBy(first), first, 'the first release wrote no version')
+  t.equal(await prepareWithService(first), first, 'the first release wrote no version')
   t.equal(
-    (await madeBy({ ...service, more: 1 })).handler,
+    (await prepareWithService({ ...service, more: 1 })).handler,
     service.handler,
     'unknown extra fields are allowed',
   )
   const { server: _, ...before } = first
-  for (const [other, which] of [
+  for (const [other, releaseAge] of [
     [{ ...service, version: 2 }, 'a later'],
     [before, 'an earlier'],
   ] as const) {
-    await t.rejects(madeBy(other), {
+    await t.rejects(prepareWithService(other), {
       name: 'KidError',
-      message: `handler ${path} imports preforkd/http from ${which} release, which this server cannot use: install the same version as the server`,
+      message: `handler ${path} imports preforkd/http from ${releaseAge} release, which this server cannot use: install the same version as the server`,
     })
   }
 })
@@ -87,14 +87,17 @@ t.test(
   'prepareHttp: an app that has called listen() is rejected, but an unref()ed server is ignored',
   async (t) => {
     const server = createServer(app).listen(0, '127.0.0.1')
-    const listens = { name: 'KidError', message: / has called listen\(\): only export the app, / }
+    const alreadyListensError = {
+      name: 'KidError',
+      message: / has called listen\(\): only export the app, /,
+    }
     t.teardown(() => server.close())
     await once(server, 'listening')
-    t.throws(() => http(server), listens)
-    await t.rejects(prepare({ default: server }), listens)
+    t.throws(() => http(server), alreadyListensError)
+    await t.rejects(prepare({ default: server }), alreadyListensError)
     await t.rejects(
       prepare({ default: app }),
-      listens,
+      alreadyListensError,
       'for a function, the listening server is found in the process',
     )
     await prepare({ default: createServer(app) })
@@ -127,8 +130,8 @@ for (const name of ['express', 'fastify', 'koa', 'hono']) {
     const from = fixture(`apps/${name}.js`)
     const service = await prepare(await import(from), from)
     await service.ready()
-    const serving = await Serving.start(t, service.handler)
-    t.equal(await bodyOf(serving.port), `${name} of kid 7`)
+    const serving = await HttpTestServer.start(t, service.handler)
+    t.equal(await fetchBody(serving.port), `${name} of kid 7`)
   })
 }
 
@@ -145,10 +148,13 @@ t.test('http: a server keeps its listeners, including later ones and checkContin
     server.emit('request', req, res)
   })
   const serving = await serve(t, server)
-  t.equal(await bodyOf(serving.port, { path: '/', headers: { Expect: '100-continue' } }), 'server')
+  t.equal(
+    await fetchBody(serving.port, { path: '/', headers: { Expect: '100-continue' } }),
+    'server',
+  )
   t.strictSame(seen, ['connection', 'continue of kid 7', 'first', 'second'])
   server.on('request', () => void seen.push('third'))
-  await bodyOf(serving.port)
+  await fetchBody(serving.port)
   t.strictSame(seen.slice(4), ['connection', 'first', 'second', 'third'])
   t.throws(() => kidOf({ socket: serving.client().socket }), {
     message: /not arrive on a preforkd connection/,
@@ -165,7 +171,7 @@ t.test('http: an exception in the app fails its request, not the kid', async (t)
   for (const failing of [thrower, rejecter, createServer(thrower)]) {
     const serving = await serve(t, failing)
     const failure = { status: 500, size: 22, text: 'Internal Server Error\n', failed: undefined }
-    t.match(await ask(serving.port), failure)
+    t.match(await sendRequest(serving.port), failure)
     const begun = await serving.ask(get('/begun'))
     t.not(begun.result, 'timeout', 'a response that has begun is cut off')
     t.match(begun.text, /^(HTTP\/1\.1 200 .*be)?$/s)
@@ -180,7 +186,7 @@ t.test('http: an exception in the app fails its request, not the kid', async (t)
 t.test('http: an app may add, swap and remove its listeners while it is served', async (t) => {
   const server = createServer(app)
   const serving = await serve(t, server, {}, { slots: 1 })
-  t.match(await bodyOf(serving.port), /app$/)
+  t.match(await fetchBody(serving.port), /app$/)
   // Hot-reloading tools do this, and so do libraries that put themselves in front of the app.
   const before = server.listeners('request')
   server.removeAllListeners('request')
@@ -188,9 +194,9 @@ t.test('http: an app may add, swap and remove its listeners while it is served',
     res.end(`another, in ${serving.book.working} slot, was ${before.length}`)
   }
   server.on('request', next)
-  t.match(await bodyOf(serving.port), /another, in 1 slot, was 1$/)
+  t.match(await fetchBody(serving.port), /another, in 1 slot, was 1$/)
   server.off('request', next)
-  t.match(await ask(serving.port), { status: 404 })
+  t.match(await sendRequest(serving.port), { status: 404 })
 })
 
 t.test(
@@ -208,12 +214,12 @@ t.test(
     trace('before')
     const serving = await serve(t, server, {}, { slots: 1 })
     t.match(
-      await bodyOf(serving.port, '/1'),
+      await fetchBody(serving.port, '/1'),
       /traced: before\/1$/,
       'the tracer runs in the same call as the app',
     )
     trace('after')
-    t.match(await bodyOf(serving.port, '/2'), /traced: before\/1,after\/2,before\/2$/)
+    t.match(await fetchBody(serving.port, '/2'), /traced: before\/1,after\/2,before\/2$/)
   },
 )
 
@@ -224,7 +230,7 @@ t.test('http: events that a program emits itself reach its listeners', async (t)
     res.end?.()
   })
   server.on('session', (name) => void seen.push(name))
-  await bodyOf((await serve(t, server)).port, '/outside')
+  await fetchBody((await serve(t, server)).port, '/outside')
   // Tools that inject requests without a connection do this.
   server.emit('request', { url: '/inside' } as IncomingMessage, {} as ServerResponse)
   server.emit('session', 'a session of its own')
@@ -242,8 +248,8 @@ t.test('http: kidOf works for an HTTP/2 request after its client has disconnecte
   const session = connect(`http://127.0.0.1:${serving.port}`)
   session.on('error', () => {})
   session.request().on('error', () => {})
-  await within(begun, 'the request')
+  await withTimeout(begun, 'the request')
   session.destroy()
-  await until(() => serving.log.length > 0, 'the failure to be logged')
+  await waitUntil(() => serving.log.length > 0, 'the failure to be logged')
   t.match(serving.log[0]?.err, { message: 'kid 7 was asked' })
 })

@@ -2,9 +2,9 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import t from 'tap'
-import { bodyOf } from '../../clients/http.js'
+import { fetchBody } from '../../clients/http.js'
 import { chunked, malformed } from './malformed.js'
-import { serve } from './serving.js'
+import { serve } from './test-server.js'
 
 for (const [when, app] of Object.entries({
   'after the body': (request: IncomingMessage, response: ServerResponse) =>
@@ -19,11 +19,11 @@ for (const [when, app] of Object.entries({
       const statuses = [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, code]) => Number(code))
       // An app that does not wait for the body has responded before the error is found. Then the
       // connection just closes.
-      const isBody =
+      const isLateBodyError =
         statuses[0] === 200 && when === 'before the body' && /chunk|coding|trailer/i.test(name)
-      t.strictSame(statuses, status === 0 ? [] : [isBody ? 200 : status], name)
+      t.strictSame(statuses, status === 0 ? [] : [isLateBodyError ? 200 : status], name)
     }
-    t.equal(await bodyOf(serving.port), 'done', 'the kid keeps serving')
+    t.equal(await fetchBody(serving.port), 'done', 'the kid keeps serving')
     t.strictSame(serving.log, [], 'client errors are not logged')
   })
 }
@@ -47,6 +47,6 @@ t.test('HTTP: a client that disconnects at any point is not logged', async (t) =
     else client.socket.resetAndDestroy()
     await client.outcome
   }
-  t.equal(await bodyOf(serving.port), 'begundone')
+  t.equal(await fetchBody(serving.port), 'begundone')
   t.strictSame(serving.log, [])
 })

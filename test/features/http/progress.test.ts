@@ -3,18 +3,18 @@
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { test } from 'tap'
+import { ClientProgress } from '../../../src/features/http/limits/client-progress.js'
 import { httpLimits } from '../../../src/features/http/limits/limits.js'
-import { Progress } from '../../../src/features/http/limits/progress.js'
 
-const given = { headersTimeout: 10_000, requestTimeout: 60_000, keepAliveTimeout: 5_000 }
-const limits = { ...httpLimits(given), leastRate: 500 }
-const beat = 1_000
+const timeouts = { headersTimeout: 10_000, requestTimeout: 60_000, keepAliveTimeout: 5_000 }
+const limits = { ...httpLimits(timeouts), leastRate: 500 }
+const checkIntervalMs = 1_000
 
 /** A fake client whose byte count the test controls. It is checked once per interval. */
-function clientOf(kind: object = {}) {
+function createClient(kind: object = {}) {
   const socket = { bytesRead: 0, ...kind }
   const request = { complete: false, readableLength: 0 }
-  const progress = new Progress(socket as Socket, limits)
+  const progress = new ClientProgress(socket as Socket, limits)
   let now = 0
   return {
     socket,
@@ -24,13 +24,14 @@ function clientOf(kind: object = {}) {
      * The seconds until the client times out, calling `each` every second; undefined if it never
      * does.
      */
-    lateAfter(each = () => {}): number | undefined {
+    secondsUntilTimeout(each = () => {}): number | undefined {
       // Use whole milliseconds, so that sums are exact.
       now ||= Math.ceil(performance.now())
       for (let seconds = 1; seconds <= 300; seconds++) {
         each()
-        now += beat
-        if (progress.isLate(now, beat, request as unknown as IncomingMessage)) return seconds
+        now += checkIntervalMs
+        if (progress.hasTimedOut(now, checkIntervalMs, request as unknown as IncomingMessage))
+          return seconds
       }
       return undefined
     },
@@ -39,68 +40,76 @@ function clientOf(kind: object = {}) {
 
 test('client timeouts: each phase has its own limit', async (t) => {
   t.equal(
-    clientOf().lateAfter(),
+    createClient().secondsUntilTimeout(),
     undefined,
     'a silent client is limited by firstByteTimeout instead',
   )
   t.equal(
-    clientOf({ encrypted: true }).lateAfter(),
+    createClient({ encrypted: true }).secondsUntilTimeout(),
     10,
     'after a TLS handshake, headersTimeout applies',
   )
-  t.equal(clientOf({ bytesRead: 9 }).lateAfter(), 10, 'headers that arrived with the PROXY header')
-  const slow = clientOf()
   t.equal(
-    slow.lateAfter(() => slow.socket.bytesRead++),
+    createClient({ bytesRead: 9 }).secondsUntilTimeout(),
+    10,
+    'headers that arrived with the PROXY header',
+  )
+  const slow = createClient()
+  t.equal(
+    slow.secondsUntilTimeout(() => slow.socket.bytesRead++),
     11,
     'headersTimeout starts at the check that finds the first byte',
   )
-  const idle = clientOf({ bytesRead: 9 })
-  idle.progress.hasCome(performance.now())
+  const idle = createClient({ bytesRead: 9 })
+  idle.progress.markRequestReceived(performance.now())
   idle.progress.awaitNext('idle', performance.now())
   t.equal(
-    idle.lateAfter(),
+    idle.secondsUntilTimeout(),
     6,
     'an idle connection lives until the first check after keepAliveTimeout',
   )
   idle.progress.phase = 'over'
-  t.equal(idle.lateAfter(), undefined)
+  t.equal(idle.secondsUntilTimeout(), undefined)
 })
 
 test("client timeouts: a local proxy's idle connection has none, because the proxy closes it", async (t) => {
-  const proxy = clientOf({ bytesRead: 9 })
-  proxy.progress.isKept = true
+  const proxy = createClient({ bytesRead: 9 })
+  proxy.progress.isLocalProxy = true
   proxy.progress.awaitNext('idle', performance.now())
-  t.equal(proxy.lateAfter(), undefined)
+  t.equal(proxy.secondsUntilTimeout(), undefined)
 })
 
 test('client timeouts: a body may take longer while bytes arrive or the app is not reading', async (t) => {
-  const begun = () => {
-    const client = clientOf()
+  const clientInBody = () => {
+    const client = createClient()
     // These bytes belong to an earlier request.
     client.socket.bytesRead = 1_000_000
     client.progress.awaitNext('idle', performance.now())
-    client.progress.hasCome(performance.now())
+    client.progress.markRequestReceived(performance.now())
     return client
   }
-  const silent = begun()
-  t.equal(silent.lateAfter(), 60)
-  const steady = begun()
+  const silent = clientInBody()
+  t.equal(silent.secondsUntilTimeout(), 60)
+  const steady = clientInBody()
   const send = (bytes: number) => () => {
     steady.socket.bytesRead += bytes
   }
-  t.equal(steady.lateAfter(send(500)), undefined)
-  t.equal(steady.lateAfter(send(250)), 120, 'half the minimum rate earns half a second per second')
-  const unread = begun()
+  t.equal(steady.secondsUntilTimeout(send(500)), undefined)
+  t.equal(
+    steady.secondsUntilTimeout(send(250)),
+    120,
+    'half the minimum rate earns half a second per second',
+  )
+  const unread = clientInBody()
   unread.request.readableLength = 1
-  t.equal(unread.lateAfter(), undefined)
-  const whole = begun()
+  t.equal(unread.secondsUntilTimeout(), undefined)
+  const whole = clientInBody()
   whole.request.complete = true
-  t.equal(whole.lateAfter(), undefined, 'a complete request has no client timeout')
+  t.equal(whole.secondsUntilTimeout(), undefined, 'a complete request has no client timeout')
 })
 
 test('client timeouts: time in which the kid was blocked does not count', async (t) => {
-  const client = clientOf({ bytesRead: 9 })
-  client.progress.forgive(30_000)
-  t.equal(client.lateAfter(), 40)
+  const client = createClient({ bytesRead: 9 })
+  client.progress.extendTimeouts(30_000)
+  t.equal(client.secondsUntilTimeout(), 40)
 })

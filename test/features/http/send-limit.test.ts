@@ -2,17 +2,18 @@
 
 import { EventEmitter } from 'node:events'
 import { test } from 'tap'
-import { SendLimit } from '../../../src/features/http/limits/send-limit.js'
+import { SendTimeout } from '../../../src/features/http/limits/send-timeout.js'
 
 test("sendTimeout: is off while nothing is unsent, and leaves the app's own socket timeout alone", async (t) => {
   const socket = Object.assign(new EventEmitter(), {
-    ...{ writableLength: 0, timeout: 0 },
+    writableLength: 0,
+    timeout: 0,
     setTimeout: (timeout: number): unknown => Object.assign(socket, { timeout }),
   })
-  const limit = new SendLimit(socket, 200, () => {})
+  const limit = new SendTimeout(socket, 200, () => {})
   const withUnsent = (writableLength: number) => {
     socket.writableLength = writableLength
-    limit.look()
+    limit.onTick()
     return [socket.timeout, socket.listenerCount('timeout')].join()
   }
   t.strictSame([0, 9, 5, 0, 9].map(withUnsent), ['0,0', '200,1', '200,1', '0,0', '200,1'])

@@ -7,12 +7,12 @@ import t from 'tap'
 import { kidOf } from '../../../src/features/http/index.js'
 import { httpLimits } from '../../../src/features/http/limits/limits.js'
 import { prepareHttp } from '../../../src/features/http/server/http-service.js'
-import type { Kid } from '../../../src/kid/kernel/handler/handler.js'
-import { ask } from '../../clients/http.js'
-import { pass } from '../../harness/processes.js'
-import { get, Serving, serve } from './serving.js'
+import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
+import { sendRequest } from '../../clients/http.js'
+import { letTimePass } from '../../harness/processes.js'
+import { get, HttpTestServer, serve } from './test-server.js'
 
-const asks = get(
+const upgradeRequest = get(
   '/',
   'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n',
 )
@@ -40,15 +40,15 @@ t.test('HTTP upgrade: a module may export `upgrade`, which receives the kid', as
   }
   const app = { default: () => {}, upgrade }
   const { handler } = await prepareHttp(app, '/a/module.js', httpLimits(limits))
-  const serving = await Serving.start(t, handler)
-  const client = serving.client(`${asks}and more`)
-  await client.heard(/and more$/)
+  const serving = await HttpTestServer.start(t, handler)
+  const client = serving.client(`${upgradeRequest}and more`)
+  await client.waitFor(/and more$/)
   t.equal((await client.end()).result, 'ok')
   t.strictSame(
     kids.map(({ number }) => number),
     [7],
   )
-  await serving.ask(asks.replace('/', '/fails'))
+  await serving.ask(upgradeRequest.replace('/', '/fails'))
   t.match(serving.log, [{ msg: 'the upgrade failed; its connection is closed' }])
 })
 
@@ -59,13 +59,13 @@ t.test(
     const kids: number[] = []
     server.on('upgrade', (request: IncomingMessage) => void kids.push(kidOf(request).number))
     const serving = await serve(t, server.on('upgrade', echo), limits)
-    const client = serving.client(asks)
-    await client.heard(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/)
-    await pass(200)
+    const client = serving.client(upgradeRequest)
+    await client.waitFor(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/)
+    await letTimePass(200)
     serving.unpark()
     serving.drain.abort()
-    client.say('still here')
-    await client.heard(/still here$/)
+    client.send('still here')
+    await client.waitFor(/still here$/)
     t.strictSame(kids, [7])
     t.equal((await client.end()).result, 'ok')
     const late = await serving.ask(get())
@@ -77,7 +77,7 @@ t.test(
   'HTTP upgrade: a server with only an upgrade listener responds 404 to other requests',
   async (t) => {
     const serving = await serve(t, createServer().on('upgrade', echo))
-    t.match(await ask(serving.port), { status: 404 })
+    t.match(await sendRequest(serving.port), { status: 404 })
   },
 )
 
@@ -85,16 +85,16 @@ t.test('HTTP upgrade: a listener that is added later is used, also for CONNECT',
   const server = createServer((_, res) => res.end('plain'))
   const serving = await serve(t, server, limits)
   t.match(
-    (await serving.ask(asks)).text,
+    (await serving.ask(upgradeRequest)).text,
     /plain$/,
     'without an upgrade listener it is a normal request',
   )
   t.match((await serving.ask('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n')).text, '')
   server.on('connect', (_, socket: Duplex) => socket.pipe(socket))
   const client = serving.client('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\nthrough')
-  await pass(200)
-  client.say(' the tunnel')
-  await client.heard(/the tunnel$/)
+  await letTimePass(200)
+  client.send(' the tunnel')
+  await client.waitFor(/the tunnel$/)
 })
 
 t.test('HTTP upgrade: a half-closed client still receives data, as under plain node', async (t) => {
@@ -102,6 +102,6 @@ t.test('HTTP upgrade: a half-closed client still receives data, as under plain n
     socket.resume().on('end', () => setImmediate(() => socket.end('last words')))
   })
   const serving = await serve(t, server)
-  const client = serving.client(asks)
+  const client = serving.client(upgradeRequest)
   t.match(await client.end(), { result: 'ok', text: 'last words' })
 })

@@ -22,11 +22,11 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { UsageError } from '../../../src/errors.js'
+import { UsageError } from '../../../src/common/errors.js'
 import { openLog } from '../../../src/features/logs/in-parent.js'
 import { LogFile, openLogFile } from '../../../src/features/logs/log-file.js'
 import { checkSafely } from '../../../src/system/files/safe-files.js'
-import { descriptorsOf, until } from '../../harness/processes.js'
+import { listOpenFds, waitUntil } from '../../harness/processes.js'
 
 const isRoot = process.getuid?.() === 0
 
@@ -49,31 +49,31 @@ test('log file: lines are appended in order, and other users cannot read it', as
 
 test('log file: anything but a regular file with one link is rejected and left unchanged', async (t) => {
   const cwd = t.testdir({ target: 'precious', directory: {} })
-  const at = (name: string) => join(cwd, name)
-  symlinkSync(at('target'), at('symlink'))
-  symlinkSync(at('nowhere'), at('dangling'))
-  linkSync(at('target'), at('hardlink'))
-  execFileSync('mkfifo', [at('fifo'), at('read')])
+  const pathTo = (name: string) => join(cwd, name)
+  symlinkSync(pathTo('target'), pathTo('symlink'))
+  symlinkSync(pathTo('nowhere'), pathTo('dangling'))
+  linkSync(pathTo('target'), pathTo('hardlink'))
+  execFileSync('mkfifo', [pathTo('fifo'), pathTo('read')])
   // Open both ends of the FIFO, so that no open blocks.
-  const reader = openSync(at('read'), constants.O_RDWR | constants.O_NONBLOCK)
+  const reader = openSync(pathTo('read'), constants.O_RDWR | constants.O_NONBLOCK)
   t.teardown(() => closeSync(reader))
   for (const [path, reason] of [
-    [at('symlink'), 'it is a symbolic link'],
-    [at('dangling'), 'it is a symbolic link'],
-    [at('hardlink'), 'it has 2 hard links'],
-    [at('fifo'), 'it is not a regular file'],
-    [at('read'), 'it is not a regular file'],
-    [at('directory'), 'it is a directory'],
-    [at('gone/l.log'), 'its directory does not exist'],
-    [at('target/l.log'), 'its parent is not a directory'],
+    [pathTo('symlink'), 'it is a symbolic link'],
+    [pathTo('dangling'), 'it is a symbolic link'],
+    [pathTo('hardlink'), 'it has 2 hard links'],
+    [pathTo('fifo'), 'it is not a regular file'],
+    [pathTo('read'), 'it is not a regular file'],
+    [pathTo('directory'), 'it is a directory'],
+    [pathTo('gone/l.log'), 'its directory does not exist'],
+    [pathTo('target/l.log'), 'its parent is not a directory'],
     ['/dev/full', 'it is not a regular file'],
   ] as const) {
-    const refused = new UsageError(`logFile ${path} cannot be used: ${reason}`)
-    t.throws(() => openLogFile(path), refused)
-    t.throws(() => checkSafely(path, `logFile ${path}`), refused)
+    const expectedError = new UsageError(`logFile ${path} cannot be used: ${reason}`)
+    t.throws(() => openLogFile(path), expectedError)
+    t.throws(() => checkSafely(path, `logFile ${path}`), expectedError)
   }
-  t.equal(readFileSync(at('target'), 'utf8'), 'precious')
-  t.notOk(existsSync(at('nowhere')))
+  t.equal(readFileSync(pathTo('target'), 'utf8'), 'precious')
+  t.notOk(existsSync(pathTo('nowhere')))
 })
 
 test('log file: an unwritable directory is rejected', {
@@ -81,9 +81,9 @@ test('log file: an unwritable directory is rejected', {
 }, async (t) => {
   const path = join(t.testdir({ closed: {} }), 'closed/l.log')
   chmodSync(join(path, '..'), 0o500)
-  const refused = new UsageError(`logFile ${path} cannot be used: permission denied`)
-  t.throws(() => openLogFile(path), refused)
-  t.throws(() => checkSafely(path, `logFile ${path}`), refused)
+  const expectedError = new UsageError(`logFile ${path} cannot be used: permission denied`)
+  t.throws(() => openLogFile(path), expectedError)
+  t.throws(() => checkSafely(path, `logFile ${path}`), expectedError)
   chmodSync(join(path, '..'), 0o700)
 })
 
@@ -91,19 +91,24 @@ test('log file: after rotation the path is a new file, and no line is lost', asy
   const path = join(t.testdir(), 'l.log')
   const log = openLog({ logLevel: 'info', logFile: path })
   for (let i = 0; i < 100; i++) log.logger.info(`before ${i}`)
-  await until(() => /before 99/.test(readFileSync(path, 'utf8')), 'the first lines')
+  await waitUntil(() => /before 99/.test(readFileSync(path, 'utf8')), 'the first lines')
   renameSync(path, `${path}.1`)
   log.logger.info('between')
   log.reopen()
   for (let i = 0; i < 100; i++) log.logger.info(`after ${i}`)
   await log.close()
   const both = readFileSync(`${path}.1`, 'utf8') + readFileSync(path, 'utf8')
-  const said = both
+  const messages = both
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line).msg)
-  t.equal(said.length, 202)
-  t.strictSame(said.slice(100, 104), ['between', `reopened log file ${path}`, 'after 0', 'after 1'])
+  t.equal(messages.length, 202)
+  t.strictSame(messages.slice(100, 104), [
+    'between',
+    `reopened log file ${path}`,
+    'after 0',
+    'after 1',
+  ])
   t.match(readFileSync(path, 'utf8'), /after 99/)
   t.notMatch(readFileSync(`${path}.1`, 'utf8'), /after/)
   t.equal(log.dropped(), 0)
@@ -121,8 +126,13 @@ test('logSeverity: each line has its level as a name', async (t) => {
   t.strictSame(
     lines.map((line) => JSON.parse(line)).map(({ level, severity }) => `${level} ${severity}`),
     [
-      ...['trace DEBUG', 'debug DEBUG', 'info INFO', 'warn WARNING', 'error ERROR'],
-      ...['fatal CRITICAL', 'error ALERT'],
+      'trace DEBUG',
+      'debug DEBUG',
+      'info INFO',
+      'warn WARNING',
+      'error ERROR',
+      'fatal CRITICAL',
+      'error ALERT',
     ],
   )
   t.equal(lines.at(-1)?.split('"severity":').length, 2, 'the line has only one severity')
@@ -136,9 +146,9 @@ test('log file: if reopening fails, logging continues in the old file with the r
   log.reopen()
   log.logger.info('on')
   await log.close()
-  const said = readFileSync(`${path}.1`, 'utf8').trimEnd().split('\n')
+  const messages = readFileSync(`${path}.1`, 'utf8').trimEnd().split('\n')
   t.strictSame(
-    said.map((line) => JSON.parse(line).msg),
+    messages.map((line) => JSON.parse(line).msg),
     [`goes on with the old log file: logFile ${path} cannot be used: it is a directory`, 'on'],
   )
 })
@@ -146,14 +156,14 @@ test('log file: if reopening fails, logging continues in the old file with the r
 test('log file: repeated reopening leaks no descriptor', async (t) => {
   const path = join(t.testdir(), 'l.log')
   const file = openLogFile(path)
-  const count = () => descriptorsOf().filter((each) => each.endsWith(path)).length
+  const count = () => listOpenFds().filter((each) => each.endsWith(path)).length
   for (let i = 0; i < 50; i++) {
     file.write(`${i}\n`)
     file.reopen()
   }
   file.write('last\n')
-  await until(() => /last/.test(readFileSync(path, 'utf8')), 'the last line')
-  await until(() => count() === 1, 'the old descriptors to close')
+  await waitUntil(() => /last/.test(readFileSync(path, 'utf8')), 'the last line')
+  await waitUntil(() => count() === 1, 'the old descriptors to close')
   await file.close()
   t.equal(readFileSync(path, 'utf8').split('\n').length, 52)
 })
@@ -161,7 +171,7 @@ test('log file: repeated reopening leaks no descriptor', async (t) => {
 test('log file: on a full disk, lines are dropped and counted without blocking', async (t) => {
   const file = new LogFile('/dev/full', openSync('/dev/full', 'w'))
   for (let i = 0; i < 10; i++) file.write('x\n')
-  await until(() => file.dropped === 10, 'the lines to be lost')
+  await waitUntil(() => file.dropped === 10, 'the lines to be lost')
   file.write('y\n')
   await file.close()
   t.equal(file.dropped, 11)
@@ -209,27 +219,27 @@ test('log file: when the disk has room again, a line reports how many were lost'
   }
   // Wait for buffered lines too, or they would fill the disk again.
   const written = () => readFileSync(path, 'utf8').split('\n').length - 1
-  await until(() => log.dropped() + written() === 30, 'the disk to be full')
+  await waitUntil(() => log.dropped() + written() === 30, 'the disk to be full')
   unlinkSync(ballast)
   closeSync(fd)
   log.logger.info('room')
-  await until(() => /can be written again/.test(readFileSync(path, 'utf8')), 'the line')
+  await waitUntil(() => /can be written again/.test(readFileSync(path, 'utf8')), 'the line')
   const dropped = log.dropped()
   await log.close()
   const lines = readFileSync(path, 'utf8').trimEnd().split('\n')
-  const whole = lines.filter((line) => {
+  const intactLines = lines.filter((line) => {
     try {
       return JSON.parse(line)
     } catch {
       return false
     }
   })
-  t.ok(lines.length - whole.length <= 1, 'at most one line is torn')
+  t.ok(lines.length - intactLines.length <= 1, 'at most one line is torn')
   t.match(JSON.parse(lines.at(-1) as string), {
     level: 40,
     lost: dropped,
     msg: `log lines can be written again: ${dropped} were lost (ENOSPC)`,
   })
   t.match(JSON.parse(lines.at(-2) as string), { msg: 'room' })
-  t.equal(whole.length - 2 + dropped, 30, 'each line is written or counted')
+  t.equal(intactLines.length - 2 + dropped, 30, 'each line is written or counted')
 })

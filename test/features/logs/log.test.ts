@@ -11,7 +11,7 @@ const module = new URL('../../../.tap/src/features/logs/in-parent.js', import.me
  * Runs a process that logs a line, closes the log, and logs another. Returns its exit code and
  * stderr.
  */
-function logsBeyondItsEnd(file?: string) {
+function logAfterClose(file?: string) {
   const program = `
     import { openLog } from '${module}'
     const log = openLog({ logLevel: 'info', logFile: ${JSON.stringify(file)} })
@@ -25,7 +25,7 @@ function logsBeyondItsEnd(file?: string) {
 
 t.test('log: a line that is logged after close is dropped harmlessly', async (t) => {
   for (const file of [undefined, join(t.testdir(), 'log')]) {
-    const { status, stderr } = logsBeyondItsEnd(file)
+    const { status, stderr } = logAfterClose(file)
     t.equal(status, 0)
     if (file !== undefined) t.equal(stderr, '')
     t.match(file === undefined ? stderr : readFileSync(file, 'utf8'), /^.*"msg":"before".*\n$/)

@@ -4,11 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
-import { nearestLimit } from '../../../src/features/memory/memory-limit.js'
-import { groupFolders, usableCores } from '../../../src/system/processes/control-groups.js'
+import { tightestMemoryLimit } from '../../../src/features/memory/memory-limit.js'
+import { cgroupDirectories, usableCpus } from '../../../src/system/processes/cgroups.js'
 
 /** Creates a fake root with these files. The machine has 8 GB, of which 6 are available. */
-function rootWith(t: Test, files: Record<string, string>): string {
+function fakeRoot(t: Test, files: Record<string, string>): string {
   const root = t.testdir()
   const meminfo = 'MemTotal:  8000000 kB\nMemFree:  1 kB\nMemAvailable:  6000000 kB\n'
   for (const [path, text] of Object.entries({ 'proc/meminfo': meminfo, ...files })) {
@@ -21,17 +21,17 @@ function rootWith(t: Test, files: Record<string, string>): string {
 const machine = { limit: 8_192_000_000, used: 2_048_000_000 }
 
 t.test('cgroup limits: without /proc and /sys there is no limit', async (t) => {
-  t.equal(nearestLimit(t.testdir()), undefined)
-  t.equal(usableCores(t.testdir()), availableParallelism())
+  t.equal(tightestMemoryLimit(t.testdir()), undefined)
+  t.equal(usableCpus(t.testdir()), availableParallelism())
   t.same(
-    nearestLimit(rootWith(t, {})),
+    tightestMemoryLimit(fakeRoot(t, {})),
     machine,
     "without cgroups, the machine's memory is the limit",
   )
 })
 
 t.test('cgroup v2: reclaimable page cache does not count as used', async (t) => {
-  const root = rootWith(t, {
+  const root = fakeRoot(t, {
     'proc/self/cgroup': '0::/app',
     'sys/fs/cgroup/app/memory.max': '700000000',
     'sys/fs/cgroup/app/memory.high': 'max',
@@ -39,7 +39,7 @@ t.test('cgroup v2: reclaimable page cache does not count as used', async (t) => 
     'sys/fs/cgroup/app/memory.stat':
       'anon 100000000\nfile 400000000\nfile_mapped 50000000\ninactive_file 300000000\nactive_file 100000000',
   })
-  t.same(nearestLimit(root), { limit: 700_000_000, used: 150_000_000 })
+  t.same(tightestMemoryLimit(root), { limit: 700_000_000, used: 150_000_000 })
 })
 
 t.test('cgroup v2: memory.high and ancestor groups count too', async (t) => {
@@ -50,22 +50,22 @@ t.test('cgroup v2: memory.high and ancestor groups count too', async (t) => {
     'sys/fs/cgroup/all/app/memory.current': '100000000',
     'sys/fs/cgroup/all/memory.max': 'max',
   }
-  const root = rootWith(t, files)
+  const root = fakeRoot(t, files)
   const top = `${root}/sys/fs/cgroup`
-  t.same(groupFolders('memory', root), [`${top}/all/app`, `${top}/all`, top])
-  t.same(nearestLimit(root), { limit: 600_000_000, used: 100_000_000 })
-  const above = {
+  t.same(cgroupDirectories('memory', root), [`${top}/all/app`, `${top}/all`, top])
+  t.same(tightestMemoryLimit(root), { limit: 600_000_000, used: 100_000_000 })
+  const parentGroup = {
     'sys/fs/cgroup/all/memory.max': '900000000',
     'sys/fs/cgroup/all/memory.current': '800000000',
   }
-  const nearest = nearestLimit(rootWith(t, { ...files, ...above }))
+  const nearest = tightestMemoryLimit(fakeRoot(t, { ...files, ...parentGroup }))
   t.same(nearest, { limit: 900_000_000, used: 800_000_000 })
 })
 
 t.test(
   "cgroup v1: a container may see its own group as the root, under the host's path",
   async (t) => {
-    const root = rootWith(t, {
+    const root = fakeRoot(t, {
       'proc/self/cgroup': '5:cpu,cpuacct:/docker/1\n4:memory:/docker/1\n0::/',
       'sys/fs/cgroup/memory/memory.limit_in_bytes': '700000000',
       'sys/fs/cgroup/memory/memory.usage_in_bytes': '500000000',
@@ -74,31 +74,31 @@ t.test(
       'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '50000',
       'sys/fs/cgroup/cpu/cpu.cfs_period_us': '100000',
     })
-    t.same(nearestLimit(root), { limit: 700_000_000, used: 150_000_000 })
-    t.equal(usableCores(root), 1)
+    t.same(tightestMemoryLimit(root), { limit: 700_000_000, used: 150_000_000 })
+    t.equal(usableCpus(root), 1)
   },
 )
 
 t.test('cgroup v1: the huge limit of an unlimited group is ignored', async (t) => {
-  const root = rootWith(t, {
+  const root = fakeRoot(t, {
     'proc/self/cgroup': '4:memory:/',
     'sys/fs/cgroup/memory/memory.limit_in_bytes': '9223372036854771712',
     'sys/fs/cgroup/memory/memory.usage_in_bytes': '7000000000',
     'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '-1',
   })
-  t.same(nearestLimit(root), machine)
-  t.equal(usableCores(root), availableParallelism())
+  t.same(tightestMemoryLimit(root), machine)
+  t.equal(usableCpus(root), availableParallelism())
 })
 
 t.test('cgroup CPU quota: the smallest one counts, rounded up to a whole CPU', async (t) => {
-  const quotas = (own: string, above: string) =>
-    rootWith(t, {
+  const quotas = (own: string, parentGroup: string) =>
+    fakeRoot(t, {
       'proc/self/cgroup': '0::/all/app',
       'sys/fs/cgroup/all/app/cpu.max': own,
-      'sys/fs/cgroup/all/cpu.max': above,
+      'sys/fs/cgroup/all/cpu.max': parentGroup,
     })
-  t.equal(usableCores(quotas('max 100000', '20000 100000')), 1)
-  t.equal(usableCores(quotas('100000 100000', 'max 100000')), 1)
-  t.equal(usableCores(quotas('max 100000', 'max 100000')), availableParallelism())
-  t.equal(usableCores(quotas('99900000 100000', 'max 100000')), availableParallelism())
+  t.equal(usableCpus(quotas('max 100000', '20000 100000')), 1)
+  t.equal(usableCpus(quotas('100000 100000', 'max 100000')), 1)
+  t.equal(usableCpus(quotas('max 100000', 'max 100000')), availableParallelism())
+  t.equal(usableCpus(quotas('99900000 100000', 'max 100000')), availableParallelism())
 })

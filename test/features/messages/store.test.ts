@@ -3,7 +3,10 @@
 import { Socket } from 'node:net'
 import t from 'tap'
 import { Store } from '../../../src/features/messages/parent/store.js'
-import { inheritStore, leaveStore } from '../../../src/features/messages/parent/store-handover.js'
+import {
+  inheritStore,
+  sendStoreToNewParent,
+} from '../../../src/features/messages/parent/store-handover.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
 
 t.test('Store: sets, gets, compares and deletes values', async (t) => {
@@ -71,25 +74,28 @@ t.test('Store: invalid keys, values and operations are rejected', async (t) => {
 })
 
 t.test('Store: questions() copies the values with their remaining lifetime', async (t) => {
-  const [old, heir] = [new Store(), new Store()]
+  const [old, successor] = [new Store(), new Store()]
   old.set('a\n"\u2028', { list: [null, '\\'] })
   old.set('soon', 1, { expires: 500 })
   old.set('later', 2, { expires: 60_000 })
-  for (const question of old.questions()) heir.answer(JSON.parse(JSON.stringify(question)))
-  t.strictSame(heir.size, old.size)
-  t.strictSame(heir.get('a\n"\u2028'), { list: [null, '\\'] })
-  while (heir.get('soon') !== undefined) await new Promise(setImmediate)
-  t.equal(heir.get('later'), 2)
+  for (const question of old.questions()) successor.answer(JSON.parse(JSON.stringify(question)))
+  t.strictSame(successor.size, old.size)
+  t.strictSame(successor.get('a\n"\u2028'), { list: [null, '\\'] })
+  while (successor.get('soon') !== undefined) await new Promise(setImmediate)
+  t.equal(successor.get('later'), 2)
   t.equal([...old.questions()].length, 2)
 })
 
 t.test('store handover: the new parent takes what fits, and counts the rest', async (t) => {
   const old = new Store()
   for (const key of ['a', 'b', 'c']) old.set(key, { is: key })
-  const heir = new Store({ entries: 2, bytes: 1_000 })
+  const successor = new Store({ entries: 2, bytes: 1_000 })
   const [ours, theirs] = openSocketPair()
-  const left = leaveStore(old, new Socket({ fd: ours }))
-  t.equal(await inheritStore(heir, theirs), 1)
-  await left
-  t.strictSame([heir.get('a'), heir.get('b'), heir.get('c')], [{ is: 'a' }, { is: 'b' }, undefined])
+  const sent = sendStoreToNewParent(old, new Socket({ fd: ours }))
+  t.equal(await inheritStore(successor, theirs), 1)
+  await sent
+  t.strictSame(
+    [successor.get('a'), successor.get('b'), successor.get('c')],
+    [{ is: 'a' }, { is: 'b' }, undefined],
+  )
 })

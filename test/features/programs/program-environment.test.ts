@@ -8,24 +8,30 @@ import {
   commonEnvironment,
   connectionEnvironment,
 } from '../../../src/features/commands/program-environment.js'
-import { nameClient } from '../../../src/system/sockets/client-name.js'
+import { describeClient } from '../../../src/system/sockets/client-name.js'
 
 const tcp = (family: 'tcp4' | 'tcp6', host: string, port: number) => ({
-  ...{ family, host, port, path: '' },
+  family,
+  host,
+  port,
+  path: '',
 })
 const unix = (path: string) => ({ family: 'unix' as const, host: '', port: 0, path })
 
 t.test('connectionEnvironment: TCP has the addresses and ports of both ends', async (t) => {
   const [local, remote] = [tcp('tcp4', '10.0.0.1', 80), tcp('tcp4', '10.0.0.2', 5000)]
-  const four = { local, remote, credentials: undefined }
-  t.strictSame(connectionEnvironment(four), {
-    ...{ PROTO: 'TCP', TCPLOCALIP: '10.0.0.1', TCPLOCALPORT: '80' },
-    ...{ TCPREMOTEIP: '10.0.0.2', TCPREMOTEPORT: '5000' },
+  const ipv4 = { local, remote, credentials: undefined }
+  t.strictSame(connectionEnvironment(ipv4), {
+    PROTO: 'TCP',
+    TCPLOCALIP: '10.0.0.1',
+    TCPLOCALPORT: '80',
+    TCPREMOTEIP: '10.0.0.2',
+    TCPREMOTEPORT: '5000',
   })
-  t.equal(nameClient(four), '10.0.0.2:5000')
-  const six = { ...four, remote: tcp('tcp6', '2001:db8::1', 1), local: tcp('tcp6', '::1', 2) }
-  t.match(connectionEnvironment(six), { TCPREMOTEIP: '2001:db8::1', TCPLOCALIP: '::1' })
-  t.equal(nameClient(six), '[2001:db8::1]:1')
+  t.equal(describeClient(ipv4), '10.0.0.2:5000')
+  const ipv6 = { ...ipv4, remote: tcp('tcp6', '2001:db8::1', 1), local: tcp('tcp6', '::1', 2) }
+  t.match(connectionEnvironment(ipv6), { TCPREMOTEIP: '2001:db8::1', TCPLOCALIP: '::1' })
+  t.equal(describeClient(ipv6), '[2001:db8::1]:1')
 })
 
 t.test(
@@ -34,7 +40,7 @@ t.test(
     const [local, remote] = [tcp('tcp6', '::ffff:10.0.0.1', 80), tcp('tcp6', '::ffff:10.0.0.2', 5)]
     const ends = { local, remote, credentials: undefined }
     t.match(connectionEnvironment(ends), { TCPREMOTEIP: '10.0.0.2', TCPLOCALIP: '10.0.0.1' })
-    t.equal(nameClient(ends), '10.0.0.2:5')
+    t.equal(describeClient(ends), '10.0.0.2:5')
   },
 )
 
@@ -43,25 +49,36 @@ t.test(
   async (t) => {
     const bare = { local: unix('/s'), remote: unix(''), credentials: undefined }
     t.strictSame(connectionEnvironment(bare), { PROTO: 'UNIX', UNIXLOCALPATH: '/s' })
-    t.equal(nameClient(bare), 'a client of /s')
+    t.equal(describeClient(bare), 'a client of /s')
     const known = {
-      ...{ local: unix('\0abstract\0name'), remote: unix('/of/the/client') },
+      local: unix('\0abstract\0name'),
+      remote: unix('/of/the/client'),
       credentials: { pid: 0, uid: 7, gid: 8 },
     }
     t.strictSame(connectionEnvironment(known), {
-      ...{ PROTO: 'UNIX', UNIXLOCALPATH: '@abstract@name', UNIXREMOTEPATH: '/of/the/client' },
-      ...{ UNIXREMOTEEUID: '7', UNIXREMOTEEGID: '8' },
+      PROTO: 'UNIX',
+      UNIXLOCALPATH: '@abstract@name',
+      UNIXREMOTEPATH: '/of/the/client',
+      UNIXREMOTEEUID: '7',
+      UNIXREMOTEEGID: '8',
     })
-    t.equal(nameClient(known), 'a client of @abstract@name (uid 7)')
+    t.equal(describeClient(known), 'a client of @abstract@name (uid 7)')
   },
 )
 
 t.test("commonEnvironment: removes stale connection variables and preforkd's own", async (t) => {
   const kept = { PATH: '/bin', TCPDUMP: 'x', UNIX: 'x', PROTOCOL: 'x', MY_PREFORKD_: 'x' }
-  const left = {
-    ...{ PREFORKD_HANDLER: 'x', LISTEN_PID: '1', LISTEN_FDS: '1', PROTO: 'TCP' },
-    ...{ TCPREMOTEIP: 'x', TCPREMOTEHOST: 'x', TCPLOCALHOST: 'x', TCP6REMOTEIP: 'x' },
-    ...{ UNIXREMOTEPID: '1', UNIXLOCALPATH: 'x' },
+  const removed = {
+    PREFORKD_HANDLER: 'x',
+    LISTEN_PID: '1',
+    LISTEN_FDS: '1',
+    PROTO: 'TCP',
+    TCPREMOTEIP: 'x',
+    TCPREMOTEHOST: 'x',
+    TCPLOCALHOST: 'x',
+    TCP6REMOTEIP: 'x',
+    UNIXREMOTEPID: '1',
+    UNIXLOCALPATH: 'x',
   }
-  t.strictSame(commonEnvironment({ ...kept, ...left }), kept)
+  t.strictSame(commonEnvironment({ ...kept, ...removed }), kept)
 })

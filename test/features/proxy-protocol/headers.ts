@@ -4,27 +4,23 @@
  */
 
 import { crc32c } from '../../../src/features/proxy-protocol/crc32c.js'
-import type { Proxied } from '../../../src/features/proxy-protocol/header.js'
+import type { ProxiedAddresses } from '../../../src/features/proxy-protocol/parse.js'
 
-const unknown: Proxied = { kind: 'unknown' }
-const unix: Proxied = { kind: 'unix' }
+const unknown: ProxiedAddresses = { kind: 'unknown' }
+const unix: ProxiedAddresses = { kind: 'unix' }
 
-function tcp(family: 'IPv4' | 'IPv6', ...ends: [string, number, string, number]): Proxied {
+function tcp(family: 'IPv4' | 'IPv6', ...ends: [string, number, string, number]): ProxiedAddresses {
   const [address, port, other, otherPort] = ends
   const destination = { address: other, port: otherPort }
   return { kind: 'tcp', family, source: { address, port }, destination }
 }
 
-const four = tcp('IPv4', '192.168.0.1', 56324, '192.168.0.11', 443)
-const six = tcp('IPv6', '2001:db8::1', 1, '::2', 65535)
+const ipv4 = tcp('IPv4', '192.168.0.1', 56324, '192.168.0.11', 443)
+const ipv6 = tcp('IPv6', '2001:db8::1', 1, '::2', 65535)
 
 /** The source and destination of `ipv4`, encoded for version 2. */
-export const fourBytes = [192, 168, 0, 1, 192, 168, 0, 11, 0xdc, 0x04, 0x01, 0xbb]
-const sixBytes = [
-  ...[0x20, 0x01, 0x0d, 0xb8, ...zeros(11), 1],
-  ...[...zeros(15), 2],
-  ...[0, 1, 0xff, 0xff],
-]
+export const ipv4Bytes = [192, 168, 0, 1, 192, 168, 0, 11, 0xdc, 0x04, 0x01, 0xbb]
+const ipv6Bytes = [0x20, 0x01, 0x0d, 0xb8, ...zeros(11), 1, ...zeros(15), 2, 0, 1, 0xff, 0xff]
 
 export function zeros(count: number): number[] {
   return Array.from({ length: count }, () => 0)
@@ -42,7 +38,7 @@ export function version2(
 }
 
 /** Builds a TLV, which follows the addresses. */
-export function extra(type: number, value: readonly number[], length = value.length): number[] {
+export function tlv(type: number, value: readonly number[], length = value.length): number[] {
   return [type, length >> 8, length & 0xff, ...value]
 }
 
@@ -51,162 +47,178 @@ export function extra(type: number, value: readonly number[], length = value.len
  * flip one bit.
  */
 export function withChecksum(flip?: number): Buffer {
-  const before = [...fourBytes, ...extra(0x04, [1, 2, 3])]
-  const bytes = version2(0x21, 0x11, [...before, ...extra(0x03, zeros(4)), ...extra(0xe0, [])])
-  const at = 16 + before.length + 3
-  bytes.writeUInt32BE(crc32c(bytes), at)
+  const before = [...ipv4Bytes, ...tlv(0x04, [1, 2, 3])]
+  const bytes = version2(0x21, 0x11, [...before, ...tlv(0x03, zeros(4)), ...tlv(0xe0, [])])
+  const checksumOffset = 16 + before.length + 3
+  bytes.writeUInt32BE(crc32c(bytes), checksumOffset)
   if (flip !== undefined) bytes[flip] = (bytes[flip] as number) ^ 1
   return bytes
 }
 
-function text(line: string): Buffer {
+function latin1(line: string): Buffer {
   return Buffer.from(line, 'latin1')
 }
 
-export const good: readonly (readonly [string, Buffer, Proxied])[] = [
-  ['TCP4', text('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n'), four],
+export const validHeaders: readonly (readonly [string, Buffer, ProxiedAddresses])[] = [
+  ['TCP4', latin1('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n'), ipv4],
   [
     'the longest of TCP4',
-    text('PROXY TCP4 255.255.255.255 255.255.255.255 65535 65535\r\n'),
+    latin1('PROXY TCP4 255.255.255.255 255.255.255.255 65535 65535\r\n'),
     tcp('IPv4', '255.255.255.255', 65535, '255.255.255.255', 65535),
   ],
-  ['all zero', text('PROXY TCP4 0.0.0.0 0.0.0.0 0 0\r\n'), tcp('IPv4', '0.0.0.0', 0, '0.0.0.0', 0)],
-  ['TCP6', text('PROXY TCP6 2001:db8::1 ::2 1 65535\r\n'), six],
+  [
+    'all zero',
+    latin1('PROXY TCP4 0.0.0.0 0.0.0.0 0 0\r\n'),
+    tcp('IPv4', '0.0.0.0', 0, '0.0.0.0', 0),
+  ],
+  ['TCP6', latin1('PROXY TCP6 2001:db8::1 ::2 1 65535\r\n'), ipv6],
   [
     'TCP6 in full and in capitals',
-    text('PROXY TCP6 2001:0DB8:0000:0000:0000:0000:0000:0001 0:0:0:0:0:0:0:2 1 65535\r\n'),
-    six,
+    latin1('PROXY TCP6 2001:0DB8:0000:0000:0000:0000:0000:0001 0:0:0:0:0:0:0:2 1 65535\r\n'),
+    ipv6,
   ],
   [
     'TCP6 with IPv4 in it',
-    text('PROXY TCP6 ::ffff:1.2.3.4 ::FFFF:0102:0305 1 2\r\n'),
+    latin1('PROXY TCP6 ::ffff:1.2.3.4 ::FFFF:0102:0305 1 2\r\n'),
     tcp('IPv6', '::ffff:1.2.3.4', 1, '::ffff:1.2.3.5', 2),
   ],
-  ['UNKNOWN', text('PROXY UNKNOWN\r\n'), unknown],
+  ['UNKNOWN', latin1('PROXY UNKNOWN\r\n'), unknown],
   [
     'UNKNOWN with ignored trailing text',
-    text('PROXY UNKNOWN any \r thing \n \0 at\xff all\r\n'),
+    latin1('PROXY UNKNOWN any \r thing \n \0 at\xff all\r\n'),
     unknown,
   ],
-  ['the longest version 1 line', text(`PROXY UNKNOWN ${'x'.repeat(91)}\r\n`), unknown],
-  ['version 2 of TCP over IPv4', version2(0x21, 0x11, fourBytes), four],
-  ['version 2 of TCP over IPv6', version2(0x21, 0x21, sixBytes), six],
+  ['the longest version 1 line', latin1(`PROXY UNKNOWN ${'x'.repeat(91)}\r\n`), unknown],
+  ['version 2 of TCP over IPv4', version2(0x21, 0x11, ipv4Bytes), ipv4],
+  ['version 2 of TCP over IPv6', version2(0x21, 0x21, ipv6Bytes), ipv6],
   ['version 2 of a Unix socket', version2(0x21, 0x31, zeros(216)), unix],
-  ['version 2 of UDP over IPv4', version2(0x21, 0x12, fourBytes), unknown],
-  ['version 2 of UDP over IPv6', version2(0x21, 0x22, sixBytes), unknown],
+  ['version 2 of UDP over IPv4', version2(0x21, 0x12, ipv4Bytes), unknown],
+  ['version 2 of UDP over IPv6', version2(0x21, 0x22, ipv6Bytes), unknown],
   ['version 2 of Unix datagrams', version2(0x21, 0x32, zeros(216)), unknown],
-  ['version 2 without a transport', version2(0x21, 0x10, fourBytes), unknown],
+  ['version 2 without a transport', version2(0x21, 0x10, ipv4Bytes), unknown],
   ['version 2 without a family', version2(0x21, 0x00), unknown],
   ['version 2 without a family, with a payload', version2(0x21, 0x00, [1, 2]), unknown],
   ['LOCAL', version2(0x20, 0x00), unknown],
-  ['LOCAL with addresses', version2(0x20, 0x11, fourBytes), unknown],
+  ['LOCAL with addresses', version2(0x20, 0x11, ipv4Bytes), unknown],
   ['LOCAL with an unknown family', version2(0x20, 0xff, [1]), unknown],
-  ['a TLV', version2(0x21, 0x11, [...fourBytes, ...extra(0x02, [97, 98])]), four],
-  ['empty TLVs', version2(0x21, 0x11, [...fourBytes, ...extra(4, []), ...extra(4, [])]), four],
-  ['the longest of version 2', version2(0x21, 0x11, longest()), four],
-  ['a checksum', withChecksum(), four],
+  ['a TLV', version2(0x21, 0x11, [...ipv4Bytes, ...tlv(0x02, [97, 98])]), ipv4],
+  ['empty TLVs', version2(0x21, 0x11, [...ipv4Bytes, ...tlv(4, []), ...tlv(4, [])]), ipv4],
+  ['the longest of version 2', version2(0x21, 0x11, longestPayload()), ipv4],
+  ['a checksum', withChecksum(), ipv4],
 ]
 
-function longest(): number[] {
-  return [...fourBytes, ...extra(4, zeros(4096 - 16 - fourBytes.length - 3))]
+function longestPayload(): number[] {
+  return [...ipv4Bytes, ...tlv(4, zeros(4096 - 16 - ipv4Bytes.length - 3))]
 }
 
-export const bad: readonly (readonly [string, Buffer, RegExp])[] = [
-  ['an HTTP request', text('GET / HTTP/1.1\r\n\r\n'), /^neither PROXY nor the version 2 signature/],
+export const invalidHeaders: readonly (readonly [string, Buffer, RegExp])[] = [
+  [
+    'an HTTP request',
+    latin1('GET / HTTP/1.1\r\n\r\n'),
+    /^neither PROXY nor the version 2 signature/,
+  ],
   ['a TLS hello', Buffer.from([0x16, 3, 1, 2, 0]), /^neither/],
-  ['an empty line', text('\r\n'.repeat(20)), /^neither/],
-  ['lower case', text('proxy TCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^neither/],
-  ['a space before', text(' PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^neither/],
-  ['a tab', text('PROXY\tTCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^neither/],
-  ['two spaces', text('PROXY  TCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^a protocol other than/],
-  ['no protocol', text('PROXY\r\n'), /^neither/],
-  ['UDP4', text('PROXY UDP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^a protocol other than/],
-  ['TCP5', text('PROXY TCP5 1.1.1.1 2.2.2.2 1 2\r\n'), /^a protocol other than/],
-  ['UNKNOWNS', text('PROXY UNKNOWNS\r\n'), /^a protocol other than/],
-  ['UNKNOWN and a bare CR', text('PROXY UNKNOWN\rx\r\n'), /^a protocol other than/],
-  ['UNKNOWN and a bare LF', text('PROXY UNKNOWN\n'), /^a protocol other than/],
-  ['a bare LF', text('PROXY TCP4 1.1.1.1 2.2.2.2 1 2\n'), /^an invalid character/],
-  ['a bare CR', text('PROXY TCP4 1.1.1.1 2.2.2.2 1 2\rG'), /^an invalid character/],
-  ['two spaces inside', text('PROXY TCP4 1.1.1.1  2.2.2.2 1 2\r\n'), /^more than two addresses/],
-  ['a space at the end', text('PROXY TCP4 1.1.1.1 2.2.2.2 1 2 \r\n'), /^more than two addresses/],
+  ['an empty line', latin1('\r\n'.repeat(20)), /^neither/],
+  ['lower case', latin1('proxy TCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^neither/],
+  ['a space before', latin1(' PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^neither/],
+  ['a tab', latin1('PROXY\tTCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^neither/],
+  ['two spaces', latin1('PROXY  TCP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^a protocol other than/],
+  ['no protocol', latin1('PROXY\r\n'), /^neither/],
+  ['UDP4', latin1('PROXY UDP4 1.1.1.1 2.2.2.2 1 2\r\n'), /^a protocol other than/],
+  ['TCP5', latin1('PROXY TCP5 1.1.1.1 2.2.2.2 1 2\r\n'), /^a protocol other than/],
+  ['UNKNOWNS', latin1('PROXY UNKNOWNS\r\n'), /^a protocol other than/],
+  ['UNKNOWN and a bare CR', latin1('PROXY UNKNOWN\rx\r\n'), /^a protocol other than/],
+  ['UNKNOWN and a bare LF', latin1('PROXY UNKNOWN\n'), /^a protocol other than/],
+  ['a bare LF', latin1('PROXY TCP4 1.1.1.1 2.2.2.2 1 2\n'), /^an invalid character/],
+  ['a bare CR', latin1('PROXY TCP4 1.1.1.1 2.2.2.2 1 2\rG'), /^an invalid character/],
+  ['two spaces inside', latin1('PROXY TCP4 1.1.1.1  2.2.2.2 1 2\r\n'), /^more than two addresses/],
+  ['a space at the end', latin1('PROXY TCP4 1.1.1.1 2.2.2.2 1 2 \r\n'), /^more than two addresses/],
   [
     'a field too few',
-    text('PROXY TCP4 1.1.1.1 2.2.2.2 1\r\n'),
+    latin1('PROXY TCP4 1.1.1.1 2.2.2.2 1\r\n'),
     /^an invalid port for the destination/,
   ],
-  ['nothing at all', text('PROXY TCP4 \r\n'), /^an invalid IPv4 address for the source/],
-  ['256', text('PROXY TCP4 256.1.1.1 2.2.2.2 1 2\r\n'), /^an invalid IPv4 address for the source/],
-  ['octal', text('PROXY TCP4 1.1.1.01 2.2.2.2 1 2\r\n'), /^an invalid IPv4 address for the source/],
+  ['nothing at all', latin1('PROXY TCP4 \r\n'), /^an invalid IPv4 address for the source/],
+  [
+    '256',
+    latin1('PROXY TCP4 256.1.1.1 2.2.2.2 1 2\r\n'),
+    /^an invalid IPv4 address for the source/,
+  ],
+  [
+    'octal',
+    latin1('PROXY TCP4 1.1.1.01 2.2.2.2 1 2\r\n'),
+    /^an invalid IPv4 address for the source/,
+  ],
   [
     'three numbers',
-    text('PROXY TCP4 1.1.1.1 2.2.2 1 2\r\n'),
+    latin1('PROXY TCP4 1.1.1.1 2.2.2 1 2\r\n'),
     /^an invalid IPv4 address for the dest/,
   ],
   [
     'IPv6 in TCP4',
-    text('PROXY TCP4 ::1 2.2.2.2 1 2\r\n'),
+    latin1('PROXY TCP4 ::1 2.2.2.2 1 2\r\n'),
     /^an invalid IPv4 address for the source/,
   ],
   [
     'IPv4 in TCP6',
-    text('PROXY TCP6 1.1.1.1 ::1 1 2\r\n'),
+    latin1('PROXY TCP6 1.1.1.1 ::1 1 2\r\n'),
     /^an invalid IPv6 address for the source/,
   ],
   [
     'two double colons',
-    text('PROXY TCP6 1::2::3 ::1 1 2\r\n'),
+    latin1('PROXY TCP6 1::2::3 ::1 1 2\r\n'),
     /^an invalid IPv6 address for the source/,
   ],
   [
     'nine groups',
-    text('PROXY TCP6 ::1 1:2:3:4:5:6:7:8:9 1 2\r\n'),
+    latin1('PROXY TCP6 ::1 1:2:3:4:5:6:7:8:9 1 2\r\n'),
     /^an invalid IPv6 address for the dest/,
   ],
-  ['a zone', text('PROXY TCP6 fe80::1%lo ::1 1 2\r\n'), /^an invalid character/],
-  ['brackets', text('PROXY TCP6 [::1] ::1 1 2\r\n'), /^an invalid character/],
-  ['65536', text('PROXY TCP4 1.1.1.1 2.2.2.2 65536 2\r\n'), /^an invalid port for the source/],
+  ['a zone', latin1('PROXY TCP6 fe80::1%lo ::1 1 2\r\n'), /^an invalid character/],
+  ['brackets', latin1('PROXY TCP6 [::1] ::1 1 2\r\n'), /^an invalid character/],
+  ['65536', latin1('PROXY TCP4 1.1.1.1 2.2.2.2 65536 2\r\n'), /^an invalid port for the source/],
   [
     'a port of six digits',
-    text('PROXY TCP4 1.1.1.1 2.2.2.2 1 100000\r\n'),
+    latin1('PROXY TCP4 1.1.1.1 2.2.2.2 1 100000\r\n'),
     /^an invalid port for the dest/,
   ],
   [
     'a port with a leading zero',
-    text('PROXY TCP4 1.1.1.1 2.2.2.2 080 2\r\n'),
+    latin1('PROXY TCP4 1.1.1.1 2.2.2.2 080 2\r\n'),
     /^an invalid port for the source/,
   ],
-  ['a sign', text('PROXY TCP4 1.1.1.1 2.2.2.2 -1 2\r\n'), /^an invalid character/],
-  ['hexadecimal', text('PROXY TCP4 1.1.1.1 2.2.2.2 a 2\r\n'), /^an invalid port for the source/],
-  ['a byte too long', text(`PROXY UNKNOWN ${'x'.repeat(92)}\r\n`), /^a line of more than 107/],
-  ['no end', text(`PROXY TCP4 ${'1'.repeat(200)}`), /^a line of more than 107/],
-  ['version 1 in binary', version2(0x11, 0x11, fourBytes), /^version 1, not 2/],
-  ['version 3', version2(0x31, 0x11, fourBytes), /^version 3, not 2/],
-  ['command 2', version2(0x22, 0x11, fourBytes), /^unknown command 2/],
-  ['family 4', version2(0x21, 0x41, fourBytes), /^unknown address family 4/],
-  ['transport 3', version2(0x21, 0x13, fourBytes), /^unknown transport protocol 3/],
-  ['a byte too few', version2(0x21, 0x11, fourBytes, 11), /^too short for its addresses/],
+  ['a sign', latin1('PROXY TCP4 1.1.1.1 2.2.2.2 -1 2\r\n'), /^an invalid character/],
+  ['hexadecimal', latin1('PROXY TCP4 1.1.1.1 2.2.2.2 a 2\r\n'), /^an invalid port for the source/],
+  ['a byte too long', latin1(`PROXY UNKNOWN ${'x'.repeat(92)}\r\n`), /^a line of more than 107/],
+  ['no end', latin1(`PROXY TCP4 ${'1'.repeat(200)}`), /^a line of more than 107/],
+  ['version 1 in binary', version2(0x11, 0x11, ipv4Bytes), /^version 1, not 2/],
+  ['version 3', version2(0x31, 0x11, ipv4Bytes), /^version 3, not 2/],
+  ['command 2', version2(0x22, 0x11, ipv4Bytes), /^unknown command 2/],
+  ['family 4', version2(0x21, 0x41, ipv4Bytes), /^unknown address family 4/],
+  ['transport 3', version2(0x21, 0x13, ipv4Bytes), /^unknown transport protocol 3/],
+  ['a byte too few', version2(0x21, 0x11, ipv4Bytes, 11), /^too short for its addresses/],
   ['no addresses', version2(0x21, 0x21), /^too short for its addresses/],
   ['half a Unix address', version2(0x21, 0x31, zeros(215)), /^too short for its addresses/],
   [
     'a header above the size limit',
-    version2(0x21, 0x11, fourBytes, 4081),
+    version2(0x21, 0x11, ipv4Bytes, 4081),
     /^4097 bytes, more than 4096/,
   ],
   ['LOCAL above the size limit', version2(0x20, 0x00, [], 65535), /^65551 bytes, more than 4096/],
-  ['two stray bytes', version2(0x21, 0x11, [...fourBytes, 4, 0]), /^a truncated TLV/],
+  ['two stray bytes', version2(0x21, 0x11, [...ipv4Bytes, 4, 0]), /^a truncated TLV/],
   [
     'a TLV that is too long',
-    version2(0x21, 0x11, [...fourBytes, ...extra(4, [1], 2)]),
+    version2(0x21, 0x11, [...ipv4Bytes, ...tlv(4, [1], 2)]),
     /^a TLV longer than the header/,
   ],
   [
     'a checksum of three bytes',
-    version2(0x21, 0x11, [...fourBytes, ...extra(3, zeros(3))]),
+    version2(0x21, 0x11, [...ipv4Bytes, ...tlv(3, zeros(3))]),
     /^a checksum of 3 bytes/,
   ],
   [
     'two checksums',
-    version2(0x21, 0x11, [...fourBytes, ...extra(3, zeros(4)), ...extra(3, zeros(4))]),
+    version2(0x21, 0x11, [...ipv4Bytes, ...tlv(3, zeros(4)), ...tlv(3, zeros(4))]),
     /^two checksums/,
   ],
   ['an address that does not match the checksum', withChecksum(16), /^a wrong checksum/],

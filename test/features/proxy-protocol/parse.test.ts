@@ -8,12 +8,12 @@ import t from 'tap'
 import { crc32c } from '../../../src/features/proxy-protocol/crc32c.js'
 import { parseProxyHeader } from '../../../src/features/proxy-protocol/parse.js'
 import fc from '../../fast-check.js'
-import { bad, good, withChecksum } from './headers.js'
+import { invalidHeaders, validHeaders, withChecksum } from './headers.js'
 
 t.test(
   'PROXY header: a valid one is parsed at its last byte, and later bytes are ignored',
   async () => {
-    for (const [name, bytes, proxied] of good) {
+    for (const [name, bytes, proxied] of validHeaders) {
       for (let length = 0; length < bytes.length; length++) {
         assert.equal(
           parseProxyHeader(bytes.subarray(0, length)),
@@ -32,9 +32,9 @@ t.test(
 t.test(
   'PROXY header: an invalid one is rejected, and more bytes never make it valid',
   async (t) => {
-    for (const [name, bytes, why] of bad) {
+    for (const [name, bytes, expectedError] of invalidHeaders) {
       const parsed = parseProxyHeader(bytes)
-      t.match(parsed, { error: why }, name)
+      t.match(parsed, { error: expectedError }, name)
       let refused = false
       for (let length = 0; length <= bytes.length; length++) {
         const now = typeof parseProxyHeader(bytes.subarray(0, length)) === 'object'
@@ -51,8 +51,8 @@ t.test(
   async (t) => {
     for (const byte of Array.from({ length: 256 }, (_, byte) => byte)) {
       const parsed = parseProxyHeader(Buffer.from([byte]))
-      const may = byte === 0x50 || byte === 0x0d
-      assert.equal(parsed === 'more', may, `byte ${byte}`)
+      const canStartHeader = byte === 0x50 || byte === 0x0d
+      assert.equal(parsed === 'more', canStartHeader, `byte ${byte}`)
     }
     t.match(parseProxyHeader(Buffer.from('PROXY T\r\n')), { error: String })
   },
@@ -61,14 +61,14 @@ t.test(
 t.test('PROXY header: the checksum covers every byte', async (t) => {
   const { length } = withChecksum()
   const checksum = withChecksum().indexOf(Buffer.from([3, 0, 4]))
-  for (let at = 0; at < length; at++) {
-    const parsed = parseProxyHeader(withChecksum(at))
+  for (let index = 0; index < length; index++) {
+    const parsed = parseProxyHeader(withChecksum(index))
     // These two flips yield LOCAL and "no transport", which carry no address that would be trusted.
-    if (at === 12 || at === 13) t.match(parsed, { proxied: { kind: 'unknown' } })
+    if (index === 12 || index === 13) t.match(parsed, { proxied: { kind: 'unknown' } })
     // With another type the TLV is not a checksum, and the checksum is optional.
-    else if (at === checksum) t.match(parsed, { proxied: { kind: 'tcp' } })
+    else if (index === checksum) t.match(parsed, { proxied: { kind: 'tcp' } })
     // A larger length makes the parser wait for more bytes.
-    else if (parsed !== 'more') assert.ok('error' in parsed, `byte ${at}`)
+    else if (parsed !== 'more') assert.ok('error' in parsed, `byte ${index}`)
   }
   t.equal(crc32c(Buffer.from('123456789')), 0xe3069283, "the check value of CRC-32C's definition")
   t.equal(crc32c(new Uint8Array(32)), 0x8a9136aa)
@@ -78,9 +78,9 @@ t.test('PROXY header: the checksum covers every byte', async (t) => {
  * Almost valid input: valid and invalid headers, concatenated, truncated, and with a few bytes
  * changed.
  */
-const likely = fc
+const almostValid = fc
   .tuple(
-    fc.array(fc.constantFrom(...[...good, ...bad].map(([, bytes]) => bytes)), {
+    fc.array(fc.constantFrom(...[...validHeaders, ...invalidHeaders].map(([, bytes]) => bytes)), {
       minLength: 1,
       maxLength: 2,
     }),
@@ -89,7 +89,7 @@ const likely = fc
   )
   .map(([headers, changes, length]) => {
     const bytes = Buffer.concat(headers).subarray(0, length)
-    for (const [at, byte] of changes) if (at < bytes.length) bytes[at] = byte
+    for (const [index, byte] of changes) if (index < bytes.length) bytes[index] = byte
     return bytes
   })
 
@@ -97,15 +97,15 @@ t.test(
   'PROXY header: for any bytes, the length is within the input and a prefix never disagrees',
   async () => {
     const numRuns = Number(process.env.RUNS ?? 100_000)
-    const check = (given: Uint8Array, cut: number) => {
-      const bytes = Buffer.from(given)
+    const check = (input: Uint8Array, cut: number) => {
+      const bytes = Buffer.from(input)
       const [before, parsed] = [parseProxyHeader(bytes.subarray(0, cut)), parseProxyHeader(bytes)]
       if (parsed === 'more') return before === 'more' && bytes.length < 4096
       if ('error' in parsed) return parsed.error !== '' && (before === 'more' || 'error' in before)
       const agree = before === 'more' || isDeepStrictEqual(before, parsed)
       return agree && parsed.length <= Math.min(bytes.length, 4096)
     }
-    fc.assert(fc.property(likely, fc.nat(300), check), { numRuns })
+    fc.assert(fc.property(almostValid, fc.nat(300), check), { numRuns })
     const any = fc.uint8Array({ maxLength: 200 })
     fc.assert(fc.property(any, fc.nat(200), check), { numRuns: numRuns / 10 })
   },

@@ -9,13 +9,13 @@ import { type AddressInfo, connect, createServer, Socket } from 'node:net'
 import type { Test } from 'tap'
 import t from 'tap'
 import { receiveProxyHeader } from '../../../src/features/proxy-protocol/receive.js'
-import { parseTrusted } from '../../../src/features/proxy-protocol/trusted-networks.js'
-import { until, within } from '../../harness/processes.js'
-import { socketPath } from '../../harness/served.js'
-import { fourBytes, version2, withChecksum } from './headers.js'
+import { parseTrustedProxies } from '../../../src/features/proxy-protocol/trusted-networks.js'
+import { waitUntil, withTimeout } from '../../harness/processes.js'
+import { socketPath } from '../../harness/test-server.js'
+import { ipv4Bytes, version2, withChecksum } from './headers.js'
 
-const line = Buffer.from('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n')
-const local = Buffer.from('PROXY UNKNOWN\r\n')
+const tcp4Header = Buffer.from('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n')
+const unknownHeader = Buffer.from('PROXY UNKNOWN\r\n')
 
 interface Options {
   readonly trusted?: string[]
@@ -33,16 +33,16 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
   let outcome = Promise.resolve('')
   const server = createServer((socket) => {
     arrived = socket
-    outcome = receiveProxyHeader(socket, parseTrusted(trusted), timeout)
-    void outcome.then((how) => {
-      if (how === 'ok') after(socket)
+    outcome = receiveProxyHeader(socket, parseTrustedProxies(trusted), timeout)
+    void outcome.then((result) => {
+      if (result === 'ok') after(socket)
     })
   })
   server.listen(path === undefined ? { port: 0, host: '127.0.0.1' } : { path })
   await once(server, 'listening')
   t.teardown(async () => {
     server.close()
-    await within(once(server, 'close'), 'the server to close')
+    await withTimeout(once(server, 'close'), 'the server to close')
   })
   /**
    * Sends each piece after the previous one was read, then ends, resets or keeps the connection.
@@ -59,7 +59,7 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
     const closed = new Promise((resolve) => client.once('close', resolve))
     arrived = undefined
     await once(client, 'connect')
-    await until(() => arrived !== undefined, 'the connection to arrive')
+    await waitUntil(() => arrived !== undefined, 'the connection to arrive')
     const socket = arrived as unknown as Socket
     const clientPort = client.localPort as number
     let sent = 0
@@ -69,7 +69,7 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
       sent += piece.length
       const read = () => Reflect.get(Socket.prototype, 'bytesRead', socket) as number
       if (number < pieces.length - 1 || end === 'reset') {
-        await until(() => socket.destroyed || read() >= sent, 'the bytes to be read')
+        await waitUntil(() => socket.destroyed || read() >= sent, 'the bytes to be read')
       }
     }
     if (end === 'reset') client.resetAndDestroy()
@@ -79,7 +79,7 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
 }
 
 /** The bytes whole, split in two at every position, and byte by byte. */
-function cuts(bytes: Buffer): Buffer[][] {
+function allSplits(bytes: Buffer): Buffer[][] {
   const all = [...bytes].map((byte) => Buffer.from([byte]))
   const two = all.slice(1).map((_, at) => [bytes.subarray(0, at + 1), bytes.subarray(at + 1)])
   return [[bytes], ...two, all]
@@ -108,15 +108,15 @@ t.test(
     const requests =
       'POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello' +
       'GET /b HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n'
-    for (const header of [line, withChecksum()]) {
-      for (const pieces of cuts(Buffer.concat([header, Buffer.from(requests)]))) {
+    for (const header of [tcp4Header, withChecksum()]) {
+      for (const pieces of allSplits(Buffer.concat([header, Buffer.from(requests)]))) {
         const { text, outcome } = await ask(pieces)
-        const where = `cut at ${pieces[0]?.length}`
-        if (outcome !== 'ok' || !text.endsWith('/b;')) t.fail(`${where}: ${outcome}, ${text}`)
+        const label = `cut at ${pieces[0]?.length}`
+        if (outcome !== 'ok' || !text.endsWith('/b;')) t.fail(`${label}: ${outcome}, ${text}`)
         // Both requests may be in progress at once.
         const requested = seen.splice(0).sort().join()
         if (requested !== '/a hello 192.168.0.1:56324,/b  192.168.0.1:56324') {
-          t.fail(`${where}: ${requested}`)
+          t.fail(`${label}: ${requested}`)
         }
       }
     }
@@ -159,11 +159,15 @@ for (const [name, read] of Object.entries(readers)) {
         socket.allowHalfOpen = true
         read(socket, (text) => socket.end(text))
       })
-      const before = (rest: string) => Buffer.concat([line, Buffer.from(rest)])
+      const before = (rest: string) => Buffer.concat([tcp4Header, Buffer.from(rest)])
       // With a large payload, only its beginning is read together with the header.
-      for (const pieces of [...cuts(before('hello')), [line], [before('x'.repeat(3_000_000))]]) {
+      for (const pieces of [
+        ...allSplits(before('hello')),
+        [tcp4Header],
+        [before('x'.repeat(3_000_000))],
+      ]) {
         const { text, socket } = await ask(pieces)
-        const expected = Buffer.concat(pieces).toString('latin1', line.length)
+        const expected = Buffer.concat(pieces).toString('latin1', tcp4Header.length)
         if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${text.length} bytes`)
         if (`${addresses(socket)}` !== `${proxied}`) t.fail(`${addresses(socket)}`)
         if (socket.bytesRead !== expected.length) t.fail(`${socket.bytesRead} bytes read`)
@@ -177,8 +181,8 @@ t.test(
   'PROXY protocol: a handler can write first to a client that sends only the header',
   async (t) => {
     const ask = await serve(t, (socket) => socket.end('hello'))
-    t.equal((await ask([line])).text, 'hello')
-    t.equal((await ask([line], 'stay')).text, 'hello')
+    t.equal((await ask([tcp4Header])).text, 'hello')
+    t.equal((await ask([tcp4Header], 'stay')).text, 'hello')
   },
 )
 
@@ -186,10 +190,10 @@ t.test(
   "PROXY protocol: the socket reports the header's addresses, or the real ones if it has none",
   async (t) => {
     const ask = await serve(t, (socket) => socket.end())
-    t.strictSame(addresses((await ask([version2(0x21, 0x11, fourBytes)])).socket), proxied)
+    t.strictSame(addresses((await ask([version2(0x21, 0x11, ipv4Bytes)])).socket), proxied)
     const unix = version2(0x21, 0x31, Array(216).fill(0))
     t.strictSame(addresses((await ask([unix])).socket), Array(6).fill(undefined))
-    for (const header of [local, version2(0x20, 0x11, fourBytes)]) {
+    for (const header of [unknownHeader, version2(0x20, 0x11, ipv4Bytes)]) {
       const seen: unknown[] = []
       const ask = await serve(t, (socket) => {
         seen.push(...addresses(socket))
@@ -212,18 +216,18 @@ t.test(
       `${closed}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
     )
     t.equal((await ask([Buffer.from('PROXY TCP4 x')], 'stay')).text, '')
-    const late = `${closed}its PROXY header was not complete within 200 ms`
-    t.equal((await ask([], 'stay')).outcome, late)
-    t.equal((await ask([line.subarray(0, -1)], 'stay')).outcome, late)
+    const timeoutMessage = `${closed}its PROXY header was not complete within 200 ms`
+    t.equal((await ask([], 'stay')).outcome, timeoutMessage)
+    t.equal((await ask([tcp4Header.subarray(0, -1)], 'stay')).outcome, timeoutMessage)
     const ended = `${closed}it closed before sending a complete PROXY header`
-    t.equal((await ask([line.subarray(0, -1)])).outcome, ended)
-    t.equal((await ask([line.subarray(0, -1)], 'reset')).outcome, ended)
+    t.equal((await ask([tcp4Header.subarray(0, -1)])).outcome, ended)
+    t.equal((await ask([tcp4Header.subarray(0, -1)], 'reset')).outcome, ended)
   },
 )
 
 t.test('PROXY protocol: an untrusted peer is closed without being read', async (t) => {
   const untrusted = await serve(t, () => t.fail('believed'), { trusted: ['10.0.0.0/8', 'unix'] })
-  const { outcome, socket } = await untrusted([line], 'stay')
+  const { outcome, socket } = await untrusted([tcp4Header], 'stay')
   t.equal(outcome, 'the connection of 127.0.0.1 was closed: it is not in trustedProxies')
   t.equal(socket.destroyed, true)
 })
@@ -231,11 +235,14 @@ t.test('PROXY protocol: an untrusted peer is closed without being read', async (
 t.test('PROXY protocol: Unix socket peers are trusted if unix or loopback is', async (t) => {
   const path = socketPath(t)
   const trusting = await serve(t, (socket) => socket.end(`${socket.remoteAddress}`), { path })
-  t.equal((await trusting([line])).text, '192.168.0.1')
+  t.equal((await trusting([tcp4Header])).text, '192.168.0.1')
   const other = `${path}2`
-  const not = await serve(t, () => t.fail('believed'), { path: other, trusted: ['127.0.0.1'] })
+  const distrusting = await serve(t, () => t.fail('believed'), {
+    path: other,
+    trusted: ['127.0.0.1'],
+  })
   t.equal(
-    (await not([line], 'stay')).outcome,
+    (await distrusting([tcp4Header], 'stay')).outcome,
     'the connection of a client was closed: it is not in trustedProxies',
   )
 })

@@ -10,15 +10,15 @@ import { fileURLToPath } from 'node:url'
 import { type CgiLike, type CgiResponse, produceCgiLike, scgi } from 'preforkd/scgi'
 import t, { type Test } from 'tap'
 import { formatCgiHeader } from '../../../src/features/scgi/cgi-response.js'
-import { within } from '../../harness/processes.js'
+import { withTimeout } from '../../harness/processes.js'
 import { request } from './requests.js'
-import { Serving } from './serving.js'
+import { ScgiTestServer } from './test-server.js'
 
-const failed = 'Status: 500 Internal Server Error\r\n'
+const status500Line = 'Status: 500 Internal Server Error\r\n'
 
 /** Serves one request with `respond`, and returns the client's text and the log. */
-async function give(t: Test, respond: CgiLike) {
-  const serving = await Serving.start(t, scgi(produceCgiLike(respond)))
+async function serveOnce(t: Test, respond: CgiLike) {
+  const serving = await ScgiTestServer.start(t, scgi(produceCgiLike(respond)))
   const { text } = await serving.ask(request('body', { REQUEST_URI: '/a' }))
   return { text, log: serving.log }
 }
@@ -127,7 +127,7 @@ for (const [title, response, expected] of [
   ],
 ] as [string, CgiResponse, string][]) {
   t.test(`CGI response: ${title}`, async (t) => {
-    const { text, log } = await give(t, async () => response)
+    const { text, log } = await serveOnce(t, async () => response)
     t.equal(text, expected)
     t.strictSame(log, [])
   })
@@ -136,14 +136,14 @@ for (const [title, response, expected] of [
 t.test(
   'CGI response: the function gets parameters and body, and may return synchronously',
   async (t) => {
-    const { text } = await give(t, async (env, body, kid) => {
+    const { text } = await serveOnce(t, async (env, body, kid) => {
       let content = ''
       for await (const piece of body) content += piece
       return { body: `${kid.number} ${env.REQUEST_URI} ${content}` }
     })
     t.match(text, /\r\n\r\n1 \/a body$/)
-    t.match(await give(t, () => ({ body: 'now' })), { text: /\r\n\r\nnow$/ })
-    t.match(await give(t, (_env, body) => ({ body })), { text: /\r\n\r\nbody$/ })
+    t.match(await serveOnce(t, () => ({ body: 'now' })), { text: /\r\n\r\nnow$/ })
+    t.match(await serveOnce(t, (_env, body) => ({ body })), { text: /\r\n\r\nbody$/ })
   },
 )
 
@@ -166,8 +166,8 @@ t.test(
       ],
     ]
     for (const [respond, message] of cases) {
-      const { text, log } = await give(t, respond)
-      t.equal(text.slice(0, failed.length), failed)
+      const { text, log } = await serveOnce(t, respond)
+      t.equal(text.slice(0, status500Line.length), status500Line)
       t.match(log, [{ level: 50, err: { message } }])
     }
   },
@@ -178,13 +178,17 @@ t.test(
   async (t) => {
     const quiet = new Readable({ read() {} })
     quiet.push('first')
-    const serving = await Serving.start(t, scgi(produceCgiLike(() => ({ body: quiet }))), 'tcp')
+    const serving = await ScgiTestServer.start(
+      t,
+      scgi(produceCgiLike(() => ({ body: quiet }))),
+      'tcp',
+    )
     const client = serving.client()
     client.socket.write(request())
-    await client.heard('first')
+    await client.waitForText('first')
     const closed = once(quiet, 'close')
     client.socket.resetAndDestroy()
-    await within(closed, 'the stream to be destroyed')
-    await within(Promise.all(serving.complete), 'the connection to be complete')
+    await withTimeout(closed, 'the stream to be destroyed')
+    await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
   },
 )

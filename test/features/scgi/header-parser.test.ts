@@ -4,13 +4,20 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { HeaderParser, type HeaderResult } from '../../../src/features/scgi/header-parser.js'
 import fc from '../../fast-check.js'
-import { badRequests, joined, least, netstring, type Pairs, request } from './requests.js'
+import {
+  badRequests,
+  encodePairs,
+  minimalHeader,
+  netstring,
+  type Pairs,
+  request,
+} from './requests.js'
 
 const limits = { maxHeaderBytes: 65_536, maxHeaders: 256 }
 
 /** Feeds all pieces to a parser. Pieces after the header are appended to `rest`. */
-function parse(pieces: readonly Buffer[], given = limits): HeaderResult {
-  const parser = new HeaderParser(given)
+function parse(pieces: readonly Buffer[], parserLimits = limits): HeaderResult {
+  const parser = new HeaderParser(parserLimits)
   let result: HeaderResult = { type: 'incomplete' }
   const rest: Buffer[] = []
   for (const piece of pieces) {
@@ -21,7 +28,7 @@ function parse(pieces: readonly Buffer[], given = limits): HeaderResult {
   return { ...result, rest: Buffer.concat([result.rest, ...rest]) }
 }
 
-function cut(bytes: Buffer, at: readonly number[]): Buffer[] {
+function splitAt(bytes: Buffer, at: readonly number[]): Buffer[] {
   const edges = [0, ...at.map((n) => n % (bytes.length + 1)).sort((a, b) => a - b), bytes.length]
   return edges.slice(1).map((edge, i) => bytes.subarray(edges[i], edge))
 }
@@ -29,7 +36,7 @@ function cut(bytes: Buffer, at: readonly number[]): Buffer[] {
 t.test('SCGI header: repeated HTTP headers are joined into one value', async (t) => {
   const repeated =
     'HTTP_ACCEPT\0a\0HTTP_COOKIE\0b=1\0HTTP_ACCEPT\0\0HTTP_COOKIE\0c=2\0HTTP_ACCEPT\0d\0'
-  const result = parse([netstring(least + repeated)])
+  const result = parse([netstring(minimalHeader + repeated)])
   t.match(result, { type: 'complete', env: { HTTP_ACCEPT: 'a, , d', HTTP_COOKIE: 'b=1; c=2' } })
 })
 
@@ -53,15 +60,18 @@ t.test('SCGI header: is parsed into a map, and the following bytes are the rest'
 })
 
 t.test('SCGI header: the largest allowed sizes are accepted', async (t) => {
-  const most = [
+  const maxPairs = [
     ['CONTENT_LENGTH', '9007199254740991'],
     ['SCGI', '1'],
   ] as const
-  t.match(parse([netstring(joined(most))]), { contentLength: Number.MAX_SAFE_INTEGER })
-  const pairs: Pairs = [...most, ...Array.from({ length: 254 }, (_, i) => [`H${i}`, ''] as const)]
-  t.match(parse([netstring(joined(pairs))]), { type: 'complete' }, '256 headers')
-  const filler = 'x'.repeat(65_536 - joined(most).length - 'FILLER'.length - 2)
-  const full = joined([...most, ['FILLER', filler]])
+  t.match(parse([netstring(encodePairs(maxPairs))]), { contentLength: Number.MAX_SAFE_INTEGER })
+  const pairs: Pairs = [
+    ...maxPairs,
+    ...Array.from({ length: 254 }, (_, i) => [`H${i}`, ''] as const),
+  ]
+  t.match(parse([netstring(encodePairs(pairs))]), { type: 'complete' }, '256 headers')
+  const filler = 'x'.repeat(65_536 - encodePairs(maxPairs).length - 'FILLER'.length - 2)
+  const full = encodePairs([...maxPairs, ['FILLER', filler]])
   t.equal(full.length, 65_536)
   t.match(parse([netstring(full)]), { type: 'complete' }, '65536 bytes')
 })
@@ -94,7 +104,7 @@ t.test('SCGI header: the result is the same for any split of the bytes', async (
   const cuts = fc.array(fc.nat(), { maxLength: 12 })
   fc.assert(
     fc.property(any, cuts, (bytes, at) => {
-      assert.deepStrictEqual(parse(cut(bytes, at)), parse([bytes]))
+      assert.deepStrictEqual(parse(splitAt(bytes, at)), parse([bytes]))
     }),
     { numRuns: 300 },
   )

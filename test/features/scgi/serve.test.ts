@@ -5,32 +5,32 @@ import { once } from 'node:events'
 import { pipeline } from 'node:stream/promises'
 import { listParameters, type Produce, scgi } from 'preforkd/scgi'
 import t, { type Test } from 'tap'
-import { pass, until, within } from '../../harness/processes.js'
+import { letTimePass, waitUntil, withTimeout } from '../../harness/processes.js'
 import { badRequests, request } from './requests.js'
-import { Serving } from './serving.js'
+import { ScgiTestServer } from './test-server.js'
 
-const ok = 'Status: 200 OK\r\nContent-Type: text/plain\r\n\r\n'
-const answerOf = (status: string) =>
+const okHeader = 'Status: 200 OK\r\nContent-Type: text/plain\r\n\r\n'
+const errorResponse = (status: string) =>
   `Status: ${status}\r\nContent-Type: text/plain\r\n\r\n${status}\n`
-const badAnswer = { text: answerOf('400 Bad Request'), error: undefined }
+const badRequestAnswer = { text: errorResponse('400 Bad Request'), error: undefined }
 
 /** A handler that responds with the body's size and hash. */
-const hashes: Produce = async (env, body, out) => {
+const hashingHandler: Produce = async (env, body, out) => {
   const hash = createHash('sha256')
   let size = 0
   for await (const piece of body) {
     hash.update(piece)
     size += piece.length
   }
-  out.end(`${ok}${env.REQUEST_URI} ${size} ${hash.digest('hex')}`)
+  out.end(`${okHeader}${env.REQUEST_URI} ${size} ${hash.digest('hex')}`)
 }
 
 /** Wraps a handler to record its failures. */
-function confessing(run: Produce) {
+function recordFailures(run: Produce) {
   const failures: unknown[] = []
-  const produce: Produce = async (...given) => {
+  const produce: Produce = async (...args) => {
     try {
-      await run(...given)
+      await run(...args)
     } catch (error) {
       failures.push(error)
       throw error
@@ -39,8 +39,8 @@ function confessing(run: Produce) {
   return { produce, failures }
 }
 
-const onUnix = (t: Test, produce: Produce) => Serving.start(t, scgi(produce))
-const onTcp = (t: Test, produce: Produce) => Serving.start(t, scgi(produce), 'tcp')
+const serveOnUnix = (t: Test, produce: Produce) => ScgiTestServer.start(t, scgi(produce))
+const serveOnTcp = (t: Test, produce: Produce) => ScgiTestServer.start(t, scgi(produce), 'tcp')
 
 const hashOf = (body: Buffer | string) => createHash('sha256').update(body).digest('hex')
 
@@ -53,17 +53,17 @@ t.test(
       ['tcp', 'end', 0],
       ['tcp', 'write', 1_000_000],
     ] as const) {
-      const serving = await Serving.start(t, scgi(hashes), kind)
+      const serving = await ScgiTestServer.start(t, scgi(hashingHandler), kind)
       const { socket, answer } = serving.client()
       socket[send](Buffer.concat([bytes, Buffer.alloc(more, 'x')]))
-      t.strictSame(await answer, { text: `${ok}/42 4 ${hashOf('body')}`, error: undefined })
+      t.strictSame(await answer, { text: `${okHeader}/42 4 ${hashOf('body')}`, error: undefined })
       t.strictSame(serving.log, [])
     }
   },
 )
 
 t.test('SCGI: listParameters prints the parameters sorted and escaped', async (t) => {
-  const serving = await onUnix(t, listParameters)
+  const serving = await serveOnUnix(t, listParameters)
   const env = { B: 'line\r\nX: "y"', A: '', 'a: 1\nb': 'x', ['__proto__']: 'p' }
   const { text } = await serving.ask(request('', env))
   t.equal(
@@ -82,9 +82,9 @@ t.test('SCGI: listParameters prints the parameters sorted and escaped', async (t
 })
 
 t.test('SCGI: each invalid request gets a 400, and the next valid one is served', async (t) => {
-  const serving = await onTcp(t, hashes)
+  const serving = await serveOnTcp(t, hashingHandler)
   for (const { title, bytes } of badRequests) {
-    t.strictSame(await serving.ask(bytes), badAnswer, title)
+    t.strictSame(await serving.ask(bytes), badRequestAnswer, title)
   }
   t.equal(serving.log.length, badRequests.length)
   t.ok(serving.log.every(({ level }) => level === 20))
@@ -92,10 +92,10 @@ t.test('SCGI: each invalid request gets a 400, and the next valid one is served'
 })
 
 t.test('SCGI: a truncated header gets a 400, and a silent client gets nothing', async (t) => {
-  const serving = await onUnix(t, hashes)
+  const serving = await serveOnUnix(t, hashingHandler)
   const early = serving.client()
   early.socket.end('24:CONTENT_LENGTH')
-  t.strictSame(await early.answer, badAnswer)
+  t.strictSame(await early.answer, badRequestAnswer)
   const silent = serving.client()
   silent.socket.end()
   t.strictSame(await silent.answer, { text: '', error: undefined })
@@ -106,18 +106,18 @@ t.test('SCGI: a truncated header gets a 400, and a silent client gets nothing', 
 })
 
 t.test('SCGI: a truncated body fails the reader and gets a 400', async (t) => {
-  const { produce, failures } = confessing(hashes)
-  const serving = await onUnix(t, produce)
+  const { produce, failures } = recordFailures(hashingHandler)
+  const serving = await serveOnUnix(t, produce)
   const client = serving.client()
   client.socket.end(request('body').subarray(0, -1))
-  t.strictSame(await client.answer, badAnswer)
+  t.strictSame(await client.answer, badRequestAnswer)
   t.match(failures, [{ code: 'ERR_SCGI_SHORT_BODY', message: 'the body ended after 3 of 4 bytes' }])
   const gone = serving.client()
   gone.socket.write(request('body').subarray(0, -1))
   await once(gone.socket, 'connect')
   gone.socket.destroy()
-  await until(() => serving.complete.length === 2, 'the connection to be accepted')
-  await within(Promise.all(serving.complete), 'the connection to be complete')
+  await waitUntil(() => serving.complete.length === 2, 'the connection to be accepted')
+  await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
   t.equal(failures.length, 2)
   t.ok(
     serving.log.every(({ level }) => level === 20),
@@ -126,7 +126,7 @@ t.test('SCGI: a truncated body fails the reader and gets a 400', async (t) => {
 })
 
 t.test('SCGI: a disconnect does not crash a reader that has no error listener', async (t) => {
-  const serving = await onUnix(t, async (_env, body) => {
+  const serving = await serveOnUnix(t, async (_env, body) => {
     await new Promise((resolve) => body.on('data', () => {}).on('close', resolve))
   })
   const client = serving.client()
@@ -135,14 +135,14 @@ t.test('SCGI: a disconnect does not crash a reader that has no error listener', 
 })
 
 t.test('SCGI: a response that has begun is reset if the body is truncated', async (t) => {
-  const serving = await onTcp(t, async (_env, body, out) => {
-    out.write(ok)
+  const serving = await serveOnTcp(t, async (_env, body, out) => {
+    out.write(okHeader)
     await pipeline(body, out)
   })
   const client = serving.client()
   client.socket.write(request('body').subarray(0, -1))
   // Wait first, because Node.js reports bytes and a reset that arrive together as bytes and EOF.
-  await client.heard('bod')
+  await client.waitForText('bod')
   client.socket.end()
   t.equal((await client.answer).error, 'ECONNRESET')
 })
@@ -161,9 +161,13 @@ t.test('SCGI: a handler that fails before writing gets a 500, and is logged', as
     },
   }
   for (const [name, produce] of Object.entries(failing)) {
-    const serving = await onUnix(t, produce)
+    const serving = await serveOnUnix(t, produce)
     const answer = await serving.ask(request('unread'))
-    t.strictSame(answer, { text: answerOf('500 Internal Server Error'), error: undefined }, name)
+    t.strictSame(
+      answer,
+      { text: errorResponse('500 Internal Server Error'), error: undefined },
+      name,
+    )
     t.match(serving.log, [
       { level: 50, msg: 'the SCGI handler failed', err: { message: 'broken' } },
     ])
@@ -172,7 +176,7 @@ t.test('SCGI: a handler that fails before writing gets a 500, and is logged', as
 
 t.test('SCGI: a handler that fails after writing has its connection reset', async (t) => {
   const late: Produce = async (_env, body, out) => {
-    out.write(`${ok}half of`)
+    out.write(`${okHeader}half of`)
     for await (const _ of body);
     throw new Error('broken')
   }
@@ -180,12 +184,12 @@ t.test('SCGI: a handler that fails after writing has its connection reset', asyn
     ['tcp', 'ECONNRESET'],
     ['unix', undefined],
   ] as const) {
-    const serving = await Serving.start(t, scgi(late), kind)
+    const serving = await ScgiTestServer.start(t, scgi(late), kind)
     const client = serving.client()
     client.socket.write(request('body').subarray(0, -1))
-    await client.heard('half of')
+    await client.waitForText('half of')
     client.socket.write('y')
-    t.strictSame(await client.answer, { text: `${ok}half of`, error })
+    t.strictSame(await client.answer, { text: `${okHeader}half of`, error })
     t.match(serving.log, [{ level: 50, err: { message: 'broken' } }])
   }
 })
@@ -193,27 +197,27 @@ t.test('SCGI: a handler that fails after writing has its connection reset', asyn
 t.test(
   'SCGI: an ended response is delivered in full, even if the handler then throws',
   async (t) => {
-    const serving = await onTcp(t, (_env, _body, out) => {
-      out.end(`${ok}${'x'.repeat(300_000)}`)
+    const serving = await serveOnTcp(t, (_env, _body, out) => {
+      out.end(`${okHeader}${'x'.repeat(300_000)}`)
       throw new Error('broken')
     })
     const { text, error } = await serving.ask(request())
-    t.strictSame([text.length, error], [ok.length + 300_000, undefined])
+    t.strictSame([text.length, error], [okHeader.length + 300_000, undefined])
     t.match(serving.log, [{ level: 50, err: { message: 'broken' } }])
   },
 )
 
 t.test('SCGI: a response ends when the handler settles, or earlier', async (t) => {
   let release = () => {}
-  const serving = await onUnix(t, (env, _body, out) => {
-    out.write(ok)
+  const serving = await serveOnUnix(t, (env, _body, out) => {
+    out.write(okHeader)
     if (env.ENDS === undefined) return undefined
     out.end('done')
     return new Promise<void>((resolve) => {
       release = resolve
     })
   })
-  t.equal((await serving.ask(request())).text, ok)
+  t.equal((await serving.ask(request())).text, okHeader)
   const client = serving.client()
   client.socket.write(request('', { ENDS: 'early' }))
   await once(client.socket, 'end')
@@ -221,16 +225,16 @@ t.test('SCGI: a response ends when the handler settles, or earlier', async (t) =
   void serving.complete[1]?.then(() => {
     complete = true
   })
-  await pass(20)
+  await letTimePass(20)
   t.notOk(complete, 'the connection is not complete while its handler is busy')
   release()
-  await within(serving.complete[1] as Promise<void>, 'the connection to be complete')
+  await withTimeout(serving.complete[1] as Promise<void>, 'the connection to be complete')
 })
 
 t.test('SCGI: an unread body does not prevent the response', async (t) => {
-  const serving = await onTcp(t, (_env, _body, out) => void out.end(`${ok}no`))
+  const serving = await serveOnTcp(t, (_env, _body, out) => void out.end(`${okHeader}no`))
   const { text, error } = await serving.ask(request(Buffer.alloc(8_000_000)))
-  t.strictSame({ text, error }, { text: `${ok}no`, error: undefined })
+  t.strictSame({ text, error }, { text: `${okHeader}no`, error: undefined })
 })
 
 t.test('SCGI: a client that sends faster than the handler reads gets backpressure', async (t) => {
@@ -238,27 +242,27 @@ t.test('SCGI: a client that sends faster than the handler reads gets backpressur
   const released = new Promise<void>((resolve) => {
     release = resolve
   })
-  const serving = await onUnix(t, async (env, body, out, kid) => {
+  const serving = await serveOnUnix(t, async (env, body, out, kid) => {
     await once(body, 'readable')
     await released
-    await hashes(env, body, out, kid)
+    await hashingHandler(env, body, out, kid)
   })
   const content = Buffer.alloc(8_000_000, 'x')
   const client = serving.client()
   client.socket.write(request(content, { REQUEST_URI: '/' }))
   await once(client.socket, 'connect')
-  await pass(100)
+  await letTimePass(100)
   t.ok(client.socket.writableLength > 0, 'the client still has unsent data')
   release()
-  t.equal((await client.answer).text, `${ok}/ 8000000 ${hashOf(content)}`)
+  t.equal((await client.answer).text, `${okHeader}/ 8000000 ${hashOf(content)}`)
 })
 
 t.test('SCGI: a handler that writes faster than the client reads gets backpressure', async (t) => {
   let taken = 0
-  const serving = await onUnix(t, async (_env, _body, out) => {
+  const serving = await serveOnUnix(t, async (_env, _body, out) => {
     const piece = Buffer.alloc(100_000, 'x')
     async function* endless() {
-      yield ok
+      yield okHeader
       for (let i = 0; i < 100; i++) {
         taken++
         yield piece
@@ -269,26 +273,26 @@ t.test('SCGI: a handler that writes faster than the client reads gets backpressu
   const client = serving.client()
   client.socket.pause()
   client.socket.write(request())
-  await until(() => taken > 0, 'the handler to write')
-  await pass(100)
+  await waitUntil(() => taken > 0, 'the handler to write')
+  await letTimePass(100)
   t.ok(taken < 50, `${taken} pieces of 100 were written`)
   client.socket.resume()
-  t.equal((await client.answer).text.length, ok.length + 10_000_000)
+  t.equal((await client.answer).text.length, okHeader.length + 10_000_000)
 })
 
 t.test('SCGI: a client that reads nothing hits sendTimeout', async (t) => {
   for (const end of [true, false]) {
-    const { produce, failures } = confessing(async (_env, _body, out) => {
+    const { produce, failures } = recordFailures(async (_env, _body, out) => {
       const large = Buffer.alloc(64_000_000)
       if (end) out.end(large)
       else await new Promise((_, reject) => out.on('error', reject).write(large))
     })
-    const serving = await Serving.start(t, scgi(produce, { sendTimeout: 50 }))
+    const serving = await ScgiTestServer.start(t, scgi(produce, { sendTimeout: 50 }))
     const client = serving.client()
     client.socket.pause()
     client.socket.write(request())
-    await until(() => serving.complete.length > 0, 'the connection to be accepted')
-    await within(Promise.all(serving.complete), 'the connection to be complete')
+    await waitUntil(() => serving.complete.length > 0, 'the connection to be accepted')
+    await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
     client.socket.resume()
     await client.answer
     if (end) continue
@@ -300,18 +304,18 @@ t.test('SCGI: a client that reads nothing hits sendTimeout', async (t) => {
 t.test('SCGI: a client that disconnects ends the handler that writes to it', async (t) => {
   // Either a failed write or the socket reports it, whichever comes first.
   for (const kind of ['tcp', 'unix'] as const) {
-    const { produce, failures } = confessing(async (_env, _body, out) => {
+    const { produce, failures } = recordFailures(async (_env, _body, out) => {
       async function* endless() {
         for (;;) yield Buffer.alloc(10_000)
       }
       await pipeline(endless, out)
     })
-    const serving = await Serving.start(t, scgi(produce), kind)
+    const serving = await ScgiTestServer.start(t, scgi(produce), kind)
     const client = serving.client()
     client.socket.write(request())
     await once(client.socket, 'data')
     client.socket.destroy()
-    await within(Promise.all(serving.complete), 'the connection to be complete')
+    await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
     t.equal(failures.length, 1, kind)
     t.match(serving.log, [{ level: 20, reason: /^the connection closed before the response/ }])
   }
@@ -321,16 +325,16 @@ t.test('SCGI: a client that disconnects ends the handler that writes to it', asy
  * Sends the first `initialBytes` of a request, then one byte at a time until it times out. Returns
  * the log.
  */
-async function trickle(t: Test, limits: object, bytes: Buffer, atOnce: number) {
-  const serving = await Serving.start(t, scgi(hashes, limits))
+async function trickle(t: Test, limits: object, bytes: Buffer, initialBytes: number) {
+  const serving = await ScgiTestServer.start(t, scgi(hashingHandler, limits))
   const client = serving.client()
-  let sent = atOnce
+  let sent = initialBytes
   client.socket.write(bytes.subarray(0, sent))
   const timer = setInterval(() => client.socket.write(bytes.subarray(sent, ++sent)), 2)
-  await client.heard('Timeout\n')
+  await client.waitForText('Timeout\n')
   clearInterval(timer)
   client.socket.end()
-  t.equal((await client.answer).text, answerOf('408 Request Timeout'))
+  t.equal((await client.answer).text, errorResponse('408 Request Timeout'))
   return serving.log
 }
 
@@ -347,14 +351,14 @@ t.test('SCGI: a header or body that trickles in too slowly gets a 408', async (t
 t.test(
   "SCGI: a handler that reads late or never does not use up the client's timeout",
   async (t) => {
-    const serving = await Serving.start(
+    const serving = await ScgiTestServer.start(
       t,
       scgi(
         async (env, body, out, kid) => {
           if (env.READS !== undefined) await once(body, 'readable')
-          await pass(600)
-          if (env.READS === undefined) out.end(`${ok}unread`)
-          else await hashes(env, body, out, kid)
+          await letTimePass(600)
+          if (env.READS === undefined) out.end(`${okHeader}unread`)
+          else await hashingHandler(env, body, out, kid)
         },
         { requestTimeout: 400 },
       ),
@@ -365,16 +369,19 @@ t.test(
       serving.ask(request(content)),
       serving.ask(request(content, { READS: 'late', REQUEST_URI: '/' })),
     ])
-    t.equal(unread?.text, `${ok}unread`)
-    t.equal(read?.text, `${ok}/ 1000000 ${hashOf(content)}`)
+    t.equal(unread?.text, `${okHeader}unread`)
+    t.equal(read?.text, `${okHeader}/ 1000000 ${hashOf(content)}`)
   },
 )
 
 t.test('SCGI: maxHeaderBytes and maxHeaders are enforced', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes, { maxHeaderBytes: 30, maxHeaders: 2 }))
+  const serving = await ScgiTestServer.start(
+    t,
+    scgi(hashingHandler, { maxHeaderBytes: 30, maxHeaders: 2 }),
+  )
   t.match(await serving.ask(request()), { text: /^Status: 200/ })
-  t.strictSame(await serving.ask(request('', { A: '' })), badAnswer)
-  t.strictSame(await serving.ask(request('', { LONG: 'x'.repeat(10) })), badAnswer)
+  t.strictSame(await serving.ask(request('', { A: '' })), badRequestAnswer)
+  t.strictSame(await serving.ask(request('', { LONG: 'x'.repeat(10) })), badRequestAnswer)
   t.match(serving.log, [
     { reason: 'there are more than 2 headers' },
     { reason: 'the header is longer than 30 bytes' },

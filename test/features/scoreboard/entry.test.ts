@@ -6,38 +6,38 @@
 import t from 'tap'
 import {
   entrySize,
-  partOf,
-  partsOfClass,
   readEntry,
+  subBucketCount,
+  subBucketIndex,
 } from '../../../src/features/scoreboard/entry.js'
-import { Entry } from '../../../src/features/scoreboard/kid/scoreboard-entry.js'
+import { EntryWriter } from '../../../src/features/scoreboard/kid/entry-writer.js'
 import {
-  answered,
+  countResponses,
   percentile,
   RequestSums,
 } from '../../../src/features/scoreboard/parent/request-sums.js'
-import { classes } from '../../../src/protocol/duration-classes.js'
+import { durationBucketsMs } from '../../../src/protocol/duration-buckets.js'
 import fc from '../../fast-check.js'
 
-function newCard() {
+function createEntry() {
   const memory = new ArrayBuffer(entrySize)
   const read = () => readEntry(Buffer.from(memory))
-  const entry = new Entry(memory)
+  const entry = new EntryWriter(memory)
   const note = (text: string, begun: number, ended: number) =>
-    entry.ends(entry.begin(begun, 'GET', text, undefined, 7), {
+    entry.onResponseEnd(entry.begin(begun, 'GET', text, undefined, 7), {
       begun,
       ended,
       status: 200,
-      ...named,
+      ...placeholder,
     })
   return { memory, read, entry, note }
 }
 
 /** A placeholder method and URL, for requests that keep their own record. */
-const named = { method: 'GET', url: '/' }
+const placeholder = { method: 'GET', url: '/' }
 
 t.test('scoreboard entry: a request is listed until it is answered', async (t) => {
-  const { entry, read } = newCard()
+  const { entry, read } = createEntry()
   const first = entry.begin(100, 'GET', '/invoice/7?secret=1', undefined)
   const second = entry.begin(200, 'POST', '/b', 'abc', 50)
   const since = (time: number) => performance.timeOrigin + time
@@ -45,33 +45,35 @@ t.test('scoreboard entry: a request is listed until it is answered', async (t) =
     { since: since(100), waited: 0, text: 'GET /invoice/7' },
     { since: since(200), waited: 50, text: 'POST /b (abc)' },
   ])
-  entry.ends(first, { begun: 100, ended: 103, status: 200, ...named })
-  entry.ends(second, { begun: 200, ended: 230, status: 503, ...named })
+  entry.onResponseEnd(first, { begun: 100, ended: 103, status: 200, ...placeholder })
+  entry.onResponseEnd(second, { begun: 200, ended: 230, status: 503, ...placeholder })
   const { running, answers, sum } = read() ?? {}
   t.strictSame({ running, answers, sum }, { running: [], answers: [0, 1, 0, 0, 1], sum: 33 })
 })
 
 t.test('scoreboard entry: the request of an uncaught error is known until it ends', async (t) => {
-  const { entry, read } = newCard()
+  const { entry, read } = createEntry()
   entry.begin(100, 'GET', '/a', undefined)
-  const guilty = entry.begin(200, 'GET', '/b', undefined)
-  t.equal(read()?.guilty, undefined)
+  const culprit = entry.begin(200, 'GET', '/b', undefined)
+  t.equal(read()?.culprit, undefined)
   entry.blame(200)
-  t.equal(read()?.guilty?.text, 'GET /b')
-  entry.ends(guilty, { begun: 200, ended: 230, status: 200, ...named })
-  t.equal(read()?.guilty, undefined)
+  t.equal(read()?.culprit?.text, 'GET /b')
+  entry.onResponseEnd(culprit, { begun: 200, ended: 230, status: 200, ...placeholder })
+  t.equal(read()?.culprit, undefined)
 })
 
 t.test(
   'scoreboard entry: when all records are in use, the last one shows the latest request',
   async (t) => {
-    const { entry, read } = newCard()
-    const places = Array.from({ length: 30 }, (_, at) => entry.begin(at + 1, 'GET', `/${at}`, ''))
+    const { entry, read } = createEntry()
+    const recordIndexes = Array.from({ length: 30 }, (_, at) =>
+      entry.begin(at + 1, 'GET', `/${at}`, ''),
+    )
     const texts = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
     t.equal(texts().length, 11)
     t.equal(texts().at(-1), '/29')
-    places.forEach((place, at) => {
-      entry.ends(place, { begun: at + 1, ended: 40, status: 999, ...named })
+    recordIndexes.forEach((index, at) => {
+      entry.onResponseEnd(index, { begun: at + 1, ended: 40, status: 999, ...placeholder })
     })
     t.strictSame(texts(), [])
     t.equal(read()?.answers[4], 30)
@@ -79,7 +81,7 @@ t.test(
 )
 
 t.test('scoreboard entry: the slowest finished request is kept for two seconds', async (t) => {
-  const { note, read } = newCard()
+  const { note, read } = createEntry()
   const serve = (text: string, from: number, to: number) => {
     note(text, from, to)
     const { text: slowest, lasted, waited } = read()?.slowest ?? {}
@@ -99,7 +101,7 @@ t.test('scoreboard entry: the slowest finished request is kept for two seconds',
 })
 
 t.test('scoreboard entry: a long text never overflows into the next record', async (t) => {
-  const { entry, read } = newCard()
+  const { entry, read } = createEntry()
   entry.begin(1, 'GET', '/a', undefined)
   entry.begin(2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
   entry.begin(3, 'GET', '/d', undefined)
@@ -109,18 +111,21 @@ t.test('scoreboard entry: a long text never overflows into the next record', asy
 })
 
 t.test('scoreboard entry: each duration maps to exactly one sub-bucket', async () => {
-  const endOf = (part: number) => {
-    const place = Math.floor(part / partsOfClass)
-    const end = classes[place]
+  const upperBound = (part: number) => {
+    const bucket = Math.floor(part / subBucketCount)
+    const end = durationBucketsMs[bucket]
     if (end === undefined) return Number.POSITIVE_INFINITY
-    const start = classes[place - 1] ?? 0
-    return start + ((end - start) * ((part % partsOfClass) + 1)) / partsOfClass
+    const start = durationBucketsMs[bucket - 1] ?? 0
+    return start + ((end - start) * ((part % subBucketCount) + 1)) / subBucketCount
   }
   fc.assert(
     fc.property(fc.double({ min: 0, max: 1e6, noNaN: true }), (duration) => {
-      const part = partOf(duration)
+      const part = subBucketIndex(duration)
       const slack = 1e-9 * duration
-      return duration <= endOf(part) + slack && (part === 0 || duration >= endOf(part - 1) - slack)
+      return (
+        duration <= upperBound(part) + slack &&
+        (part === 0 || duration >= upperBound(part - 1) - slack)
+      )
     }),
   )
 })
@@ -129,18 +134,19 @@ t.test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t)
   const times = fc.array(fc.double({ min: 0.01, max: 200_000, noNaN: true }), { minLength: 1 })
   fc.assert(
     fc.property(times, fc.constantFrom(0.5, 0.9, 0.99), (times, part) => {
-      const { note, read } = newCard()
+      const { note, read } = createEntry()
       for (const time of times) note('/', 0, time)
       const sums = new RequestSums().add(read() as NonNullable<ReturnType<typeof read>>)
       const sorted = [...times].sort((one, other) => one - other)
       const exact = sorted[Math.ceil(part * times.length - 1e-9) - 1] as number
       return (
-        answered(sums) === times.length && partOf(percentile(part, sums) ?? 0) === partOf(exact)
+        countResponses(sums) === times.length &&
+        subBucketIndex(percentile(part, sums) ?? 0) === subBucketIndex(exact)
       )
     }),
   )
   t.equal(percentile(0.5, new RequestSums()), undefined)
-  const slow = newCard()
+  const slow = createEntry()
   slow.note('/', 0, 1e9)
   t.equal(percentile(0.5, slow.read() ?? new RequestSums()), 300_000)
 })
@@ -150,7 +156,7 @@ t.test(
   async (t) => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: entrySize, maxLength: entrySize }), (bytes) => {
-        const { memory, read } = newCard()
+        const { memory, read } = createEntry()
         // Keep the version field, because an entry with another version is not read at all.
         new Uint8Array(memory, 8).set(bytes.subarray(8))
         const {

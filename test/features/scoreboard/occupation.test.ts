@@ -2,10 +2,10 @@
 
 import { test } from 'tap'
 import type { Entry } from '../../../src/features/scoreboard/entry.js'
-import { occupationOf } from '../../../src/features/scoreboard/parent/occupation.js'
+import { describeOccupation } from '../../../src/features/scoreboard/parent/occupation.js'
 
 test('describeOccupation: names a few requests or the culprit, and counts the others', async (t) => {
-  for (const [count, guilty, label] of [
+  for (const [count, culpritIndex, label] of [
     [0, -1, ''],
     [3, -1, '/0, /1, /2'],
     [5, -1, '/0, /1, /2 and 2 more'],
@@ -17,6 +17,6 @@ test('describeOccupation: names a few requests or the culprit, and counts the ot
       waited: 0,
       text: `/${i}`,
     }))
-    t.equal(occupationOf({ running, guilty: running[guilty] } as Entry).label, label)
+    t.equal(describeOccupation({ running, culprit: running[culpritIndex] } as Entry).label, label)
   }
 })

@@ -5,8 +5,11 @@
 
 import t from 'tap'
 import { entrySize, readEntry } from '../../../src/features/scoreboard/entry.js'
-import { Entry } from '../../../src/features/scoreboard/kid/scoreboard-entry.js'
-import { pathOf, RequestBook } from '../../../src/features/scoreboard/parent/request-records.js'
+import { EntryWriter } from '../../../src/features/scoreboard/kid/entry-writer.js'
+import {
+  NotableRequests,
+  normalizePath,
+} from '../../../src/features/scoreboard/parent/request-records.js'
 
 /**
  * A fake kid that serves requests one after another, each taking `lasted` milliseconds.
@@ -14,82 +17,88 @@ import { pathOf, RequestBook } from '../../../src/features/scoreboard/parent/req
  */
 function newKid(size = entrySize) {
   const memory = new ArrayBuffer(size)
-  const entry = new Entry(memory)
-  const book = new RequestBook()
+  const entry = new EntryWriter(memory)
+  const notable = new NotableRequests()
   let begun = 1
   const serve = (url: string, status: number, lasted = 1) => {
     const request = { begun, ended: begun + lasted, status, method: 'GET', url }
-    entry.ends(entry.begin(begun, 'GET', url, 'abc'), request)
+    entry.onResponseEnd(entry.begin(begun, 'GET', url, 'abc'), request)
     begun += lasted
   }
-  const look = () => {
+  const readRecords = () => {
     const read = readEntry(Buffer.from(memory))
-    if (read !== undefined) book.read(7, read, performance.timeOrigin + begun)
-    return book.records
+    if (read !== undefined) notable.read(7, read, performance.timeOrigin + begun)
+    return notable.records
   }
-  const rest = (time: number) => {
+  const advanceTime = (time: number) => {
     begun += time
   }
-  return { entry, serve, look, rest }
+  return { entry, serve, readRecords, advanceTime }
 }
 
 t.test('NotableRequests: failed requests are grouped by path', async (t) => {
-  const { serve, look, rest } = newKid()
+  const { serve, readRecords, advanceTime } = newKid()
   serve('/orders/8123?token=1', 500)
   serve('/', 200)
   serve('/', 404)
-  t.match(look().failed, [{ path: 'GET /orders/*', status: 500, count: 1, kid: 7 }])
-  t.equal(look().failed[0]?.text, 'GET /orders/8123 (abc)')
+  t.match(readRecords().failed, [{ path: 'GET /orders/*', status: 500, count: 1, kid: 7 }])
+  t.equal(readRecords().failed[0]?.text, 'GET /orders/8123 (abc)')
   for (let i = 0; i < 100; i++) serve(`/orders/${i}`, 500)
-  const [first] = look().failed
+  const [first] = readRecords().failed
   t.match(
     first,
     { count: 101, text: 'GET /orders/99 (abc)' },
     'failures that overflowed the ring buffer are counted too',
   )
-  t.equal(look().failed[0]?.count, 101, 'each failure is counted once')
+  t.equal(readRecords().failed[0]?.count, 101, 'each failure is counted once')
   serve('/orders/1', 502)
   t.strictSame(
-    look().failed.map(({ status }) => status),
+    readRecords().failed.map(({ status }) => status),
     [502, 500],
   )
-  rest(700_000)
+  advanceTime(700_000)
   serve('/orders/1', 500)
-  t.match(look().failed[0], { count: 1 }, 'after a long pause the group starts over')
-  t.not(look().failed[0]?.since, first?.since)
+  t.match(readRecords().failed[0], { count: 1 }, 'after a long pause the group starts over')
+  t.not(readRecords().failed[0]?.since, first?.since)
 })
 
 t.test('NotableRequests: keeps the slowest recent request of each path', async (t) => {
-  const { serve, look, rest } = newKid()
-  const told = () => look().slow.map(({ path, lasted }) => [path, lasted])
+  const { serve, readRecords, advanceTime } = newKid()
+  const slowPaths = () => readRecords().slow.map(({ path, lasted }) => [path, lasted])
   serve('/quick', 200, 99)
-  t.strictSame(told(), [])
+  t.strictSame(slowPaths(), [])
   serve('/slow', 200, 500)
-  t.strictSame(told(), [['GET /slow', 500]])
-  rest(5_000)
+  t.strictSame(slowPaths(), [['GET /slow', 500]])
+  advanceTime(5_000)
   serve('/slow', 200, 300)
-  t.strictSame(told(), [['GET /slow', 500]])
+  t.strictSame(slowPaths(), [['GET /slow', 500]])
   for (let i = 0; i < 3; i++) {
-    rest(400_000)
+    advanceTime(400_000)
     serve('/slow', 200, 200)
-    look()
+    readRecords()
   }
-  t.strictSame(told(), [['GET /slow', 200]])
-  t.equal(look().slow[0]?.count, 5, 'the group continues while the path stays slow')
+  t.strictSame(slowPaths(), [['GET /slow', 200]])
+  t.equal(readRecords().slow[0]?.count, 5, 'the group continues while the path stays slow')
 })
 
 t.test(
   'NotableRequests: a request that shared the overflow record still has its path',
   async (t) => {
-    const { entry, look } = newKid()
+    const { entry, readRecords } = newKid()
     const urls = Array.from({ length: 13 }, (_, at) => `/${'abcdefghijklm'[at]}`)
-    const places = urls.map((url, at) => entry.begin(at + 1, 'GET', url, undefined))
-    places.forEach((place, at) => {
+    const recordIndexes = urls.map((url, at) => entry.begin(at + 1, 'GET', url, undefined))
+    recordIndexes.forEach((recordIndex, at) => {
       const url = urls[at] as string
-      entry.ends(place, { begun: at + 1, ended: 50, status: 503, method: 'GET', url })
+      entry.onResponseEnd(recordIndex, {
+        begun: at + 1,
+        ended: 50,
+        status: 503,
+        method: 'GET',
+        url,
+      })
     })
     t.strictSame(
-      look()
+      readRecords()
         .failed.map(({ text }) => text.slice(4))
         .sort(),
       urls,
@@ -98,13 +107,13 @@ t.test(
 )
 
 t.test('NotableRequests: memory is bounded, however many paths fail', async (t) => {
-  const { serve, look } = newKid()
+  const { serve, readRecords } = newKid()
   for (let i = 0; i < 500; i++) {
     serve(`/${i.toString(26).replace(/\d/g, 'x')}-${'q'.repeat(i % 90)}`, 500, 150)
-    look()
+    readRecords()
   }
-  t.equal(look().failed.length, 50)
-  t.ok(look().slow.length <= 50)
+  t.equal(readRecords().failed.length, 50)
+  t.ok(readRecords().slow.length <= 50)
 })
 
 t.test("EntryWriter: works with an older parent's shorter entry", async (t) => {
@@ -121,6 +130,6 @@ t.test('normalizePath: replaces ids with *', async (t) => {
     ['GET /decade/facade', 'GET /decade/facade'],
     ['', ' '],
   ] as const) {
-    t.equal(pathOf(text), path)
+    t.equal(normalizePath(text), path)
   }
 })

@@ -2,11 +2,11 @@
 
 import { fstatSync } from 'node:fs'
 import t from 'tap'
-import { UsageError } from '../../../src/errors.js'
+import { UsageError } from '../../../src/common/errors.js'
 import { Handover } from '../../../src/features/service/system/handover.js'
-import { descriptorsOf } from '../../harness/processes.js'
+import { listOpenFds } from '../../harness/processes.js'
 
-const refused = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
+const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
 
 t.test(
   'Handover.take: rejects a variable that lists other descriptors, and touches none',
@@ -18,7 +18,7 @@ t.test(
         return 'none'
       }
     }
-    const before = descriptorsOf()
+    const before = listOpenFds()
     for (const value of [
       '',
       '1',
@@ -32,10 +32,10 @@ t.test(
       JSON.stringify({ inodes: ['none', 'none'], left: [{ key: 'a', fd: 0 }] }),
     ]) {
       const env = { PREFORKD_BEQUEST: value }
-      t.throws(() => Handover.take(env), refused, value)
+      t.throws(() => Handover.take(env), forgedError, value)
       t.strictSame(env, {}, 'the variable is deleted, so that kids do not inherit it')
     }
-    t.strictSame(descriptorsOf(), before)
+    t.strictSame(listOpenFds(), before)
   },
 )
 

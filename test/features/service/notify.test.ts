@@ -7,32 +7,32 @@ import { spawn, spawnSync } from 'node:child_process'
 import { renameSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { Notify } from '../../../src/features/service/system/notify.js'
-import { shortDirectory } from '../../harness/places.js'
-import { descriptorsOf } from '../../harness/processes.js'
-import { refusal } from '../../options/refusal.js'
-import { sameDescriptors, soon, until } from '../../system/observe.js'
-import { serviceManager } from './service-manager.js'
+import { ServiceNotifier } from '../../../src/features/service/system/notify.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import { listOpenFds } from '../../harness/processes.js'
+import { usageErrorOf } from '../../options/usage-error.js'
+import { createDescriptorLeakCheck, soon, until } from '../../system/observe.js'
+import { fakeServiceManager } from './service-manager.js'
 
-const nothingIsLeft = sameDescriptors()
+const assertNoLeakedFds = createDescriptorLeakCheck()
 
-function notifyTo(socket: string): Notify {
-  const notify = Notify.fromEnvironment({ NOTIFY_SOCKET: socket })
+function createNotifier(socket: string): ServiceNotifier {
+  const notify = ServiceNotifier.fromEnvironment({ NOTIFY_SOCKET: socket })
   if (notify === undefined) throw new Error('nobody to tell')
   return notify
 }
 
 /** A socket path, and a notifier for it that is closed after the test. */
 function setUp(t: Test) {
-  const path = join(shortDirectory(t), 'notify')
-  const notify = notifyTo(path)
+  const path = join(shortTempDirectory(t), 'notify')
+  const notify = createNotifier(path)
   t.teardown(() => notify.close())
   return { path, notify }
 }
 
 t.test('sd_notify: each call sends one message, until the notifier is closed', async (t) => {
   const { path, notify } = setUp(t)
-  const systemd = serviceManager(path)
+  const systemd = fakeServiceManager(path)
   t.equal(notify.ready('4 kids on 127.0.0.1:8000'), true)
   t.equal(systemd.next(), 'READY=1\nSTATUS=4 kids on 127.0.0.1:8000')
   t.equal(systemd.next(), undefined, 'once')
@@ -51,10 +51,10 @@ t.test('sd_notify: each call sends one message, until the notifier is closed', a
   const [, at = ''] = /^RELOADING=1\nMONOTONIC_USEC=(\d+)$/.exec(systemd.next() ?? '') ?? []
   t.ok(BigInt(at) >= earliest && BigInt(at) <= process.hrtime.bigint() / 1000n)
   t.equal(notify.lastFailure, '')
-  const open = descriptorsOf().length
+  const open = listOpenFds().length
   // The teardown closes it a second time.
   notify.close()
-  t.equal(descriptorsOf().length, open - 1)
+  t.equal(listOpenFds().length, open - 1)
   t.equal(notify.stopping(), false)
   t.equal(systemd.next(), undefined)
   systemd.close()
@@ -62,7 +62,7 @@ t.test('sd_notify: each call sends one message, until the notifier is closed', a
 
 t.test('sd_notify: a status is one bounded line, and cannot inject another field', async (t) => {
   const { path, notify } = setUp(t)
-  const systemd = serviceManager(path)
+  const systemd = fakeServiceManager(path)
   notify.status('a\nMAINPID=1\0\x1b[31m\x85')
   t.equal(systemd.next(), 'STATUS=a MAINPID=1  [31m ')
   notify.status('\u{1f600}'.repeat(100_000))
@@ -82,11 +82,11 @@ t.test(
       { NOTIFY_SOCKET: '' },
       { WATCHDOG_USEC: 'x', WATCHDOG_PID: 'x' },
     ] as NodeJS.ProcessEnv[]) {
-      t.equal(Notify.fromEnvironment(env), undefined)
+      t.equal(ServiceNotifier.fromEnvironment(env), undefined)
       t.notMatch(Object.keys(env).join(), /NOTIFY|WATCHDOG/)
     }
     const env = { PATH: '/bin', NOTIFY_SOCKET: '/x', WATCHDOG_USEC: '1', WATCHDOG_PID: '2' }
-    t.ok(Notify.fromEnvironment(env))
+    t.ok(ServiceNotifier.fromEnvironment(env))
     t.strictSame(env, { PATH: '/bin' })
   },
 )
@@ -94,22 +94,22 @@ t.test(
 t.test(
   'sd_notify: the watchdog interval is half the timeout, if it is meant for this process',
   async (t) => {
-    const every = (WATCHDOG_USEC?: string, WATCHDOG_PID?: string) =>
-      Notify.fromEnvironment({ NOTIFY_SOCKET: '/x', WATCHDOG_USEC, WATCHDOG_PID }, 4711)
-        ?.watchdogEvery
-    t.equal(every(), undefined)
-    t.equal(every('30000000'), 15_000)
-    t.equal(every('30000000', '4711'), 15_000)
-    t.equal(every('30000000', '4712'), undefined)
-    t.equal(every('abc', '4712'), undefined)
-    t.equal(every('1'), 1)
-    t.equal(every('3000'), 1)
-    t.equal(every('9999999999999999'), 2_147_483_647)
+    const watchdogInterval = (WATCHDOG_USEC?: string, WATCHDOG_PID?: string) =>
+      ServiceNotifier.fromEnvironment({ NOTIFY_SOCKET: '/x', WATCHDOG_USEC, WATCHDOG_PID }, 4711)
+        ?.watchdogIntervalMs
+    t.equal(watchdogInterval(), undefined)
+    t.equal(watchdogInterval('30000000'), 15_000)
+    t.equal(watchdogInterval('30000000', '4711'), 15_000)
+    t.equal(watchdogInterval('30000000', '4712'), undefined)
+    t.equal(watchdogInterval('abc', '4712'), undefined)
+    t.equal(watchdogInterval('1'), 1)
+    t.equal(watchdogInterval('3000'), 1)
+    t.equal(watchdogInterval('9999999999999999'), 2_147_483_647)
   },
 )
 
 t.test('sd_notify: a malformed variable gets an error with its value', async (t) => {
-  for (const [env, sentence] of [
+  for (const [env, message] of [
     [
       { NOTIFY_SOCKET: '@' },
       'NOTIFY_SOCKET must be an absolute path or @NAME, of at most 107 bytes, not "@"',
@@ -129,8 +129,8 @@ t.test('sd_notify: a malformed variable gets an error with its value', async (t)
     ],
   ] as const) {
     t.match(
-      refusal(() => Notify.fromEnvironment({ ...env })),
-      sentence,
+      usageErrorOf(() => ServiceNotifier.fromEnvironment({ ...env })),
+      message,
     )
   }
 })
@@ -140,7 +140,7 @@ t.test('sd_notify: a vsock address is skipped with one warning', async (t) => {
     const env = { NOTIFY_SOCKET: socket, WATCHDOG_USEC: '1' }
     const warnings: string[] = []
     t.equal(
-      Notify.fromEnvironment(env, process.pid, (sentence) => void warnings.push(sentence)),
+      ServiceNotifier.fromEnvironment(env, process.pid, (message) => void warnings.push(message)),
       undefined,
     )
     t.match(warnings, [`NOTIFY_SOCKET is ${socket}`])
@@ -155,7 +155,7 @@ t.test(
     t.equal(notify.ready(), false)
     t.equal(notify.lastFailure, 'ENOENT')
 
-    const systemd = serviceManager(path)
+    const systemd = fakeServiceManager(path)
     t.equal(notify.ready(), true)
     t.equal(systemd.next(), 'READY=1')
     renameSync(path, `${path}.aside`)
@@ -168,7 +168,7 @@ t.test(
 
     // The socket is back, e.g. after systemd has re-executed itself.
     unlinkSync(path)
-    const again = serviceManager(path)
+    const again = fakeServiceManager(path)
     t.equal(notify.stopping(), true)
     t.equal(again.next(), 'STOPPING=1')
     again.close()
@@ -179,7 +179,7 @@ t.test(
   'sd_notify: a full socket does not block, and sending works again once it is read',
   async (t) => {
     const { path, notify } = setUp(t)
-    const systemd = serviceManager(path)
+    const systemd = fakeServiceManager(path)
     let sent = 0
     while (sent < 100_000 && notify.watchdog()) sent++
     t.ok(sent > 0 && sent < 100_000, `full after ${sent}`)
@@ -207,15 +207,15 @@ s.bind('\\0${name}')
 print('bound', flush=True)
 print(s.recv(8192).decode(), flush=True)
 `
-  const started = spawn('python3', ['-c', program], { stdio: ['ignore', 'pipe', 'inherit'] })
-  t.teardown(() => started.kill('SIGKILL'))
+  const receiver = spawn('python3', ['-c', program], { stdio: ['ignore', 'pipe', 'inherit'] })
+  t.teardown(() => receiver.kill('SIGKILL'))
   let out = ''
-  started.stdout.on('data', (bytes) => {
+  receiver.stdout.on('data', (bytes) => {
     out += bytes
   })
-  const closed = new Promise((resolve) => started.once('close', resolve))
+  const closed = new Promise((resolve) => receiver.once('close', resolve))
   await until(() => out === 'bound\n')
-  const notify = notifyTo(`@${name}`)
+  const notify = createNotifier(`@${name}`)
   t.equal(notify.ready(), true)
   await soon(closed)
   t.equal(out, 'bound\nREADY=1\n')
@@ -224,4 +224,4 @@ print(s.recv(8192).decode(), flush=True)
   notify.close()
 })
 
-t.test('sd_notify: no descriptor is leaked', nothingIsLeft)
+t.test('sd_notify: no descriptor is leaked', assertNoLeakedFds)

@@ -8,28 +8,31 @@ import { once } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
 import { reapOrphans } from '../../../src/features/service/orphans.js'
-import { until, zombies } from '../../harness/processes.js'
-import { fixture } from '../../harness/served.js'
-import { without } from '../../process/peers.js'
+import { waitUntil, zombies } from '../../harness/processes.js'
+import { fixture } from '../../harness/test-server.js'
+import { skipIfMissing } from '../../process/peers.js'
 
 test('reapOrphans: reaps zombies that nobody else waits for', {
-  skip: process.platform !== 'linux' ? 'only Linux has such' : without('python3'),
+  skip: process.platform !== 'linux' ? 'only Linux has such' : skipIfMissing('python3'),
 }, async (t) => {
   const lines: string[] = []
   const close = reapOrphans(pino({}, { write: (line) => void lines.push(JSON.parse(line).msg) }))
   t.teardown(close)
-  const leave = (count: number) => {
+  const createOrphans = (count: number) => {
     const program = spawn('python3', [fixture('programs/leaves-siblings.py'), String(count)])
     return once(program, 'exit')
   }
-  const begun = performance.now()
-  t.strictSame(await leave(50), [0, null], "Node.js still gets its own child's exit")
+  const startedAt = performance.now()
+  t.strictSame(await createOrphans(50), [0, null], "Node.js still gets its own child's exit")
   // The first scan runs after a second, and a zombie is reaped only when it was seen twice.
-  const left = zombies().length
-  t.ok(left === 50 || performance.now() - begun > 1_000, `nothing is reaped at once: ${left}`)
-  await until(() => zombies().length === 0, 'the zombies to be reaped')
+  const zombieCount = zombies().length
+  t.ok(
+    zombieCount === 50 || performance.now() - startedAt > 1_000,
+    `nothing is reaped at once: ${zombieCount}`,
+  )
+  await waitUntil(() => zombies().length === 0, 'the zombies to be reaped')
   t.match(lines[0], /^reaped dead processes that are no kids: \d+$/)
-  await leave(1)
-  await until(() => zombies().length === 0, 'one more to be reaped')
+  await createOrphans(1)
+  await waitUntil(() => zombies().length === 0, 'one more to be reaped')
   t.equal(lines.length, 1, 'at most one line is logged per minute')
 })

@@ -15,22 +15,22 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { UsageError } from '../../../src/errors.js'
+import { UsageError } from '../../../src/common/errors.js'
 import { PidFile } from '../../../src/features/service/pid-file.js'
 import { checkSafely } from '../../../src/system/files/safe-files.js'
 
-const ours = `${process.pid}\n`
+const ownPidLine = `${process.pid}\n`
 
 test('PidFile: replaces a stale file, and holds our pid until it is removed', async (t) => {
   const cwd = t.testdir()
   const path = join(cwd, 'p.pid')
-  for (const left of [undefined, '1\n', '']) {
-    if (left !== undefined) writeFileSync(path, left)
+  for (const staleContents of [undefined, '1\n', '']) {
+    if (staleContents !== undefined) writeFileSync(path, staleContents)
     const file = await PidFile.take(path)
     const held = `pidFile ${path} is locked by a running server, whose pid is ${process.pid}`
     await t.rejects(PidFile.take(path), new UsageError(held))
     t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), '--check works while it is held')
-    t.equal(readFileSync(file.path, 'utf8'), ours)
+    t.equal(readFileSync(file.path, 'utf8'), ownPidLine)
     t.equal(statSync(path).mode & 0o777, 0o644, 'others may read it, and nobody else may write it')
     t.strictSame(readdirSync(cwd), ['p.pid'], 'no temporary file is left')
     file.remove()
@@ -40,22 +40,22 @@ test('PidFile: replaces a stale file, and holds our pid until it is removed', as
 
 test('PidFile: pgrep -L sees its lock, as the manual says', async (t) => {
   const path = join(t.testdir(), 'p.pid')
-  const sees = () => {
+  const pgrepFindsLock = () => {
     const { error, status } = spawnSync('pgrep', ['-L', '-F', path])
     return error === undefined ? status === 0 : undefined
   }
   const file = await PidFile.take(path)
-  if (sees() === undefined) t.comment('skipped: there is no pgrep here')
+  if (pgrepFindsLock() === undefined) t.comment('skipped: there is no pgrep here')
   else {
-    t.equal(sees(), true)
+    t.equal(pgrepFindsLock(), true)
     file.remove()
-    writeFileSync(path, ours)
-    t.equal(sees(), false, 'a live pid without the lock is not a server')
+    writeFileSync(path, ownPidLine)
+    t.equal(pgrepFindsLock(), false, 'a live pid without the lock is not a server')
   }
 })
 
 /** The python3 arguments for a process that locks a file and exits when its stdin closes. */
-function locking(path: string, mode: string, locks: string): string[] {
+function lockerArgs(path: string, mode: string, locks: string): string[] {
   const program = `from fcntl import *
 import os, sys
 file = open(sys.argv[1], '${mode}')
@@ -65,7 +65,7 @@ sys.stdin.read()`
   return ['-c', program, path]
 }
 
-async function holder(args: string[]) {
+async function startLocker(args: string[]) {
   const process = spawn('python3', args, { stdio: ['pipe', 'pipe', 'inherit'] })
   await once(process.stdout, 'data')
   return async () => {
@@ -81,9 +81,9 @@ test("PidFile: respects another process's lock until it exits, and that process 
     // A server from before the first release.
     'flock(file, LOCK_EX | LOCK_NB); file.truncate(); file.write(str(os.getpid())); file.flush()',
   ]) {
-    writeFileSync(path, ours)
-    const args = locking(path, 'r+', locks)
-    const end = await holder(args)
+    writeFileSync(path, ownPidLine)
+    const args = lockerArgs(path, 'r+', locks)
+    const end = await startLocker(args)
     await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
     await end()
     const file = await PidFile.take(path)
@@ -94,9 +94,9 @@ test("PidFile: respects another process's lock until it exits, and that process 
 
 test('PidFile: a process that can only read it cannot block a server', async (t) => {
   const path = join(t.testdir({ 'p.pid': '1\n' }), 'p.pid')
-  const end = await holder(locking(path, 'r', 'flock(file, LOCK_EX); lockf(file, LOCK_SH)'))
+  const end = await startLocker(lockerArgs(path, 'r', 'flock(file, LOCK_EX); lockf(file, LOCK_SH)'))
   const file = await PidFile.take(path)
-  t.equal(readFileSync(path, 'utf8'), ours)
+  t.equal(readFileSync(path, 'utf8'), ownPidLine)
   file.remove()
   await end()
 })
@@ -111,10 +111,10 @@ test('PidFile: of many concurrent takers, exactly one succeeds', async (t) => {
 
 test('PidFile: never overwrites a file that is not a pid file', async (t) => {
   const cwd = t.testdir({ target: '1\n', other: '1\n', directory: {}, 'server.js': 'serve()' })
-  const at = (name: string) => join(cwd, name)
-  symlinkSync(at('target'), at('symlink'))
-  linkSync(at('other'), at('hardlink'))
-  execFileSync('mkfifo', [at('fifo')])
+  const pathTo = (name: string) => join(cwd, name)
+  symlinkSync(pathTo('target'), pathTo('symlink'))
+  linkSync(pathTo('other'), pathTo('hardlink'))
+  execFileSync('mkfifo', [pathTo('fifo')])
   for (const [name, reason] of [
     ['symlink', 'it is a symbolic link'],
     ['hardlink', 'it has 2 hard links'],
@@ -123,20 +123,20 @@ test('PidFile: never overwrites a file that is not a pid file', async (t) => {
     ['server.js', 'it does not contain a pid'],
   ] as const) {
     await t.rejects(
-      PidFile.take(at(name)),
-      new UsageError(`pidFile ${at(name)} cannot be used: ${reason}`),
+      PidFile.take(pathTo(name)),
+      new UsageError(`pidFile ${pathTo(name)} cannot be used: ${reason}`),
     )
   }
   await t.rejects(
-    PidFile.take(at('gone/p.pid')),
-    new UsageError(`pidFile ${at('gone/p.pid')} cannot be written: ENOENT`),
+    PidFile.take(pathTo('gone/p.pid')),
+    new UsageError(`pidFile ${pathTo('gone/p.pid')} cannot be written: ENOENT`),
   )
   t.throws(
-    () => checkSafely(at('gone/p.pid'), `pidFile ${at('gone/p.pid')}`),
-    new UsageError(`pidFile ${at('gone/p.pid')} cannot be used: its directory does not exist`),
+    () => checkSafely(pathTo('gone/p.pid'), `pidFile ${pathTo('gone/p.pid')}`),
+    new UsageError(`pidFile ${pathTo('gone/p.pid')} cannot be used: its directory does not exist`),
   )
-  t.equal(readFileSync(at('server.js'), 'utf8'), 'serve()')
-  t.equal(readFileSync(at('target'), 'utf8'), '1\n')
+  t.equal(readFileSync(pathTo('server.js'), 'utf8'), 'serve()')
+  t.equal(readFileSync(pathTo('target'), 'utf8'), '1\n')
 })
 
 test('PidFile: remove() leaves a file that has replaced it', async (t) => {

@@ -7,14 +7,14 @@ import { existsSync } from 'node:fs'
 import { pino } from 'pino'
 import { createService, type Service } from 'preforkd/service'
 import { type Test, test } from 'tap'
-import { isAlive, until } from '../../harness/processes.js'
-import { fixture, Run } from '../../harness/run.js'
-import { handler, socketPath } from '../../harness/served.js'
-import { Deploy, pidIn, version } from '../../process/deploy.js'
-import { serviceManager } from './service-manager.js'
+import { isAlive, waitUntil } from '../../harness/processes.js'
+import { CliRun, fixture } from '../../harness/run.js'
+import { handlerOptions, socketPath } from '../../harness/test-server.js'
+import { Deploy, handlerSource, readPidFile } from '../../process/deploy.js'
+import { fakeServiceManager } from './service-manager.js'
 
 /** Creates a service in this process. Setting `state.wrong` makes its configuration invalid. */
-async function inThisProcess(t: Test) {
+async function createTestService(t: Test) {
   const lines: string[] = []
   const log = pino({ base: null }, { write: (line) => void lines.push(JSON.parse(line).msg) })
   const state = { wrong: false, read: 0 }
@@ -23,7 +23,7 @@ async function inThisProcess(t: Test) {
       state.read++
       const slots = state.wrong ? 0 : state.read
       const env = { NODE_OPTIONS: '' }
-      return { ...handler('says-its-pid'), listen: '127.0.0.1:0', kids: 1, slots, log, env }
+      return { ...handlerOptions('says-its-pid'), listen: '127.0.0.1:0', kids: 1, slots, log, env }
     },
   })
   t.teardown(() => service.stop({ graceful: false }))
@@ -31,7 +31,7 @@ async function inThisProcess(t: Test) {
 }
 
 /** Runs the service and resolves once it is up. `over` settles when it has stopped. */
-async function up(service: Service): Promise<{ over: Promise<void> }> {
+async function runUntilReady(service: Service): Promise<{ over: Promise<void> }> {
   const ready = new Promise<void>((resolve) => service.server.once('ready', resolve))
   const over = service.run()
   await Promise.race([ready, over])
@@ -39,13 +39,13 @@ async function up(service: Service): Promise<{ over: Promise<void> }> {
 }
 
 test('Service: handles signals only while it runs, and reload() reports its result', async (t) => {
-  const count = () => process.listenerCount('SIGHUP') + process.listenerCount('SIGUSR2')
-  const before = count()
-  const { service, state, lines } = await inThisProcess(t)
-  t.equal(count(), before)
+  const handlerCount = () => process.listenerCount('SIGHUP') + process.listenerCount('SIGUSR2')
+  const before = handlerCount()
+  const { service, state, lines } = await createTestService(t)
+  t.equal(handlerCount(), before)
   t.equal(state.read, 1)
-  const { over } = await up(service)
-  t.equal(count(), before + 2)
+  const { over } = await runUntilReady(service)
+  t.equal(handlerCount(), before + 2)
   await service.reload()
   t.equal(state.read, 2)
   t.equal(service.server.options.slots, 2)
@@ -55,7 +55,7 @@ test('Service: handles signals only while it runs, and reload() reports its resu
   t.equal(lines.filter((line) => /^no reload: slots must be /.test(line)).length, 1)
   await service.stop()
   await over
-  await until(() => count() === before, 'the handlers to be gone')
+  await waitUntil(() => handlerCount() === before, 'the handlers to be gone')
 })
 
 test('Service: an embedding program reloads on SIGHUP and upgrades on SIGUSR2', async (t) => {
@@ -66,60 +66,62 @@ test('Service: an embedding program reloads on SIGHUP and upgrades on SIGUSR2', 
     deploy.write(JSON.stringify(options), 'options.json')
   }
   configure(1)
-  const run = new Run(t, [deploy.path('options.json')], {
+  const run = new CliRun(t, [deploy.path('options.json')], {
     program: new URL('../../fixtures/runs-a-service.js', import.meta.url).pathname,
   })
   await run.ready()
-  const old = pidIn(pidFile)
+  const old = readPidFile(pidFile)
   t.equal(old, run.pid)
   configure(2)
-  deploy.write(version('two'))
+  deploy.write(handlerSource('two'))
   run.signal('SIGHUP')
   await run.logged(/^reloaded: generation 2/)
   t.match((await run.client().outcome).text, /^two /)
-  await until(() => run.kids.length === 2, 'two kids, without the old one')
+  await waitUntil(() => run.kids.length === 2, 'two kids, without the old one')
 
   run.signal('SIGUSR2')
-  await until(() => run.stdout.includes(`the service of ${old} is over`), 'the hand-over')
-  const heir = pidIn(pidFile)
-  t.not(heir, old)
+  await waitUntil(() => run.stdout.includes(`the service of ${old} is over`), 'the hand-over')
+  const newParentPid = readPidFile(pidFile)
+  t.not(newParentPid, old)
   t.match((await run.client().outcome).text, /^two /)
   t.equal(isAlive(old), true, 'the embedding program keeps running')
   process.kill(old, 'SIGTERM')
 
-  process.kill(heir, 'SIGTERM')
-  await until(() => run.stdout.includes(`the service of ${heir} is over`), 'the stop')
+  process.kill(newParentPid, 'SIGTERM')
+  await waitUntil(() => run.stdout.includes(`the service of ${newParentPid} is over`), 'the stop')
   t.notOk(existsSync(pidFile))
-  process.kill(heir, 'SIGTERM')
+  process.kill(newParentPid, 'SIGTERM')
   t.equal(await run.end(t), 'SIGTERM', 'SIGTERM has its default action again')
 })
 
 test('Service: after an upgrade, the new parent notifies the same service manager and its watchdog', async (t) => {
   const path = socketPath(t)
-  const systemd = serviceManager(path)
-  let told: string[] = []
-  const hears = (pattern: RegExp) =>
-    until(() => {
-      for (let next = systemd.next(); next !== undefined; next = systemd.next()) told.push(next)
-      return told.some((each) => pattern.test(each))
+  const systemd = fakeServiceManager(path)
+  let notifications: string[] = []
+  const waitForNotification = (pattern: RegExp) =>
+    waitUntil(() => {
+      for (let next = systemd.next(); next !== undefined; next = systemd.next())
+        notifications.push(next)
+      return notifications.some((each) => pattern.test(each))
     }, `${pattern}`)
   // Both variables name the server's process, as under systemd.
   const script = 'WATCHDOG_PID=$$ SYSTEMD_EXEC_PID=$$ exec "$0" "$@"'
   const command = new URL('../../../dist/cli/main.js', import.meta.url).pathname
   const flags = ['--handler', fixture('handlers/says-its-pid.js'), '--listen', '127.0.0.1:0']
-  const run = new Run(t, [script, process.execPath, command, ...flags, '--kids', '1'], {
-    ...{ node: '/bin/sh', program: '-c' },
+  const run = new CliRun(t, [script, process.execPath, command, ...flags, '--kids', '1'], {
+    node: '/bin/sh',
+    program: '-c',
     env: { NOTIFY_SOCKET: path, WATCHDOG_USEC: '400000' },
   })
-  await hears(/^READY=1/)
-  await hears(/^WATCHDOG=1/)
+  await waitForNotification(/^READY=1/)
+  await waitForNotification(/^WATCHDOG=1/)
   run.signal('SIGUSR2')
-  await hears(/^MAINPID=/)
-  await until(() => run.process.exitCode === 0, 'the old parent to end')
-  const heir = Number(told.find((each) => each.startsWith('MAINPID='))?.slice(8))
-  told = []
-  await hears(/^WATCHDOG=1/)
-  process.kill(heir, 'SIGTERM')
+  await waitForNotification(/^MAINPID=/)
+  await waitUntil(() => run.process.exitCode === 0, 'the old parent to end')
+  const newParentPid = Number(notifications.find((each) => each.startsWith('MAINPID='))?.slice(8))
+  notifications = []
+  await waitForNotification(/^WATCHDOG=1/)
+  process.kill(newParentPid, 'SIGTERM')
   t.equal(await run.end(t), 0)
   t.same(run.lines(/systemd|service manager/), [])
   systemd.close()

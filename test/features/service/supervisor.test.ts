@@ -3,12 +3,17 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'tap'
-import { lookAt, whoAwaits } from '../../../src/features/service/supervisor.js'
+import { readProcess, supervisorConflict } from '../../../src/features/service/supervisor.js'
 
 /** The upgrade conflict for a server that was started through `chain`, nearest process first. */
-function awaited(chain: readonly string[], env: NodeJS.ProcessEnv = {}): string | undefined {
-  const seen = chain.map((command, i) => ({ parent: 101 + i, words: command.split(' ') }))
-  return whoAwaits({ pid: 99, startedBy: 100, env, lookAt: (pid) => seen[pid - 100] })
+function conflictFor(chain: readonly string[], env: NodeJS.ProcessEnv = {}): string | undefined {
+  const ancestors = chain.map((command, i) => ({ parent: 101 + i, words: command.split(' ') }))
+  return supervisorConflict({
+    pid: 99,
+    startedBy: 100,
+    env,
+    readProcess: (pid) => ancestors[pid - 100],
+  })
 }
 
 test('supervisorConflict: finds a supervisor, also through wrappers', async (t) => {
@@ -21,11 +26,14 @@ test('supervisorConflict: finds a supervisor, also through wrappers', async (t) 
   }
   for (const [name, chain] of Object.entries(restarts)) {
     t.equal(
-      awaited(chain),
+      conflictFor(chain),
       `${name} would start a second server; reload with HUP, or start with --upgrade to allow it anyway`,
     )
   }
-  t.match(awaited(['/sbin/docker-init -- preforkd']), /^docker-init would exit with this process; /)
+  t.match(
+    conflictFor(['/sbin/docker-init -- preforkd']),
+    /^docker-init would exit with this process; /,
+  )
 })
 
 test('supervisorConflict: a server started by hand may upgrade, whatever is above the shell', async (t) => {
@@ -38,16 +46,16 @@ test('supervisorConflict: a server started by hand may upgrade, whatever is abov
     ['python3'],
     [],
   ]) {
-    t.equal(awaited(chain), undefined, chain.join(' <- '))
+    t.equal(conflictFor(chain), undefined, chain.join(' <- '))
   }
 })
 
 test('supervisorConflict: under systemd, an upgrade needs NOTIFY_SOCKET', async (t) => {
   const env = { SYSTEMD_EXEC_PID: '99' }
-  t.match(awaited(['/sbin/init'], env), /Type=notify/)
-  t.equal(awaited(['/sbin/init'], { ...env, NOTIFY_SOCKET: '/run/notify' }), undefined)
+  t.match(conflictFor(['/sbin/init'], env), /Type=notify/)
+  t.equal(conflictFor(['/sbin/init'], { ...env, NOTIFY_SOCKET: '/run/notify' }), undefined)
   // Every login shell inherits this variable from the service that started it.
-  t.equal(awaited(['-bash'], { SYSTEMD_EXEC_PID: '12' }), undefined)
+  t.equal(conflictFor(['-bash'], { SYSTEMD_EXEC_PID: '12' }), undefined)
 })
 
 test("readProcess: returns a process's parent and command line", async (t) => {
@@ -55,8 +63,8 @@ test("readProcess: returns a process's parent and command line", async (t) => {
   // At the `spawn` event, the kernel may not have set the command line yet.
   kid.stdin.write('up')
   await once(kid.stdout, 'data')
-  t.same(lookAt(kid.pid as number), { parent: process.pid, words: ['cat', '-u'] })
+  t.same(readProcess(kid.pid as number), { parent: process.pid, words: ['cat', '-u'] })
   kid.kill()
   await once(kid, 'exit')
-  t.equal(lookAt(kid.pid as number), undefined)
+  t.equal(readProcess(kid.pid as number), undefined)
 })

@@ -10,15 +10,15 @@ import { Inspection } from '../../../src/features/stacks/inspection.js'
 import { InspectorNotices } from '../../../src/features/stacks/inspector-notices.js'
 
 const uuid = '0123abcd-89ef-4567-89ab-0123456789ab'
-const line = (address: string) => `Debugger listening on ${address}\n`
-const good = `ws://127.0.0.1:40123/${uuid}`
+const listeningNotice = (address: string) => `Debugger listening on ${address}\n`
+const validAddress = `ws://127.0.0.1:40123/${uuid}`
 
 /** Returns the address that is found in these chunks of output. */
-function found(...pieces: string[]): string | undefined {
+function findAddress(...pieces: string[]): string | undefined {
   const notices = new InspectorNotices()
   let address: string | undefined
-  notices.expect((given) => {
-    address = given
+  notices.expect((url) => {
+    address = url
   })
   for (const piece of pieces) notices.scan(Buffer.from(piece))
   return address
@@ -27,9 +27,9 @@ function found(...pieces: string[]): string | undefined {
 t.test(
   'InspectorNotices: finds the address across chunks, and after an unterminated line',
   async (t) => {
-    const text = `${'x'.repeat(5_000)}${line(good)}`
+    const text = `${'x'.repeat(5_000)}${listeningNotice(validAddress)}`
     for (const at of [1, 4_990, 5_010, 5_060, text.length - 1]) {
-      t.equal(found(text.slice(0, at), text.slice(at)), good)
+      t.equal(findAddress(text.slice(0, at), text.slice(at)), validAddress)
     }
   },
 )
@@ -43,14 +43,14 @@ t.test('InspectorNotices: accepts only a loopback address with a port and a UUID
     `ws://127.0.0.1:40123/stop?${uuid}`,
     `ws://127.0.0.1:40123/${uuid}/../x`,
   ]
-  for (const address of others) t.equal(found(line(address)), undefined, address)
+  for (const address of others) t.equal(findAddress(listeningNotice(address)), undefined, address)
 })
 
 t.test('InspectorNotices: keeps app output and unexpected notices in the log', async (t) => {
   const notices = new InspectorNotices()
-  t.equal(notices.strip(line(good)), line(good))
+  t.equal(notices.strip(listeningNotice(validAddress)), listeningNotice(validAddress))
   notices.expect(() => {})
-  t.equal(notices.strip(`half a line${line(good).trim()}`), 'half a line')
+  t.equal(notices.strip(`half a line${listeningNotice(validAddress).trim()}`), 'half a line')
   t.equal(notices.strip('For help, see: https://nodejs.org/en/docs/inspector'), '')
   t.equal(
     notices.strip('Debugger attached.'),
@@ -69,11 +69,11 @@ t.test('Inspection: an exiting process does not wait for the parent to disconnec
   const inspection = new Inspection({ pid: kid.pid, openInspector: () => true }, notices)
   const exit = once(kid, 'exit')
   const limit = 60_000
-  const began = performance.now()
+  const startedAt = performance.now()
   await inspection.use(async (client) => {
     kid.stdin.write('end\n')
     await client.closed
   }, limit)
   t.strictSame(await exit, [3, null])
-  t.ok(performance.now() - began < limit, "it exited before the session's timeout")
+  t.ok(performance.now() - startedAt < limit, "it exited before the session's timeout")
 })

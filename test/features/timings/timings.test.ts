@@ -7,21 +7,23 @@ import t from 'tap'
 import { Histogram } from '../../../src/features/timings/histogram.js'
 import { Timings } from '../../../src/features/timings/in-parent.js'
 import { QueueTimes } from '../../../src/features/timings/queue-times.js'
-import { classes } from '../../../src/protocol/duration-classes.js'
+import { durationBucketsMs } from '../../../src/protocol/duration-buckets.js'
 import { parseStatus, type Status } from '../../../src/protocol/statuses.js'
-import { Scene } from '../../core/scene.js'
+import { Scenario } from '../../core/scenario.js'
 
 /** The upper bound and count of each non-empty bucket. */
-function held(histogram: Histogram): [number, number][] {
-  const ends = [...classes, Number.POSITIVE_INFINITY]
-  return [...histogram.counts].flatMap((count, at) => (count === 0 ? [] : [[ends[at] ?? 0, count]]))
+function nonEmptyBuckets(histogram: Histogram): [number, number][] {
+  const upperBounds = [...durationBucketsMs, Number.POSITIVE_INFINITY]
+  return [...histogram.counts].flatMap((count, index) =>
+    count === 0 ? [] : [[upperBounds[index] ?? 0, count]],
+  )
 }
 
 t.test('Histogram: a duration falls into the first bucket that can hold it', async (t) => {
   const histogram = new Histogram()
   for (const duration of [-1, 0, 0.1, 0.11, 1_000, 1_000_000]) histogram.add(duration)
   histogram.add(7, 3)
-  t.strictSame(held(histogram), [
+  t.strictSame(nonEmptyBuckets(histogram), [
     [0.1, 3],
     [0.25, 1],
     [10, 3],
@@ -37,9 +39,9 @@ t.test(
   async (t) => {
     const waits = new Histogram()
     const queue = new QueueTimes(waits)
-    queue.look(2, 0)
-    queue.look(2, 10)
-    queue.look(3, 100)
+    queue.sample(2, 0)
+    queue.sample(2, 10)
+    queue.sample(3, 100)
     queue.accepted(1, 0, 100)
     t.equal(waits.sum, 100, 'the first has waited since 0')
     queue.accepted(2, 1, 150)
@@ -47,7 +49,7 @@ t.test(
     queue.accepted(1, 3, 200)
     t.equal(waits.sum, 300, 'a connection that was never sampled has not waited')
     // With more samples than are retained, the newest connections appear to have waited less.
-    for (let i = 1; i <= 1_000; i++) queue.look(4 + i, 1_000 + i)
+    for (let i = 1; i <= 1_000; i++) queue.sample(4 + i, 1_000 + i)
     queue.accepted(1_000, 4, 3_000)
     t.equal(sum(waits.counts), 1_004)
     t.ok(waits.sum <= 300 + 1_000 * 2_000, 'the wait is never overestimated')
@@ -56,41 +58,41 @@ t.test(
 )
 
 /** Creates Timings that observe kid 1's status lines before the core handles them. */
-function watching(scene: Scene) {
+function attachTimings(scene: Scenario) {
   const timings = new Timings()
   const see = (line: string, kid = 1) =>
-    timings.see(
+    timings.beforeStep(
       scene.state,
       { type: 'status', kid, status: parseStatus(line) as Status },
       scene.now,
     )
   const says = (line: string) => {
     see(line)
-    scene.says(1, line)
+    scene.receiveLine(1, line)
   }
   return { timings, see, says }
 }
 
 t.test('Timings: measures answers, connections, waits and starts from events', async (t) => {
-  const scene = new Scene({ startKids: 1 })
-  const { timings, see, says } = watching(scene)
+  const scene = new Scenario({ startKids: 1 })
+  const { timings, see, says } = attachTimings(scene)
   scene.turn()
   scene.now += 300
   says('idle 1')
   scene.turn()
   scene.arrive(1)
-  timings.see(scene.state, { type: 'turn', depths: scene.depths() }, scene.now)
+  timings.beforeStep(scene.state, { type: 'turn', depths: scene.depths() }, scene.now)
   scene.turn()
   scene.now += 2
   const seq = scene.kid(1).order?.seq
-  scene.queues[0] = 0
+  scene.backlogs[0] = 0
   says(`accepted ${seq} 1`)
   scene.now += 40
   says(`done ${seq} 1`)
-  t.strictSame(held(timings.starts), [[500, 1]])
-  t.strictSame(held(timings.answers), [[2.5, 1]])
-  t.strictSame(held(timings.waits), [[2.5, 1]])
-  t.strictSame(held(timings.connections), [[50, 1]])
+  t.strictSame(nonEmptyBuckets(timings.starts), [[500, 1]])
+  t.strictSame(nonEmptyBuckets(timings.answers), [[2.5, 1]])
+  t.strictSame(nonEmptyBuckets(timings.waits), [[2.5, 1]])
+  t.strictSame(nonEmptyBuckets(timings.connections), [[50, 1]])
   see('idle 1', 9)
   see('done 99 1')
   t.equal(sum(timings.connections.counts), 1, 'invalid statuses are not measured')
@@ -99,17 +101,17 @@ t.test('Timings: measures answers, connections, waits and starts from events', a
 t.test(
   'Timings: a request on a keep-alive connection waits from when its kid reported it',
   async (t) => {
-    const scene = Scene.ready({ startKids: 1 })
-    const { timings, says } = watching(scene)
-    scene.rush(1)
-    scene.answers(1, 1)
+    const scene = Scenario.ready({ startKids: 1 })
+    const { timings, says } = attachTimings(scene)
+    scene.arriveAndTurn(1)
+    scene.answerOrder(1, 1)
     for (const line of ['park 1 1', 'resume 1 1', 'park 1 1']) says(line)
     t.equal(sum(timings.allWaits()), 0, 'the first request found a free slot')
     says('waiting 1')
     scene.now += 40
     says('resume 1 1')
     says('waiting 0')
-    t.strictSame(timings.allWaits().indexOf(1), classes.indexOf(50))
+    t.strictSame(timings.allWaits().indexOf(1), durationBucketsMs.indexOf(50))
     t.equal(sum(timings.allWaits()), 1)
     t.equal(sum(timings.waits.counts), 0, 'the backlog histogram is separate')
   },

@@ -5,9 +5,9 @@
 
 import type { ConnectionOptions } from 'node:tls'
 import t from 'tap'
-import { askedName, mostBytes } from '../../../src/features/tls/kid/client-hello.js'
+import { maxClientHelloBytes, parseServerName } from '../../../src/features/tls/kid/client-hello.js'
 import fc from '../../fast-check.js'
-import { helloOf, inRecords } from './hellos.js'
+import { captureClientHello, splitIntoRecords } from './hellos.js'
 
 const manyProtocols = (count: number) => Array.from({ length: count }, (_, i) => `protocol-${i}`)
 const longName = `${'a'.repeat(60)}.${'b'.repeat(60)}.${'c'.repeat(60)}.test`
@@ -23,20 +23,20 @@ const clients: readonly ConnectionOptions[] = [
 const hellos = await Promise.all(
   clients.map(async (options) => ({
     name: options.servername as string,
-    bytes: await helloOf(options),
+    bytes: await captureClientHello(options),
   })),
 )
 const anyHello = fc.constantFrom(...hellos)
 
 t.test('SNI: the name is known once the ClientHello is complete, and not before', async (t) => {
   for (const { name, bytes } of hellos) {
-    t.equal(askedName(bytes), name)
+    t.equal(parseServerName(bytes), name)
     t.equal(
-      askedName(Buffer.concat([bytes, Buffer.from('more')])),
+      parseServerName(Buffer.concat([bytes, Buffer.from('more')])),
       name,
       'with more bytes after it',
     )
-    const known = Array.from(bytes, (_, length) => askedName(bytes.subarray(0, length)))
+    const known = Array.from(bytes, (_, length) => parseServerName(bytes.subarray(0, length)))
     t.same(new Set(known), new Set([undefined]), `${bytes.length} bytes`)
   }
 })
@@ -45,48 +45,51 @@ t.test('SNI: the ClientHello may be split into any records, even empty ones', as
   const sizes = fc.array(fc.integer({ min: 0, max: 300 }), { maxLength: 20 })
   fc.assert(
     fc.property(anyHello, sizes, fc.nat(), ({ name, bytes }, sizes, cut) => {
-      const records = inRecords(bytes, sizes)
-      const isCut = cut % records.length
+      const records = splitIntoRecords(bytes, sizes)
+      const cutAt = cut % records.length
       return (
-        askedName(records) === name &&
-        [undefined, name].includes(askedName(records.subarray(0, isCut)))
+        parseServerName(records) === name &&
+        [undefined, name].includes(parseServerName(records.subarray(0, cutAt)))
       )
     }),
   )
 })
 
 t.test('SNI: only the beginning of a very long ClientHello is read', async (t) => {
-  const bytes = await helloOf({ servername: 'a.test', ALPNProtocols: manyProtocols(3_000) })
-  t.ok(bytes.length > 2 * mostBytes)
-  t.equal(askedName(bytes.subarray(0, mostBytes - 1)), undefined)
-  t.equal(askedName(bytes.subarray(0, mostBytes)), 'a.test')
+  const bytes = await captureClientHello({
+    servername: 'a.test',
+    ALPNProtocols: manyProtocols(3_000),
+  })
+  t.ok(bytes.length > 2 * maxClientHelloBytes)
+  t.equal(parseServerName(bytes.subarray(0, maxClientHelloBytes - 1)), undefined)
+  t.equal(parseServerName(bytes.subarray(0, maxClientHelloBytes)), 'a.test')
 })
 
 t.test('SNI: anything but a ClientHello has no name, without waiting for more bytes', async (t) => {
   const others = ['GET / HTTP/1.1\r\n', 'SSH-2.0-OpenSSH_9.2p1\r\n', '\x16\x03\x01\x00\x05hello']
   for (const text of [...others, '\x16\x02\x01\x00\x05', '\x16\x03\x01\xff\xff\x01']) {
-    t.equal(askedName(Buffer.from(text, 'latin1')), '', JSON.stringify(text))
+    t.equal(parseServerName(Buffer.from(text, 'latin1')), '', JSON.stringify(text))
   }
 })
 
 t.test('SNI: any input is decided within the size limit', async (t) => {
-  const isAnswer = (bytes: Buffer) => {
-    const name = askedName(bytes)
-    return typeof name === 'string' || (name === undefined && bytes.length < mostBytes)
+  const isDecided = (bytes: Buffer) => {
+    const name = parseServerName(bytes)
+    return typeof name === 'string' || (name === undefined && bytes.length < maxClientHelloBytes)
   }
   const damages = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 })
   fc.assert(
     fc.property(anyHello, damages, fc.boolean(), ({ bytes }, damages, isLong) => {
-      const damaged = Buffer.concat([bytes, Buffer.alloc(isLong ? mostBytes : 0, bytes)])
+      const damaged = Buffer.concat([bytes, Buffer.alloc(isLong ? maxClientHelloBytes : 0, bytes)])
       for (const [at, byte] of damages) damaged[at % bytes.length] = byte
-      return isAnswer(damaged)
+      return isDecided(damaged)
     }),
   )
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), (bytes, isHello) => {
       const head = isHello ? [22, 3, 1, 2, 0, 1, 0, 1, 0xfc] : []
-      return isAnswer(Buffer.from([...head, ...bytes]))
+      return isDecided(Buffer.from([...head, ...bytes]))
     }),
   )
-  t.equal(askedName(Buffer.alloc(500, Buffer.from([22, 3, 1, 0, 0]))), '', 'empty records')
+  t.equal(parseServerName(Buffer.alloc(500, Buffer.from([22, 3, 1, 0, 0]))), '', 'empty records')
 })

@@ -4,7 +4,7 @@ import { Duplex } from 'node:stream'
 import { type ConnectionOptions, connect } from 'node:tls'
 
 /** Captures the ClientHello of a node:tls client, without a network. */
-export function helloOf(options: ConnectionOptions): Promise<Buffer> {
+export function captureClientHello(options: ConnectionOptions): Promise<Buffer> {
   return new Promise((resolve) => {
     const pieces: Buffer[] = []
     const socket = new Duplex({
@@ -19,15 +19,15 @@ export function helloOf(options: ConnectionOptions): Promise<Buffer> {
 }
 
 /** Re-frames the message into records of these sizes, plus one for the remainder. */
-export function inRecords(hello: Buffer, sizes: readonly number[]): Buffer {
+export function splitIntoRecords(hello: Buffer, sizes: readonly number[]): Buffer {
   const message = hello.subarray(5)
   const records: Buffer[] = []
-  let at = 0
+  let offset = 0
   for (const size of [...sizes, message.length]) {
-    const content = message.subarray(at, at + size)
+    const content = message.subarray(offset, offset + size)
     const head = Buffer.from([22, 3, 1, content.length >> 8, content.length & 255])
     records.push(head, content)
-    at += content.length
+    offset += content.length
   }
   return Buffer.concat(records)
 }

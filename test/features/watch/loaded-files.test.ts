@@ -2,14 +2,18 @@
 
 import { join } from 'node:path'
 import { test } from 'tap'
-import { formatLoaded, parseLoaded, versionOf } from '../../../src/features/watch/loaded-files.js'
+import {
+  fileVersion,
+  formatLoadedFile,
+  parseLoadedFile,
+} from '../../../src/features/watch/loaded-files.js'
 
 test('loaded files: a line round-trips for any path', async (t) => {
   for (const path of ['/a/b.js', '/a b/%41\n\u{1f600}?x#y.js']) {
     for (const version of ['17.5-3', '', undefined]) {
-      const line = formatLoaded({ path, version })
+      const line = formatLoadedFile({ path, version })
       t.match(line, /^[!-~]+( [\d.-]*)?\n$/)
-      t.strictSame(parseLoaded(line.slice(0, -1)), { path, version })
+      t.strictSame(parseLoadedFile(line.slice(0, -1)), { path, version })
     }
   }
 })
@@ -23,13 +27,13 @@ test('loaded files: a line that names no file is ignored', async (t) => {
     'file:///a%00b',
     'file:///a%2Fb',
   ]) {
-    t.equal(parseLoaded(line), undefined, line)
+    t.equal(parseLoadedFile(line), undefined, line)
   }
 })
 
 test('fileVersion: differs between files, and is empty for a missing one', async (t) => {
-  const at = t.testdir({ a: 'a', b: 'bb' })
-  t.not(versionOf(join(at, 'a')), versionOf(join(at, 'b')))
-  t.equal(versionOf(join(at, 'none')), '')
-  t.equal(versionOf(join(at, 'a\0')), undefined, 'an invalid path')
+  const directory = t.testdir({ a: 'a', b: 'bb' })
+  t.not(fileVersion(join(directory, 'a')), fileVersion(join(directory, 'b')))
+  t.equal(fileVersion(join(directory, 'none')), '')
+  t.equal(fileVersion(join(directory, 'a\0')), undefined, 'an invalid path')
 })

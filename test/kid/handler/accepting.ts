@@ -8,21 +8,21 @@ import {
   type HalfOpen,
   SocketConnection,
 } from '../../../src/features/handlers/sockets/socket-connection.js'
-import type { HeldEvents } from '../../../src/kid/kernel/contract.js'
-import type { Handler, Kid } from '../../../src/kid/kernel/handler/handler.js'
+import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
+import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import type { ListenAddress } from '../../../src/options/listen-address.js'
 import { accept } from '../../../src/system/descriptors.js'
 import { closeListener } from '../../../src/system/sockets/listeners.js'
-import { openListener } from '../../../src/system/sockets/new-listener.js'
+import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { Watch } from '../../../src/system/watch.js'
 
-export interface Accepting {
+export interface TestAcceptor {
   /** The listener's address. */
   readonly address: { readonly port?: number; readonly path?: string }
   /** Connections in the order of their arrival. */
   readonly connections: SocketConnection[]
   /** Messages logged at debug level. */
-  readonly told: string[]
+  readonly debugLog: string[]
 }
 
 export interface AcceptingOptions {
@@ -30,44 +30,44 @@ export interface AcceptingOptions {
   readonly handler: Handler
   readonly halfOpen: HalfOpen
   /** Creates the event callbacks for each connection. */
-  readonly ears: () => HeldEvents
+  readonly createEvents: () => ConnectionEvents
 }
 
 /** Deduplicates events as the kid does: each is passed on once, and `closed` implies `complete`. */
-function asKid(told: HeldEvents): HeldEvents {
+function deduplicateEvents(events: ConnectionEvents): ConnectionEvents {
   let isComplete = false
   let hasClosed = false
   const complete = () => {
-    if (!isComplete) told.complete()
+    if (!isComplete) events.complete()
     isComplete = true
   }
   const closed = () => {
     complete()
-    if (!hasClosed) told.closed()
+    if (!hasClosed) events.closed()
     hasClosed = true
   }
-  return { complete, closed, clientGone: () => told.clientGone() }
+  return { complete, closed, clientGone: () => events.clientGone() }
 }
 
 /** Listens until the test ends. */
 export async function startAccepting(
   t: Test,
-  where: ListenAddress,
-  { kid, handler, halfOpen, ears }: AcceptingOptions,
-): Promise<Accepting> {
-  const listener = await openListener(where, 64)
+  listenAddress: ListenAddress,
+  { kid, handler, halfOpen, createEvents }: AcceptingOptions,
+): Promise<TestAcceptor> {
+  const listener = await openListener(listenAddress, 64)
   const connections: SocketConnection[] = []
-  const told: string[] = []
+  const debugLog: string[] = []
   const watch = new Watch(listener.fd, () => {
     const fd = accept(listener.fd)
     if (fd < 0) return
     const connection = new SocketConnection(fd, kid(fd), {
       handler,
       halfOpen,
-      tell: (_, what) => void told.push(what),
+      logDebug: (_, message) => void debugLog.push(message),
     })
     connections.push(connection)
-    connection.start(asKid(ears()))
+    connection.start(deduplicateEvents(createEvents()))
   })
   watch.start()
   watch.unref()
@@ -75,5 +75,5 @@ export async function startAccepting(
     watch.close()
     closeListener(listener)
   })
-  return { address: listener.address as { port: number }, connections, told }
+  return { address: listener.address as { port: number }, connections, debugLog }
 }

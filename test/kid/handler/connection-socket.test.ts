@@ -8,14 +8,14 @@ import t from 'tap'
 import { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
 import { close } from '../../../src/system/descriptors.js'
 import { soon } from '../../system/observe.js'
-import { connection } from '../../system/sockets.js'
+import { acceptConnection } from '../../system/sockets.js'
 
 t.test('ConnectionSocket: has the same properties as a net.Socket on a descriptor', async (t) => {
-  const { fd } = await connection(t)
-  const ours = new ConnectionSocket(fd)
-  const plain = new Socket({ fd: (await connection(t)).fd, readable: true, writable: true })
-  t.ok(ours instanceof Socket, 'is an instance of net.Socket')
-  const told = (socket: Socket) => ({
+  const { fd } = await acceptConnection(t)
+  const socketUnderTest = new ConnectionSocket(fd)
+  const plain = new Socket({ fd: (await acceptConnection(t)).fd, readable: true, writable: true })
+  t.ok(socketUnderTest instanceof Socket, 'is an instance of net.Socket')
+  const propertiesOf = (socket: Socket) => ({
     allowHalfOpen: socket.allowHalfOpen,
     readable: socket.readable,
     readableHighWaterMark: socket.readableHighWaterMark,
@@ -29,27 +29,27 @@ t.test('ConnectionSocket: has the same properties as a net.Socket on a descripto
     timeout: socket.timeout,
     listeners: socket.eventNames(),
   })
-  t.strictSame(told(ours), told(plain))
-  for (const socket of [ours, plain]) socket.destroy()
-  await soon(Promise.all([ours, plain].map((socket) => once(socket, 'close'))))
+  t.strictSame(propertiesOf(socketUnderTest), propertiesOf(plain))
+  for (const socket of [socketUnderTest, plain]) socket.destroy()
+  await soon(Promise.all([socketUnderTest, plain].map((socket) => once(socket, 'close'))))
 })
 
 t.test('ConnectionSocket: serves its client and closes when the client ends', async (t) => {
-  const { fd, theirs } = await connection(t)
-  const ours = new ConnectionSocket(fd)
-  ours.on('data', (data) => ours.write(`${data}!`))
+  const { fd, theirs } = await acceptConnection(t)
+  const socketUnderTest = new ConnectionSocket(fd)
+  socketUnderTest.on('data', (data) => socketUnderTest.write(`${data}!`))
   theirs.write('hello')
   t.equal(String((await soon(once(theirs, 'data')))[0]), 'hello!')
-  const closed = once(ours, 'close')
+  const closed = once(socketUnderTest, 'close')
   theirs.end()
   t.strictSame(await soon(closed), [false], 'without an error')
 })
 
 t.test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack', async (t) => {
-  const { fd, theirs } = await connection(t)
-  const ours = new ConnectionSocket(fd)
-  const failed = once(ours, 'error')
-  const closed = new Promise((resolve) => ours.once('close', resolve))
+  const { fd, theirs } = await acceptConnection(t)
+  const socketUnderTest = new ConnectionSocket(fd)
+  const failed = once(socketUnderTest, 'error')
+  const closed = new Promise((resolve) => socketUnderTest.once('close', resolve))
   theirs.resetAndDestroy()
   const [error] = (await soon(failed)) as [NodeJS.ErrnoException]
   const { ECONNRESET } = constants.errno
@@ -61,27 +61,31 @@ t.test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack',
 
 t.test('ConnectionSocket: other errors keep their stack', async (t) => {
   const [errno, code] = [-constants.errno.ECONNRESET, 'ECONNRESET']
-  for (const told of [
+  for (const fields of [
     { errno: -constants.errno.EISDIR, code: 'EISDIR', syscall: 'read' },
     { errno, code, syscall: 'write' },
     { code },
     { errno, code, syscall: 'read', query: 'of a database that the handler asked' },
   ]) {
-    const { fd } = await connection(t)
-    const ours = new ConnectionSocket(fd)
-    const failed = once(ours, 'error')
-    const error = Object.assign(new Error('of the handler'), told)
-    ours.destroy(error)
+    const { fd } = await acceptConnection(t)
+    const socketUnderTest = new ConnectionSocket(fd)
+    const failed = once(socketUnderTest, 'error')
+    const error = Object.assign(new Error('of the handler'), fields)
+    socketUnderTest.destroy(error)
     t.equal((await soon(failed))[0], error)
-    t.match(error.stack, /connection-socket\.test/, JSON.stringify(told))
+    t.match(error.stack, /connection-socket\.test/, JSON.stringify(fields))
   }
 })
 
 t.test('ConnectionSocket: destroy() forwards all its arguments', async (t) => {
-  const { fd } = await connection(t)
-  const ours = new ConnectionSocket(fd)
-  await soon(new Promise((resolve) => Reflect.apply(ours.destroy, ours, [null, resolve])))
-  t.ok(ours.destroyed, 'the socket is destroyed when the callback runs')
+  const { fd } = await acceptConnection(t)
+  const socketUnderTest = new ConnectionSocket(fd)
+  await soon(
+    new Promise((resolve) =>
+      Reflect.apply(socketUnderTest.destroy, socketUnderTest, [null, resolve]),
+    ),
+  )
+  t.ok(socketUnderTest.destroyed, 'the socket is destroyed when the callback runs')
 })
 
 t.test('ConnectionSocket: throws for a descriptor that is not a socket', async (t) => {

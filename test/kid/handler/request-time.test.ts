@@ -1,8 +1,8 @@
 /** The minimum upload rate, as a pure function of bytes and time. */
 
 import { test } from 'tap'
-import { begunAfter } from '../../../src/kid/kernel/handler/request-time.js'
-import { leastRate, requestLimits } from '../../../src/options/request-limits.js'
+import { creditReceivedBytes } from '../../../src/kid/runtime/handler/request-time.js'
+import { minRequestBytesPerSecond, requestLimits } from '../../../src/options/request-limits.js'
 import fc from '../../fast-check.js'
 
 test('minimum rate: received bytes move the start time forward, but never past now', async (t) => {
@@ -14,31 +14,35 @@ test('minimum rate: received bytes move the start time forward, but never past n
     [0, 1_000_000, 9_000, 500, 9_000],
     [0, 1_000_000, 9_000, Number.POSITIVE_INFINITY, 0],
   ]
-  for (const [since, bytes, now, rate, begun] of rows) {
-    t.equal(begunAfter(since, bytes, now, rate), begun, `${since} ${bytes} ${now} ${rate}`)
+  for (const [since, bytes, now, rate, expected] of rows) {
+    t.equal(
+      creditReceivedBytes(since, bytes, now, rate),
+      expected,
+      `${since} ${bytes} ${now} ${rate}`,
+    )
   }
 })
 
 const { requestTimeout } = requestLimits
-const beat = 1_000
+const tickMs = 1_000
 
 /**
  * When a client that sends these pieces times out, checked once per tick; undefined if it never
  * does.
  */
-function cutAt(pieces: readonly { pause: number; bytes: number }[]): number | undefined {
+function timeoutAt(pieces: readonly { pause: number; bytes: number }[]): number | undefined {
   let since = 0
-  let came = 0
+  let newBytes = 0
   let at = 0
-  let look = beat
+  let nextTick = tickMs
   for (const { pause, bytes } of pieces) {
     at += pause
-    for (; look <= at; look += beat) {
-      since = begunAfter(since, came, look, leastRate)
-      came = 0
-      if (look - since >= requestTimeout) return look
+    for (; nextTick <= at; nextTick += tickMs) {
+      since = creditReceivedBytes(since, newBytes, nextTick, minRequestBytesPerSecond)
+      newBytes = 0
+      if (nextTick - since >= requestTimeout) return nextTick
     }
-    came += bytes
+    newBytes += bytes
   }
   return undefined
 }
@@ -46,7 +50,7 @@ function cutAt(pieces: readonly { pause: number; bytes: number }[]): number | un
 test('minimum rate: a client that keeps up the rate never times out', async () => {
   const pieces = fc.array(
     fc.record({
-      pause: fc.integer({ min: 1, max: requestTimeout - 2 * beat }),
+      pause: fc.integer({ min: 1, max: requestTimeout - 2 * tickMs }),
       more: fc.integer({ min: 0, max: 100_000 }),
     }),
     { maxLength: 200 },
@@ -55,9 +59,9 @@ test('minimum rate: a client that keeps up the rate never times out', async () =
     fc.property(pieces, (all) => {
       const steady = all.map(({ pause, more }) => ({
         pause,
-        bytes: Math.ceil((pause / 1_000) * leastRate) + more,
+        bytes: Math.ceil((pause / 1_000) * minRequestBytesPerSecond) + more,
       }))
-      return cutAt(steady) === undefined
+      return timeoutAt(steady) === undefined
     }),
   )
 })
@@ -70,10 +74,10 @@ test('minimum rate: a slower client times out in bounded time, whatever it sent 
   })
   fc.assert(
     fc.property(slow, ({ before, pause, share }) => {
-      const bytes = Math.floor((pause / 1_000) * leastRate * share)
-      const bound = requestTimeout / (1 - share) + pause + 2 * beat
+      const bytes = Math.floor((pause / 1_000) * minRequestBytesPerSecond * share)
+      const bound = requestTimeout / (1 - share) + pause + 2 * tickMs
       const drips = Array.from({ length: Math.ceil(bound / pause) + 1 }, () => ({ pause, bytes }))
-      const cut = cutAt([{ pause: 1, bytes: before }, ...drips])
+      const cut = timeoutAt([{ pause: 1, bytes: before }, ...drips])
       return cut !== undefined && cut <= bound + 1
     }),
   )

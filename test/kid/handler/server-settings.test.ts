@@ -3,7 +3,10 @@
 import { Server } from 'node:net'
 import { test } from 'tap'
 import type { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
-import { admit, socketSettingsOf } from '../../../src/features/handlers/sockets/server-settings.js'
+import {
+  admitConnection,
+  socketSettingsOf,
+} from '../../../src/features/handlers/sockets/server-settings.js'
 
 test('maxConnections: an excess connection is dropped and the server emits drop', async (t) => {
   const server = new Server()
@@ -11,7 +14,7 @@ test('maxConnections: an excess connection is dropped and the server emits drop'
   server.on('drop', (data) => dropped.push(data?.remotePort))
   const socket = { remotePort: 7, destroyed: false, destroy: () => dropped.push('destroyed') }
   const isAdmitted = (connections: number) =>
-    admit(server, connections, socket as unknown as ConnectionSocket)
+    admitConnection(server, connections, socket as unknown as ConnectionSocket)
   t.ok(isAdmitted(1_000), 'unlimited by default')
   server.maxConnections = 2
   t.ok(isAdmitted(1))

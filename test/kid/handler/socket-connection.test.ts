@@ -5,19 +5,19 @@ import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import {
   LINGER_BYTES,
-  LINGER_MOST,
-  LINGER_TIME,
+  LINGER_MS,
+  MAX_LINGERING_SOCKETS,
 } from '../../../src/features/handlers/sockets/lingering.js'
 import type { HalfOpen } from '../../../src/features/handlers/sockets/socket-connection.js'
-import type { HeldEvents } from '../../../src/kid/kernel/contract.js'
-import type { Handler, Kid } from '../../../src/kid/kernel/handler/handler.js'
+import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
+import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import type { ListenAddress } from '../../../src/options/listen-address.js'
-import { pass, until, within } from '../../harness/processes.js'
+import { letTimePass, waitUntil, withTimeout } from '../../harness/processes.js'
 import { anyPath, anyPort } from '../../system/sockets.js'
 import { startAccepting } from './accepting.js'
 
 /** The test server, with counters for its connections. */
-type Stage = Awaited<ReturnType<typeof stage>>
+type TestServer = Awaited<ReturnType<typeof startTestServer>>
 
 class Client {
   readonly socket: Socket
@@ -40,7 +40,7 @@ class Client {
   }
 }
 
-async function stage(
+async function startTestServer(
   t: Test,
   handler: Handler,
   halfOpen: HalfOpen = 'auto',
@@ -49,19 +49,23 @@ async function stage(
   const failures: unknown[] = []
   const log = { error: ({ err }: { err: unknown }) => void failures.push(err) }
   const kid = { log } as unknown as Kid
-  const ears = (): HeldEvents => ({
-    complete: () => void now.complete++,
-    clientGone: () => void now.gone++,
-    closed: () => void now.closed++,
+  const createEvents = (): ConnectionEvents => ({
+    complete: () => void state.complete++,
+    clientGone: () => void state.gone++,
+    closed: () => void state.closed++,
   })
-  const { address, connections, told } = await startAccepting(t, where, {
+  const {
+    address,
+    connections,
+    debugLog: told,
+  } = await startAccepting(t, where, {
     kid: () => kid,
     handler,
     halfOpen,
-    ears,
+    createEvents,
   })
   const clients: Client[] = []
-  const now = {
+  const state = {
     complete: 0,
     closed: 0,
     gone: 0,
@@ -77,25 +81,25 @@ async function stage(
   }
   t.teardown(async () => {
     for (const { socket } of clients) socket.destroy()
-    await until(() => now.closed === connections.length, 'all connections to close')
+    await waitUntil(() => state.closed === connections.length, 'all connections to close')
   })
-  return now
+  return state
 }
 
 /** Polls all connections, as a kid does periodically, until `done`. */
-function lookUntil({ connections }: Stage, done: () => boolean): Promise<void> {
-  return until(() => {
-    for (const connection of connections) connection.look()
+function pollUntil({ connections }: TestServer, done: () => boolean): Promise<void> {
+  return waitUntil(() => {
+    for (const connection of connections) connection.onTick()
     return done()
   }, 'the poll to notice')
 }
 
 /** Handlers that end their side in different ways, and leave input unread. */
-const answers: Record<string, Handler> = {
+const respondingHandlers: Record<string, Handler> = {
   'at once': (socket) => void socket.end('bye'),
   'at a Unix socket': (socket) => void socket.end('bye'),
   'after an await': async (socket) => {
-    await pass(5)
+    await letTimePass(5)
     socket.end('bye')
   },
   'from a timer of its own': (socket) => void setTimeout(() => socket.end('bye'), 5),
@@ -117,42 +121,47 @@ const answers: Record<string, Handler> = {
   },
 }
 
-for (const [how, handler] of Object.entries(answers)) {
+for (const [how, handler] of Object.entries(respondingHandlers)) {
   t.test(`a handler that responds ${how} completes while its client keeps sending`, async (t) => {
-    const now = await stage(t, handler, 'auto', how.includes('Unix') ? anyPath(t) : anyPort)
-    const client = now.client()
+    const state = await startTestServer(
+      t,
+      handler,
+      'auto',
+      how.includes('Unix') ? anyPath(t) : anyPort,
+    )
+    const client = state.client()
     client.socket.write('hello')
-    await within(client.ended, 'the response')
+    await withTimeout(client.ended, 'the response')
     t.equal(client.text, 'bye')
     t.equal(client.error, undefined, 'no reset')
     // The client has not sent its FIN yet.
-    await until(() => now.complete === 1, 'the connection to complete')
-    t.equal(now.closed, 0, 'the socket lingers and discards input')
+    await waitUntil(() => state.complete === 1, 'the connection to complete')
+    t.equal(state.closed, 0, 'the socket lingers and discards input')
     client.socket.write('more')
     client.socket.end()
-    await until(() => now.closed === 1, 'the connection to close')
+    await waitUntil(() => state.closed === 1, 'the connection to close')
   })
 }
 
 t.test('lingering close: times out if the client never closes', async (t) => {
-  const now = await stage(t, (socket) => void socket.end('bye'))
-  const client = now.client()
+  const state = await startTestServer(t, (socket) => void socket.end('bye'))
+  const client = state.client()
   client.socket.write('hello')
-  const began = performance.now()
-  await until(() => now.closed === 1, 'the connection to close')
-  const took = performance.now() - began
-  t.ok(took > LINGER_TIME - 50 && took < LINGER_TIME + 10_000, `${took.toFixed()} ms`)
+  const startedAt = performance.now()
+  await waitUntil(() => state.closed === 1, 'the connection to close')
+  const elapsedMs = performance.now() - startedAt
+  t.ok(elapsedMs > LINGER_MS - 50 && elapsedMs < LINGER_MS + 10_000, `${elapsedMs.toFixed()} ms`)
   t.equal(client.text, 'bye')
 })
 
 t.test('lingering close: reads a bounded amount from a client that keeps sending', async (t) => {
-  const now = await stage(t, (socket) => void socket.end('bye'))
-  const client = now.client()
+  const state = await startTestServer(t, (socket) => void socket.end('bye'))
+  const client = state.client()
   const piece = Buffer.alloc(1_000_000)
   const more = () => client.socket.write(piece, (error) => error ?? more())
   more()
-  await until(() => now.closed === 1, 'the connection to close')
-  const bytesRead = now.connections[0]?.socket.bytesRead ?? Number.NaN
+  await waitUntil(() => state.closed === 1, 'the connection to close')
+  const bytesRead = state.connections[0]?.socket.bytesRead ?? Number.NaN
   t.ok(bytesRead <= LINGER_BYTES + 1_000_000, `${bytesRead} bytes`)
 })
 
@@ -160,69 +169,69 @@ t.test(
   'lingering close: stops reading at the timeout while the response is still being sent',
   async (t) => {
     const large = Buffer.alloc(8_000_000)
-    const now = await stage(t, (socket) => void socket.end(large))
-    const client = now.client()
+    const state = await startTestServer(t, (socket) => void socket.end(large))
+    const client = state.client()
     client.socket.pause()
     const more = () => client.socket.write('x', (error) => error ?? setImmediate(more))
     more()
-    await until(() => now.connections[0]?.socket.isPaused() === true, 'reading to stop')
-    t.equal(now.complete, 0, 'the connection is not complete yet')
-    t.ok((now.connections[0]?.socket.writableLength ?? 0) > 0)
+    await waitUntil(() => state.connections[0]?.socket.isPaused() === true, 'reading to stop')
+    t.equal(state.complete, 0, 'the connection is not complete yet')
+    t.ok((state.connections[0]?.socket.writableLength ?? 0) > 0)
     client.socket.resume()
-    await within(client.ended, 'the whole response')
+    await withTimeout(client.ended, 'the whole response')
     t.equal(client.text.length, large.length)
   },
 )
 
 t.test('lingering close: the oldest socket closes first when there are too many', async (t) => {
   const order: number[] = []
-  let begun = 0
-  const now = await stage(t, (socket) => {
-    const number = begun++
+  let accepted = 0
+  const state = await startTestServer(t, (socket) => {
+    const number = accepted++
     socket.once('close', () => order.push(number))
     socket.end('bye')
   })
-  for (let i = 0; i <= LINGER_MOST; i++) {
-    const client = now.client()
+  for (let i = 0; i <= MAX_LINGERING_SOCKETS; i++) {
+    const client = state.client()
     client.socket.write('hello')
-    await within(client.ended, 'the response')
+    await withTimeout(client.ended, 'the response')
   }
-  await until(() => order.length > 0, 'a socket to close')
+  await waitUntil(() => order.length > 0, 'a socket to close')
   // On a loaded machine several may expire at once, and libuv then reports the last one first.
   const closed = [...order].sort((a, b) => a - b)
   t.strictSame(closed, [...closed.keys()], 'only the oldest sockets have closed')
-  t.ok(now.connections[0]?.socket.destroyed)
+  t.ok(state.connections[0]?.socket.destroyed)
 })
 
 t.test('a handler that delays reading still gets all data', async (t) => {
   let bytes = 0
-  const now = await stage(t, async (socket) => {
+  const state = await startTestServer(t, async (socket) => {
     socket.pause()
-    await pass(50)
+    await letTimePass(50)
     for await (const piece of socket.iterator({ destroyOnReturn: false })) bytes += piece.length
     socket.end(`got ${bytes}`)
   })
-  const client = now.client()
+  const client = state.client()
   client.socket.end(Buffer.alloc(3_000_000))
-  await within(client.ended, 'the response')
+  await withTimeout(client.ended, 'the response')
   t.equal(client.text, 'got 3000000')
 })
 
 t.test('a handler that reads after end() stays active until the client ends', async (t) => {
   let bytes = 0
-  const now = await stage(t, (socket) => {
+  const state = await startTestServer(t, (socket) => {
     socket.on('data', (piece) => {
       bytes += piece.length
     })
     socket.end('send it')
   })
-  const client = now.client()
-  await within(client.ended, 'the prompt')
+  const client = state.client()
+  await withTimeout(client.ended, 'the prompt')
   client.socket.write(Buffer.alloc(100_000))
-  await until(() => bytes === 100_000, 'the data to arrive')
-  t.equal(now.complete, 0, 'the connection is still active')
+  await waitUntil(() => bytes === 100_000, 'the data to arrive')
+  t.equal(state.complete, 0, 'the connection is still active')
   client.socket.end(Buffer.alloc(100_000))
-  await until(() => now.closed === 1, 'the connection to close')
+  await waitUntil(() => state.closed === 1, 'the connection to close')
   t.equal(bytes, 200_000)
 })
 
@@ -230,7 +239,7 @@ t.test('halfOpen: each mode decides whether a late response survives a half-clos
   // Reads to EOF and responds a moment later.
   const query: Handler = async (socket) => {
     for await (const _ of socket.iterator({ destroyOnReturn: false }));
-    await pass(20)
+    await letTimePass(20)
     socket.end('late')
   }
   const byEvents: Handler = (socket) => {
@@ -247,7 +256,7 @@ t.test('halfOpen: each mode decides whether a late response survives a half-clos
   }
   // Waits for `close`, which would never come unless our side is ended for it.
   const waitsForClose: Handler = async (socket) => void (await once(socket.resume(), 'close'))
-  const wanted: [Handler, HalfOpen, string][] = [
+  const cases: [Handler, HalfOpen, string][] = [
     [query, 'auto', 'late'],
     [query, 'on', 'late'],
     [query, 'off', ''],
@@ -259,64 +268,70 @@ t.test('halfOpen: each mode decides whether a late response survives a half-clos
     [piped, 'auto', 'piped'],
     [waitsForClose, 'auto', ''],
   ]
-  for (const [handler, halfOpen, answer] of wanted) {
-    const now = await stage(t, handler, halfOpen)
-    const client = now.client()
+  for (const [handler, halfOpen, answer] of cases) {
+    const state = await startTestServer(t, handler, halfOpen)
+    const client = state.client()
     client.socket.end('hello')
-    await within(client.ended, `the end: ${halfOpen}`)
+    await withTimeout(client.ended, `the end: ${halfOpen}`)
     t.equal(client.text, answer, halfOpen)
     if (handler === byEvents && answer === '') {
-      await until(
-        () => /: a response was lost: /.test(now.told[0] ?? ''),
+      await waitUntil(
+        () => /: a response was lost: /.test(state.told[0] ?? ''),
         'the lost response to be logged',
       )
     }
-    await until(() => now.closed === 1, 'the connection to close')
+    await waitUntil(() => state.closed === 1, 'the connection to close')
   }
 })
 
 t.test('a client reset is detected although the handler does not read', async (t) => {
   const full = Buffer.alloc(1_000_000)
-  const now = await stage(t, async (socket) => {
+  const state = await startTestServer(t, async (socket) => {
     socket.pause()
     await once(socket, 'close')
   })
-  const client = now.client()
+  const client = state.client()
   client.socket.write(full)
-  await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'the read buffer to fill')
+  await waitUntil(
+    () => (state.connections[0]?.socket.readableLength ?? 0) > 0,
+    'the read buffer to fill',
+  )
   client.socket.resetAndDestroy()
-  await lookUntil(now, () => now.closed === 1)
-  t.ok(now.gone > 0)
+  await pollUntil(state, () => state.closed === 1)
+  t.ok(state.gone > 0)
 })
 
 t.test('after a client reset, a paused reader is not closed immediately', async (t) => {
-  const now = await stage(t, async (socket) => {
+  const state = await startTestServer(t, async (socket) => {
     socket.on('data', () => {}).pause()
     await once(socket, 'close')
   })
-  const client = now.client()
+  const client = state.client()
   client.socket.write(Buffer.alloc(1_000_000))
-  await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'the read buffer to fill')
+  await waitUntil(
+    () => (state.connections[0]?.socket.readableLength ?? 0) > 0,
+    'the read buffer to fill',
+  )
   client.socket.resetAndDestroy()
-  await lookUntil(now, () => now.gone > 0)
-  t.notOk(now.connections[0]?.socket.destroyed)
-  now.connections[0]?.socket.resume()
-  await until(() => now.closed === 1, 'the connection to close')
+  await pollUntil(state, () => state.gone > 0)
+  t.notOk(state.connections[0]?.socket.destroyed)
+  state.connections[0]?.socket.resume()
+  await waitUntil(() => state.closed === 1, 'the connection to close')
 })
 
 t.test(
   'a handler that waits for data is released when the client closes without sending any',
   async (t) => {
-    const now = await stage(t, async (socket) => {
+    const state = await startTestServer(t, async (socket) => {
       await once(socket, 'data')
       socket.end('never')
     })
     // Like health checks.
-    const checks = [now.client(), now.client()]
+    const checks = [state.client(), state.client()]
     checks[0]?.socket.end()
-    await until(() => now.connections.length === 2, 'both connections')
+    await waitUntil(() => state.connections.length === 2, 'both connections')
     checks[1]?.socket.resetAndDestroy()
-    await lookUntil(now, () => now.closed === 2)
+    await pollUntil(state, () => state.closed === 2)
   },
 )
 
@@ -324,16 +339,16 @@ t.test(
   'a socket error closes only its connection, and is logged if it has no listener',
   async (t) => {
     for (const listens of [false, true]) {
-      const heard: string[] = []
-      const now = await stage(t, (socket) => {
-        if (listens) socket.on('error', ({ message }) => heard.push(message))
+      const errors: string[] = []
+      const state = await startTestServer(t, (socket) => {
+        if (listens) socket.on('error', ({ message }) => errors.push(message))
         else socket.removeAllListeners()
         socket.destroy(new Error('on purpose'))
       })
-      now.client()
-      await until(() => now.closed === 1, 'the connection to close')
-      t.strictSame(heard, listens ? ['on purpose'] : [])
-      t.strictSame(now.told, listens ? [] : ['the connection failed: on purpose'])
+      state.client()
+      await waitUntil(() => state.closed === 1, 'the connection to close')
+      t.strictSame(errors, listens ? ['on purpose'] : [])
+      t.strictSame(state.told, listens ? [] : ['the connection failed: on purpose'])
     }
   },
 )
@@ -344,14 +359,14 @@ t.test('a failing handler is logged and its connection is closed', async (t) => 
       throw new Error('at once')
     },
     async () => {
-      await pass(5)
+      await letTimePass(5)
       throw new Error('later')
     },
   ]) {
-    const now = await stage(t, handler)
-    now.client()
-    await until(() => now.closed === 1, 'the connection to close')
-    t.equal(now.complete, 1)
-    t.equal(now.failures.length, 1)
+    const state = await startTestServer(t, handler)
+    state.client()
+    await waitUntil(() => state.closed === 1, 'the connection to close')
+    t.equal(state.complete, 1)
+    t.equal(state.failures.length, 1)
   }
 })

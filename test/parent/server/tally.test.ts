@@ -2,21 +2,21 @@
 
 import t from 'tap'
 import { Tally } from '../../../src/parent/kids/tally.js'
-import { until } from '../../harness/processes.js'
+import { waitUntil } from '../../harness/processes.js'
 
 t.test('Tally: reports a thousand events once, a second after the first', async (t) => {
-  const told: number[] = []
-  const tally = new Tally((count) => told.push(count))
+  const reported: number[] = []
+  const tally = new Tally((count) => reported.push(count))
   for (let i = 0; i < 1_000; i++) tally.add(2)
-  t.strictSame(told, [])
+  t.strictSame(reported, [])
   // The tally's timer is unref'd, so keep the process alive.
   const keptAlive = setInterval(() => {}, 100)
-  await until(() => told.length > 0, 'the line')
+  await waitUntil(() => reported.length > 0, 'the line')
   clearInterval(keptAlive)
-  t.strictSame(told, [2_000])
+  t.strictSame(reported, [2_000])
   tally.flush()
-  t.strictSame(told, [2_000], 'nothing has happened since')
+  t.strictSame(reported, [2_000], 'nothing has happened since')
   tally.add(1)
   tally.flush()
-  t.strictSame(told, [2_000, 1])
+  t.strictSame(reported, [2_000, 1])
 })

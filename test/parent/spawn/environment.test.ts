@@ -6,7 +6,7 @@
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
-import { environmentOf } from '../../../src/parent/kids/spawn/environment.js'
+import { buildKidEnvironment } from '../../../src/parent/kids/spawn/environment.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 import type { Identity } from '../../../src/system/processes/identity.js'
 
@@ -16,7 +16,7 @@ function environment(options: PreforkerOptions, identity?: Identity): NodeJS.Pro
   const release = pinRelease(parseOptions(options, 2))
   const kid = { listeners: [], numbers, files: [], options: release.options, release }
   const part = { env: () => ({ NODE_APP_INSTANCE: '2' }) }
-  return environmentOf(kid, [part], (fd) => fd, identity)
+  return buildKidEnvironment(kid, [part], (fd) => fd, identity)
 }
 
 test('env option: overrides other variables, and an empty string removes one', async (t) => {

@@ -3,10 +3,10 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Test, test } from 'tap'
-import { argumentsFrom } from '../../../src/parent/kids/spawn/node-arguments.js'
+import { resolveNodeArguments } from '../../../src/parent/kids/spawn/node-arguments.js'
 
 /** A directory with two modules, and a package with different files for `import` and `require`. */
-function place(t: Test): string {
+function projectDirectory(t: Test): string {
   return t.testdir({
     'pre.cjs': '',
     'current.cjs': t.fixture('symlink', 'pre.cjs'),
@@ -26,37 +26,65 @@ function place(t: Test): string {
 
 test("Node.js flags of kids: the parent's without unsupported ones, followed by nodeArgs", async (t) => {
   const inherited = [
-    ...['--enable-source-maps', '--inspect-port', '9230', '--max_old_space_size=200', '-e', 'a=1'],
-    ...['--test-reporter', 'tap', '--input-type=module', '--env-file=.env', '--env-file', 'b.env'],
-    ...['--watch-path', './src', '--conditions', 'x', '-C', 'y', '--inspect'],
+    '--enable-source-maps',
+    '--inspect-port',
+    '9230',
+    '--max_old_space_size=200',
+    '-e',
+    'a=1',
+    '--test-reporter',
+    'tap',
+    '--input-type=module',
+    '--env-file=.env',
+    '--env-file',
+    'b.env',
+    '--watch-path',
+    './src',
+    '--conditions',
+    'x',
+    '-C',
+    'y',
+    '--inspect',
   ]
-  const { words, modules } = argumentsFrom(inherited, ['--no-warnings'], '/a', '/a')
+  const { words, modules } = resolveNodeArguments(inherited, ['--no-warnings'], '/a', '/a')
   t.strictSame(words, [
-    ...['--enable-source-maps', '--max_old_space_size=200', '--conditions', 'x', '-C', 'y'],
+    '--enable-source-maps',
+    '--max_old_space_size=200',
+    '--conditions',
+    'x',
+    '-C',
+    'y',
     '--no-warnings',
   ])
   t.strictSame(modules, [])
 })
 
 test("Node.js flags of kids: a preload's path resolves to the same file in any directory", async (t) => {
-  const from = place(t)
+  const from = projectDirectory(t)
   const url = pathToFileURL(join(from, 'load me.mjs')).href
   for (const to of [from, '/']) {
-    const { words, modules } = argumentsFrom(
+    const { words, modules } = resolveNodeArguments(
       ['--import', './load%20me.mjs?a=1', '-r', './pre', '--require=./pre.cjs'],
       ['--loader=./load%20me.mjs', '--import', 'data:text/javascript,', '--import=node:fs'],
       from,
       to,
     )
     t.strictSame(words, [
-      ...['--import', `${url}?a=1`, '-r', join(from, 'pre'), `--require=${join(from, 'pre.cjs')}`],
-      ...[`--loader=${url}`, '--import', 'data:text/javascript,', '--import=node:fs'],
+      '--import',
+      `${url}?a=1`,
+      '-r',
+      join(from, 'pre'),
+      `--require=${join(from, 'pre.cjs')}`,
+      `--loader=${url}`,
+      '--import',
+      'data:text/javascript,',
+      '--import=node:fs',
     ])
     const files = ['load me.mjs', 'pre.cjs', 'load me.mjs'].map((file) => join(from, file))
     t.strictSame(modules, files, 'the files that can be checked before the kid starts')
     const current = ['--require', join(from, 'current.cjs')]
     t.strictSame(
-      argumentsFrom(current, [], from, to).words,
+      resolveNodeArguments(current, [], from, to).words,
       current,
       'a symlink is kept, because a deploy may change it',
     )
@@ -64,29 +92,34 @@ test("Node.js flags of kids: a preload's path resolves to the same file in any d
 })
 
 test("Node.js flags of kids: a preloaded package resolves as in the parent's directory", async (t) => {
-  const from = place(t)
+  const from = projectDirectory(t)
   const flags = ['--import', 'both', '-r', 'both', '--import=nowhere', '--require', 'nowhere']
-  t.strictSame(argumentsFrom(flags, [], from, from).words, flags)
+  t.strictSame(resolveNodeArguments(flags, [], from, from).words, flags)
   const at = join(from, 'node_modules/both')
   const url = (file: string) => pathToFileURL(join(at, file)).href
-  t.strictSame(argumentsFrom(flags, [], from, '/').words, [
-    ...['--import', url('b.mjs'), '-r', join(at, 'b.cjs'), '--import=nowhere'],
-    ...['--require', 'nowhere'],
+  t.strictSame(resolveNodeArguments(flags, [], from, '/').words, [
+    '--import',
+    url('b.mjs'),
+    '-r',
+    join(at, 'b.cjs'),
+    '--import=nowhere',
+    '--require',
+    'nowhere',
   ])
-  t.strictSame(argumentsFrom(['-C', 'dev', '--import=both'], [], from, '/').words, [
-    ...['-C', 'dev', `--import=${url('dev.mjs')}`],
+  t.strictSame(resolveNodeArguments(['-C', 'dev', '--import=both'], [], from, '/').words, [
+    '-C',
+    'dev',
+    `--import=${url('dev.mjs')}`,
   ])
 })
 
 test("Node.js flags of kids: other relative paths are resolved against the parent's directory", async (t) => {
   const flags = ['--cpu-prof', '--cpu-prof-dir=prof', '--icu-data-dir', '../icu']
-  t.strictSame(argumentsFrom(flags, ['--env-file=.env'], '/a/b', '/').words, [
-    ...[
-      '--cpu-prof',
-      '--cpu-prof-dir=/a/b/prof',
-      '--icu-data-dir',
-      '/a/icu',
-      '--env-file=/a/b/.env',
-    ],
+  t.strictSame(resolveNodeArguments(flags, ['--env-file=.env'], '/a/b', '/').words, [
+    '--cpu-prof',
+    '--cpu-prof-dir=/a/b/prof',
+    '--icu-data-dir',
+    '/a/icu',
+    '--env-file=/a/b/.env',
   ])
 })

@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { OwnServes } from '../../../src/options/serves.js'
-import { ownSettings } from '../../../src/parent/kids/spawn/own-settings.js'
+import { buildKidSettings } from '../../../src/parent/kids/spawn/own-settings.js'
 
 test('kid settings: connectionTimeout is enforced by either the kid or the parent', async (t) => {
   for (const [options, blocking, kidEnds] of [
@@ -17,7 +17,7 @@ test('kid settings: connectionTimeout is enforced by either the kid or the paren
     const parsed = { ...parseOptions({ ...options, connectionTimeout: 400 }), blocking }
     const numbers = { number: 1, index: 0, generation: 1 }
     const kid = { options: parsed, listeners: [], numbers, files: [] }
-    const { connectionTimeout, killedAfter } = ownSettings(kid, parsed.serves as OwnServes)
+    const { connectionTimeout, killedAfter } = buildKidSettings(kid, parsed.serves as OwnServes)
     const expected = kidEnds ? [400, undefined] : [undefined, 400]
     t.strictSame([connectionTimeout, killedAfter], expected, JSON.stringify([options, blocking]))
   }

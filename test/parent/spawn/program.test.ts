@@ -2,7 +2,7 @@
 
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
-import { programOf } from '../../../src/parent/kids/spawn/program.js'
+import { buildKidCommand } from '../../../src/parent/kids/spawn/program.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 
 test('kid command line: a handler runs in the kid bundle, and an app runs with it as a preload', async (t) => {
@@ -13,6 +13,6 @@ test('kid command line: a handler runs in the kid bundle, and an app runs with i
   ] as const) {
     const release = pinRelease(parseOptions(options))
     const kid = { options: release.options, release, listeners: [], numbers, files: [] }
-    t.match(programOf(kid, [], undefined).args.join(' '), end)
+    t.match(buildKidCommand(kid, [], undefined).args.join(' '), end)
   }
 })

@@ -7,11 +7,11 @@ import type { PreforkerOptions } from '../../../src/options/registry.js'
 import { pinNodeOptions } from '../../../src/parent/kids/spawn/node-arguments.js'
 import { PinnedPaths } from '../../../src/parent/kids/spawn/pinned-paths.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
-import { shortDirectory } from '../../harness/places.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
 
 /** Creates a symlink to a release directory whose name needs shell quoting. */
 function deploy(t: Test) {
-  const root = shortDirectory(t)
+  const root = shortTempDirectory(t)
   const [link, real] = [`${root}/current`, `${root}/it's 1`]
   mkdirSync(`${real}/node_modules/.bin`, { recursive: true })
   for (const name of ['s.js', 'kid.py', 'feed.xml']) writeFileSync(`${real}/${name}`, '')

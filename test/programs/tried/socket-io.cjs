@@ -1,5 +1,5 @@
 // Socket.IO with only the WebSocket transport, because polling would need sticky sessions.
 const { Server } = require('socket.io')
 new Server(Number(process.env.PORT), { transports: ['websocket'] }).on('connection', (socket) => {
-  socket.on('echo', (said, answer) => answer(said))
+  socket.on('echo', (message, acknowledge) => acknowledge(message))
 })

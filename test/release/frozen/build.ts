@@ -3,11 +3,11 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { exitCodesOf, helpOf } from '../offer/command.js'
-import { exportsOf } from '../offer/exports.js'
-import { today } from '../releases.js'
+import { currentCheckout } from '../releases.js'
+import { listExitCodes, listHelp } from '../surface/command.js'
+import { listExports } from '../surface/exports.js'
 
-const dist = join(today, 'dist')
+const dist = join(currentCheckout, 'dist')
 
 /** Lists entry paths, exports, commands, flags, exit codes, variables and shared names. */
 export async function listNamesInBuild(): Promise<string[]> {
@@ -17,10 +17,10 @@ export async function listNamesInBuild(): Promise<string[]> {
   return [
     ...listBundles().map((file) => `path dist/${file}`),
     // `listKeysInSource` has the members of types.
-    ...(await exportsOf(today)).filter((line) => !/^type \S+ \w+[. ]/.test(line)),
+    ...(await listExports(currentCheckout)).filter((line) => !/^type \S+ \w+[. ]/.test(line)),
     ...(await listClassNames()),
-    ...(await helpOf(today)).map((line) => line.replace(/ [<[].*/, '')),
-    ...(await exitCodesOf(today)),
+    ...(await listHelp(currentCheckout)).map((line) => line.replace(/ [<[].*/, '')),
+    ...(await listExitCodes(currentCheckout)),
     ...find('variable', /\b(PREFORKD_[A-Z_]*[A-Z])\b/g),
     ...find('symbol', /Symbol\.for\("(preforkd[^"]+)"\)/g),
     ...find('message type', / = "(preforkd\.\w+)"/g),
@@ -44,11 +44,11 @@ function listBundles(): string[] {
  * `instanceof` recognizes objects from another copy of the package.
  */
 async function listClassNames(): Promise<string[]> {
-  const { exports } = JSON.parse(readFileSync(join(today, 'package.json'), 'utf8'))
+  const { exports } = JSON.parse(readFileSync(join(currentCheckout, 'package.json'), 'utf8'))
   const lines: string[] = []
   for (const { default: file } of Object.values<{ default?: string }>(exports)) {
     if (file === undefined) continue
-    const module = await import(pathToFileURL(join(today, file)).href)
+    const module = await import(pathToFileURL(join(currentCheckout, file)).href)
     for (const { name, prototype } of Object.values<{ name: string; prototype?: object }>(module)) {
       if (prototype instanceof Error) lines.push(`error name ${name}`)
       const keys = Object.getOwnPropertySymbols(prototype ?? {}).map(Symbol.keyFor)

@@ -6,22 +6,22 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
-import { firstWordsOf } from '../offer/log-lines.js'
-import { today } from '../releases.js'
+import { currentCheckout } from '../releases.js'
+import { firstWordsOf } from '../surface/log-lines.js'
 
-const src = join(today, 'src')
-const boundariesFile = join(today, 'test/release/frozen/boundaries.ts')
+const src = join(currentCheckout, 'src')
+const boundariesFile = join(currentCheckout, 'test/release/frozen/boundaries.ts')
 
 /** Lists public types, JSON keys, log fields, routes, metrics and what passes between releases. */
 export function listKeysInSource(): string[] {
   const files = readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
     .map((file) => join(src, file))
-  const { config } = ts.readConfigFile(join(today, 'tsconfig.json'), ts.sys.readFile)
-  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, today)
+  const { config } = ts.readConfigFile(join(currentCheckout, 'tsconfig.json'), ts.sys.readFile)
+  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, currentCheckout)
   const program = ts.createProgram([...files, boundariesFile], {
     ...options,
-    configFilePath: join(today, 'tsconfig.json'),
+    configFilePath: join(currentCheckout, 'tsconfig.json'),
   })
   const keys = new KeyCollector(program.getTypeChecker())
   const load = (file: string) => {
@@ -37,7 +37,7 @@ export function listKeysInSource(): string[] {
 
 /** The source files from which the `types` of package.json are compiled. */
 function entryPoints(): string[] {
-  const { exports } = JSON.parse(readFileSync(join(today, 'package.json'), 'utf8'))
+  const { exports } = JSON.parse(readFileSync(join(currentCheckout, 'package.json'), 'utf8'))
   return Object.values<{ types?: string }>(exports).flatMap(({ types }) =>
     types === undefined ? [] : [join(src, types.replace(/^\.\/dist\/(.*)\.d\.ts$/, '$1.ts'))],
   )

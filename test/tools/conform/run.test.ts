@@ -5,57 +5,57 @@
 
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
-import { conform, titles } from '../../../src/tools/conform/run.js'
-import { unreaped } from '../../harness/at-the-end.js'
-import { descriptorsOf, offspring, until } from '../../harness/processes.js'
-import { fixture } from '../../harness/served.js'
+import { caseTitles, conform } from '../../../src/tools/conform/run.js'
+import { findUnreaped } from '../../harness/final-checks.js'
+import { childPids, listOpenFds, waitUntil } from '../../harness/processes.js'
+import { fixture } from '../../harness/test-server.js'
 
 /** Generous timeouts, so that a busy machine does not fail a kid. */
-const patient = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
+const generousLimits = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
 /** A short timeout for cases in which the kid never replies or never exits. */
-const brief = 300
+const shortTimeoutMs = 300
 
-interface Fault {
+interface ExpectedFailure {
   title: string
   remark: string | RegExp
-  limits?: Partial<typeof patient>
+  limits?: Partial<typeof generousLimits>
 }
 
-const order = 'order with a connection waiting'
-const faults: Record<string, Fault> = {
+const orderCaseTitle = 'order with a connection waiting'
+const expectedFailures: Record<string, ExpectedFailure> = {
   'always-answers-zero': {
-    title: order,
+    title: orderCaseTitle,
     remark: 'expected "accepted 1 1", but it sent "accepted 1 0"',
   },
   'claims-accepted-without-accepting': {
-    title: order,
+    title: orderCaseTitle,
     remark:
       'expected accepted connections to leave the queue, but it sent "accepted 1 1", and 0 of 1 are gone',
   },
   'serves-before-answering': {
-    title: order,
+    title: orderCaseTitle,
     remark: 'expected "accepted 1 1" first, but a client was served before the answer',
   },
   'wrong-number': {
-    title: order,
+    title: orderCaseTitle,
     remark:
       'expected "accepted 1 1", but it violated the protocol: it answered order 2 instead of 1; it sent "accepted 2 1"',
   },
   'too-long-line': {
-    title: order,
+    title: orderCaseTitle,
     remark: 'expected "accepted 1 1", but it violated the protocol: a line is longer than 64 bytes',
   },
   'exits-after-answer': {
-    title: order,
+    title: orderCaseTitle,
     remark: 'expected "done 1 1", but it sent "accepted 1 1", and exited with code 7',
   },
   'resumes-too-many': {
-    title: order,
+    title: orderCaseTitle,
     remark:
       'expected the connection to be closed after its client had sent "conform\\n" and closed its side, but it violated the protocol: it reported 2 resumed, but has only 1 parked; it sent "accepted 1 1", "park 1 1", "resume 1 2"',
   },
   'parks-what-it-has-not': {
-    title: order,
+    title: orderCaseTitle,
     remark:
       'expected "accepted 1 1", but it violated the protocol: it reported 2 parked for order 1, but holds only 1; it sent "accepted 1 1", "park 1 2"',
   },
@@ -65,12 +65,12 @@ const faults: Record<string, Fault> = {
   },
   'never-answers': {
     title: 'order without a connection',
-    limits: { accept: brief },
+    limits: { accept: shortTimeoutMs },
     remark: 'expected "accepted 1 0" within 300ms, but it sent nothing',
   },
   'ignores-pings': {
     title: 'ping',
-    limits: { accept: brief },
+    limits: { accept: shortTimeoutMs },
     remark: 'expected "pong" within 300ms, but it sent nothing',
   },
   'takes-the-next-at-once': {
@@ -81,48 +81,52 @@ const faults: Record<string, Fault> = {
   },
   'ignores-leave': {
     title: 'leave',
-    limits: { done: brief },
+    limits: { done: shortTimeoutMs },
     remark: 'expected the kid to exit within 300ms, but it sent nothing',
   },
   'never-says-idle': {
     title: 'the first line is idle SLOTS',
-    limits: { ready: brief },
+    limits: { ready: shortTimeoutMs },
     remark:
       'expected "idle SLOTS" within 300ms, but it sent nothing; write it to the descriptor in PREFORKD_STATUS_FD, with a newline and unbuffered, or raise --ready-timeout if the kid is just slow',
   },
 }
 
 /** Options that make a kid misbehave whatever its number is. */
-function optionsOf(name: string) {
+function optionsForKid(name: string) {
   return parseOptions({
     kid: [process.execPath, fixture(`kids/${name}.js`)],
     kids: 1,
     lateAfter: 'never',
-    env: { BAD_KIDS: titles.map((_, i) => i + 1).join(',') },
+    env: { BAD_KIDS: caseTitles.map((_, i) => i + 1).join(',') },
   })
 }
 
-for (const [name, { title, remark, limits }] of Object.entries(faults)) {
+for (const [name, { title, remark, limits }] of Object.entries(expectedFailures)) {
   t.test(`conform: the kid ${name} fails its case with the expected message`, async (t) => {
-    const before = descriptorsOf().length
-    const kids = offspring(process.pid)
-    for await (const result of conform(optionsOf(name), { ...patient, ...limits }, title)) {
-      const { remark: said, ...rest } = result
+    const before = listOpenFds().length
+    const kids = childPids(process.pid)
+    for await (const result of conform(
+      optionsForKid(name),
+      { ...generousLimits, ...limits },
+      title,
+    )) {
+      const { remark: actualRemark, ...rest } = result
       t.strictSame(rest, { title, outcome: 'FAIL', output: [] })
-      if (typeof remark === 'string') t.equal(said, remark)
-      else t.match(said, remark)
+      if (typeof remark === 'string') t.equal(actualRemark, remark)
+      else t.match(actualRemark, remark)
       // Stop here, because other case titles may contain this one.
       break
     }
-    t.strictSame(await unreaped(process.pid), [], 'no zombie is left')
-    t.strictSame(offspring(process.pid), kids, 'no kid is left')
-    await until(() => descriptorsOf().length <= before, 'descriptors to be closed')
+    t.strictSame(await findUnreaped(process.pid), [], 'no zombie is left')
+    t.strictSame(childPids(process.pid), kids, 'no kid is left')
+    await waitUntil(() => listOpenFds().length <= before, 'descriptors to be closed')
   })
 }
 
 t.test('conform: a kid that parks connections passes, including the parking cases', async (t) => {
   const remarks: Record<string, string | undefined> = {}
-  for await (const { title, outcome, remark } of conform(optionsOf('parks'), patient)) {
+  for await (const { title, outcome, remark } of conform(optionsForKid('parks'), generousLimits)) {
     t.not(outcome, 'FAIL', `${title}: ${remark}`)
     remarks[title] = remark
   }
@@ -136,10 +140,10 @@ t.test('conform: a kid that parks connections passes, including the parking case
 })
 
 t.test('conform: ending the iteration early leaves no kid behind', async (t) => {
-  const kids = offspring(process.pid)
-  for await (const { outcome } of conform(optionsOf('behaves'), patient)) {
+  const kids = childPids(process.pid)
+  for await (const { outcome } of conform(optionsForKid('behaves'), generousLimits)) {
     t.equal(outcome, 'ok')
     break
   }
-  t.strictSame(offspring(process.pid), kids)
+  t.strictSame(childPids(process.pid), kids)
 })

@@ -3,44 +3,56 @@
 import t from 'tap'
 import { parseFlags } from '../../../src/cli/flags.js'
 import {
-  checkGrants,
-  type LabTexts,
-  readLabOptions,
+  checkSystemLimits,
+  type LabFlags,
+  parseLabOptions,
 } from '../../../src/tools/herd/lab/lab-options.js'
 import { whyNoClusterReusePort } from '../../../src/tools/herd/machine.js'
-import { warningsOf } from '../../../src/tools/herd/measure.js'
+import { collectWarnings } from '../../../src/tools/herd/measure.js'
 import { shapeNames } from '../../../src/tools/herd/shapes.js'
-import { cellsOf } from '../../../src/tools/herd/show/figures.js'
+import { groupIntoCells } from '../../../src/tools/herd/show/aggregate.js'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
-import { formatTables, sparkline } from '../../../src/tools/herd/table.js'
-import { refusal } from '../../options/refusal.js'
+import { formatTables, sparkline } from '../../../src/tools/herd/text-tables.js'
+import { usageErrorOf } from '../../options/usage-error.js'
 import { sampleRun } from './show/sample.js'
 
-const read = (texts: LabTexts) => readLabOptions(texts, () => 7)
+const parse = (flagValues: LabFlags) => parseLabOptions(flagValues, () => 7)
 
 t.test('herd: without flags, runs all strategies and shapes', async (t) => {
-  t.strictSame(read({}), {
-    ...{ kids: [8], rounds: 5, seconds: 1, clients: 32, rate: 1000, seed: 7, quick: false },
-    ...{ shapes: shapeNames, strategies: strategyNames },
+  t.strictSame(parse({}), {
+    kids: [8],
+    rounds: 5,
+    seconds: 1,
+    clients: 32,
+    rate: 1000,
+    seed: 7,
+    quick: false,
+    shapes: shapeNames,
+    strategies: strategyNames,
   })
 })
 
 t.test('herd: --quick has smaller defaults, which explicit flags override', async (t) => {
-  const quick = read({ quick: true })
+  const quick = parse({ quick: true })
   t.ok(quick.rounds * quick.seconds < 1 && quick.shapes.length < shapeNames.length)
-  t.match(read({ quick: true, rounds: '9', kids: '3' }), { rounds: 9, kids: [3], quick: true })
+  t.match(parse({ quick: true, rounds: '9', kids: '3' }), { rounds: 9, kids: [3], quick: true })
 })
 
 t.test('herd: list flags are deduplicated and put in the standard order', async (t) => {
   t.match(
-    read({ kids: '32,8,8', shapes: 'burst, trickle', strategies: 'queue,accept,queue', seed: '0' }),
+    parse({
+      kids: '32,8,8',
+      shapes: 'burst, trickle',
+      strategies: 'queue,accept,queue',
+      seed: '0',
+    }),
     { kids: [8, 32], shapes: ['trickle', 'burst'], strategies: ['accept', 'queue'], seed: 0 },
   )
 })
 
 t.test('herd: an invalid value is rejected with a message that names the flag', async (t) => {
   const list = strategyNames.join(', ')
-  for (const [texts, sentence] of [
+  for (const [flagValues, message] of [
     [
       { strategies: 'accept,tea' },
       `unknown strategy "tea" in --strategies: expected one of ${list}`,
@@ -63,27 +75,27 @@ t.test('herd: an invalid value is rejected with a message that names the flag', 
     [{ seed: '' }, '--seed must be a whole number from 0 to 2147483647, not ""'],
   ] as const) {
     t.equal(
-      refusal(() => read(texts)),
-      sentence,
+      usageErrorOf(() => parse(flagValues)),
+      message,
     )
   }
 })
 
 t.test('herd: too few file descriptors or ports are reported before the run starts', async (t) => {
-  const said = (shapes: string, kids: string, descriptors: number, ports: number) =>
-    refusal(() => checkGrants(read({ shapes, kids }), { descriptors, ports }))
-  t.equal(said('trickle', '64', 448, 64), 'not refused')
+  const errorFor = (shapes: string, kids: string, descriptors: number, ports: number) =>
+    usageErrorOf(() => checkSystemLimits(parse({ shapes, kids }), { descriptors, ports }))
+  t.equal(errorFor('trickle', '64', 448, 64), 'not refused')
   t.equal(
-    said('trickle', '64', 447, 64),
+    errorFor('trickle', '64', 447, 64),
     'herd needs 448 descriptors for 64 kids and 32 connections, but the limit is 447: raise it (ulimit -n)',
   )
   t.match(
-    said('sweep', '1', 447, 64),
+    errorFor('sweep', '1', 447, 64),
     /^herd needs 448 descriptors for 64 kids/,
     'the sweep uses its own kid counts',
   )
   t.equal(
-    said('trickle', '64', 448, 63),
+    errorFor('trickle', '64', 448, 63),
     'herd needs 64 local ports for 32 connections, but there are 63: widen net.ipv4.ip_local_port_range',
   )
 })
@@ -94,11 +106,11 @@ t.test('herd: has its own flags and help text', async (t) => {
   const text = help.action === 'print' ? help.text : ''
   for (const name of [...strategyNames, ...shapeNames]) t.match(text, `\n  ${name} `)
   t.match(
-    refusal(() => parseFlags(['herd', 'accept'])),
+    usageErrorOf(() => parseFlags(['herd', 'accept'])),
     /^unexpected argument "accept"/,
   )
   t.match(
-    refusal(() => parseFlags(['herd', '--listen', '1'])),
+    usageErrorOf(() => parseFlags(['herd', '--listen', '1'])),
     /^unknown option '--listen'/,
   )
 })
@@ -116,16 +128,21 @@ t.test('herd: cluster-reuseport needs a Node.js version with reusePort', async (
 
 t.test('herd: warns about each condition that makes a measurement unreliable', async (t) => {
   const fine = {
-    ...{ overflows: 0, drops: 0, saturated: false, answered: 400, failed: 0, others: 0.1 },
+    overflows: 0,
+    drops: 0,
+    saturated: false,
+    answered: 400,
+    failed: 0,
+    others: 0.1,
     accepted: [200, 200],
   }
-  t.strictSame(warningsOf(fine), [])
-  t.match(warningsOf({ ...fine, overflows: 3 }), [/overflowed 3 times/])
-  t.match(warningsOf({ ...fine, saturated: true }), [/client was the bottleneck/])
-  t.match(warningsOf({ ...fine, others: 0.5 }), [/Other programs used 50 % of all cores/])
-  t.match(warningsOf({ ...fine, answered: 399, failed: 1 }), [/^1 connections failed/])
-  t.match(warningsOf({ ...fine, accepted: [200, 199] }), [/accepted 399 connections/])
-  t.match(warningsOf({ ...fine, answered: 30, accepted: [15, 15] }), [/Fewer than 20/])
+  t.strictSame(collectWarnings(fine), [])
+  t.match(collectWarnings({ ...fine, overflows: 3 }), [/overflowed 3 times/])
+  t.match(collectWarnings({ ...fine, saturated: true }), [/client was the bottleneck/])
+  t.match(collectWarnings({ ...fine, others: 0.5 }), [/Other programs used 50 % of all cores/])
+  t.match(collectWarnings({ ...fine, answered: 399, failed: 1 }), [/^1 connections failed/])
+  t.match(collectWarnings({ ...fine, accepted: [200, 199] }), [/accepted 399 connections/])
+  t.match(collectWarnings({ ...fine, answered: 30, accepted: [15, 15] }), [/Fewer than 20/])
 })
 
 t.test(
@@ -137,7 +154,7 @@ t.test(
       text,
       /^2 x AMD EPYC .*, Linux 6\.18\.44, Node\.js v20\.20\.2, preforkd .* at 0123abc\+$/m,
     )
-    const cells = cellsOf(lines)
+    const cells = groupIntoCells(lines)
     for (const { shape, kids } of cells) {
       const title = shape === 'sweep' ? 'sweep: ' : `${shape}, ${kids} kids: `
       t.match(text, `\n${title}`)
@@ -150,7 +167,7 @@ t.test(
 )
 
 t.test('herd sparkline: is blank only for a kid without any connection', async (t) => {
-  const [cell] = cellsOf(sampleRun()) as [ReturnType<typeof cellsOf>[0]]
+  const [cell] = groupIntoCells(sampleRun()) as [ReturnType<typeof groupIntoCells>[0]]
   const [round] = cell.rounds as [(typeof cell.rounds)[0]]
   const rounds = [{ ...round, kidsAccepted: [0, 1, 500, 1000] }]
   t.equal(sparkline({ ...cell, rounds }), ' ▁▄█')

@@ -1,14 +1,18 @@
 /** Tests the pure parts of the herd lab: arrivals, bursts, histograms, fairness and planning. */
 
 import t from 'tap'
-import { loadOf } from '../../../src/tools/herd/lab/lab-load.js'
-import { durationOf, timeLeft, unitsOf } from '../../../src/tools/herd/plan.js'
-import { shapeNames, sweepKids } from '../../../src/tools/herd/shapes.js'
-import { arrivalsOf } from '../../../src/tools/herd/statistics/arrivals.js'
-import { Bursts } from '../../../src/tools/herd/statistics/bursts.js'
-import { spreadOf } from '../../../src/tools/herd/statistics/fairness.js'
-import { bucketOf, Latencies, percentileOf } from '../../../src/tools/herd/statistics/histogram.js'
-import { randomFrom, shuffle } from '../../../src/tools/herd/statistics/random.js'
+import { loadForShape } from '../../../src/tools/herd/lab/lab-load.js'
+import { estimateDurationMs, estimateRemainingMs, planUnits } from '../../../src/tools/herd/plan.js'
+import { shapeNames, sweepKidCounts } from '../../../src/tools/herd/shapes.js'
+import { createArrivals } from '../../../src/tools/herd/statistics/arrivals.js'
+import { BurstRecorder } from '../../../src/tools/herd/statistics/bursts.js'
+import { measureFairness } from '../../../src/tools/herd/statistics/fairness.js'
+import {
+  bucketOf,
+  LatencyHistogram,
+  percentileOf,
+} from '../../../src/tools/herd/statistics/histogram.js'
+import { seededRandom, shuffle } from '../../../src/tools/herd/statistics/random.js'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
 import fc from '../../fast-check.js'
 
@@ -25,7 +29,7 @@ t.test('histogram: percentiles match the sorted values to within one bucket', as
   const values = fc.array(fc.integer({ min: 0, max: 1e6 }), { minLength: 1, maxLength: 300 })
   fc.assert(
     fc.property(values, fc.constantFrom(0.5, 0.9, 0.99), (values, p) => {
-      const latencies = new Latencies()
+      const latencies = new LatencyHistogram()
       for (const value of values) latencies.add(value)
       const sorted = [...values].sort((a, b) => a - b)
       const exact = sorted[Math.min(sorted.length - 1, Math.floor(p * sorted.length))] as number
@@ -41,22 +45,26 @@ t.test('histogram: percentiles match the sorted values to within one bucket', as
 })
 
 t.test('histogram: an empty histogram has null percentiles', async (t) => {
-  t.strictSame(new Latencies().percentiles, {
-    ...{ p50: null, p90: null, p99: null, p999: null, max: null },
+  t.strictSame(new LatencyHistogram().percentiles, {
+    p50: null,
+    p90: null,
+    p99: null,
+    p999: null,
+    max: null,
   })
 })
 
 t.test("fairness: Jain's index, largest share and unused kids", async (t) => {
-  t.match(spreadOf([5, 5, 5, 5]), { jain: 1, largestShare: 0.25, neverUsed: 0 })
-  t.match(spreadOf([20, 0, 0, 0]), { jain: 0.25, largestShare: 1, neverUsed: 3 })
-  t.equal(spreadOf([690 - 31, ...Array(31).fill(1)]).jainExpected.toFixed(3), '0.957')
-  t.match(spreadOf([0, 0]), { jain: 1, jainExpected: 1, largestShare: 0, neverUsed: 2 })
+  t.match(measureFairness([5, 5, 5, 5]), { jain: 1, largestShare: 0.25, neverUsed: 0 })
+  t.match(measureFairness([20, 0, 0, 0]), { jain: 0.25, largestShare: 1, neverUsed: 3 })
+  t.equal(measureFairness([690 - 31, ...Array(31).fill(1)]).jainExpected.toFixed(3), '0.957')
+  t.match(measureFairness([0, 0]), { jain: 1, jainExpected: 1, largestShare: 0, neverUsed: 2 })
 })
 
 t.test(
   'closed-loop arrivals: a client waits for the gap after a response, and at least 1 ms after a failure',
   async (t) => {
-    const arrivals = arrivalsOf({ kind: 'loop', clients: 2, gapUs: 0 }, 100, 10_000, () => 0)
+    const arrivals = createArrivals({ kind: 'loop', clients: 2, gapUs: 0 }, 100, 10_000, () => 0)
     t.equal(arrivals.next(), 100)
     t.equal(arrivals.take(150), 150)
     arrivals.take(151)
@@ -74,15 +82,15 @@ t.test(
 
 t.test('Poisson arrivals: keep their rate regardless of responses', async (t) => {
   const second = 1_000_000
-  const arrivals = arrivalsOf({ kind: 'poisson', rate: 1_000 }, 0, 10 * second, randomFrom(1))
+  const arrivals = createArrivals({ kind: 'poisson', rate: 1_000 }, 0, 10 * second, seededRandom(1))
   let count = 0
   let last = 0
   let backwards = 0
   // With a fixed clock every arrival is overdue, and `take` must still return its scheduled time.
   while (arrivals.next() < Number.POSITIVE_INFINITY) {
-    const intended = arrivals.take(10 * second)
-    if (intended < last) backwards++
-    last = intended
+    const scheduledAt = arrivals.take(10 * second)
+    if (scheduledAt < last) backwards++
+    last = scheduledAt
     count++
   }
   t.ok(count > 9_500 && count < 10_500, `${count} in 10 s`)
@@ -92,7 +100,7 @@ t.test('Poisson arrivals: keep their rate regardless of responses', async (t) =>
 
 t.test('burst arrivals: the next burst starts only when the previous one has ended', async (t) => {
   const plan = { kind: 'burst', size: 2, gapUs: 500 } as const
-  const arrivals = arrivalsOf(plan, 0, 1_000, () => 0)
+  const arrivals = createArrivals(plan, 0, 1_000, () => 0)
   t.equal(arrivals.take(10), 10)
   t.equal(arrivals.take(20), 10, 'all connections of a burst share its start time')
   arrivals.ended(100, true)
@@ -108,14 +116,14 @@ t.test('burst arrivals: the next burst starts only when the previous one has end
 })
 
 t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', async (t) => {
-  const bursts = new Bursts(2)
+  const bursts = new BurstRecorder(2)
   for (const [start, ...replies] of [
     [0, 1_000, 3_000],
     [10_000, 12_000, 14_000],
     [20_000, 20_500, 25_000],
     [30_000, 31_000],
   ] as [number, ...number[]][]) {
-    for (const reply of replies) bursts.answered(start, reply)
+    for (const reply of replies) bursts.recordReply(start, reply)
   }
   t.strictSame(bursts.drain, {
     bursts: 3,
@@ -125,13 +133,13 @@ t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', a
       [4, 2],
     ],
   })
-  t.equal(new Bursts(0).drain, null)
-  t.equal(new Bursts(3).drain, null)
+  t.equal(new BurstRecorder(0).drain, null)
+  t.equal(new BurstRecorder(3).drain, null)
 })
 
 t.test('load shapes: each has a load, and a burst has one connection per kid', async (t) => {
-  for (const shape of shapeNames) t.ok(loadOf(shape, { kids: 8, clients: 32, rate: 100 }))
-  t.match(loadOf('burst', { kids: 9, clients: 32, rate: 100 }), { arrivals: { size: 9 } })
+  for (const shape of shapeNames) t.ok(loadForShape(shape, { kids: 8, clients: 32, rate: 100 }))
+  t.match(loadForShape('burst', { kids: 9, clients: 32, rate: 100 }), { arrivals: { size: 9 } })
 })
 
 const options = {
@@ -147,11 +155,11 @@ const options = {
 t.test(
   'herd plan: each round runs every strategy once per kid count, in shuffled order',
   async (t) => {
-    const units = unitsOf(options)
-    t.equal(units.length, 3 * sweepKids.length * options.strategies.length)
+    const units = planUnits(options)
+    t.equal(units.length, 3 * sweepKidCounts.length * options.strategies.length)
     const orders = new Set<string>()
     for (const round of [1, 2, 3]) {
-      for (const kids of sweepKids) {
+      for (const kids of sweepKidCounts) {
         const names = units
           .filter((unit) => unit.round === round && unit.kids === kids)
           .map(({ strategy }) => strategy)
@@ -160,7 +168,7 @@ t.test(
       }
     }
     t.ok(orders.size > 10, 'orders differ')
-    t.strictSame(units, unitsOf(options), 'the same seed gives the same plan')
+    t.strictSame(units, planUnits(options), 'the same seed gives the same plan')
     const shapes = (kids: number) => units.find((unit) => unit.kids === kids)?.shapes
     t.strictSame(shapes(8), ['trickle', 'sweep'], 'one herd serves both shapes')
     t.strictSame(shapes(4), ['sweep'])
@@ -169,10 +177,10 @@ t.test(
 
 t.test('herd plan: a quick run starts with the baseline and preforkd', async (t) => {
   for (let seed = 0; seed < 20; seed++) {
-    const units = unitsOf({ ...options, strategies: strategyNames, kids: [8], quick: true, seed })
+    const units = planUnits({ ...options, strategies: strategyNames, kids: [8], quick: true, seed })
     const first = units.slice(0, 2).map(({ strategy }) => strategy)
     t.strictSame(first.sort(), ['accept', 'preforkd'])
-    t.equal(units.length, unitsOf({ ...options, strategies: strategyNames }).length)
+    t.equal(units.length, planUnits({ ...options, strategies: strategyNames }).length)
   }
 })
 
@@ -180,16 +188,19 @@ t.test('shuffle: keeps all values', async () => {
   fc.assert(
     fc.property(fc.array(fc.integer()), fc.integer(), (values, seed) => {
       const sorted = (list: readonly number[]) => [...list].sort((a, b) => a - b).join()
-      return sorted(shuffle(values, randomFrom(seed))) === sorted(values)
+      return sorted(shuffle(values, seededRandom(seed))) === sorted(values)
     }),
   )
 })
 
 t.test('herd plan: the remaining time is scaled by the actual time so far', async (t) => {
-  const units = unitsOf(options)
-  const guess = units.reduce((sum, unit) => sum + durationOf(unit, 1), 0)
-  t.equal(timeLeft([], units, 1, 0), guess)
+  const units = planUnits(options)
+  const guess = units.reduce((sum, unit) => sum + estimateDurationMs(unit, 1), 0)
+  t.equal(estimateRemainingMs([], units, 1, 0), guess)
   const [first, ...rest] = units as [(typeof units)[0], ...typeof units]
-  const left = guess - durationOf(first, 1)
-  t.equal(Math.round(timeLeft([first], rest, 1, 2 * durationOf(first, 1))), Math.round(2 * left))
+  const left = guess - estimateDurationMs(first, 1)
+  t.equal(
+    Math.round(estimateRemainingMs([first], rest, 1, 2 * estimateDurationMs(first, 1))),
+    Math.round(2 * left),
+  )
 })

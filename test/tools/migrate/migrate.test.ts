@@ -9,10 +9,10 @@ import t, { type Test } from 'tap'
 import { type MigrateFlags, migrate } from '../../../src/tools/migrate/migrate.js'
 
 /** Migrates a file, and returns the configuration without its first line, or the error message. */
-async function made(
+async function migrateText(
   t: Test,
   text: string,
-  { name = 'ecosystem.config.cjs', more = {}, ...flags }: MigrateFlags & Place = {},
+  { name = 'ecosystem.config.cjs', more = {}, ...flags }: MigrateFlags & FixtureFiles = {},
 ): Promise<string> {
   const directory = t.testdir({ [name]: text, ...more })
   try {
@@ -25,25 +25,33 @@ async function made(
 }
 
 /** The name of the ecosystem file, and other files to put next to it. */
-interface Place {
+interface FixtureFiles {
   readonly name?: string
   readonly more?: object
 }
 
 /** Migrates a single app. It uses JSON, because Node.js would cache a module. */
-function app(t: Test, fields: object, how: MigrateFlags & Place = {}): Promise<string> {
+function migrateApp(
+  t: Test,
+  fields: object,
+  options: MigrateFlags & FixtureFiles = {},
+): Promise<string> {
   const name = 'ecosystem.config.json'
-  return made(t, JSON.stringify({ apps: [fields] }), { name, ...how })
+  return migrateText(t, JSON.stringify({ apps: [fields] }), { name, ...options })
 }
 
 t.test("migrate: an app that is named like a background job gets listen: 'off'", async (t) => {
-  for (const [fields, isWithout] of [
+  for (const [fields, isBackgroundJob] of [
     [{ name: 'mail-worker', script: './a.js' }, true],
     [{ script: './bots/queue.js' }, true],
     [{ name: 'worker', script: './a.js', port: 3_000 }, false],
     [{ name: 'robotics', script: './a.js' }, false],
   ] as const) {
-    t.equal((await app(t, fields)).includes("listen: 'off'"), isWithout, JSON.stringify(fields))
+    t.equal(
+      (await migrateApp(t, fields)).includes("listen: 'off'"),
+      isBackgroundJob,
+      JSON.stringify(fields),
+    )
   }
 })
 
@@ -58,7 +66,7 @@ t.test('an app in cluster mode whose own code forks gets clusterPrimary off', as
     [{ instances: 2 }, { 'a.js': `require('./a'); child_process.fork('b')\n// ${forks}` }, false],
     [{ instances: 2 }, {}, false],
   ] as const) {
-    const written = await app(t, { script: './a.js', ...fields }, { more })
+    const written = await migrateApp(t, { script: './a.js', ...fields }, { more })
     const title = JSON.stringify([fields, more])
     t.equal(written.includes("clusterPrimary: 'off'"), isSet, title)
     t.equal(written.includes('// clusterPrimary: the app calls cluster.fork()'), isSet, title)
@@ -70,14 +78,26 @@ t.test('migrate: converts a typical app', async (t) => {
     name: 'shop',
     script: './dist/server.js',
     args: '--title "My shop"',
-    ...{ instances: 'max', exec_mode: 'cluster', watch: false, autorestart: true },
-    ...{ node_args: '--max-old-space-size=512', max_memory_restart: '500M', max_restarts: 9 },
-    ...{ wait_ready: true, listen_timeout: 20_000, kill_timeout: '5000', cron: '0 3 * * *' },
-    ...{ out_file: './out.log', error_file: '/dev/null', time: true, invented: 1 },
-    ...{ env: { NODE_ENV: 'test', PORT: 3_000 }, env_production: { NODE_ENV: 'production' } },
+    instances: 'max',
+    exec_mode: 'cluster',
+    watch: false,
+    autorestart: true,
+    node_args: '--max-old-space-size=512',
+    max_memory_restart: '500M',
+    max_restarts: 9,
+    wait_ready: true,
+    listen_timeout: 20_000,
+    kill_timeout: '5000',
+    cron: '0 3 * * *',
+    out_file: './out.log',
+    error_file: '/dev/null',
+    time: true,
+    invented: 1,
+    env: { NODE_ENV: 'test', PORT: 3_000 },
+    env_production: { NODE_ENV: 'production' },
   }
   t.equal(
-    await app(t, fields),
+    await migrateApp(t, fields),
     `
 import { availableParallelism } from 'node:os'
 
@@ -103,9 +123,9 @@ export default {
 }
 `,
   )
-  const production = await app(t, fields, { env: 'production' })
+  const production = await migrateApp(t, fields, { env: 'production' })
   t.match(production, "env: { NODE_ENV: 'production', PORT: '3000' }")
-  t.match(await app(t, fields, { env: 'none' }), /^no app in .* has env_none$/)
+  t.match(await migrateApp(t, fields, { env: 'none' }), /^no app in .* has env_none$/)
 })
 
 t.test('migrate: translates each pm2 field to an option or a note', async (t) => {
@@ -141,7 +161,7 @@ t.test('migrate: translates each pm2 field to an option or a note', async (t) =>
     ],
     [{ source_map_support: true }, "nodeArgs: ['--enable-source-maps']"],
   ] as const) {
-    t.match(await app(t, { script: 's.js', ...fields }), written)
+    t.match(await migrateApp(t, { script: 's.js', ...fields }), written)
   }
 })
 
@@ -181,7 +201,7 @@ t.test('migrate: resolves npm scripts, bins and interpreters to the Node.js prog
     [{ script: 'a', interpreter: '/usr/bin/python3' }, '/usr/bin/python3 is not a Node.js script'],
     [{ script: 'a.js', cron_restart: '@daily', autorestart: false }, 'to your crontab: @daily'],
   ] as const) {
-    t.match(await app(t, fields, { more }), written)
+    t.match(await migrateApp(t, fields, { more }), written)
   }
 })
 
@@ -191,7 +211,7 @@ t.test('migrate: several apps become an array, without those that are not server
     deploy: {},
   }`
   t.equal(
-    await made(t, text),
+    await migrateText(t, text),
     `// deploy has no equivalent: preforkd only runs servers.
 // b was skipped: b.py is not a Node.js script, so run it with systemd
 
@@ -209,13 +229,13 @@ export default [
 ]
 `,
   )
-  t.match(await made(t, text, { only: 'c' }), "export default {\n  name: 'c',")
+  t.match(await migrateText(t, text, { only: 'c' }), "export default {\n  name: 'c',")
   t.equal(
-    await made(t, text, { only: 'b' }),
+    await migrateText(t, text, { only: 'b' }),
     'b cannot run under preforkd: b.py is not a Node.js script, so run it with systemd',
   )
   t.equal(
-    await made(t, text, { only: 'd' }),
+    await migrateText(t, text, { only: 'd' }),
     'HERE/ecosystem.config.cjs has no app "d", only a, b, c',
   )
 })
@@ -231,7 +251,7 @@ t.test(
       script: 'a.js',
       env: { MIGRATE_SECRET: env.MIGRATE_SECRET, MIGRATE_GONE: env.MIGRATE_GONE, A: 'b' },
     }]`
-    const written = await made(t, text)
+    const written = await migrateText(t, text)
     t.match(written, "env: { A: 'b' }")
     t.match(
       written,
@@ -250,16 +270,22 @@ t.test('migrate: rejects an invalid ecosystem file with a one-sentence message',
     'e.mjs': 'export default { apps: [{ name: "e" }] }',
     'f.mjs': 'export const apps = [{ script: "f.js" }]',
   })
-  const refusal = (name: string) =>
+  const resultOrError = (name: string) =>
     migrate(join(directory, name), {}).catch((error: Error) => error.message)
-  t.match(await refusal('a.yml'), /a\.yml is YAML, which preforkd cannot read: convert it to JSON/)
-  t.match(await refusal('b.json'), "app: './b.js'")
-  t.match(await refusal('c.json'), /c\.json failed to load: SyntaxError: /)
-  t.match(await refusal('d.cjs'), /d\.cjs must export an object or a list of apps, as for pm2$/)
   t.match(
-    await refusal('e.mjs'),
+    await resultOrError('a.yml'),
+    /a\.yml is YAML, which preforkd cannot read: convert it to JSON/,
+  )
+  t.match(await resultOrError('b.json'), "app: './b.js'")
+  t.match(await resultOrError('c.json'), /c\.json failed to load: SyntaxError: /)
+  t.match(
+    await resultOrError('d.cjs'),
+    /d\.cjs must export an object or a list of apps, as for pm2$/,
+  )
+  t.match(
+    await resultOrError('e.mjs'),
     /e\.mjs must define apps as for pm2, each an object with a script$/,
   )
-  t.match(await refusal('f.mjs'), "app: './f.js'")
-  t.match(await refusal('gone.js'), /gone\.js does not exist$/)
+  t.match(await resultOrError('f.mjs'), "app: './f.js'")
+  t.match(await resultOrError('gone.js'), /gone\.js does not exist$/)
 })

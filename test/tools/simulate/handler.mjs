@@ -3,12 +3,12 @@
  * client sends, and responds with its start and end times.
  */
 
-const nobody = new Int32Array(new SharedArrayBuffer(4))
+const neverNotified = new Int32Array(new SharedArrayBuffer(4))
 
 /** Milliseconds on a clock that all processes share. */
 const now = () => Number(process.hrtime.bigint()) / 1e6
 
-const does = {
+const runPhase = {
   /** Burns CPU time, so it takes longer in wall time if the CPU is contended. */
   compute(milliseconds) {
     const before = process.cpuUsage()
@@ -18,14 +18,14 @@ const does = {
     }
   },
   wait: (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds)),
-  block: (milliseconds) => void Atomics.wait(nobody, 0, 0, milliseconds),
+  block: (milliseconds) => void Atomics.wait(neverNotified, 0, 0, milliseconds),
 }
 
 export default function handle(socket) {
   socket.on('error', () => {})
   socket.once('data', async (data) => {
-    const began = now()
-    for (const { does: what, lasts } of JSON.parse(data)) await does[what](lasts)
-    socket.end(`${began} ${now()}`)
+    const startedAt = now()
+    for (const { kind, durationMs } of JSON.parse(data)) await runPhase[kind](durationMs)
+    socket.end(`${startedAt} ${now()}`)
   })
 }

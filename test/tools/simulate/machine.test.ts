@@ -13,7 +13,7 @@ t.test('Clock: runs callbacks in time order, with ties in scheduling order', asy
     const at = random.upTo(50)
     clock.after(at, () => happened.push([at, entry]))
   }
-  while (clock.pass());
+  while (clock.runNext());
   const sorted = [...happened].sort(([a = 0, x = 0], [b = 0, y = 0]) => a - b || x - y)
   t.equal(happened.length, 1_000)
   t.strictSame(happened, sorted)
@@ -22,28 +22,28 @@ t.test('Clock: runs callbacks in time order, with ties in scheduling order', asy
 t.test('Clock: ignores an infinite delay, and rounds a tiny one up to one tick', async (t) => {
   const clock = new Clock()
   clock.after(Number.POSITIVE_INFINITY, () => t.fail('the callback must never run'))
-  t.equal(clock.pass(), false)
+  t.equal(clock.runNext(), false)
   clock.after(tick / 3, () => {})
   t.equal(clock.next, tick)
 })
 
 /** A process that uses a given amount of CPU time and then sleeps. */
-class Busy extends Process {
+class BusyProcess extends Process {
   doneAt = 0
   left: number
   constructor(
     readonly clock: Clock,
     machine: Machine,
-    needs: number,
+    cpuMs: number,
   ) {
     super(machine)
-    this.left = needs
+    this.left = cpuMs
   }
 
-  act(): number {
-    const needs = this.left
+  runStep(): number {
+    const cpuMs = this.left
     this.left = 0
-    if (needs > 0) return needs
+    if (cpuMs > 0) return cpuMs
     this.doneAt = Math.round(this.clock.now)
     return asleep
   }
@@ -52,15 +52,15 @@ class Busy extends Process {
 /** Starts processes with these CPU needs together, and returns when each one finishes. */
 function doneAt(
   cores: number,
-  needs: readonly number[],
-  during?: (all: Busy[], clock: Clock) => void,
+  cpuMs: readonly number[],
+  during?: (all: BusyProcess[], clock: Clock) => void,
 ) {
   const clock = new Clock()
   const machine = new Machine(clock, cores)
-  const all = needs.map((each) => new Busy(clock, machine, each))
-  for (const process of all) machine.stir(process)
+  const all = cpuMs.map((each) => new BusyProcess(clock, machine, each))
+  for (const process of all) machine.wake(process)
   during?.(all, clock)
-  while (clock.pass());
+  while (clock.runNext());
   return all.map((process) => process.doneAt)
 }
 
@@ -75,7 +75,7 @@ t.test('Machine: shares the CPUs among processes', async (t) => {
 })
 
 t.test('Machine: a stopped, blocked or killed process gives up its CPU', async (t) => {
-  const stop = ([first]: Busy[], clock: Clock) => {
+  const stop = ([first]: BusyProcess[], clock: Clock) => {
     clock.after(10, () => {
       if (first) first.isStopped = true
     })
@@ -83,13 +83,13 @@ t.test('Machine: a stopped, blocked or killed process gives up its CPU', async (
   }
   const [stopped = 0, other = 0] = doneAt(1, [100, 100], stop)
   t.ok(other < 115 && stopped > 580, `${other} and ${stopped}`)
-  const stand = ([first]: Busy[]) => {
-    if (first) first.standsFor = 50
+  const block = ([first]: BusyProcess[]) => {
+    if (first) first.blockForMs = 50
   }
-  t.strictSame(doneAt(1, [10, 100], stand), [74, 110], 'others run while it is blocked')
-  const kill = ([first]: Busy[], clock: Clock) => {
+  t.strictSame(doneAt(1, [10, 100], block), [74, 110], 'others run while it is blocked')
+  const kill = ([first]: BusyProcess[], clock: Clock) => {
     clock.after(10, () => {
-      if (first) first.doing = 'gone'
+      if (first) first.state = 'gone'
     })
   }
   const [killed, left = 0] = doneAt(1, [100, 100], kill)

@@ -4,21 +4,21 @@ import t from 'tap'
 import { queuedInKids } from '../../../src/core/listeners/newest-first.js'
 import { step } from '../../../src/core/round.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
-import { randomFrom } from '../../../src/tools/herd/statistics/random.js'
-import type { Part, Request } from '../../../src/tools/simulate/client.js'
+import { seededRandom } from '../../../src/tools/herd/statistics/random.js'
+import type { HandlerPhase, Request } from '../../../src/tools/simulate/client.js'
 import { Server } from '../../../src/tools/simulate/server.js'
-import { stateFaults } from '../../core/invariants.js'
-import { settingsWith, still } from '../../core/scene.js'
+import { stateViolations } from '../../core/invariants.js'
+import { settingsWith, staticPool } from '../../core/scenario.js'
 import fc from '../../fast-check.js'
 
-const wait = (lasts: number): Part => ({ does: 'wait', lasts })
-const compute = (lasts: number): Part => ({ does: 'compute', lasts })
+const wait = (durationMs: number): HandlerPhase => ({ kind: 'wait', durationMs })
+const compute = (durationMs: number): HandlerPhase => ({ kind: 'compute', durationMs })
 /** Two kids can serve 50 of these per second. */
 const page = [wait(10), compute(20), wait(10), compute(20)]
 
 interface Spike {
   readonly rate: number
-  readonly parts?: readonly Part[]
+  readonly parts?: readonly HandlerPhase[]
   readonly settings?: Partial<CoreSettings>
   /** The fraction of clients that wait forever. The others disconnect after 2 s. */
   readonly patient?: number
@@ -29,21 +29,28 @@ interface Spike {
 const [spikeMs, afterMs, timeoutMs] = [20_000, 6_000, 2_000]
 
 /** Simulates a spike, followed by 20 requests per second. */
-function play({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }: Spike) {
-  const random = randomFrom(seed)
+function simulateSpike({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }: Spike) {
+  const random = seededRandom(seed)
   const sent = new Map<Request, { at: number; isPatient: boolean; latency?: number }>()
   const seen = { maxQueued: 0, switches: 0, faults: new Set<string>(), lost: 0 }
-  const all = { startKids: 2, maxKids: 2, ...still(2), slots: 100, pressure: true, ...settings }
+  const all = {
+    startKids: 2,
+    maxKids: 2,
+    ...staticPool(2),
+    slots: 100,
+    pressure: true,
+    ...settings,
+  }
   const server: Server = new Server(settingsWith({ kidEndsConnections: true, ...all }), {
     cores: 4,
-    serves(request) {
+    onRequestServed(request) {
       const client = sent.get(request)
       if (client === undefined) return
       const latency = server.now - client.at
       if (client.isPatient || latency <= timeoutMs) client.latency = latency
     },
-    ended(_, fate) {
-      if (fate === 'lost' || fate === 'abandoned') seen.lost++
+    ended(_, outcome) {
+      if (outcome === 'lost' || outcome === 'abandoned') seen.lost++
     },
     step(state, event, now) {
       const effects = step(state, event, now)
@@ -52,7 +59,8 @@ function play({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }
         if (effect.type === 'newestFirst') seen.switches++
         if (effect.type === 'kill' && effect.reason !== 'asked') seen.faults.add(effect.detail)
       }
-      if (event.type === 'reaped') for (const fault of stateFaults(state)) seen.faults.add(fault)
+      if (event.type === 'reaped')
+        for (const fault of stateViolations(state)) seen.faults.add(fault)
       return effects
     },
   })
@@ -73,7 +81,7 @@ function play({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }
   }
   meanwhile?.(server)
   server.run(begin + 120_000)
-  for (const fault of stateFaults(server.parent.state)) seen.faults.add(fault)
+  for (const fault of stateViolations(server.parent.state)) seen.faults.add(fault)
   const clients = [...sent.values()].map((client) => ({ ...client, at: client.at - begin }))
   const latencies = clients
     .filter(({ at }) => at >= 5_000 && at < spikeMs)
@@ -102,7 +110,7 @@ t.test('simulated spike: goodput stays near capacity, and recovers at once', asy
     ['an unknown backlog length', { rate: 250, settings: { depthKnown: [false] } }, 50, 260],
   ] as const
   for (const [title, spike, capacity, maxP50] of table) {
-    const { goodput, p50, failedLater, faults, state, switches } = play(spike)
+    const { goodput, p50, failedLater, faults, state, switches } = simulateSpike(spike)
     t.ok(goodput >= 0.85 * capacity, `${title}: goodput ${goodput} of ${capacity}`)
     t.ok(p50 <= maxP50, `${title}: p50 ${p50} ms`)
     t.strictSame({ failedLater, faults, switches }, { failedLater: 0, faults: [], switches: 2 })
@@ -111,19 +119,23 @@ t.test('simulated spike: goodput stays near capacity, and recovers at once', asy
 })
 
 t.test('simulated spike: with queueOrder fifo, goodput collapses', async (t) => {
-  const { goodput, switches } = play({ rate: 250, settings: { queueOrder: 'fifo' } })
+  const { goodput, switches } = simulateSpike({ rate: 250, settings: { queueOrder: 'fifo' } })
   t.ok(goodput < 10, `${goodput} of 50`)
   t.equal(switches, 0)
 })
 
 t.test('simulated spike: without enough hang-ups, requests stay in order', async (t) => {
-  t.match(play({ rate: 100, patient: 1 }), { switches: 0, maxQueued: 0, failed: 0 })
+  t.match(simulateSpike({ rate: 100, patient: 1 }), { switches: 0, maxQueued: 0, failed: 0 })
   t.match(
-    play({ rate: 100, patient: 0.95 }),
+    simulateSpike({ rate: 100, patient: 0.95 }),
     { switches: 0, failedPatient: 0 },
     'a few impatient clients',
   )
-  t.match(play({ rate: 20, parts: [wait(3_000)] }), { switches: 0 }, 'a slow app without a queue')
+  t.match(
+    simulateSpike({ rate: 20, parts: [wait(3_000)] }),
+    { switches: 0 },
+    'a slow app without a queue',
+  )
 })
 
 t.test('simulated spike: every patient client is served, whatever else happens', async (t) => {
@@ -138,19 +150,20 @@ t.test('simulated spike: every patient client is served, whatever else happens',
     backlog: fc.constantFrom(40, 2_048),
     events: fc.array(event, { maxLength: 3 }),
   })
-  const holds = fc.property(spike, ({ seed, rate, slots, backlog, events }) => {
+  const property = fc.property(spike, ({ seed, rate, slots, backlog, events }) => {
     const meanwhile = ({ clock, parent }: Server) => {
       for (const { at, what } of events) {
         clock.after(at, () => {
           const [kid] = parent.state.kids.keys()
           if (what === 'stop') parent.stop(true)
-          else if (what === 'reload') parent.tell({ type: what, settings: parent.state.settings })
-          else if (kid !== undefined) parent.tell({ type: what, kid })
+          else if (what === 'reload')
+            parent.dispatch({ type: what, settings: parent.state.settings })
+          else if (kid !== undefined) parent.dispatch({ type: what, kid })
         })
       }
     }
     const settings = { slots, backlog, stopTimeout: 90_000 }
-    const found = play({ seed, rate, patient: 0.2, settings, meanwhile })
+    const found = simulateSpike({ seed, rate, patient: 0.2, settings, meanwhile })
     const kills = events.some(({ what }) => what === 'kill')
     if (found.faults.length > 0) throw new Error(found.faults.join('; '))
     if (found.maxQueued > backlog) throw new Error(`${found.maxQueued} were queued`)
@@ -159,5 +172,5 @@ t.test('simulated spike: every patient client is served, whatever else happens',
       throw new Error(`${found.failedPatient} patient clients were not served`)
     }
   })
-  t.doesNotThrow(() => fc.assert(holds, { numRuns: Number(process.env.RUNS ?? 12) }))
+  t.doesNotThrow(() => fc.assert(property, { numRuns: Number(process.env.RUNS ?? 12) }))
 })

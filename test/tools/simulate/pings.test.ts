@@ -3,19 +3,19 @@
 import t from 'tap'
 import type { Effect } from '../../../src/core/events.js'
 import { step } from '../../../src/core/round.js'
-import type { Part } from '../../../src/tools/simulate/client.js'
+import type { HandlerPhase } from '../../../src/tools/simulate/client.js'
 import { Server } from '../../../src/tools/simulate/server.js'
-import { settingsWith } from '../../core/scene.js'
+import { settingsWith } from '../../core/scenario.js'
 
 /**
  * Serves one request with this handler phase in a kid with `slots` slots, and summarizes the core's
  * effects.
  */
-function serve(part: Part, slots: number) {
+function serve(phase: HandlerPhase, slots: number) {
   const effects: Effect[] = []
   const settings = settingsWith({ startKids: 1, maxKids: 1, slots, hangTimeout: 4_000 })
   const server: Server = new Server(
-    { ...settings, hangGiven: false },
+    { ...settings, hasExplicitHangTimeout: false },
     {
       step: (state, event, now) => {
         const found = step(state, event, now)
@@ -25,7 +25,7 @@ function serve(part: Part, slots: number) {
     },
   )
   server.run(100)
-  server.connect(0, [{ after: 0, parts: [part] }])
+  server.connect(0, [{ after: 0, parts: [phase] }])
   server.run(20_000)
   const count = (type: Effect['type']) => effects.filter((effect) => effect.type === type).length
   const reasons = effects.flatMap((effect) => (effect.type === 'kill' ? [effect.reason] : []))
@@ -40,10 +40,10 @@ function serve(part: Part, slots: number) {
 t.test(
   'simulated hangTimeout: a blocked one-slot kid is logged, and still serves its client',
   async (t) => {
-    for (const does of ['compute', 'block'] as const) {
-      const { pings, blocked, reasons, answered } = serve({ does, lasts: 9_000 }, 1)
+    for (const kind of ['compute', 'block'] as const) {
+      const { pings, blocked, reasons, answered } = serve({ kind, durationMs: 9_000 }, 1)
       t.ok(pings > 0, 'the kid was pinged')
-      t.strictSame({ blocked, reasons, answered }, { blocked: 1, reasons: [], answered: 1 }, does)
+      t.strictSame({ blocked, reasons, answered }, { blocked: 1, reasons: [], answered: 1 }, kind)
     }
   },
 )
@@ -51,7 +51,7 @@ t.test(
 t.test(
   'simulated hangTimeout: a blocked multi-slot kid is killed, but a waiting one is not',
   async (t) => {
-    t.match(serve({ does: 'compute', lasts: 9_000 }, 2), { reasons: ['hangs'], answered: 0 })
-    t.match(serve({ does: 'wait', lasts: 9_000 }, 2), { reasons: [], blocked: 0, answered: 1 })
+    t.match(serve({ kind: 'compute', durationMs: 9_000 }, 2), { reasons: ['hangs'], answered: 0 })
+    t.match(serve({ kind: 'wait', durationMs: 9_000 }, 2), { reasons: [], blocked: 0, answered: 1 })
   },
 )

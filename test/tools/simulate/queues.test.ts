@@ -6,30 +6,43 @@
 import t, { type Test } from 'tap'
 import { Clock } from '../../../src/tools/simulate/clock.js'
 import { Server } from '../../../src/tools/simulate/server.js'
-import { type Balance, Balancer } from '../../../src/tools/simulate/sizing/balancer.js'
-import { atRate } from '../../../src/tools/simulate/sizing/load.js'
-import { at, type Findings, play } from '../../../src/tools/simulate/sizing/play.js'
-import { workOf } from '../../../src/tools/simulate/sizing/work.js'
-import { settingsWith } from '../../core/scene.js'
+import { type BalanceAlgorithm, Balancer } from '../../../src/tools/simulate/sizing/balancer.js'
+import { poissonLoad } from '../../../src/tools/simulate/sizing/load.js'
+import {
+  quantile,
+  runScenario,
+  type SimulationResult,
+} from '../../../src/tools/simulate/sizing/run-scenario.js'
+import { parseServiceModel } from '../../../src/tools/simulate/sizing/service-time.js'
+import { settingsWith } from '../../core/scenario.js'
 
 const clients = 50_000
 /**
  * The mean service time. It is long, so that the 2 ms for which a kid may batch its status lines
  * are negligible.
  */
-const mean = 1_000
+const meanServiceMs = 1_000
 
 /** Simulates Poisson arrivals at a rate that gives the utilization `busy`. */
 function serve(
   kids: number,
   busy: number,
   service: string,
-  { slots = 1, hosts = 1, balance }: { slots?: number; hosts?: number; balance?: Balance } = {},
-): Findings {
-  const load = atRate((busy * kids * slots * hosts) / mean, workOf(service), clients, 2)
+  {
+    slots = 1,
+    hosts = 1,
+    balance,
+  }: { slots?: number; hosts?: number; balance?: BalanceAlgorithm } = {},
+): SimulationResult {
+  const load = poissonLoad(
+    (busy * kids * slots * hosts) / meanServiceMs,
+    parseServiceModel(service),
+    clients,
+    2,
+  )
   const settings = settingsWith({ startKids: kids, maxKids: kids, slots })
   const shared = { hosts, ...(balance !== undefined && { balance }) }
-  return play({ settings, load, cores: 32, backlog: clients, kidStarts: 30, ...shared })
+  return runScenario({ settings, load, cores: 32, backlog: clients, kidStarts: 30, ...shared })
 }
 
 function meanOf(times: Float64Array): number {
@@ -47,9 +60,15 @@ function erlangC(servers: number, load: number): number {
 }
 
 /** Asserts that a value is within a relative tolerance of the theoretical one. */
-function near(t: Test, found: number, right: number, within: number, what: string): void {
-  const part = Math.abs(found / right - 1)
-  t.ok(part < within, `${what}: ${found.toFixed(2)}, and in theory ${right.toFixed(2)}`)
+function assertNear(
+  t: Test,
+  found: number,
+  expected: number,
+  tolerance: number,
+  label: string,
+): void {
+  const part = Math.abs(found / expected - 1)
+  t.ok(part < tolerance, `${label}: ${found.toFixed(2)}, and in theory ${expected.toFixed(2)}`)
 }
 
 t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
@@ -59,31 +78,35 @@ t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
     [2, 8, 0.8],
   ] as const) {
     const servers = kids * slots
-    const { waits, unserved, slots: taken } = serve(kids, busy, `exp ${mean}ms wait`, { slots })
+    const {
+      waits,
+      unserved,
+      slots: taken,
+    } = serve(kids, busy, `exp ${meanServiceMs}ms wait`, { slots })
     const waiting = erlangC(servers, servers * busy)
-    const pace = (servers * (1 - busy)) / mean
-    const what = `${kids} x ${slots}, ${busy} busy`
+    const pace = (servers * (1 - busy)) / meanServiceMs
+    const label = `${kids} x ${slots}, ${busy} busy`
     t.equal(unserved, 0)
-    near(t, meanOf(waits), waiting / pace, 0.1, `${what}, mean`)
-    near(t, at(waits, 0.99), Math.log(100 * waiting) / pace, 0.1, `${what}, p99`)
-    near(t, taken, busy, 0.1, `${what}, slots`)
+    assertNear(t, meanOf(waits), waiting / pace, 0.1, `${label}, mean`)
+    assertNear(t, quantile(waits, 0.99), Math.log(100 * waiting) / pace, 0.1, `${label}, p99`)
+    assertNear(t, taken, busy, 0.1, `${label}, slots`)
   }
 })
 
 t.test('simulate M/D/1: the mean wait matches Pollaczek-Khinchine', async (t) => {
   for (const busy of [0.3, 0.7]) {
-    const { waits } = serve(1, busy, `${mean}ms cpu`)
-    near(t, meanOf(waits), (busy * mean) / (2 * (1 - busy)), 0.1, `${busy} busy`)
+    const { waits } = serve(1, busy, `${meanServiceMs}ms cpu`)
+    assertNear(t, meanOf(waits), (busy * meanServiceMs) / (2 * (1 - busy)), 0.1, `${busy} busy`)
   }
 })
 
 t.test('simulate: with more kids than CPUs, the CPUs are the bottleneck', async (t) => {
-  const load = atRate(0.018, workOf('100ms cpu'), 10_000, 1)
+  const load = poissonLoad(0.018, parseServiceModel('100ms cpu'), 10_000, 1)
   const scene = { load, backlog: clients, kidStarts: 30 }
-  const of = (kids: number, cores: number) =>
-    play({ ...scene, cores, settings: settingsWith({ startKids: kids, maxKids: kids }) })
-  const [few, many, wide] = [of(2, 2), of(16, 2), of(16, 16)]
-  const latency = ({ latencies }: Findings) => at(latencies, 0.5)
+  const simulateWith = (kids: number, cores: number) =>
+    runScenario({ ...scene, cores, settings: settingsWith({ startKids: kids, maxKids: kids }) })
+  const [few, many, wide] = [simulateWith(2, 2), simulateWith(16, 2), simulateWith(16, 16)]
+  const latency = ({ latencies }: SimulationResult) => quantile(latencies, 0.5)
   t.ok(latency(many) > 2 * latency(wide), `${latency(many)} ms, and ${latency(wide)} with 16 cores`)
   t.ok(latency(many) > 0.5 * latency(few), 'and more kids do not help')
 })
@@ -91,24 +114,36 @@ t.test('simulate: with more kids than CPUs, the CPUs are the bottleneck', async 
 t.test('simulate: with random balancing, each host is an independent M/M/1 queue', async (t) => {
   const busy = 0.6
   const shared = { hosts: 3, balance: 'random' } as const
-  const { waits, unserved } = serve(1, busy, `exp ${mean}ms wait`, shared)
+  const { waits, unserved } = serve(1, busy, `exp ${meanServiceMs}ms wait`, shared)
   t.equal(unserved, 0)
-  near(t, meanOf(waits), (mean * busy) / (1 - busy), 0.1, 'mean')
-  near(t, at(waits, 0.99), (mean * Math.log(100 * busy)) / (1 - busy), 0.1, 'p99')
+  assertNear(t, meanOf(waits), (meanServiceMs * busy) / (1 - busy), 0.1, 'mean')
+  assertNear(
+    t,
+    quantile(waits, 0.99),
+    (meanServiceMs * Math.log(100 * busy)) / (1 - busy),
+    0.1,
+    'p99',
+  )
 })
 
 t.test('simulate: least-connections beats round-robin, which beats random balancing', async (t) => {
-  const of = (balance: Balance) => {
-    const { waits } = serve(2, 0.7, `exp ${mean}ms wait`, { hosts: 3, balance })
+  const simulateWith = (balance: BalanceAlgorithm) => {
+    const { waits } = serve(2, 0.7, `exp ${meanServiceMs}ms wait`, { hosts: 3, balance })
     return meanOf(waits)
   }
-  const waits = (['random', 'round-robin', 'least-connections'] as const).map(of)
-  const [random = 0, inTurn = 0, least = 0] = waits
-  t.ok(random > 1.1 * inTurn && inTurn > 1.1 * least, `${waits.map(Math.round)} ms`)
-  const asked = of('agent')
-  t.ok(asked < 1.1 * inTurn, `the agent check does no harm: ${Math.round(asked)} ms`)
-  const one = meanOf(serve(6, 0.7, `exp ${mean}ms wait`).waits)
-  t.ok(least > one, `one host with all the kids has the shortest wait: ${Math.round(one)} ms`)
+  const waits = (['random', 'round-robin', 'least-connections'] as const).map(simulateWith)
+  const [random = 0, roundRobin = 0, leastConnections = 0] = waits
+  t.ok(
+    random > 1.1 * roundRobin && roundRobin > 1.1 * leastConnections,
+    `${waits.map(Math.round)} ms`,
+  )
+  const withAgent = simulateWith('agent')
+  t.ok(withAgent < 1.1 * roundRobin, `the agent check does no harm: ${Math.round(withAgent)} ms`)
+  const one = meanOf(serve(6, 0.7, `exp ${meanServiceMs}ms wait`).waits)
+  t.ok(
+    leastConnections > one,
+    `one host with all the kids has the shortest wait: ${Math.round(one)} ms`,
+  )
 })
 
 t.test('simulate: the agent check shifts load away from an overloaded host', async (t) => {
@@ -121,7 +156,7 @@ t.test('simulate: the agent check shifts load away from an overloaded host', asy
   const balancer = new Balancer(hosts, 'agent')
   for (let count = 0; count < 3_000; count++) {
     clock.run(clock.now + 10)
-    balancer.connect({ after: 0, parts: [{ does: 'wait', lasts: 20 }] })
+    balancer.connect({ after: 0, parts: [{ kind: 'wait', durationMs: 20 }] })
   }
   const [small = 0, large = 0] = hosts.map(({ clients }) => clients)
   t.ok(small > 0 && large > 1.5 * small, `${small} and ${large}`)

@@ -4,17 +4,17 @@
  */
 
 import { close, connect, poll, read, writeText } from '../../../src/system/descriptors.js'
-import { negated } from '../../../src/system/errno.js'
-import { addToEpoll, openEpoll, waitOnEpoll } from '../../../src/tools/herd/lab/calls.js'
+import { negatedErrno } from '../../../src/system/errno.js'
+import { addToEpoll, openEpoll, waitOnEpoll } from '../../../src/tools/herd/lab/syscalls.js'
 import type { Load } from '../../../src/tools/simulate/sizing/load.js'
 
-const EAGAIN = negated('EAGAIN')
+const EAGAIN = negatedErrno('EAGAIN')
 /** How long to wait for the last responses after the load ends. */
-const patience = 10_000
-const mostOpen = 512
+const drainTimeoutMs = 10_000
+const maxOpenConnections = 512
 
 /** A request's wait time and total latency in milliseconds, both from when it was sent. */
-export interface Answer {
+export interface RequestTiming {
   readonly waited: number
   readonly latency: number
 }
@@ -28,33 +28,34 @@ function now(): number {
  * Blocks this process until every request has a response. The first tenth is not measured, as in a
  * simulation.
  */
-export function drive(port: number, load: Load): Answer[] {
+export function replayLoad(port: number, load: Load): RequestTiming[] {
   const epoll = openEpoll()
   const epolls = Int32Array.of(epoll)
   const buffer = Buffer.alloc(512)
   const open = new Map<number, { sent: number; counts: boolean }>()
-  const answers: Answer[] = []
-  const visits = load.visits()
-  const begun = now()
-  let came = 0
-  let next = visits.next()
+  const timings: RequestTiming[] = []
+  const arrivals = load.arrivals()
+  const startedAt = now()
+  let sentCount = 0
+  let next = arrivals.next()
   while (!next.done || open.size > 0) {
-    const due = next.done ? patience : begun + next.value.at - now()
-    if (!next.done && due <= 0 && open.size < mostOpen) {
+    const due = next.done ? drainTimeoutMs : startedAt + next.value.at - now()
+    if (!next.done && due <= 0 && open.size < maxOpenConnections) {
       const sent = now()
       const fd = connect('127.0.0.1', port)
       if (fd < 0 || writeText(fd, JSON.stringify(next.value.parts)) < 0) {
         throw new Error('a request could not be sent')
       }
-      open.set(fd, { sent, counts: came++ >= load.count * 0.1 })
+      open.set(fd, { sent, counts: sentCount++ >= load.count * 0.1 })
       addToEpoll(epoll, fd, false)
-      next = visits.next()
+      next = arrivals.next()
       continue
     }
     const fd = waitOnEpoll(epoll, 0)
     const request = open.get(fd)
     if (request === undefined) {
-      if (now() - begun > load.lasts + patience) throw new Error(`${open.size} had no answer`)
+      if (now() - startedAt > load.durationMs + drainTimeoutMs)
+        throw new Error(`${open.size} had no answer`)
       poll(epolls, Math.max(0, Math.min(due, 20)) * 1_000)
       continue
     }
@@ -68,8 +69,8 @@ export function drive(port: number, load: Load): Answer[] {
       .map(Number)
     if (!(ended > 0)) throw new Error('a request was not served')
     const { sent, counts } = request
-    if (counts) answers.push({ waited: began - sent, latency: ended - sent })
+    if (counts) timings.push({ waited: began - sent, latency: ended - sent })
   }
   close(epoll)
-  return answers
+  return timings
 }

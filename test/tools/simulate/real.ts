@@ -5,16 +5,16 @@
  */
 
 import { parseArgs } from 'node:util'
-import { aligned } from '../../../src/columns.js'
-import { coreTimesOf } from '../../../src/system/processes/core-wait.js'
-import { plain } from '../../../src/tools/herd/show/plots/scales.js'
+import { alignColumns } from '../../../src/common/columns.js'
+import { cpuTimesOf } from '../../../src/system/processes/cpu-wait.js'
+import { formatNumber } from '../../../src/tools/herd/show/plots/scales.js'
 import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
-import { atRate, type Load } from '../../../src/tools/simulate/sizing/load.js'
-import { at, play } from '../../../src/tools/simulate/sizing/play.js'
-import { withBlocks, workOf } from '../../../src/tools/simulate/sizing/work.js'
+import { type Load, poissonLoad } from '../../../src/tools/simulate/sizing/load.js'
+import { quantile, runScenario } from '../../../src/tools/simulate/sizing/run-scenario.js'
+import { parseServiceModel, withBlocking } from '../../../src/tools/simulate/sizing/service-time.js'
 import { startPreforkd } from '../../compare/servers.js'
-import { settingsWith } from '../../core/scene.js'
-import { drive } from './real-client.js'
+import { settingsWith } from '../../core/scenario.js'
+import { replayLoad } from './real-client.js'
 
 const { values } = parseArgs({
   args: process.argv.slice(3),
@@ -24,10 +24,10 @@ const starts = Number(values.starts)
 
 /** The CPUs of the measuring machine. Every configuration leaves half of their capacity free. */
 const cores = 2
-const lasts = 10_000
+const loadDurationMs = 10_000
 
 /** Each configuration is [kids, slots, requests per second, --service, --block]. */
-const all: readonly (readonly [number, number, number, string, string?])[] = [
+const configurations: readonly (readonly [number, number, number, string, string?])[] = [
   [4, 1, 100, '3ms cpu + 20ms wait'],
   [2, 8, 100, '3ms cpu + 20ms wait'],
   [1, 1, 50, 'exp 10ms cpu'],
@@ -41,45 +41,48 @@ const all: readonly (readonly [number, number, number, string, string?])[] = [
 ]
 
 /** Latencies in milliseconds, and the rate in requests per second. */
-interface Figures {
+interface LatencyStats {
   readonly p50: number
   readonly p99: number
   readonly rate: number
   /** The time that the server's processes waited for a CPU, as a fraction of the elapsed time. */
-  readonly held: number
+  readonly cpuWaitShare: number
 }
 
-function predict(kids: number, slots: number, load: Load): Figures {
+function predict(kids: number, slots: number, load: Load): LatencyStats {
   const settings = settingsWith({ startKids: kids, maxKids: kids, slots })
-  const { latencies } = play({ settings, load, cores, backlog: 2_048, kidStarts: 60 })
-  const rate = (latencies.length / load.lasts / 0.9) * 1_000
-  return { p50: at(latencies, 0.5), p99: at(latencies, 0.99), rate, held: 0 }
+  const { latencies } = runScenario({ settings, load, cores, backlog: 2_048, kidStarts: 60 })
+  const rate = (latencies.length / load.durationMs / 0.9) * 1_000
+  return { p50: quantile(latencies, 0.5), p99: quantile(latencies, 0.99), rate, cpuWaitShare: 0 }
 }
 
-async function measure(kids: number, slots: number, load: Load): Promise<Figures> {
+async function measure(kids: number, slots: number, load: Load): Promise<LatencyStats> {
   const handler = new URL('./handler.mjs', import.meta.url).pathname
   const flags = ['--handler', handler, '--listen', '127.0.0.1:0', '--kids', `${kids}`]
   const server = await startPreforkd('dist', [...flags, '--slots', `${slots}`])
   try {
     const pids = [server.pid, ...server.kids()]
-    const waited = () => pids.reduce((sum, pid) => sum + (coreTimesOf(pid)?.waited ?? 0), 0)
-    const [before, begun] = [waited(), performance.now()]
-    const latencies = drive(server.port, load).map(({ latency }) => latency)
-    const took = performance.now() - begun
-    const rate = (latencies.length / took / 0.9) * 1_000
-    const held = (waited() - before) / took
-    return { p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99), rate, held }
+    const waited = () => pids.reduce((sum, pid) => sum + (cpuTimesOf(pid)?.waited ?? 0), 0)
+    const [before, startedAt] = [waited(), performance.now()]
+    const latencies = replayLoad(server.port, load).map(({ latency }) => latency)
+    const elapsedMs = performance.now() - startedAt
+    const rate = (latencies.length / elapsedMs / 0.9) * 1_000
+    const cpuWaitShare = (waited() - before) / elapsedMs
+    return { p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99), rate, cpuWaitShare }
   } finally {
     await server.stop()
   }
 }
 
-const settings = all
+const settings = configurations
   .map(([kids, slots, rate, service, block]) => {
-    const work = block === undefined ? workOf(service) : withBlocks(workOf(service), block)
+    const work =
+      block === undefined
+        ? parseServiceModel(service)
+        : withBlocking(parseServiceModel(service), block)
     const title = `${kids} x ${slots}, ${rate}/s, ${service}${block === undefined ? '' : `, ${block}`}`
-    const load = atRate(rate / 1_000, work, (rate * lasts) / 1_000, 1)
-    return { title, kids, slots, load, measured: [] as Figures[] }
+    const load = poissonLoad(rate / 1_000, work, (rate * loadDurationMs) / 1_000, 1)
+    return { title, kids, slots, load, measured: [] as LatencyStats[] }
   })
   .filter(({ title }) => title.includes(values.only))
 
@@ -92,15 +95,15 @@ for (let start = 1; start <= starts; start++) {
 }
 const rows = settings.map(({ title, kids, slots, load, measured }) => {
   const predicted = predict(kids, slots, load)
-  const median = (name: keyof Figures) =>
+  const median = (name: keyof LatencyStats) =>
     percentile(
       measured.map((each) => each[name]),
       0.5,
     )
   const names = ['p50', 'p99', 'rate'] as const
-  const pairs = names.flatMap((name) => [plain(predicted[name]), plain(median(name))])
-  const off = Math.round((predicted.p99 / median('p99') - 1) * 100)
-  return [title, ...pairs, `${off} %`, plain(median('held'))]
+  const pairs = names.flatMap((name) => [formatNumber(predicted[name]), formatNumber(median(name))])
+  const errorPercent = Math.round((predicted.p99 / median('p99') - 1) * 100)
+  return [title, ...pairs, `${errorPercent} %`, formatNumber(median('cpuWaitShare'))]
 })
 const titles = ['predicted, measured', 'p50', '', 'p99', '', 'a second', '', 'p99 off', 'held up']
-console.log(aligned([titles, ...rows], (column) => column > 0).join('\n'))
+console.log(alignColumns([titles, ...rows], (column) => column > 0).join('\n'))

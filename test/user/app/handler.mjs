@@ -1,14 +1,14 @@
 // A connection handler: one request per connection, which holds its slot until it closes.
 import { createServer } from 'node:http'
-import { meet, note, serve } from './work.mjs'
+import { recordAccept, serve, writeJournal } from './work.mjs'
 
 const server = createServer(serve)
 
 export default async function handle(socket) {
-  meet(socket)
+  recordAccept(socket)
   server.emit('connection', socket)
   const { remotePort } = socket
   // `close` also fires after an error, such as a client that has disconnected.
   await new Promise((resolve) => socket.once('close', resolve))
-  note('closed', remotePort)
+  writeJournal('closed', remotePort)
 }

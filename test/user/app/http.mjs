@@ -1,5 +1,5 @@
 // An app for `--protocol http`.
 import { createServer } from 'node:http'
-import { meet, serve } from './work.mjs'
+import { recordAccept, serve } from './work.mjs'
 
-export default createServer(serve).on('connection', meet)
+export default createServer(serve).on('connection', recordAccept)

@@ -3,21 +3,21 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import { WebSocketServer } from 'ws'
-import { meet, note, serve } from './work.mjs'
+import { recordAccept, serve, writeJournal } from './work.mjs'
 
 const [, , port, pem] = process.argv
 const server =
   pem === undefined
     ? createServer(serve)
     : createSecureServer({ key: readFileSync(pem), cert: readFileSync(pem) }, serve)
-server.prependListener('connection', meet)
+server.prependListener('connection', recordAccept)
 const sockets = new WebSocketServer({ server })
 sockets.on('connection', (socket) => {
   socket.on('error', () => {})
   socket.on('message', (text) => {
     // After its close frame, the socket can no longer answer.
     if (socket.readyState !== socket.OPEN) return
-    note('hears', Number(text))
+    writeJournal('hears', Number(text))
     socket.send(String(text))
   })
 })

@@ -5,14 +5,14 @@
 
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
-import { plain } from '../../../system/sockets/client-name.js'
-import { notesOf } from '../../http/notes.js'
+import { unmapIPv4 } from '../../../system/sockets/client-name.js'
+import { requestObserversOf } from '../../http/request-observers.js'
 import type { AccessLog } from './access-log.js'
 
 /** Per-connection totals. A property of the socket, because a WeakMap of sockets is slower. */
-const past = Symbol('preforkd.past')
+const connectionTotals = Symbol('preforkd.past')
 
-interface Past {
+interface ConnectionTotals {
   readonly address: string
   requests: number
   /** `bytesWritten` at the end of the previous response. */
@@ -21,38 +21,50 @@ interface Past {
 
 /** Logs each request of `server` when its response ends. */
 export function logRequests(server: Server, log: AccessLog): void {
-  notesOf(server).add({
-    begins(request, _begun, kid) {
+  requestObserversOf(server).add({
+    onRequest(request, _begun, kid) {
       // With HTTP/2 the socket is no longer available when the response ends.
       const { socket, headers } = request
-      const before = pastOf(socket)
-      const sinceProxy = log.forwarded.waitedOf(before.address, headers)
-      const address = log.forwarded.clientOf(before.address, headers)
+      const before = totalsFor(socket)
+      const proxyQueueTimeMs = log.forwarded.queueTimeMs(before.address, headers)
+      const address = log.forwarded.clientAddress(before.address, headers)
       const line = {
         address,
-        waited: sinceProxy ?? kid.waited,
+        waited: proxyQueueTimeMs ?? kid.waited,
         kid: kid.number,
         request: ++before.requests,
       }
       return { socket, before, line }
     },
-    ends({ socket, before, line }, { begun, status, method, url }, { req: request }) {
+    onResponseEnd({ socket, before, line }, { begun, status, method, url }, { req: request }) {
       // With HTTP/2 the connection may already be closed.
       const { bytesWritten = before.sent } = socket as Partial<Socket>
       const bytes = bytesWritten - before.sent
       before.sent = bytesWritten
       const { httpVersion, headers } = request
-      log.note({
+      log.logRequest({
         ...line,
-        ...{ begun, method, url, status, bytes, protocol: `HTTP/${httpVersion}` },
-        ...{ referer: headers.referer, userAgent: headers['user-agent'] },
+        begun,
+        method,
+        url,
+        status,
+        bytes,
+        protocol: `HTTP/${httpVersion}`,
+        referer: headers.referer,
+        userAgent: headers['user-agent'],
       })
     },
   })
 }
 
-function pastOf(socket: IncomingMessage['socket'] & { [past]?: Past }): Past {
+function totalsFor(
+  socket: IncomingMessage['socket'] & { [connectionTotals]?: ConnectionTotals },
+): ConnectionTotals {
   // Cache the address, because `remoteAddress` is undefined after the socket closes.
-  socket[past] ??= { address: plain(socket.remoteAddress ?? ''), requests: 0, sent: 0 }
-  return socket[past]
+  socket[connectionTotals] ??= {
+    address: unmapIPv4(socket.remoteAddress ?? ''),
+    requests: 0,
+    sent: 0,
+  }
+  return socket[connectionTotals]
 }

@@ -1,15 +1,15 @@
 /** Formats a canary for `status`, `top` and `reload`. Pure. */
 
 import type { CanaryReport, ReleaseReport } from '../report/canary.js'
-import { age, type Column, size, table, time } from './ctl-tables.js'
+import { type Column, formatAge, formatBytes, formatDuration, formatTable } from './ctl-format.js'
 
 /** One line with the generation under test and its remaining time. */
 export function canaryHeadline(canary: CanaryReport, now: number): string {
   const { since, durationMs } = canary
-  const who = `generation ${canary.new.generation}`
-  if (since === undefined) return `${who} is starting`
-  if (durationMs === 0) return `${who} is being checked on real traffic`
-  return `${who} has run for ${age(now - since)}, ${age(since + durationMs - now)} left`
+  const subject = `generation ${canary.new.generation}`
+  if (since === undefined) return `${subject} is starting`
+  if (durationMs === 0) return `${subject} is being checked on real traffic`
+  return `${subject} has run for ${formatAge(now - since)}, ${formatAge(since + durationMs - now)} left`
 }
 
 /** Compares the failures of both releases in one line. */
@@ -21,7 +21,7 @@ export function comparisonText({ new: fresh, old }: CanaryReport): string {
 /** Compares both releases as a table: a header line and one line per release. */
 export function comparisonLines(canary: CanaryReport): string[] {
   const right = true
-  const took = (value: number | null) => (value === null ? '-' : time(value))
+  const formatLatency = (value: number | null) => (value === null ? '-' : formatDuration(value))
   const columns: Column<ReleaseReport>[] = [
     { title: '', text: (release) => (release === canary.new ? 'new' : 'old') },
     { title: 'gen', right, text: ({ generation }) => `${generation}` },
@@ -29,11 +29,11 @@ export function comparisonLines(canary: CanaryReport): string[] {
     { title: 'requests', right, text: ({ requests }) => `${requests}` },
     { title: 'errors', right, text: errorRateText },
     { title: 'crashes', right, text: ({ crashes }) => `${crashes}` },
-    { title: 'p50', right, text: ({ p50 }) => took(p50) },
-    { title: 'p99', right, text: ({ p99 }) => took(p99) },
-    { title: 'mem/kid', right, text: ({ rssPerKid }) => size(rssPerKid) },
+    { title: 'p50', right, text: ({ p50 }) => formatLatency(p50) },
+    { title: 'p99', right, text: ({ p99 }) => formatLatency(p99) },
+    { title: 'mem/kid', right, text: ({ rssPerKid }) => formatBytes(rssPerKid) },
   ]
-  return table(columns, [canary.new, canary.old]).trimEnd().split('\n')
+  return formatTable(columns, [canary.new, canary.old]).trimEnd().split('\n')
 }
 
 function errorRateText({ requests, errorRate }: ReleaseReport): string {

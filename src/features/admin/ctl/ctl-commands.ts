@@ -2,12 +2,13 @@
  * Implements the commands of `preforkd ctl`, for both the command line and the interactive prompt.
  */
 
-import { UsageError } from '../../../errors.js'
+import { UsageError } from '../../../common/errors.js'
 import type { RollbackResult } from '../../../parent/server/reloads.js'
 import type { OptionReport, ServerReport } from '../report/report.js'
-import { type Control, RefusedError } from './ctl-client.js'
+import { type ControlClient, RefusedError } from './ctl-client.js'
+import { formatTable } from './ctl-format.js'
 import { saveHeap, saveProfile } from './ctl-inspect.js'
-import { browse, pageUrl } from './ctl-open.js'
+import { openInBrowser, pageUrl } from './ctl-open.js'
 import { saveLoad } from './ctl-record.js'
 import { runReload } from './ctl-reload.js'
 import {
@@ -21,12 +22,11 @@ import {
   serverText,
   stackText,
 } from './ctl-reports.js'
-import { table } from './ctl-tables.js'
 import { type CommandName, usages } from './ctl-usage.js'
 
 /** The inputs of one ctl command. */
-export interface Job {
-  readonly control: Control
+export interface CommandContext {
+  readonly control: ControlClient
   /** The arguments after the command name. */
   readonly args: readonly string[]
   /** Whether to print the server's response as JSON. */
@@ -42,111 +42,129 @@ export interface Job {
 }
 
 /** A route. In a string, `N` is replaced by the first argument, a kid's number. */
-type Path = string | ((job: Job) => string)
+type Route = string | ((context: CommandContext) => string)
 
-function pathFor(job: Job, path: Path): string {
-  if (typeof path !== 'string') return path(job)
-  return path.includes('N') ? path.replace('N', numberIn(job)) : path
+function resolveRoute(context: CommandContext, path: Route): string {
+  if (typeof path !== 'string') return path(context)
+  return path.includes('N') ? path.replace('N', parseKidNumber(context)) : path
 }
 
 /** Creates a command that GETs a route and prints it as JSON or formatted by `format`. */
-function shows<Answer>(path: Path, text: (answer: Answer) => string) {
-  return async (job: Job) => {
-    const answer = await job.control.get<Answer>(pathFor(job, path))
-    job.write(job.json ? `${JSON.stringify(answer)}\n` : text(answer))
+function getCommand<Body>(path: Route, format: (body: Body) => string) {
+  return async (context: CommandContext) => {
+    const body = await context.control.get<Body>(resolveRoute(context, path))
+    context.write(context.json ? `${JSON.stringify(body)}\n` : format(body))
   }
 }
 
 /**
  * Creates a command that POSTs to a route and prints a fixed message or one made from the response.
  */
-function does<Answer extends object>(
-  path: Path,
-  said: string | ((answer: Answer) => string),
-  takesTime = false,
+function postCommand<Body extends object>(
+  path: Route,
+  message: string | ((body: Body) => string),
+  isLongRunning = false,
 ) {
-  return async (job: Job) => {
-    const answer = await job.control.post<Answer>(pathFor(job, path), takesTime)
-    const text = typeof said === 'string' ? `${said}\n` : said(answer)
-    job.write(job.json ? `${JSON.stringify(answer)}\n` : text)
+  return async (context: CommandContext) => {
+    const body = await context.control.post<Body>(resolveRoute(context, path), isLongRunning)
+    const text = typeof message === 'string' ? `${message}\n` : message(body)
+    context.write(context.json ? `${JSON.stringify(body)}\n` : text)
   }
 }
 
-function numberIn({ args }: Job): string {
+function parseKidNumber({ args }: CommandContext): string {
   const [number = ''] = args
   if (/^\d{1,15}$/.test(number)) return number
   throw new UsageError(`expected a kid number, not ${JSON.stringify(number)}`)
 }
 
-function secondsIn(usual: string, { seconds = usual }: Job): number {
+function parseSeconds(
+  defaultSeconds: string,
+  { seconds = defaultSeconds }: CommandContext,
+): number {
   const value = Number(seconds)
   if (value > 0 && value <= 600) return value
   throw new UsageError(`--seconds must be a number from 1 to 600, not ${JSON.stringify(seconds)}`)
 }
 
-const word = ({ args }: Job, at = 0) => encodeURIComponent(args[at] ?? '')
+const encodedArg = ({ args }: CommandContext, index = 0) => encodeURIComponent(args[index] ?? '')
 
-const runs: Readonly<Record<CommandName, (job: Job) => Promise<void>>> = {
-  status: shows('/status', serverText),
-  kids: shows<ServerReport['kids']>('/kids', (kids) => table(kidColumns(Date.now()), kids)),
-  kid: shows('/kids/N', kidText),
-  requests: shows('/requests', requestsText),
-  stack: does('/kids/N/stack', stackText),
-  profile: (job) => saveProfile(job.control, numberIn(job), secondsIn('5', job), job.write),
-  record: (job) => saveLoad(job.control, secondsIn('60', job), job.write),
-  heap: (job) => saveHeap(job.control, numberIn(job), job.write),
-  listeners: shows('/listeners', listenersText),
-  options: shows('/options', optionsText),
+const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) => Promise<void>>> = {
+  status: getCommand('/status', serverText),
+  kids: getCommand<ServerReport['kids']>('/kids', (kids) =>
+    formatTable(kidColumns(Date.now()), kids),
+  ),
+  kid: getCommand('/kids/N', kidText),
+  requests: getCommand('/requests', requestsText),
+  stack: postCommand('/kids/N/stack', stackText),
+  profile: (context) =>
+    saveProfile(
+      context.control,
+      parseKidNumber(context),
+      parseSeconds('5', context),
+      context.write,
+    ),
+  record: (context) => saveLoad(context.control, parseSeconds('60', context), context.write),
+  heap: (context) => saveHeap(context.control, parseKidNumber(context), context.write),
+  listeners: getCommand('/listeners', listenersText),
+  options: getCommand('/options', optionsText),
   open: async ({ control, json, write }) => {
     const options = await control.get<OptionReport[]>('/options')
     const url = pageUrl(options.find(({ name }) => name === 'status')?.value ?? 'off')
     write(json ? `${JSON.stringify({ url })}\n` : `${url}\n`)
-    await browse(url)
+    await openInBrowser(url)
   },
   events: ({ control, args, json, signal, write }) => {
     // after=0 replays the retained events first.
     const kinds = args.length === 0 ? '' : `&kind=${args.map(encodeURIComponent).join(',')}`
-    const hear = (event: EventReport) =>
+    const onEvent = (event: EventReport) =>
       write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
-    return control.events(`?after=0${kinds}`, hear, signal)
+    return control.events(`?after=0${kinds}`, onEvent, signal)
   },
   reload: runReload,
-  promote: does('/promote', 'promoted', true),
-  rollback: does<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
-  stop: does((job) => `/stop${onlyWord(job, 'now') ? '?graceful=no' : ''}`, 'stopped', true),
-  upgrade: does('/upgrade', 'the new parent is up', true),
-  resize: does((job) => `/resize?by=${word(job)}`, 'resized'),
-  recycle: does('/kids/N/recycle', 'it will exit once its replacement is up'),
-  kill: does('/kids/N/kill', 'killed'),
-  signal: does((job) => `/kids/${numberIn(job)}/signal?name=${word(job, 1)}`, 'sent'),
-  shed: does((job) => `/shed?listener=${word(job) || '0'}`, 'shed'),
-  park: does('/park', 'parked'),
-  resume: does('/resume', 'resumed', true),
-  reopen: does('/reopen', 'reopened'),
-  'log-level': does((job) => `/log-level?level=${word(job)}`, 'changed'),
+  promote: postCommand('/promote', 'promoted', true),
+  rollback: postCommand<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
+  stop: postCommand(
+    (context) => `/stop${hasKeywordArg(context, 'now') ? '?graceful=no' : ''}`,
+    'stopped',
+    true,
+  ),
+  upgrade: postCommand('/upgrade', 'the new parent is up', true),
+  resize: postCommand((context) => `/resize?by=${encodedArg(context)}`, 'resized'),
+  recycle: postCommand('/kids/N/recycle', 'it will exit once its replacement is up'),
+  kill: postCommand('/kids/N/kill', 'killed'),
+  signal: postCommand(
+    (context) => `/kids/${parseKidNumber(context)}/signal?name=${encodedArg(context, 1)}`,
+    'sent',
+  ),
+  shed: postCommand((context) => `/shed?listener=${encodedArg(context) || '0'}`, 'shed'),
+  park: postCommand('/park', 'parked'),
+  resume: postCommand('/resume', 'resumed', true),
+  reopen: postCommand('/reopen', 'reopened'),
+  'log-level': postCommand((context) => `/log-level?level=${encodedArg(context)}`, 'changed'),
 }
 
-function onlyWord({ args }: Job, allowed: string): boolean {
-  const [given] = args
-  if (given === undefined || given === allowed) return given === allowed
-  throw new UsageError(`the only allowed argument is ${allowed}, not ${JSON.stringify(given)}`)
+function hasKeywordArg({ args }: CommandContext, allowed: string): boolean {
+  const [arg] = args
+  if (arg === undefined || arg === allowed) return arg === allowed
+  throw new UsageError(`the only allowed argument is ${allowed}, not ${JSON.stringify(arg)}`)
 }
 
 /** Runs a command. @throws UsageError, NoServerError, RefusedError */
-export async function runNamed(name: string, job: Job): Promise<void> {
-  checkCommand(name, job.args)
-  if (job.json || changesNothing.has(name)) return runs[name](job)
+export async function runCtlCommand(name: string, context: CommandContext): Promise<void> {
+  checkCommand(name, context.args)
+  if (context.json || readOnlyCommands.has(name)) return commandHandlers[name](context)
   // Describe the server first, because the command may stop it.
-  let suffix = ` (${await describeServer(job.control, name)})`
+  let suffix = ` (${await describeServer(context.control, name)})`
   const write = (text: string): void => {
-    job.write(text.replace(/$/m, () => suffix))
+    context.write(text.replace(/$/m, () => suffix))
     suffix = ''
   }
-  await runs[name]({ ...job, write })
+  await commandHandlers[name]({ ...context, write })
 }
 
 /** All other commands append the server that they changed to their first output line. */
-const changesNothing: ReadonlySet<CommandName> = new Set([
+const readOnlyCommands: ReadonlySet<CommandName> = new Set([
   'status',
   'kids',
   'kid',
@@ -161,7 +179,7 @@ const changesNothing: ReadonlySet<CommandName> = new Set([
   'events',
 ])
 
-async function describeServer(control: Control, command: CommandName): Promise<string> {
+async function describeServer(control: ControlClient, command: CommandName): Promise<string> {
   try {
     const { name, url, pid } = await control.get<ServerReport>('/status')
     const process = `${command === 'upgrade' ? 'old pid' : 'pid'} ${pid}`
@@ -178,11 +196,11 @@ export function checkCommand(name: string, args: readonly string[]): asserts nam
   if (!Object.hasOwn(usages, name)) {
     throw new UsageError(`ctl has no command ${JSON.stringify(name)}: see preforkd ctl --help`)
   }
-  const takes: string = usages[name as CommandName][0]
-  if (takes.includes('...')) return
-  const stray = args[takes.split(' ').filter(Boolean).length]
-  if (stray === undefined) return
+  const argSpec: string = usages[name as CommandName][0]
+  if (argSpec.includes('...')) return
+  const extraArg = args[argSpec.split(' ').filter(Boolean).length]
+  if (extraArg === undefined) return
   throw new UsageError(
-    `unexpected argument ${JSON.stringify(stray)}: ctl ${name} takes ${takes || 'no arguments'}`,
+    `unexpected argument ${JSON.stringify(extraArg)}: ctl ${name} takes ${argSpec || 'no arguments'}`,
   )
 }

@@ -1,22 +1,22 @@
 /** The commander definitions of `preforkd ctl`, `preforkd top` and `preforkd list`. */
 
 import { Command, type HelpContext } from 'commander'
-import { UsageError } from '../../../errors.js'
-import type { Subcommand } from '../../../subcommand.js'
-import { refuseTooFewDescriptors } from '../../../system/processes/limits.js'
-import { type CommandName, commandList, type Steering, usages } from './ctl-usage.js'
+import { UsageError } from '../../../common/errors.js'
+import type { Subcommand } from '../../../common/subcommand.js'
+import { assertEnoughDescriptors } from '../../../system/processes/descriptor-limits.js'
+import { type AdminInvocation, type CommandName, commandList, usages } from './ctl-usage.js'
 
-export const steering: Subcommand = {
+export const adminSubcommand: Subcommand = {
   names: ['ctl', 'top', 'list'],
   words: Object.keys(usages),
-  create: steeringCommands,
+  create: createAdminCommands,
 }
 
-async function steer(steering: Steering): Promise<number> {
-  refuseTooFewDescriptors('ctl')
-  if (steering.tool === 'top') return (await import('./top.js')).runTop(steering)
+async function runAdminTool(invocation: AdminInvocation): Promise<number> {
+  assertEnoughDescriptors('ctl')
+  if (invocation.tool === 'top') return (await import('./top.js')).runTop(invocation)
   const { runCtl, runList } = await import('./ctl.js')
-  return steering.tool === 'list' ? runList(steering) : runCtl(steering)
+  return invocation.tool === 'list' ? runList(invocation) : runCtl(invocation)
 }
 
 /** Flags that apply only to some commands of `ctl`. */
@@ -32,12 +32,12 @@ const exitCodeHelp = `Exit codes: 0 success, 1 the server could not complete the
 /** Prints the help for one command if `--help` follows its name, and otherwise lists them all. */
 class CtlCommand extends Command {
   override helpInformation(context?: HelpContext): string {
-    const [word = ''] = this.args
-    if (!Object.hasOwn(usages, word)) {
+    const [arg = ''] = this.args
+    if (!Object.hasOwn(usages, arg)) {
       const prompt = 'Without a command, ctl opens an interactive prompt.'
       return `${super.helpInformation(context)}\nCommands:\n${commandList()}\n${prompt}\n${exitCodeHelp}\n`
     }
-    const name = word as CommandName
+    const name = arg as CommandName
     const [parameters, description] = usages[name]
     const command = new Command(`preforkd ctl ${name}`)
       .copyInheritedSettings(this)
@@ -50,8 +50,8 @@ class CtlCommand extends Command {
   }
 }
 
-function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
-  const create = (tool: Steering['tool'], description: string, usage: string) =>
+function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
+  const create = (tool: AdminInvocation['tool'], description: string, usage: string) =>
     (tool === 'ctl' ? new CtlCommand(tool) : new Command(tool))
       .description(description)
       .usage(usage)
@@ -59,13 +59,13 @@ function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
       // `resize -1` looks like an unknown option.
       .allowUnknownOption()
       .allowExcessArguments()
-      .action((flags: Omit<Steering, 'tool' | 'args'>, { args }: Command) => {
-        const stray = args.find((word) => (tool === 'ctl' ? /^-(?!\d)/.test(word) : true))
-        if (stray !== undefined)
-          throw new UsageError(`unexpected argument ${JSON.stringify(stray)}`)
-        run(() => steer({ tool, args, ...flags }))
+      .action((flags: Omit<AdminInvocation, 'tool' | 'args'>, { args }: Command) => {
+        const extraArg = args.find((arg) => (tool === 'ctl' ? /^-(?!\d)/.test(arg) : true))
+        if (extraArg !== undefined)
+          throw new UsageError(`unexpected argument ${JSON.stringify(extraArg)}`)
+        run(() => runAdminTool({ tool, args, ...flags }))
       })
-  const choosing = (command: Command) =>
+  const addSelectorOptions = (command: Command) =>
     command
       .option(
         '--pid <PID>',
@@ -75,7 +75,9 @@ function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
       .option('--control <FILE>', 'Select the server by its control socket.')
   const json = ['--json', "Print the server's response as JSON."] as const
   return [
-    choosing(create('ctl', 'Inspect and control a running server.', '[COMMAND] [options]'))
+    addSelectorOptions(
+      create('ctl', 'Inspect and control a running server.', '[COMMAND] [options]'),
+    )
       .option(...json)
       .option('--seconds <N>', 'Duration of profile (default: 5) and record (default: 60).')
       .option('--force', 'Reload without checking the new release on real traffic.')
@@ -83,7 +85,7 @@ function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
         '--canary <TIME>',
         'Run the new release on one kid for this long, then reload the rest if it is healthy.',
       ),
-    choosing(
+    addSelectorOptions(
       create('top', 'Monitor a running server and control it from the keyboard.', '[options]'),
     ),
     create('list', 'List the running servers that you have access to.', '[options]').option(

@@ -4,67 +4,80 @@
  */
 
 import { setTimeout } from 'node:timers/promises'
-import { UsageError } from '../../../errors.js'
-import { InspectorClient, parsed } from '../../stacks/inspector-client.js'
-import { type Control, RefusedError } from './ctl-client.js'
+import { UsageError } from '../../../common/errors.js'
+import { InspectorClient, parseMessage } from '../../stacks/inspector-client.js'
+import { type ControlClient, RefusedError } from './ctl-client.js'
 
 /** A whole CPU profile arrives as one inspector message. */
-const mostBytes = 500_000_000
+const maxMessageBytes = 500_000_000
 
 export type Write = (text: string) => void
 
 /** The suggested file name for each kind of capture. */
-const files = { profile: 'x.cpuprofile', heap: 'x.heapsnapshot', record: 'x.load' } as const
+const exampleFileNames = {
+  profile: 'x.cpuprofile',
+  heap: 'x.heapsnapshot',
+  record: 'x.load',
+} as const
 
 /** Throws UsageError if stdout is a terminal, because this output is meant for a file. */
-export function mustHaveFile(what: keyof typeof files): void {
+export function requireRedirectedOutput(kind: keyof typeof exampleFileNames): void {
   if (!process.stdout.isTTY) return
   const reader =
-    what === 'record'
+    kind === 'record'
       ? 'pass that file to preforkd simulate --from'
       : 'open that file in Chrome DevTools'
   throw new UsageError(
-    `this output is not meant for a terminal: add > ${files[what]}, and ${reader}`,
+    `this output is not meant for a terminal: add > ${exampleFileNames[kind]}, and ${reader}`,
   )
 }
 
 /** Profiles a kid's CPU for `seconds` and writes the result. @throws UsageError, RefusedError */
-export async function saveProfile(control: Control, kid: string, seconds: number, write: Write) {
-  mustHaveFile('profile')
-  await inspect(control, kid, 'profile', async (client) => {
-    await client.ask('Profiler.enable')
-    await client.ask('Profiler.start')
+export async function saveProfile(
+  control: ControlClient,
+  kid: string,
+  seconds: number,
+  write: Write,
+) {
+  requireRedirectedOutput('profile')
+  await withKidInspector(control, kid, 'profile', async (client) => {
+    await client.call('Profiler.enable')
+    await client.call('Profiler.start')
     await Promise.race([setTimeout(1_000 * seconds, undefined, { ref: false }), client.closed])
-    const { profile } = (await client.ask('Profiler.stop')) as { profile: object }
+    const { profile } = (await client.call('Profiler.stop')) as { profile: object }
     write(JSON.stringify(profile))
   })
 }
 
 /** Streams a kid's heap snapshot in chunks, because it may not fit into this process's memory. */
-export async function saveHeap(control: Control, kid: string, write: Write) {
-  mustHaveFile('heap')
-  await inspect(control, kid, 'heap', async (client) => {
+export async function saveHeap(control: ControlClient, kid: string, write: Write) {
+  requireRedirectedOutput('heap')
+  await withKidInspector(control, kid, 'heap', async (client) => {
     client.on('HeapProfiler.addHeapSnapshotChunk', (message) => {
-      const { params } = (parsed(message) ?? {}) as { params?: { chunk?: unknown } }
+      const { params } = (parseMessage(message) ?? {}) as { params?: { chunk?: unknown } }
       write(String(params?.chunk ?? ''))
     })
-    await client.ask('HeapProfiler.takeHeapSnapshot', { reportProgress: false })
+    await client.call('HeapProfiler.takeHeapSnapshot', { reportProgress: false })
   })
 }
 
 /** Calls `use` with a client for the kid's inspector. @throws UsageError, RefusedError */
-export async function inspect(
-  control: Control,
+export async function withKidInspector(
+  control: ControlClient,
   kid: string,
-  what: keyof typeof files,
-  act: (client: InspectorClient) => Promise<void>,
+  kind: keyof typeof exampleFileNames,
+  use: (client: InspectorClient) => Promise<void>,
 ): Promise<void> {
-  await control.borrow(`/kids/${kid}/inspector?for=${what}`, async (address) => {
-    const client = await InspectorClient.open(address, mostBytes, new AbortController().signal)
+  await control.withEndpoint(`/kids/${kid}/inspector?for=${kind}`, async (address) => {
+    const client = await InspectorClient.open(
+      address,
+      maxMessageBytes,
+      new AbortController().signal,
+    )
     try {
-      await act(client)
+      await use(client)
     } catch {
-      throw new RefusedError(`kid ${kid} has exited, or its ${what} is too large`)
+      throw new RefusedError(`kid ${kid} has exited, or its ${kind} is too large`)
     } finally {
       client.close()
     }

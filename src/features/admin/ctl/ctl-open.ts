@@ -16,8 +16,8 @@ export function pageUrl(status: string): string {
       'this server has no status page: start it with --status 9000, for example',
     )
   }
-  type Place = { readonly host?: string; readonly port?: number }
-  const { host = '0.0.0.0', port = 0 } = parseListenAddress(status, 'status') as Place
+  type HostAndPort = { readonly host?: string; readonly port?: number }
+  const { host = '0.0.0.0', port = 0 } = parseListenAddress(status, 'status') as HostAndPort
   if (port === 0) {
     throw new RefusedError(
       `a browser cannot open ${status}: start the server with a TCP port, such as --status 9000`,
@@ -28,10 +28,10 @@ export function pageUrl(status: string): string {
 }
 
 /** Opens the URL in the default browser. Does nothing without a display or a browser. */
-export async function browse(url: string): Promise<void> {
+export async function openInBrowser(url: string): Promise<void> {
   const { platform, env } = process
-  const hasScreen = platform === 'darwin' || env.DISPLAY || env.WAYLAND_DISPLAY
-  if (!hasScreen) return
+  const hasDisplay = platform === 'darwin' || env.DISPLAY || env.WAYLAND_DISPLAY
+  if (!hasDisplay) return
   const program = platform === 'darwin' ? 'open' : 'xdg-open'
   const browser = startProcess(program, [url], { stdio: 'ignore', detached: true })
   browser.unref()

@@ -5,26 +5,26 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { KidReport } from '../report/report.js'
-import { type Control, RefusedError } from './ctl-client.js'
-import { inspect, mustHaveFile, type Write } from './ctl-inspect.js'
+import { type ControlClient, RefusedError } from './ctl-client.js'
+import { requireRedirectedOutput, type Write, withKidInspector } from './ctl-inspect.js'
 
 /** The first line of a load recording. */
-export const recordingOpens = 'preforkd-load 1'
+export const recordingHeader = 'preforkd-load 1'
 
 /** How often to poll for new kids. */
-const lookEvery = 1_000
+const pollIntervalMs = 1_000
 /** Extra time for a kid to deliver its last records, because its event loop may be blocked. */
-const patience = 2_000
+const graceMs = 2_000
 
 /** One request: its arrival time, its CPU time and its waiting time, all in milliseconds. */
-type Cost = readonly [at: number, cpu: number, wait: number]
+type RequestCost = readonly [at: number, cpu: number, wait: number]
 
 /*
  * The script that runs inside a kid for `durationMs`. It sends lines of records, and an empty
  * string at the end. CPU time cannot be attributed to one request, so all requests in flight share
  * it equally. `share` accumulates the CPU time per request.
  */
-const recorder = (name: string, milliseconds: number) => `((tell) => {
+const recorderScript = (name: string, durationMs: number) => `((tell) => {
   const { subscribe, unsubscribe } = require('node:diagnostics_channel')
   const now = () => performance.timeOrigin + performance.now()
   const used = () => {
@@ -63,25 +63,31 @@ const recorder = (name: string, milliseconds: number) => `((tell) => {
     flush()
     delete globalThis.${name}
     tell('')
-  }, ${milliseconds}).unref()
+  }, ${durationMs}).unref()
 })(${name})`
 
 /**
  * Records the HTTP requests that all kids serve within `seconds`. @throws UsageError, RefusedError
  */
-export async function saveLoad(control: Control, seconds: number, write: Write): Promise<void> {
-  mustHaveFile('record')
+export async function saveLoad(
+  control: ControlClient,
+  seconds: number,
+  write: Write,
+): Promise<void> {
+  requireRedirectedOutput('record')
   const end = performance.now() + 1_000 * seconds
-  const costs: Cost[] = []
+  const costs: RequestCost[] = []
   const kids = new Map<number, Promise<unknown>>()
-  for (let left = 1_000 * seconds; left > 0; left = end - performance.now()) {
+  for (let remainingMs = 1_000 * seconds; remainingMs > 0; remainingMs = end - performance.now()) {
     for (const { number, state } of await control.get<KidReport[]>('/kids')) {
       if (state === 'pending' || kids.has(number)) continue
       // A kid may exit meanwhile, or may not be a Node.js program.
-      const failure = record(control, number, left, costs).catch((error: unknown) => error)
+      const failure = recordKid(control, number, remainingMs, costs).catch(
+        (error: unknown) => error,
+      )
       kids.set(number, failure)
     }
-    await delay(Math.min(left, lookEvery))
+    await delay(Math.min(remainingMs, pollIntervalMs))
   }
   const failures = (await Promise.all(kids.values())).filter((error) => error !== undefined)
   if (costs.length === 0) {
@@ -89,16 +95,21 @@ export async function saveLoad(control: Control, seconds: number, write: Write):
     throw new RefusedError(`no HTTP request completed within ${seconds} s`)
   }
   costs.sort(([a], [b]) => a - b)
-  const [[first]] = costs as [Cost]
-  write(`${recordingOpens}\n`)
+  const [[first]] = costs as [RequestCost]
+  write(`${recordingHeader}\n`)
   for (const [at, cpu, wait] of costs) write(`${(at - first).toFixed(3)} ${cpu} ${wait}\n`)
 }
 
 /** Records one kid for `durationMs` and appends its requests to `costs`. */
-async function record(control: Control, kid: number, milliseconds: number, costs: Cost[]) {
+async function recordKid(
+  control: ControlClient,
+  kid: number,
+  durationMs: number,
+  costs: RequestCost[],
+) {
   const name = 'preforkdRecords'
-  await inspect(control, `${kid}`, 'record', async (client) => {
-    const isOver = new Promise<void>((resolve) => {
+  await withKidInspector(control, `${kid}`, 'record', async (client) => {
+    const finished = new Promise<void>((resolve) => {
       client.on('Runtime.bindingCalled', (message) => {
         const { params } = JSON.parse(message.toString()) as { params?: { payload?: unknown } }
         const lines = String(params?.payload ?? '').split('\n')
@@ -106,15 +117,15 @@ async function record(control: Control, kid: number, milliseconds: number, costs
         for (const line of lines) {
           const cost = line.split(' ').map(Number)
           if (cost.length === 3 && cost.every((number) => number >= 0)) {
-            costs.push(cost as unknown as Cost)
+            costs.push(cost as unknown as RequestCost)
           }
         }
       })
     })
-    await client.ask('Runtime.addBinding', { name })
-    const expression = recorder(name, Math.ceil(milliseconds))
-    await client.ask('Runtime.evaluate', { expression, includeCommandLineAPI: true })
-    const isLate = delay(milliseconds + patience, undefined, { ref: false })
-    await Promise.race([isOver, client.closed, isLate])
+    await client.call('Runtime.addBinding', { name })
+    const expression = recorderScript(name, Math.ceil(durationMs))
+    await client.call('Runtime.evaluate', { expression, includeCommandLineAPI: true })
+    const timedOut = delay(durationMs + graceMs, undefined, { ref: false })
+    await Promise.race([finished, client.closed, timedOut])
   })
 }

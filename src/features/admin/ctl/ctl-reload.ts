@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { validateReloadMode } from '../../../parent/server/reload-mode.js'
 import type { ServerReport } from '../report/report.js'
 import { canaryHeadline, comparisonText } from './canary-text.js'
-import { type Control, RefusedError } from './ctl-client.js'
+import { type ControlClient, RefusedError } from './ctl-client.js'
 
 /** The inputs of the reload command. */
-export interface ReloadJob {
-  readonly control: Control
+export interface ReloadContext {
+  readonly control: ControlClient
   readonly json: boolean
   readonly force?: boolean | undefined
   readonly canary?: string | undefined
@@ -27,8 +27,8 @@ const minLineIntervalMs = 2_000
 const maxLineIntervalMs = 60_000
 
 /** @throws UsageError, NoServerError, RefusedError */
-export async function runReload(job: ReloadJob): Promise<void> {
-  const { control, json, force = false, canary, signal, write } = job
+export async function runReload(context: ReloadContext): Promise<void> {
+  const { control, json, force = false, canary, signal, write } = context
   validateReloadMode({ force, canary })
   const before = await control.get<ServerReport>('/status').catch((error: unknown) => {
     // A server that cannot report its status may still reload.
@@ -45,7 +45,7 @@ export async function runReload(job: ReloadJob): Promise<void> {
   if (force) query.set('force', 'yes')
   if (canary !== undefined) query.set('canary', canary)
   const done = new AbortController()
-  const progress = json ? undefined : showProgress(job, before, done.signal)
+  const progress = json ? undefined : showProgress(context, before, done.signal)
   try {
     const path = query.size === 0 ? '/reload' : `/reload?${query}`
     const answer = await control.postAndWait(path, signal)
@@ -60,7 +60,7 @@ export async function runReload(job: ReloadJob): Promise<void> {
 }
 
 async function showProgress(
-  { control, write }: ReloadJob,
+  { control, write }: ReloadContext,
   before: ServerReport | undefined,
   done: AbortSignal,
 ): Promise<void> {

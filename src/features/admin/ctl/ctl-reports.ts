@@ -5,24 +5,24 @@
 
 import type { ChannelTraffic } from '../../messages/ipc/channel.js'
 import type { RequestRecord, RequestRecords } from '../../scoreboard/parent/request-records.js'
-import type { Found, Inspection } from '../../stacks/inspection.js'
+import type { Inspection, InspectionResult } from '../../stacks/inspection.js'
 import type { MachineReport } from '../report/machine.js'
-import type { KidInFull, KidReport, OptionReport, ServerReport } from '../report/report.js'
+import type { KidDetails, KidReport, OptionReport, ServerReport } from '../report/report.js'
 import { canaryHeadline, comparisonLines } from './canary-text.js'
 import {
-  age,
   type Column,
-  clock,
-  counted,
   countKidsByState,
   countWaiting,
-  givingUp,
-  overloadToldSince,
-  percent,
-  size,
-  table,
-  time,
-} from './ctl-tables.js'
+  formatAge,
+  formatBytes,
+  formatDuration,
+  formatPercent,
+  formatTable,
+  formatTimestamp,
+  loggedOverloadSince,
+  newestFirstNote,
+  pluralize,
+} from './ctl-format.js'
 
 /** One event from the /events stream. */
 export interface EventReport {
@@ -46,39 +46,41 @@ export function serverText(report: ServerReport): string {
     last === undefined
       ? 'no reload yet'
       : last.ok
-        ? `last reload at ${clock(last.at, now)}`
-        : `the last reload failed at ${clock(last.at, now)}: ${last.reason}`
+        ? `last reload at ${formatTimestamp(last.at, now)}`
+        : `the last reload failed at ${formatTimestamp(last.at, now)}: ${last.reason}`
   const isBesideCanary = report.canary?.old.generation === report.generation
   const since =
     report.reloading && !isBesideCanary
       ? 'is replacing older kids'
-      : `for ${age(now - report.generationSince)}`
-  const toldSince = overloadToldSince(report)
+      : `for ${formatAge(now - report.generationSince)}`
+  const overloadSince = loggedOverloadSince(report)
   const overload =
-    toldSince > 0 ? `yes, for ${age(now - toldSince)}` : `no; ${age(report.overloadedFor)} in total`
+    overloadSince > 0
+      ? `yes, for ${formatAge(now - overloadSince)}`
+      : `no; ${formatAge(report.overloadedFor)} in total`
   const lines: [string, string][] = [
     [
       'server',
       `${report.name && `${report.name}, `}${report.url || 'no clients'}, pid ${report.pid}`,
     ],
-    ['phase', `${phaseText(report)}, started ${age(now - report.startedAt)} ago`],
+    ['phase', `${phaseText(report)}, started ${formatAge(now - report.startedAt)} ago`],
     ['generation', `${report.generation} ${since}; ${reloaded}`],
     ...releaseLines(report.release, Boolean(report.canary)),
     ...canaryLines(report),
     ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
     ...eventLoopLines(kids),
-    ['held', counted(counters.held, 'connection')],
-    ['waiting', counted(waiting, 'connection')],
-    ['overloaded', report.newestFirst ? `${overload}; ${givingUp}` : overload],
+    ['held', pluralize(counters.held, 'connection')],
+    ['waiting', pluralize(waiting, 'connection')],
+    ['overloaded', report.newestFirst ? `${overload}; ${newestFirstNote}` : overload],
     [
       'accepted',
       `${counters.accepted}; ${rate(1)} now, ${rate(10)} over 10 s, ${rate(60)} over 60 s`,
     ],
     ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
-    ['abandoned', `${counted(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
+    ['abandoned', `${pluralize(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
     ...crashLines(report),
     ['killed', kills.join(', ') || 'no kid'],
-    ['parent', `${size(report.rss)} resident, ${percent(report.load)} CPU`],
+    ['parent', `${formatBytes(report.rss)} resident, ${formatPercent(report.load)} CPU`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
   ]
   const { machine, findings = [] } = report
@@ -114,19 +116,20 @@ function crashLines({ crashes, now }: ServerReport): [string, string][] {
   if (last === undefined) return [['crashes', 'none']]
   const { message } = last
   const error = message ? `: ${message}` : ''
-  const when = `latest at ${clock(last.at, now)}`
+  const when = `latest at ${formatTimestamp(last.at, now)}`
   return [['crashes', `${count}; ${when}, kid ${last.kid} ended ${last.how}${error}`]]
 }
 
 /** The longest error text that `list` shows. `status` shows it in full. */
-const maxListedError = 60
+const maxListedErrorLength = 60
 
 function lastCrashText({ crashes, now }: ServerReport): string {
   const last = crashes?.last
   if (last === undefined) return '-'
   const error = last.message || `ended ${last.how}`
-  const short = error.length > maxListedError ? `${error.slice(0, maxListedError)}...` : error
-  return `${clock(last.at, now)} ${short}`
+  const short =
+    error.length > maxListedErrorLength ? `${error.slice(0, maxListedErrorLength)}...` : error
+  return `${formatTimestamp(last.at, now)} ${short}`
 }
 
 /** The most kids that `status` lists. `ctl kids` lists all. */
@@ -140,7 +143,7 @@ function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
     .slice(0, maxEventLoopLines)
     .map(
       ({ number, utilization, delay }) =>
-        `kid ${number}: utilization ${percent(utilization)}, delay ${time(delay)}`,
+        `kid ${number}: utilization ${formatPercent(utilization)}, delay ${formatDuration(delay)}`,
     )
   const more = loops.length - texts.length
   if (more > 0) texts.push(`${more} more, none busier than these: see preforkd ctl kids`)
@@ -159,7 +162,7 @@ function canaryLines({ canary, release, now }: ServerReport): [string, string][]
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {
   const processors = `using ${used} of ${cores} CPU cores, waiting for ${missed} more, load average ${loadAverage}`
   if (memory === undefined) return processors
-  return `${processors}; ${size(memory.limit - memory.used)} of ${size(memory.limit)} memory free`
+  return `${processors}; ${formatBytes(memory.limit - memory.used)} of ${formatBytes(memory.limit)} memory free`
 }
 
 const right = true
@@ -171,39 +174,48 @@ export function kidColumns(now: number): Column<KidReport>[] {
     { title: 'pid', right, text: ({ pid }) => `${pid ?? '-'}` },
     { title: 'gen', right, text: ({ generation }) => `${generation}` },
     { title: 'state', text: (kid) => stateText(kid, now) },
-    { title: 'for', right, text: ({ since }) => age(now - since) },
+    { title: 'for', right, text: ({ since }) => formatAge(now - since) },
     { title: 'slots', right, text: ({ held, slots }) => `${held}/${slots}` },
     { title: 'served', right, text: ({ served }) => `${served}` },
     { title: 'parked', right, text: ({ parked }) => `${parked}` },
-    { title: 'memory', right, text: ({ rss }) => size(rss) },
-    { title: 'cpu', right, text: ({ load }) => percent(load) },
+    { title: 'memory', right, text: ({ rss }) => formatBytes(rss) },
+    { title: 'cpu', right, text: ({ load }) => formatPercent(load) },
     {
       title: 'elu',
       right,
-      text: ({ eventLoop }) => (eventLoop ? percent(eventLoop.utilization) : '-'),
+      text: ({ eventLoop }) => (eventLoop ? formatPercent(eventLoop.utilization) : '-'),
     },
-    { title: 'delay', right, text: ({ eventLoop }) => (eventLoop ? time(eventLoop.delay) : '-') },
-    { title: 'oldest', right, text: ({ oldest }) => (oldest === 0 ? '-' : age(now - oldest)) },
+    {
+      title: 'delay',
+      right,
+      text: ({ eventLoop }) => (eventLoop ? formatDuration(eventLoop.delay) : '-'),
+    },
+    {
+      title: 'oldest',
+      right,
+      text: ({ oldest }) => (oldest === 0 ? '-' : formatAge(now - oldest)),
+    },
     { title: 'label', text: ({ label }) => label },
   ]
 }
 
 /** A kid's state for display. Being blocked overrides whatever state the parent has for it. */
 function stateText({ state, blockedSince }: KidReport, now: number): string {
-  return blockedSince === undefined ? state : `blocked for ${age(now - blockedSince)}`
+  return blockedSince === undefined ? state : `blocked for ${formatAge(now - blockedSince)}`
 }
 
 /** The output of `ctl kid`: the kid's row, then one line per group of connections. */
-export function kidText(kid: KidInFull, now = Date.now()): string {
+export function kidText(kid: KidDetails, now = Date.now()): string {
   const { blockedSince, ownMemory, connections, detachedConnections, messages } = kid
-  const blocked = blockedSince && `its event loop has been blocked for ${age(now - blockedSince)}\n`
+  const blocked =
+    blockedSince && `its event loop has been blocked for ${formatAge(now - blockedSince)}\n`
   return [
-    table(kidColumns(now), [kid]),
+    formatTable(kidColumns(now), [kid]),
     blocked ?? '',
-    ownMemory === 0 ? '' : `private memory: ${size(ownMemory)}\n`,
+    ownMemory === 0 ? '' : `private memory: ${formatBytes(ownMemory)}\n`,
     ...connections.map(({ count, since, label, clients }) => {
-      const whose = clients.length === 0 ? '' : ` from ${clients.join(', ')}`
-      return `${counted(count, 'connection')} for ${age(now - since)}${whose}${label && `: ${label}`}\n`
+      const clientList = clients.length === 0 ? '' : ` from ${clients.join(', ')}`
+      return `${pluralize(count, 'connection')} for ${formatAge(now - since)}${clientList}${label && `: ${label}`}\n`
     }),
     ...detachedConnections.map(({ id, status }) => `detached ${id}: ${status}\n`),
     messages === undefined ? '' : `messages: ${trafficText(messages, 'the kid')}\n`,
@@ -214,7 +226,8 @@ export function kidText(kid: KidInFull, now = Date.now()): string {
  * The server's response to `ctl stack`. Older servers omit the reason why an inspector did not
  * open.
  */
-export type StackReport = Pick<Found, 'stack' | 'call'> & Partial<Pick<Inspection, 'whyClosed'>>
+export type StackReport = Pick<InspectionResult, 'stack' | 'call'> &
+  Partial<Pick<Inspection, 'whyClosed'>>
 
 /** One stack frame per line, innermost first. */
 export function stackText({ stack, call, whyClosed = '' }: StackReport): string {
@@ -226,21 +239,21 @@ export function stackText({ stack, call, whyClosed = '' }: StackReport): string 
 }
 
 /** `peer` names the other end of the parent's channel. */
-function trafficText({ received, sent, waiting, dropped }: ChannelTraffic, who: string): string {
-  const each = ({ messages, bytes }: typeof sent) => `${messages} (${counted(bytes, 'byte')})`
-  const state = `${counted(waiting, 'byte')} waiting, ${dropped} lost`
-  return `${each(received)} from ${who}, ${each(sent)} to ${who}, ${state}`
+function trafficText({ received, sent, waiting, dropped }: ChannelTraffic, peer: string): string {
+  const each = ({ messages, bytes }: typeof sent) => `${messages} (${pluralize(bytes, 'byte')})`
+  const state = `${pluralize(waiting, 'byte')} waiting, ${dropped} lost`
+  return `${each(received)} from ${peer}, ${each(sent)} to ${peer}, ${state}`
 }
 
 export function listenersText(listeners: ServerReport['listeners']): string {
-  const known = (value: number | undefined) => (value === undefined ? '-' : `${value}`)
-  return table(
+  const orDash = (value: number | undefined) => (value === undefined ? '-' : `${value}`)
+  return formatTable(
     [
       { title: 'listener', text: ({ name }) => name },
       { title: 'address', text: ({ address }) => address },
       { title: 'waiting', right, text: ({ waiting }) => `${waiting}` },
-      { title: 'limit', right, text: ({ limit }) => known(limit) },
-      { title: 'overflows', right, text: ({ overflows }) => known(overflows) },
+      { title: 'limit', right, text: ({ limit }) => orDash(limit) },
+      { title: 'overflows', right, text: ({ overflows }) => orDash(overflows) },
       { title: 'accepted', right, text: ({ accepted }) => `${accepted}` },
     ],
     listeners,
@@ -251,19 +264,22 @@ export function listenersText(listeners: ServerReport['listeners']): string {
 export function requestsText({ failed, slow }: RequestRecords, now = Date.now()): string {
   const columns: Column<RequestRecord>[] = [
     { title: 'status', right, text: ({ status }) => `${status || '-'}` },
-    { title: 'since', text: ({ since }) => clock(since, now) },
-    { title: 'at', text: ({ at }) => clock(at, now) },
-    { title: 'took', right, text: ({ lasted }) => time(lasted) },
+    { title: 'since', text: ({ since }) => formatTimestamp(since, now) },
+    { title: 'at', text: ({ at }) => formatTimestamp(at, now) },
+    { title: 'took', right, text: ({ lasted }) => formatDuration(lasted) },
     { title: 'kid', right, text: ({ kid }) => `${kid}` },
     { title: 'request', text: ({ text }) => text },
   ]
   const count = { title: 'count', right, text: ({ count }: RequestRecord) => `${count}` }
-  const failures = failed.length === 0 ? 'no failed requests\n' : table([count, ...columns], failed)
-  return slow.length === 0 ? failures : `${failures}\nslowest requests\n${table(columns, slow)}`
+  const failures =
+    failed.length === 0 ? 'no failed requests\n' : formatTable([count, ...columns], failed)
+  return slow.length === 0
+    ? failures
+    : `${failures}\nslowest requests\n${formatTable(columns, slow)}`
 }
 
 export function optionsText(options: readonly OptionReport[]): string {
-  return table(
+  return formatTable(
     [
       { title: 'option', text: ({ name }) => name },
       { title: 'value', text: ({ value }) => value },
@@ -274,12 +290,12 @@ export function optionsText(options: readonly OptionReport[]): string {
 }
 
 export function serversText(reports: readonly ServerReport[]): string {
-  return table(
+  return formatTable(
     [
       { title: 'pid', right, text: ({ pid }) => `${pid}` },
       { title: 'name', text: ({ name }) => (name === '' ? '-' : name) },
       { title: 'phase', text: phaseText },
-      { title: 'up', right, text: ({ now, startedAt }) => age(now - startedAt) },
+      { title: 'up', right, text: ({ now, startedAt }) => formatAge(now - startedAt) },
       { title: 'kids', right, text: ({ kids }) => `${kids.length}` },
       { title: 'conn/s', right, text: ({ rates }) => `${rates[10].accepted}` },
       { title: 'address', text: ({ url }) => url || 'no clients' },
@@ -291,9 +307,9 @@ export function serversText(reports: readonly ServerReport[]): string {
 }
 
 /** Formats an event as one line. */
-export function eventText({ id: _, kind, at, ...told }: EventReport): string {
-  const facts = Object.entries(told)
+export function eventText({ id: _, kind, at, ...fields }: EventReport): string {
+  const pairs = Object.entries(fields)
     .filter(([, value]) => value !== null && String(value) !== '')
     .map(([name, value]) => `${name} ${value}`)
-  return `${clock(at)} ${kind.padEnd(12)} ${facts.join(', ')}`.trimEnd()
+  return `${formatTimestamp(at)} ${kind.padEnd(12)} ${pairs.join(', ')}`.trimEnd()
 }

@@ -3,13 +3,13 @@
  * argument validation.
  */
 
-import { aligned } from '../../../columns.js'
+import { alignColumns } from '../../../common/columns.js'
 
 /** A command's arguments and its description. Arguments in brackets are optional. */
 type Usage = readonly [takes: string, meaning: string]
 
 /** The parsed command line of `ctl`, `top` or `list`. */
-export interface Steering {
+export interface AdminInvocation {
   readonly tool: 'ctl' | 'top' | 'list'
   readonly pid?: string
   readonly name?: string
@@ -61,11 +61,11 @@ export type CommandName = keyof typeof usages
 
 /** The help text: one line per command with its description. */
 export function commandList(): string {
-  const rows = Object.entries(usages).map(([name, [takes, meaning]]) => [
-    `${name} ${takes}`.trimEnd(),
+  const rows = Object.entries(usages).map(([name, [argSpec, meaning]]) => [
+    `${name} ${argSpec}`.trimEnd(),
     meaning,
   ])
-  return aligned(rows)
+  return alignColumns(rows)
     .map((line) => `  ${line}\n`)
     .join('')
 }

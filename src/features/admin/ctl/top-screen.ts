@@ -3,25 +3,25 @@
 import type { RequestRecord, RequestRecords } from '../../scoreboard/parent/request-records.js'
 import type { KidReport, ServerReport } from '../report/report.js'
 import type { Sample } from '../report/samples.js'
+import { formatAge, formatDuration, formatTable } from './ctl-format.js'
 import { type EventReport, eventText, kidColumns } from './ctl-reports.js'
-import { age, table, time } from './ctl-tables.js'
-import { headOf, looks } from './top-head.js'
-import { lineOf, type Part, type Screen, wrapped } from './top-style.js'
-import { keys, sorted, type View } from './top-view.js'
+import { headerLines, stateStyles } from './top-header.js'
+import { renderLine, type Screen, type Span, wrapSpans } from './top-style.js'
+import { keyBindings, sortKids, type View } from './top-view.js'
 
 /** The server data that the screen shows. */
-export interface Scene {
+export interface ScreenData {
   readonly report: ServerReport
   readonly samples: readonly Sample[]
   readonly events: readonly EventReport[]
 }
 
-const mostEvents = 6
+const maxEvents = 6
 /** How many failed or slow requests are shown, and for how long. */
-const mostRequests = 4
-const recently = 600_000
+const maxRequests = 4
+const recentWindowMs = 600_000
 /** The columns to drop on a narrow terminal, in order. */
-const dispensable = [
+const droppableColumns = [
   'parked',
   'gen',
   'pid',
@@ -36,88 +36,96 @@ const dispensable = [
 ]
 
 /** Renders at most `rows` lines, none wider than `columns`. */
-export function draw(scene: Scene, view: View, screen: Screen): string[] {
+export function renderScreen(data: ScreenData, view: View, screen: Screen): string[] {
   const { columns, rows } = screen
-  const line = (...parts: Part[]) => lineOf(parts, screen)
-  const head = headOf(scene.report, scene.samples, columns, view).map((parts) => line(...parts))
-  const foot = line(footOf(view))
+  const line = (...parts: Span[]) => renderLine(parts, screen)
+  const header = headerLines(data.report, data.samples, columns, view).map((parts) =>
+    line(...parts),
+  )
+  const footer = line(footerText(view))
   if (view.showsHelp) {
-    const help = keys.map(([key, meaning]) => line(`  ${key.padEnd(10)}${meaning}`))
-    const signs = Object.entries(looks).map(([state, { sign }]) => `${sign} ${state}`)
-    help.push('', ...wrapped(['  kids:', ...signs], columns).map((parts) => line(...parts)))
+    const help = keyBindings.map(([key, meaning]) => line(`  ${key.padEnd(10)}${meaning}`))
+    const signs = Object.entries(stateStyles).map(([state, { sign }]) => `${sign} ${state}`)
+    help.push('', ...wrapSpans(['  kids:', ...signs], columns).map((parts) => line(...parts)))
     // The help has priority, so the header is truncated to make room for it.
-    const above = head.slice(0, Math.max(1, rows - help.length - 2))
-    return [...above, '', ...help, foot].slice(0, rows)
+    const above = header.slice(0, Math.max(1, rows - help.length - 2))
+    return [...above, '', ...help, footer].slice(0, rows)
   }
-  const room = Math.max(0, rows - head.length - 2)
-  const requests = requestParts(scene.report)
+  const freeRows = Math.max(0, rows - header.length - 2)
+  const requests = requestParts(data.report)
   const below = [
-    ...requests.slice(0, Math.min(mostRequests, Math.floor(room / 4))),
-    ...eventParts(scene.events, Math.min(mostEvents, Math.floor(room / 3))),
+    ...requests.slice(0, Math.min(maxRequests, Math.floor(freeRows / 4))),
+    ...eventParts(data.events, Math.min(maxEvents, Math.floor(freeRows / 3))),
   ].map((part) => line(part))
-  const kids = kidLines(scene.report, view, screen, room - below.length)
-  const blank = new Array<string>(Math.max(0, room - below.length - kids.length)).fill('')
-  return [...head, '', ...kids, ...blank, ...below].slice(0, rows - 1).concat(foot)
+  const kids = kidLines(data.report, view, screen, freeRows - below.length)
+  const blank = new Array<string>(Math.max(0, freeRows - below.length - kids.length)).fill('')
+  return [...header, '', ...kids, ...blank, ...below].slice(0, rows - 1).concat(footer)
 }
 
 /** Recently failed requests, followed by the slowest. */
-function requestParts({ requests, now }: ServerReport): Part[] {
+function requestParts({ requests, now }: ServerReport): Span[] {
   const { failed = [], slow = [] }: Partial<RequestRecords> = requests ?? {}
-  const isRecent = ({ until }: RequestRecord) => now - until < recently
+  const isRecent = ({ until }: RequestRecord) => now - until < recentWindowMs
   return [
     ...failed.filter(isRecent).map(({ status, path, count, since }) => ({
-      text: `${status} ${path}, ${count} in ${age(now - since)}`,
+      text: `${status} ${path}, ${count} in ${formatAge(now - since)}`,
       style: 'late' as const,
     })),
     ...slow
       .filter(isRecent)
-      .map(({ path, lasted, at }) => `${time(lasted)} ${path}, ${age(now - at)} ago`),
+      .map(
+        ({ path, lasted, at }) => `${formatDuration(lasted)} ${path}, ${formatAge(now - at)} ago`,
+      ),
   ]
 }
 
 /** The newest `maxCount` events. */
-function eventParts(events: readonly EventReport[], most: number): Part[] {
-  return events.slice(Math.max(0, events.length - most)).map((event) => ({
+function eventParts(events: readonly EventReport[], maxCount: number): Span[] {
+  return events.slice(Math.max(0, events.length - maxCount)).map((event) => ({
     text: eventText(event),
-    style: harms.includes(event.kind) ? 'late' : 'dim',
+    style: problemKinds.includes(event.kind) ? 'late' : 'dim',
   }))
 }
 
 /** Event kinds that indicate a problem. */
-const harms: readonly string[] = ['lost', 'kill', 'reloadFailed', 'shed']
+const problemKinds: readonly string[] = ['lost', 'kill', 'reloadFailed', 'shed']
 
 /**
  * The table of kids. If not all rows fit, one symbol per kid is drawn above it, and the table
  * scrolls to the selected kid.
  */
-function kidLines(report: ServerReport, view: View, screen: Screen, room: number): string[] {
-  const kids = sorted(report.kids, view)
-  const signs = kids.length < room ? [] : signLines(kids, screen).slice(0, Math.floor(room / 2))
-  const [head, ...rows] = tableOf(kids, report.now, screen.columns)
-  const space = Math.max(0, room - signs.length - 1)
-  const chosen = kids.findIndex(({ number }) => number === view.chosen)
-  const first = Math.max(0, chosen - space + 1)
+function kidLines(report: ServerReport, view: View, screen: Screen, freeRows: number): string[] {
+  const kids = sortKids(report.kids, view)
+  const signs =
+    kids.length < freeRows ? [] : symbolLines(kids, screen).slice(0, Math.floor(freeRows / 2))
+  const [header, ...rows] = kidTableLines(kids, report.now, screen.columns)
+  const space = Math.max(0, freeRows - signs.length - 1)
+  const selectedIndex = kids.findIndex(({ number }) => number === view.chosen)
+  const first = Math.max(0, selectedIndex - space + 1)
   const lines = rows.slice(first, first + space).map((text, at) => {
     const kid = kids[first + at]
     if (kid === undefined) return ''
-    if (kid.number !== view.chosen) return lineOf(withState(text, kid, head ?? ''), screen)
+    if (kid.number !== view.chosen) return renderLine(colourState(text, kid, header ?? ''), screen)
     // Without colour, `>` marks the selected kid.
     const marked = screen.colour ? text.padEnd(screen.columns) : `>${text.slice(1)}`
-    return lineOf([{ text: marked, style: 'chosen' }], screen)
+    return renderLine([{ text: marked, style: 'chosen' }], screen)
   })
-  return [...signs, lineOf([{ text: head ?? '', style: 'bold' }], screen), ...lines].slice(
+  return [...signs, renderLine([{ text: header ?? '', style: 'bold' }], screen), ...lines].slice(
     0,
-    Math.max(0, room),
+    Math.max(0, freeRows),
   )
 }
 
-function signLines(kids: readonly KidReport[], screen: Screen): string[] {
-  const signs = kids.map(({ state }) => ({ text: looks[state].sign, style: looks[state].style }))
-  return wrapped(signs, screen.columns, '').map((parts) => lineOf(parts, screen))
+function symbolLines(kids: readonly KidReport[], screen: Screen): string[] {
+  const signs = kids.map(({ state }) => ({
+    text: stateStyles[state].sign,
+    style: stateStyles[state].style,
+  }))
+  return wrapSpans(signs, screen.columns, '').map((parts) => renderLine(parts, screen))
 }
 
 /** Formats the table, dropping columns until it fits the terminal. */
-function tableOf(kids: readonly KidReport[], now: number, columns: number): string[] {
+function kidTableLines(kids: readonly KidReport[], now: number, columns: number): string[] {
   let shown = kidColumns(now)
   if (kids.some((kid) => kid.requests !== undefined)) {
     const text = (kid: KidReport) => `${Math.round(kid.requests?.perSecond ?? 0)}`
@@ -126,29 +134,29 @@ function tableOf(kids: readonly KidReport[], now: number, columns: number): stri
   if (kids.every((kid) => kid.eventLoop === undefined)) {
     shown = shown.filter(({ title }) => title !== 'elu' && title !== 'delay')
   }
-  const lines = () => table(shown, kids).trimEnd().split('\n')
+  const lines = () => formatTable(shown, kids).trimEnd().split('\n')
   // Only the label may be truncated, and it keeps a minimum width.
-  const leastOfLabel = kids.some(({ label }) => label !== '') ? 14 : 5
-  const isTooWide = () => (lines()[0]?.length ?? 0) - 5 + leastOfLabel >= columns
-  for (const title of dispensable) {
+  const minLabelWidth = kids.some(({ label }) => label !== '') ? 14 : 5
+  const isTooWide = () => (lines()[0]?.length ?? 0) - 5 + minLabelWidth >= columns
+  for (const title of droppableColumns) {
     if (isTooWide()) shown = shown.filter((column) => column.title !== title)
   }
   return lines().map((text) => ` ${text}`)
 }
 
 /** Colours the state in a table row, locating it by the column's header. */
-function withState(text: string, { state }: KidReport, head: string): Part[] {
-  const at = head.indexOf(' state') + 1
+function colourState(text: string, { state }: KidReport, header: string): Span[] {
+  const at = header.indexOf(' state') + 1
   // The text may be "hangs" instead of the state's name, so search for its end.
   const end = at + text.slice(at).search(/ |$/)
   return [
     text.slice(0, at),
-    { text: text.slice(at, end), style: looks[state].style },
+    { text: text.slice(at, end), style: stateStyles[state].style },
     text.slice(end),
   ]
 }
 
-function footOf({ question, message, isPaused, showsHelp, sort }: View): string {
+function footerText({ question, message, isPaused, showsHelp, sort }: View): string {
   if (question !== undefined) {
     return `${question.text}?${question.mayBeAnswered ? ' y or n' : ''}`
   }

@@ -7,7 +7,7 @@
  * SGR codes from the 256-colour palette, which looks the same in every terminal. All are readable
  * on white and on black.
  */
-const codes = {
+const sgrCodes = {
   bold: '1',
   dim: '2',
   chosen: '7',
@@ -16,10 +16,10 @@ const codes = {
   late: '1;38;5;166',
   lost: '1;38;5;196',
 } as const
-export type Style = keyof typeof codes
+export type Style = keyof typeof sgrCodes
 
 /** A piece of a line: plain or styled text. */
-export type Part = string | { readonly text: string; readonly style: Style | undefined }
+export type Span = string | { readonly text: string; readonly style: Style | undefined }
 
 export interface Screen {
   readonly columns: number
@@ -29,38 +29,38 @@ export interface Screen {
 }
 
 /** Renders one screen line, truncated to the terminal's width. */
-export function lineOf(parts: readonly Part[], { columns, colour }: Screen): string {
-  let room = columns
+export function renderLine(parts: readonly Span[], { columns, colour }: Screen): string {
+  let remaining = columns
   return parts
     .map((part) => {
       const { text, style } = typeof part === 'string' ? { text: part, style: undefined } : part
-      const cut = [...text].slice(0, room)
-      room -= cut.length
-      if (!colour || style === undefined || cut.length === 0) return cut.join('')
-      return `\x1b[${codes[style]}m${cut.join('')}\x1b[0m`
+      const visible = [...text].slice(0, remaining)
+      remaining -= visible.length
+      if (!colour || style === undefined || visible.length === 0) return visible.join('')
+      return `\x1b[${sgrCodes[style]}m${visible.join('')}\x1b[0m`
     })
     .join('')
 }
 
 /** Joins items with `separator` and wraps them onto as many lines as needed. */
-export function wrapped(facts: readonly Part[], columns: number, blanks = '  '): Part[][] {
-  const lines: Part[][] = []
+export function wrapSpans(items: readonly Span[], columns: number, separator = '  '): Span[][] {
+  const lines: Span[][] = []
   let used = Number.POSITIVE_INFINITY
-  for (const fact of facts) {
-    const { length } = [...(typeof fact === 'string' ? fact : fact.text)]
-    if (used + blanks.length + length > columns) {
-      lines.push([fact])
+  for (const item of items) {
+    const { length } = [...(typeof item === 'string' ? item : item.text)]
+    if (used + separator.length + length > columns) {
+      lines.push([item])
       used = length
     } else {
-      lines.at(-1)?.push(blanks, fact)
-      used += blanks.length + length
+      lines.at(-1)?.push(separator, item)
+      used += separator.length + length
     }
   }
   return lines
 }
 
 /** Word-wraps styled text. */
-export function paragraph(text: string, style: Style, columns: number): Part[][] {
-  const lines = wrapped(text.split(' '), columns, ' ')
+export function wrapParagraph(text: string, style: Style, columns: number): Span[][] {
+  const lines = wrapSpans(text.split(' '), columns, ' ')
   return lines.map((words) => [{ text: words.join(''), style }])
 }

@@ -3,25 +3,25 @@
 import type { KidReport } from '../report/report.js'
 
 /** When sorted by state, the kids that need attention come first. */
-const urgency: readonly KidReport['state'][] = [
+const statesByUrgency: readonly KidReport['state'][] = [
   ...(['late', 'killed', 'leaving', 'pending', 'busy', 'ordered', 'idle'] as const),
 ]
 
 /** The sort key for each sort order. Lower values come first. */
-export const sorts = {
+export const sortKeys = {
   kid: (kid: KidReport) => kid.number,
-  state: (kid: KidReport) => urgency.indexOf(kid.state),
+  state: (kid: KidReport) => statesByUrgency.indexOf(kid.state),
   held: (kid: KidReport) => -kid.held,
   served: (kid: KidReport) => -kid.served,
   memory: (kid: KidReport) => -kid.rss,
   cpu: (kid: KidReport) => -kid.load,
   oldest: (kid: KidReport) => (kid.oldest === 0 ? Number.POSITIVE_INFINITY : kid.oldest),
 } as const
-export type Sort = keyof typeof sorts
+export type Sort = keyof typeof sortKeys
 
-const order = Object.keys(sorts) as Sort[]
+const sortOrders = Object.keys(sortKeys) as Sort[]
 
-export interface Question {
+export interface Confirmation {
   readonly text: string
   /** The action to run if the user answers `y`. */
   readonly action: Action
@@ -40,7 +40,7 @@ export interface View {
    */
   readonly hasGone: boolean
   readonly showsHelp: boolean
-  readonly question: Question | undefined
+  readonly question: Confirmation | undefined
   /** The result of the last action. */
   readonly message: string
 }
@@ -48,12 +48,12 @@ export interface View {
 /** A POST request to the server. */
 export interface Action {
   readonly path: string
-  readonly takesTime?: boolean
+  readonly isLongRunning?: boolean
   /** The message to show on success. */
-  readonly said: string
+  readonly successMessage: string
 }
 
-export const firstView: View = {
+export const initialView: View = {
   sort: 'kid',
   chosen: undefined,
   isPaused: false,
@@ -64,7 +64,7 @@ export const firstView: View = {
 }
 
 /** The key bindings, for the help screen. */
-export const keys: readonly (readonly [key: string, meaning: string])[] = [
+export const keyBindings: readonly (readonly [key: string, meaning: string])[] = [
   ['up, down', 'select a kid'],
   ['s', 'sort by the next column'],
   ['c', 'recycle the kid after it finishes its connections'],
@@ -78,8 +78,8 @@ export const keys: readonly (readonly [key: string, meaning: string])[] = [
 ]
 
 /** Sorts the kids in the view's order. */
-export function sorted(kids: readonly KidReport[], { sort }: View): KidReport[] {
-  const key = sorts[sort]
+export function sortKids(kids: readonly KidReport[], { sort }: View): KidReport[] {
+  const key = sortKeys[sort]
   return [...kids].sort((a, b) => {
     const [one, other] = [key(a), key(b)]
     if (one === other) return a.number - b.number
@@ -88,7 +88,7 @@ export function sorted(kids: readonly KidReport[], { sort }: View): KidReport[] 
 }
 
 /** The result of a keypress: the next view, and possibly an action or a request to quit. */
-export interface Pressed {
+export interface KeyResult {
   readonly view: View
   readonly action?: Action
   readonly quits?: true
@@ -98,7 +98,7 @@ export interface Pressed {
  * Handles a key, given as its node:readline name or its character. `kids` are the kids on screen,
  * in display order.
  */
-export function press(view: View, key: string, kids: readonly KidReport[]): Pressed {
+export function handleKey(view: View, key: string, kids: readonly KidReport[]): KeyResult {
   if (view.question !== undefined) {
     const { action, mayBeAnswered } = view.question
     const answered = { ...view, question: undefined, message: '' }
@@ -108,8 +108,8 @@ export function press(view: View, key: string, kids: readonly KidReport[]): Pres
       view: { ...answered, message: 'key pressed too soon after the question; nothing was done' },
     }
   }
-  const change = (changes: Partial<View>): Pressed => ({ view: { ...view, ...changes } })
-  const ask = (text: string, action: Action) =>
+  const change = (changes: Partial<View>): KeyResult => ({ view: { ...view, ...changes } })
+  const confirm = (text: string, action: Action) =>
     change({ question: { text, action, mayBeAnswered: false } })
   const kid = kids.find(({ number }) => number === view.chosen)?.number
   if (kid === undefined && (key === 'c' || key === 'k')) {
@@ -121,9 +121,14 @@ export function press(view: View, key: string, kids: readonly KidReport[]): Pres
       return { view, quits: true }
     case 'up':
     case 'down':
-      return change({ message: '', chosen: neighbour(kids, view.chosen, key === 'up' ? -1 : 1) })
+      return change({
+        message: '',
+        chosen: moveSelection(kids, view.chosen, key === 'up' ? -1 : 1),
+      })
     case 's':
-      return change({ sort: order[(order.indexOf(view.sort) + 1) % order.length] ?? 'kid' })
+      return change({
+        sort: sortOrders[(sortOrders.indexOf(view.sort) + 1) % sortOrders.length] ?? 'kid',
+      })
     case ' ':
       return change({ isPaused: !view.isPaused })
     case 'h':
@@ -132,29 +137,33 @@ export function press(view: View, key: string, kids: readonly KidReport[]): Pres
     case 'escape':
       return change({ showsHelp: false, message: '' })
     case 'c':
-      return ask(`replace kid ${kid}`, {
+      return confirm(`replace kid ${kid}`, {
         path: `/kids/${kid}/recycle`,
-        said: `kid ${kid} will exit once its replacement is up`,
+        successMessage: `kid ${kid} will exit once its replacement is up`,
       })
     case 'k':
-      return ask(`kill kid ${kid} and drop its connections`, {
+      return confirm(`kill kid ${kid} and drop its connections`, {
         path: `/kids/${kid}/kill`,
-        said: `killed kid ${kid}`,
+        successMessage: `killed kid ${kid}`,
       })
     case 'r':
-      return ask('replace all kids', { path: '/reload', said: 'reloaded', takesTime: true })
+      return confirm('replace all kids', {
+        path: '/reload',
+        successMessage: 'reloaded',
+        isLongRunning: true,
+      })
     case '+':
     case '-': {
-      const said = `${key === '+' ? 'add' : 'remove'} one kid`
-      return ask(said, { path: `/resize?by=${key}1`, said })
+      const successMessage = `${key === '+' ? 'add' : 'remove'} one kid`
+      return confirm(successMessage, { path: `/resize?by=${key}1`, successMessage })
     }
     default:
       return { view }
   }
 }
 
-function neighbour(kids: readonly KidReport[], chosen: number | undefined, by: 1 | -1) {
-  const at = kids.findIndex(({ number }) => number === chosen)
-  const next = at === -1 ? (by === 1 ? 0 : kids.length - 1) : at + by
+function moveSelection(kids: readonly KidReport[], chosen: number | undefined, step: 1 | -1) {
+  const index = kids.findIndex(({ number }) => number === chosen)
+  const next = index === -1 ? (step === 1 ? 0 : kids.length - 1) : index + step
   return kids[Math.min(kids.length - 1, Math.max(0, next))]?.number
 }

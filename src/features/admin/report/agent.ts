@@ -3,15 +3,15 @@
  * all.
  */
 
-import type { Collected } from './collected.js'
+import type { StatusCollector } from './collector.js'
 
 /** The keywords come from HAProxy's documentation of agent-check. */
-export function agentLine(collected: Collected): string {
-  const state = collected.server.parent?.state
-  const why = collected.whyUnready()
-  if (state === undefined || why === 'is starting') return 'down\n'
+export function agentCheckReply(collector: StatusCollector): string {
+  const state = collector.server.parent?.state
+  const unreadyReason = collector.unreadyReason()
+  if (state === undefined || unreadyReason === 'is starting') return 'down\n'
   if (state.phase === 'parked') return 'maint\n'
   // With `drain`, connections that HAProxy has already opened are served to completion.
-  if (state.phase !== 'running' || why !== undefined) return 'drain\n'
-  return `up ready ${collected.share.percent}%\n`
+  if (state.phase !== 'running' || unreadyReason !== undefined) return 'drain\n'
+  return `up ready ${collector.weight.percent}%\n`
 }

@@ -29,7 +29,7 @@ type MeasuredKid = Pick<KidStatus, 'generation' | 'state'> & { readonly rss: num
  * Returns null, not undefined, if no canary is running. That shows a client that this server
  * supports canaries.
  */
-export function canaryReportOf(
+export function buildCanaryReport(
   server: Preforker,
   canary: CanaryStatus | undefined,
   kids: readonly MeasuredKid[],
@@ -38,12 +38,12 @@ export function canaryReportOf(
   const { fresh, old } = server.part(CanarySampler)?.sums ?? {}
   return {
     ...canary,
-    new: releaseReportOf(canary.new, fresh, kids),
-    old: releaseReportOf(canary.old, old, kids),
+    new: buildReleaseReport(canary.new, fresh, kids),
+    old: buildReleaseReport(canary.old, old, kids),
   }
 }
 
-function releaseReportOf(
+function buildReleaseReport(
   release: ComparedRelease,
   sums: RequestSums | undefined,
   kids: readonly MeasuredKid[],
@@ -53,8 +53,8 @@ function releaseReportOf(
       generation === release.generation && !['pending', 'leaving', 'killed'].includes(state),
   )
   const sizes = serving.map(({ rss }) => rss).filter((rss) => rss > 0)
-  const responseTime = (part: number) => {
-    const found = sums && percentile(part, sums)
+  const responseTime = (fraction: number) => {
+    const found = sums && percentile(fraction, sums)
     return found === undefined ? null : Math.round(10 * found) / 10
   }
   return {

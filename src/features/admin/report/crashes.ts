@@ -1,10 +1,10 @@
 /** Counts a server's crashed kids and remembers the last crash. */
 
 import { performance } from 'node:perf_hooks'
-import { exitCodes } from '../../../errors.js'
+import { exitCodes } from '../../../common/errors.js'
 import type { OutputSummary } from '../../../parent/kids/kid-output.js'
-import type { KidEnd } from '../../../parent/kids/kid-process.js'
-import { describeEnd } from '../../../parent/news/log-lines.js'
+import type { KidExit } from '../../../parent/kids/kid-process.js'
+import { describeExit } from '../../../parent/reporting/log-lines.js'
 
 /**
  * An app may shut down gracefully after an error. An error older than this did not cause the crash.
@@ -27,7 +27,7 @@ export interface Crash {
   readonly message?: string
 }
 
-export class Crashes {
+export class CrashTracker {
   #count = 0
   #last: (() => Crash) | undefined
 
@@ -35,17 +35,17 @@ export class Crashes {
    * Records a kid's exit. It is a crash unless it was requested, or `mayExit` is set and the code
    * is 0.
    */
-  note(kid: number, end: KidEnd, mayExit: boolean, output: OutputSummary | undefined): void {
+  recordExit(kid: number, end: KidExit, mayExit: boolean, output: OutputSummary | undefined): void {
     const isClean = end.code === 0 && mayExit
-    if (end.asked || isClean || end.code === exitCodes.doNotRestart) return
+    if (end.wasRequested || isClean || end.code === exitCodes.doNotRestart) return
     this.#count++
-    const crash = { at: Date.now(), kid, how: describeEnd(end) }
+    const crash = { at: Date.now(), kid, how: describeExit(end) }
     const oldest = performance.now() - maxErrorAgeMs
     // V8 aborts after a fatal error. Other signals come without a message.
-    const mayExplain = end.signal === null || end.signal === 'SIGABRT'
+    const mayHaveErrorMessage = end.signal === null || end.signal === 'SIGABRT'
     // The kid's last output may still be in its pipes, so the error is read lazily.
     this.#last = () => {
-      const error = mayExplain ? output?.lastError : undefined
+      const error = mayHaveErrorMessage ? output?.lastError : undefined
       return { ...crash, message: error !== undefined && error.at >= oldest ? error.message : '' }
     }
   }

@@ -56,12 +56,12 @@ export function addEventLoopSample(
   const recent = earlier.filter((sample) => now - sample.now < windowMs + 500)
   // A parent that was paused has no recent sample.
   const [first] = recent.length > 0 ? recent : earlier.slice(-1)
-  const share = first === undefined ? 0 : (busy - first.busy) / Math.max(1, now - first.now)
+  const utilization = first === undefined ? 0 : (busy - first.busy) / Math.max(1, now - first.now)
   const turns = record.longest.filter(({ second }) => 1_000 * (second + 1) > now - windowMs)
   const delay = Math.max(currentTurn, ...turns.map(({ turn }) => turn))
   return {
     report: {
-      utilization: currentTurn >= blockedAfterMs ? 1 : round(Math.min(1, share), 1_000),
+      utilization: currentTurn >= blockedAfterMs ? 1 : round(Math.min(1, utilization), 1_000),
       delay: round(delay, 10),
       busy,
     },

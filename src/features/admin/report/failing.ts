@@ -1,8 +1,8 @@
 /** Decides whether a running server has no kid and cannot start one. Pure. */
 
 import type { Kid } from '../../../core/kids/kid-record.js'
-import { keepsZero } from '../../../core/pool/pool.js'
-import type { State } from '../../../core/scoreboard.js'
+import { keepsIndexZero } from '../../../core/pool/pool.js'
+import type { State } from '../../../core/state.js'
 import { canServe } from '../../../core/units/members.js'
 
 /** A program has no `readyTimeout` by default, and may wait for its database forever. */
@@ -18,10 +18,10 @@ export function isFailing(state: State, waiting: number, now: number): boolean {
   // With `reloadStep: 0`, a reload has no kid for as long as the app takes to start.
   const isStuck = starting.some(({ since }) => now - since > maxStartMs)
   if (isStuck && generations.reload === undefined) return true
-  if (now < pool.faults.restUntil) return true
+  if (now < pool.faults.backoffUntil) return true
   // The list of deaths is cleared as soon as a kid comes up.
   if (pool.budget.deaths.length === 0) return false
   // An on-demand pool retries only when a client arrives, and gets no clients while it reports not
   // ready.
-  return keepsZero(settings) || waiting > 0 || now < pool.budget.restUntil
+  return keepsIndexZero(settings) || waiting > 0 || now < pool.budget.backoffUntil
 }

@@ -17,7 +17,7 @@ export interface Finding {
 }
 
 /** The inputs of the diagnosis. For untrusted clients, `requests` has no paths. */
-export interface Facts {
+export interface DiagnosisInput {
   readonly now: number
   readonly failing?: boolean | undefined
   readonly machine: MachineReport | undefined
@@ -25,18 +25,18 @@ export interface Facts {
 }
 
 /** The fractions of 5xx responses from which a finding is a warning, or bad. */
-const errors = { warn: 0.01, bad: 0.05 }
+const errorRateThresholds = { warn: 0.01, bad: 0.05 }
 /**
  * The same thresholds for CPUs that the server waited for. They apply only if it waited more than
  * it ran, which an idle server rarely does.
  */
-const missing = { warn: 0.2, bad: 0.5 }
+const cpuWaitThresholds = { warn: 0.2, bad: 0.5 }
 /** Above this fraction of the limit, memory may run out at any moment. */
-const nearlyFull = 0.95
+const memoryFullFraction = 0.95
 /** A server that uses this fraction of the CPUs has caused the shortage itself. */
-const most = 0.7
+const ownCpuFraction = 0.7
 /** Failures within this window count as current. */
-const lately = 10_000
+const recentWindowMs = 10_000
 
 const noKidCanStart: Finding = {
   kind: 'bad',
@@ -46,52 +46,56 @@ const noKidCanStart: Finding = {
 }
 
 /** Returns the findings, worst first. */
-export function findingsOf({ now, machine, requests, failing }: Facts): Finding[] {
+export function diagnose({ now, machine, requests, failing }: DiagnosisInput): Finding[] {
   const found = [
     failing ? noKidCanStart : undefined,
-    ...(machine === undefined ? [] : [coresOf(machine), memoryOf(machine)]),
-    ...(requests === undefined ? [] : [failuresOf(requests, now)]),
+    ...(machine === undefined ? [] : [diagnoseCpu(machine), diagnoseMemory(machine)]),
+    ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
   ].filter((finding) => finding !== undefined)
   return found.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
 }
 
-function coresOf({ cores, used, missed, loadAverage }: MachineReport): Finding | undefined {
-  if (missed < missing.warn || missed < used) return undefined
+function diagnoseCpu({ cores, used, missed, loadAverage }: MachineReport): Finding | undefined {
+  if (missed < cpuWaitThresholds.warn || missed < used) return undefined
   const processors = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
   const share = percent(missed / (used + missed))
-  const isOwn = used >= most * cores
-  const isBad = missed >= missing.bad && !isOwn
-  const why = isOwn
+  const isSelfInflicted = used >= ownCpuFraction * cores
+  const isBad = missed >= cpuWaitThresholds.bad && !isSelfInflicted
+  const cause = isSelfInflicted
     ? `it is saturating ${processors} by itself`
     : `other programs are using ${processors}. The load average is ${loadAverage}`
   return {
-    ...{ kind: isBad ? 'bad' : 'warn', about: 'processors' },
+    kind: isBad ? 'bad' : 'warn',
+    about: 'processors',
     title: isBad ? 'The machine is too busy' : '',
-    text: `The server was CPU-starved ${share} of the time: ${why}.`,
+    text: `The server was CPU-starved ${share} of the time: ${cause}.`,
   }
 }
 
-function memoryOf({ memory }: MachineReport): Finding | undefined {
-  if (memory === undefined || memory.used < nearlyFull * memory.limit) return undefined
+function diagnoseMemory({ memory }: MachineReport): Finding | undefined {
+  if (memory === undefined || memory.used < memoryFullFraction * memory.limit) return undefined
   const free = Math.max(0, memory.limit - memory.used)
   return {
-    ...{ kind: 'bad', about: 'memory', title: 'Low on memory' },
+    kind: 'bad',
+    about: 'memory',
+    title: 'Low on memory',
     text: `Only ${megabytes(free)} of ${megabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
   }
 }
 
-function failuresOf(
-  { shareOf5xx, failed = [] }: NonNullable<Facts['requests']>,
+function diagnoseFailures(
+  { shareOf5xx, failed = [] }: NonNullable<DiagnosisInput['requests']>,
   now: number,
 ): Finding | undefined {
-  if (shareOf5xx < errors.warn) return undefined
-  const isBad = shareOf5xx >= errors.bad
-  const recent = failed.filter(({ until }) => now - until <= lately)
+  if (shareOf5xx < errorRateThresholds.warn) return undefined
+  const isBad = shareOf5xx >= errorRateThresholds.bad
+  const recent = failed.filter(({ until }) => now - until <= recentWindowMs)
   const [first] = recent.sort((one, other) => other.count - one.count)
-  const where = first === undefined ? '' : `: ${first.path}`
+  const pathSuffix = first === undefined ? '' : `: ${first.path}`
   return {
-    ...{ kind: isBad ? 'bad' : 'warn', about: 'requests' },
-    title: isBad ? `Requests are failing${where}` : '',
+    kind: isBad ? 'bad' : 'warn',
+    about: 'requests',
+    title: isBad ? `Requests are failing${pathSuffix}` : '',
     text: `${percent(shareOf5xx)} of responses are server errors (5xx). ${failureText(first, now)}.`,
   }
 }
@@ -100,14 +104,14 @@ function failureText(record: RequestRecord | undefined, now: number): string {
   if (record === undefined) return 'Run preforkd ctl requests on the server to see their paths'
   const { path, status, count, since } = record
   const times = count === 1 ? 'once' : `${count} times`
-  return `${path} returned ${status}, ${times} in ${span(now - since)}`
+  return `${path} returned ${status}, ${times} in ${formatTimeSpan(now - since)}`
 }
 
 /** Two significant digits, so that 0.02 % is not shown as 0. */
-const percent = (part: number) => `${Number((100 * part).toPrecision(2))} %`
+const percent = (fraction: number) => `${Number((100 * fraction).toPrecision(2))} %`
 const megabytes = (bytes: number) => `${Math.round(bytes / 1e6)} MB`
 
-function span(milliseconds: number): string {
+function formatTimeSpan(milliseconds: number): string {
   const seconds = Math.max(1, Math.round(milliseconds / 1_000))
   if (seconds < 100) return `${seconds} s`
   return seconds < 6_000 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3_600)} h`

@@ -5,7 +5,7 @@
 
 import type { Preforker } from '../../../parent/server/preforker.js'
 
-const mostReloads = 20
+const maxReloads = 20
 
 export class History {
   readonly startedAt = Date.now()
@@ -24,20 +24,20 @@ export class History {
   constructor(server: Preforker) {
     server.on('reload', ({ generation }) => {
       this.reloadsDone++
-      this.generationSince = this.#note(true, generation, '')
+      this.generationSince = this.#recordReload(true, generation, '')
     })
     server.on('reloadFailed', ({ reason }) => {
       this.reloadsFailed++
-      this.#note(false, server.parent?.state.generations.current ?? 1, reason)
+      this.#recordReload(false, server.parent?.state.generations.current ?? 1, reason)
     })
     server.on('overload', ({ on }) => {
       if (on) this.overloads++
     })
   }
 
-  #note(ok: boolean, generation: number, reason: string): number {
+  #recordReload(ok: boolean, generation: number, reason: string): number {
     const at = Date.now()
-    this.reloads = [{ at, ok, generation, reason }, ...this.reloads].slice(0, mostReloads)
+    this.reloads = [{ at, ok, generation, reason }, ...this.reloads].slice(0, maxReloads)
     return at
   }
 }

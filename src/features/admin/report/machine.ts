@@ -4,32 +4,32 @@
  */
 
 import { loadavg } from 'node:os'
-import { coresOfQuota } from '../../../system/processes/control-groups.js'
-import { nearestLimit } from '../../memory/memory-limit.js'
+import { cpuQuota } from '../../../system/processes/cgroups.js'
+import { tightestMemoryLimit } from '../../memory/memory-limit.js'
 import type { Samples } from './samples.js'
 
 /** The window over which CPU usage is averaged. */
-const lately = 10
+const windowSeconds = 10
 
-export type MachineReport = ReturnType<typeof machineOf>
+export type MachineReport = ReturnType<typeof buildMachineReport>
 
-export function machineOf(samples: Samples) {
-  const hundredths = (value: number) => Math.round(100 * value) / 100
+export function buildMachineReport(samples: Samples) {
+  const roundToHundredths = (value: number) => Math.round(100 * value) / 100
   return {
     /** The number of CPUs that the server may use: the machine's, or its cgroup quota. */
-    cores: coresOfQuota(),
+    cores: cpuQuota(),
     /**
      * The CPUs that the parent and kids used in the last 10 s, and how many more they would have
      * used if any had been free.
      */
-    used: hundredths(samples.mean(lately, ({ load, kidsLoad }) => load + kidsLoad)),
-    missed: hundredths(samples.mean(lately, ({ missed }) => missed)),
+    used: roundToHundredths(samples.mean(windowSeconds, ({ load, kidsLoad }) => load + kidsLoad)),
+    missed: roundToHundredths(samples.mean(windowSeconds, ({ missed }) => missed)),
     /** The machine's one-minute load average. */
     loadAverage: Math.round(10 * (loadavg()[0] ?? 0)) / 10,
     /**
      * The memory limit, of the machine or a cgroup, that is closest to being reached; undefined if
      * unknown.
      */
-    memory: nearestLimit(),
+    memory: tightestMemoryLimit(),
   }
 }

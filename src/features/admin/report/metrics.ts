@@ -1,10 +1,10 @@
 /** A server's metrics in the Prometheus text format, defined as one table row per metric. */
 
 import type { KillReason } from '../../../core/events.js'
-import { classes } from '../../../protocol/duration-classes.js'
+import { durationBucketsMs } from '../../../protocol/duration-buckets.js'
 import type { ChannelTraffic } from '../../messages/ipc/channel.js'
-import { writeLabels, writeMetric } from '../../metrics/text.js'
-import { partsOfClass } from '../../scoreboard/entry.js'
+import { formatLabels, formatMetric } from '../../metrics/prometheus-format.js'
+import { subBucketCount } from '../../scoreboard/entry.js'
 import type { RequestSums } from '../../scoreboard/parent/request-sums.js'
 import type { Timings } from '../../timings/in-parent.js'
 import type { CanaryReport, ReleaseReport } from './canary.js'
@@ -12,13 +12,13 @@ import type { EventLoopReport } from './event-loops.js'
 import type { ServerReport } from './report.js'
 
 /** The Content-Type that Prometheus expects. */
-export const metricsType = 'text/plain; version=0.0.4; charset=utf-8'
+export const metricsContentType = 'text/plain; version=0.0.4; charset=utf-8'
 
 /**
  * Prometheus detects an increase only in a series that it has seen before, so every reason starts
  * at 0.
  */
-const noKills: Readonly<Record<KillReason, 0>> = {
+const zeroKills: Readonly<Record<KillReason, 0>> = {
   'accept timeout': 0,
   'ready timeout': 0,
   'connection timeout': 0,
@@ -48,12 +48,12 @@ type Metric =
   | readonly [type: 'histogram', name: string, help: string, value: Durations | undefined]
 
 /** Builds one series per label value, and omits values that are unknown. */
-function by(
+function seriesByLabel(
   label: string,
   values: readonly (readonly [of: string, number: number | undefined])[],
 ): Series {
-  return values.flatMap(([of, number]) =>
-    number === undefined ? [] : [[writeLabels({ [label]: of }), [number]] as const],
+  return values.flatMap(([labelValue, number]) =>
+    number === undefined ? [] : [[formatLabels({ [label]: labelValue }), [number]] as const],
   )
 }
 
@@ -61,26 +61,26 @@ function by(
  * Renders all metrics. Listeners are labelled by name only if `full`, because a name may be an
  * address.
  */
-export function metricsOf(
+export function renderMetrics(
   report: ServerReport,
   full: boolean,
   timings: Timings | undefined,
   requests: RequestSums | undefined,
 ): string {
   const { counters, states, listeners, kids, messages } = report
-  const sum = (of: (kid: (typeof kids)[number]) => number) =>
-    kids.reduce((total, kid) => total + of(kid), 0)
-  const byListener = (of: (listener: (typeof listeners)[number]) => number | undefined) =>
-    by(
+  const sum = (select: (kid: (typeof kids)[number]) => number) =>
+    kids.reduce((total, kid) => total + select(kid), 0)
+  const byListener = (select: (listener: (typeof listeners)[number]) => number | undefined) =>
+    seriesByLabel(
       'listener',
-      listeners.map((listener, at) => [full ? listener.name : String(at), of(listener)]),
+      listeners.map((listener, at) => [full ? listener.name : String(at), select(listener)]),
     )
   // biome-ignore format: one per line
-  return pageOf([
+  return formatMetrics([
     ['gauge', 'start_time_seconds', 'Start time of the server, in seconds since the Unix epoch.', report.startedAt / 1_000],
     ['gauge', 'generation', 'Generation of kids that is currently serving.', report.generation],
     ['gauge', 'running', 'Whether the server is running: 0 while it is starting, parked or stopping.', Number(report.phase === 'running')],
-    ['gauge', 'kids', 'Kids by state.', by('state', Object.entries(states))],
+    ['gauge', 'kids', 'Kids by state.', seriesByLabel('state', Object.entries(states))],
     ['gauge', 'kids_limit', 'Maximum number of kids.', report.maxKids],
     ['gauge', 'slots', 'Slots of all kids that are up.', sum(({ slots }) => slots)],
     ['gauge', 'slots_used', 'Slots in use.', sum(({ held }) => held)],
@@ -103,11 +103,11 @@ export function metricsOf(
     ['counter', 'spawns_total', 'Kids that were spawned.', counters.spawns],
     ['counter', 'deaths_total', 'Kids that have exited.', counters.deaths],
     ['counter', 'crashes_total', 'Kids that have crashed or failed to start.', report.crashes?.count ?? 0],
-    ['counter', 'kills_total', 'Kids that were killed, by reason.', by('reason', Object.entries({ ...noKills, ...counters.kills }))],
+    ['counter', 'kills_total', 'Kids that were killed, by reason.', seriesByLabel('reason', Object.entries({ ...zeroKills, ...counters.kills }))],
     ['counter', 'meddled_total', 'Times a kid was found to have tampered with a listener.', counters.meddled],
-    ['counter', 'admin_clients_unanswered_total', 'Clients of the admin interface that were dropped or refused.', by('why', Object.entries(report.clients))],
+    ['counter', 'admin_clients_unanswered_total', 'Clients of the admin interface that were dropped or refused.', seriesByLabel('why', Object.entries(report.clients))],
     ['counter', 'log_lines_dropped_total', 'Log lines that were lost.', counters.logDropped],
-    ['counter', 'reloads_total', 'Reloads by result.', by('result', [['ok', report.reloadsDone], ['failed', report.reloadsFailed]])],
+    ['counter', 'reloads_total', 'Reloads by result.', seriesByLabel('result', [['ok', report.reloadsDone], ['failed', report.reloadsFailed]])],
     ['gauge', 'canary', 'Whether a new release is being tried on real traffic.', Number(Boolean(report.canary))],
     ...(report.canary ? canaryMetrics(report.canary) : []),
     ...(messages === undefined ? [] : trafficMetrics(messages)),
@@ -118,8 +118,8 @@ export function metricsOf(
     ['gauge', 'newest_first', 'Whether clients are giving up, so that the newest request is served first.', Number(report.newestFirst)],
     ['gauge', 'requests_waiting', 'Requests queued inside kids.', sum(({ waiting }) => waiting)],
     ['counter', 'overloaded_seconds_total', 'Total time spent overloaded.', report.overloadedFor / 1_000],
-    ['gauge', 'resident_memory_bytes', 'Resident memory; shared pages are counted once per process.', by('process', [['parent', report.rss], ['kids', sum(({ rss }) => rss)]])],
-    ['gauge', 'cpu_load', 'CPU cores used during the last second.', by('process', [['parent', report.load], ['kids', sum(({ load }) => load)]])],
+    ['gauge', 'resident_memory_bytes', 'Resident memory; shared pages are counted once per process.', seriesByLabel('process', [['parent', report.rss], ['kids', sum(({ rss }) => rss)]])],
+    ['gauge', 'cpu_load', 'CPU cores used during the last second.', seriesByLabel('process', [['parent', report.load], ['kids', sum(({ load }) => load)]])],
     ...eventLoopMetrics(kids),
     ...(requests === undefined ? [] : requestMetrics(requests)),
     ['histogram', 'order_answer_seconds', 'Time from an accept order to its answer.', timings?.answers],
@@ -137,10 +137,10 @@ function eventLoopMetrics(kids: ServerReport['kids']): Metric[] {
   const loops = new Map<string, EventLoopReport>()
   for (const { index, eventLoop } of kids) if (eventLoop) loops.set(String(index), eventLoop)
   if (loops.size === 0) return []
-  const each = (of: (loop: EventLoopReport) => number) =>
-    by(
+  const each = (select: (loop: EventLoopReport) => number) =>
+    seriesByLabel(
       'index',
-      [...loops].map(([index, loop]) => [index, of(loop)]),
+      [...loops].map(([index, loop]) => [index, select(loop)]),
     )
   // biome-ignore format: one per line
   return [
@@ -152,23 +152,23 @@ function eventLoopMetrics(kids: ServerReport['kids']): Metric[] {
 
 function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {
   const codes = answers.map((count, at) => [`${at + 1}xx`, count] as const)
-  const counts = [...classes, Number.POSITIVE_INFINITY].map((_, at) =>
+  const counts = [...durationBucketsMs, Number.POSITIVE_INFINITY].map((_, at) =>
     durations
-      .slice(at * partsOfClass, (at + 1) * partsOfClass)
+      .slice(at * subBucketCount, (at + 1) * subBucketCount)
       .reduce((total, count) => total + count, 0),
   )
   // biome-ignore format: one per line
   return [
-    ['counter', 'http_requests_total', 'Completed requests, by status class.', by('code', codes)],
+    ['counter', 'http_requests_total', 'Completed requests, by status class.', seriesByLabel('code', codes)],
     ['histogram', 'http_request_duration_seconds', 'Time from receiving the request headers to the end of the response.', { counts, sum }],
   ]
 }
 
 function canaryMetrics(canary: CanaryReport): Metric[] {
-  const each = (of: (release: ReleaseReport) => number | undefined) =>
-    by('release', [
-      ['new', of(canary.new)],
-      ['old', of(canary.old)],
+  const each = (select: (release: ReleaseReport) => number | undefined) =>
+    seriesByLabel('release', [
+      ['new', select(canary.new)],
+      ['old', select(canary.old)],
     ])
   const seconds = (milliseconds: number | null) =>
     milliseconds === null ? undefined : milliseconds / 1_000
@@ -186,10 +186,10 @@ function canaryMetrics(canary: CanaryReport): Metric[] {
 }
 
 function trafficMetrics({ received, sent, waiting, dropped }: ChannelTraffic): Metric[] {
-  const each = (of: (way: typeof sent) => number) =>
-    by('way', [
-      ['from kids', of(received)],
-      ['to kids', of(sent)],
+  const each = (select: (direction: typeof sent) => number) =>
+    seriesByLabel('way', [
+      ['from kids', select(received)],
+      ['to kids', select(sent)],
     ])
   // biome-ignore format: one per line
   return [
@@ -200,19 +200,19 @@ function trafficMetrics({ received, sent, waiting, dropped }: ChannelTraffic): M
   ]
 }
 
-function pageOf(metrics: readonly Metric[]): string {
+function formatMetrics(metrics: readonly Metric[]): string {
   const texts = metrics.map(([type, shortName, help, value]) => {
     const head = { type, name: `preforkd_${shortName}`, help }
     if (value === undefined) return ''
-    if (typeof value === 'number') return writeMetric(head, [['', [value]]])
-    if (!('counts' in value)) return writeMetric(head, value)
+    if (typeof value === 'number') return formatMetric(head, [['', [value]]])
+    if (!('counts' in value)) return formatMetric(head, value)
     let count = 0
-    const buckets = Array.from(value.counts, (within) => {
-      count += within
+    const buckets = Array.from(value.counts, (inBucket) => {
+      count += inBucket
       return count
     })
-    const bounds = classes.map((end) => end / 1_000)
-    return writeMetric({ ...head, bounds }, [['', [count, value.sum / 1_000, ...buckets]]])
+    const bounds = durationBucketsMs.map((end) => end / 1_000)
+    return formatMetric({ ...head, bounds }, [['', [count, value.sum / 1_000, ...buckets]]])
   })
   return texts.join('')
 }

@@ -5,14 +5,14 @@
 
 import { performance } from 'node:perf_hooks'
 import type { Parent } from '../../../parent/loop/parent.js'
-import { coreTimesOf } from '../../../system/processes/core-wait.js'
-import { statOf } from '../../../system/processes/stat.js'
+import { cpuTimesOf } from '../../../system/processes/cpu-wait.js'
+import { readProcessStat } from '../../../system/processes/stat.js'
 
 /** Limits the work per event loop turn. Reading one kid takes about 50 us. */
-const mostRead = 32
+const maxKidsPerSample = 32
 
 /** A process's resource usage. */
-export interface Usage {
+export interface ProcessUsage {
   /** Resident memory in bytes. */
   readonly rss: number
   /** CPU time since the process started, in milliseconds. */
@@ -28,34 +28,38 @@ export interface Usage {
   readonly at: number
 }
 
-export class Processes {
+export class ProcessSampler {
   /** The parent's own usage; undefined if unavailable. */
-  own: Usage | undefined
+  own: ProcessUsage | undefined
   /** The latest usage of each kid, least recently sampled first. */
-  readonly #known = new Map<number, Usage | undefined>()
+  readonly #usageByKid = new Map<number, ProcessUsage | undefined>()
 
   /** A kid's latest usage; undefined if it has not been sampled. */
-  of(kid: number): Usage | undefined {
-    return this.#known.get(kid)
+  usageOfKid(kid: number): ProcessUsage | undefined {
+    return this.#usageByKid.get(kid)
   }
 
   /** The sums over all kids. */
   total() {
     const sum = (name: 'rss' | 'load' | 'wait') =>
-      [...this.#known.values()].reduce((all, usage) => all + (usage?.[name] ?? 0), 0)
+      [...this.#usageByKid.values()].reduce((all, usage) => all + (usage?.[name] ?? 0), 0)
     return { rss: sum('rss'), load: sum('load'), wait: sum('wait') }
   }
 
   /** Samples the parent and the next batch of kids. */
-  look(parent: Parent): void {
-    this.own = usageOf('self', this.own)
+  sample(parent: Parent): void {
+    this.own = readUsage('self', this.own)
     const { kids } = parent.state
-    for (const kid of this.#known.keys()) if (!kids.has(kid)) this.#known.delete(kid)
-    for (const kid of kids.keys()) if (!this.#known.has(kid)) this.#known.set(kid, undefined)
-    for (const [kid, before] of [...this.#known].slice(0, mostRead)) {
+    for (const kid of this.#usageByKid.keys()) if (!kids.has(kid)) this.#usageByKid.delete(kid)
+    for (const kid of kids.keys())
+      if (!this.#usageByKid.has(kid)) this.#usageByKid.set(kid, undefined)
+    for (const [kid, previous] of [...this.#usageByKid].slice(0, maxKidsPerSample)) {
       const pid = parent.pidOf(kid)
-      this.#known.delete(kid)
-      this.#known.set(kid, (pid === undefined ? undefined : usageOf(pid, before)) ?? before)
+      this.#usageByKid.delete(kid)
+      this.#usageByKid.set(
+        kid,
+        (pid === undefined ? undefined : readUsage(pid, previous)) ?? previous,
+      )
     }
   }
 }
@@ -64,21 +68,21 @@ export class Processes {
  * Reads one process. `previous` is its last sample. Returns undefined if it has exited, or if this
  * is not Linux.
  */
-function usageOf(pid: number | 'self', before?: Usage): Usage | undefined {
-  const stat = statOf(pid)
+function readUsage(pid: number | 'self', previous?: ProcessUsage): ProcessUsage | undefined {
+  const stat = readProcessStat(pid)
   if (stat === undefined) return undefined
   const { rss, cpu } = stat
   const at = performance.now()
-  const { ran: mainCpu, waited = 0 } = coreTimesOf(pid) ?? {}
-  const part = (now: number, then = now) =>
-    Math.max(0, now - then) / Math.max(1, at - (before?.at ?? 0))
+  const { ran: mainCpu, waited = 0 } = cpuTimesOf(pid) ?? {}
+  const rate = (now: number, then = now) =>
+    Math.max(0, now - then) / Math.max(1, at - (previous?.at ?? 0))
   return {
     rss,
     cpu,
     mainCpu,
-    load: part(cpu, before?.cpu),
+    load: rate(cpu, previous?.cpu),
     waited,
-    wait: part(waited, before?.waited),
+    wait: rate(waited, previous?.waited),
     at,
   }
 }

@@ -4,42 +4,47 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import type { State } from '../../../core/scoreboard.js'
-import { defaultText, type Options, rowOf, textNames } from '../../../options/registry.js'
-import { version } from '../../../package.js'
-import type { ToldConnections } from '../../../parent/server/connection-reports.js'
+import { version } from '../../../common/package.js'
+import type { State } from '../../../core/state.js'
+import {
+  defaultText,
+  getOptionRow,
+  type Options,
+  textOptionNames,
+} from '../../../options/registry.js'
+import type { ConnectionReport } from '../../../parent/server/connection-reports.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
-import { type KidStatus, orDoing } from '../../../parent/server/status.js'
-import { ownBytes } from '../../memory/kid-memory.js'
+import { type KidStatus, labelOrActivity } from '../../../parent/server/status.js'
+import { privateBytes } from '../../memory/kid-memory.js'
 import { ServerMessages } from '../../messages/parent/messages.js'
-import { Overloads } from '../../overload-log/in-parent.js'
+import { OverloadLog } from '../../overload-log/in-parent.js'
 import type { Project } from '../project.js'
-import { canaryReportOf } from './canary.js'
-import type { Collected } from './collected.js'
+import { buildCanaryReport } from './canary.js'
+import type { StatusCollector } from './collector.js'
 import type { CrashReport } from './crashes.js'
 import type { EventLoopHistory, EventLoopReport } from './event-loops.js'
-import { findingsOf } from './findings.js'
-import { machineOf } from './machine.js'
+import { diagnose } from './findings.js'
+import { buildMachineReport } from './machine.js'
 
 /** How long a report is cached. */
-const lasts = 100
+const cacheTtlMs = 100
 
 /** The most connections that one response lists. */
-const mostConnections = 100
+const maxConnections = 100
 
 /** How long to wait for a kid to describe its connections. It may be blocked. */
-const patience = 500
+const kidQueryTimeoutMs = 500
 
-export type ServerReport = ReturnType<typeof reportOf>
+export type ServerReport = ReturnType<typeof buildServerReport>
 /** A kid's status with its process's resource usage. */
-export type KidReport = ReturnType<typeof kidOf>
+export type KidReport = ReturnType<typeof buildKidReport>
 /** A kid's report with its connections. */
-export type KidInFull = Awaited<ReturnType<typeof kidInFull>>
+export type KidDetails = Awaited<ReturnType<typeof fetchKidDetails>>
 /** The effective value and origin of an option. */
-export type OptionReport = ReturnType<typeof optionsOf>[number]
+export type OptionReport = ReturnType<typeof listEffectiveOptions>[number]
 
 /** Fields that servers of older releases do not report. */
-interface RecentFields {
+interface NewerFields {
   /** The projects that contain its configuration and code. */
   readonly projects?: readonly Project[]
   /** No kid is up, and none can start. `phase` is still `running`. */
@@ -47,22 +52,22 @@ interface RecentFields {
   readonly crashes?: CrashReport
 }
 
-export class Reports {
-  readonly #collected: Collected
+export class ReportCache {
+  readonly #collector: StatusCollector
   #last: ServerReport | undefined
-  #madeAt = Number.NEGATIVE_INFINITY
+  #builtAt = Number.NEGATIVE_INFINITY
   readonly #texts = new Map<string, string>()
 
-  constructor(collected: Collected) {
-    this.#collected = collected
+  constructor(collector: StatusCollector) {
+    this.#collector = collector
   }
 
   /** Returns the current report, which may be cached for a moment. */
-  now(): ServerReport {
+  current(): ServerReport {
     const now = performance.now()
-    if (this.#last === undefined || now - this.#madeAt >= lasts) {
-      this.#last = reportOf(this.#collected)
-      this.#madeAt = now
+    if (this.#last === undefined || now - this.#builtAt >= cacheTtlMs) {
+      this.#last = buildServerReport(this.#collector)
+      this.#builtAt = now
       this.#texts.clear()
     }
     return this.#last
@@ -72,35 +77,36 @@ export class Reports {
    * Caches a rendering of the current report under `name`, because many clients may request the
    * same one.
    */
-  textOf(name: string, make: (report: ServerReport) => string): string {
-    const report = this.now()
-    const text = this.#texts.get(name) ?? make(report)
+  cachedText(name: string, render: (report: ServerReport) => string): string {
+    const report = this.current()
+    const text = this.#texts.get(name) ?? render(report)
     this.#texts.set(name, text)
     return text
   }
 
   /** Drops the cache after a change, so that the next request sees it. */
-  forget(): void {
+  invalidate(): void {
     this.#last = undefined
   }
 }
 
 /** Builds the server's report. Times are epoch milliseconds. */
-function reportOf(collected: Collected) {
-  const { server, samples, history } = collected
+function buildServerReport(collector: StatusCollector) {
+  const { server, samples, history } = collector
   const { kids: kidStatuses, canary, ...status } = server.status()
   const now = Date.now()
   const epoch = now - performance.now()
-  const timeOf = (time: number | undefined) => (time === undefined ? 0 : Math.round(epoch + time))
+  const toEpochMs = (time: number | undefined) =>
+    time === undefined ? 0 : Math.round(epoch + time)
   const state = server.parent?.state
-  const kids = kidStatuses.map((kid) => kidOf(collected, kid, epoch))
-  const machine = samples.last && machineOf(samples)
-  const requests = collected.requests.inFull()
-  const failing = collected.isFailing
-  const recent: RecentFields = {
-    projects: collected.projects,
+  const kids = kidStatuses.map((kid) => buildKidReport(collector, kid, epoch))
+  const machine = samples.last && buildMachineReport(samples)
+  const requests = collector.requests.detailedReport()
+  const failing = collector.isFailing
+  const recent: NewerFields = {
+    projects: collector.projects,
     failing,
-    crashes: collected.crashes.report,
+    crashes: collector.crashes.report,
   }
   return {
     /** The `name` option; empty if unset. */
@@ -122,11 +128,11 @@ function reportOf(collected: Collected) {
      */
     reloading: isReloading(state),
     /** The new and the old release of the canary; null if none is running. */
-    canary: canaryReportOf(server, canary, kids),
+    canary: buildCanaryReport(server, canary, kids),
     /** The current limit on the number of kids. */
     maxKids: state?.settings.maxKids ?? server.options.maxKids,
     /** Admin clients that got no response. */
-    clients: { ...collected.clients },
+    clients: { ...collector.clients },
     /**
      * Message traffic between the parent and all kids since startup; undefined without the
      * `messages` option.
@@ -138,11 +144,11 @@ function reportOf(collected: Collected) {
     requests,
     /** Undefined before the first sample. Older servers report neither this nor `findings`. */
     machine,
-    findings: findingsOf({ now, requests, machine, failing }),
+    findings: diagnose({ now, requests, machine, failing }),
     /** When the current overload began; 0 if there is none. */
-    overloadedSince: timeOf(state?.overload.began),
+    overloadedSince: toEpochMs(state?.overload.began),
     /** When the logged overload began, which is one that persists or recurs; 0 if there is none. */
-    overloadToldSince: timeOf(server.part(Overloads)?.told?.since),
+    overloadToldSince: toEpochMs(server.part(OverloadLog)?.loggedEpisode?.since),
     /** The parent's RSS in bytes, and its CPU usage as a fraction of one CPU. */
     rss: samples.last?.rss ?? 0,
     load: samples.last?.load ?? 0,
@@ -156,29 +162,29 @@ function isReloading(state: State | undefined): boolean {
   return canary !== undefined || reload?.isHalted === false
 }
 
-function kidOf(collected: Collected, kid: KidStatus, epoch: number) {
-  const { server, processes, requests, eventLoops } = collected
+function buildKidReport(collector: StatusCollector, kid: KidStatus, epoch: number) {
+  const { server, processes, requests, eventLoops } = collector
   const { number } = kid
-  const { rss = 0, cpu = 0, load = 0 } = processes.of(number) ?? {}
+  const { rss = 0, cpu = 0, load = 0 } = processes.usageOfKid(number) ?? {}
   const [hold] = holdsOf(server, number)
   return {
     ...kid,
     /** The spawn time in epoch milliseconds. */
-    bornAt: Math.round(epoch + (server.parent?.actions.processOf(number)?.bornAt ?? 0)),
+    bornAt: Math.round(epoch + (server.parent?.actions.processOf(number)?.spawnedAt ?? 0)),
     /** RSS in bytes; 0 if unknown. */
     rss,
     /** CPU time since the kid started, in milliseconds. */
     cpu,
     /** CPU usage as a fraction of one CPU. It can exceed 1 with several threads. */
     load: Math.round(1_000 * load) / 1_000,
-    ...eventLoopOf(eventLoops.get(number)),
+    ...eventLoopField(eventLoops.get(number)),
     /**
      * When the kid accepted its oldest connection that holds a slot, in epoch milliseconds; 0 if
      * there is none.
      */
     oldest: hold === undefined ? 0 : Math.round(epoch + hold.since),
     /** Undefined if the kid does not record requests. */
-    requests: requests.of(number),
+    requests: requests.countsOfKid(number),
   }
 }
 
@@ -186,20 +192,20 @@ function kidOf(collected: Collected, kid: KidStatus, epoch: number) {
  * `eventLoop` is missing while the kid starts, for third-party kids, and in reports of older
  * releases.
  */
-function eventLoopOf(history: EventLoopHistory | undefined): { eventLoop?: EventLoopReport } {
+function eventLoopField(history: EventLoopHistory | undefined): { eventLoop?: EventLoopReport } {
   return history === undefined ? {} : { eventLoop: history.report }
 }
 
 /** Extends a kid's report with details that are queried from the kid itself. */
-export async function kidInFull(server: Preforker, kid: KidReport) {
+export async function fetchKidDetails(server: Preforker, kid: KidReport) {
   const { number, pid } = kid
-  const told = await server.connectionsOf(number, patience)
+  const reported = await server.connectionsOf(number, kidQueryTimeoutMs)
   return {
     ...kid,
     /** Private memory in bytes; 0 if unknown. */
-    ownMemory: pid === undefined ? 0 : (ownBytes(pid) ?? 0),
-    connections: connectionsOf(server, number, told?.clients),
-    detachedConnections: told?.detached ?? [],
+    ownMemory: pid === undefined ? 0 : (privateBytes(pid) ?? 0),
+    connections: listConnections(server, number, reported?.clients),
+    detachedConnections: reported?.detached ?? [],
     /** Only with the `messages` option. */
     messages: server.part(ServerMessages)?.channels.get(number)?.traffic,
   }
@@ -210,27 +216,31 @@ export function oldestConnections(server: Preforker, { kids }: ServerReport) {
   const holding = kids.filter(({ oldest }) => oldest > 0)
   holding.sort((one, other) => one.oldest - other.oldest)
   // The remaining kids can only have younger connections.
-  const all = holding.slice(0, mostConnections).flatMap(({ number }) =>
+  const all = holding.slice(0, maxConnections).flatMap(({ number }) =>
     // Omit `clients`, which only the kid itself knows.
-    connectionsOf(server, number).map(({ clients: _, ...each }) => ({ kid: number, ...each })),
+    listConnections(server, number).map(({ clients: _, ...each }) => ({ kid: number, ...each })),
   )
-  return all.sort((one, other) => one.since - other.since).slice(0, mostConnections)
+  return all.sort((one, other) => one.since - other.since).slice(0, maxConnections)
 }
 
 /** A kid's connections that hold slots, oldest first, grouped by the order that accepted them. */
-function connectionsOf(server: Preforker, number: number, told: ToldConnections['clients'] = []) {
+function listConnections(
+  server: Preforker,
+  number: number,
+  reported: ConnectionReport['clients'] = [],
+) {
   const epoch = Date.now() - performance.now()
   return holdsOf(server, number).map(({ seq, count, since, label }) => ({
     count,
     /** Epoch milliseconds. */
     since: Math.round(epoch + since),
     /** The label that the kid has set; empty if there is none. */
-    label: orDoing(server.parent, number, label),
+    label: labelOrActivity(server.parent, number, label),
     /**
      * The clients as the kid describes them. It replies a moment later, so it may list more than
      * the parent knows of.
      */
-    clients: told
+    clients: reported
       .filter((client) => client.seq === seq)
       .slice(0, count)
       .map(({ text }) => text),
@@ -242,12 +252,12 @@ function holdsOf({ parent }: Preforker, number: number) {
 }
 
 /** The effective options, in the order of the manual. */
-export function optionsOf({ options, service }: Preforker) {
-  return textNames
+export function listEffectiveOptions({ options, service }: Preforker) {
+  return textOptionNames
     .filter((name) => name in options)
     .map((name) => {
       const value: unknown = options[name as keyof Options]
-      const { kind } = rowOf(name)
+      const { kind } = getOptionRow(name)
       const unset = kind.hasOff ? 'off' : defaultText(name) || 'none'
       return {
         name,

@@ -1,79 +1,82 @@
 /** A server's request rate and latency over the last seconds, from one sample per second. */
 
 import type { Scoreboard } from '../../scoreboard/in-parent.js'
-import type { RequestBook, RequestRecords } from '../../scoreboard/parent/request-records.js'
-import { answered, percentile, RequestSums } from '../../scoreboard/parent/request-sums.js'
+import type { NotableRequests, RequestRecords } from '../../scoreboard/parent/request-records.js'
+import { countResponses, percentile, RequestSums } from '../../scoreboard/parent/request-sums.js'
 
 /** The default and the longest window for rates and latencies. */
-const lately = 10
-const longest = 60
+const defaultWindowSeconds = 10
+const maxWindowSeconds = 60
 
 /** Request figures of a server that speaks HTTP or SCGI. */
-export type RequestsReport = NonNullable<ReturnType<Requests['report']>>
+export type RequestsReport = NonNullable<ReturnType<RequestSampler['report']>>
 /** The figures plus the failed and slow requests, whose paths may contain tokens. */
-export type RequestsInFull = RequestsReport & RequestRecords
+export type DetailedRequestsReport = RequestsReport & RequestRecords
 
-export class Requests {
+export class RequestSampler {
   /** The first sample is a zero baseline from before the first request. */
-  readonly #looks = [{ at: Date.now(), sums: new RequestSums() }]
+  readonly #samples = [{ at: Date.now(), sums: new RequestSums() }]
   /** Each kid's total requests, and its rate in the last second. */
-  #ofKids = new Map<number, { total: number; perSecond: number }>()
-  #book: RequestBook | undefined
+  #byKid = new Map<number, { total: number; perSecond: number }>()
+  #requestLog: NotableRequests | undefined
 
   /** Takes a sample. */
-  look(scoreboard: Scoreboard): void {
+  sample(scoreboard: Scoreboard): void {
     const found = scoreboard.sums()
     // No kid records requests.
     if (found === undefined) return
     const { sums } = found
-    this.#book = scoreboard.book
+    this.#requestLog = scoreboard.notableRequests
     const at = Date.now()
-    const time = (at - (this.#looks.at(-1)?.at ?? at)) / 1_000
-    this.#looks.push({ at, sums })
-    if (this.#looks.length > longest + 1) this.#looks.shift()
-    const before = this.#ofKids
-    this.#ofKids = new Map()
-    for (const [kid, total] of found.ofKids) {
-      const count = total - (before.get(kid)?.total ?? 0)
-      this.#ofKids.set(kid, { total, perSecond: time > 0 ? rounded(count / time) : 0 })
+    const elapsedSeconds = (at - (this.#samples.at(-1)?.at ?? at)) / 1_000
+    this.#samples.push({ at, sums })
+    if (this.#samples.length > maxWindowSeconds + 1) this.#samples.shift()
+    const previous = this.#byKid
+    this.#byKid = new Map()
+    for (const [kid, total] of found.countByKid) {
+      const count = total - (previous.get(kid)?.total ?? 0)
+      this.#byKid.set(kid, {
+        total,
+        perSecond: elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0,
+      })
     }
   }
 
   /** A kid's request counts; undefined if it does not record requests. */
-  of(kid: number) {
-    return this.#ofKids.get(kid)
+  countsOfKid(kid: number) {
+    return this.#byKid.get(kid)
   }
 
   /** The latest totals; undefined if no kid records requests. */
   get sums(): RequestSums | undefined {
-    return this.#looks.length > 1 ? this.#looks.at(-1)?.sums : undefined
+    return this.#samples.length > 1 ? this.#samples.at(-1)?.sums : undefined
   }
 
   /**
    * Figures for the last `seconds`, or since startup if that is shorter; undefined if no kid
    * records requests.
    */
-  report(seconds = lately) {
-    const last = this.#looks.at(-1)
-    const first = this.#looks.at(-1 - seconds) ?? this.#looks[0]
+  report(seconds = defaultWindowSeconds) {
+    const last = this.#samples.at(-1)
+    const first = this.#samples.at(-1 - seconds) ?? this.#samples[0]
     if (last === undefined || first === undefined || last === first) return undefined
     const { sums } = last
-    const total = answered(sums)
-    const count = total - answered(first.sums)
+    const total = countResponses(sums)
+    const count = total - countResponses(first.sums)
     const errors = (sums.answers[4] ?? 0) - (first.sums.answers[4] ?? 0)
-    const time = (last.at - first.at) / 1_000
-    const lasted = (part: number) => {
-      const found = percentile(part, sums, first.sums)
-      return found === undefined ? null : rounded(found)
+    const elapsedSeconds = (last.at - first.at) / 1_000
+    const latency = (fraction: number) => {
+      const found = percentile(fraction, sums, first.sums)
+      return found === undefined ? null : roundToTenths(found)
     }
     return {
       /** Requests answered since startup. */
       total,
       /** The rate and the percentiles cover only the window. */
-      perSecond: time > 0 ? rounded(count / time) : 0,
+      perSecond: elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0,
       /** Latency percentiles in milliseconds; null if there were no requests. */
-      p50: lasted(0.5),
-      p99: lasted(0.99),
+      p50: latency(0.5),
+      p99: latency(0.99),
       /** Responses with a 5xx status since startup. */
       errors5xx: sums.answers[4] ?? 0,
       /** The fraction of 5xx responses in the window, from 0 to 1. */
@@ -81,12 +84,12 @@ export class Requests {
     }
   }
 
-  inFull(): RequestsInFull | undefined {
+  detailedReport(): DetailedRequestsReport | undefined {
     const figures = this.report()
-    return figures && this.#book && { ...figures, ...this.#book.records }
+    return figures && this.#requestLog && { ...figures, ...this.#requestLog.records }
   }
 }
 
-function rounded(value: number): number {
+function roundToTenths(value: number): number {
   return Math.round(10 * value) / 10
 }

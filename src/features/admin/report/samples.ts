@@ -3,22 +3,22 @@
  * the last day. Rates are derived from them.
  */
 
-import type { State } from '../../../core/scoreboard.js'
-import { shownStates } from '../../../parent/server/status.js'
-import type { Processes } from './processes.js'
+import type { State } from '../../../core/state.js'
+import { countKidStates } from '../../../parent/server/status.js'
+import type { ProcessSampler } from './processes.js'
 import type { RequestsReport } from './requests.js'
 
 /** Enough samples for 10 minutes and for a day. A day's samples take 1.5 MB. */
-const mostSeconds = 600
-const mostMinutes = 1_440
-const minute = 60
+const maxSecondSamples = 600
+const maxMinuteSamples = 1_440
+const secondsPerMinute = 60
 
-export type Sample = ReturnType<typeof sampleOf>
+export type Sample = ReturnType<typeof takeSample>
 
 export class Samples {
   readonly #seconds: Sample[] = []
   readonly #minutes: Sample[] = []
-  #untilMinute = minute
+  #secondsUntilMinute = secondsPerMinute
   /**
    * The highest sampled values since startup: waiting connections, and kids that were neither idle
    * nor starting.
@@ -34,17 +34,20 @@ export class Samples {
    * Adds one second's sample. `requestsOver` returns the request figures for a window of that many
    * seconds.
    */
-  add(sample: Sample, requestsOf: (seconds: number) => Sample['requests']): void {
+  add(sample: Sample, requestsOver: (seconds: number) => Sample['requests']): void {
     this.#seconds.push(sample)
-    if (this.#seconds.length > mostSeconds) this.#seconds.shift()
+    if (this.#seconds.length > maxSecondSamples) this.#seconds.shift()
     const { peaks } = this
     const { ordered, late, busy, leaving, killed } = sample.states
     peaks.waiting = Math.max(peaks.waiting, sample.waiting)
     peaks.active = Math.max(peaks.active, ordered + late + busy + leaving + killed)
-    if (--this.#untilMinute > 0) return
-    this.#untilMinute = minute
-    this.#minutes.push({ ...minuteOf(this.#seconds.slice(-minute)), requests: requestsOf(minute) })
-    if (this.#minutes.length > mostMinutes) this.#minutes.shift()
+    if (--this.#secondsUntilMinute > 0) return
+    this.#secondsUntilMinute = secondsPerMinute
+    this.#minutes.push({
+      ...aggregateMinute(this.#seconds.slice(-secondsPerMinute)),
+      requests: requestsOver(secondsPerMinute),
+    })
+    if (this.#minutes.length > maxMinuteSamples) this.#minutes.shift()
   }
 
   /** The samples after `at` (epoch milliseconds), oldest first. */
@@ -54,8 +57,8 @@ export class Samples {
   }
 
   /** The mean of a sampled value over the last `seconds`. */
-  mean(seconds: number, of: (sample: Sample) => number): number {
-    return mean(this.#seconds.slice(-seconds), of)
+  mean(seconds: number, select: (sample: Sample) => number): number {
+    return mean(this.#seconds.slice(-seconds), select)
   }
 
   /** Events per second, averaged over the last `seconds`, or since startup if that is shorter. */
@@ -76,51 +79,55 @@ export class Samples {
 }
 
 /** A snapshot of the server. Counters are totals since startup. */
-export function sampleOf(
+export function takeSample(
   { counters, kids }: State,
   waiting: number,
-  processes: Processes,
+  processes: ProcessSampler,
   requests: RequestsReport | undefined,
 ) {
   const { accepted, done, cut, skipped, shed, lost, gaveUp } = counters
   const { rss = 0, load = 0, wait = 0 } = processes.own ?? {}
-  const ofKids = processes.total()
+  const kidTotals = processes.total()
   return {
     /** Epoch milliseconds. */
     at: Date.now(),
-    ...{ accepted, done, shed, lost },
+    accepted,
+    done,
+    shed,
+    lost,
     gaveUp,
     /** Connections that kids hold now, including parked and detached ones. */
     held: accepted - done - cut - skipped - lost,
-    states: shownStates(kids.values()),
+    states: countKidStates(kids.values()),
     /** Connections that wait in the backlogs or in the kids' queues. */
     waiting,
     /** RSS in bytes, of the parent and of all kids together. */
     rss,
-    kidsRss: ofKids.rss,
+    kidsRss: kidTotals.rss,
     /** CPUs used in the last second, by the parent and by all kids together. */
     load,
-    kidsLoad: ofKids.load,
+    kidsLoad: kidTotals.load,
     /** How many more CPUs they would have used if any had been free. */
-    missed: ofKids.wait + wait,
+    missed: kidTotals.wait + wait,
     /** Request figures for the last second; undefined if no kid records requests. */
     requests,
   }
 }
 
-function mean(samples: readonly Sample[], of: (sample: Sample) => number): number {
-  return samples.reduce((sum, sample) => sum + of(sample), 0) / samples.length
+function mean(samples: readonly Sample[], select: (sample: Sample) => number): number {
+  return samples.reduce((sum, sample) => sum + select(sample), 0) / samples.length
 }
 
 /**
  * Aggregates a minute: the last sample, with the peaks of `waiting` and `held` and the mean CPU
  * usage.
  */
-function minuteOf(samples: readonly Sample[]): Sample {
+function aggregateMinute(samples: readonly Sample[]): Sample {
   const highest = (name: 'waiting' | 'held') => Math.max(...samples.map((sample) => sample[name]))
   return {
     ...(samples.at(-1) as Sample),
-    ...{ waiting: highest('waiting'), held: highest('held') },
+    waiting: highest('waiting'),
+    held: highest('held'),
     load: mean(samples, ({ load }) => load),
     kidsLoad: mean(samples, ({ kidsLoad }) => kidsLoad),
     missed: mean(samples, ({ missed }) => missed),

@@ -93,11 +93,11 @@ export class ConnectionSocket extends Socket {
   }
 
   /** Detaches all readers and discards incoming data. Stops reading after `maxBytes`. */
-  dropRest(most: number): void {
-    this.mayDrop = most
+  dropRest(maxBytes: number): void {
+    this.mayDrop = maxBytes
     // The HTTP parser reads from the handle directly, and releases it when a `data` listener is
     // added.
-    this.on('data', nothing)
+    this.on('data', noop)
     this.removeAllListeners('data')
     this.removeAllListeners('readable')
     this.resume()
@@ -107,22 +107,22 @@ export class ConnectionSocket extends Socket {
   }
 
   // Node.js streams pass an undocumented callback as the second argument.
-  override destroy(...given: Parameters<Socket['destroy']>): this {
-    const [error] = given
-    if (isReset(error) && this.holdsEnd?.(() => this.destroy(...given))) return this
-    if (isReset(error)) error.stack = String(error)
+  override destroy(...args: Parameters<Socket['destroy']>): this {
+    const [error] = args
+    if (isReadReset(error) && this.holdsEnd?.(() => this.destroy(...args))) return this
+    if (isReadReset(error)) error.stack = String(error)
     // A failed system call means that the client has disconnected.
     if ((error as NodeJS.ErrnoException | undefined)?.syscall !== undefined)
       this.clientHasEnded = true
-    return super.destroy(...given)
+    return super.destroy(...args)
   }
 
   // biome-ignore lint/suspicious/noExplicitAny: every overload is forwarded unchanged
-  override end(...given: any[]): this {
-    const isLate = this.destroyed || this.writableEnded
-    super.end(...given)
+  override end(...args: any[]): this {
+    const hasEnded = this.destroyed || this.writableEnded
+    super.end(...args)
     // Node.js would discard this data silently.
-    if (isLate && typeof given[0] !== 'function' && given[0] != null) {
+    if (hasEnded && typeof args[0] !== 'function' && args[0] != null) {
       this.owner?.failed(new Error('a response was lost: the connection was already closed'))
     }
     this.owner?.hear('ended')
@@ -156,25 +156,27 @@ export class ConnectionSocket extends Socket {
   }
 
   // biome-ignore lint/suspicious/noExplicitAny: forwards events of any type
-  override emit(event: string | symbol, ...given: any[]): boolean {
+  override emit(event: string | symbol, ...args: any[]): boolean {
     if (event === 'error' && this.owner !== undefined && this.listenerCount('error') === 0) {
-      this.owner.failed(given[0])
+      this.owner.failed(args[0])
       return false
     }
     if (event === 'end') this.owner?.hear('clientEnded')
-    const heard = super.emit(event as 'close', ...(given as [boolean]))
+    const hadListeners = super.emit(event as 'close', ...(args as [boolean]))
     if (event === 'close') this.owner?.hear('closed')
     else if (event === 'finish') this.owner?.hear('finished')
-    return heard
+    return hadListeners
   }
 }
 
-function nothing(): void {}
+function noop(): void {}
 
 /**
  * Whether the error is Node's own ECONNRESET from a read, with no added properties and so no user
  * frames in its stack.
  */
-function isReset(error: NodeJS.ErrnoException | null | undefined): error is NodeJS.ErrnoException {
+function isReadReset(
+  error: NodeJS.ErrnoException | null | undefined,
+): error is NodeJS.ErrnoException {
   return error?.code === 'ECONNRESET' && error.syscall === 'read' && Object.keys(error).length === 3
 }

@@ -3,7 +3,7 @@
  * limit is reached.
  */
 
-import { ArraySet } from '../../../kid/kernel/handler/array-set.js'
+import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
 import type { ConnectionSocket } from './connection-socket.js'
 
 /**
@@ -11,14 +11,14 @@ import type { ConnectionSocket } from './connection-socket.js'
  * the next bytes and 30 s in total (`lingering_timeout`, `lingering_time`); Apache waits 2 s
  * (`MAX_SECS_TO_LINGER` is 30).
  */
-export const LINGER_TIME = 2_000
+export const LINGER_MS = 2_000
 /** How many bytes are read and discarded after the response. */
 export const LINGER_BYTES = 16 * 1024 * 1024
 /**
  * Limit per process, because each lingering socket holds a descriptor. Exceeding it closes the
  * oldest.
  */
-export const LINGER_MOST = 256
+export const MAX_LINGERING_SOCKETS = 256
 
 /*
  * Closing a socket with unread bytes sends an RST, and the client may lose the rest of the
@@ -27,7 +27,7 @@ export const LINGER_MOST = 256
  *
  * All sockets have the same timeout, so the oldest expires first and one timer is enough.
  */
-export class Lingering {
+export class LingeringSockets {
   /** Ordered by deadline. */
   readonly #sockets = new ArraySet<ConnectionSocket>()
   #timer: NodeJS.Timeout | undefined
@@ -40,9 +40,10 @@ export class Lingering {
   add(socket: ConnectionSocket): void {
     this.#sockets.delete(socket)
     this.#sockets.add(socket)
-    socket.lingersUntil = performance.now() + LINGER_TIME
-    if (this.#sockets.size > LINGER_MOST) this.#expire(this.#sockets.first as ConnectionSocket)
-    this.#timer ??= setTimeout(() => this.#look(), LINGER_TIME)
+    socket.lingersUntil = performance.now() + LINGER_MS
+    if (this.#sockets.size > MAX_LINGERING_SOCKETS)
+      this.#expire(this.#sockets.first as ConnectionSocket)
+    this.#timer ??= setTimeout(() => this.#expireDue(), LINGER_MS)
   }
 
   /** Call this when the socket has closed. */
@@ -52,12 +53,12 @@ export class Lingering {
     this.#timer = undefined
   }
 
-  #look(): void {
+  #expireDue(): void {
     this.#timer = undefined
     const now = performance.now()
     for (const socket of this.#sockets) {
       if (socket.lingersUntil > now) {
-        this.#timer = setTimeout(() => this.#look(), socket.lingersUntil - now)
+        this.#timer = setTimeout(() => this.#expireDue(), socket.lingersUntil - now)
         return
       }
       this.#expire(socket)
@@ -72,4 +73,4 @@ export class Lingering {
 }
 
 /** The lingering connections of this process. */
-export const lingering = new Lingering()
+export const lingering = new LingeringSockets()

@@ -16,16 +16,20 @@ const { constructor: _, ...methods } = Object.getOwnPropertyDescriptors(Connecti
 let prototype: object | undefined
 
 /** Socket properties that a PROXY header may have overridden. */
-const addresses = [
-  ...['remoteFamily', 'remoteAddress', 'remotePort'],
-  ...['localFamily', 'localAddress', 'localPort'],
+const addressProperties = [
+  'remoteFamily',
+  'remoteAddress',
+  'remotePort',
+  'localFamily',
+  'localAddress',
+  'localPort',
 ]
 
 /**
  * Moves the connection's owner and state from `socket` to `secure`, the TLSSocket that wraps it.
  * Pass `allowHalfOpen` to keep the setting of an app's own server.
  */
-export function continueIn(
+export function adoptTlsSocket(
   secure: TLSSocket,
   socket: ConnectionSocket,
   allowHalfOpen = socket.halfOpen !== 'off',
@@ -34,15 +38,15 @@ export function continueIn(
   Object.setPrototypeOf(secure, prototype)
   const { fd, halfOpen, owner } = socket
   const fields = { fd, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
-  const successor = Object.assign(secure, fields, {
+  const adopted = Object.assign(secure, fields, {
     allowHalfOpen,
     mayDrop: undefined,
   }) as SecureSocket
-  for (const name of addresses) {
-    const told = Object.getOwnPropertyDescriptor(socket, name)
-    if (told !== undefined) Object.defineProperty(successor, name, told)
+  for (const name of addressProperties) {
+    const override = Object.getOwnPropertyDescriptor(socket, name)
+    if (override !== undefined) Object.defineProperty(adopted, name, override)
   }
   socket.owner = undefined
-  owner?.continuesIn?.(successor)
-  return successor
+  owner?.continuesIn?.(adopted)
+  return adopted
 }

@@ -12,12 +12,12 @@ import type { ConnectionSocket, SocketSettings } from './connection-socket.js'
  */
 type WithSettings = Server & Readonly<ServerOpts>
 
-const usual = getDefaultHighWaterMark(false)
+const defaultHighWaterMark = getDefaultHighWaterMark(false)
 
 /** The constructor options for a server's sockets; undefined if they are the defaults. */
 export function socketSettingsOf(server: WithSettings): SocketSettings | undefined {
-  const { pauseOnConnect = false, highWaterMark = usual } = server
-  if (!pauseOnConnect && highWaterMark === usual) return undefined
+  const { pauseOnConnect = false, highWaterMark = defaultHighWaterMark } = server
+  if (!pauseOnConnect && highWaterMark === defaultHighWaterMark) return undefined
   return { pauseOnCreate: pauseOnConnect, highWaterMark }
 }
 
@@ -25,7 +25,7 @@ export function socketSettingsOf(server: WithSettings): SocketSettings | undefin
  * The server's TCP keep-alive delay in milliseconds: 0 for the system default, undefined if
  * keep-alive is off.
  */
-export function tcpKeepAliveOf(server: WithSettings): number | undefined {
+export function tcpKeepAliveDelayMs(server: WithSettings): number | undefined {
   const { keepAlive, keepAliveInitialDelay = 0 } = server
   return keepAlive ? keepAliveInitialDelay * 1_000 : undefined
 }
@@ -39,8 +39,11 @@ function applySettings(server: WithSettings, socket: ConnectionSocket): void {
   Object.assign(socket, { server })
 }
 
-/** Since Node.js 21, a server whose `maxConnections` is 0 drops every connection. Before, 0 meant no limit. */
-const isZeroLimit = Number.parseInt(process.versions.node, 10) >= 21
+/**
+ * Since Node.js 21, a server whose `maxConnections` is 0 drops every connection. Before, 0 meant no
+ * limit.
+ */
+const zeroDropsAll = Number.parseInt(process.versions.node, 10) >= 21
 
 /** Whether the server's `blockList` has the client. It does not apply to Unix sockets. */
 function isBlocked({ blockList }: Server & { blockList?: BlockList }, socket: Socket): boolean {
@@ -55,9 +58,9 @@ function isBlocked({ blockList }: Server & { blockList?: BlockList }, socket: So
  * Prepares a socket for its server, or drops it because of `maxConnections` or `blockList`. Returns
  * whether the server gets it.
  */
-export function admit(server: Server, connections: number, socket: Socket): boolean {
-  const { maxConnections: most } = server as { maxConnections?: number }
-  const limit = most || (most === 0 && isZeroLimit) ? most : Number.POSITIVE_INFINITY
+export function admitConnection(server: Server, connections: number, socket: Socket): boolean {
+  const { maxConnections: max } = server as { maxConnections?: number }
+  const limit = max || (max === 0 && zeroDropsAll) ? max : Number.POSITIVE_INFINITY
   if (connections < limit) {
     if (isBlocked(server, socket)) {
       socket.destroy()

@@ -5,17 +5,17 @@
 
 import type { Server } from 'node:net'
 import { setInterval } from 'node:timers'
-import { reasonOf } from '../../../errors.js'
-import type { Held, HeldEvents } from '../../../kid/kernel/contract.js'
-import type { Handler, Kid } from '../../../kid/kernel/handler/handler.js'
-import { isPromise } from '../../../kid/kernel/handler/promise.js'
-import { pollEnd } from '../../../system/descriptors.js'
-import { placeOf } from '../../../system/sockets/client-name.js'
-import { isForRequests } from '../for-requests.js'
-import { isOfGone } from '../gone.js'
+import { reasonOf } from '../../../common/errors.js'
+import type { ConnectionEvents, ServedConnection } from '../../../kid/runtime/contract.js'
+import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
+import { isPromise } from '../../../kid/runtime/handler/promise.js'
+import { pollPeerState } from '../../../system/descriptors.js'
+import { formatHostPort } from '../../../system/sockets/client-name.js'
+import { isClientAbortError } from '../client-abort.js'
+import { isHttpHandler } from '../detect-http-handler.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
 import { LINGER_BYTES, lingering } from './lingering.js'
-import { socketSettingsOf, tcpKeepAliveOf } from './server-settings.js'
+import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
 
 /**
  * What happens when the client half-closes:
@@ -28,19 +28,19 @@ import { socketSettingsOf, tcpKeepAliveOf } from './server-settings.js'
 export type HalfOpen = 'auto' | 'on' | 'off'
 
 /** Idle timeout of a socket that still has a reader after our side has ended. */
-export const SILENCE = 30_000
+export const HALF_CLOSED_IDLE_MS = 30_000
 /**
  * How long a handler may keep a connection after its client has disconnected. After that it counts
  * as leaked.
  */
-export const FORGOTTEN = 30_000
+export const LEAK_TIMEOUT_MS = 30_000
 /**
  * The same timeout if the client never sent anything, as with health checks that connect and close.
  */
-export const NOTHING_SAID = 1_000
+export const EMPTY_LEAK_TIMEOUT_MS = 1_000
 
 /** Log messages for connections that preforkd closes because nothing else would. */
-const reasons = {
+const leakMessages = {
   gone: 'the client has gone',
   paused: 'the client has gone, and the handler does not read on',
   returned: 'the client had ended its side, and the handler did not end its own',
@@ -50,19 +50,19 @@ const reasons = {
 } as const
 
 /** Logs a message about a connection at debug level. */
-export type Tell = (kid: Kid, what: string) => void
+export type LogDebug = (kid: Kid, message: string) => void
 
 /** Any client can cause these messages, so they are logged only at debug and trace level. */
-export function tellerOf(logLevel: string): Tell {
+export function createDebugLogger(logLevel: string): LogDebug {
   if (logLevel !== 'debug' && logLevel !== 'trace') return () => {}
-  return (kid, what) => kid.log.debug(what)
+  return (kid, message) => kid.log.debug(message)
 }
 
 /** The handler and socket options that all connections of a kid share. */
-export interface Handling {
+export interface HandlerConfig {
   readonly handler: Handler
   readonly halfOpen: HalfOpen
-  readonly tell: Tell
+  readonly logDebug: LogDebug
   /** In milliseconds. If undefined, the setting of the app's server applies. */
   readonly tcpKeepAlive?: number | undefined
 }
@@ -76,40 +76,40 @@ export interface Handling {
  * In the latter case the socket lingers (lingering.ts), which only the kid's exit waits for. So a
  * client that keeps sending, or never closes, does not hold a slot.
  */
-export class SocketConnection implements Held, SocketOwner {
+export class SocketConnection implements ServedConnection, SocketOwner {
   socket: ConnectionSocket
   readonly #handler: Handler
   readonly #kid: Kid
-  readonly #tell: Tell
-  #events: HeldEvents | undefined
+  readonly #logDebug: LogDebug
+  #events: ConnectionEvents | undefined
   #settled = false
   #closed = false
   /** The handler has called `end()`. */
-  #isAnswered = false
+  #hasResponded = false
   /** A limit or a shutdown closed the connection, so the handler is not at fault. */
   #dropped = false
   /** The number of `close` listeners that Node.js added itself. */
-  #ownListeners = 0
-  #windsUp = false
-  #silence: NodeJS.Timeout | undefined
+  #builtinCloseListeners = 0
+  #isClosing = false
+  #idleTimer: NodeJS.Timeout | undefined
   /** When the connection first looked leaked. */
-  #forgottenSince: number | undefined
+  #leakedSince: number | undefined
 
   /** `server` is the app's server, if any, whose options apply to the socket. */
-  constructor(fd: number, kid: Kid, handling: Handling, server?: Server) {
-    const { handler, halfOpen, tell, tcpKeepAlive } = handling
+  constructor(fd: number, kid: Kid, config: HandlerConfig, server?: Server) {
+    const { handler, halfOpen, logDebug, tcpKeepAlive } = config
     this.socket = new ConnectionSocket(fd, server && socketSettingsOf(server))
     this.socket.halfOpen = halfOpen
     this.socket.allowHalfOpen = halfOpen !== 'off'
     this.socket.owner = this
     this.#handler = handler
     this.#kid = kid
-    this.#tell = tell
-    const silence = tcpKeepAlive ?? (server && tcpKeepAliveOf(server))
-    if (silence !== undefined) this.socket.setKeepAlive(true, silence)
+    this.#logDebug = logDebug
+    const keepAliveMs = tcpKeepAlive ?? (server && tcpKeepAliveDelayMs(server))
+    if (keepAliveMs !== undefined) this.socket.setKeepAlive(true, keepAliveMs)
   }
 
-  start(events: HeldEvents): void {
+  start(events: ConnectionEvents): void {
     this.#events = events
     // Hot path: most handlers are synchronous, so avoid creating a promise.
     try {
@@ -132,7 +132,7 @@ export class SocketConnection implements Held, SocketOwner {
 
   get client(): string {
     const { remoteAddress, remotePort } = this.socket
-    return remoteAddress === undefined ? '' : placeOf(remoteAddress, remotePort ?? 0)
+    return remoteAddress === undefined ? '' : formatHostPort(remoteAddress, remotePort ?? 0)
   }
 
   destroy(): void {
@@ -140,19 +140,19 @@ export class SocketConnection implements Held, SocketOwner {
     this.socket.destroy()
   }
 
-  look(): void {
-    const why = this.#whyForgotten()
-    if (why === undefined) {
-      this.#forgottenSince = undefined
+  onTick(): void {
+    const reason = this.#leakReason()
+    if (reason === undefined) {
+      this.#leakedSince = undefined
       return
     }
     const now = performance.now()
-    this.#forgottenSince ??= now
-    const patience = this.#saidNothing ? NOTHING_SAID : FORGOTTEN
-    if (why !== 'gone' && now - this.#forgottenSince < patience) return
-    this.#tell(this.#kid, reasons[why])
-    if (why === 'gone') this.socket.destroy()
-    else if (why === 'pending') this.#events?.closed()
+    this.#leakedSince ??= now
+    const timeoutMs = this.#hasReceivedNothing ? EMPTY_LEAK_TIMEOUT_MS : LEAK_TIMEOUT_MS
+    if (reason !== 'gone' && now - this.#leakedSince < timeoutMs) return
+    this.#logDebug(this.#kid, leakMessages[reason])
+    if (reason === 'gone') this.socket.destroy()
+    else if (reason === 'pending') this.#events?.closed()
     else {
       this.socket.allowHalfOpen = false
       this.socket.end()
@@ -164,7 +164,7 @@ export class SocketConnection implements Held, SocketOwner {
     switch (change) {
       case 'ended':
         // Node.js also calls `end()` after the client's FIN, which does not count as a response.
-        if (!socket.readableEnded || socket.allowHalfOpen) this.#isAnswered = true
+        if (!socket.readableEnded || socket.allowHalfOpen) this.#hasResponded = true
         break
       case 'clientEnded':
         if (socket.halfOpen !== 'auto') return
@@ -172,25 +172,25 @@ export class SocketConnection implements Held, SocketOwner {
         // way.
         if (socket.listenerCount('unpipe') > 0) socket.allowHalfOpen = true
         // A finished async iterator listens for `close` too, but removes its listener in this turn.
-        else if (!this.#settled) setImmediate(() => this.#endIfAwaited())
+        else if (!this.#settled) setImmediate(() => this.#endIfCloseIsAwaited())
         return
       case 'closed':
         this.#closed = true
-        if (!this.#isAnswered || !socket.writableFinished) this.#events?.clientGone()
+        if (!this.#hasResponded || !socket.writableFinished) this.#events?.clientGone()
         lingering.remove(socket)
-        clearInterval(this.#silence)
+        clearInterval(this.#idleTimer)
         break
     }
-    if (this.#settled) this.#windUp()
+    if (this.#settled) this.#finishIfDone()
   }
 
   failed(error: Error): void {
-    this.#tell(this.#kid, `the connection failed: ${reasonOf(error)}`)
+    this.#logDebug(this.#kid, `the connection failed: ${reasonOf(error)}`)
   }
 
   continuesIn(socket: ConnectionSocket): void {
     this.socket = socket
-    this.#ownListeners = socket.listenerCount('close')
+    this.#builtinCloseListeners = socket.listenerCount('close')
   }
 
   #settle(): void {
@@ -200,15 +200,15 @@ export class SocketConnection implements Held, SocketOwner {
       socket.allowHalfOpen = false
       if (socket.readableEnded && !socket.writableEnded) socket.end()
     }
-    this.#windUp()
+    this.#finishIfDone()
   }
 
   /** Ends our side if the handler is waiting for `close`, which would otherwise never fire. */
-  #endIfAwaited(): void {
+  #endIfCloseIsAwaited(): void {
     const { socket } = this
     if (this.#settled || socket.writableEnded) return
     const pipes = socket.listenerCount('unpipe')
-    if (socket.listenerCount('close') > pipes + this.#ownListeners) {
+    if (socket.listenerCount('close') > pipes + this.#builtinCloseListeners) {
       socket.allowHalfOpen = false
       socket.end()
     }
@@ -218,7 +218,7 @@ export class SocketConnection implements Held, SocketOwner {
    * Called once the handler has settled. If our side has ended too, discards further input unless
    * the socket has a reader, and completes the connection when all output is flushed.
    */
-  #windUp(): void {
+  #finishIfDone(): void {
     const { socket } = this
     if (this.#closed) {
       this.#events?.closed()
@@ -226,26 +226,26 @@ export class SocketConnection implements Held, SocketOwner {
     }
     if (!socket.writableEnded || socket.destroyed) return
     // If the client has already sent its FIN, Node.js closes the socket itself.
-    if (!this.#windsUp && !socket.readableEnded) {
-      if (socket.isRead) this.#boundSilence()
+    if (!this.#isClosing && !socket.readableEnded) {
+      if (socket.isRead) this.#startIdleTimer()
       else {
         socket.dropRest(LINGER_BYTES)
         lingering.add(socket)
       }
     }
-    this.#windsUp = true
-    if (!socket.writableFinished || this.#silence !== undefined) return
+    this.#isClosing = true
+    if (!socket.writableFinished || this.#idleTimer !== undefined) return
     lingering.add(socket)
     this.#events?.complete()
   }
 
-  #boundSilence(): void {
+  #startIdleTimer(): void {
     const { socket } = this
-    let heard = socket.bytesRead
-    this.#silence = setInterval(() => {
-      if (socket.bytesRead === heard) socket.destroy()
-      heard = socket.bytesRead
-    }, SILENCE)
+    let lastBytesRead = socket.bytesRead
+    this.#idleTimer = setInterval(() => {
+      if (socket.bytesRead === lastBytesRead) socket.destroy()
+      lastBytesRead = socket.bytesRead
+    }, HALF_CLOSED_IDLE_MS)
   }
 
   /**
@@ -259,15 +259,15 @@ export class SocketConnection implements Held, SocketOwner {
    * - `pending`: the client or a limit closed the socket, but the handler's promise is still
    *   pending.
    */
-  #whyForgotten(): keyof typeof reasons | undefined {
+  #leakReason(): keyof typeof leakMessages | undefined {
     const { socket } = this
     // Do not poll a destroyed socket: its descriptor may have been reused.
     if (socket.destroyed) {
       // A handler that has responded, or destroyed the socket itself, is still running on purpose.
-      const isOurs = !socket.clientHasEnded && !this.#dropped
-      return this.#closed && !isOurs && !this.#isAnswered ? 'pending' : undefined
+      const closedByHandler = !socket.clientHasEnded && !this.#dropped
+      return this.#closed && !closedByHandler && !this.#hasResponded ? 'pending' : undefined
     }
-    const end = pollEnd(socket.fd)
+    const end = pollPeerState(socket.fd)
     if (end === 'gone' && !socket.writableEnded) {
       this.#events?.clientGone()
       if (!socket.isRead || socket.readableEnded) return 'gone'
@@ -277,21 +277,23 @@ export class SocketConnection implements Held, SocketOwner {
     if (!clientHasEnded || socket.writableEnded || socket.halfOpen === 'on') return undefined
     if (socket.writableLength > 0) return undefined
     if (this.#settled) return socket.isRead ? undefined : 'returned'
-    return this.#saidNothing && socket.isRead && socket.bytesWritten === 0 ? 'silent' : undefined
+    return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
+      ? 'silent'
+      : undefined
   }
 
-  get #saidNothing(): boolean {
+  get #hasReceivedNothing(): boolean {
     return this.socket.bytesRead === 0
   }
 
   #fail(error: unknown): void {
-    if (isOfGone(error, this.#kid))
-      this.#tell(this.#kid, 'the handler has stopped: its client has gone')
+    if (isClientAbortError(error, this.#kid))
+      this.#logDebug(this.#kid, 'the handler has stopped: its client has gone')
     else {
-      const why = isForRequests(this.#handler)
+      const reason = isHttpHandler(this.#handler)
         ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
         : 'the handler failed; its connection is closed'
-      this.#kid.log.error({ err: error }, why)
+      this.#kid.log.error({ err: error }, reason)
     }
     this.socket.destroy()
   }

@@ -1,8 +1,8 @@
 /** The timeouts for HTTP clients, with their defaults and validation. */
 
-import { UsageError } from '../../../errors.js'
-import { MAX_DURATION } from '../../../options/durations.js'
-import { leastRate, requestLimits } from '../../../options/request-limits.js'
+import { UsageError } from '../../../common/errors.js'
+import { MAX_DURATION_MS } from '../../../options/durations.js'
+import { minRequestBytesPerSecond, requestLimits } from '../../../options/request-limits.js'
 
 /** Times are in milliseconds. 0 or Infinity turns a limit off; undefined means the default. */
 export interface HttpOptions {
@@ -45,49 +45,55 @@ export type HttpLimits = { readonly [Name in keyof HttpOptions]-?: number } & {
   /**
    * Whether keepAliveTimeout is the default. If so, local proxies get `proxyKeepAliveMs` instead.
    */
-  readonly isUsual: boolean
+  readonly isDefaultKeepAlive: boolean
   /**
    * Extra time after keepAliveTimeout before the connection is closed; undefined means one tick.
    */
-  readonly keepAliveBuffer: number | undefined
+  readonly keepAliveBufferMs: number | undefined
 }
 
-const names = [...Object.keys(requestLimits), 'drainGrace']
+const optionNames = [...Object.keys(requestLimits), 'drainGrace']
 
 /** Bounds of the interval at which timeouts are checked. Short timeouts are checked more often. */
-const slowestBeat = 1_000
-const fastestBeat = 10
+const maxTickMs = 1_000
+const minTickMs = 10
 
 /** Fills in the defaults. Throws a UsageError that names any invalid option. */
 export function httpLimits(options: HttpOptions = {}): HttpLimits {
   for (const name of Object.keys(options)) {
-    if (!names.includes(name)) throw new UsageError(`http has no option ${name}`)
+    if (!optionNames.includes(name)) throw new UsageError(`http has no option ${name}`)
   }
-  const keepAliveTimeout = time(options, 'keepAliveTimeout', requestLimits.keepAliveTimeout, 0)
+  const keepAliveTimeout = readTimeout(
+    options,
+    'keepAliveTimeout',
+    requestLimits.keepAliveTimeout,
+    0,
+  )
   return {
-    headersTimeout: time(options, 'headersTimeout', requestLimits.headersTimeout),
-    requestTimeout: time(options, 'requestTimeout', requestLimits.requestTimeout),
-    sendTimeout: time(options, 'sendTimeout', requestLimits.sendTimeout),
+    headersTimeout: readTimeout(options, 'headersTimeout', requestLimits.headersTimeout),
+    requestTimeout: readTimeout(options, 'requestTimeout', requestLimits.requestTimeout),
+    sendTimeout: readTimeout(options, 'sendTimeout', requestLimits.sendTimeout),
     keepAliveTimeout,
-    isUsual: options.keepAliveTimeout === undefined,
-    keepAliveBuffer: undefined,
-    leastRate: options.requestTimeout === undefined ? leastRate : Number.POSITIVE_INFINITY,
-    given: names.filter((name) => options[name as keyof HttpOptions] !== undefined),
-    drainGrace: time(options, 'drainGrace', keepAliveTimeout, 0),
+    isDefaultKeepAlive: options.keepAliveTimeout === undefined,
+    keepAliveBufferMs: undefined,
+    leastRate:
+      options.requestTimeout === undefined ? minRequestBytesPerSecond : Number.POSITIVE_INFINITY,
+    given: optionNames.filter((name) => options[name as keyof HttpOptions] !== undefined),
+    drainGrace: readTimeout(options, 'drainGrace', keepAliveTimeout, 0),
   }
 }
 
-function time(
+function readTimeout(
   options: HttpOptions,
   name: keyof HttpOptions,
-  standard: number,
+  defaultMs: number,
   off = Number.POSITIVE_INFINITY,
 ): number {
-  const value = options[name] ?? standard
+  const value = options[name] ?? defaultMs
   if (value === 0 || value === Number.POSITIVE_INFINITY) return off
-  if (typeof value === 'number' && value >= 1 && value <= MAX_DURATION) return value
+  if (typeof value === 'number' && value >= 1 && value <= MAX_DURATION_MS) return value
   throw new UsageError(
-    `${name} must be a number of milliseconds from 1 to ${MAX_DURATION}, or 0 for off, not ${value}`,
+    `${name} must be a number of milliseconds from 1 to ${MAX_DURATION_MS}, or 0 for off, not ${value}`,
   )
 }
 
@@ -96,12 +102,12 @@ function time(
  * a POST that it sends at that moment is lost. nginx closes after 60 s, Caddy after 120 s, and
  * Google's load balancer after 600 s.
  */
-export const keptForProxies = 650_000
+export const proxyKeepAliveMs = 650_000
 
 /** How often to check the timeouts, and so how late one can fire. */
-export function beatOf(limits: HttpLimits): number {
+export function tickIntervalMs(limits: HttpLimits): number {
   const { headersTimeout, requestTimeout, sendTimeout, keepAliveTimeout } = limits
   const idle = keepAliveTimeout || Number.POSITIVE_INFINITY
   const shortest = Math.min(headersTimeout, requestTimeout, sendTimeout, idle)
-  return Math.max(fastestBeat, Math.min(slowestBeat, shortest / 4))
+  return Math.max(minTickMs, Math.min(maxTickMs, shortest / 4))
 }

@@ -1,14 +1,14 @@
 /** Detects the framework of an exported app and returns an HTTP server for it. */
 
 import { createServer, type RequestListener, Server } from 'node:http'
-import { KidError } from '../../../errors.js'
-import { speaksHttp2 } from './kinds.js'
+import { KidError } from '../../../common/errors.js'
+import { isHttp2Server } from './server-kinds.js'
 
 /** An app, normalized to a server and lifecycle hooks. */
 export interface App {
   readonly server: Server
   /** Whether the app brought its own server. */
-  readonly isTheirs: boolean
+  readonly hasOwnServer: boolean
   /** Awaited before the first connection. */
   readonly ready?: () => unknown
   /** Shuts down the app itself, so that its plugins can release their resources. */
@@ -25,49 +25,51 @@ const fetchPackage = '@hono/node-server'
  * Normalizes the export of any supported framework. Throws a KidError that starts with `where` if
  * it is not an app. `load` resolves a package relative to the app.
  */
-export function appOf(found: unknown, where: string, load: (name: string) => unknown): App {
-  if (isServer(found)) return { server: found, isTheirs: true }
+export function resolveApp(value: unknown, where: string, load: (name: string) => unknown): App {
+  if (isServer(value)) return { server: value, hasOwnServer: true }
   // Express and Connect apps are functions too.
-  if (typeof found === 'function') return served(found as RequestListener)
-  if (typeof found === 'object' && found !== null) {
-    if ('server' in found && isServer(found.server) && has(found, 'ready')) {
-      const app = { server: found.server, isTheirs: true, ready: () => found.ready() }
-      return has(found, 'close') ? { ...app, close: () => found.close() } : app
+  if (typeof value === 'function') return wrapListener(value as RequestListener)
+  if (typeof value === 'object' && value !== null) {
+    if ('server' in value && isServer(value.server) && hasMethod(value, 'ready')) {
+      const app = { server: value.server, hasOwnServer: true, ready: () => value.ready() }
+      return hasMethod(value, 'close') ? { ...app, close: () => value.close() } : app
     }
     // Polka keeps its request listener in `handler`.
-    if (has(found, 'handler') && has(found, 'listen')) {
-      return served((...args) => void found.handler(...args))
+    if (hasMethod(value, 'handler') && hasMethod(value, 'listen')) {
+      return wrapListener((...args) => void value.handler(...args))
     }
-    if (has(found, 'callback')) return served(found.callback() as RequestListener)
-    if (has(found, 'fetch')) return served(listenerOf(found, where, load))
+    if (hasMethod(value, 'callback')) return wrapListener(value.callback() as RequestListener)
+    if (hasMethod(value, 'fetch')) return wrapListener(createFetchListener(value, where, load))
   }
-  throw new KidError(`${where} is not an app: it is ${nameOf(found)}, but must be ${expected}`)
+  throw new KidError(
+    `${where} is not an app: it is ${describeValue(value)}, but must be ${expected}`,
+  )
 }
 
 /** Throws KidError if the app has called `listen()` itself. */
-export function refuseListening(app: App, where: string): void {
+export function assertNotListening(app: App, where: string): void {
   // A listening Express app does not expose its server, but the server shows up as an active
   // resource.
-  const listens = app.isTheirs
+  const isListening = app.hasOwnServer
     ? app.server.listening
     : process.getActiveResourcesInfo().includes('TCPServerWrap')
-  if (!listens) return
+  if (!isListening) return
   throw new KidError(
     `${where} has called listen(): only export the app, and let preforkd listen (call unref() on any unrelated server)`,
   )
 }
 
 /** `node:http2` servers count too: their compatibility API emits the same request events. */
-function isServer(found: unknown): found is Server {
-  const isObject = typeof found === 'object' && found !== null
-  return found instanceof Server || (isObject && speaksHttp2(found))
+function isServer(value: unknown): value is Server {
+  const isObject = typeof value === 'object' && value !== null
+  return value instanceof Server || (isObject && isHttp2Server(value))
 }
 
-function served(listener: RequestListener): App {
-  return { server: createServer(listener), isTheirs: false }
+function wrapListener(listener: RequestListener): App {
+  return { server: createServer(listener), hasOwnServer: false }
 }
 
-function listenerOf(
+function createFetchListener(
   app: { fetch(...args: unknown[]): unknown },
   where: string,
   load: (name: string) => unknown,
@@ -87,21 +89,21 @@ function listenerOf(
   return getRequestListener((...args) => app.fetch(...args))
 }
 
-function has<Name extends string>(
-  found: object,
+function hasMethod<Name extends string>(
+  value: object,
   name: Name,
-): found is Record<Name, (...args: unknown[]) => unknown> {
-  return typeof (found as Record<string, unknown>)[name] === 'function'
+): value is Record<Name, (...args: unknown[]) => unknown> {
+  return typeof (value as Record<string, unknown>)[name] === 'function'
 }
 
 /** Describes an invalid export for the error message. */
-function nameOf(found: unknown): string {
-  if (found === null || found === undefined) return String(found)
-  if (typeof found !== 'object') return `a ${typeof found}`
-  if (has(found, 'then')) return 'a promise, which must be awaited first'
-  if (Array.isArray(found)) return 'an array'
-  const maker = found.constructor?.name
-  if (maker !== undefined && maker !== 'Object') return `an instance of ${maker}`
-  const keys = Object.keys(found)
+function describeValue(value: unknown): string {
+  if (value === null || value === undefined) return String(value)
+  if (typeof value !== 'object') return `a ${typeof value}`
+  if (hasMethod(value, 'then')) return 'a promise, which must be awaited first'
+  if (Array.isArray(value)) return 'an array'
+  const className = value.constructor?.name
+  if (className !== undefined && className !== 'Object') return `an instance of ${className}`
+  const keys = Object.keys(value)
   return keys.length === 0 ? 'an object without keys' : `an object with ${keys.join(', ')}`
 }

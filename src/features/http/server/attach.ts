@@ -5,27 +5,31 @@
 import type { Server } from 'node:http'
 import { HttpConnections } from '../connections.js'
 import type { HttpLimits } from '../limits/limits.js'
-import { ownLimits } from '../limits/own-limits.js'
-import { keepGrace } from './closing.js'
-import { heedEvents, type Released } from './server-events.js'
+import { withServerLimits } from '../limits/server-limits.js'
+import { protectIdleConnectionsInDrain } from './server-close.js'
+import { interceptServerEvents, type OnUpgraded } from './server-events.js'
 
 /**
  * Returns the object that feeds connections to the server. Limits that are not set explicitly come
  * from the app's own server, if it has one.
  */
-export function attach(
+export function attachServer(
   server: Server,
   limits: HttpLimits,
-  isTheirs: boolean,
-  released?: Released,
+  hasOwnServer: boolean,
+  onUpgraded?: OnUpgraded,
 ): HttpConnections {
   // Node.js reads 0 as no limit. That is harmless here, because every response then closes its
   // connection.
-  if (!isTheirs || limits.given.includes('keepAliveTimeout')) {
+  if (!hasOwnServer || limits.given.includes('keepAliveTimeout')) {
     server.keepAliveTimeout = limits.keepAliveTimeout
   }
-  const connections = new HttpConnections(server, isTheirs ? ownLimits(limits, server) : limits)
-  if (isTheirs && 'closeIdleConnections' in server) keepGrace(server, connections)
-  heedEvents(server, connections, released)
+  const connections = new HttpConnections(
+    server,
+    hasOwnServer ? withServerLimits(limits, server) : limits,
+  )
+  if (hasOwnServer && 'closeIdleConnections' in server)
+    protectIdleConnectionsInDrain(server, connections)
+  interceptServerEvents(server, connections, onUpgraded)
   return connections
 }

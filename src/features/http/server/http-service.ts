@@ -6,15 +6,15 @@
 import type { Server } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { KidError } from '../../../errors.js'
-import type { Handler } from '../../../kid/kernel/handler/handler.js'
-import { serviceOfHandler } from '../../../kid/kernel/handler/shared-names.js'
-import { admit } from '../../handlers/sockets/server-settings.js'
+import { KidError } from '../../../common/errors.js'
+import type { Handler } from '../../../kid/runtime/handler/handler.js'
+import { serviceOfHandler } from '../../../kid/runtime/handler/shared-symbols.js'
+import { admitConnection } from '../../handlers/sockets/server-settings.js'
 import { type HttpLimits, type HttpOptions, httpLimits } from '../limits/limits.js'
-import { offerUpgrades, type Upgrade } from '../upgrades.js'
-import { type App, appOf, refuseListening } from './apps.js'
-import { attach } from './attach.js'
-import { standInForClose } from './closing.js'
+import { addUpgradeListener, type Upgrade } from '../upgrades.js'
+import { type App, assertNotListening, resolveApp } from './apps.js'
+import { attachServer } from './attach.js'
+import { emulateClose } from './server-close.js'
 
 /** The version of `HttpService`. */
 const version = 1
@@ -43,9 +43,9 @@ export interface HttpService {
 export function http(app: unknown, options?: HttpOptions): Handler {
   const load = createRequire(join(process.cwd(), 'preforkd-looks-from-here.js'))
   const where = 'the app given to http()'
-  const found = appOf(app, where, load)
-  if (found.isTheirs) refuseListening(found, where)
-  const service = serveApp(found, where, httpLimits(options))
+  const resolved = resolveApp(app, where, load)
+  if (resolved.hasOwnServer) assertNotListening(resolved, where)
+  const service = serveApp(resolved, where, httpLimits(options))
   return Object.assign(service.handler, { [serviceOfHandler]: service })
 }
 
@@ -57,23 +57,24 @@ export async function prepareHttp(
 ): Promise<HttpService> {
   const { default: exported, upgrade } = module
   // CommonJS has no top-level await, so the export may be a promise.
-  const found = await exported
+  const resolved = await exported
   if (upgrade !== undefined && typeof upgrade !== 'function') {
     throw new KidError(
       `handler ${path} exports upgrade, but it is not a function: ${typeof upgrade}`,
     )
   }
-  if (typeof found === 'function' && serviceOfHandler in found) {
-    if (upgrade === undefined) return checked(found[serviceOfHandler] as HttpService, path)
+  if (typeof resolved === 'function' && serviceOfHandler in resolved) {
+    if (upgrade === undefined)
+      return requireCompatible(resolved[serviceOfHandler] as HttpService, path)
     throw new KidError(
       `handler ${path} exports upgrade, which works only with a plain app, not with http()`,
     )
   }
   const where = `the default export of handler ${path}`
-  const app = appOf(found, where, createRequire(path))
+  const app = resolveApp(resolved, where, createRequire(path))
   // If the app called `listen()`, give its server time to start listening.
   await new Promise(setImmediate)
-  refuseListening(app, where)
+  assertNotListening(app, where)
   if (upgrade === undefined) return serveApp(app, where, limits)
   if (app.server.listenerCount('upgrade') > 0) {
     throw new KidError(`handler ${path} exports upgrade, but its app also has an upgrade listener`)
@@ -82,41 +83,41 @@ export async function prepareHttp(
 }
 
 /** Throws KidError if the service comes from an incompatible release of preforkd/http. */
-function checked(service: HttpService, path: string): HttpService {
-  const isLater = (service.version ?? 1) > version
+function requireCompatible(service: HttpService, path: string): HttpService {
+  const isNewer = (service.version ?? 1) > version
   // Pre-release versions had no `server`.
-  if (!isLater && service.server !== undefined) return service
+  if (!isNewer && service.server !== undefined) return service
   throw new KidError(
-    `handler ${path} imports preforkd/http from ${isLater ? 'a later' : 'an earlier'} release, which this server cannot use: install the same version as the server`,
+    `handler ${path} imports preforkd/http from ${isNewer ? 'a later' : 'an earlier'} release, which this server cannot use: install the same version as the server`,
   )
 }
 
 function serveApp(app: App, where: string, limits: HttpLimits, upgrade?: Upgrade): HttpService {
-  const { server, isTheirs } = app
-  let connections: ReturnType<typeof attach> | undefined
-  let gettingReady: Promise<void> | undefined
+  const { server, hasOwnServer } = app
+  let connections: ReturnType<typeof attachServer> | undefined
+  let readyPromise: Promise<void> | undefined
   const getReady = async () => {
     try {
       await app.ready?.()
     } catch (cause) {
       throw new KidError(`${where} failed to become ready: ${cause}`, { cause })
     }
-    if (upgrade !== undefined) offerUpgrades(server, upgrade)
-    connections = attach(server, limits, isTheirs)
-    standInForClose(server, connections)
+    if (upgrade !== undefined) addUpgradeListener(server, upgrade)
+    connections = attachServer(server, limits, hasOwnServer)
+    emulateClose(server, connections)
   }
   const readyOnce = () => {
-    gettingReady ??= getReady()
-    return gettingReady
+    readyPromise ??= getReady()
+    return readyPromise
   }
   const handler: Handler = (socket, kid) => {
     if (connections === undefined) return readyOnce().then(() => handler(socket, kid))
-    if (admit(server, connections.count, socket)) connections.begin(socket, kid)
+    if (admitConnection(server, connections.count, socket)) connections.begin(socket, kid)
     return undefined
   }
   const end = async () => {
     await app.close?.()
-    if (isTheirs && connections !== undefined) {
+    if (hasOwnServer && connections !== undefined) {
       await new Promise((resolve) => server.close(resolve))
     }
   }

@@ -8,68 +8,79 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import type { Kid } from '../../../kid/kernel/handler/handler.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { connectionOf } from '../connection.js'
 import type { HttpConnections } from '../connections.js'
-import { answer, catchRejections, isOfKid, notePromises } from '../requests.js'
-import type { Http2Connection } from '../session.js'
-import { noteResponse } from '../stream.js'
-import { type Asked, declineOffersOfHttp, takeUpgrade } from '../upgrades.js'
-import { encrypts, speaksHttp2 } from './kinds.js'
+import type { Http2Connection } from '../http2-connection.js'
+import { recordHttp2Response } from '../http2-request.js'
+import {
+  catchRejections,
+  dispatchRequest,
+  isPreforkdRequest,
+  trackListenerPromises,
+} from '../requests.js'
+import { declineHttpVersionUpgrades, handleUpgrade, type UpgradeArgs } from '../upgrades.js'
+import { isHttp2Server, isTlsServer } from './server-kinds.js'
 
 /** Emits the intercepted event to the app. Returns whether it had a listener, like `emit`. */
-type Give = () => boolean
+type Dispatch = () => boolean
 
 /**
  * Interceptors by event name. Each calls `dispatch`, now or later, if the app should get the event.
  * The result replaces that of `emit`: Node.js destroys the socket if `timeout` returns false.
  */
-type Meanings = Readonly<Record<string, Meaning<never[]>>>
+type Interceptors = Readonly<Record<string, Interceptor<never[]>>>
 
-type Meaning<Args extends unknown[]> = (give: Give, ...args: Args) => boolean
+type Interceptor<Args extends unknown[]> = (dispatch: Dispatch, ...args: Args) => boolean
 
 /** Called when a connection has switched from HTTP to another protocol. */
-export type Released = (socket: Socket, kid: Kid) => void
+export type OnUpgraded = (socket: Socket, kid: Kid) => void
 
 /**
  * If a slot is free, a request is dispatched synchronously, so an app that responds at once does so
  * before the parser reads the next request. Events of connections that preforkd did not accept pass
  * through unchanged. `onUpgraded` runs after the app has received an upgraded connection.
  */
-export function heedEvents(
+export function interceptServerEvents(
   server: Server,
   connections: HttpConnections,
-  released?: Released,
+  onUpgraded?: OnUpgraded,
 ): void {
-  const take: Meaning<[IncomingMessage, ServerResponse]> = (give, request, response) => {
+  const onRequest: Interceptor<[IncomingMessage, ServerResponse]> = (
+    dispatch,
+    request,
+    response,
+  ) => {
     const connection = connectionOf(request.socket)
-    if (connection !== undefined) connection.take(request, response, give)
+    if (connection !== undefined) connection.handleRequest(request, response, dispatch)
     // An HTTP/2 request already has its slot.
-    else if (isOfKid(request)) {
-      noteResponse(response, connections.notes)
-      answer(response, give)
-    } else return give()
+    else if (isPreforkdRequest(request)) {
+      recordHttp2Response(response, connections.notes)
+      dispatchRequest(response, dispatch)
+    } else return dispatch()
     return true
   }
-  declineOffersOfHttp(server)
+  declineHttpVersionUpgrades(server)
   catchRejections(server)
-  notePromises(server)
-  tap(server, {
-    request: take,
-    checkContinue: take,
-    checkExpectation: take,
-    upgrade: (give, ...asked: Asked) => takeUpgrade(server, 'upgrade', asked, give, released),
-    connect: (give, ...asked: Asked) => takeUpgrade(server, 'connect', asked, give, released),
-    timeout,
-    clientError,
+  trackListenerPromises(server)
+  interceptEmit(server, {
+    request: onRequest,
+    checkContinue: onRequest,
+    checkExpectation: onRequest,
+    upgrade: (dispatch, ...args: UpgradeArgs) =>
+      handleUpgrade(server, 'upgrade', args, dispatch, onUpgraded),
+    connect: (dispatch, ...args: UpgradeArgs) =>
+      handleUpgrade(server, 'connect', args, dispatch, onUpgraded),
+    timeout: onTimeout,
+    clientError: onClientError,
     // Only for servers that have these events: a program may use the same names for its own.
-    ...(encrypts(server) && {
-      secureConnection: (give: Give, socket: TLSSocket) => {
-        connections.encrypt(socket)
-        return give()
+    ...(isTlsServer(server) && {
+      secureConnection: (dispatch: Dispatch, socket: TLSSocket) => {
+        connections.switchToTls(socket)
+        return dispatch()
       },
     }),
-    ...(speaksHttp2(server) && http2(connections)),
+    ...(isHttp2Server(server) && http2Interceptors(connections)),
   })
 }
 
@@ -77,12 +88,12 @@ export function heedEvents(
  * Node.js would close the connection. But the next request may have arrived unread while the event
  * loop was blocked, and local proxies get a longer timeout.
  */
-function timeout(give: Give, socket: Socket): boolean {
+function onTimeout(dispatch: Dispatch, socket: Socket): boolean {
   const connection = connectionOf(socket)
   // Waiting for a slot is not the app's fault. The timeout restarts when the request does.
   if (connection?.state === 'waits') return true
-  if (connection?.idleSince === undefined) return give()
-  if (!connection.isKept) connection.endIfIdle()
+  if (connection?.idleSince === undefined) return dispatch()
+  if (!connection.isLocalProxy) connection.endIfIdle()
   return true
 }
 
@@ -90,42 +101,42 @@ function timeout(give: Give, socket: Socket): boolean {
  * Node.js enforces a program's `requestTimeout`, but does not know that the request waited for a
  * slot.
  */
-function clientError(give: Give, error: NodeJS.ErrnoException, socket: Socket): boolean {
+function onClientError(dispatch: Dispatch, error: NodeJS.ErrnoException, socket: Socket): boolean {
   const isTimeout = error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
-  return (isTimeout && connectionOf(socket)?.wait?.postponeTimeout(give) === true) || give()
+  return (isTimeout && connectionOf(socket)?.wait?.postponeTimeout(dispatch) === true) || dispatch()
 }
 
 /**
  * Interceptors for HTTP/2, where each stream is a request. Node.js emits `request` when the stream
  * is dispatched.
  */
-function http2(connections: HttpConnections): Meanings {
+function http2Interceptors(connections: HttpConnections): Interceptors {
   const sessions = new WeakMap<object, Http2Connection>()
   return {
-    session: (give, session: ServerHttp2Session) => {
-      const connection = connections.become(session)
+    session: (dispatch, session: ServerHttp2Session) => {
+      const connection = connections.switchToHttp2(session)
       if (connection !== undefined) sessions.set(session, connection)
-      return give()
+      return dispatch()
     },
-    stream: (give, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+    stream: (dispatch, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       const connection = stream.session && sessions.get(stream.session)
-      if (connection === undefined) return give()
-      connection.take(stream, headers, give)
+      if (connection === undefined) return dispatch()
+      connection.handleStream(stream, headers, dispatch)
       return true
     },
   }
 }
 
 /** Wraps `server.emit`, which keeps working however the server's listeners change. */
-function tap(server: Server, meanings: Meanings): void {
-  const byName = new Map(Object.entries(meanings) as [string, Meaning<unknown[]>][])
+function interceptEmit(server: Server, interceptors: Interceptors): void {
+  const byName = new Map(Object.entries(interceptors) as [string, Interceptor<unknown[]>][])
   // Tracers wrap `emit` of the prototype, some only after `listen()`. So look it up for each event.
   const below: Pick<EventEmitter, 'emit'> = Object.hasOwn(server, 'emit')
     ? { emit: server.emit }
     : Object.getPrototypeOf(server)
   server.emit = ((event: string, ...args: unknown[]) => {
-    const meaning = byName.get(event)
-    if (meaning === undefined) return below.emit.call(server, event, ...args)
-    return meaning(() => below.emit.call(server, event, ...args), ...args)
+    const interceptor = byName.get(event)
+    if (interceptor === undefined) return below.emit.call(server, event, ...args)
+    return interceptor(() => below.emit.call(server, event, ...args), ...args)
   }) as Server['emit']
 }

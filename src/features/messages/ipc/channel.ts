@@ -5,14 +5,13 @@
 
 import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
-import { knowInEveryCopy } from '../../../every-copy.js'
-import { type Answerer, Answers } from './answers.js'
-import { mayBegin, mayGoOn, ownTurn } from './delivery.js'
+import { enableCrossCopyInstanceof } from '../../../common/every-copy.js'
+import { mayContinueDelivery, mayStartDelivery, waitForDeliveryTurn } from './delivery.js'
 import { type ChannelEnds, openEnds } from './ends.js'
 import { ChannelError } from './errors.js'
 import { type Data, encodeFrame, type Frame, FrameReader } from './frames.js'
 import { Outbox } from './outbox.js'
-import { Questions } from './questions.js'
+import { type Answerer, IncomingQuestions, OutgoingQuestions } from './questions.js'
 
 /** The limits of a channel. */
 export interface ChannelOptions {
@@ -44,12 +43,12 @@ export interface ChannelTraffic {
 export type Listener = (data: Data, type: string) => void
 
 /** `maxMessage` must leave room for a refusal. */
-const leastMaxMessage = 8_192
+const minMaxMessageBytes = 8_192
 /**
  * The bytes to deliver before yielding to other channels. Each message is charged a fixed overhead.
  */
-const portion = 16_384
-const perMessage = 256
+const deliveryBudgetBytes = 16_384
+const messageOverheadBytes = 256
 
 /**
  * One side of a connection between two processes. Sends and receives messages, and asks and answers
@@ -66,8 +65,8 @@ export class Channel {
   readonly #in: Readable
   readonly #out: Writable
   readonly #outbox: Outbox
-  readonly #questions = new Questions()
-  readonly #answers = new Answers((frame) => this.#outbox.write(frame))
+  readonly #questions = new OutgoingQuestions()
+  readonly #answers = new IncomingQuestions((frame) => this.#outbox.write(frame))
   /** Listeners by message type. The key undefined matches any type. */
   readonly #listeners = new Map<string | undefined, Set<Listener>>()
   readonly #received = { messages: 0, bytes: 0 }
@@ -82,8 +81,8 @@ export class Channel {
    */
   constructor(ends: ChannelEnds, options: ChannelOptions = {}) {
     const { maxMessage = 1_048_576, maxWaiting = 16_777_216 } = options
-    if (maxMessage < leastMaxMessage) {
-      throw new RangeError(`maxMessage must be at least ${leastMaxMessage}, not ${maxMessage}`)
+    if (maxMessage < minMaxMessageBytes) {
+      throw new RangeError(`maxMessage must be at least ${minMaxMessageBytes}, not ${maxMessage}`)
     }
     const { in: input, out } = openEnds(ends)
     this.#in = input
@@ -93,7 +92,7 @@ export class Channel {
     input.on('data', (chunk: Buffer) => {
       if (!this.#isClosed) this.#delivered = this.#deliver(reader, chunk)
     })
-    this.closed = this.#end(reader).finally(() => this.destroy())
+    this.closed = this.#waitForEnd(reader).finally(() => this.destroy())
     // Avoid an unhandled rejection if nobody awaits `closed`.
     this.closed.catch(() => {})
   }
@@ -141,14 +140,14 @@ export class Channel {
    * Messages without a listener are discarded.
    */
   on(type: string, listener: Listener): () => void {
-    return this.#add(type, listener)
+    return this.#addListener(type, listener)
   }
 
   /**
    * Calls `listener` for every message of any type. Returns a function that removes the listener.
    */
   onAny(listener: Listener): () => void {
-    return this.#add(undefined, listener)
+    return this.#addListener(undefined, listener)
   }
 
   /**
@@ -208,55 +207,55 @@ export class Channel {
    * Returns `closed`, which settles when the other side has read everything and closed too.
    */
   close(): Promise<void> {
-    this.#stop()
+    this.#markClosed()
     this.#out.end()
     return this.closed
   }
 
   /** Closes the channel immediately. Buffered messages are lost. */
   destroy(): void {
-    this.#stop()
+    this.#markClosed()
     this.#in.destroy()
     this.#out.destroy()
   }
 
   async #deliver(reader: FrameReader, chunk: Buffer): Promise<ChannelError | undefined> {
     const next = () => (this.#isClosed ? undefined : reader.next())
-    let left = portion
+    let budget = deliveryBudgetBytes
     reader.feed(chunk)
-    if (!mayBegin()) await this.#wait()
+    if (!mayStartDelivery()) await this.#yieldTurn()
     try {
       for (let frame = next(); frame !== undefined; frame = next()) {
         this.#received.messages++
         this.#received.bytes += frame.size
-        left -= frame.size + perMessage
-        if (this.#hear(frame) && (left > 0 || mayGoOn())) continue
-        await this.#wait()
-        left = portion
+        budget -= frame.size + messageOverheadBytes
+        if (this.#dispatch(frame) && (budget > 0 || mayContinueDelivery())) continue
+        await this.#yieldTurn()
+        budget = deliveryBudgetBytes
       }
     } catch (error) {
       this.destroy()
       return error as ChannelError
     }
-    if (!mayGoOn()) await this.#wait()
+    if (!mayContinueDelivery()) await this.#yieldTurn()
     return undefined
   }
 
   /** Yields to other work. The input is paused meanwhile, so nothing is lost. */
-  async #wait(): Promise<void> {
+  async #yieldTurn(): Promise<void> {
     this.#in.pause()
-    await ownTurn()
+    await waitForDeliveryTurn()
     this.#in.resume()
   }
 
   /** Waits for the end of the input. Its result becomes `closed`. */
-  async #end(reader: FrameReader): Promise<void> {
+  async #waitForEnd(reader: FrameReader): Promise<void> {
     // If the other side was killed, a socket may report an error instead of EOF. Treat both the
     // same.
     await finished(this.#in, { writable: false }).catch(() => {})
     const malformed = await this.#delivered
     if (malformed !== undefined) throw malformed
-    if (reader.isWithin && !this.#isClosed) {
+    if (reader.hasPartialFrame && !this.#isClosed) {
       throw new ChannelError(
         'CUT_OFF',
         'the other side closed the channel in the middle of a message',
@@ -268,10 +267,10 @@ export class Channel {
    * Returns false if a listener throws. The error is rethrown as an uncaught exception, and if the
    * process survives, delivery continues.
    */
-  #hear(frame: Frame): boolean {
+  #dispatch(frame: Frame): boolean {
     const { kind, type, data } = frame
     try {
-      if (kind === 'question') void this.#answers.take(frame)
+      if (kind === 'question') void this.#answers.handle(frame)
       else if (kind === 'answer' || kind === 'refusal') this.#questions.settle(frame)
       else if (kind === 'relay' && this.relay !== undefined) this.relay(frame)
       else {
@@ -288,14 +287,14 @@ export class Channel {
   }
 
   /** Wraps the listener, so that a function that is added twice is called twice. */
-  #add(type: string | undefined, listener: Listener): () => void {
-    const own: Listener = (data, type) => listener(data, type)
+  #addListener(type: string | undefined, listener: Listener): () => void {
+    const wrapper: Listener = (data, type) => listener(data, type)
     const listeners = this.#listeners.get(type) ?? new Set()
-    this.#listeners.set(type, listeners.add(own))
-    return () => void listeners.delete(own)
+    this.#listeners.set(type, listeners.add(wrapper))
+    return () => void listeners.delete(wrapper)
   }
 
-  #stop(): void {
+  #markClosed(): void {
     this.#isClosed = true
     this.#questions.failAll(closedError())
   }
@@ -305,4 +304,4 @@ function closedError(): ChannelError {
   return new ChannelError('CLOSED', 'the channel is closed')
 }
 
-knowInEveryCopy({ Channel })
+enableCrossCopyInstanceof({ Channel })

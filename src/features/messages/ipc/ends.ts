@@ -16,10 +16,10 @@ export type ChannelEnds = number | Duplex | { readonly in: ChannelEnd; readonly 
 export function openEnds(ends: ChannelEnds): { in: Readable; out: Writable } {
   if (typeof ends === 'number') ends = new Socket({ fd: ends })
   if (!('in' in ends)) return { in: ends, out: ends }
-  return { in: open(ends.in, 'in') as Readable, out: open(ends.out, 'out') as Writable }
+  return { in: openEnd(ends.in, 'in') as Readable, out: openEnd(ends.out, 'out') as Writable }
 }
 
-function open(end: ChannelEnd, name: 'in' | 'out'): Readable | Writable {
+function openEnd(end: ChannelEnd, name: 'in' | 'out'): Readable | Writable {
   if (end === null || end === undefined) throw new TypeError(`there is no stream for ${name}`)
   if (typeof end !== 'number') return end
   return new Socket({ fd: end, readable: name === 'in', writable: name === 'out' })

@@ -1,6 +1,6 @@
 /** The error that a channel throws if a message cannot be sent or no answer arrives. */
 
-import { knowInEveryCopy } from '../../../every-copy.js'
+import { enableCrossCopyInstanceof } from '../../../common/every-copy.js'
 
 /** Why a message or a question failed. */
 export type ChannelErrorCode =
@@ -24,4 +24,4 @@ export class ChannelError extends Error {
   }
 }
 
-knowInEveryCopy({ ChannelError })
+enableCrossCopyInstanceof({ ChannelError })

@@ -9,15 +9,15 @@ import { ChannelError } from './errors.js'
 export const headerLength = 12
 
 /** The frame kinds. The index is the number on the wire. */
-const kinds = ['message', 'question', 'answer', 'refusal', 'relay'] as const
+const frameKinds = ['message', 'question', 'answer', 'refusal', 'relay'] as const
 /**
  * A `message` expects no reply. A `question` gets an `answer` or a `refusal`. A `relay` is a
  * message for the other side to forward.
  */
-export type Kind = (typeof kinds)[number]
+export type FrameKind = (typeof frameKinds)[number]
 
 /** The data encodings, with their numbers on the wire. */
-const forms = { none: 0, json: 1, bytes: 2 } as const
+const encodings = { none: 0, json: 1, bytes: 2 } as const
 
 /** A message's payload: any JSON value, or bytes. Bytes arrive as a Buffer. */
 // biome-ignore lint/suspicious/noExplicitAny: only the program that listens for a message knows what it carries
@@ -25,7 +25,7 @@ export type Data = any
 
 /** A decoded frame. */
 export interface Frame {
-  readonly kind: Kind
+  readonly kind: FrameKind
   /** Empty for answers and refusals. */
   readonly type: string
   /** Matches an answer to its question; 0 for other kinds. */
@@ -37,30 +37,31 @@ export interface Frame {
   readonly forwarded: Buffer | undefined
 }
 
-const printable = /^[\x20-\x7e]{1,255}$/
+const validTypePattern = /^[\x20-\x7e]{1,255}$/
 
 /**
  * Encodes a frame. Bytes are not copied, so they must not be modified before they are sent.
  * @throws TypeError if the data is not serializable, or if the type is not 1 to 255 printable ASCII
  * characters
  */
-export function encodeFrame(kind: Kind, type: string, id: number, data: Data): Buffer[] {
+export function encodeFrame(kind: FrameKind, type: string, id: number, data: Data): Buffer[] {
   const isReply = kind === 'answer' || kind === 'refusal'
-  if (!isReply && !printable.test(type)) {
+  if (!isReply && !validTypePattern.test(type)) {
     throw new TypeError(
       `a message type must be 1 to 255 printable ASCII characters, not ${JSON.stringify(type)}`,
     )
   }
   const bytes = data instanceof Uint8Array ? data : undefined
-  const form = bytes !== undefined ? forms.bytes : data === undefined ? forms.none : forms.json
-  const text = form === forms.json ? (JSON.stringify(data) as string | undefined) : ''
+  const encoding =
+    bytes !== undefined ? encodings.bytes : data === undefined ? encodings.none : encodings.json
+  const text = encoding === encodings.json ? (JSON.stringify(data) as string | undefined) : ''
   if (text === undefined) throw new TypeError(`a ${typeof data} cannot be serialized as JSON`)
   const textLength = Buffer.byteLength(text)
   const head = Buffer.allocUnsafe(headerLength + type.length + textLength)
   head.writeUInt32BE(type.length + (bytes?.length ?? textLength), 0)
   head.writeUInt32BE(id, 4)
-  head[8] = kinds.indexOf(kind)
-  head[9] = form
+  head[8] = frameKinds.indexOf(kind)
+  head[9] = encoding
   head[10] = type.length
   head[11] = 0
   head.write(type, headerLength, 'latin1')
@@ -73,9 +74,9 @@ export function encodeFrame(kind: Kind, type: string, id: number, data: Data): B
 export class FrameReader {
   readonly #maxMessage: number
   #chunk: Buffer = Buffer.alloc(0)
-  #at = 0
+  #offset = 0
   /** An incomplete frame or header. The buffer is allocated at its final length. */
-  #half: Buffer | undefined
+  #partial: Buffer | undefined
   #filled = 0
 
   /** `maxMessage` limits a frame's type and data together, in bytes. */
@@ -84,8 +85,8 @@ export class FrameReader {
   }
 
   /** Whether the input so far ends in the middle of a frame. */
-  get isWithin(): boolean {
-    return this.#half !== undefined || this.#at < this.#chunk.length
+  get hasPartialFrame(): boolean {
+    return this.#partial !== undefined || this.#offset < this.#chunk.length
   }
 
   /**
@@ -93,9 +94,9 @@ export class FrameReader {
    * copied.
    */
   feed(chunk: Buffer): void {
-    const rest = this.#chunk.subarray(this.#at)
+    const rest = this.#chunk.subarray(this.#offset)
     this.#chunk = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
-    this.#at = 0
+    this.#offset = 0
   }
 
   /**
@@ -103,78 +104,79 @@ export class FrameReader {
    * malformed
    */
   next(): Frame | undefined {
-    if (this.#half !== undefined) return this.#complete(this.#half)
-    const left = this.#chunk.length - this.#at
-    if (left === 0) return undefined
-    const size = left < headerLength ? headerLength : this.#sizeAt(this.#chunk, this.#at)
-    if (left < size) {
+    if (this.#partial !== undefined) return this.#fillPartial(this.#partial)
+    const available = this.#chunk.length - this.#offset
+    if (available === 0) return undefined
+    const size =
+      available < headerLength ? headerLength : this.#readFrameSize(this.#chunk, this.#offset)
+    if (available < size) {
       this.#filled = 0
-      return this.#complete(Buffer.allocUnsafe(size))
+      return this.#fillPartial(Buffer.allocUnsafe(size))
     }
-    const at = this.#at
-    this.#at += size
-    return frameIn(this.#chunk, at, size)
+    const offset = this.#offset
+    this.#offset += size
+    return decodeFrame(this.#chunk, offset, size)
   }
 
   /**
    * Copies new input into the partial frame, so that many small chunks use no more memory than one
    * large one.
    */
-  #complete(half: Buffer): Frame | undefined {
-    const taken = this.#chunk.copy(half, this.#filled, this.#at)
-    this.#at += taken
-    this.#filled += taken
-    this.#half = half
-    if (this.#filled < half.length) return undefined
-    const size = this.#sizeAt(half, 0)
-    if (size > half.length) {
+  #fillPartial(partial: Buffer): Frame | undefined {
+    const copied = this.#chunk.copy(partial, this.#filled, this.#offset)
+    this.#offset += copied
+    this.#filled += copied
+    this.#partial = partial
+    if (this.#filled < partial.length) return undefined
+    const size = this.#readFrameSize(partial, 0)
+    if (size > partial.length) {
       const whole = Buffer.allocUnsafe(size)
-      half.copy(whole)
-      return this.#complete(whole)
+      partial.copy(whole)
+      return this.#fillPartial(whole)
     }
-    this.#half = undefined
-    return frameIn(half, 0, size)
+    this.#partial = undefined
+    return decodeFrame(partial, 0, size)
   }
 
   /** Validates the header at `offset` and returns the size of its frame. */
-  #sizeAt(bytes: Buffer, at: number): number {
-    const length = bytes.readUInt32BE(at)
+  #readFrameSize(bytes: Buffer, offset: number): number {
+    const length = bytes.readUInt32BE(offset)
     if (length > this.#maxMessage) {
-      throw broken(`a message of ${length} bytes, but the limit is ${this.#maxMessage}`)
+      throw malformedError(`a message of ${length} bytes, but the limit is ${this.#maxMessage}`)
     }
-    const typeLength = bytes[at + 10] as number
-    if (typeLength > length) throw broken('a type that is longer than its message')
-    if (bytes[at + 11] !== 0) throw broken('a header that does not end with 0')
-    const kind = kinds[bytes[at + 8] as number]
-    if (kind === undefined) throw broken(`a message of kind ${bytes[at + 8]}`)
+    const typeLength = bytes[offset + 10] as number
+    if (typeLength > length) throw malformedError('a type that is longer than its message')
+    if (bytes[offset + 11] !== 0) throw malformedError('a header that does not end with 0')
+    const kind = frameKinds[bytes[offset + 8] as number]
+    if (kind === undefined) throw malformedError(`a message of kind ${bytes[offset + 8]}`)
     const isReply = kind === 'answer' || kind === 'refusal'
     if (isReply !== (typeLength === 0)) {
-      throw broken(`${withArticle(kind)} ${isReply ? 'with' : 'without'} a type`)
+      throw malformedError(`${withArticle(kind)} ${isReply ? 'with' : 'without'} a type`)
     }
-    const hasId = bytes.readUInt32BE(at + 4) !== 0
+    const hasId = bytes.readUInt32BE(offset + 4) !== 0
     if (hasId !== (isReply || kind === 'question')) {
-      throw broken(`${withArticle(kind)} ${hasId ? 'with' : 'without'} an ID`)
+      throw malformedError(`${withArticle(kind)} ${hasId ? 'with' : 'without'} an ID`)
     }
     return headerLength + length
   }
 }
 
 /** Decodes the complete frame at `offset`, whose header was already validated. */
-function frameIn(bytes: Buffer, at: number, size: number): Frame {
-  const typeAt = at + headerLength
-  const dataAt = typeAt + (bytes[at + 10] as number)
-  for (let i = typeAt; i < dataAt; i++) {
+function decodeFrame(bytes: Buffer, offset: number, size: number): Frame {
+  const typeOffset = offset + headerLength
+  const dataOffset = typeOffset + (bytes[offset + 10] as number)
+  for (let i = typeOffset; i < dataOffset; i++) {
     const byte = bytes[i] as number
-    if (byte < 0x20 || byte > 0x7e) throw broken('a type that is not printable')
+    if (byte < 0x20 || byte > 0x7e) throw malformedError('a type that is not printable')
   }
-  const kind = kinds[bytes[at + 8] as number] as Kind
+  const kind = frameKinds[bytes[offset + 8] as number] as FrameKind
   return {
     kind,
-    type: bytes.toString('latin1', typeAt, dataAt),
-    id: bytes.readUInt32BE(at + 4),
-    data: dataIn(bytes, dataAt, at + size, bytes[at + 9] as number),
+    type: bytes.toString('latin1', typeOffset, dataOffset),
+    id: bytes.readUInt32BE(offset + 4),
+    data: decodeData(bytes, dataOffset, offset + size, bytes[offset + 9] as number),
     size,
-    forwarded: kind === 'relay' ? asMessage(bytes.subarray(at, at + size)) : undefined,
+    forwarded: kind === 'relay' ? relayToMessage(bytes.subarray(offset, offset + size)) : undefined,
   }
 }
 
@@ -182,30 +184,30 @@ function frameIn(bytes: Buffer, at: number, size: number): Frame {
  * Copies the frame, because it may stay queued for other channels and would keep its whole chunk
  * alive.
  */
-function asMessage(relay: Buffer): Buffer {
+function relayToMessage(relay: Buffer): Buffer {
   const message = Buffer.from(relay)
-  message[8] = kinds.indexOf('message')
+  message[8] = frameKinds.indexOf('message')
   return message
 }
 
-function dataIn(bytes: Buffer, from: number, to: number, form: number): Data {
-  if (form === forms.bytes) return bytes.subarray(from, to)
-  if (form === forms.json) {
+function decodeData(bytes: Buffer, from: number, to: number, encoding: number): Data {
+  if (encoding === encodings.bytes) return bytes.subarray(from, to)
+  if (encoding === encodings.json) {
     try {
       return JSON.parse(bytes.toString('utf8', from, to))
     } catch {
-      throw broken('data that is not JSON')
+      throw malformedError('data that is not JSON')
     }
   }
-  if (form !== forms.none) throw broken(`data in unknown format ${form}`)
-  if (to > from) throw broken('data without a format')
+  if (encoding !== encodings.none) throw malformedError(`data in unknown format ${encoding}`)
+  if (to > from) throw malformedError('data without a format')
   return undefined
 }
 
-function withArticle(kind: Kind): string {
+function withArticle(kind: FrameKind): string {
   return kind === 'answer' ? 'an answer' : `a ${kind}`
 }
 
-function broken(what: string): ChannelError {
-  return new ChannelError('MALFORMED', `the other side sent ${what}`)
+function malformedError(description: string): ChannelError {
+  return new ChannelError('MALFORMED', `the other side sent ${description}`)
 }

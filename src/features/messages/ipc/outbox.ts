@@ -38,8 +38,8 @@ export class Outbox {
     for (const part of frame) size += part.length
     const length = size - headerLength
     if (length > maxMessage) {
-      const why = `a message of ${length} bytes, but the limit is ${maxMessage}`
-      throw new ChannelError('TOO_LONG', why)
+      const message = `a message of ${length} bytes, but the limit is ${maxMessage}`
+      throw new ChannelError('TOO_LONG', message)
     }
     const stream = this.#stream
     if (!stream.writable) return false
@@ -55,9 +55,9 @@ export class Outbox {
       stream.cork()
       process.nextTick(() => stream.uncork())
     }
-    let keepsUp = true
-    for (const part of frame) keepsUp = stream.write(part)
-    return keepsUp
+    let hasRoom = true
+    for (const part of frame) hasRoom = stream.write(part)
+    return hasRoom
   }
 
   /** Resolves when the buffer has been flushed, or when the stream is closed. */

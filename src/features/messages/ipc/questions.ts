@@ -3,10 +3,11 @@
  * ones.
  */
 
+import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { ChannelError } from './errors.js'
-import type { Data, Frame } from './frames.js'
+import { type Data, encodeFrame, type Frame } from './frames.js'
 
-interface Question {
+interface PendingQuestion {
   readonly answer: (data: Data) => void
   readonly fail: (error: Error) => void
   /** Undefined if the question has no timeout. */
@@ -14,56 +15,94 @@ interface Question {
 }
 
 /** Question ids have 32 bits, and 0 means no id. */
-const largestId = 2 ** 32 - 1
+const maxQuestionId = 2 ** 32 - 1
 
-export class Questions {
-  readonly #open = new Map<number, Question>()
-  #last = 0
+export class OutgoingQuestions {
+  readonly #pending = new Map<number, PendingQuestion>()
+  #lastId = 0
 
   /** Sends a question with `send` and waits for its answer. Rejects with ChannelError. */
   ask(type: string, timeout: number, send: (id: number) => void): Promise<Data> {
     const id = this.#newId()
     // p-timeout is not used, because it creates an Error up front for each call, which costs more
     // than everything else here.
-    const late = () => {
-      this.#close(id)?.fail(
+    const onTimeout = () => {
+      this.#takePending(id)?.fail(
         new ChannelError('TIMEOUT', `no answer to "${type}" within ${timeout} ms`),
       )
     }
     const answered = new Promise<Data>((answer, fail) => {
-      const timer = timeout === Infinity ? undefined : setTimeout(late, timeout)
-      this.#open.set(id, { answer, fail, timer })
+      const timer = timeout === Infinity ? undefined : setTimeout(onTimeout, timeout)
+      this.#pending.set(id, { answer, fail, timer })
     })
     try {
       send(id)
     } catch (error) {
-      this.#close(id)?.fail(error as Error)
+      this.#takePending(id)?.fail(error as Error)
     }
     return answered
   }
 
   /** Handles an answer or a refusal. One that arrives after the timeout is ignored. */
   settle({ kind, id, data }: Frame): void {
-    const question = this.#close(id)
+    const question = this.#takePending(id)
     if (kind === 'answer') question?.answer(data)
     else question?.fail(new ChannelError('REFUSED', String(data)))
   }
 
   /** Rejects all pending questions, because no more answers will arrive. */
   failAll(error: ChannelError): void {
-    for (const id of [...this.#open.keys()]) this.#close(id)?.fail(error)
+    for (const id of [...this.#pending.keys()]) this.#takePending(id)?.fail(error)
   }
 
-  #close(id: number): Question | undefined {
-    const question = this.#open.get(id)
+  #takePending(id: number): PendingQuestion | undefined {
+    const question = this.#pending.get(id)
     clearTimeout(question?.timer)
-    this.#open.delete(id)
+    this.#pending.delete(id)
     return question
   }
 
   #newId(): number {
-    do this.#last = this.#last === largestId ? 1 : this.#last + 1
-    while (this.#open.has(this.#last))
-    return this.#last
+    do this.#lastId = this.#lastId === maxQuestionId ? 1 : this.#lastId + 1
+    while (this.#pending.has(this.#lastId))
+    return this.#lastId
+  }
+}
+
+/** Receives a question's data and returns the answer, or a promise of it. */
+export type Answerer = (data: Data, type: string) => unknown
+
+/** The most questions that may be in progress at once. Further ones are refused. */
+const maxPendingAnswers = 1_024
+/** Error messages are truncated to this many characters before they are sent. */
+const maxReasonLength = 1_000
+
+export class IncomingQuestions {
+  /** The answerer for each question type. */
+  readonly answerers = new Map<string, Answerer>()
+  readonly #send: (frame: Buffer[]) => void
+  #pending = 0
+
+  constructor(send: (frame: Buffer[]) => void) {
+    this.#send = send
+  }
+
+  /** Sends the answer to a question, or a refusal. Never rejects. */
+  async handle({ type, id, data }: Frame): Promise<void> {
+    this.#pending++
+    try {
+      const answerer = this.answerers.get(type)
+      if (answerer === undefined) throw new Error(`no handler is registered for "${type}"`)
+      if (this.#pending > maxPendingAnswers) throw new Error('too many concurrent requests')
+      const answer = answerer(data, type)
+      // Most answerers are synchronous, so avoid an await and reply immediately.
+      const settled = isPromise(answer) ? await answer : answer
+      this.#send(encodeFrame('answer', '', id, settled))
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error)
+      this.#send(encodeFrame('refusal', '', id, reason.slice(0, maxReasonLength)))
+    } finally {
+      this.#pending--
+    }
   }
 }

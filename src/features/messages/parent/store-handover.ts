@@ -7,28 +7,28 @@ import { pipeline } from 'node:stream/promises'
 import type { Store } from './store.js'
 
 /** The line with which the new parent requests the store's contents. */
-const please = 'store\n'
+const storeRequest = 'store\n'
 
 /**
  * Sends all values once the new parent has requested them and `beforeSend` has resolved. The new
  * parent starts its kids after receiving them. Never rejects, because it can also start without
  * them.
  */
-export async function leaveStore(
+export async function sendStoreToNewParent(
   store: Store,
-  heir: Duplex,
-  before?: () => Promise<void>,
+  socket: Duplex,
+  beforeSend?: () => Promise<void>,
 ): Promise<void> {
   try {
-    await once(heir, 'data')
-    await before?.()
+    await once(socket, 'data')
+    await beforeSend?.()
     // Streamed at the pace of the reader, so that a large store does not block the event loop.
     await pipeline(function* () {
       for (const question of store.questions()) yield `${JSON.stringify(question)}\n`
-    }, heir)
+    }, socket)
   } catch {
     // The new parent has died. Its exit is reported elsewhere.
-    heir.destroy()
+    socket.destroy()
   }
 }
 
@@ -42,8 +42,8 @@ export async function inheritStore(store: Store, fd: number): Promise<number> {
   let socket: Socket | undefined
   try {
     socket = new Socket({ fd, allowHalfOpen: true }).setEncoding('utf8')
-    socket.write(please)
-    for await (const part of socket) text += part
+    socket.write(storeRequest)
+    for await (const chunk of socket) text += chunk
   } catch {
     // A socket may report the other side's death as an error, and an older parent may not have
     // passed one.

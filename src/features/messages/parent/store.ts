@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import { isDeepStrictEqual } from 'node:util'
 import type { Data } from '../ipc/frames.js'
-import type { Expiry, StoreQuestion } from '../store.js'
+import type { Expiry, StoreQuestion } from '../protocol.js'
 
 /** A store's capacity. */
 export interface StoreLimits {
@@ -16,11 +16,11 @@ export interface StoreLimits {
 interface Entry {
   readonly text: string
   /** The expiry time on the `performance.now` clock. */
-  readonly until: number
+  readonly expiresAt: number
 }
 
-const usualLimits: StoreLimits = { entries: 100_000, bytes: 33_554_432 }
-const longestKey = 1_024
+const defaultLimits: StoreLimits = { entries: 100_000, bytes: 33_554_432 }
+const maxKeyLength = 1_024
 
 /**
  * A key-value store that all kids share. Values are stored as JSON text, so that their size is
@@ -30,9 +30,9 @@ export class Store {
   readonly #limits: StoreLimits
   readonly #entries = new Map<string, Entry>()
   #bytes = 0
-  #nextRemoval = 0
+  #nextSweepAt = 0
 
-  constructor(limits: StoreLimits = usualLimits) {
+  constructor(limits: StoreLimits = defaultLimits) {
     this.#limits = limits
   }
 
@@ -43,7 +43,7 @@ export class Store {
 
   /** Returns a value, or undefined if it is missing or expired. */
   get(key: string): Data {
-    const entry = this.#live(key)
+    const entry = this.#getUnexpired(key)
     return entry === undefined ? undefined : JSON.parse(entry.text)
   }
 
@@ -60,9 +60,9 @@ export class Store {
 
   /** Deletes a value. Returns whether it existed. */
   delete(key: string): boolean {
-    const wasThere = this.#live(key) !== undefined
+    const existed = this.#getUnexpired(key) !== undefined
     this.#remove(key)
-    return wasThere
+    return existed
   }
 
   /**
@@ -71,14 +71,14 @@ export class Store {
    * a number
    */
   increment(key: string, by = 1, expiry: Expiry = {}): number {
-    const entry = this.#live(key)
-    const before: unknown = entry === undefined ? 0 : JSON.parse(entry.text)
-    if (typeof before !== 'number' || !Number.isFinite(by)) {
+    const entry = this.#getUnexpired(key)
+    const current: unknown = entry === undefined ? 0 : JSON.parse(entry.text)
+    if (typeof current !== 'number' || !Number.isFinite(by)) {
       throw new TypeError(`${JSON.stringify(key)} cannot be incremented: its value is not a number`)
     }
-    const sum = before + by
+    const sum = current + by
     if (entry === undefined) this.set(key, sum, expiry)
-    else this.#write(key, sum, entry.until)
+    else this.#write(key, sum, entry.expiresAt)
     return sum
   }
 
@@ -88,7 +88,7 @@ export class Store {
    * @throws like `set`
    */
   compareAndSet(key: string, expected: Data, value: Data, expiry: Expiry = {}): boolean {
-    if (!isDeepStrictEqual(this.get(key), asKept(expected))) return false
+    if (!isDeepStrictEqual(this.get(key), roundTrip(expected))) return false
     this.set(key, value, expiry)
     return true
   }
@@ -118,31 +118,31 @@ export class Store {
 
   /** Yields the `set` requests that copy the current contents into another store. @internal */
   *questions(): Generator<StoreQuestion> {
-    for (const [key, { text, until }] of [...this.#entries]) {
-      const left = until - performance.now()
-      const expiry = left === Infinity ? {} : { expires: left }
-      if (left > 0) yield { do: 'set', key, value: JSON.parse(text), ...expiry }
+    for (const [key, { text, expiresAt }] of [...this.#entries]) {
+      const remainingMs = expiresAt - performance.now()
+      const expiry = remainingMs === Infinity ? {} : { expires: remainingMs }
+      if (remainingMs > 0) yield { do: 'set', key, value: JSON.parse(text), ...expiry }
     }
   }
 
-  #live(key: string): Entry | undefined {
+  #getUnexpired(key: string): Entry | undefined {
     const entry = this.#entries.get(key)
-    if (entry === undefined || entry.until > performance.now()) return entry
+    if (entry === undefined || entry.expiresAt > performance.now()) return entry
     this.#remove(key)
     return undefined
   }
 
-  #write(key: string, value: Data, until: number): void {
-    if (typeof key !== 'string' || key.length > longestKey) {
-      throw new TypeError(`a key must be a string of at most ${longestKey} characters`)
+  #write(key: string, value: Data, expiresAt: number): void {
+    if (typeof key !== 'string' || key.length > maxKeyLength) {
+      throw new TypeError(`a key must be a string of at most ${maxKeyLength} characters`)
     }
-    const text = textOf(value)
+    const text = serialize(value)
     if (text === undefined) throw new TypeError('a value must be serializable as JSON')
-    const size = sizeOf(key, text)
+    const size = entrySize(key, text)
     if (!this.#hasRoom(key, size)) this.#removeExpired()
     if (!this.#hasRoom(key, size)) throw new Error('the store is full')
     this.#remove(key)
-    this.#entries.set(key, { text, until })
+    this.#entries.set(key, { text, expiresAt })
     this.#bytes += size
   }
 
@@ -150,7 +150,7 @@ export class Store {
   #hasRoom(key: string, size: number): boolean {
     const { entries, bytes } = this.#limits
     const old = this.#entries.get(key)
-    const freed = old === undefined ? 0 : sizeOf(key, old.text)
+    const freed = old === undefined ? 0 : entrySize(key, old.text)
     return (
       (old !== undefined || this.#entries.size < entries) && this.#bytes - freed + size <= bytes
     )
@@ -160,30 +160,30 @@ export class Store {
     const entry = this.#entries.get(key)
     if (entry === undefined) return
     this.#entries.delete(key)
-    this.#bytes -= sizeOf(key, entry.text)
+    this.#bytes -= entrySize(key, entry.text)
   }
 
   /** A full scan takes milliseconds, so a store that stays full runs it at most once per second. */
   #removeExpired(): void {
     const now = performance.now()
-    if (now < this.#nextRemoval) return
-    this.#nextRemoval = now + 1_000
-    for (const [key, { until }] of this.#entries) if (until <= now) this.#remove(key)
+    if (now < this.#nextSweepAt) return
+    this.#nextSweepAt = now + 1_000
+    for (const [key, { expiresAt }] of this.#entries) if (expiresAt <= now) this.#remove(key)
   }
 }
 
 /** Returns undefined if the value is not JSON-serializable. */
-function textOf(value: Data): string | undefined {
+function serialize(value: Data): string | undefined {
   return value instanceof Uint8Array ? undefined : JSON.stringify(value)
 }
 
 /** A value as the store would return it: without prototypes and anything else that JSON omits. */
-function asKept(value: Data): Data {
-  const text = textOf(value)
+function roundTrip(value: Data): Data {
+  const text = serialize(value)
   return text === undefined ? value : JSON.parse(text)
 }
 
 /** An upper bound in bytes: a character takes at most two in memory. */
-function sizeOf(key: string, text: string): number {
+function entrySize(key: string, text: string): number {
   return 2 * (key.length + text.length)
 }

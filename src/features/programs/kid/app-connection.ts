@@ -2,8 +2,8 @@
  * A connection of a program that calls `listen()` itself. It releases its slot while it is idle.
  */
 
-import { type HeldEvents, type Slot, Work } from '../../../kid/kernel/contract.js'
-import { rests } from '../../../kid/kernel/loop/resting.js'
+import { type ConnectionEvents, type Slot, Work } from '../../../kid/runtime/contract.js'
+import { isIdleConnection } from '../../../kid/runtime/loop/idle-connections.js'
 import { tcpAges } from '../../../system/tcp-info.js'
 import { SocketConnection } from '../../handlers/sockets/socket-connection.js'
 
@@ -27,7 +27,7 @@ export class AppConnection extends SocketConnection {
     return this.socket.isSilent
   }
 
-  override start(events: HeldEvents): void {
+  override start(events: ConnectionEvents): void {
     super.start({
       complete: () => events.complete(),
       clientGone: () => events.clientGone(),
@@ -40,26 +40,26 @@ export class AppConnection extends SocketConnection {
   }
 
   /** Lets the connection release its slot while it is idle. */
-  mayRest(slot: Slot): void {
+  allowParking(slot: Slot): void {
     this.#slot = slot
   }
 
-  override look(): void {
-    super.look()
+  override onTick(): void {
+    super.onTick()
     const { socket } = this
     // If the program reads through a wrapper, such as a TLS socket, the next bytes would bypass
     // `push` and never resume the connection.
     if (this.#slot === undefined || socket.isSilent || socket.destroyed || !socket.isRead) return
     if (this.#slot.shouldEnd || socket.writableLength > 0) return
-    if (!rests(tcpAges(socket.fd), false)) return
+    if (!isIdleConnection(tcpAges(socket.fd), false)) return
     socket.isSilent = true
     this.#slot.end(this.#work)
   }
 
   speaks(bytes: unknown): boolean {
-    let mayGoOn = false
+    let wantsMore = false
     const begin = () => {
-      mayGoOn = this.socket.push(bytes)
+      wantsMore = this.socket.push(bytes)
     }
     const refuse = (hasSlot: boolean) => {
       if (!hasSlot) this.socket.destroy()
@@ -68,6 +68,6 @@ export class AppConnection extends SocketConnection {
     this.socket.isSilent = false
     this.#work = new Work(begin, refuse)
     this.#slot?.ask(this.#work)
-    return mayGoOn
+    return wantsMore
   }
 }

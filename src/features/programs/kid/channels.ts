@@ -1,8 +1,11 @@
-/** Publishes on the diagnostics channels of `net.Server` what Node.js would, had it opened the listener. */
+/**
+ * Publishes on the diagnostics channels of `net.Server` what Node.js would, had it opened the
+ * listener.
+ */
 
 import { channel } from 'node:diagnostics_channel'
 import type { Server, Socket } from 'node:net'
-import type { Asked } from './asked.js'
+import type { ListenRequest } from './listen-arguments.js'
 
 const socketChannel = channel('net.server.socket')
 const listenStart = channel('tracing:net.server.listen:asyncStart')
@@ -15,7 +18,7 @@ export function publishSocket(socket: Socket): void {
 }
 
 /** Start and outcome come together: Node.js itself publishes both for what is left to it. */
-export function publishListen(server: Server, asked: Asked, error?: Error): void {
+export function publishListen(server: Server, asked: ListenRequest, error?: Error): void {
   const { callback: _, options, ...address } = asked
   listenStart.publish({ server, options: options ?? address })
   if (error === undefined) listenEnd.publish({ server })

@@ -1,10 +1,13 @@
-/** The cluster of node:cluster that a program sees: all kids are in it, and the first is its primary. One for each program. */
+/**
+ * The cluster of node:cluster that a program sees: all kids are in it, and the first is its
+ * primary. One for each program.
+ */
 
 import cluster from 'node:cluster'
 import { Socket as DatagramSocket } from 'node:dgram'
 import type { EventEmitter } from 'node:events'
 import { Server, Socket } from 'node:net'
-import { firstLine } from '../../../errors.js'
+import { summarizeError } from '../../../common/errors.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import { ChannelError } from '../../messages/ipc/errors.js'
 import {
@@ -16,7 +19,7 @@ import {
   saidBy,
   saidTo,
 } from '../cluster.js'
-import { pretendCluster } from './alone.js'
+import { emulateClusterWorker } from './cluster-worker.js'
 import { Members, whenHeard } from './members.js'
 
 /** What a kid is in the cluster. */
@@ -51,7 +54,7 @@ export class ProgramCluster {
     this.#role = role
     this.#events = events
     const { id, isPrimary, channel } = role
-    pretendCluster(id, isPrimary, (...args) => this.#say(args), events.leave)
+    emulateClusterWorker(id, isPrimary, (...args) => this.#say(args), events.leave)
     if (channel === undefined) return
     channel.onAny((data, type) => this.#hear(type, data))
     whenHeard(process, () => this.#listen(false))
@@ -124,7 +127,7 @@ export class ProgramCluster {
       return undefined
     } catch (error) {
       if (!(error instanceof ChannelError)) throw error
-      return `a message of the program to its other kids is lost: ${firstLine(error)}`
+      return `a message of the program to its other kids is lost: ${summarizeError(error)}`
     }
   }
 

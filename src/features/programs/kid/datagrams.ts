@@ -15,10 +15,10 @@ export function getUdpState(socket: Socket): UdpState | undefined {
 }
 
 /**
- * Sets SO_REUSEADDR for a bind to a fixed port, unless the program has set `reuseAddr` itself. Linux
- * delivers datagrams to the socket that was bound last, so a reload moves them to a new kid. A bind
- * to port 0 must not have it: Linux could then pick the same port for two sockets, and one would
- * get the replies for both.
+ * Sets SO_REUSEADDR for a bind to a fixed port, unless the program has set `reuseAddr` itself.
+ * Linux delivers datagrams to the socket that was bound last, so a reload moves them to a new kid.
+ * A bind to port 0 must not have it: Linux could then pick the same port for two sockets, and one
+ * would get the replies for both.
  */
 export function shareFixedUdpPorts(): void {
   const explicit = new WeakMap<UdpState, boolean | undefined>()

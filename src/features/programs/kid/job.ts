@@ -1,15 +1,17 @@
-/** A program without clients (`listen: 'off'`) exits when its event loop is empty, as under `node`. */
+/**
+ * A program without clients (`listen: 'off'`) exits when its event loop is empty, as under `node`.
+ */
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
-import type { OwnKid } from '../../../kid/life/own-kid.js'
+import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 
 /**
  * A program counts as a one-off script if its event loop idles for less than this after loading.
  */
 const maxScriptIdleMs = 100
 
-const isConnecting = /^GetAddrInfo|^QueryReq|ConnectWrap$/
+const connectResourcePattern = /^GetAddrInfo|^QueryReq|ConnectWrap$/
 
 /**
  * Call this before the program runs, and the returned function after its module has been evaluated.
@@ -25,7 +27,10 @@ export function watchConnects(): () => boolean {
   return () => {
     unsubscribe('net.client.socket', onSocket)
     // Node.js 20 publishes only the sockets of `net.connect()`.
-    return unconnected > 0 || process.getActiveResourcesInfo().some((it) => isConnecting.test(it))
+    return (
+      unconnected > 0 ||
+      process.getActiveResourcesInfo().some((it) => connectResourcePattern.test(it))
+    )
   }
 }
 
@@ -37,12 +42,17 @@ export function watchConnects(): () => boolean {
  * `isConnectPending` marks a consumer whose broker refused the connection: it also finishes at
  * once, but must be restarted.
  */
-export function exitWhenIdle(kid: OwnKid, connects: boolean, isNeeded: () => boolean): () => void {
+export function exitWhenIdle(
+  kid: KidProcess,
+  isConnectPending: boolean,
+  isNeeded: () => boolean,
+): () => void {
   const { commands } = kid.loop
   const { signal } = kid.parts
   const idleAtLoad = performance.nodeTiming.idleTime
   const onEmptyLoop = () => {
-    const isScript = !connects && performance.nodeTiming.idleTime - idleAtLoad < maxScriptIdleMs
+    const isScript =
+      !isConnectPending && performance.nodeTiming.idleTime - idleAtLoad < maxScriptIdleMs
     if (!isScript && !isNeeded()) return
     keepAlive()
     if (isNeeded()) return

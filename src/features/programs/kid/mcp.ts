@@ -4,25 +4,29 @@
  */
 
 import type { Server } from 'node:http'
-import type { Kid } from '../../../kid/kernel/handler/handler.js'
-import { notesOf } from '../../http/notes.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { requestObserversOf } from '../../http/request-observers.js'
 
 /** Clients send this header from their second message on. */
-const header = 'mcp-session-id'
+const sessionHeader = 'mcp-session-id'
 
-const sentence =
+const warning =
   'sessions of MCP live in one kid, and others do not know them: run one kid (--kids 1), or use a stateless transport'
 
 /** Warns once, at the first request with a session id. Only the kid with index 0 logs it. */
-export function noticeMcp(server: Server, kid: Kid): void {
-  let isFound = false
-  notesOf(server).add({
-    begins(request) {
+export function warnAboutMcpSessions(server: Server, kid: Kid): void {
+  let hasSeenSession = false
+  requestObserversOf(server).add({
+    onRequest(request) {
       // Reading `headers` is free here: MCP messages are POSTs, whose headers every app reads
       // anyway.
-      if (!isFound && request.method === 'POST' && request.headers[header] !== undefined) {
-        isFound = true
-        if (kid.index === 0) kid.log.warn(sentence)
+      if (
+        !hasSeenSession &&
+        request.method === 'POST' &&
+        request.headers[sessionHeader] !== undefined
+      ) {
+        hasSeenSession = true
+        if (kid.index === 0) kid.log.warn(warning)
       }
     },
   })

@@ -1,4 +1,7 @@
-/** The other kids of a program, as its primary sees them: what node:cluster has for each process of a cluster. */
+/**
+ * The other kids of a program, as its primary sees them: what node:cluster has for each process of
+ * a cluster.
+ */
 
 import type { ChildProcess } from 'node:child_process'
 import cluster, { Worker } from 'node:cluster'

@@ -1,6 +1,12 @@
 /** The kid's side of the pipes in parent/request-pipes.ts. */
 
-import { mayGiveMore, read, waitUntil, wholeWrite, write } from '../../../system/descriptors.js'
+import {
+  maxAtomicWriteBytes,
+  read,
+  shouldRetryRead,
+  waitForDescriptor,
+  write,
+} from '../../../system/descriptors.js'
 
 /** How long one wait for the reply lasts. There is always another, unless the parent is dead. */
 const pollTimeoutMs = 1_000
@@ -13,11 +19,11 @@ export function requestSync<Reply>(
   write(requestFd, Buffer.from(line))
   const chunks: Buffer[] = []
   while (chunks.at(-1)?.at(-1) !== 0x0a) {
-    if (waitUntil(replyFd, 'readable', pollTimeoutMs) !== 'ready') continue
-    const buffer = Buffer.allocUnsafe(wholeWrite)
+    if (waitForDescriptor(replyFd, 'readable', pollTimeoutMs) !== 'ready') continue
+    const buffer = Buffer.allocUnsafe(maxAtomicWriteBytes)
     const bytes = read(replyFd, buffer)
     if (bytes > 0) chunks.push(buffer.subarray(0, bytes))
-    else if (!mayGiveMore(bytes)) return undefined
+    else if (!shouldRetryRead(bytes)) return undefined
   }
   return JSON.parse(Buffer.concat(chunks).toString())
 }

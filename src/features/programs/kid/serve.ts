@@ -3,25 +3,25 @@
 import { EventEmitter, once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
 import type { Server, Socket } from 'node:net'
-import { type Held, slotOf } from '../../../kid/kernel/contract.js'
+import type { KidService } from '../../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
+import { exitWithStartupError } from '../../../kid/lifecycle/startup.js'
+import { type ServedConnection, slotOf } from '../../../kid/runtime/contract.js'
 import type {
   Handler,
   Kid,
   KidListener,
   LoadedModule,
-} from '../../../kid/kernel/handler/handler.js'
-import type { Serving } from '../../../kid/life/feature.js'
-import { complain } from '../../../kid/life/live.js'
-import type { OwnKid } from '../../../kid/life/own-kid.js'
+} from '../../../kid/runtime/handler/handler.js'
 import { requestLimits } from '../../../options/request-limits.js'
-import { whatIs } from '../../../options/serves.js'
-import { protocolOf } from '../../handlers/load.js'
+import { exportDescriptions } from '../../../options/serves.js'
+import { detectProtocol } from '../../handlers/load.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
-import { type Handling, tellerOf } from '../../handlers/sockets/socket-connection.js'
+import { createDebugLogger, type HandlerConfig } from '../../handlers/sockets/socket-connection.js'
 import { type HttpLimits, httpLimits } from '../../http/limits/limits.js'
-import { whoSeeServers } from '../../http/notes.js'
-import { attach } from '../../http/server/attach.js'
-import { encrypts, httpKindOf, speaksHttp } from '../../http/server/kinds.js'
+import { serverObservers } from '../../http/request-observers.js'
+import { attachServer } from '../../http/server/attach.js'
+import { httpKindOf, isHttpServer, isTlsServer } from '../../http/server/server-kinds.js'
 import type { InheritedListener } from '../unit/kid/member.js'
 import { UnitPrimary } from '../unit/kid/primary.js'
 import { UnitWorker } from '../unit/kid/worker.js'
@@ -29,19 +29,19 @@ import { AppConnection } from './app-connection.js'
 import { publishSocket } from './channels.js'
 import { ProgramCluster, type Role } from './cluster.js'
 import { shareFixedUdpPorts } from './datagrams.js'
-import { listenFor, programOf } from './exported.js'
 import { exitWhenIdle, watchConnects } from './job.js'
-import { noticeMcp } from './mcp.js'
-import type { Claims } from './places.js'
-import { type Listening, type ServerEvents, Servers } from './servers.js'
-import { shareTickets } from './tickets.js'
-import { UnfinishedWork } from './unfinished/work.js'
+import type { ListenerClaims } from './listener-claims.js'
+import { warnAboutMcpSessions } from './mcp.js'
+import { PendingWork } from './pending-work/work.js'
+import { importProgram, listenForExport } from './serve-export.js'
+import { type ListeningServer, type ServerEvents, ServerInterceptor } from './servers.js'
+import { shareTicketKeys } from './tickets.js'
 
 /** How long to wait for a first `listen()` after the program's module has been evaluated. */
-const listensWithin = 1_000
+const firstListenTimeoutMs = 1_000
 
 /** How long to wait for a new `listen()` after the program closes a server. */
-const listensAgainWithin = 300
+const relistenTimeoutMs = 300
 
 /** Disables a timeout. */
 const off = Number.POSITIVE_INFINITY
@@ -59,60 +59,66 @@ export class App {
    * The program's progress. `complete`: it listens on all expected addresses, or the wait for them
    * has timed out.
    */
-  readonly #news = new EventEmitter<Record<'listens' | 'complete' | 'ready', []>>()
+  readonly #events = new EventEmitter<Record<'listens' | 'complete' | 'ready', []>>()
   /** The program's exports, if they are served instead of its own server. */
   #exported: LoadedModule | undefined
-  readonly #own: OwnKid
-  readonly #claims: Claims
+  readonly #kid: KidProcess
+  readonly #claims: ListenerClaims
   readonly #role: Role
-  readonly #servers: Servers
+  readonly #servers: ServerInterceptor
   /** The server for each listener number. */
-  readonly #byPlace = new Map<number, Listening>()
+  readonly #serverByListener = new Map<number, ListeningServer>()
   /** The ports on which the program has listened. */
   readonly #ports = new Set<number>()
-  readonly #attached = new WeakMap<Server, ReturnType<typeof attach>>()
+  readonly #attached = new WeakMap<Server, ReturnType<typeof attachServer>>()
   /** Set once the kid's features are attached. */
-  #handling: Handling | undefined
-  readonly #work: UnfinishedWork | undefined
+  #handlerConfig: HandlerConfig | undefined
+  readonly #pendingWork: PendingWork | undefined
   #isUp = false
   /** True after the first connection. */
-  #serves = false
+  #hasServed = false
   #hasForked = false
-  readonly #ready = once(this.#news, 'ready')
+  readonly #ready = once(this.#events, 'ready')
   /** Settles when all servers so far have the shared TLS ticket keys. */
-  #sharing: Promise<unknown> = Promise.resolve()
-  #more: NodeJS.Timeout | undefined
+  #ticketKeysShared: Promise<unknown> = Promise.resolve()
+  #listenTimer: NodeJS.Timeout | undefined
   /** Set only for a program without clients. */
-  readonly #connects: (() => boolean) | undefined
+  readonly #isConnectPending: (() => boolean) | undefined
 
   /** Patches `net.Server` for this process. */
-  constructor(own: OwnKid, claims: Claims, role: Role, inherited: readonly InheritedListener[]) {
-    this.#own = own
+  constructor(
+    ownKid: KidProcess,
+    claims: ListenerClaims,
+    role: Role,
+    inherited: readonly InheritedListener[],
+  ) {
+    this.#kid = ownKid
     this.#claims = claims
     this.#role = role
     // Older parents do not send this option.
-    if (this.#settings.waitForWork !== 'off') this.#work = new UnfinishedWork(own, this.#ports)
-    this.#connects = this.#hasClients ? undefined : watchConnects()
+    if (this.#settings.waitForWork !== 'off')
+      this.#pendingWork = new PendingWork(ownKid, this.#ports)
+    this.#isConnectPending = this.#hasClients ? undefined : watchConnects()
     // Any number of connections may be waiting for the next `listen()`.
-    this.#news.setMaxListeners(0)
+    this.#events.setMaxListeners(0)
     const isWorker = this.#settings.primaryPid !== undefined
     const events: ServerEvents = {
       listening: (listening) => this.#onListening(listening),
       closed: (listening) => this.#onClosed(listening),
-      alone: (place, server, asked) => {
+      unshared: (address, server, request) => {
         const worker = this.#worker
-        if (worker) server.once('listening', () => worker.onListening(server, asked))
+        if (worker) server.once('listening', () => worker.onListening(server, request))
         // A port that is opened for a client, as in FTP, is meant to be private to this kid.
-        if (this.#serves || claims.areOpened || !this.#hasClients) return
+        if (this.#hasServed || claims.opensOnRequest || !this.#hasClients) return
         process.stderr.write(
-          `the program also listens on ${place}, which only one kid can open: add it to listen\n`,
+          `the program also listens on ${address}, which only one kid can open: add it to listen\n`,
         )
       },
     }
-    this.#servers = new Servers(claims, events, isWorker)
+    this.#servers = new ServerInterceptor(claims, events, isWorker)
     if (isWorker) {
       shareFixedUdpPorts()
-      this.#worker = new UnitWorker(own, inherited, () => this.#servers.all)
+      this.#worker = new UnitWorker(ownKid, inherited, () => this.#servers.all)
       // Otherwise such a client would be taken for a server whose answer the program awaits.
       this.#worker.onSentConnection((port) => this.#ports.add(port))
       return
@@ -120,56 +126,59 @@ export class App {
     this.#cluster = new ProgramCluster(role, {
       ready: () => {
         this.#primary?.onReady()
-        this.#news.emit('ready')
+        this.#events.emit('ready')
       },
       leave: () => this.#recycle(),
     })
     if (this.#settings.unitPipes === undefined) return
-    this.#primary = new UnitPrimary(own, inherited, () => this.#onFirstFork())
+    this.#primary = new UnitPrimary(ownKid, inherited, () => this.#onFirstFork())
   }
 
   /**
    * Settles when the program listens on all expected addresses, or the wait for the rest times out.
    * With `waitReady`, also waits for `process.send('ready')`.
    */
-  async listens(): Promise<Serving> {
-    await this.#handle((socket, kid) => this.#begin(socket as ConnectionSocket, kid))
-    for (const { server } of this.#byPlace.values()) this.#prepare(server)
+  async waitUntilListening(): Promise<KidService> {
+    await this.#setHandler((socket, kid) => this.#begin(socket as ConnectionSocket, kid))
+    for (const { server } of this.#serverByListener.values()) this.#prepare(server)
     let startJob = () => {}
     if (this.#worker !== undefined) {
       // Its unit waits for ports and for 'ready'.
-      await this.#worker.loaded(() => this.#byPlace.size > 0)
-      this.#news.emit('ready')
+      await this.#worker.loaded(() => this.#serverByListener.size > 0)
+      this.#events.emit('ready')
     } else if (!this.#hasClients) {
-      await programOf(process.argv[1] ?? '', this.#own.load)
+      await importProgram(process.argv[1] ?? '', this.#kid.load)
       // Under plain node, the workers that a primary has forked would keep it alive.
-      startJob = exitWhenIdle(this.#own, this.#connects?.() === true, () => this.#hasForked)
-    } else if (this.#byPlace.size === 0) this.#serveExport().catch(complain)
-    if (!this.#claims.areComplete && !this.#isInUnit) {
-      if (this.#byPlace.size > 0) this.#awaitMore()
-      await once(this.#news, 'complete')
+      startJob = exitWhenIdle(this.#kid, this.#isConnectPending?.() === true, () => this.#hasForked)
+    } else if (this.#serverByListener.size === 0) this.#serveExport().catch(exitWithStartupError)
+    if (!this.#claims.isComplete && !this.#isInUnit) {
+      if (this.#serverByListener.size > 0) this.#awaitMoreListens()
+      await once(this.#events, 'complete')
     }
-    await this.#sharing
+    await this.#ticketKeysShared
     if (this.#settings.waitReady === 'on') await this.#ready
     const { setup, teardown } = this.#exported ?? {}
     return {
       serve: (fd, kid) => this.#serve(fd, kid),
-      httpAt: (at) => httpKindOf(this.#listeningAt(at)?.server, at, this.#settings),
+      httpKindAt: (listener) =>
+        httpKindOf(this.#serverFor(listener)?.server, listener, this.#settings),
       hooks: { setup, teardown },
       up: () => {
         this.#isUp = true
-        this.#work?.onUp()
+        this.#pendingWork?.onUp()
         startJob()
         this.#onServersChanged()
       },
       // The timers of a primary without clients are not work that follows a response.
       finish: async () =>
-        this.#isUp && (this.#serves || !this.#hasForked) ? this.#work?.finish() : undefined,
+        this.#isUp && (this.#hasServed || !this.#hasForked)
+          ? this.#pendingWork?.finish()
+          : undefined,
     }
   }
 
   get #settings() {
-    return this.#own.inheritance.settings
+    return this.#kid.inheritance.settings
   }
 
   get #isInUnit(): boolean {
@@ -181,12 +190,12 @@ export class App {
     return this.#settings.hasClients !== false
   }
 
-  async #handle(handler: Handler): Promise<void> {
+  async #setHandler(handler: Handler): Promise<void> {
     const { logLevel, tcpKeepAlive } = this.#settings
-    this.#handling = {
-      handler: await this.#own.behindFeatures(handler),
+    this.#handlerConfig = {
+      handler: await this.#kid.wrapWithFeatures(handler),
       halfOpen: 'on',
-      tell: tellerOf(logLevel),
+      logDebug: createDebugLogger(logLevel),
       tcpKeepAlive,
     }
   }
@@ -195,11 +204,12 @@ export class App {
   #onFirstFork(): void {
     this.#hasForked = true
     this.#cluster?.dissolve()
-    clearTimeout(this.#more)
-    if (!this.#claims.areOpened && !this.#settings.isTrial) this.#servers.claimExactly(!this.#isUp)
+    clearTimeout(this.#listenTimer)
+    if (!this.#claims.opensOnRequest && !this.#settings.isTrial)
+      this.#servers.claimExactly(!this.#isUp)
     this.#onServersChanged()
-    this.#news.emit('complete')
-    this.#news.emit('ready')
+    this.#events.emit('complete')
+    this.#events.emit('ready')
   }
 
   /**
@@ -208,31 +218,31 @@ export class App {
   async #serveExport(): Promise<void> {
     const [, path = ''] = process.argv
     // Node.js reports a failure of the program itself.
-    const module = await programOf(path, this.#own.load).catch(() => undefined)
+    const module = await importProgram(path, this.#kid.load).catch(() => undefined)
     const exported = module?.default
-    const protocol = protocolOf(exported)
-    if (protocol === undefined || this.#byPlace.size > 0) return
+    const protocol = detectProtocol(exported)
+    if (protocol === undefined || this.#serverByListener.size > 0) return
     await new Promise((resolve) => {
-      const timer = setTimeout(resolve, listensWithin)
+      const timer = setTimeout(resolve, firstListenTimeoutMs)
       // Clear the timer, or it would count as pending work of the program.
-      this.#news.once('complete', () => resolve(clearTimeout(timer)))
+      this.#events.once('complete', () => resolve(clearTimeout(timer)))
     })
-    if (this.#byPlace.size > 0 || this.#hasForked) return
+    if (this.#serverByListener.size > 0 || this.#hasForked) return
     this.#exported = module
-    if (protocol === 'tcp') await this.#handle(exported as Handler)
-    await listenFor(exported, protocol, path, this.#claims)
+    if (protocol === 'tcp') await this.#setHandler(exported as Handler)
+    await listenForExport(exported, protocol, path, this.#claims)
     if (!this.#role.isPrimary) return
     process.stdout.write(
-      `serves ${whatIs[protocol]} that ${path} exports, because that does not call listen()\n`,
+      `serves ${exportDescriptions[protocol]} that ${path} exports, because that does not call listen()\n`,
     )
   }
 
   /** Wraps an accepted descriptor in a connection. */
-  #serve(fd: number, kid: Kid): Held {
-    if (!this.#serves) this.#work?.onFirstClient()
-    this.#serves = true
-    const server = this.#listeningAt(kid.listener)?.server
-    return new AppConnection(fd, kid, this.#handling as Handling, server)
+  #serve(fd: number, kid: Kid): ServedConnection {
+    if (!this.#hasServed) this.#pendingWork?.onFirstClient()
+    this.#hasServed = true
+    const server = this.#serverFor(kid.listener)?.server
+    return new AppConnection(fd, kid, this.#handlerConfig as HandlerConfig, server)
   }
 
   /**
@@ -240,11 +250,11 @@ export class App {
    * again.
    */
   #begin(socket: ConnectionSocket, kid: Kid): unknown {
-    const listening = this.#listeningAt(kid.listener)
-    if (listening !== undefined) return this.#give(socket, kid, listening.server)
+    const listening = this.#serverFor(kid.listener)
+    if (listening !== undefined) return this.#emitConnection(socket, kid, listening.server)
     // The next server may be closed again at once, because many programs probe a port first.
-    return this.#listensAgain().then((again) => {
-      if (again) return this.#begin(socket, kid)
+    return this.#waitForRelisten().then((isListening) => {
+      if (isListening) return this.#begin(socket, kid)
       return void socket.destroy()
     })
   }
@@ -253,70 +263,73 @@ export class App {
    * Finds the server for a listener, falling back to another address with the same port. A bare
    * port opens 127.0.0.1 and ::1, and clients of `localhost` try both.
    */
-  #listeningAt({ number, address }: KidListener): Listening | undefined {
-    const own = this.#byPlace.get(number)
-    if (own !== undefined || address.startsWith('unix:')) return own
+  #serverFor({ number, address }: KidListener): ListeningServer | undefined {
+    const exact = this.#serverByListener.get(number)
+    if (exact !== undefined || address.startsWith('unix:')) return exact
     const port = Number(address.slice(address.lastIndexOf(':') + 1))
-    const all = [...this.#byPlace.values()]
-    return all.find(({ places }) => places.some((place) => place.port === port))
+    const all = [...this.#serverByListener.values()]
+    return all.find(({ listeners }) => listeners.some((listener) => listener.port === port))
   }
 
-  #give(socket: ConnectionSocket, kid: Kid, server: Server): void {
+  #emitConnection(socket: ConnectionSocket, kid: Kid, server: Server): void {
     if (!this.#servers.admit(server, socket)) return
     const attached = this.#attached.get(server)
     if (attached !== undefined) attached.begin(socket, kid)
     else {
       const slot = slotOf(kid)
       // With connectionTimeout, a connection keeps its slot so that the timeout applies.
-      const mayRest = this.#settings.connectionTimeout === undefined && !encrypts(server)
-      if (slot !== undefined && mayRest) (socket.owner as AppConnection).mayRest(slot)
+      const allowParking = this.#settings.connectionTimeout === undefined && !isTlsServer(server)
+      if (slot !== undefined && allowParking) (socket.owner as AppConnection).allowParking(slot)
       server.emit('connection', socket)
     }
     publishSocket(socket)
   }
 
-  #onListening(listening: Listening): void {
-    const { server, places, asked } = listening
+  #onListening(listening: ListeningServer): void {
+    const { server, listeners, request } = listening
     const { channel } = this.#role
     if (channel !== undefined) {
-      this.#sharing = Promise.all([this.#sharing, shareTickets(server, asked, channel)])
+      this.#ticketKeysShared = Promise.all([
+        this.#ticketKeysShared,
+        shareTicketKeys(server, request, channel),
+      ])
     }
-    for (const { number, port } of places) {
-      this.#byPlace.set(number, listening)
+    for (const { number, port } of listeners) {
+      this.#serverByListener.set(number, listening)
       if (port !== undefined) this.#ports.add(port)
     }
-    if (this.#handling !== undefined) this.#prepare(server)
+    if (this.#handlerConfig !== undefined) this.#prepare(server)
     this.#onServersChanged()
-    this.#worker?.onListening(server, asked)
-    this.#news.emit('listens')
-    clearTimeout(this.#more)
+    this.#worker?.onListening(server, request)
+    this.#events.emit('listens')
+    clearTimeout(this.#listenTimer)
     if (this.#isInUnit) return
-    if (this.#claims.areComplete) this.#news.emit('complete')
-    else if (!this.#isUp) this.#awaitMore()
+    if (this.#claims.isComplete) this.#events.emit('complete')
+    else if (!this.#isUp) this.#awaitMoreListens()
   }
 
   /**
    * Waits for further `listen()` calls before the kid reports ready. In a reload the old kids keep
    * serving until then, so the wait for their ports can be long.
    */
-  #awaitMore(): void {
+  #awaitMoreListens(): void {
     const claims = this.#claims
     const portWaitMs = claims.missing.length > 0 ? this.#portWaitMs : 0
     const giveUp = () => {
       // The program may have closed the port again after probing it.
-      if (this.#byPlace.size === 0 || this.#hasForked) return
+      if (this.#serverByListener.size === 0 || this.#hasForked) return
       if (portWaitMs > 0) {
         const waited = `${Math.round(portWaitMs / 1_000)} s`
         const missing = claims.missing.join(', ')
-        this.#own.handle.log.warn(
+        this.#kid.handle.log.warn(
           `the new release does not listen on ${missing} after ${waited}: the reload continues without it`,
         )
         claims.dropMissing()
       }
-      this.#news.emit('complete')
+      this.#events.emit('complete')
     }
-    clearTimeout(this.#more)
-    this.#more = setTimeout(giveUp, Math.max(claims.patience, portWaitMs))
+    clearTimeout(this.#listenTimer)
+    this.#listenTimer = setTimeout(giveUp, Math.max(claims.nextListenTimeoutMs, portWaitMs))
   }
 
   /**
@@ -329,35 +342,35 @@ export class App {
     return Math.min(portWaitMs, (readyTimeout - performance.now()) / 2)
   }
 
-  #onClosed({ places }: Listening): void {
-    for (const { number } of places) this.#byPlace.delete(number)
+  #onClosed({ listeners }: ListeningServer): void {
+    for (const { number } of listeners) this.#serverByListener.delete(number)
     this.#onServersChanged()
-    if (this.#byPlace.size > 0 || !this.#isUp || this.#isInUnit) return
+    if (this.#serverByListener.size > 0 || !this.#isUp || this.#isInUnit) return
     // Replace the kid if its program no longer listens anywhere.
-    void this.#listensAgain().then((again) => {
-      if (!again && !this.#hasForked) this.#recycle()
+    void this.#waitForRelisten().then((isListening) => {
+      if (!isListening && !this.#hasForked) this.#recycle()
     })
   }
 
   #onServersChanged(): void {
     const member = this.#worker ?? this.#primary
-    member?.onServersChanged((listener) => this.#listeningAt(listener) !== undefined)
+    member?.onServersChanged((listener) => this.#serverFor(listener) !== undefined)
     if (!this.#isInUnit || this.#worker?.mustEnd) return
-    // As under `node`, a process of a unit exits when nothing keeps it alive. The IPC channel keeps a
-    // worker, and a job stays so that it is not run again.
-    const { commands } = this.#own.loop
-    if (this.#hasForked && (this.#byPlace.size > 0 || !this.#hasClients)) commands.ref()
+    // As under `node`, a process of a unit exits when nothing keeps it alive. The IPC channel keeps
+    // a worker, and a job stays so that it is not run again.
+    const { commands } = this.#kid.loop
+    if (this.#hasForked && (this.#serverByListener.size > 0 || !this.#hasClients)) commands.ref()
     else commands.unref()
   }
 
   #recycle(): void {
-    if (this.#isUp) this.#own.leaveAfterClose()
+    if (this.#isUp) this.#kid.drainAfterServerClose()
   }
 
   /** Resolves with true when the program listens again, or with false after a timeout. */
-  #listensAgain(): Promise<boolean> {
-    const signal = AbortSignal.timeout(listensAgainWithin)
-    return once(this.#news, 'listens', { signal }).then(
+  #waitForRelisten(): Promise<boolean> {
+    const signal = AbortSignal.timeout(relistenTimeoutMs)
+    return once(this.#events, 'listens', { signal }).then(
       () => true,
       () => false,
     )
@@ -373,12 +386,12 @@ export class App {
 
   #prepare(server: Server): void {
     if (this.#attached.has(server)) return
-    const isHttp = speaksHttp(server)
+    const isHttp = isHttpServer(server)
     if (isHttp) {
-      this.#attached.set(server, attach(server, this.#limits, true, letGo))
-      if (this.#settings.maxKids > 1) noticeMcp(server, this.#own.handle)
+      this.#attached.set(server, attachServer(server, this.#limits, true, detachUpgradedSocket))
+      if (this.#settings.maxKids > 1) warnAboutMcpSessions(server, this.#kid.handle)
     }
-    for (const see of whoSeeServers) see(server as HttpServer, isHttp)
+    for (const observe of serverObservers) observe(server as HttpServer, isHttp)
   }
 }
 
@@ -386,7 +399,7 @@ export class App {
  * WebSockets and similar connections are long-lived, so they release their slot. The program closes
  * them itself on SIGTERM.
  */
-function letGo(socket: Socket, kid: Kid): void {
+function detachUpgradedSocket(socket: Socket, kid: Kid): void {
   try {
     kid.detach(socket, { status: () => 'upgraded', terminate: () => {} })
   } catch {

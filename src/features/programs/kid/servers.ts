@@ -8,31 +8,31 @@ import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
-import { admit } from '../../handlers/sockets/server-settings.js'
-import { asPrimary } from './alone.js'
+import { admitConnection } from '../../handlers/sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
-import { type Asked, askedOf } from './asked.js'
 import { publishListen } from './channels.js'
-import type { Claim, Claims, Place } from './places.js'
+import { runAsPrimary } from './cluster-worker.js'
+import { type ListenRequest, parseListenArguments } from './listen-arguments.js'
+import type { Claim, ListenerAddress, ListenerClaims } from './listener-claims.js'
 
 /** A server on which the program has called `listen()`. */
-export interface Listening {
+export interface ListeningServer {
   readonly server: Server
   /** The listeners that feed this server. */
-  readonly places: readonly Place[]
+  readonly listeners: readonly ListenerAddress[]
   /** The arguments of `listen()`. */
-  readonly asked: Asked
+  readonly request: ListenRequest
 }
 
 /** Callbacks for what the program does with its servers. */
 export interface ServerEvents {
-  listening(listening: Listening): void
-  closed(listening: Listening): void
+  listening(listening: ListeningServer): void
+  closed(listening: ListeningServer): void
   /**
    * The program listens on an address without a shared listener, so Node.js opens it separately in
    * each kid.
    */
-  alone(place: string, server: Server, asked: Asked): void
+  unshared(target: string, server: Server, request: ListenRequest): void
 }
 
 /** The original methods, for servers that have no shared listener. */
@@ -43,57 +43,59 @@ const listening = Object.getOwnPropertyDescriptor(Server.prototype, 'listening')
  * Replaces methods of `net.Server`, the base class of all Node.js servers. Each replacement keeps
  * the documented behavior, and calls the original for servers without a shared listener.
  */
-export class Servers {
-  readonly #claims: Claims
+export class ServerInterceptor {
+  readonly #claims: ListenerClaims
   readonly #events: ServerEvents
   /** Whether this is a worker of the real node:cluster. */
   readonly #isWorker: boolean
-  readonly #listening = new Map<Server, Listening>()
+  readonly #listening = new Map<Server, ListeningServer>()
   /** Open connections per server, which may have been closed or reopened since. */
-  readonly #connections = new Map<Server, number>()
+  readonly #connectionCounts = new Map<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
-  readonly #resolving = new Map<Server, Asked>()
+  readonly #resolving = new Map<Server, ListenRequest>()
   /** Whether a server gets only a listener with the very port or path that it asks for. */
   #isExact = false
 
   /** Patches the prototype for the whole process. Call it before the program runs. */
-  constructor(claims: Claims, events: ServerEvents, isWorker = false) {
+  constructor(claims: ListenerClaims, events: ServerEvents, isWorker = false) {
     this.#isWorker = isWorker
     this.#claims = claims
     this.#events = events
     const servers = this
     const methods = {
       listen(this: Server, ...args: unknown[]): Server {
-        if (servers.#listening.has(this)) throw listensAlready()
+        if (servers.#listening.has(this)) throw alreadyListeningError()
         servers.#resolving.delete(this)
-        const asked = this.listening ? undefined : askedOf(args)
+        const request = this.listening ? undefined : parseListenArguments(args)
         // With dynamic listeners the fd may come from socket activation, which all kids share.
         // Otherwise the program opened it itself.
-        const isTheirs = asked?.fd !== undefined && !claims.areOpened
-        if (asked === undefined || isTheirs) listenAlone(this, args)
+        const isProgramsFd = request?.fd !== undefined && !claims.opensOnRequest
+        if (request === undefined || isProgramsFd) callOriginalListen(this, args)
         else {
           // As in Node.js, the callback stays registered after a failure and fires on a later
           // `listen()`.
-          if (asked.callback !== undefined) this.once('listening', asked.callback)
-          servers.#listen(this, asked)
+          if (request.callback !== undefined) this.once('listening', request.callback)
+          servers.#listen(this, request)
         }
         return this
       },
       close(this: Server, callback?: (error?: Error) => void): Server {
         servers.#resolving.delete(this)
-        const ours = servers.#listening.get(this)
-        const hasOurs = servers.#connections.has(this) && !this.listening
-        if (ours !== undefined || hasOurs) servers.#close(this, ours, callback)
+        const shared = servers.#listening.get(this)
+        const hasSharedConnections = servers.#connectionCounts.has(this) && !this.listening
+        if (shared !== undefined || hasSharedConnections) servers.#close(this, shared, callback)
         else close.call(this, callback)
         return this
       },
       address(this: Server): AddressInfo | string | null {
-        const ours = servers.#listening.get(this)
-        return ours === undefined ? address.call(this) : addressOf(ours, claims.areOpened)
+        const shared = servers.#listening.get(this)
+        return shared === undefined
+          ? address.call(this)
+          : serverAddress(shared, claims.opensOnRequest)
       },
       getConnections(this: Server, callback: (error: Error | null, count: number) => void): Server {
-        const ours = servers.#connections.get(this) ?? 0
-        return getConnections.call(this, (error, others) => callback(error, ours + others))
+        const sharedCount = servers.#connectionCounts.get(this) ?? 0
+        return getConnections.call(this, (error, others) => callback(error, sharedCount + others))
       },
       async [Symbol.asyncDispose](this: Server): Promise<void> {
         if (this.listening) await new Promise((resolve) => this.close(resolve))
@@ -113,17 +115,17 @@ export class Servers {
   }
 
   /**
-   * From now on, Node.js opens what the option `listen` does not name. Otherwise a private server of
-   * a primary would get the clients of its workers. `reopens`: also what listens already.
+   * From now on, Node.js opens what the option `listen` does not name. Otherwise a private server
+   * of a primary would get the clients of its workers. `reopens`: also what listens already.
    */
   claimExactly(reopens: boolean): void {
     this.#isExact = true
     for (const listening of reopens ? [...this.#listening.values()] : []) {
-      const { server, asked, places } = listening
-      if (isExact(asked, places)) continue
+      const { server, request, listeners } = listening
+      if (isExact(request, listeners)) continue
       this.#release(listening, true)
-      this.#events.alone(asked.path ?? `port ${asked.port}`, server, asked)
-      openAlone(server, asked)
+      this.#events.unshared(request.path ?? `port ${request.port}`, server, request)
+      listenExclusively(server, request)
     }
   }
 
@@ -137,55 +139,57 @@ export class Servers {
    * `maxConnections`.
    */
   admit(server: Server, socket: ConnectionSocket): boolean {
-    const count = this.#connections.get(server) ?? 0
-    if (!admit(server, count, socket)) return false
-    this.#connections.set(server, count + 1)
+    const count = this.#connectionCounts.get(server) ?? 0
+    if (!admitConnection(server, count, socket)) return false
+    this.#connectionCounts.set(server, count + 1)
     const connection = socket.owner as AppConnection
-    connection.onClosed = () => this.#left(server)
+    connection.onClosed = () => this.#onConnectionClosed(server)
     return true
   }
 
-  #left(server: Server): void {
-    const count = (this.#connections.get(server) ?? 0) - 1
-    if (count > 0) this.#connections.set(server, count)
+  #onConnectionClosed(server: Server): void {
+    const count = (this.#connectionCounts.get(server) ?? 0) - 1
+    if (count > 0) this.#connectionCounts.set(server, count)
     else {
-      this.#connections.delete(server)
-      this.#endIfDone(server)
+      this.#connectionCounts.delete(server)
+      this.#emitCloseIfDone(server)
     }
   }
 
-  #listen(server: Server, asked: Asked): void {
-    const { host = '', signal } = asked
-    if (this.#claims.areOpened && host !== '' && isIP(host) === 0) {
+  #listen(server: Server, request: ListenRequest): void {
+    const { host = '', signal } = request
+    if (this.#claims.opensOnRequest && host !== '' && isIP(host) === 0) {
       // Resolve the name first. Programs compare `server.address()` with its other addresses:
       // Fastify listens on all those of `localhost`.
-      this.#resolving.set(server, asked)
-      const isWanted = () => this.#resolving.get(server) === asked
+      this.#resolving.set(server, request)
+      const isWanted = () => this.#resolving.get(server) === request
       onAbort(signal, () => isWanted() && server.close())
       lookup(host, (error, address) => {
         if (!isWanted()) return
         this.#resolving.delete(server)
         if (error) server.emit('error', error)
-        else this.#listen(server, { ...asked, host: address })
+        else this.#listen(server, { ...request, host: address })
       })
       return
     }
-    const isTaken = [...this.#listening.values()].some((other) => isSamePlace(asked, other.asked))
-    const places = isTaken ? { code: 'EADDRINUSE' } : this.#claim(asked, server)
-    if (places === 'alone') {
-      this.#events.alone(asked.path ?? `port ${asked.port}`, server, asked)
-      openAlone(server, asked)
+    const isTaken = [...this.#listening.values()].some((other) =>
+      isSameAddress(request, other.request),
+    )
+    const listeners = isTaken ? { code: 'EADDRINUSE' } : this.#claim(request, server)
+    if (listeners === 'alone') {
+      this.#events.unshared(request.path ?? `port ${request.port}`, server, request)
+      listenExclusively(server, request)
       return
     }
-    if ('code' in places) {
-      const error = refusal(asked, places.code)
-      publishListen(server, asked, error)
+    if ('code' in listeners) {
+      const error = createListenError(request, listeners.code)
+      publishListen(server, request, error)
       process.nextTick(() => server.emit('error', error))
       return
     }
-    const listening = { server, places, asked }
+    const listening = { server, listeners, request }
     this.#listening.set(server, listening)
-    publishListen(server, asked)
+    publishListen(server, request)
     onAbort(signal, () => server.close())
     process.nextTick(() => {
       if (this.#listening.get(server) !== listening) return
@@ -194,39 +198,41 @@ export class Servers {
     })
   }
 
-  #claim(asked: Asked, server: Server): Claim {
+  #claim(request: ListenRequest, server: Server): Claim {
     // That is how a worker asks for a port of its own.
-    if (asked.port === 0 && asked.options?.exclusive && this.#isWorker) return 'alone'
-    const claim = this.#claims.claim(asked, server)
-    if (!this.#isExact || claim === 'alone' || 'code' in claim || isExact(asked, claim))
+    if (request.port === 0 && request.options?.exclusive && this.#isWorker) return 'alone'
+    const claim = this.#claims.claim(request, server)
+    if (!this.#isExact || claim === 'alone' || 'code' in claim || isExact(request, claim))
       return claim
     this.#claims.release(claim, true)
     return 'alone'
   }
 
-  #close(server: Server, ours?: Listening, callback?: (error?: Error) => void): void {
+  #close(server: Server, shared?: ListeningServer, callback?: (error?: Error) => void): void {
     if (typeof callback === 'function') {
-      server.once('close', () => (ours === undefined ? callback(notRunning()) : callback()))
+      server.once('close', () => (shared === undefined ? callback(notRunningError()) : callback()))
     }
-    if (ours === undefined) return
-    this.#release(ours, false)
-    this.#endIfDone(server)
+    if (shared === undefined) return
+    this.#release(shared, false)
+    this.#emitCloseIfDone(server)
   }
 
-  #release(listening: Listening, atOnce: boolean): void {
+  #release(listening: ListeningServer, immediately: boolean): void {
     this.#listening.delete(listening.server)
-    this.#claims.release(listening.places, atOnce)
+    this.#claims.release(listening.listeners, immediately)
     this.#events.closed(listening)
   }
 
-  #endIfDone(server: Server): void {
-    if (server.listening || this.#connections.has(server)) return
+  #emitCloseIfDone(server: Server): void {
+    if (server.listening || this.#connectionCounts.has(server)) return
     process.nextTick(() => server.emit('close'))
   }
 }
 
-function isExact({ path, port }: Asked, places: readonly Place[]): boolean {
-  return places.every((place) => (path === undefined ? place.port === port : place.path === path))
+function isExact({ path, port }: ListenRequest, listeners: readonly ListenerAddress[]): boolean {
+  return listeners.every((target) =>
+    path === undefined ? target.port === port : target.path === path,
+  )
 }
 
 function onAbort(signal: AbortSignal | undefined, listener: () => void): void {
@@ -235,57 +241,57 @@ function onAbort(signal: AbortSignal | undefined, listener: () => void): void {
 }
 
 /** Lets Node.js open the requested address for this process only. */
-function openAlone(server: Server, { callback, options, ...place }: Asked): void {
-  listenAlone(server, [{ ...options, ...place, exclusive: true }])
+function listenExclusively(server: Server, { callback, options, ...target }: ListenRequest): void {
+  callOriginalListen(server, [{ ...options, ...target, exclusive: true }])
 }
 
 /** Calls the original `listen`, which in a cluster worker would ask the primary. */
-function listenAlone(server: Server, args: readonly unknown[]): void {
-  asPrimary(() => Reflect.apply(listen, server, args))
+function callOriginalListen(server: Server, args: readonly unknown[]): void {
+  runAsPrimary(() => Reflect.apply(listen, server, args))
 }
 
 /**
  * A server without listeners reports the address that it requested; another server of the program
  * gets those connections.
  */
-function addressOf(
-  { places: [first], asked }: Listening,
+function serverAddress(
+  { listeners: [first], request }: ListeningServer,
   isAsAsked: boolean,
 ): AddressInfo | string {
   // Node.js returns the path as it was given, which may be relative.
-  if (isAsAsked && asked.path !== undefined) return asked.path
-  const { path, host = '::', port = 0 } = first ?? asked
+  if (isAsAsked && request.path !== undefined) return request.path
+  const { path, host = '::', port = 0 } = first ?? request
   return path ?? { address: host, family: host.includes(':') ? 'IPv6' : 'IPv4', port }
 }
 
 /**
  * Whether Node.js would fail the second request with EADDRINUSE. Different hosts may share a port.
  */
-function isSamePlace(asked: Asked, other: Asked): boolean {
-  if (asked.path !== undefined) return asked.path === other.path
-  if (asked.fd !== undefined) return asked.fd === other.fd
-  return asked.port !== 0 && asked.port === other.port && asked.host === other.host
+function isSameAddress(request: ListenRequest, other: ListenRequest): boolean {
+  if (request.path !== undefined) return request.path === other.path
+  if (request.fd !== undefined) return request.fd === other.fd
+  return request.port !== 0 && request.port === other.port && request.host === other.host
 }
 
 /**
  * Creates Node's error for an address that cannot be opened. Programs that search for a free port
  * rely on it.
  */
-function refusal({ path, host = '::', port }: Asked, code: string): Error {
-  const place = path === undefined ? { address: host, port } : { address: path }
+function createListenError({ path, host = '::', port }: ListenRequest, code: string): Error {
+  const target = path === undefined ? { address: host, port } : { address: path }
   const errno = -((constants.errno as Record<string, number>)[code] ?? 0)
-  const [, why = 'unknown error'] = getSystemErrorMap().get(errno) ?? []
-  const text = `listen ${code}: ${why} ${path ?? `${host}:${port}`}`
-  return Object.assign(new Error(text), { code, errno, syscall: 'listen', ...place })
+  const [, description = 'unknown error'] = getSystemErrorMap().get(errno) ?? []
+  const text = `listen ${code}: ${description} ${path ?? `${host}:${port}`}`
+  return Object.assign(new Error(text), { code, errno, syscall: 'listen', ...target })
 }
 
 /** Node's error for a second `listen()`. */
-function listensAlready(): Error {
+function alreadyListeningError(): Error {
   const text = 'Listen method has been called more than once without closing.'
   return Object.assign(new Error(text), { code: 'ERR_SERVER_ALREADY_LISTEN' })
 }
 
 /** Node's error for a second `close()`. */
-function notRunning(): Error {
+function notRunningError(): Error {
   return Object.assign(new Error('Server is not running.'), { code: 'ERR_SERVER_NOT_RUNNING' })
 }

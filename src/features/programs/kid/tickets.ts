@@ -6,13 +6,13 @@
 import { createHash } from 'node:crypto'
 import type { Server } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
-import { encrypts } from '../../http/server/kinds.js'
+import { isTlsServer } from '../../http/server/server-kinds.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import { ticketsType } from '../cluster.js'
-import type { Asked } from './asked.js'
+import type { ListenRequest } from './listen-arguments.js'
 
 /** The client certificate options, which Node.js stores on the server. */
-interface Rules {
+interface ClientAuthOptions {
   readonly requestCert?: boolean
   readonly rejectUnauthorized?: boolean
   readonly ca?: unknown
@@ -22,14 +22,21 @@ interface Rules {
  * Node.js generates ticket keys per server, and node:cluster copies those of one worker to the
  * rest. A program that sets its own keys has the same ones in every kid, and keeps them.
  */
-export async function shareTickets(server: Server, asked: Asked, parent: Channel): Promise<void> {
-  if (!encrypts(server)) return
+export async function shareTicketKeys(
+  server: Server,
+  request: ListenRequest,
+  parent: Channel,
+): Promise<void> {
+  if (!isTlsServer(server)) return
   const secure = server as TlsServer
-  const own = secure.getTicketKeys()
+  const ownKeys = secure.getTicketKeys()
   try {
-    const keys = await parent.ask(ticketsType, [nameOf(secure, asked), own.toString('base64')])
+    const keys = await parent.ask(ticketsType, [
+      serverFingerprint(secure, request),
+      ownKeys.toString('base64'),
+    ])
     // The program may have set its own keys meanwhile.
-    if (typeof keys === 'string' && secure.getTicketKeys().equals(own)) {
+    if (typeof keys === 'string' && secure.getTicketKeys().equals(ownKeys)) {
       secure.setTicketKeys(Buffer.from(keys, 'base64'))
     }
   } catch {
@@ -42,13 +49,13 @@ export async function shareTickets(server: Server, asked: Asked, parent: Channel
  * Identifies a server across kids. A ticket proves that its client was authorized, so it must not
  * be valid for another server or under other client certificate options.
  */
-function nameOf(server: TlsServer, { path, host = '', port }: Asked): string {
-  const { requestCert, rejectUnauthorized, ca } = server as Rules
-  const rules = [
+function serverFingerprint(server: TlsServer, { path, host = '', port }: ListenRequest): string {
+  const { requestCert, rejectUnauthorized, ca } = server as ClientAuthOptions
+  const identity = [
     path ?? `${host}:${port}`,
     requestCert,
     rejectUnauthorized,
     [ca].flat().map(String),
   ]
-  return createHash('sha256').update(JSON.stringify(rules)).digest('base64')
+  return createHash('sha256').update(JSON.stringify(identity)).digest('base64')
 }

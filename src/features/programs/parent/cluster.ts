@@ -1,12 +1,15 @@
-/** Passes on what the kids of a program send each other, because to the program they are a cluster. One for each server. */
+/**
+ * Passes on what the kids of a program send each other, because to the program they are a cluster.
+ * One for each server.
+ */
 
 import type { Address } from 'node:cluster'
-import type { ToldEffect } from '../../../core/events.js'
+import type { ReportedEffect } from '../../../core/events.js'
 import { primaryOf } from '../../../core/kids/primary.js'
 import type { SocketAddress } from '../../../options/listen-address.js'
-import type { KidEnd } from '../../../parent/kids/kid-process.js'
+import type { KidExit } from '../../../parent/kids/kid-process.js'
 import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
-import type { WantedKid } from '../../../parent/kids/spawn/wanted-kid.js'
+import type { KidSpec } from '../../../parent/kids/spawn/kid-spec.js'
 import type { Attached } from '../../../parent/loop/attached.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import type { ServerMessages } from '../../messages/in-parent.js'
@@ -24,7 +27,7 @@ import {
   ticketsType,
 } from '../cluster.js'
 import { hasPrimary } from '../options.js'
-import { Tickets } from './tickets.js'
+import { TicketKeys } from './tickets.js'
 
 /** How much of a message is shown, in characters. */
 const shown = 60
@@ -35,7 +38,7 @@ export class Cluster implements Attached {
   /** Kids whose programs listen for the messages of others, and those that do so as the primary. */
   readonly #listeners = new Set<number>()
   readonly #primaries = new Set<number>()
-  readonly #tickets = new Tickets()
+  readonly #tickets = new TicketKeys()
   readonly #pids = new Map<number, number>()
   #hasWarned = false
 
@@ -55,7 +58,7 @@ export class Cluster implements Attached {
     return (options ?? this.#server.options).serves.kind === 'app'
   }
 
-  forKid({ options, numbers }: WantedKid): KidPart | undefined {
+  forKid({ options, numbers }: KidSpec): KidPart | undefined {
     if (options.serves.kind !== 'app' || numbers.workerOf !== undefined) return undefined
     const { number: id, index, isPrimary = false } = numbers
     const member: MemberRole = { id, isPrimary: isPrimary && hasPrimary(options) }
@@ -75,14 +78,15 @@ export class Cluster implements Attached {
       else if (this.#kid(kid)?.isPrimary) this.#primaries.add(kid)
     })
     channel.answer(ticketsType, (said) => {
-      return this.#tickets.take(this.#kid(kid)?.generation ?? 0, said)
+      return this.#tickets.resolveKey(this.#kid(kid)?.generation ?? 0, said)
     })
     channel.answer(dismissType, (other) => {
-      // What a primary does to the others while it ends itself does not count: its successor has them.
-      const { outgoing, stage } = this.#kid(kid) ?? {}
+      // What a primary does to the others while it ends itself does not count: its successor has
+      // them.
+      const { replaceReason: outgoing, stage } = this.#kid(kid) ?? {}
       const mayDismiss = outgoing === '' && stage === 'up'
       if (mayDismiss && this.#looksAfter(kid, Number(other))) {
-        this.#server.parent?.tell({ type: 'recycle', kid: Number(other) })
+        this.#server.parent?.dispatch({ type: 'recycle', kid: Number(other) })
       }
     })
   }
@@ -108,7 +112,7 @@ export class Cluster implements Attached {
     if (!record?.isPrimary) this.#tell({ is: 'online', id: kid, pid })
   }
 
-  hear(news: ToldEffect): void {
+  onEvent(news: ReportedEffect): void {
     if (news.type !== 'up') return
     const { kid } = news
     if (this.#kid(kid)?.isPrimary) {
@@ -122,7 +126,7 @@ export class Cluster implements Attached {
     }
   }
 
-  ended(kid: number, { code, signal, asked: isAsked = false }: KidEnd): void {
+  ended(kid: number, { code, signal, wasRequested: isAsked = false }: KidExit): void {
     this.#tell({ is: 'exit', id: kid, pid: this.#pids.get(kid), code, signal, isAsked })
     this.#pids.delete(kid)
     this.#listeners.delete(kid)

@@ -2,7 +2,7 @@
 
 import { OutputPipe } from '../../../parent/kids/output-pipe.js'
 import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
-import { type OpenPipe, openBothWays } from '../../../parent/kids/spawn/pipes.js'
+import { type OpenPipe, openPipePair } from '../../../parent/kids/spawn/pipes.js'
 import { close, setNonBlocking, write } from '../../../system/descriptors.js'
 
 export interface RequestHandler<Request> {
@@ -17,9 +17,11 @@ export interface RequestHandler<Request> {
   broke(detail: string): void
 }
 
-/** Opens them as `openBothWays` does. The kid gets two ends: for its requests, and for the replies. */
+/**
+ * Opens them as `openPipePair` does. The kid gets two ends: for its requests, and for the replies.
+ */
 export function openRequestPipes<Request>(open: OpenPipe, handler: RequestHandler<Request>) {
-  const { down, up } = openBothWays(open)
+  const { down, up } = openPipePair(open)
   const replyFd = down.writeFd
   setNonBlocking(replyFd, true)
   let partial = ''
@@ -35,7 +37,8 @@ export function openRequestPipes<Request>(open: OpenPipe, handler: RequestHandle
       return
     }
     void handler.handle(request).then((reply) => {
-      // A kid sends one request at a time, so there is room in the pipe. If it has died, nobody waits.
+      // A kid sends one request at a time, so there is room in the pipe. If it has died, nobody
+      // waits.
       if (!isClosed) write(replyFd, Buffer.from(`${JSON.stringify(reply)}\n`))
     })
   }
@@ -45,7 +48,7 @@ export function openRequestPipes<Request>(open: OpenPipe, handler: RequestHandle
     if (partial.length > handler.maxBytes) refuse('is too long')
     else for (const line of lines) onLine(Buffer.from(line, 'latin1').toString())
   }
-  const requests = new OutputPipe({ bytes, isFlood: () => false }, () => up)
+  const requests = new OutputPipe({ bytes, isBulk: () => false }, () => up)
   const end = () => {
     if (isClosed) return
     isClosed = true

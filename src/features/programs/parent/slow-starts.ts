@@ -8,30 +8,31 @@ import type { KidNumber } from '../../../core/numbers.js'
 import type { Attached } from '../../../parent/loop/attached.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import { openFilesOf, readOrEmpty } from '../../../system/processes/proc.js'
-import { parseListeners, parseUdpPorts } from '../../taken-ports/tcp-listeners.js'
+import { parseListeners, parseUdpPorts } from '../../port-conflicts/tcp-listeners.js'
 
-const usual = 10_000
+const slowStartMs = 10_000
 
 /** Does nothing unless the server runs a program. */
-export function nameSlowStarts(server: Preforker): Attached {
-  const named = new Set<KidNumber>()
+export function warnAboutSlowStarts(server: Preforker): Attached {
+  const warned = new Set<KidNumber>()
   return {
-    look() {
+    onTick() {
       const { parent, log, options } = server
       if (parent === undefined || options.serves.kind !== 'app') return
       for (const { number: kid, stage, since, workerOf, unit } of parent.state.kids.values()) {
-        if (stage !== 'pending' || performance.now() - since < usual || named.has(kid)) continue
+        if (stage !== 'pending' || performance.now() - since < slowStartMs || warned.has(kid))
+          continue
         if (workerOf !== undefined) continue
-        named.add(kid)
+        warned.add(kid)
         const pid = parent.pidOf(kid)
-        const open = pid === undefined ? [] : openedBy(pid)
-        const alone =
+        const open = pid === undefined ? [] : unsharedPortsOf(pid)
+        const portsNote =
           open.length === 0
             ? ''
             : `; it has opened ${open.join(', ')} by native code or in a thread, where no other kid can serve`
         const why =
           unit === undefined
-            ? `its program has not called listen()${alone}`
+            ? `its program has not called listen()${portsNote}`
             : 'the workers that it has forked do not all listen'
         const text = `kid ${kid} is not up yet, because ${why}`
         log.warn({ kid }, text)
@@ -44,17 +45,19 @@ export function nameSlowStarts(server: Preforker): Attached {
  * The ports that a kid opened without the parent: from native code, in a worker thread, or for UDP.
  * Sockets that the parent also holds are inherited, and so excluded. Linux only.
  */
-function openedBy(pid: number): string[] {
-  const ours = new Set(openFilesOf(process.pid).map(([, file]) => file))
-  const theirs = new Set(openFilesOf(pid).map(([, file]) => file))
+function unsharedPortsOf(pid: number): string[] {
+  const parentFiles = new Set(openFilesOf(process.pid).map(([, file]) => file))
+  const kidFiles = new Set(openFilesOf(pid).map(([, file]) => file))
   const tables = {
-    ...{ tcp: parseListeners, tcp6: parseListeners },
-    ...{ udp: parseUdpPorts, udp6: parseUdpPorts },
+    tcp: parseListeners,
+    tcp6: parseListeners,
+    udp: parseUdpPorts,
+    udp6: parseUdpPorts,
   }
   return Object.entries(tables).flatMap(([table, parse]) =>
     parse(readOrEmpty(`/proc/${pid}/net/${table}`))
       .map(({ inode, address }) => ({ file: `socket:[${inode}]`, address }))
-      .filter(({ file }) => theirs.has(file) && !ours.has(file))
+      .filter(({ file }) => kidFiles.has(file) && !parentFiles.has(file))
       .map(({ address }) => `${address}${table.startsWith('udp') ? ' (UDP)' : ''}`),
   )
 }

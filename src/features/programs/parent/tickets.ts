@@ -4,13 +4,13 @@
  */
 
 /** Keys are stored for at most this many servers. */
-const mostServers = 100
+const maxServers = 100
 
 /** A 48-byte ticket key and a SHA-256 hash, both in base64. */
-const isKey = /^[\w+/]{64}$/
-const isHash = /^[\w+/]{43}=$/
+const keyPattern = /^[\w+/]{64}$/
+const hashPattern = /^[\w+/]{43}=$/
 
-export class Tickets {
+export class TicketKeys {
   #generation = 0
   readonly #keys = new Map<string, string>()
 
@@ -19,17 +19,17 @@ export class Tickets {
    * Each generation gets new keys, because a reload may change which clients are authorized.
    * @throws TypeError if the message is malformed
    */
-  take(generation: number, said: unknown): string {
-    const [server, key] = Array.isArray(said) ? said : []
-    if (!isHash.test(String(server)) || !isKey.test(String(key))) throw new TypeError('no keys')
+  resolveKey(generation: number, message: unknown): string {
+    const [server, key] = Array.isArray(message) ? message : []
+    if (!hashPattern.test(String(server)) || !keyPattern.test(String(key)))
+      throw new TypeError('no keys')
     if (generation > this.#generation) {
       this.#generation = generation
       this.#keys.clear()
     }
     const known = generation === this.#generation ? this.#keys.get(server) : undefined
     if (known !== undefined) return known
-    if (generation === this.#generation && this.#keys.size < mostServers)
-      this.#keys.set(server, key)
+    if (generation === this.#generation && this.#keys.size < maxServers) this.#keys.set(server, key)
     return key
   }
 }

@@ -1,17 +1,17 @@
 /** Measures whether this process is using or waiting for a CPU. Used while a kid drains. */
 
 import { closeSync, openSync, readSync } from 'node:fs'
-import { namesIn } from '../../../system/processes/proc.js'
+import { listOrEmpty } from '../../../system/processes/proc.js'
 
-const threads = '/proc/self/task'
+const taskDirectory = '/proc/self/task'
 
 /**
  * Total time that all threads have run or waited in the run queue. Waiting counts because a loaded
  * machine may give them little CPU. Without /proc, falls back to the CPU time used.
  */
-export function busyTime(): number {
+export function busyTimeMs(): number {
   let sum = 0
-  for (const thread of threadsOf()) {
+  for (const thread of listThreads()) {
     const [ran = 0, waited = 0] = readThreadFile(thread, 'schedstat').split(' ')
     sum += (Number(ran) + Number(waited)) / 1e6
   }
@@ -25,7 +25,7 @@ export function busyTime(): number {
  * over, which can take a while on a loaded machine.
  */
 export function hasBusyThread(): boolean {
-  return threadsOf().some((thread) => {
+  return listThreads().some((thread) => {
     if (thread === String(process.pid)) return false
     const stat = readThreadFile(thread, 'stat')
     return stat.slice(stat.lastIndexOf(')')).startsWith(') R')
@@ -33,8 +33,10 @@ export function hasBusyThread(): boolean {
 }
 
 /** All threads except V8's profiler, which samples for as long as the process lives. */
-function threadsOf(): string[] {
-  return namesIn(threads).filter((thread) => !readThreadFile(thread, 'comm').startsWith('v8:Prof'))
+function listThreads(): string[] {
+  return listOrEmpty(taskDirectory).filter(
+    (thread) => !readThreadFile(thread, 'comm').startsWith('v8:Prof'),
+  )
 }
 
 /** Shared by all reads. With the buffers of readFileSync(), a drain took 30 MB more. */
@@ -44,7 +46,7 @@ const buffer = Buffer.allocUnsafe(1_024)
 function readThreadFile(thread: string, name: string): string {
   let fd: number | undefined
   try {
-    fd = openSync(`${threads}/${thread}/${name}`, 'r')
+    fd = openSync(`${taskDirectory}/${thread}/${name}`, 'r')
     return buffer.toString('latin1', 0, readSync(fd, buffer))
   } catch {
     return ''

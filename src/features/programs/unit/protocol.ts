@@ -1,4 +1,7 @@
-/** The requests that the processes of a unit send their parent, and its replies. A line of JSON each. */
+/**
+ * The requests that the processes of a unit send their parent, and its replies. A line of JSON
+ * each.
+ */
 
 import { constants } from 'node:os'
 import { MAX_COUNT } from '../../../protocol/limits.js'

@@ -4,15 +4,15 @@
  */
 
 import type { Canary } from '../../../core/canary/canary-record.js'
-import type { Responses } from '../../../core/canary/verdict.js'
-import type { ToldEffect } from '../../../core/events.js'
+import type { ResponseCounts } from '../../../core/canary/verdict.js'
+import type { ReportedEffect } from '../../../core/events.js'
 import type { KidNumber } from '../../../core/numbers.js'
-import { escapeUnseen } from '../../../parent/kids/kid-output.js'
+import { escapeInvisible } from '../../../parent/kids/kid-output.js'
 import type { Attached } from '../../../parent/loop/attached.js'
 import type { Parent } from '../../../parent/loop/parent.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import { type Entry, historyLength } from '../entry.js'
-import { answered, RequestSums } from './request-sums.js'
+import { countResponses, RequestSums } from './request-sums.js'
 
 /**
  * At 200 requests per second, a broken release gets at most 5 more requests before the next sample.
@@ -30,29 +30,29 @@ export class ReleaseSums extends RequestSums {
   #status503 = 0
 
   /** Adds the responses between two readings of a kid's entry. */
-  addChange(entry: Entry, before: Entry | undefined): void {
+  addChange(entry: Entry, previous: Entry | undefined): void {
     // A kid may write anything, but the sums must only grow.
     const growth = (now: number, then = 0) => Math.max(0, now - then)
     this.add({
-      answers: entry.answers.map((count, at) => growth(count, before?.answers[at])),
-      durations: entry.durations.map((count, at) => growth(count, before?.durations[at])),
-      sum: growth(entry.sum, before?.sum),
+      answers: entry.answers.map((count, index) => growth(count, previous?.answers[index])),
+      durations: entry.durations.map((count, index) => growth(count, previous?.durations[index])),
+      sum: growth(entry.sum, previous?.sum),
     })
-    this.#status500 += growth(entry.status500, before?.status500)
-    this.#status503 += growth(entry.status503, before?.status503)
+    this.#status500 += growth(entry.status500, previous?.status500)
+    this.#status503 += growth(entry.status503, previous?.status503)
   }
 
   /** Adds a kid's last responses from before the canary began. */
   addHistory(entry: Entry): void {
-    const count = Math.min(historyLength, answered(entry))
+    const count = Math.min(historyLength, countResponses(entry))
     const failed = Math.min(count, entry.recent500)
     // The history records only whether each status was 500.
     this.add({ answers: [0, count - failed, 0, 0, failed], durations: [], sum: 0 })
     this.#status500 += failed
   }
 
-  get responses(): Responses {
-    const requests = Math.floor(answered(this))
+  get responses(): ResponseCounts {
+    const requests = Math.floor(countResponses(this))
     const errors = Math.floor(Math.max(0, (this.answers[4] ?? 0) - this.#status503))
     // The entry may have been read between the kid's updates of two counters.
     return { requests, errors, status500: Math.min(errors, Math.floor(this.#status500)) }
@@ -76,15 +76,15 @@ export class CanarySampler implements Attached {
   }
 
   /** Reports recent traffic, which determines whether the reload gets a check. */
-  prepare(what: 'reload' | 'upgrade'): undefined {
+  prepare(operation: 'reload' | 'upgrade'): undefined {
     const { parent } = this.#server
-    if (what === 'reload' && parent !== undefined) reportTraffic(parent, this.#readAll(parent))
+    if (operation === 'reload' && parent !== undefined) reportTraffic(parent, this.#readAll(parent))
   }
 
-  hear(news: ToldEffect): void {
-    if (news.type === 'canaryBegan') this.#begin()
-    else if (news.type === 'up') this.#sample()
-    else if (news.type === 'gone') this.#entries.delete(news.kid)
+  onEvent(event: ReportedEffect): void {
+    if (event.type === 'canaryBegan') this.#begin()
+    else if (event.type === 'up') this.#sample()
+    else if (event.type === 'gone') this.#entries.delete(event.kid)
   }
 
   /** Takes a last sample while the dead kid's entry still exists. */
@@ -111,7 +111,7 @@ export class CanarySampler implements Attached {
       // If the old kids drain first, they may send no more responses to compare with.
       const isRecent =
         performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
-      if (!canary.isBeside && isRecent) this.sums.old.addHistory(entry)
+      if (!canary.isSideBySide && isRecent) this.sums.old.addHistory(entry)
     }
     const intervalMs = canary.durationMs === 0 ? checkIntervalMs : canaryIntervalMs
     this.#timer = setInterval(() => this.#sample(), intervalMs).unref()
@@ -129,17 +129,17 @@ export class CanarySampler implements Attached {
     const entries = this.#readAll(parent, canary)
     let busiest = { kid: undefined as KidNumber | undefined, count: 0 }
     for (const [kid, entry] of entries) {
-      const before = this.#entries.get(kid)
+      const previous = this.#entries.get(kid)
       this.#entries.set(kid, entry)
       const isFresh = parent.state.kids.get(kid)?.generation === canary.generation
-      const count = answered(entry) - (before === undefined ? 0 : answered(before))
-      sums[isFresh ? 'fresh' : 'old'].addChange(entry, before)
-      if (isFresh) this.#noteFresh(entry)
+      const count = countResponses(entry) - (previous === undefined ? 0 : countResponses(previous))
+      sums[isFresh ? 'fresh' : 'old'].addChange(entry, previous)
+      if (isFresh) this.#recordNewRelease(entry)
       else if (count > busiest.count) busiest = { kid, count }
     }
     reportTraffic(parent, entries)
     if (!this.#isCounting) return
-    parent.tell({
+    parent.dispatch({
       type: 'responses',
       generation: canary.generation,
       fresh: sums.fresh.responses,
@@ -149,10 +149,10 @@ export class CanarySampler implements Attached {
     })
   }
 
-  #noteFresh({ failed }: Entry): void {
+  #recordNewRelease({ failed }: Entry): void {
     this.#isCounting = true
     const last = failed.filter(({ status }) => status !== 503).at(-1)
-    if (last !== undefined) this.#failingPath = escapeUnseen(last.text)
+    if (last !== undefined) this.#failingPath = escapeInvisible(last.text)
   }
 
   /** Skips kids that are still warming up, and draining kids of an earlier canary. */
@@ -172,8 +172,8 @@ function reportTraffic(parent: Parent, entries: ReadonlyMap<KidNumber, Entry>): 
   let responses = 0
   for (const entry of entries.values()) {
     lastEndedAt = Math.max(lastEndedAt, entry.lastEndedAt)
-    responses += answered(entry)
+    responses += countResponses(entry)
   }
   const lastAt = Math.min(performance.now(), lastEndedAt - performance.timeOrigin)
-  if (responses > 0) parent.tell({ type: 'traffic', lastAt, responses })
+  if (responses > 0) parent.dispatch({ type: 'traffic', lastAt, responses })
 }

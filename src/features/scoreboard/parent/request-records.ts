@@ -2,15 +2,15 @@
  * Remembers failed and slow requests, grouped by path, with one full example of each group. Pure.
  */
 
-import { escapeUnseen } from '../../../parent/kids/kid-output.js'
+import { escapeInvisible } from '../../../parent/kids/kid-output.js'
 import type { EndedRequest, Entry } from '../entry.js'
 
 /** The most paths to remember, separately for failed and for slow requests. */
-const mostPaths = 50
+const maxPaths = 50
 /** After this long without a matching request, a group starts over. */
-const rest = 600_000
+const groupExpiryMs = 600_000
 /** Faster requests never count as slow. */
-const leastSlow = 100
+const minSlowMs = 100
 
 /** A group of requests with the same method, path and status. */
 export interface RequestRecord {
@@ -43,7 +43,7 @@ export interface RequestRecords {
 
 type Records = Map<string, RequestRecord>
 
-export class RequestBook {
+export class NotableRequests {
   readonly #failed: Records = new Map()
   readonly #slow: Records = new Map()
   /**
@@ -56,15 +56,19 @@ export class RequestBook {
   read(kid: number, { failures, failed, slowest }: Entry, now: number): void {
     const seen = this.#seen.get(kid) ?? { failures: 0, slowest: 0 }
     this.#seen.set(kid, { failures, slowest: slowest?.since ?? 0 })
-    const more = Math.max(0, failures - seen.failures)
-    const told = more === 0 ? [] : failed.slice(-more)
-    for (const request of told) {
-      enter(this.#failed, recordOf(kid, request, more / told.length, now), () => true)
+    const newFailures = Math.max(0, failures - seen.failures)
+    const recorded = newFailures === 0 ? [] : failed.slice(-newFailures)
+    for (const request of recorded) {
+      mergeRecord(
+        this.#failed,
+        createRecord(kid, request, newFailures / recorded.length, now),
+        () => true,
+      )
     }
     if (slowest === undefined || slowest.since === seen.slowest) return
-    if (slowest.lasted < leastSlow) return
-    enter(this.#slow, recordOf(kid, slowest, 1, now), (one, before) => {
-      return one.lasted >= before.lasted || one.at - before.at > rest
+    if (slowest.lasted < minSlowMs) return
+    mergeRecord(this.#slow, createRecord(kid, slowest, 1, now), (one, previous) => {
+      return one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs
     })
   }
 
@@ -83,7 +87,7 @@ export class RequestBook {
   }
 }
 
-function recordOf(
+function createRecord(
   kid: number,
   { text, since, lasted, status }: EndedRequest,
   count: number,
@@ -91,8 +95,8 @@ function recordOf(
 ): RequestRecord {
   // The kid's times cannot be trusted, so clamp them.
   const at = Math.round(Math.min(now, since + lasted))
-  const shown = escapeUnseen(text)
-  const path = pathOf(shown)
+  const shown = escapeInvisible(text)
+  const path = normalizePath(shown)
   return { path, status, count, since: at, until: at, at, lasted, kid, text: shown }
 }
 
@@ -100,31 +104,31 @@ function recordOf(
  * Merges a record into its group. `isBetterExample` decides whether it replaces the group's
  * example.
  */
-function enter(
+function mergeRecord(
   all: Records,
   record: RequestRecord,
-  isShown: (one: RequestRecord, before: RequestRecord) => boolean,
+  isBetterExample: (one: RequestRecord, previous: RequestRecord) => boolean,
 ): void {
   const key = `${record.status} ${record.path}`
-  const before = all.get(key)
+  const previous = all.get(key)
   // Delete and re-insert, to keep the map in least-recently-used order.
   all.delete(key)
-  if (before === undefined || record.at - before.until > rest) all.set(key, record)
+  if (previous === undefined || record.at - previous.until > groupExpiryMs) all.set(key, record)
   else {
-    const { since } = before
-    const shown = isShown(record, before) ? record : before
-    all.set(key, { ...shown, since, until: record.at, count: before.count + record.count })
+    const { since } = previous
+    const shown = isBetterExample(record, previous) ? record : previous
+    all.set(key, { ...shown, since, until: record.at, count: previous.count + record.count })
   }
   const [oldest] = all.keys()
-  if (all.size > mostPaths && oldest !== undefined) all.delete(oldest)
+  if (all.size > maxPaths && oldest !== undefined) all.delete(oldest)
 }
 
 /** Path segments that vary between requests: numbers, UUIDs, hashes, tokens. */
-const id = /^(\d+|(?=.*\d)[\da-f-]{8,}|(?=.*\d).{16,})$/i
+const idPattern = /^(\d+|(?=.*\d)[\da-f-]{8,}|(?=.*\d).{16,})$/i
 
 /** The method and path with ids replaced by `*`, so that similar requests form one group. */
-export function pathOf(text: string): string {
+export function normalizePath(text: string): string {
   const [method = '', path = ''] = text.split(' ', 2)
-  const parts = path.split('/').map((part) => (id.test(part) ? '*' : part))
+  const parts = path.split('/').map((part) => (idPattern.test(part) ? '*' : part))
   return `${method} ${parts.join('/')}`
 }

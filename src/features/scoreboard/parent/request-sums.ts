@@ -1,26 +1,26 @@
 /** Request totals over all kids, including exited ones. */
 
-import { classes } from '../../../protocol/duration-classes.js'
-import { type Entry, partsOfClass } from '../entry.js'
+import { durationBucketsMs } from '../../../protocol/duration-buckets.js'
+import { type Entry, subBucketCount } from '../entry.js'
 
 export class RequestSums {
   /** Response counts by status class, from 1xx to 5xx. */
   answers: number[] = Array(5).fill(0)
   /** The duration histogram, by sub-bucket. */
-  durations: number[] = Array(classes.length * partsOfClass + 1).fill(0)
+  durations: number[] = Array(durationBucketsMs.length * subBucketCount + 1).fill(0)
   /** The total duration in milliseconds. */
   sum = 0
 
   add({ answers, durations, sum }: Pick<Entry, 'answers' | 'durations' | 'sum'>): this {
-    this.answers = this.answers.map((count, at) => count + (answers[at] ?? 0))
-    this.durations = this.durations.map((count, at) => count + (durations[at] ?? 0))
+    this.answers = this.answers.map((count, index) => count + (answers[index] ?? 0))
+    this.durations = this.durations.map((count, index) => count + (durations[index] ?? 0))
     this.sum += sum
     return this
   }
 }
 
 /** The total number of responses. */
-export function answered({ answers }: Pick<Entry, 'answers'>): number {
+export function countResponses({ answers }: Pick<Entry, 'answers'>): number {
   return answers.reduce((sum, count) => sum + count, 0)
 }
 
@@ -29,24 +29,26 @@ export function answered({ answers }: Pick<Entry, 'answers'>): number {
  * undefined if there were none. Accurate to a quarter of a bucket.
  */
 export function percentile(
-  part: number,
+  fraction: number,
   { durations }: Pick<Entry, 'durations'>,
-  before?: Pick<Entry, 'durations'>,
+  previous?: Pick<Entry, 'durations'>,
 ): number | undefined {
-  const counts = durations.map((count, at) => Math.max(0, count - (before?.durations[at] ?? 0)))
+  const counts = durations.map((count, index) =>
+    Math.max(0, count - (previous?.durations[index] ?? 0)),
+  )
   const total = counts.reduce((sum, count) => sum + count, 0)
   if (total === 0) return undefined
-  let rest = part * total
-  const at = counts.findIndex((count) => {
-    rest -= count
-    return rest <= 0
+  let remaining = fraction * total
+  const index = counts.findIndex((count) => {
+    remaining -= count
+    return remaining <= 0
   })
-  const place = Math.floor(at / partsOfClass)
-  const end = classes[place]
+  const bucket = Math.floor(index / subBucketCount)
+  const end = durationBucketsMs[bucket]
   // The percentile is in the overflow bucket, which has no upper bound.
-  if (end === undefined) return classes.at(-1)
-  const start = classes[place - 1] ?? 0
-  const width = (end - start) / partsOfClass
-  const within = 1 + rest / (counts[at] as number)
-  return start + width * ((at % partsOfClass) + within)
+  if (end === undefined) return durationBucketsMs.at(-1)
+  const start = durationBucketsMs[bucket - 1] ?? 0
+  const width = (end - start) / subBucketCount
+  const position = 1 + remaining / (counts[index] as number)
+  return start + width * ((index % subBucketCount) + position)
 }

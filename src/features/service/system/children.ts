@@ -4,31 +4,31 @@ import { binding } from '../../../system/binding.js'
 import { readOrEmpty } from '../../../system/processes/proc.js'
 
 /** The idtype values of waitid(2). */
-const any = 0
-const byPid = 1
+const P_ALL = 0
+const P_PID = 1
 
 /** Limits the scan, so that a large number of children does not block the event loop. */
-const mostLookedAt = 2_000
+const maxScannedChildren = 2_000
 
 /** The pids of zombie children. Costs one system call if there are none. */
-export function deadChildren(): number[] {
-  const first = binding.waitFor(any, 0, 0)
+export function findZombies(): number[] {
+  const first = binding.waitFor(P_ALL, 0, 0)
   if (typeof first === 'number') return []
-  return childrenOr(first[0])
-    .slice(0, mostLookedAt)
-    .filter((pid) => typeof binding.waitFor(byPid, pid, 0) !== 'number')
+  return listChildren(first[0])
+    .slice(0, maxScannedChildren)
+    .filter((pid) => typeof binding.waitFor(P_PID, pid, 0) !== 'number')
 }
 
 /** Reaps a zombie. Returns false if the child is alive or was already reaped. */
 export function reapChild(pid: number): boolean {
-  return typeof binding.waitFor(byPid, pid, 1) !== 'number'
+  return typeof binding.waitFor(P_PID, pid, 1) !== 'number'
 }
 
 /**
  * All children of the main thread, oldest first. Some kernels do not list them; then only `known`
  * is returned.
  */
-function childrenOr(known: number): number[] {
+function listChildren(known: number): number[] {
   const list = readOrEmpty(`/proc/self/task/${process.pid}/children`)
   return list === '' ? [known] : list.trim().split(' ').map(Number)
 }

@@ -18,7 +18,7 @@ import { errnoName } from '../../../system/errno.js'
  * system has no locks. Lock a new file before making it readable, because a reader's lock would
  * prevent this one.
  */
-export function lock(fd: number): void {
+export function lockFile(fd: number): void {
   tryLock(fd, true)
   binding.lock(fd)
 }
@@ -34,13 +34,13 @@ export function isLocked(fd: number, pid: number): boolean {
 
 /** Whether the process holds a flock on the file through a writable descriptor. Linux only. */
 function hasFlock(pid: number, inode: bigint): boolean {
-  const isLock = new RegExp(`^lock:.* FLOCK .* WRITE .*:${inode} `, 'm')
+  const lockPattern = new RegExp(`^lock:.* FLOCK .* WRITE .*:${inode} `, 'm')
   const directory = `/proc/${pid}/fdinfo`
   try {
     return readdirSync(directory).some((fd) => {
       const text = readFileSync(`${directory}/${fd}`, 'latin1')
       // The octal flags end in 0 for O_RDONLY.
-      return isLock.test(text) && !/^flags:\s+\d*0$/m.test(text)
+      return lockPattern.test(text) && !/^flags:\s+\d*0$/m.test(text)
     })
   } catch {
     // The process does not exist, or belongs to another user.

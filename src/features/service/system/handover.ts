@@ -3,16 +3,16 @@
  * when it is up.
  */
 
-import { UsageError } from '../../../errors.js'
+import { UsageError } from '../../../common/errors.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
 import type { KeyedListener, Handover as Left } from '../../../parent/loop/attached.js'
 import { close, setCloseOnExec, write, writeText } from '../../../system/descriptors.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
-import { isThere } from '../../../system/sockets/socket-file.js'
-import { readTestament, variable } from './testament.js'
+import { isSameFileAtPath } from '../../../system/sockets/socket-file.js'
+import { decodeHandover, handoverVariable } from './handover-format.js'
 
 /** The line that the new parent writes when it is up. */
-export const heirIsUp = 'up\n'
+export const newParentUpLine = 'up\n'
 
 /** The listeners and state that the old parent has handed over. */
 export class Handover implements Left {
@@ -20,17 +20,17 @@ export class Handover implements Left {
   readonly firstKid: number
   readonly #answerFd: number
   #socketFd: number | undefined
-  #left: readonly KeyedListener[]
+  #unclaimed: readonly KeyedListener[]
   /**
    * Callbacks that take ownership of the claimed listeners, unless the old parent did not own them
    * either.
    */
-  readonly #keep: (() => void)[] = []
+  readonly #ownershipCallbacks: (() => void)[] = []
 
   /** Use `take`, which creates one from this process's environment. */
   constructor(left: readonly KeyedListener[], answerFd: number, socketFd?: number, firstKid = 1) {
     this.firstKid = firstKid
-    this.#left = left
+    this.#unclaimed = left
     this.#answerFd = answerFd
     this.#socketFd = socketFd
   }
@@ -42,10 +42,10 @@ export class Handover implements Left {
    * release wrote it, which is also reported to the old parent; no descriptor is changed
    */
   static take(env: NodeJS.ProcessEnv): Handover | undefined {
-    const text = env[variable]
-    delete env[variable]
+    const text = env[handoverVariable]
+    delete env[handoverVariable]
     if (text === undefined) return undefined
-    const { left, answerFd, socketFd, refusal, firstKid } = readTestament(text)
+    const { left, answerFd, socketFd, refusal, firstKid } = decodeHandover(text)
     if (refusal !== undefined) {
       write(answerFd, Buffer.from(refusal))
       throw new UsageError(refusal)
@@ -65,17 +65,18 @@ export class Handover implements Left {
    * down or unlink them.
    */
   claim(key: string, name?: string): Listener[] {
-    const isClaimed = ({ key: its, listener: { address, file } }: KeyedListener) =>
-      (its === key || formatListenAddress(address) === key) && (file === undefined || isThere(file))
-    const claimed = this.#left.filter(isClaimed)
-    this.#left = this.#left.filter((each) => !claimed.includes(each))
+    const isClaimed = ({ key: listenerKey, listener: { address, file } }: KeyedListener) =>
+      (listenerKey === key || formatListenAddress(address) === key) &&
+      (file === undefined || isSameFileAtPath(file))
+    const claimed = this.#unclaimed.filter(isClaimed)
+    this.#unclaimed = this.#unclaimed.filter((each) => !claimed.includes(each))
     return claimed.map(({ listener }) => {
       const named = name === undefined ? {} : { name, address: { ...listener.address, name } }
-      const lent = { ...listener, ...named, inherited: true }
-      this.#keep.push(() => {
-        lent.inherited = listener.inherited
+      const borrowed = { ...listener, ...named, inherited: true }
+      this.#ownershipCallbacks.push(() => {
+        borrowed.inherited = listener.inherited
       })
-      return lent
+      return borrowed
     })
   }
 
@@ -84,7 +85,7 @@ export class Handover implements Left {
    * need.
    */
   claimAll(): KeyedListener[] {
-    const keys = new Set(this.#left.map(({ key }) => key))
+    const keys = new Set(this.#unclaimed.map(({ key }) => key))
     return [...keys].flatMap((key) => this.claim(key).map((listener) => ({ key, listener })))
   }
 
@@ -103,9 +104,9 @@ export class Handover implements Left {
    * others.
    */
   answer(): void {
-    for (const keep of this.#keep) keep()
+    for (const takeOwnership of this.#ownershipCallbacks) takeOwnership()
     // If the old parent has died, the write fails harmlessly.
-    writeText(this.#answerFd, heirIsUp)
+    writeText(this.#answerFd, newParentUpLine)
     this.discard()
   }
 
@@ -113,13 +114,13 @@ export class Handover implements Left {
    * Closes everything that was not claimed. `reason`, if given, is sent to the old parent as the
    * cause of a failure.
    */
-  discard(why?: string): void {
+  discard(reason?: string): void {
     // A pipe write of up to 4 KiB is atomic. If the old parent is gone, the error is irrelevant.
-    if (why !== undefined) write(this.#answerFd, Buffer.from(why.slice(0, 1_000)))
+    if (reason !== undefined) write(this.#answerFd, Buffer.from(reason.slice(0, 1_000)))
     close(this.#answerFd)
     const socketFd = this.takeSocket()
     if (socketFd !== undefined) close(socketFd)
-    for (const { listener } of this.#left) close(listener.fd)
-    this.#left = []
+    for (const { listener } of this.#unclaimed) close(listener.fd)
+    this.#unclaimed = []
   }
 }

@@ -1,42 +1,44 @@
 /** Sends notifications to the service manager (sd_notify), if it has set NOTIFY_SOCKET. */
 
-import { refuse } from '../../../options/kinds.js'
+import { rejectValue } from '../../../options/kinds.js'
 import { binding } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 
 /** The status text is for people, so it is kept short. */
-const longestStatus = 256
-const statusEvery = 10_000
+const maxStatusLength = 256
+const statusIntervalMs = 10_000
 /** The delay before READY=1 is resent after a failed send. */
-const retryAfter = 1_000
+const retryDelayMs = 1_000
 /** The longest delay that a Node.js timer accepts. */
-const longestTimer = 2_147_483_647
+const maxTimerMs = 2_147_483_647
 
 /** Each method sends one message and returns whether it was accepted. None blocks or throws. */
-export class Notify {
+export class ServiceNotifier {
   /**
    * How often to call `watchdog`: half of the service manager's timeout. Undefined if the watchdog
    * is not enabled for this process.
    */
-  readonly watchdogEvery: number | undefined
+  readonly watchdogIntervalMs: number | undefined
   /** An abstract socket name begins with a NUL byte. */
   readonly #path: string
   /** Negative until the first message opens the socket. */
   #fd = -1
   #closed = false
-  #watching: NodeJS.Timeout | undefined
-  #telling: NodeJS.Timeout | undefined
-  #retry: NodeJS.Timeout | undefined
+  #watchdogTimer: NodeJS.Timeout | undefined
+  #statusTimer: NodeJS.Timeout | undefined
+  #retryTimer: NodeJS.Timeout | undefined
   /** The errno name of the last failed send, such as ENOENT. */
   lastFailure = ''
 
-  /** Use `fromEnvironment`. `socket` begins with / or @; `watchdogUsec` is a number of microseconds. */
+  /**
+   * Use `fromEnvironment`. `socket` begins with / or @; `watchdogUsec` is a number of microseconds.
+   */
   constructor(socket: string, watchdogUsec?: string) {
     this.#path = socket.startsWith('@') ? `\0${socket.slice(1)}` : socket
     if (watchdogUsec !== undefined) {
       const half = Math.floor(Number(watchdogUsec) / 2000)
-      this.watchdogEvery = Math.min(Math.max(1, half), longestTimer)
+      this.watchdogIntervalMs = Math.min(Math.max(1, half), maxTimerMs)
     }
   }
 
@@ -50,8 +52,8 @@ export class Notify {
     env: NodeJS.ProcessEnv,
     pid: number = process.pid,
     warn: (sentence: string) => void = () => {},
-  ): Notify | undefined {
-    const { NOTIFY_SOCKET: socket, WATCHDOG_USEC: usec, WATCHDOG_PID: watched } = env
+  ): ServiceNotifier | undefined {
+    const { NOTIFY_SOCKET: socket, WATCHDOG_USEC: usec, WATCHDOG_PID: watchdogPid } = env
     delete env.NOTIFY_SOCKET
     delete env.WATCHDOG_USEC
     delete env.WATCHDOG_PID
@@ -65,17 +67,17 @@ export class Notify {
       return undefined
     }
     if (!/^(\/|@.)[^\0]*$/s.test(socket) || Buffer.byteLength(socket) > 107) {
-      refuse('NOTIFY_SOCKET', 'an absolute path or @NAME, of at most 107 bytes', socket)
+      rejectValue('NOTIFY_SOCKET', 'an absolute path or @NAME, of at most 107 bytes', socket)
     }
-    if (watched !== undefined && !/^\d{1,10}$/.test(watched)) {
-      refuse('WATCHDOG_PID', 'a process ID', watched)
+    if (watchdogPid !== undefined && !/^\d{1,10}$/.test(watchdogPid)) {
+      rejectValue('WATCHDOG_PID', 'a process ID', watchdogPid)
     }
-    const forUs = watched === undefined || Number(watched) === pid
-    if (usec === undefined || !forUs) return new Notify(socket)
+    const forUs = watchdogPid === undefined || Number(watchdogPid) === pid
+    if (usec === undefined || !forUs) return new ServiceNotifier(socket)
     if (!/^(?=.*[1-9])\d{1,16}$/.test(usec)) {
-      refuse('WATCHDOG_USEC', 'a positive number of microseconds', usec)
+      rejectValue('WATCHDOG_USEC', 'a positive number of microseconds', usec)
     }
-    return new Notify(socket, usec)
+    return new ServiceNotifier(socket, usec)
   }
 
   /**
@@ -84,24 +86,24 @@ export class Notify {
    * server's state changes.
    */
   ready(status?: string): boolean {
-    clearTimeout(this.#retry)
+    clearTimeout(this.#retryTimer)
     const isAccepted = this.#send('READY=1', ...statusLine(status))
     if (!isAccepted && !this.#closed) {
-      this.#retry = setTimeout(() => this.ready(status), retryAfter).unref()
+      this.#retryTimer = setTimeout(() => this.ready(status), retryDelayMs).unref()
     }
     return isAccepted
   }
 
   /** Reports that a reload has begun. `ready` must follow, even if the reload fails. */
   reloading(): boolean {
-    clearTimeout(this.#retry)
+    clearTimeout(this.#retryTimer)
     // The service manager accepts only a READY=1 that is later than this monotonic time.
     return this.#send('RELOADING=1', `MONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`)
   }
 
   /** Reports that the server is stopping. */
   stopping(): boolean {
-    clearTimeout(this.#retry)
+    clearTimeout(this.#retryTimer)
     return this.#send('STOPPING=1')
   }
 
@@ -118,7 +120,7 @@ export class Notify {
    * process.
    */
   mainPid(pid: number): boolean {
-    clearTimeout(this.#retry)
+    clearTimeout(this.#retryTimer)
     return this.#send(`MAINPID=${pid}`)
   }
 
@@ -131,23 +133,23 @@ export class Notify {
    * Starts sending watchdog pings, if enabled, so that the service manager notices a blocked event
    * loop.
    */
-  keepWatch(): void {
-    if (this.watchdogEvery === undefined) return
-    this.#watching = setInterval(() => this.watchdog(), this.watchdogEvery).unref()
+  startWatchdog(): void {
+    if (this.watchdogIntervalMs === undefined) return
+    this.#watchdogTimer = setInterval(() => this.watchdog(), this.watchdogIntervalMs).unref()
   }
 
   /** Starts the watchdog pings and periodic status updates. */
-  keepTelling(status: () => string): void {
-    this.#telling = setInterval(() => this.status(status()), statusEvery)
-    this.keepWatch()
+  startStatusUpdates(status: () => string): void {
+    this.#statusTimer = setInterval(() => this.status(status()), statusIntervalMs)
+    this.startWatchdog()
   }
 
   /** Stops all messages. Idempotent. */
   close(): void {
     this.#closed = true
-    clearInterval(this.#watching)
-    clearInterval(this.#telling)
-    clearTimeout(this.#retry)
+    clearInterval(this.#watchdogTimer)
+    clearInterval(this.#statusTimer)
+    clearTimeout(this.#retryTimer)
     if (this.#fd >= 0) close(this.#fd)
     this.#fd = -1
   }
@@ -165,6 +167,6 @@ export class Notify {
 
 function statusLine(text: string | undefined): string[] {
   if (text === undefined) return []
-  const line = [...text.slice(0, 2 * longestStatus)].slice(0, longestStatus).join('')
+  const line = [...text.slice(0, 2 * maxStatusLength)].slice(0, maxStatusLength).join('')
   return [`STATUS=${line.replaceAll(/\p{Cc}/gu, ' ')}`]
 }

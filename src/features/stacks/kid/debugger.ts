@@ -5,35 +5,35 @@
 
 import inspector from 'node:inspector'
 import { connect } from 'node:net'
-import type { DebuggerPlace } from '../options.js'
+import type { DebuggerAddress } from '../options.js'
 
 /** How often to retry a port that is in use. */
-const retryEvery = 250
+const retryIntervalMs = 250
 
 /**
  * Logs the debugger's address. Node.js opens the debugger before the kid's code runs, but gives up
  * if the port is in use. During a reload or recycling, the previous kid still holds the port. So
  * retry until it is free, unless `drain` aborts first.
  */
-export function tellDebugger(place: DebuggerPlace, drain: AbortSignal): void {
-  const at = `${place.host}:${place.port}`
+export function startDebugger(address: DebuggerAddress, drain: AbortSignal): void {
+  const hostAndPort = `${address.host}:${address.port}`
   if (inspector.url() !== undefined) {
-    say(`debugger listens on ${at}`)
+    logInfo(`debugger listens on ${hostAndPort}`)
     return
   }
-  say(`debugger waits for ${at}, which is taken`)
-  const host = place.host.replace(/^\[(.*)\]$/, '$1')
+  logInfo(`debugger waits for ${hostAndPort}, which is taken`)
+  const host = address.host.replace(/^\[(.*)\]$/, '$1')
   const timer = setInterval(() => {
-    const probe = connect({ host, port: place.port })
+    const probe = connect({ host, port: address.port })
     probe.unref().once('connect', () => probe.destroy())
     probe.once('error', () => {
       if (drain.aborted || inspector.url() !== undefined) return
-      inspector.open(place.port, host)
+      inspector.open(address.port, host)
       if (inspector.url() === undefined) return
       clearInterval(timer)
-      say(`debugger listens on ${at}`)
+      logInfo(`debugger listens on ${hostAndPort}`)
     })
-  }, retryEvery).unref()
+  }, retryIntervalMs).unref()
   drain.addEventListener('abort', () => clearInterval(timer))
 }
 
@@ -43,11 +43,11 @@ export function tellDebugger(place: DebuggerPlace, drain: AbortSignal): void {
  */
 export function closeDebugger(): void {
   if (inspector.url() === undefined) return
-  say('Waiting for the debugger to disconnect, if one is attached')
+  logInfo('Waiting for the debugger to disconnect, if one is attached')
   inspector.close()
 }
 
 /** Logs through stderr, because the kid's logger is loaded only when a handler logs. */
-function say(msg: string): void {
+function logInfo(msg: string): void {
   process.stderr.write(`${JSON.stringify({ level: 30, msg })}\n`)
 }

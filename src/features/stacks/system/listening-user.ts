@@ -7,22 +7,22 @@ import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 
 /** Enough for about 7,000 listeners. */
-const most = 1_048_576
+const maxReadBytes = 1_048_576
 /** TCP_LISTEN in /proc/net/tcp, where listeners come before all connections. */
-const listening = '0A'
+const listenState = '0A'
 
 /**
  * The uid that owns the listener on 127.0.0.1:`port`; undefined if there is none or it cannot be
  * determined.
  */
-export async function userListeningAt(port: number): Promise<number | undefined> {
+export async function findListenerUid(port: number): Promise<number | undefined> {
   const wanted = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
-  const table = createReadStream('/proc/self/net/tcp', { end: most })
+  const table = createReadStream('/proc/self/net/tcp', { end: maxReadBytes })
   try {
     for await (const row of createInterface(table)) {
-      const [at, local, , state, , , , uid] = row.trim().split(/\s+/)
-      if (at === 'sl') continue
-      if (state !== listening) return undefined
+      const [rowNumber, local, , state, , , , uid] = row.trim().split(/\s+/)
+      if (rowNumber === 'sl') continue
+      if (state !== listenState) return undefined
       if (local === wanted) return Number(uid)
     }
   } catch {

@@ -10,7 +10,7 @@ import { readOrEmpty } from '../../../system/processes/proc.js'
  * The numbers of system calls whose first argument is a descriptor, by CPU architecture and by
  * action.
  */
-const onFiles: Readonly<Record<string, Readonly<Record<string, readonly number[]>>>> = {
+const fdSyscalls: Readonly<Record<string, Readonly<Record<string, readonly number[]>>>> = {
   x64: {
     reading: [0, 17, 19, 45, 47],
     'writing to': [1, 18, 20, 44, 46],
@@ -31,20 +31,20 @@ const onFiles: Readonly<Record<string, Readonly<Record<string, readonly number[]
  * What the main thread is waiting for, in words that follow "it was"; undefined if it is running or
  * this is unknown.
  */
-export function callOf(pid: number): string | undefined {
+export function describeSyscall(pid: number): string | undefined {
   const [number = '', first = ''] = readOrEmpty(`/proc/${pid}/syscall`).trim().split(' ')
   if (!/^\d+$/.test(number)) return undefined
-  const calls = Object.entries(onFiles[process.arch] ?? {})
-  const [doing] = calls.find(([, numbers]) => numbers.includes(Number(number))) ?? []
-  const file = doing && fileOf(pid, Number(first))
-  if (file !== undefined) return `${doing} ${file}`
+  const calls = Object.entries(fdSyscalls[process.arch] ?? {})
+  const [action] = calls.find(([, numbers]) => numbers.includes(Number(number))) ?? []
+  const file = action && readFdTarget(pid, Number(first))
+  if (file !== undefined) return `${action} ${file}`
   // Waiting for a child process involves several other calls, so guess from the newest child.
   const child = readOrEmpty(`/proc/${pid}/task/${pid}/children`).trim().split(' ').at(-1)
   const name = child && readOrEmpty(`/proc/${child}/comm`).trim()
   return name ? `possibly waiting for ${name} (pid ${child})` : undefined
 }
 
-function fileOf(pid: number, fd: number): string | undefined {
+function readFdTarget(pid: number, fd: number): string | undefined {
   try {
     return readlinkSync(`/proc/${pid}/fd/${fd}`)
   } catch {

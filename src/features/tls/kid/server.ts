@@ -2,10 +2,15 @@
 
 import { constants, X509Certificate } from 'node:crypto'
 import { createServer, type Server, type TlsOptions } from 'node:tls'
-import { KidError, reasonOf } from '../../../errors.js'
+import { KidError, reasonOf } from '../../../common/errors.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import type { Certificate, Certificates } from '../certificates.js'
-import { secretAt, type TicketSecret, ticketHour, ticketKey } from '../ticket-secret.js'
+import {
+  advanceSecret,
+  deriveTicketKey,
+  type TicketSecret,
+  ticketKeyLifetimeMs,
+} from '../ticket-secret.js'
 
 /**
  * TLS 1.2 ciphers with forward secrecy and without CBC: Mozilla's `intermediate` list, minus DHE.
@@ -15,9 +20,9 @@ const ciphers = ['AES128-GCM-SHA256', 'AES256-GCM-SHA384', 'CHACHA20-POLY1305']
   .join(':')
 
 /** Certificates for the same names, one per key type. */
-interface Group {
+interface CertificateGroup {
   readonly first: X509Certificate
-  readonly byKind: Map<string | undefined, Certificate>
+  readonly byKeyType: Map<string | undefined, Certificate>
 }
 
 /**
@@ -36,7 +41,7 @@ export interface TlsServers {
  * A single server with `SNICallback` would not work: the callback replaces only one of the server's
  * certificates, so a client could get one for another name.
  */
-export function makeTlsServers(
+export function createTlsServers(
   { own, ca, tickets }: Certificates,
   tlsClients: KidSettings['tlsClients'],
   protocols: string[] | undefined,
@@ -57,16 +62,16 @@ export function makeTlsServers(
   }
   const groups = groupByNames(own)
   try {
-    const all = groups.map(({ byKind }) => {
-      const pairs = [...byKind.values()]
+    const all = groups.map(({ byKeyType }) => {
+      const pairs = [...byKeyType.values()]
       const [cert, key] = [pairs.map(({ cert }) => cert), pairs.map(({ key }) => key)]
       return createServer({ ...options, cert, key })
     })
     // Tickets issued under other client certificate settings must not be accepted.
     renewTicketKeys(all, tickets, `${tlsClients} ${ca}`)
     const serverFor = (name: string) => {
-      const holder = groups.findIndex(({ first }) => first.checkHost(name))
-      return all[Math.max(holder, 0)] as Server
+      const index = groups.findIndex(({ first }) => first.checkHost(name))
+      return all[Math.max(index, 0)] as Server
     }
     return { all, serverFor }
   } catch (cause) {
@@ -77,15 +82,15 @@ export function makeTlsServers(
 }
 
 /** If several certificates have the same names and key type, the first wins. */
-function groupByNames(certificates: readonly Certificate[]): Group[] {
-  const groups = new Map<string, Group>()
+function groupByNames(certificates: readonly Certificate[]): CertificateGroup[] {
+  const groups = new Map<string, CertificateGroup>()
   for (const certificate of certificates) {
     const first = new X509Certificate(certificate.cert)
     const names = (first.subjectAltName ?? first.subject).toLowerCase().split(', ').sort().join()
-    const group = groups.get(names) ?? { first, byKind: new Map() }
+    const group = groups.get(names) ?? { first, byKeyType: new Map() }
     groups.set(names, group)
-    const kind = first.publicKey.asymmetricKeyType
-    if (!group.byKind.has(kind)) group.byKind.set(kind, certificate)
+    const keyType = first.publicKey.asymmetricKeyType
+    if (!group.byKeyType.has(keyType)) group.byKeyType.set(keyType, certificate)
   }
   return [...groups.values()]
 }
@@ -94,10 +99,14 @@ function groupByNames(certificates: readonly Certificate[]): Group[] {
  * Sets the session ticket key, now and at the start of each hour. Node.js supports only one key at
  * a time.
  */
-function renewTicketKeys(servers: readonly Server[], before: TicketSecret, purpose: string): void {
+function renewTicketKeys(
+  servers: readonly Server[],
+  previous: TicketSecret,
+  purpose: string,
+): void {
   const now = Date.now()
-  const secret = secretAt(before, now)
-  for (const server of servers) server.setTicketKeys(ticketKey(secret, purpose))
-  const next = ticketHour - (now % ticketHour)
-  setTimeout(() => renewTicketKeys(servers, secret, purpose), next).unref()
+  const secret = advanceSecret(previous, now)
+  for (const server of servers) server.setTicketKeys(deriveTicketKey(secret, purpose))
+  const delayMs = ticketKeyLifetimeMs - (now % ticketKeyLifetimeMs)
+  setTimeout(() => renewTicketKeys(servers, secret, purpose), delayMs).unref()
 }

@@ -5,15 +5,15 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { UsageError } from '../../../errors.js'
+import { UsageError } from '../../../common/errors.js'
 import type { Options } from '../../../options/registry.js'
-import { whyUnread } from '../../../system/files/unreadable.js'
+import { describeReadError } from '../../../system/files/unreadable.js'
 import type { Certificate, Certificates } from '../certificates.js'
-import { makeSecret, secretAt, type TicketSecret } from '../ticket-secret.js'
+import { advanceSecret, createTicketSecret, type TicketSecret } from '../ticket-secret.js'
 
 type Files = Omit<Certificates, 'tickets'>
 
-const known = new WeakMap<Options, Files>()
+const filesByOptions = new WeakMap<Options, Files>()
 let tickets: TicketSecret | undefined
 
 /**
@@ -27,24 +27,24 @@ export function readCertificates(options: Options): string[] {
   const warnings: string[] = []
   const own = tlsCert.map((file, i) => readPair(file, tlsKey?.[i] ?? file, warnings))
   const ca = tlsCa === undefined ? undefined : readFile('tlsCa', tlsCa)
-  if (ca !== undefined) parse('tlsCa', tlsCa as string, ca)
-  known.set(options, { own, ca })
+  if (ca !== undefined) parseCertificate('tlsCa', tlsCa as string, ca)
+  filesByOptions.set(options, { own, ca })
   return warnings
 }
 
 /** The JSON for a kid with these options; undefined if it does not use TLS. */
-export function certificatesFor(options: Options): string | undefined {
-  const files = known.get(options)
+export function serializeCertificates(options: Options): string | undefined {
+  const files = filesByOptions.get(options)
   if (files === undefined) return undefined
   const now = Date.now()
-  tickets = secretAt(tickets ?? makeSecret(now), now)
+  tickets = advanceSecret(tickets ?? createTicketSecret(now), now)
   const certificates: Certificates = { ...files, tickets }
   return JSON.stringify(certificates)
 }
 
 function readPair(certFile: string, keyFile: string, warnings: string[]): Certificate {
   const cert = readFile('tlsCert', certFile)
-  const certificate = parse('tlsCert', certFile, cert)
+  const certificate = parseCertificate('tlsCert', certFile, cert)
   const key = keyFile === certFile ? cert : readFile('tlsKey', keyFile)
   if (!certificate.checkPrivateKey(parseKey(keyFile, key, keyFile === certFile))) {
     throw new UsageError(`tlsKey ${keyFile} does not match the certificate in ${certFile}`)
@@ -65,11 +65,11 @@ function readFile(option: string, file: string): string {
     return readFileSync(file, 'latin1').replace(/^\xef\xbb\xbf/, '')
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException
-    throw new UsageError(`${option} ${file} ${whyUnread(code)}`)
+    throw new UsageError(`${option} ${file} ${describeReadError(code)}`)
   }
 }
 
-function parse(option: string, file: string, text: string): X509Certificate {
+function parseCertificate(option: string, file: string, text: string): X509Certificate {
   try {
     return new X509Certificate(text)
   } catch (cause) {
@@ -77,7 +77,7 @@ function parse(option: string, file: string, text: string): X509Certificate {
   }
 }
 
-function parseKey(file: string, key: string, isOfCert: boolean): KeyObject {
+function parseKey(file: string, key: string, isCertFile: boolean): KeyObject {
   try {
     return createPrivateKey(key)
   } catch (cause) {
@@ -88,7 +88,7 @@ function parseKey(file: string, key: string, isOfCert: boolean): KeyObject {
       })
     }
     throw new UsageError(
-      isOfCert
+      isCertFile
         ? `tlsCert ${file} contains no PEM private key: set tlsKey to the key file`
         : `tlsKey ${file} contains no PEM private key`,
       { cause },

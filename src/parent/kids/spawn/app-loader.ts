@@ -1,7 +1,11 @@
 /** The module that Node.js preloads to turn the process of an app into a kid. */
 
-import { exitCodes } from '../../../errors.js'
-import { commonJsEntryMark, primaryPidName, whyMark } from '../../../protocol/kid-settings.js'
+import { exitCodes } from '../../../common/errors.js'
+import {
+  commonJsEntryMark,
+  primaryPidName,
+  startFailurePrefix,
+} from '../../../protocol/kid-settings.js'
 
 /*
  * It is a `data:` URL for `--import`, because nothing else runs before an app without a file on
@@ -79,7 +83,7 @@ const loadEntry = `
 
 /** The loader for a kid that inherits its program, at this path below /proc/self/fd. */
 export function loaderOfDescriptor(program: string): string {
-  const denied = `${whyMark}a kid must read its own code, which the permission model forbids: add --allow-fs-read=/proc/self/fd\n`
+  const denied = `${startFailurePrefix}a kid must read its own code, which the permission model forbids: add --allow-fs-read=/proc/self/fd\n`
   return loaderWith(`
     if (process.permission?.has('fs.read', '${program}') === false) {
       process.stderr.write(${JSON.stringify(denied)})

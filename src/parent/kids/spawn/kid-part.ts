@@ -3,7 +3,7 @@
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 
 /** Maps an fd of the parent to its number in the kid. */
-export type InKid = (fd: number) => number
+export type ToKidFd = (fd: number) => number
 
 /** Created before the kid is spawned. Then either `start` or `abandon` is called. */
 export interface KidPart {
@@ -13,12 +13,12 @@ export interface KidPart {
    */
   readonly fds?: Readonly<Record<string, number>>
   /** Further fds to pass, which have no key in the settings. */
-  readonly spareFds?: readonly number[]
+  readonly unnamedFds?: readonly number[]
   /** Node.js flags, for our own kids. */
   readonly flags?: readonly string[]
-  env?(inKid: InKid): NodeJS.ProcessEnv
+  env?(toKidFd: ToKidFd): NodeJS.ProcessEnv
   /** Additional settings, for our own kids. */
-  settings?(inKid: InKid): Partial<KidSettings>
+  settings?(toKidFd: ToKidFd): Partial<KidSettings>
   /** The kid was spawned, so the parent's copies of its fds can be closed. */
   start?(): void
   /** The kid could not be spawned. Closes everything. */

@@ -1,19 +1,19 @@
 /** Spawns a kid through the native launcher, which then executes the kid's program. */
 
-import { isOwn } from '../../../options/serves.js'
+import { usesOwnKid } from '../../../options/serves.js'
 import { identityOf } from '../../../system/processes/identity.js'
-import { pathOfDescriptor, places } from '../../../system/processes/kid-files.js'
+import { kidFileOffsets, pathOfDescriptor } from '../../../system/processes/kid-files.js'
 import {
   findLauncher,
   launchArguments,
   launchEnvironment,
 } from '../../../system/processes/launcher.js'
 import { startProcess } from '../../../system/processes/start-process.js'
-import { environmentOf } from './environment.js'
-import type { InKid, KidPart } from './kid-part.js'
-import { programOf } from './program.js'
+import { buildKidEnvironment } from './environment.js'
+import type { KidPart, ToKidFd } from './kid-part.js'
+import type { KidSpec } from './kid-spec.js'
+import { buildKidCommand } from './program.js'
 import { type ProcessEvents, SpawnedProcess } from './spawned-process.js'
-import type { WantedKid } from './wanted-kid.js'
 
 /**
  * The kid's fds are: /dev/null as 0; the output pipes as 1 and 2; the listeners from 3 on; the
@@ -24,30 +24,33 @@ import type { WantedKid } from './wanted-kid.js'
  * fails or the program is not found, the kid writes a message to stderr and exits with 126 or 127.
  */
 export function launchKid(
-  wanted: WantedKid,
+  spec: KidSpec,
   outputFds: readonly number[],
   parts: readonly KidPart[],
   on: ProcessEvents,
 ): SpawnedProcess {
-  const { options, listeners, files, release } = wanted
+  const { options, listeners, files, release } = spec
   const descriptors = [
-    ...['ignore' as const, ...outputFds],
+    'ignore' as const,
+    ...outputFds,
     ...listeners.map(({ fd, successor }) => successor?.fd ?? fd),
-    ...parts.flatMap(({ fds = {}, spareFds = [] }) => [...Object.values(fds), ...spareFds]),
+    ...parts.flatMap(({ fds = {}, unnamedFds = [] }) => [...Object.values(fds), ...unnamedFds]),
   ]
-  const inKid: InKid = (fd) => descriptors.indexOf(fd)
+  const toKidFd: ToKidFd = (fd) => descriptors.indexOf(fd)
   const identity = identityOf(options)
-  const isHeld = files.length > 0
-  const first = descriptors.length
-  const { program, args, reads } = programOf(
-    wanted,
+  const hasOpenFiles = files.length > 0
+  const firstFileFd = descriptors.length
+  const { program, args, reads } = buildKidCommand(
+    spec,
     parts.flatMap(({ flags = [] }) => flags),
-    isHeld ? first : undefined,
+    hasOpenFiles ? firstFileFd : undefined,
   )
-  const launcher = isHeld ? pathOfDescriptor(first + places.launcher) : findLauncher()
-  const isOpen = isHeld && isOwn(options.serves)
+  const launcher = hasOpenFiles
+    ? pathOfDescriptor(firstFileFd + kidFileOffsets.launcher)
+    : findLauncher()
+  const isOpen = hasOpenFiles && usesOwnKid(options.serves)
   const launch = {
-    descriptors: isOpen ? first + places.node : first,
+    descriptors: isOpen ? firstFileFd + kidFileOffsets.node : firstFileFd,
     isOpen,
     umask: options.umask,
     chdir: release.chdir,
@@ -56,7 +59,7 @@ export function launchKid(
     seccomp: options.seccomp === 'on',
   }
   const child = startProcess(launcher, launchArguments(launch, program, args), {
-    env: launchEnvironment(environmentOf(wanted, parts, inKid, identity)),
+    env: launchEnvironment(buildKidEnvironment(spec, parts, toKidFd, identity)),
     cwd: release.cwd,
     stdio: [...descriptors, ...files],
     // Give the kid its own session, so that it has no terminal to read, write or inject input into,

@@ -6,30 +6,44 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { resolveDirectories, workingDirectory } from '../../../directory.js'
-import { type NodeFlag, readFlags, readNodeOptions, whyUnfit } from '../../../options/node-flags.js'
+import { resolveDirectories, workingDirectory } from '../../../common/directory.js'
+import {
+  type NodeFlag,
+  parseNodeFlags,
+  parseNodeOptions,
+  unsupportedFlagReason,
+} from '../../../options/node-flags.js'
 import type { Options } from '../../../options/registry.js'
-import { nodeExecutable } from '../../../system/processes/node-executable.js'
+import { nodeExecutable } from '../../../system/processes/start-process.js'
 import type { Pin } from './pinned-paths.js'
 
 /**
  * The directory against which this process's flags were resolved. If it was deleted, any other will
  * do.
  */
-const startedIn = workingDirectory() ?? '/'
+const startupDirectory = workingDirectory() ?? '/'
 
-const required = new Set(['-r', '--require'])
-const imported = new Set(['--import', '--loader', '--experimental-loader'])
+const requireFlags = new Set(['-r', '--require'])
+const importFlags = new Set(['--import', '--loader', '--experimental-loader'])
 /**
  * Kids inherit the variables from these files, and their user may not be allowed to read the files.
  */
-const inEnvironment = new Set(['--env-file', '--env-file-if-exists'])
+const envFileFlags = new Set(['--env-file', '--env-file-if-exists'])
 /** Flags whose value is a path. */
-const withPath = new Set([
-  ...inEnvironment,
-  ...['--openssl-config', '--icu-data-dir', '--experimental-config-file', '--tls-keylog'],
-  ...['--redirect-warnings', '--diagnostic-dir', '--report-dir', '--report-directory'],
-  ...['--cpu-prof-dir', '--heap-prof-dir', '--trace-event-file-pattern', '--localstorage-file'],
+const pathFlags = new Set([
+  ...envFileFlags,
+  '--openssl-config',
+  '--icu-data-dir',
+  '--experimental-config-file',
+  '--tls-keylog',
+  '--redirect-warnings',
+  '--diagnostic-dir',
+  '--report-dir',
+  '--report-directory',
+  '--cpu-prof-dir',
+  '--heap-prof-dir',
+  '--trace-event-file-pattern',
+  '--localstorage-file',
 ])
 
 export interface NodeArguments {
@@ -41,44 +55,54 @@ export interface NodeArguments {
 
 /** The flags for kids with these options, with their paths unresolved. */
 export function nodeFlags({ nodeArgs }: Options): NodeFlag[] {
-  return flagsFrom(process.execArgv, nodeArgs)
+  return mergeFlags(process.execArgv, nodeArgs)
 }
 
 /** The flags for kids that start in `cwd`, with their paths resolved. */
 export function nodeArguments({ nodeArgs }: Options, cwd: string, pin: Pin): NodeArguments {
-  return argumentsFrom(process.execArgv, nodeArgs, resolveDirectories(startedIn), cwd, pin)
+  return resolveNodeArguments(
+    process.execArgv,
+    nodeArgs,
+    resolveDirectories(startupDirectory),
+    cwd,
+    pin,
+  )
 }
 
-function flagsFrom(inherited: readonly string[], given: readonly string[]): NodeFlag[] {
-  const fit = readFlags(inherited).filter(
-    (flag) => whyUnfit(flag) === undefined && !inEnvironment.has(flag.name),
+function mergeFlags(inherited: readonly string[], explicit: readonly string[]): NodeFlag[] {
+  const usable = parseNodeFlags(inherited).filter(
+    (flag) => unsupportedFlagReason(flag) === undefined && !envFileFlags.has(flag.name),
   )
-  return [...fit, ...readFlags(given)]
+  return [...usable, ...parseNodeFlags(explicit)]
 }
 
 /**
  * Merges flags and resolves their paths. `inherited` are the flags of a parent that was started in
  * `from`; kids start in `to`.
  */
-export function argumentsFrom(
+export function resolveNodeArguments(
   inherited: readonly string[],
-  given: readonly string[],
+  explicit: readonly string[],
   from: string,
   to: string,
   pin: Pin = (path) => path,
 ): NodeArguments {
-  const flags = flagsFrom(inherited, given)
+  const flags = mergeFlags(inherited, explicit)
   const conditions = flags.filter(({ name }) => name === '-C' || name === '--conditions')
   const words = flags.flatMap((flag) => {
-    const value = pinValue({ ...flag, value: placed(flag, from, to, conditions) }, from, pin)
+    const value = pinValue(
+      { ...flag, value: resolveFlagValue(flag, from, to, conditions) },
+      from,
+      pin,
+    )
     if (value === undefined || value === flag.value) return flag.words
     const [first = ''] = flag.words
     return flag.words.length === 2 ? [first, value] : [`${first.split('=', 1)[0]}=${value}`]
   })
   return {
     words,
-    modules: readFlags(words)
-      .flatMap(fileOf)
+    modules: parseNodeFlags(words)
+      .flatMap(preloadedFile)
       .filter((file) => existsSync(file)),
   }
 }
@@ -86,7 +110,7 @@ export function argumentsFrom(
 /** Pins the paths of the preloads in NODE_OPTIONS, for kids that start in `cwd`. */
 export function pinNodeOptions(nodeOptions: string, cwd: string, pin: Pin): string {
   let hasChanged = false
-  const texts = readNodeOptions(nodeOptions).map((flag) => {
+  const texts = parseNodeOptions(nodeOptions).map((flag) => {
     const value = pinValue(flag, cwd, pin)
     if (value === undefined || value === flag.value) return flag.text
     hasChanged = true
@@ -98,11 +122,11 @@ export function pinNodeOptions(nodeOptions: string, cwd: string, pin: Pin): stri
 /** A flag's value, with the path of a preload or an env file pinned. */
 function pinValue({ name, value }: NodeFlag, cwd: string, pin: Pin): string | undefined {
   if (value === undefined) return undefined
-  if (inEnvironment.has(name) || (required.has(name) && /^\.{0,2}\//.test(value))) {
+  if (envFileFlags.has(name) || (requireFlags.has(name) && /^\.{0,2}\//.test(value))) {
     const path = resolve(cwd, value)
     return pin(path) === path ? value : pin(path)
   }
-  if (!imported.has(name) || !/^(\.{0,2}\/|file:)/.test(value)) return value
+  if (!importFlags.has(name) || !/^(\.{0,2}\/|file:)/.test(value)) return value
   try {
     const url = new URL(value, pathToFileURL(join(cwd, '/')))
     const path = fileURLToPath(url)
@@ -116,16 +140,16 @@ function pinValue({ name, value }: NodeFlag, cwd: string, pin: Pin): string | un
 /**
  * Resolves a flag's relative path or package name, so that it is valid in any working directory.
  */
-function placed(
+function resolveFlagValue(
   { name, value }: NodeFlag,
   from: string,
   to: string,
   conditions: readonly NodeFlag[],
 ): string | undefined {
   if (value === undefined) return undefined
-  if (withPath.has(name)) return resolve(from, value)
-  const isImported = imported.has(name)
-  if (!isImported && !required.has(name)) return value
+  if (pathFlags.has(name)) return resolve(from, value)
+  const isImported = importFlags.has(name)
+  if (!isImported && !requireFlags.has(name)) return value
   if (/^\.\.?(\/|$)/.test(value)) {
     return isImported ? new URL(value, pathToFileURL(join(from, '/'))).href : resolve(from, value)
   }
@@ -162,8 +186,8 @@ function resolvePackage(
 }
 
 /** The file that a flag preloads, if its value is a path. */
-function fileOf({ name, value = '' }: NodeFlag): string[] {
-  if (!required.has(name) && !imported.has(name)) return []
+function preloadedFile({ name, value = '' }: NodeFlag): string[] {
+  if (!requireFlags.has(name) && !importFlags.has(name)) return []
   if (isAbsolute(value)) return [value]
-  return imported.has(name) && value.startsWith('file:') ? [fileURLToPath(value)] : []
+  return importFlags.has(name) && value.startsWith('file:') ? [fileURLToPath(value)] : []
 }

@@ -1,13 +1,13 @@
 /** Builds the settings that preforkd's own kids get in addition to the public protocol. */
 
 import { hasClients } from '../../../options/listen-address.js'
-import { type Options, valuesFor } from '../../../options/registry.js'
-import { isOwn, type OwnServes } from '../../../options/serves.js'
+import { type Options, pickOptionsFor } from '../../../options/registry.js'
+import { type OwnServes, usesOwnKid } from '../../../options/serves.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
-import type { WantedKid } from './wanted-kid.js'
+import type { KidSpec } from './kid-spec.js'
 
 /** How long a kid reserves a slot for an order if `lateAfter` is `never`. */
-const slotKeptFor = 5
+const slotReservationMs = 5
 
 /**
  * Whether the kid, rather than the parent, enforces `connectionTimeout`. That is the case with
@@ -15,16 +15,16 @@ const slotKeptFor = 5
  */
 export function kidEndsConnections({ serves, slots, blocking }: Options): boolean {
   if (blocking === 'on') return false
-  return serves.kind === 'program' || (isOwn(serves) && slots > 1)
+  return serves.kind === 'program' || (usesOwnKid(serves) && slots > 1)
 }
 
-export function ownSettings(
-  { options }: Pick<WantedKid, 'options'>,
+export function buildKidSettings(
+  { options }: Pick<KidSpec, 'options'>,
   serves: OwnServes,
 ): KidSettings {
   const endsConnections = kidEndsConnections(options)
   return {
-    ...valuesFor('kid', options),
+    ...pickOptionsFor('kid', options),
     blocking: options.blocking,
     proxyProtocol: options.proxyProtocol,
     serves,
@@ -34,7 +34,7 @@ export function ownSettings(
     connectionTimeout: endsConnections ? options.connectionTimeout : undefined,
     killedAfter: endsConnections ? undefined : options.connectionTimeout,
     renews: options.connectionTimeout !== undefined,
-    lateAfter: options.lateAfter === 'never' ? slotKeptFor : options.lateAfter,
+    lateAfter: options.lateAfter === 'never' ? slotReservationMs : options.lateAfter,
     undumpable: options.user !== undefined,
     parent: process.pid,
   }

@@ -1,7 +1,7 @@
 /** Pins the paths of executables and scripts in a `program`, `kid` or `server` command. */
 
 import { resolve } from 'node:path'
-import { statIfAny } from '../../../directory.js'
+import { tryStat } from '../../../common/directory.js'
 import type { Command } from '../../../options/serves.js'
 import type { Pin } from './pinned-paths.js'
 
@@ -33,6 +33,6 @@ export function pinCommand(command: Command, cwd: string, pin: Pin): Command {
 }
 
 function isCode(path: string): boolean {
-  const stats = systemPath.test(path) ? undefined : statIfAny(path)
+  const stats = systemPath.test(path) ? undefined : tryStat(path)
   return stats?.isFile() === true && ((stats.mode & 0o111) !== 0 || scriptName.test(path))
 }

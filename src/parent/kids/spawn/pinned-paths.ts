@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { resolveDirectories } from '../../../directory.js'
+import { resolveDirectories } from '../../../common/directory.js'
 
 /** Maps an absolute path to the resolved path that kids use. */
 export type Pin = (path: string) => string
@@ -28,12 +28,12 @@ export class PinnedPaths {
   }
 
   /** Whether any symlink now points somewhere else. */
-  haveMoved(): boolean {
+  hasMovedLink(): boolean {
     return [...this.#resolved].some(([path, resolved]) => resolveDirectories(path) !== resolved)
   }
 
   /** Whether any symlink target has been deleted. */
-  areGone(): boolean {
+  hasDeletedTarget(): boolean {
     return !this.#targets.every((target) => existsSync(target))
   }
 }

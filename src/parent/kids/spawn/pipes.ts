@@ -6,13 +6,13 @@ import { close, type Pipe } from '../../../system/descriptors.js'
  * Opens a pipe to a kid. `parentEnd` is the end that the parent keeps. @throws SystemError (EMFILE,
  * ENFILE)
  */
-export type OpenPipe = (ours: keyof Pipe) => Pipe
+export type OpenPipe = (parentEnd: keyof Pipe) => Pipe
 
 /**
  * Opens a pipe to the kid (`down`) and one from it (`up`), or neither. @throws SystemError (EMFILE,
  * ENFILE)
  */
-export function openBothWays(open: OpenPipe): { down: Pipe; up: Pipe } {
+export function openPipePair(open: OpenPipe): { down: Pipe; up: Pipe } {
   const down = open('writeFd')
   try {
     return { down, up: open('readFd') }

@@ -1,37 +1,41 @@
 /** Builds the command line of a kid. */
 
 import { pathToFileURL } from 'node:url'
-import { isOwn, type OwnServes } from '../../../options/serves.js'
-import { builtFile } from '../../../package.js'
-import { pathOfDescriptor, places } from '../../../system/processes/kid-files.js'
-import { wordsOf } from '../../../system/processes/launcher.js'
+import { builtFile } from '../../../common/package.js'
+import { type OwnServes, usesOwnKid } from '../../../options/serves.js'
+import { kidFileOffsets, pathOfDescriptor } from '../../../system/processes/kid-files.js'
+import { splitCommand } from '../../../system/processes/launcher.js'
 import { loaderOfDescriptor, loaderOfFile } from './app-loader.js'
-import { nameDescriptors } from './server-command.js'
-import type { WantedKid } from './wanted-kid.js'
+import type { KidSpec } from './kid-spec.js'
+import { expandSocketPlaceholders } from './server-command.js'
 
 /**
  * A kid's executable, its arguments, and the files that it must read before it can report an error.
  * `extraFlags` are additional Node.js flags. `fd` is the kid's descriptor of the kid bundle;
  * undefined if this system needs a path.
  */
-export function programOf(wanted: WantedKid, added: readonly string[], fd: number | undefined) {
-  const { listeners, release } = wanted
-  const { serves } = wanted.release
-  if (!isOwn(serves)) {
+export function buildKidCommand(
+  spec: KidSpec,
+  extraFlags: readonly string[],
+  fd: number | undefined,
+) {
+  const { listeners, release } = spec
+  const { serves } = spec.release
+  if (!usesOwnKid(serves)) {
     const { kind, command } = serves
-    const [program, args] = wordsOf(
-      kind === 'server' ? nameDescriptors(command, listeners) : command,
+    const [program, args] = splitCommand(
+      kind === 'server' ? expandSocketPlaceholders(command, listeners) : command,
     )
     return { program, args, reads: [] }
   }
   const { words, modules } = release.nodeArguments
   const path = builtFile(serves.kind === 'app' ? 'kid/app.js' : 'kid/main.js')
   // The first file that the kid reads: the addon, or else the bundle, which has the same owner.
-  const readFirst = fd === undefined ? path : pathOfDescriptor(fd + places.addon)
+  const readFirst = fd === undefined ? path : pathOfDescriptor(fd + kidFileOffsets.addon)
   const handler = 'path' in serves ? [serves.path] : []
   return {
     program: process.execPath,
-    args: [...words, ...added, ...ourArguments(serves, path, fd)],
+    args: [...words, ...extraFlags, ...entryArguments(serves, path, fd)],
     reads: [readFirst, ...modules, ...handler],
   }
 }
@@ -40,7 +44,11 @@ export function programOf(wanted: WantedKid, added: readonly string[], fd: numbe
  * The entry arguments for Node.js: the kid bundle or, for an `app`, the bundle as a preload before
  * the app's script.
  */
-function ourArguments(serves: OwnServes, path: string, fd: number | undefined): readonly string[] {
+function entryArguments(
+  serves: OwnServes,
+  path: string,
+  fd: number | undefined,
+): readonly string[] {
   if (serves.kind === 'app') return [...preloadFlags(fd), serves.path, ...serves.args]
   // Without this flag, Node.js would resolve the path of a file that may be unlinked. The kid hides
   // the flag from its child processes.

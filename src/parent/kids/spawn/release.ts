@@ -4,9 +4,9 @@ import { dirname } from 'node:path'
 import {
   linkedDirectory,
   resolveDirectories,
-  statIfAny,
+  tryStat,
   workingDirectory,
-} from '../../../directory.js'
+} from '../../../common/directory.js'
 import type { Options } from '../../../options/registry.js'
 import type { Serves } from '../../../options/serves.js'
 import { type NodeArguments, nodeArguments, nodeFlags, pinNodeOptions } from './node-arguments.js'
@@ -92,5 +92,5 @@ function pinServes(serves: Serves, cwd: string, pin: Pin): Serves {
 function directoryOfEntry(path: string): string {
   const packages = path.indexOf('/node_modules/')
   if (packages >= 0) return path.slice(0, packages) || '/'
-  return statIfAny(path)?.isDirectory() ? path : dirname(path)
+  return tryStat(path)?.isDirectory() ? path : dirname(path)
 }

@@ -1,6 +1,6 @@
 /** Replaces listener names with fd numbers in the command of a `server`, as Circus does. */
 
-import { UsageError } from '../../../errors.js'
+import { UsageError } from '../../../common/errors.js'
 import type { Options } from '../../../options/registry.js'
 import type { Command } from '../../../options/serves.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
@@ -9,35 +9,43 @@ import type { Listener } from '../../../system/sockets/listeners.js'
  * The fd of the first listener in a kid. It cannot be lower, because libuv clears O_NONBLOCK on fds
  * 0 to 2, which would also affect the parent.
  */
-export const firstListener = 3
+export const firstListenerFd = 3
 
 /** `$(preforkd.sockets.web)` or `((preforkd.sockets.web))`, case-insensitive, as in Circus. */
-const socketName = /\$\(preforkd\.sockets\.([^()]*)\)|\(\(preforkd\.sockets\.([^()]*)\)\)/gi
+const socketPlaceholder = /\$\(preforkd\.sockets\.([^()]*)\)|\(\(preforkd\.sockets\.([^()]*)\)\)/gi
 
-/** Throws UsageError if the command names an unknown listener. Call this before anything is started. */
+/**
+ * Throws UsageError if the command names an unknown listener. Call this before anything is started.
+ */
 export function checkServerCommand({ serves }: Options, listeners: readonly Listener[]): void {
-  if (serves.kind === 'server') nameDescriptors(serves.command, listeners)
+  if (serves.kind === 'server') expandSocketPlaceholders(serves.command, listeners)
 }
 
 /** Whether a command contains a listener placeholder. */
-export function namesDescriptors(command: Command): boolean {
-  return [command].flat().some((text) => text.search(socketName) >= 0)
+export function hasSocketPlaceholder(command: Command): boolean {
+  return [command].flat().some((text) => text.search(socketPlaceholder) >= 0)
 }
 
 /**
  * Replaces each listener placeholder in a command with that listener's fd. Throws UsageError for an
  * unknown name.
  */
-export function nameDescriptors(command: Command, listeners: readonly Listener[]): Command {
+export function expandSocketPlaceholders(
+  command: Command,
+  listeners: readonly Listener[],
+): Command {
   const replace = (text: string) =>
-    text.replace(socketName, (written, name: string | undefined, inner: string | undefined) => {
-      const wanted = (name ?? inner ?? '').toLowerCase()
-      const at = listeners.findIndex((listener) => listener.name.toLowerCase() === wanted)
-      if (at >= 0) return String(firstListener + at)
-      const known = listeners.map((listener) => listener.name).join(', ')
-      throw new UsageError(
-        `server refers to ${written}, but the listeners are named ${known}: put NAME= before an address in listen`,
-      )
-    })
+    text.replace(
+      socketPlaceholder,
+      (written, name: string | undefined, inner: string | undefined) => {
+        const wanted = (name ?? inner ?? '').toLowerCase()
+        const at = listeners.findIndex((listener) => listener.name.toLowerCase() === wanted)
+        if (at >= 0) return String(firstListenerFd + at)
+        const known = listeners.map((listener) => listener.name).join(', ')
+        throw new UsageError(
+          `server refers to ${written}, but the listeners are named ${known}: put NAME= before an address in listen`,
+        )
+      },
+    )
   return typeof command === 'string' ? replace(command) : command.map(replace)
 }

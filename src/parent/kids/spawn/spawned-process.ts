@@ -7,26 +7,26 @@ import {
 } from '../../../system/processes/inspector-signal.js'
 import { tracerOf } from '../../../system/processes/process.js'
 import { ProcessHandle } from '../../../system/processes/process-handle.js'
-import { signalProcess, whenNotStarted } from '../../../system/processes/start-process.js'
+import { onSpawnError, signalProcess } from '../../../system/processes/start-process.js'
 
 /** How a process exited. */
-export interface ProcessEnd {
+export interface ProcessExit {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
   /** Why the process could not be spawned; undefined if it was. */
   readonly spawnError?: Error
   /** Set if the process could not be reaped. `code` and `signal` are then null. */
-  readonly left?: Remains
+  readonly unreaped?: UnreapedProcess
 }
 
 /** A process that could not be reaped. */
-export interface Remains {
+export interface UnreapedProcess {
   /** The pid of the tracer that keeps the process from being reaped; undefined if there is none. */
   readonly tracer: number | undefined
   /**
    * Set if the process survived SIGKILL: returns whether it is still alive. Undefined for a zombie.
    */
-  readonly lives?: () => boolean
+  readonly isAlive?: () => boolean
 }
 
 /** Callbacks for the exit of a kid's process. */
@@ -35,13 +35,13 @@ export interface ProcessEvents {
    * Called once, asynchronously, when the process was reaped or could not be spawned. After SIGKILL
    * it is called within a few seconds, even if the process cannot be reaped.
    */
-  ended(end: ProcessEnd): void
+  ended(end: ProcessExit): void
   /** The kid tried to hide whether it is alive, and must be killed. */
   broke(detail: string): void
 }
 
 /** How long to wait for a process to die after SIGKILL before giving up on it. */
-const dying = 5_000
+const killTimeoutMs = 5_000
 
 /*
  * Node.js reports a child's exit when waitpid() returns it. A kid can abuse that with ptrace in two
@@ -65,14 +65,14 @@ export class SpawnedProcess {
    * Node.js no longer waits for this process although it was not reaped, so this class must reap
    * it.
    */
-  #isOurs = false
-  #isOver = false
-  #dying: NodeJS.Timeout | undefined
+  #mustReap = false
+  #hasEnded = false
+  #killTimer: NodeJS.Timeout | undefined
 
   constructor(child: ChildProcess, on: ProcessEvents) {
     this.#child = child
     this.#on = on
-    whenNotStarted(child, (spawnError) => this.#end({ code: null, signal: null, spawnError }))
+    onSpawnError(child, (spawnError) => this.#end({ code: null, signal: null, spawnError }))
     child.once('exit', (code, signal) => this.#onExit({ code, signal }))
     if (child.pid === undefined) return
     this.#handle = ProcessHandle.open(child.pid, () => this.#onDeath())
@@ -85,15 +85,15 @@ export class SpawnedProcess {
 
   /** Sends a signal, unless the process has ended. Returns whether it was sent. */
   signal(name: NodeJS.Signals): boolean {
-    if (this.#isOver) return false
-    const sent = this.#isOurs
+    if (this.#hasEnded) return false
+    const sent = this.#mustReap
       ? this.#handle?.signal(name) === true
       : signalProcess(this.#child, name)
     // Start the timeout even if kill() failed, in which case only the kid itself can exit.
     if (name === 'SIGKILL' && this.pid !== undefined) {
       // Defer past the poll phase: after a pause of the parent, the timer fires before the exit
       // event.
-      this.#dying ??= setTimeout(() => setImmediate(() => this.#giveUp()), dying)
+      this.#killTimer ??= setTimeout(() => setImmediate(() => this.#giveUp()), killTimeoutMs)
     }
     return sent
   }
@@ -104,51 +104,51 @@ export class SpawnedProcess {
    */
   openInspector(): boolean {
     const pid = this.pid
-    if (this.#isOver || pid === undefined || !expectsInspectorSignal(pid)) return false
+    if (this.#hasEnded || pid === undefined || !expectsInspectorSignal(pid)) return false
     return this.#handle?.signal(inspectorSignal) === true
   }
 
   /** Handles the `exit` event of the ChildProcess, which ptrace can fake. */
-  #onExit(end: ProcessEnd): void {
-    if (this.#isOver) return
+  #onExit(end: ProcessExit): void {
+    if (this.#hasEnded) return
     const condition = this.#handle?.condition ?? 'reaped'
     if (condition === 'reaped') {
       this.#end(end)
       return
     }
-    this.#isOurs = true
+    this.#mustReap = true
     if (condition === 'dead') this.#onDeath()
     else this.#on.broke('stopped after making the parent its tracer (ptrace)')
   }
 
   /** The process is dead. If Node.js is still waiting for it, the `exit` event follows shortly. */
   #onDeath(): void {
-    if (this.#isOver) return
-    if (this.#isOurs) {
+    if (this.#hasEnded) return
+    if (this.#mustReap) {
       this.#end(this.#handle?.reap() ?? { code: null, signal: null })
     } else if (this.#handle?.condition === 'alive') {
       const tracer = tracerOf(this.#child.pid as number)
-      this.#end({ code: null, signal: null, left: { tracer } })
+      this.#end({ code: null, signal: null, unreaped: { tracer } })
     }
   }
 
   #giveUp(): void {
     const tracer = tracerOf(this.#child.pid as number)
-    this.#end({ code: null, signal: null, left: { tracer, lives: () => this.#lives } })
+    this.#end({ code: null, signal: null, unreaped: { tracer, isAlive: () => this.#isAlive } })
   }
 
   /** Whether the process is still running after the parent has given up on it. */
-  get #lives(): boolean {
-    return this.#isOurs || (this.#child.exitCode === null && this.#child.signalCode === null)
+  get #isAlive(): boolean {
+    return this.#mustReap || (this.#child.exitCode === null && this.#child.signalCode === null)
   }
 
-  #end(end: ProcessEnd): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    clearTimeout(this.#dying)
+  #end(end: ProcessExit): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    clearTimeout(this.#killTimer)
     this.#handle?.close()
     // An unreaped kid must not keep the parent from exiting.
-    if (end.left !== undefined) this.#child.unref()
+    if (end.unreaped !== undefined) this.#child.unref()
     this.#on.ended(end)
   }
 }

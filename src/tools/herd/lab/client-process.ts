@@ -6,20 +6,20 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import pTimeout from 'p-timeout'
-import { InternalError } from '../../../errors.js'
-import { builtFile } from '../../../package.js'
-import { connectionLimit, type LabLoad, type LabLoadResult } from './lab-load.js'
+import { InternalError } from '../../../common/errors.js'
+import { builtFile } from '../../../common/package.js'
+import { connectionTimeoutMs, type LabLoad, type LabLoadResult } from './lab-load.js'
 
 /** The load client has exited or timed out, so no further measurement is possible. */
-export class ClientGone extends InternalError {}
+export class LoadClientError extends InternalError {}
 
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 
 /**
  * A child process that replies to each IPC message. It is reused for a whole run, because a freshly
  * started client is slow.
  */
-export class AskedProcess {
+export class RpcProcess {
   readonly #process: ChildProcess
 
   /** `execArgv` holds the Node.js flags that the program needs. */
@@ -34,24 +34,31 @@ export class AskedProcess {
    * Sends a message and waits for the reply, one at a time. @throws LoadClientError on exit or
    * timeout, or the signal's abort reason
    */
-  async ask(question: object, milliseconds: number, signal: AbortSignal = never): Promise<unknown> {
+  async request(
+    payload: object,
+    timeoutMs: number,
+    signal: AbortSignal = neverAborted,
+  ): Promise<unknown> {
     signal.throwIfAborted()
-    const over = new AbortController()
-    const either = AbortSignal.any([signal, over.signal])
+    const finished = new AbortController()
+    const combinedSignal = AbortSignal.any([signal, finished.signal])
     try {
-      const answer = once(this.#process, 'message', { signal: either })
-      const end = once(this.#process, 'exit', { signal: either }).then(() => {
-        throw new ClientGone('the load client exited')
+      const answer = once(this.#process, 'message', { signal: combinedSignal })
+      const end = once(this.#process, 'exit', { signal: combinedSignal }).then(() => {
+        throw new LoadClientError('the load client exited')
       })
-      this.#process.send(question)
-      const message = new ClientGone('the load client did not answer in time')
-      const [result] = await pTimeout(Promise.race([answer, end]), { milliseconds, message })
+      this.#process.send(payload)
+      const message = new LoadClientError('the load client did not answer in time')
+      const [result] = await pTimeout(Promise.race([answer, end]), {
+        milliseconds: timeoutMs,
+        message,
+      })
       return result
     } catch (error) {
       signal.throwIfAborted()
       throw error
     } finally {
-      over.abort()
+      finished.abort()
     }
   }
 
@@ -65,14 +72,14 @@ export class AskedProcess {
 }
 
 /** The lab's load client. It opens a new connection for each request, at little CPU cost. */
-export class ClientProcess extends AskedProcess {
+export class ClientProcess extends RpcProcess {
   constructor() {
     super(pathToFileURL(builtFile('herd/lab-client.js')))
   }
 
   /** Generates one load at a time. @throws LoadClientError, or the signal's abort reason */
-  make(load: LabLoad, signal?: AbortSignal): Promise<LabLoadResult> {
-    const milliseconds = load.milliseconds + 2 * connectionLimit
-    return this.ask(load, milliseconds, signal) as Promise<LabLoadResult>
+  generateLoad(load: LabLoad, signal?: AbortSignal): Promise<LabLoadResult> {
+    const timeoutMs = load.milliseconds + 2 * connectionTimeoutMs
+    return this.request(load, timeoutMs, signal) as Promise<LabLoadResult>
   }
 }

@@ -5,51 +5,61 @@
 
 import { performance } from 'node:perf_hooks'
 import { close, connect, poll, read, resetOnClose, writeText } from '../../../system/descriptors.js'
-import { negated } from '../../../system/errno.js'
+import { negatedErrno } from '../../../system/errno.js'
 import { setParentDeathSignal } from '../../../system/processes/process.js'
-import { type Arrivals, arrivalsOf } from '../statistics/arrivals.js'
-import { Bursts } from '../statistics/bursts.js'
-import { Latencies } from '../statistics/histogram.js'
-import { randomFrom } from '../statistics/random.js'
-import { addToEpoll, openEpoll, setTimerSlack, waitOnEpoll } from './calls.js'
-import { connectionLimit, type LabLoad, type LabLoadResult, MOST_OPEN } from './lab-load.js'
+import { type Arrivals, createArrivals } from '../statistics/arrivals.js'
+import { BurstRecorder } from '../statistics/bursts.js'
+import { LatencyHistogram } from '../statistics/histogram.js'
+import { seededRandom } from '../statistics/random.js'
+import {
+  connectionTimeoutMs,
+  type LabLoad,
+  type LabLoadResult,
+  MAX_OPEN_CONNECTIONS,
+} from './lab-load.js'
+import { addToEpoll, openEpoll, setTimerSlack, waitOnEpoll } from './syscalls.js'
 
-const EAGAIN = negated('EAGAIN')
+const EAGAIN = negatedErrno('EAGAIN')
 const loopback = '127.0.0.1'
 /** The longest wait before timeouts are checked again. */
-const beat = 20_000
+const maxWaitUs = 20_000
 /** How long to wait before retrying the request on a connection that is not established yet. */
-const patienceToSend = 500
+const sendRetryUs = 500
 
 interface Connection {
   readonly fd: number
-  readonly intended: number
-  readonly begun: number
-  readonly works: boolean
+  readonly scheduledAt: number
+  readonly startedAt: number
+  readonly isHeavy: boolean
   sent: boolean
   answered: boolean
 }
 
 /** Generates the load. Blocks the whole process until it is done. */
-export function makeLoad(load: LabLoad): LabLoadResult {
+export function generateLoad(load: LabLoad): LabLoadResult {
   const epoll = openEpoll()
   const epolls = Int32Array.of(epoll)
-  const random = randomFrom(load.seed)
+  const random = seededRandom(load.seed)
   const open = new Map<number, Connection>()
   const unsent = new Set<Connection>()
-  const latencies = new Latencies()
+  const latencies = new LatencyHistogram()
   const cpu = process.cpuUsage()
-  const begun = microseconds()
-  const arrivals: Arrivals = arrivalsOf(load.arrivals, begun, load.milliseconds * 1000, random)
-  const bursts = new Bursts(load.arrivals.kind === 'burst' ? load.arrivals.size : 0)
+  const startedAt = nowUs()
+  const arrivals: Arrivals = createArrivals(
+    load.arrivals,
+    startedAt,
+    load.milliseconds * 1000,
+    random,
+  )
+  const bursts = new BurstRecorder(load.arrivals.kind === 'burst' ? load.arrivals.size : 0)
   const buffer = Buffer.alloc(512)
   let answered = 0
   let failed = 0
-  let looked = begun
+  let lastCheckAt = startedAt
 
-  const begin = (now: number) => {
-    const intended = arrivals.take(now)
-    const works = load.workPart > 0 && random() < load.workPart
+  const openConnection = (now: number) => {
+    const scheduledAt = arrivals.take(now)
+    const isHeavy = load.heavyFraction > 0 && random() < load.heavyFraction
     const fd = connect(loopback, load.port)
     if (fd < 0) {
       failed++
@@ -57,13 +67,13 @@ export function makeLoad(load: LabLoad): LabLoadResult {
       return
     }
     resetOnClose(fd)
-    const connection = { fd, intended, begun: now, works, sent: false, answered: false }
+    const connection = { fd, scheduledAt, startedAt: now, isHeavy, sent: false, answered: false }
     open.set(fd, connection)
     send(connection)
   }
 
   const send = (connection: Connection) => {
-    const request = connection.works ? load.requests.works : load.requests.light
+    const request = connection.isHeavy ? load.requests.heavy : load.requests.light
     const sent = writeText(connection.fd, request)
     if (sent === request.length) {
       connection.sent = true
@@ -83,63 +93,64 @@ export function makeLoad(load: LabLoad): LabLoadResult {
     close(connection.fd)
     if (ok) answered++
     else failed++
-    arrivals.ended(microseconds(), ok)
+    arrivals.ended(nowUs(), ok)
   }
 
-  const hear = (connection: Connection) => {
+  const onReadable = (connection: Connection) => {
     const bytes = read(connection.fd, buffer)
     if (bytes > 0) {
       if (connection.answered) return
       connection.answered = true
-      const now = microseconds()
-      if (!connection.works || load.workPart === 1) latencies.add(now - connection.intended)
-      bursts.answered(connection.intended, now)
+      const now = nowUs()
+      if (!connection.isHeavy || load.heavyFraction === 1)
+        latencies.add(now - connection.scheduledAt)
+      bursts.recordReply(connection.scheduledAt, now)
     } else if (bytes === 0) end(connection, connection.answered)
     // Some servers close with an RST after the response, which is not a failure.
     else if (bytes !== EAGAIN) end(connection, connection.answered)
   }
 
-  const lookAtClock = (now: number) => {
-    looked = now
+  const checkTimeouts = (now: number) => {
+    lastCheckAt = now
     for (const connection of [...unsent]) send(connection)
     for (const connection of [...open.values()]) {
-      if (now - connection.begun > connectionLimit * 1000) end(connection, false)
+      if (now - connection.startedAt > connectionTimeoutMs * 1000) end(connection, false)
     }
   }
 
   for (;;) {
-    const now = microseconds()
-    if (now - looked >= (unsent.size > 0 ? patienceToSend : beat)) lookAtClock(now)
-    if (open.size < MOST_OPEN && arrivals.next() <= now) {
-      begin(now)
+    const now = nowUs()
+    if (now - lastCheckAt >= (unsent.size > 0 ? sendRetryUs : maxWaitUs)) checkTimeouts(now)
+    if (open.size < MAX_OPEN_CONNECTIONS && arrivals.next() <= now) {
+      openConnection(now)
       continue
     }
     const fd = waitOnEpoll(epoll, 0)
     if (fd >= 0) {
       const connection = open.get(fd)
-      if (connection !== undefined) hear(connection)
+      if (connection !== undefined) onReadable(connection)
       continue
     }
     if (open.size === 0 && arrivals.next() === Number.POSITIVE_INFINITY) break
-    const due = open.size < MOST_OPEN ? arrivals.next() - now : beat
-    poll(epolls, Math.max(0, Math.min(due, unsent.size > 0 ? patienceToSend : beat)))
+    const due = open.size < MAX_OPEN_CONNECTIONS ? arrivals.next() - now : maxWaitUs
+    poll(epolls, Math.max(0, Math.min(due, unsent.size > 0 ? sendRetryUs : maxWaitUs)))
   }
   close(epoll)
-  const took = microseconds() - begun
+  const elapsedUs = nowUs() - startedAt
   const { user, system } = process.cpuUsage(cpu)
   return {
     answered,
     failed,
-    seconds: took / 1e6,
+    seconds: elapsedUs / 1e6,
     latencyUs: latencies.percentiles,
     histogram: latencies.histogram,
     drain: bursts.drain,
     cpuUs: user + system,
-    busy: (user + system) / took,
+    busy: (user + system) / elapsedUs,
   }
 }
 
-function microseconds(): number {
+function nowUs(): number {
   return performance.now() * 1000
 }
 
@@ -148,5 +159,5 @@ if (process.send !== undefined) {
   // order to exit with the lab.
   setParentDeathSignal('SIGKILL')
   setTimerSlack(1_000)
-  process.on('message', (load: LabLoad) => process.send?.(makeLoad(load)))
+  process.on('message', (load: LabLoad) => process.send?.(generateLoad(load)))
 }

@@ -10,24 +10,24 @@ const [strategy, kids, port] = process.argv.slice(2)
 cluster.schedulingPolicy = strategy === 'cluster-rr' ? cluster.SCHED_RR : cluster.SCHED_NONE
 
 if (cluster.isPrimary) {
-  const forked = Array.from({ length: Number(kids) }, () => cluster.fork())
-  let left = forked.length
+  const kidProcesses = Array.from({ length: Number(kids) }, () => cluster.fork())
+  let running = kidProcesses.length
   cluster.on('exit', () => {
-    left--
+    running--
     // A measurement is invalid with a kid missing, so kill them all.
     process.exitCode = 1
-    for (const kid of forked) kid.process.kill('SIGKILL')
-    if (left === 0) process.exit()
+    for (const kid of kidProcesses) kid.process.kill('SIGKILL')
+    if (running === 0) process.exit()
   })
   process.on('SIGTERM', () => {
-    for (const kid of forked) kid.process.kill('SIGKILL')
+    for (const kid of kidProcesses) kid.process.kill('SIGKILL')
   })
 } else {
   const { default: handle, setup } = await import('./lab-handler.js')
   // The typings of Node.js 20 do not allow reusePort and fd here.
-  const place: object =
+  const listenOptions: object =
     strategy === 'cluster-reuseport'
       ? { host: '127.0.0.1', port: Number(port), reusePort: true }
       : { fd: 3 }
-  createServer(handle).listen({ ...place, backlog: 4096 }, setup)
+  createServer(handle).listen({ ...listenOptions, backlog: 4096 }, setup)
 }

@@ -4,25 +4,25 @@
  */
 
 import type { Socket } from 'node:net'
-import { sleep } from './calls.js'
-import { field, openCounts } from './shared-counts.js'
+import { counterOffsets, openCounters } from './shared-counters.js'
+import { sleep } from './syscalls.js'
 
-const counts = openCounts(process.env.HERD_MEMORY ?? '')
+const counts = openCounters(process.env.HERD_MEMORY ?? '')
 const kid = counts.claim()
-const start = counts.start(kid)
+const slotOffset = counts.slotOffset(kid)
 
 /** Marks this kid as ready in shared memory. */
 export function setup(): void {
-  counts.announce(kid)
+  counts.markReady(kid)
 }
 
 export default function handle(socket: Socket): void {
-  counts.cells[start + field.accepted] = counts.of(kid, 'accepted') + 1
+  counts.cells[slotOffset + counterOffsets.accepted] = counts.get(kid, 'accepted') + 1
   // Ignore ECONNRESET: the load client closes with an RST.
   socket.on('error', () => {})
   socket.once('data', (data) => {
-    const work = data[0] as number
-    if (work > 0) sleep(work * 1000)
+    const workMs = data[0] as number
+    if (workMs > 0) sleep(workMs * 1000)
     socket.end('x')
   })
 }

@@ -5,82 +5,82 @@
 
 import { openSync } from 'node:fs'
 import { close, poll, read, write } from '../../../system/descriptors.js'
-import { errnoName, negated } from '../../../system/errno.js'
+import { errnoName, negatedErrno } from '../../../system/errno.js'
+import { kidFds, statusCodes } from './lab-protocol.js'
+import { counterOffsets, openCounters } from './shared-counters.js'
 import {
   acceptBlocking,
   addToEpoll,
-  lockWaiting,
+  lockExclusive,
   openEpoll,
   sleep,
   unlock,
   waitOnEpoll,
-} from './calls.js'
-import { answer, labFds } from './lab-protocol.js'
-import { field, openCounts } from './shared-counts.js'
+} from './syscalls.js'
 
-const [strategy = '', memory = '', number = ''] = process.argv.slice(2)
+const [strategy = '', memoryPath = '', number = ''] = process.argv.slice(2)
 const kid = Number(number)
-const { listener, commands, statuses } = labFds
-const counts = openCounts(memory)
+const { listener, commands, statuses } = kidFds
+const counts = openCounters(memoryPath)
 const { cells } = counts
-const start = counts.start(kid)
+const slotOffset = counts.slotOffset(kid)
 const buffer = Buffer.alloc(1)
 const reply = Buffer.from('x')
 
-const EAGAIN = negated('EAGAIN')
+const EAGAIN = negatedErrno('EAGAIN')
 
 /**
  * Returns a function that waits according to the strategy and then accepts. That function returns a
  * file descriptor or a negated errno.
  */
-function acceptAs(name: string): () => number {
+function createAcceptor(name: string): () => number {
   switch (name) {
     case 'accept':
     case 'reuseport':
       return () => {
         const fd = acceptBlocking(listener)
-        woken()
+        countWakeup()
         return fd
       }
     case 'poll': {
       const fds = Int32Array.of(listener)
       return () => {
-        check(poll(fds, -1), 'poll')
-        woken()
+        checkResult(poll(fds, -1), 'poll')
+        countWakeup()
         return acceptBlocking(listener)
       }
     }
     case 'epoll':
     case 'epollexclusive': {
       const epoll = openEpoll()
-      check(addToEpoll(epoll, listener, name === 'epollexclusive'), 'epoll_ctl')
+      checkResult(addToEpoll(epoll, listener, name === 'epollexclusive'), 'epoll_ctl')
       return () => {
-        check(waitOnEpoll(epoll, -1), 'epoll_wait')
-        woken()
+        checkResult(waitOnEpoll(epoll, -1), 'epoll_wait')
+        countWakeup()
         return acceptBlocking(listener)
       }
     }
     case 'flock': {
       // Open the file separately: a flock belongs to the open file description, so each kid needs
       // its own.
-      const lock = openSync(memory, 'r+')
+      const lock = openSync(memoryPath, 'r+')
       return () => {
-        check(lockWaiting(lock), 'flock')
+        checkResult(lockExclusive(lock), 'flock')
         const fd = acceptBlocking(listener)
-        woken()
-        check(unlock(lock), 'flock')
+        countWakeup()
+        checkResult(unlock(lock), 'flock')
         return fd
       }
     }
     case 'command':
     case 'queue':
       return () => {
-        const bytes = check(read(commands, buffer), 'reading an order')
+        const bytes = checkResult(read(commands, buffer), 'reading an order')
         // EOF: the lab's parent has exited, so the lab is shutting down.
         if (bytes === 0) process.exit(0)
-        woken()
+        countWakeup()
         const fd = acceptBlocking(listener)
-        tell(fd >= 0 ? answer.accepted : answer.nothing)
+        sendStatus(fd >= 0 ? statusCodes.accepted : statusCodes.nothing)
         return fd
       }
     default:
@@ -88,54 +88,54 @@ function acceptAs(name: string): () => number {
   }
 }
 
-function count(what: number): void {
-  cells[start + what] = (cells[start + what] as number) + 1
+function increment(counter: number): void {
+  cells[slotOffset + counter] = (cells[slotOffset + counter] as number) + 1
 }
 
-function woken(): void {
-  count(field.waits)
+function countWakeup(): void {
+  increment(counterOffsets.waits)
 }
 
 /**
  * Returns the result of a system call, or throws on any error except EINTR. None of these calls
  * fails on a healthy system.
  */
-function check(result: number, call: string): number {
+function checkResult(result: number, call: string): number {
   if (result < 0 && errnoName(result) !== 'EINTR') {
     throw new Error(`${call} failed with ${errnoName(result)}`)
   }
   return result
 }
 
-function tell(what: number): void {
-  buffer[0] = kid | what
-  check(write(statuses, buffer), 'writing a status')
+function sendStatus(status: number): void {
+  buffer[0] = kid | status
+  checkResult(write(statuses, buffer), 'writing a status')
 }
 
 /** Serves one connection. Its first byte is the number of milliseconds of simulated work. */
 function serve(fd: number): void {
   // These calls fail if the client has disconnected, which is safe to ignore.
   if (read(fd, buffer) === 1) {
-    const work = buffer[0] as number
-    if (work > 0) sleep(work * 1000)
+    const workMs = buffer[0] as number
+    if (workMs > 0) sleep(workMs * 1000)
     write(fd, reply)
   }
   close(fd)
 }
 
-const acceptOne = acceptAs(strategy)
-const commanded = strategy === 'command' || strategy === 'queue'
-if (commanded) tell(answer.idle)
-counts.announce(kid)
+const acceptOne = createAcceptor(strategy)
+const hasParent = strategy === 'command' || strategy === 'queue'
+if (hasParent) sendStatus(statusCodes.idle)
+counts.markReady(kid)
 for (;;) {
   const fd = acceptOne()
   if (fd >= 0) {
-    count(field.accepted)
+    increment(counterOffsets.accepted)
     serve(fd)
-    if (commanded) tell(answer.idle)
+    if (hasParent) sendStatus(statusCodes.idle)
   } else if (fd === EAGAIN) {
-    count(field.empty)
+    increment(counterOffsets.empty)
   } else if (errnoName(fd) !== 'ECONNABORTED') {
-    check(fd, 'accept')
+    checkResult(fd, 'accept')
   }
 }

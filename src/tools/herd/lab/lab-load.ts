@@ -23,7 +23,7 @@ export type ArrivalPlan =
  */
 export interface Requests {
   readonly light: string
-  readonly works: string
+  readonly heavy: string
 }
 
 /** A load for the client. It is bounded in time and connections, and always targets loopback. */
@@ -32,7 +32,7 @@ export interface LabLoad {
   readonly arrivals: ArrivalPlan
   readonly requests: Requests
   /** The fraction (0 to 1) of connections that send the heavy request. */
-  readonly workPart: number
+  readonly heavyFraction: number
   /** The duration of the load. No connection starts after it. */
   readonly milliseconds: number
   readonly seed: number
@@ -54,17 +54,17 @@ export interface LabLoadResult {
 }
 
 /** A connection that takes longer than this counts as failed. */
-export const connectionLimit = 5_000
+export const connectionTimeoutMs = 5_000
 
 /** Further connections are delayed, but their latency still counts from their scheduled start. */
-export const MOST_OPEN = 512
+export const MAX_OPEN_CONNECTIONS = 512
 
 /** Returns the load of a shape. `sweep` repeats `trickle` with different numbers of kids. */
-export function loadOf(
+export function loadForShape(
   shape: ShapeName,
   { kids, clients, rate }: { kids: number; clients: number; rate: number },
-): Pick<LabLoad, 'arrivals' | 'requests' | 'workPart'> {
-  const light = { requests: workFor(0), workPart: 0 }
+): Pick<LabLoad, 'arrivals' | 'requests' | 'heavyFraction'> {
+  const light = { requests: buildRequests(0), heavyFraction: 0 }
   switch (shape) {
     case 'trickle':
     case 'sweep':
@@ -74,17 +74,21 @@ export function loadOf(
     case 'open':
       return { ...light, arrivals: { kind: 'poisson', rate } }
     case 'stall':
-      return { requests: workFor(50), workPart: 0.01, arrivals: { kind: 'poisson', rate } }
+      return {
+        requests: buildRequests(50),
+        heavyFraction: 0.01,
+        arrivals: { kind: 'poisson', rate },
+      }
     case 'burst':
       return {
-        requests: workFor(1),
-        workPart: 1,
+        requests: buildRequests(1),
+        heavyFraction: 1,
         arrivals: { kind: 'burst', size: kids, gapUs: 5_000 },
       }
   }
 }
 
 /** Builds the lab's requests: one byte that holds the milliseconds of work (0 to 255). */
-function workFor(milliseconds: number): Requests {
-  return { light: '\0', works: String.fromCharCode(milliseconds) }
+function buildRequests(milliseconds: number): Requests {
+  return { light: '\0', heavy: String.fromCharCode(milliseconds) }
 }

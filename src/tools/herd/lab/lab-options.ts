@@ -1,17 +1,17 @@
 /** Parses and validates the lab's flags, before any process is started. */
 
 import { readFileSync } from 'node:fs'
-import { UsageError } from '../../../errors.js'
-import { descriptorLimit } from '../../../system/processes/limits.js'
+import { UsageError } from '../../../common/errors.js'
+import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
 import type { RunLine } from '../results.js'
-import { MOST_KIDS, shapeNames, sweepKids } from '../shapes.js'
+import { MAX_LAB_KIDS, shapeNames, sweepKidCounts } from '../shapes.js'
 import { strategyNames } from '../strategies.js'
-import { MOST_OPEN } from './lab-load.js'
+import { MAX_OPEN_CONNECTIONS } from './lab-load.js'
 
 export type LabOptions = RunLine['options']
 
 /** The raw values of the flags that select what to run. */
-export interface LabTexts {
+export interface LabFlags {
   readonly strategies?: string | undefined
   readonly shapes?: string | undefined
   readonly kids?: string | undefined
@@ -49,82 +49,90 @@ export const quickDefaults: Defaults = {
 }
 
 /** The maximum number of distinct values in --kids. */
-const mostSizes = 8
+const maxKidCounts = 8
 
 /**
  * Parses the flags.
  * @throws UsageError with a one-sentence message that names the flag
  */
-export function readLabOptions(texts: LabTexts, randomSeed: () => number): LabOptions {
-  const quick = texts.quick === true
+export function parseLabOptions(flagValues: LabFlags, randomSeed: () => number): LabOptions {
+  const quick = flagValues.quick === true
   const defaults = { ...labDefaults, ...(quick ? quickDefaults : {}) }
-  const shapes = listOf('--shapes', texts.shapes ?? defaults.shapes, 'shape', shapeNames)
-  const strategies = listOf(
+  const shapes = parseList('--shapes', flagValues.shapes ?? defaults.shapes, 'shape', shapeNames)
+  const strategies = parseList(
     '--strategies',
-    texts.strategies ?? strategyNames.join(','),
+    flagValues.strategies ?? strategyNames.join(','),
     'strategy',
     strategyNames,
   )
   return {
-    kids: sizesOf(texts.kids ?? defaults.kids),
-    rounds: wholeOf('--rounds', texts.rounds ?? defaults.rounds, 1, 100),
-    seconds: numberOf('--seconds', texts.seconds ?? defaults.seconds, 0.1, 60),
+    kids: parseKidCounts(flagValues.kids ?? defaults.kids),
+    rounds: parseInteger('--rounds', flagValues.rounds ?? defaults.rounds, 1, 100),
+    seconds: parseDecimal('--seconds', flagValues.seconds ?? defaults.seconds, 0.1, 60),
     shapes,
     strategies,
-    clients: wholeOf('--clients', texts.clients ?? defaults.clients, 1, MOST_OPEN),
-    rate: wholeOf('--rate', texts.rate ?? defaults.rate, 1, 20_000),
-    seed: texts.seed === undefined ? randomSeed() : wholeOf('--seed', texts.seed, 0, 2 ** 31 - 1),
+    clients: parseInteger(
+      '--clients',
+      flagValues.clients ?? defaults.clients,
+      1,
+      MAX_OPEN_CONNECTIONS,
+    ),
+    rate: parseInteger('--rate', flagValues.rate ?? defaults.rate, 1, 20_000),
+    seed:
+      flagValues.seed === undefined
+        ? randomSeed()
+        : parseInteger('--seed', flagValues.seed, 0, 2 ** 31 - 1),
     quick,
   }
 }
 
-function listOf<T extends string>(
+function parseList<T extends string>(
   flag: string,
   text: string,
-  what: string,
+  noun: string,
   known: readonly T[],
 ): T[] {
   const names = text.split(',').map((name) => name.trim())
-  const stranger = names.find((name) => !(known as readonly string[]).includes(name))
-  if (stranger !== undefined) {
+  const unknownName = names.find((name) => !(known as readonly string[]).includes(name))
+  if (unknownName !== undefined) {
     const list = known.join(', ')
     throw new UsageError(
-      `unknown ${what} ${JSON.stringify(stranger)} in ${flag}: expected one of ${list}`,
+      `unknown ${noun} ${JSON.stringify(unknownName)} in ${flag}: expected one of ${list}`,
     )
   }
-  const asked = new Set(names)
-  return known.filter((name) => asked.has(name))
+  const requested = new Set(names)
+  return known.filter((name) => requested.has(name))
 }
 
-function sizesOf(text: string): number[] {
-  const sizes = text.split(',').map((part) => wholeOf('--kids', part.trim(), 1, MOST_KIDS))
+function parseKidCounts(text: string): number[] {
+  const sizes = text.split(',').map((part) => parseInteger('--kids', part.trim(), 1, MAX_LAB_KIDS))
   const distinct = [...new Set(sizes)].sort((a, b) => a - b)
-  if (distinct.length > mostSizes) {
+  if (distinct.length > maxKidCounts) {
     throw new UsageError(
-      `--kids must be at most ${mostSizes} different numbers, not ${distinct.length}`,
+      `--kids must be at most ${maxKidCounts} different numbers, not ${distinct.length}`,
     )
   }
   return distinct
 }
 
-function wholeOf(flag: string, text: string, least: number, most: number): number {
+function parseInteger(flag: string, text: string, min: number, max: number): number {
   const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN
-  if (value >= least && value <= most) return value
+  if (value >= min && value <= max) return value
   throw new UsageError(
-    `${flag} must be a whole number from ${least} to ${most}, not ${JSON.stringify(text)}`,
+    `${flag} must be a whole number from ${min} to ${max}, not ${JSON.stringify(text)}`,
   )
 }
 
-function numberOf(flag: string, text: string, least: number, most: number): number {
+function parseDecimal(flag: string, text: string, min: number, max: number): number {
   const value = /^\d{0,4}\.?\d{1,4}$/.test(text) ? Number(text) : Number.NaN
-  if (value >= least && value <= most) return value
+  if (value >= min && value <= max) return value
   throw new UsageError(
-    `${flag} must be a number from ${least} to ${most}, not ${JSON.stringify(text)}`,
+    `${flag} must be a number from ${min} to ${max}, not ${JSON.stringify(text)}`,
   )
 }
 
 /** The resource limits of this system. */
-export interface Grants {
+export interface SystemLimits {
   /** The limit on open file descriptors per process. */
   readonly descriptors: number
   /** The number of ephemeral ports. */
@@ -142,28 +150,33 @@ const portsPerConnection = 2
  * Checks that the system's resource limits are high enough for the run.
  * @throws UsageError that gives the limit, the required value and how to raise it
  */
-export function checkGrants({ kids, shapes, clients }: LabOptions, grants = grantsHere()): void {
-  const most = Math.max(...kids, ...(shapes.includes('sweep') ? sweepKids : []))
-  const open = shapes.some((shape) => shape === 'open' || shape === 'stall') ? MOST_OPEN : clients
-  const descriptors = ownDescriptors + Math.max(most * descriptorsPerKid, open)
-  if (grants.descriptors < descriptors) {
+export function checkSystemLimits(
+  { kids, shapes, clients }: LabOptions,
+  limits = readSystemLimits(),
+): void {
+  const maxKids = Math.max(...kids, ...(shapes.includes('sweep') ? sweepKidCounts : []))
+  const open = shapes.some((shape) => shape === 'open' || shape === 'stall')
+    ? MAX_OPEN_CONNECTIONS
+    : clients
+  const descriptors = ownDescriptors + Math.max(maxKids * descriptorsPerKid, open)
+  if (limits.descriptors < descriptors) {
     throw new UsageError(
-      `herd needs ${descriptors} descriptors for ${most} kids and ${open} connections, but the limit is ${grants.descriptors}: raise it (ulimit -n)`,
+      `herd needs ${descriptors} descriptors for ${maxKids} kids and ${open} connections, but the limit is ${limits.descriptors}: raise it (ulimit -n)`,
     )
   }
   const ports = open * portsPerConnection
-  if (grants.ports < ports) {
+  if (limits.ports < ports) {
     throw new UsageError(
-      `herd needs ${ports} local ports for ${open} connections, but there are ${grants.ports}: widen net.ipv4.ip_local_port_range`,
+      `herd needs ${ports} local ports for ${open} connections, but there are ${limits.ports}: widen net.ipv4.ip_local_port_range`,
     )
   }
 }
 
-function grantsHere(): Grants {
-  return { descriptors: descriptorLimit(), ports: localPorts() }
+function readSystemLimits(): SystemLimits {
+  return { descriptors: descriptorLimit(), ports: countEphemeralPorts() }
 }
 
-function localPorts(): number {
+function countEphemeralPorts(): number {
   try {
     const range = readFileSync('/proc/sys/net/ipv4/ip_local_port_range', 'latin1')
     const [first, last] = range.trim().split(/\s+/).map(Number)

@@ -6,7 +6,7 @@
 import { poll, read, write } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 import { queueDepth } from '../system/loopback.js'
-import { answer, kidOf, parentFds, saidBy } from './lab-protocol.js'
+import { kidNumberOf, parentFds, statusCodeOf, statusCodes } from './lab-protocol.js'
 
 const strategy = process.argv[2]
 const { listener, statuses, firstCommand } = parentFds
@@ -16,39 +16,39 @@ const buffer = Buffer.alloc(256)
 /** The idle kids, longest idle first. */
 const idle: number[] = []
 /** The number of orders that have no reply yet. */
-let out = 0
+let openOrders = 0
 
-const both = Int32Array.of(statuses, listener)
+const statusesAndListener = Int32Array.of(statuses, listener)
 const onlyStatuses = Int32Array.of(statuses)
 
-function check(result: number, call: string): number {
+function checkResult(result: number, call: string): number {
   if (result < 0) throw new Error(`${call} failed with ${errnoName(result)}`)
   return result
 }
 
-function hear(): void {
-  const bytes = check(read(statuses, buffer), 'reading statuses')
+function readStatuses(): void {
+  const bytes = checkResult(read(statuses, buffer), 'reading statuses')
   // EOF: all kids have exited, so the lab is shutting down.
   if (bytes === 0) process.exit(0)
   for (let i = 0; i < bytes; i++) {
     const byte = buffer[i] as number
-    const said = saidBy(byte)
-    if (said !== answer.idle) out--
+    const status = statusCodeOf(byte)
+    if (status !== statusCodes.idle) openOrders--
     // A kid that found no connection is idle at once. One that accepted sends `idle` when it is
     // done.
-    if (said !== answer.accepted) idle.push(kidOf(byte))
+    if (status !== statusCodes.accepted) idle.push(kidNumberOf(byte))
   }
 }
 
 for (;;) {
-  const ready = check(poll(idle.length > 0 ? both : onlyStatuses, -1), 'poll')
-  if ((ready & 1) !== 0) hear()
+  const ready = checkResult(poll(idle.length > 0 ? statusesAndListener : onlyStatuses, -1), 'poll')
+  if ((ready & 1) !== 0) readStatuses()
   if ((ready & 2) === 0) continue
-  const waiting = strategy === 'queue' ? check(queueDepth(listener), 'TCP_INFO') : 1
+  const waiting = strategy === 'queue' ? checkResult(queueDepth(listener), 'TCP_INFO') : 1
   const count = Math.min(Math.max(waiting, 1), idle.length)
   for (let i = 0; i < count; i++) {
-    check(write(firstCommand + (idle.shift() as number), order), 'writing an order')
-    out++
+    checkResult(write(firstCommand + (idle.shift() as number), order), 'writing an order')
+    openOrders++
   }
-  while (out > 0) hear()
+  while (openOrders > 0) readStatuses()
 }

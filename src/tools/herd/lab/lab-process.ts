@@ -4,8 +4,8 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { KidError } from '../../../errors.js'
-import { builtFile } from '../../../package.js'
+import { KidError } from '../../../common/errors.js'
+import { builtFile } from '../../../common/package.js'
 import {
   findLauncher,
   launchArguments,
@@ -13,14 +13,14 @@ import {
 } from '../../../system/processes/launcher.js'
 
 /** How many characters to keep from the end of a process's stderr. */
-const mostSaid = 2_000
+const maxStderrChars = 2_000
 
 /** A Node.js process that runs a file from `dist`. */
 export class LabProcess {
   readonly #process: ChildProcess
   readonly #name: string
-  #said = ''
-  #over = false
+  #stderr = ''
+  #exited = false
   /** Resolves when the process has been reaped. */
   readonly ended: Promise<void>
 
@@ -43,24 +43,24 @@ export class LabProcess {
       identity: undefined,
     }
     const program = builtFile(file)
-    const words = launchArguments(launch, process.execPath, [program, ...args])
-    this.#process = spawn(findLauncher(), words, {
+    const launcherArgs = launchArguments(launch, process.execPath, [program, ...args])
+    this.#process = spawn(findLauncher(), launcherArgs, {
       env: launchEnvironment({ PATH: process.env.PATH, ...env }),
       stdio: ['ignore', 'ignore', 'pipe', ...fds],
       // Ctrl-C must reach only the lab, which then stops its processes in order.
       detached: true,
     })
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      this.#said = (this.#said + text).slice(-mostSaid)
+      this.#stderr = (this.#stderr + text).slice(-maxStderrChars)
     })
     this.ended = new Promise((resolve) => {
       const end = () => {
-        this.#over = true
+        this.#exited = true
         resolve()
       }
       this.#process.once('close', end)
       this.#process.once('error', (error) => {
-        this.#said += error.message
+        this.#stderr += error.message
         end()
       })
     })
@@ -76,16 +76,16 @@ export class LabProcess {
    * @throws KidError whose cause is the error line from the process's stderr
    */
   check(): void {
-    if (!this.#over) return
+    if (!this.#exited) return
     const { exitCode, signalCode } = this.#process
-    const how = signalCode === null ? `code ${exitCode}` : signalCode
-    const error = new KidError(`the lab process ${this.#name} exited with ${how}`)
-    error.cause = sentenceIn(this.#said)
+    const exitStatus = signalCode === null ? `code ${exitCode}` : signalCode
+    const error = new KidError(`the lab process ${this.#name} exited with ${exitStatus}`)
+    error.cause = findErrorLine(this.#stderr)
     throw error
   }
 
   kill(signal: NodeJS.Signals): void {
-    if (!this.#over) this.#process.kill(signal)
+    if (!this.#exited) this.#process.kill(signal)
   }
 }
 
@@ -93,7 +93,7 @@ export class LabProcess {
  * Finds the error line in a Node.js crash dump, between source excerpt, stack and version. Falls
  * back to the last line.
  */
-function sentenceIn(said: string): string {
-  const lines = said.trim().split('\n')
+function findErrorLine(stderr: string): string {
+  const lines = stderr.trim().split('\n')
   return [...lines].reverse().find((line) => /^\w*Error: /.test(line)) ?? lines.at(-1) ?? ''
 }

@@ -4,14 +4,14 @@ import { readdirSync } from 'node:fs'
 import { readOrEmpty } from '../../../system/processes/proc.js'
 
 /** The pids of the direct children of a process. */
-export function kidsOf(pid: number): number[] {
-  return threadsOf(pid).flatMap((thread) =>
+export function childPids(pid: number): number[] {
+  return threadIds(pid).flatMap((thread) =>
     readOrEmpty(`/proc/${pid}/task/${thread}/children`).split(' ').filter(Boolean).map(Number),
   )
 }
 
 /** The thread IDs of a process; empty if the process does not exist. */
-export function threadsOf(pid: number): string[] {
+export function threadIds(pid: number): string[] {
   try {
     return readdirSync(`/proc/${pid}/task`)
   } catch {

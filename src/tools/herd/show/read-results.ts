@@ -2,9 +2,9 @@
 
 import { readFileSync, statSync } from 'node:fs'
 import * as z from 'zod'
-import { UsageError } from '../../../errors.js'
+import { UsageError } from '../../../common/errors.js'
 import {
-  format,
+  formatVersion,
   type MeasurementLine,
   type ResultLine,
   type RunLine,
@@ -15,19 +15,19 @@ import { shapeNames } from '../shapes.js'
 import { strategyNames } from '../strategies.js'
 
 /** A full run writes a few megabytes, so a file this large cannot be a results file. */
-const mostBytes = 256 * 1024 ** 2
+const maxFileBytes = 256 * 1024 ** 2
 
 const count = z.number().int().nonnegative()
 const amount = z.number().nonnegative()
-const part = z.number().min(0).max(1)
+const fraction = z.number().min(0).max(1)
 const kids = z.number().int().min(1).max(64)
-const known = amount.nullable()
+const nullableAmount = amount.nullable()
 const strategy = z.enum(strategyNames)
 const shape = z.enum(shapeNames)
 const text = z.string().max(10_000)
 const pairs = z.array(z.tuple([amount, amount]))
 
-const run = z.object({
+const runSchema = z.object({
   type: z.literal('run'),
   format: count.optional(),
   version: text,
@@ -49,7 +49,7 @@ const run = z.object({
   }),
 }) satisfies z.ZodType<RunLine>
 
-const measurement = z
+const measurementSchema = z
   .object({
     type: z.literal('measurement'),
     round: count,
@@ -61,24 +61,30 @@ const measurement = z
     connections: count,
     failed: count,
     perSecond: amount,
-    latencyUs: z.object({ p50: known, p90: known, p99: known, p999: known, max: known }),
+    latencyUs: z.object({
+      p50: nullableAmount,
+      p90: nullableAmount,
+      p99: nullableAmount,
+      p999: nullableAmount,
+      max: nullableAmount,
+    }),
     histogram: pairs,
     perConnection: z.object({
-      emptyAccepts: known,
-      waits: known,
+      emptyAccepts: nullableAmount,
+      waits: nullableAmount,
       kidSwitchesVoluntary: amount,
       kidSwitchesInvoluntary: amount,
       parentSwitchesVoluntary: amount,
       parentSwitchesInvoluntary: amount,
-      kidCpuUs: known,
-      parentCpuUs: known,
-      kidRunDelayUs: known,
-      parentRunDelayUs: known,
+      kidCpuUs: nullableAmount,
+      parentCpuUs: nullableAmount,
+      kidRunDelayUs: nullableAmount,
+      parentRunDelayUs: nullableAmount,
     }),
     kidsAccepted: z.array(count).max(64),
-    jain: part,
-    jainExpected: part,
-    largestShare: part,
+    jain: fraction,
+    jainExpected: fraction,
+    largestShare: fraction,
     neverUsed: count,
     drain: z
       .object({
@@ -99,13 +105,13 @@ const measurement = z
     path: ['kidsAccepted'],
   }) satisfies z.ZodType<MeasurementLine>
 
-const unavailable = z.object({
+const unavailableSchema = z.object({
   type: z.literal('unavailable'),
   strategy,
   reason: text,
 }) satisfies z.ZodType<UnavailableLine>
 
-const timeline = z
+const timelineSchema = z
   .object({
     type: z.literal('timeline'),
     strategy,
@@ -117,7 +123,12 @@ const timeline = z
     path: ['wakes'],
   }) satisfies z.ZodType<TimelineLine>
 
-const anyLine = z.discriminatedUnion('type', [run, measurement, unavailable, timeline])
+const lineSchema = z.discriminatedUnion('type', [
+  runSchema,
+  measurementSchema,
+  unavailableSchema,
+  timelineSchema,
+])
 
 /**
  * Reads a results file.
@@ -127,7 +138,7 @@ export function readResults(file: string): [RunLine, ...ResultLine[]] {
   let content: string
   try {
     const { size } = statSync(file)
-    if (size > mostBytes)
+    if (size > maxFileBytes)
       throw new UsageError(`${file} is larger than 256 MiB, so it cannot be a herd results file`)
     content = readFileSync(file, 'utf8')
   } catch (error) {
@@ -150,9 +161,11 @@ export function parseResults(content: string, file: string): [RunLine, ...Result
   if (first.type !== 'run') {
     throw new UsageError(`${file}, line 1: the first line must be the run, not a ${first.type}`)
   }
-  const other = rest.findIndex(({ type }) => type === 'run')
-  if (other !== -1) {
-    throw new UsageError(`${file}, line ${other + 2}: a second run; each run needs its own file`)
+  const secondRunIndex = rest.findIndex(({ type }) => type === 'run')
+  if (secondRunIndex !== -1) {
+    throw new UsageError(
+      `${file}, line ${secondRunIndex + 2}: a second run; each run needs its own file`,
+    )
   }
   return [first, ...rest]
 }
@@ -164,17 +177,17 @@ function parseLine(line: string, number: number, file: string): ResultLine {
   } catch {
     throw new UsageError(`${file}, line ${number} is truncated or not JSON`)
   }
-  if (((value as Partial<RunLine> | null)?.format ?? 0) > format) {
+  if (((value as Partial<RunLine> | null)?.format ?? 0) > formatVersion) {
     throw new UsageError(
       `${file} was written by a later release of preforkd: use that release to draw it`,
     )
   }
-  const read = anyLine.safeParse(value)
-  if (read.success) return read.data
-  const [issue] = read.error.issues
-  const where = issue?.path.join('.') ?? ''
-  const what = where === '' ? 'it' : where
+  const parsed = lineSchema.safeParse(value)
+  if (parsed.success) return parsed.data
+  const [issue] = parsed.error.issues
+  const fieldPath = issue?.path.join('.') ?? ''
+  const subject = fieldPath === '' ? 'it' : fieldPath
   throw new UsageError(
-    `${file}, line ${number} is not a valid result: ${what}: ${issue?.message ?? 'is invalid'}`,
+    `${file}, line ${number} is not a valid result: ${subject}: ${issue?.message ?? 'is invalid'}`,
   )
 }

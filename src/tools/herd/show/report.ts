@@ -3,50 +3,50 @@
 import type { ResultLine, RunLine } from '../results.js'
 import { shapes } from '../shapes.js'
 import { baseline, strategies } from '../strategies.js'
-import { type Cell, cellsOf } from './figures.js'
-import { missingOf } from './missing.js'
-import { svgOf } from './plots/plot.js'
-import { type PlotGroup, plotsOf } from './plots/plots.js'
-import { plain } from './plots/scales.js'
-import { element, escaped } from './plots/svg.js'
+import { type Cell, groupIntoCells } from './aggregate.js'
+import { describeMissing } from './missing-measurements.js'
+import { renderSvg } from './plots/plot.js'
+import { buildPlots, type PlotGroup } from './plots/plots.js'
+import { formatNumber } from './plots/scales.js'
+import { element, escapeXml } from './plots/svg.js'
 import { reportCss } from './report-style.js'
-import { placeOf, tableOf } from './table.js'
-import { verdictOf } from './verdict.js'
+import { renderTable, tableId } from './table.js'
+import { buildVerdict } from './verdict.js'
 
 /** Renders the whole page. */
-export function reportOf([run, ...rest]: readonly [RunLine, ...ResultLine[]]): string {
-  const cells = cellsOf(rest)
-  const tables = tablesOf(cells)
+export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]): string {
+  const cells = groupIntoCells(rest)
+  const tables = renderTables(cells)
   const body = [
     element('h1', {}, 'Thundering herd: who wakes for a connection'),
-    machineOf(run),
-    element('p', { class: 'verdict' }, escaped(verdictOf(rest))),
-    incomplete(run, rest),
-    ...plotsOf(rest).map((group) => figuresOf(group, cells)),
+    renderMachineInfo(run),
+    element('p', { class: 'verdict' }, escapeXml(buildVerdict(rest))),
+    renderIncompleteWarning(run, rest),
+    ...buildPlots(rest).map((group) => renderPlotGroup(group, cells)),
     element('h2', {}, 'Figures'),
-    p(
+    paragraph(
       `Each figure is the median of all rounds. Below it are the range, unless it is too small to show, and the ratio to ${baseline} in the same round (for servers, to cluster-rr). "Not resolved" means that the rounds disagree, or that there are fewer than three. The first column reveals the herd: kids that wake needlessly have more context switches. They have hardly any more empty accepts, because poll and epoll recheck inside the kernel and go back to sleep.`,
     ),
     ...tables,
-    ...method(run, rest),
+    ...renderMethodology(run, rest),
   ]
   const head = element(
     'head',
     {},
     element('meta', { charset: 'utf-8' }),
     element('meta', { name: 'viewport', content: 'width=device-width, initial-scale=1' }),
-    element('title', {}, escaped(`Thundering herd, ${run.startedAt}`)),
+    element('title', {}, escapeXml(`Thundering herd, ${run.startedAt}`)),
     element('style', {}, reportCss),
   )
   const main = element('body', {}, element('main', {}, ...body))
   return `<!DOCTYPE html>\n${element('html', { lang: 'en' }, head, '\n', main)}\n`
 }
 
-function p(text: string, attributes: { class?: string } = {}): string {
-  return element('p', attributes, escaped(text))
+function paragraph(text: string, attributes: { class?: string } = {}): string {
+  return element('p', attributes, escapeXml(text))
 }
 
-function machineOf({
+function renderMachineInfo({
   machine,
   kernel,
   node,
@@ -55,33 +55,33 @@ function machineOf({
   startedAt,
   options,
 }: RunLine): string {
-  const memory = `${plain(machine.memoryBytes / 1024 ** 3)} GiB`
+  const memory = `${formatNumber(machine.memoryBytes / 1024 ** 3)} GiB`
   const facts: [string, string][] = [
     ['machine', `${machine.cores} cores, ${machine.cpu}, ${memory}`],
     ['kernel', kernel],
     ['Node.js', node],
     ['preforkd', commit === null ? version : `${version}, commit ${commit}`],
     ['started', startedAt],
-    ['rounds', `${options.rounds} of ${plain(options.seconds)} s`],
+    ['rounds', `${options.rounds} of ${formatNumber(options.seconds)} s`],
     ['kids', options.kids.join(', ')],
   ]
   const rows = facts.map(([name, value]) =>
-    element('div', {}, element('dt', {}, name), element('dd', {}, escaped(value))),
+    element('div', {}, element('dt', {}, name), element('dd', {}, escapeXml(value))),
   )
   return element('dl', { class: 'machine' }, ...rows)
 }
 
 /** Renders a warning if the run is incomplete. */
-function incomplete(run: RunLine, lines: readonly ResultLine[]): string {
-  const missing = missingOf(run, lines)
-  return missing.length === 0 ? '' : p(missing.join(' '), { class: 'care' })
+function renderIncompleteWarning(run: RunLine, lines: readonly ResultLine[]): string {
+  const missing = describeMissing(run, lines)
+  return missing.length === 0 ? '' : paragraph(missing.join(' '), { class: 'care' })
 }
 
-function tablesOf(cells: readonly Cell[]): string[] {
-  const places = [...new Set(cells.map(placeOf))]
-  return places.flatMap((place) => {
-    const mine = cells.filter((cell) => placeOf(cell) === place)
-    const [first] = mine
+function renderTables(cells: readonly Cell[]): string[] {
+  const tableIds = [...new Set(cells.map(tableId))]
+  return tableIds.flatMap((id) => {
+    const tableCells = cells.filter((cell) => tableId(cell) === id)
+    const [first] = tableCells
     // The plot shows the whole sweep, so only its smallest and largest kid counts get a table.
     const sweep = cells.filter(({ shape }) => shape === 'sweep').map(({ kids }) => kids)
     if (first === undefined) return []
@@ -91,42 +91,49 @@ function tablesOf(cells: readonly Cell[]): string[] {
       first.kids < Math.max(...sweep)
     )
       return []
-    const meaning = shapes.find(({ name }) => name === first.shape)?.meaning ?? ''
+    const description = shapes.find(({ name }) => name === first.shape)?.description ?? ''
     const kids = `${first.kids} ${first.kids === 1 ? 'kid' : 'kids'}`
     return [
-      element('h3', { id: place }, escaped(`${first.shape}, ${kids}`)),
-      p(`${meaning[0]?.toUpperCase()}${meaning.slice(1)}.`, { class: 'soft' }),
-      tableOf(mine),
-      careOf(mine, `care-${place}`),
+      element('h3', { id: id }, escapeXml(`${first.shape}, ${kids}`)),
+      paragraph(`${description[0]?.toUpperCase()}${description.slice(1)}.`, { class: 'soft' }),
+      renderTable(tableCells),
+      renderWarnings(tableCells, `care-${id}`),
     ].join('')
   })
 }
 
 /** The maximum number of distinct warnings under one table. */
-const mostWarnings = 8
+const maxWarnings = 8
 
 /**
  * Lists each warning once, with the strategies that it affects. Warnings that differ only in their
  * numbers are merged.
  */
-function careOf(cells: readonly Cell[], id?: string): string {
-  const about = new Map<string, { first: string; who: Map<string, number> }>()
+function renderWarnings(cells: readonly Cell[], id?: string): string {
+  const groups = new Map<string, { first: string; roundsByStrategy: Map<string, number> }>()
   for (const { strategy, rounds } of cells) {
     for (const warning of rounds.flatMap(({ warnings }) => warnings)) {
       const key = warning.replaceAll(/\d+/g, '')
-      const same = about.get(key) ?? { first: warning, who: new Map<string, number>() }
-      about.set(key, same)
-      same.who.set(strategy, (same.who.get(strategy) ?? 0) + 1)
+      const group = groups.get(key) ?? {
+        first: warning,
+        roundsByStrategy: new Map<string, number>(),
+      }
+      groups.set(key, group)
+      group.roundsByStrategy.set(strategy, (group.roundsByStrategy.get(strategy) ?? 0) + 1)
     }
   }
-  if (about.size === 0) return ''
-  const items = [...about.values()].slice(0, mostWarnings).map(({ first, who }) => {
-    const whom = [...who].map(([strategy, rounds]) =>
+  if (groups.size === 0) return ''
+  const items = [...groups.values()].slice(0, maxWarnings).map(({ first, roundsByStrategy }) => {
+    const affected = [...roundsByStrategy].map(([strategy, rounds]) =>
       rounds === 1 ? strategy : `${strategy} (${rounds} rounds)`,
     )
-    return element('li', {}, escaped(`${first} Similar warnings apply to: ${whom.join(', ')}.`))
+    return element(
+      'li',
+      {},
+      escapeXml(`${first} Similar warnings apply to: ${affected.join(', ')}.`),
+    )
   })
-  const more = about.size - items.length
+  const more = groups.size - items.length
   if (more > 0) items.push(element('li', {}, `And ${more} more warnings: see results.jsonl.`))
   return element(
     'div',
@@ -136,45 +143,45 @@ function careOf(cells: readonly Cell[], id?: string): string {
   )
 }
 
-function figuresOf(
-  { heading, sentence, shapes, plots }: PlotGroup,
+function renderPlotGroup(
+  { heading, caption, shapes, plots }: PlotGroup,
   cells: readonly Cell[],
 ): string {
-  const doubtful = cells
-    .filter(({ shape, rounds }) => shapes.includes(shape) && rounds.some(isDoubtful))
+  const unreliable = cells
+    .filter(({ shape, rounds }) => shapes.includes(shape) && rounds.some(isUnreliable))
     .map(({ shape, strategy, kids }) => `${strategy} under ${shape} with ${kids} kids`)
-  const care =
-    doubtful.length === 0
+  const warningHtml =
+    unreliable.length === 0
       ? ''
-      : p(
-          `\u26a0 These had a saturated client, overflows or failures: ${listed(doubtful)}. Their lines are unreliable.`,
+      : paragraph(
+          `\u26a0 These had a saturated client, overflows or failures: ${abbreviateList(unreliable)}. Their lines are unreliable.`,
           { class: 'care' },
         )
   return [
-    element('h2', {}, escaped(heading)),
-    p(sentence),
-    care,
+    element('h2', {}, escapeXml(heading)),
+    paragraph(caption),
+    warningHtml,
     element(
       'div',
       { class: 'plots' },
-      ...plots.map(([, plot]) => element('figure', {}, svgOf(plot, false))),
+      ...plots.map(([, plot]) => element('figure', {}, renderSvg(plot, false))),
     ),
   ].join('')
 }
 
-function listed(names: readonly string[]): string {
-  const some = names.slice(0, 6).join('; ')
-  return names.length > 6 ? `${some}; and ${names.length - 6} more` : some
+function abbreviateList(names: readonly string[]): string {
+  const shown = names.slice(0, 6).join('; ')
+  return names.length > 6 ? `${shown}; and ${names.length - 6} more` : shown
 }
 
-function isDoubtful({ client, overflows, drops, failed }: Cell['rounds'][number]): boolean {
+function isUnreliable({ client, overflows, drops, failed }: Cell['rounds'][number]): boolean {
   return client.saturated || overflows > 0 || drops > 0 || failed > 0
 }
 
-function method({ options }: RunLine, rest: readonly ResultLine[]): string[] {
-  const absent = rest.filter((line) => line.type === 'unavailable')
-  const missing = absent.map(({ strategy, reason }) =>
-    element('li', {}, element('b', {}, escaped(strategy)), escaped(`: ${reason}`)),
+function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): string[] {
+  const unavailable = rest.filter((line) => line.type === 'unavailable')
+  const missing = unavailable.map(({ strategy, reason }) =>
+    element('li', {}, element('b', {}, escapeXml(strategy)), escapeXml(`: ${reason}`)),
   )
   return [
     element('h2', {}, 'Method'),
@@ -184,10 +191,10 @@ function method({ options }: RunLine, rest: readonly ResultLine[]): string[] {
       ...[
         'All lab strategies use the same kid: it accepts, reads a byte, writes a byte and closes, using raw system calls. They differ only in which kids wake up. The servers handle each connection with Node.js sockets, so they are compared only with each other.',
         `Each round measures every strategy once, in random order (seed ${options.seed}), so a slowdown of the machine affects all strategies alike. Ratios are calculated within a round.`,
-        `The load client runs in a separate process, ends its connections with a reset, and reports how busy it was. The saturate shape runs ${options.clients} clients in a closed loop. The open and stall shapes have ${plain(options.rate)} arrivals per second, and measure latency from the time when a connection should have started.`,
+        `The load client runs in a separate process, ends its connections with a reset, and reports how busy it was. The saturate shape runs ${options.clients} clients in a closed loop. The open and stall shapes have ${formatNumber(options.rate)} arrivals per second, and measure latency from the time when a connection should have started.`,
         "Counters are read from /proc before and after each measurement, following a warm-up. Context switches are the kernel's own count of wakeups, including those that never reach the program. All threads are counted for servers, but only the main thread for the lab's kids.",
         'Jain\'s index is 1 if all kids received the same number of connections. "If random" is the index that the same number of connections would give if they were assigned at random.',
-      ].map((text) => element('li', {}, escaped(text))),
+      ].map((text) => element('li', {}, escapeXml(text))),
     ),
     element('h2', {}, 'Limits'),
     element(
@@ -198,7 +205,7 @@ function method({ options }: RunLine, rest: readonly ResultLine[]): string[] {
         'Every strategy has one extra switch per connection, because a kid waits for the byte of its client. The sweep begins with one kid; its switches are not caused by a herd.',
         'Accept mutexes other than a file lock, io_uring, and kid selection with BPF are not measured.',
         'Overflows and drops are counted for the whole machine during a measurement.',
-      ].map((text) => element('li', {}, escaped(text))),
+      ].map((text) => element('li', {}, escapeXml(text))),
     ),
     missing.length === 0 ? '' : element('h2', {}, 'Left out') + element('ul', {}, ...missing),
     element('h2', {}, 'Words'),
@@ -206,8 +213,8 @@ function method({ options }: RunLine, rest: readonly ResultLine[]): string[] {
       'dl',
       { class: 'words' },
       ...[...strategies, ...shapes].map(
-        ({ name, meaning }) =>
-          element('dt', {}, escaped(name)) + element('dd', {}, escaped(meaning)),
+        ({ name, description }) =>
+          element('dt', {}, escapeXml(name)) + element('dd', {}, escapeXml(description)),
       ),
     ),
     element(

@@ -5,91 +5,107 @@
 
 import type { MeasurementLine } from '../results.js'
 import type { ShapeName } from '../shapes.js'
-import { baselineOf, type Cell, type Metric, metrics, ratioOf, summaryOf } from './figures.js'
-import { percent, plain, time } from './plots/scales.js'
-import { element, escaped } from './plots/svg.js'
+import {
+  type Cell,
+  findBaseline,
+  type Metric,
+  metrics,
+  ratioToBaseline,
+  summarizeMetric,
+} from './aggregate.js'
+import { formatMicroseconds, formatNumber, formatPercent } from './plots/scales.js'
+import { element, escapeXml } from './plots/svg.js'
 
 interface Column {
   readonly head: string
   /** The tooltip of the column header. */
-  readonly meaning: string
+  readonly tooltip: string
   readonly metric: Metric
-  readonly write: (value: number) => string
+  readonly format: (value: number) => string
   /**
    * Whether to show the range and the ratio to the baseline below the value. Otherwise the range is
    * in a tooltip.
    */
   readonly ratio?: boolean
   /** Whether the column is meaningful for a shape. By default it is shown for all shapes. */
-  readonly under?: (shape: ShapeName) => boolean
+  readonly appliesTo?: (shape: ShapeName) => boolean
 }
 
-type Each = keyof MeasurementLine['perConnection']
+type PerConnectionKey = keyof MeasurementLine['perConnection']
 
-const each =
-  (name: Each): Metric =>
+const perConnectionMetric =
+  (name: PerConnectionKey): Metric =>
   ({ perConnection }) =>
     perConnection[name]
 
-const honest = (shape: ShapeName) => shape !== 'saturate' && shape !== 'burst'
+const hasMeaningfulLatency = (shape: ShapeName) => shape !== 'saturate' && shape !== 'burst'
 
 // biome-ignore format: one column per line
 const columns: readonly Column[] = [
-  { head: 'switches, kids', meaning: 'context switches of all kids per connection', metric: metrics.kidSwitches, write: plain, ratio: true },
-  { head: 'switches, parent', meaning: 'context switches of the parent per connection', metric: metrics.parentSwitches, write: plain },
-  { head: 'waits returned', meaning: 'times that the wait call returned, per connection', metric: each('waits'), write: plain },
-  { head: 'empty accepts', meaning: 'accepts that found nothing, per connection', metric: each('emptyAccepts'), write: plain },
-  { head: 'CPU, kids', meaning: 'CPU of all kids per connection', metric: each('kidCpuUs'), write: time, ratio: true },
-  { head: 'CPU, parent', meaning: 'CPU of the parent per connection', metric: each('parentCpuUs'), write: time },
-  { head: 'run queue delay', meaning: 'how long kids and parent waited for a core, per connection', metric: metrics.delay, write: time },
-  { head: 'p50', meaning: 'median latency', metric: metrics.p50, write: time, under: honest },
-  { head: 'p99', meaning: '99th percentile of latency', metric: metrics.p99, write: time, ratio: true, under: honest },
-  { head: 'p99.9', meaning: '99.9th percentile of latency', metric: ({ latencyUs }) => latencyUs.p999, write: time, under: honest },
-  { head: 'last reply', meaning: 'from the start of a burst to its last reply, median of all bursts', metric: metrics.lastReply, write: (ms) => time(ms * 1000), ratio: true, under: (shape) => shape === 'burst' },
-  { head: 'connections/s', meaning: 'connections answered per second', metric: ({ perSecond }) => perSecond, write: plain, ratio: true, under: (shape) => shape === 'saturate' },
-  { head: 'Jain', meaning: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, write: plain },
-  { head: 'if random', meaning: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, write: plain },
-  { head: 'largest share', meaning: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, write: percent },
-  { head: 'never used', meaning: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, write: plain },
-  { head: 'longest queue', meaning: 'the maximum number of waiting connections', metric: metrics.longestQueue, write: plain },
-  { head: 'client busy', meaning: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, write: percent },
+  { head: 'switches, kids', tooltip: 'context switches of all kids per connection', metric: metrics.kidSwitches, format: formatNumber, ratio: true },
+  { head: 'switches, parent', tooltip: 'context switches of the parent per connection', metric: metrics.parentSwitches, format: formatNumber },
+  { head: 'waits returned', tooltip: 'times that the wait call returned, per connection', metric: perConnectionMetric('waits'), format: formatNumber },
+  { head: 'empty accepts', tooltip: 'accepts that found nothing, per connection', metric: perConnectionMetric('emptyAccepts'), format: formatNumber },
+  { head: 'CPU, kids', tooltip: 'CPU of all kids per connection', metric: perConnectionMetric('kidCpuUs'), format: formatMicroseconds, ratio: true },
+  { head: 'CPU, parent', tooltip: 'CPU of the parent per connection', metric: perConnectionMetric('parentCpuUs'), format: formatMicroseconds },
+  { head: 'run queue delay', tooltip: 'how long kids and parent waited for a core, per connection', metric: metrics.delay, format: formatMicroseconds },
+  { head: 'p50', tooltip: 'median latency', metric: metrics.p50, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
+  { head: 'p99', tooltip: '99th percentile of latency', metric: metrics.p99, format: formatMicroseconds, ratio: true, appliesTo: hasMeaningfulLatency },
+  { head: 'p99.9', tooltip: '99.9th percentile of latency', metric: ({ latencyUs }) => latencyUs.p999, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
+  { head: 'last reply', tooltip: 'from the start of a burst to its last reply, median of all bursts', metric: metrics.lastReply, format: (ms) => formatMicroseconds(ms * 1000), ratio: true, appliesTo: (shape) => shape === 'burst' },
+  { head: 'connections/s', tooltip: 'connections answered per second', metric: ({ perSecond }) => perSecond, format: formatNumber, ratio: true, appliesTo: (shape) => shape === 'saturate' },
+  { head: 'Jain', tooltip: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, format: formatNumber },
+  { head: 'if random', tooltip: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, format: formatNumber },
+  { head: 'largest share', tooltip: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, format: formatPercent },
+  { head: 'never used', tooltip: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, format: formatNumber },
+  { head: 'longest queue', tooltip: 'the maximum number of waiting connections', metric: metrics.peakBacklog, format: formatNumber },
+  { head: 'client busy', tooltip: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, format: formatPercent },
 ]
 
 /** Renders the table for the cells of one shape and kid count. */
-export function tableOf(cells: readonly Cell[]): string {
+export function renderTable(cells: readonly Cell[]): string {
   const [first] = cells
   if (first === undefined) return ''
   const shown = columns.filter(
-    ({ under, metric }) =>
-      (under?.(first.shape) ?? true) && cells.some((cell) => summaryOf(cell, metric) !== null),
+    ({ appliesTo, metric }) =>
+      (appliesTo?.(first.shape) ?? true) &&
+      cells.some((cell) => summarizeMetric(cell, metric) !== null),
   )
-  const head = shown.map(({ head, meaning }) =>
-    element('th', { scope: 'col', title: meaning }, escaped(head)),
+  const head = shown.map(({ head, tooltip }) =>
+    element('th', { scope: 'col', title: tooltip }, escapeXml(head)),
   )
-  const rowOf = (cell: Cell) => {
-    const doubtful = cell.rounds.some(({ warnings }) => warnings.length > 0)
-    const mark = doubtful
+  const renderRow = (cell: Cell) => {
+    const hasWarnings = cell.rounds.some(({ warnings }) => warnings.length > 0)
+    const mark = hasWarnings
       ? element(
           'a',
           {
             class: 'mark',
-            href: `#care-${placeOf(cell)}`,
+            href: `#care-${tableId(cell)}`,
             title: 'interpret with care: see below',
           },
           '\u26a0',
         )
       : ''
-    const name = element('th', { scope: 'row' }, escaped(cell.strategy), mark)
-    return element('tr', {}, name, ...shown.map((column) => dataOf(column, cell, cells)))
+    const name = element('th', { scope: 'row' }, escapeXml(cell.strategy), mark)
+    return element('tr', {}, name, ...shown.map((column) => renderCell(column, cell, cells)))
   }
   const groups = (['lab', 'server'] as const).flatMap((kind) => {
-    const mine = cells.filter((cell) => cell.kind === kind)
-    if (mine.length === 0) return []
-    const base = mine.map((cell) => baselineOf(cell, cells)).find((found) => found !== undefined)
+    const kindCells = cells.filter((cell) => cell.kind === kind)
+    if (kindCells.length === 0) return []
+    const base = kindCells
+      .map((cell) => findBaseline(cell, cells))
+      .find((found) => found !== undefined)
     const to = base === undefined ? '' : `; ratios are relative to ${base.strategy}`
     const title = kind === 'lab' ? `The lab's kids${to}` : `Full Node.js servers${to}`
-    const heading = element('th', { colspan: shown.length + 1, scope: 'colgroup' }, escaped(title))
-    return [element('tbody', {}, element('tr', { class: 'kind' }, heading), ...mine.map(rowOf))]
+    const heading = element(
+      'th',
+      { colspan: shown.length + 1, scope: 'colgroup' },
+      escapeXml(title),
+    )
+    return [
+      element('tbody', {}, element('tr', { class: 'kind' }, heading), ...kindCells.map(renderRow)),
+    ]
   })
   return element(
     'div',
@@ -109,37 +125,37 @@ export function tableOf(cells: readonly Cell[]): string {
 }
 
 /** The HTML id of a table in the report. */
-export function placeOf({ shape, kids }: Pick<Cell, 'shape' | 'kids'>): string {
+export function tableId({ shape, kids }: Pick<Cell, 'shape' | 'kids'>): string {
   return `${shape}-${kids}`
 }
 
-function dataOf({ metric, write, ratio }: Column, cell: Cell, cells: readonly Cell[]): string {
-  const summary = summaryOf(cell, metric)
+function renderCell({ metric, format, ratio }: Column, cell: Cell, cells: readonly Cell[]): string {
+  const summary = summarizeMetric(cell, metric)
   if (summary === null) return element('td', { class: 'none', title: 'unknown' }, '\u2013')
-  const { median, least, most } = summary
-  const value = element('b', {}, escaped(write(median)))
-  const isRange = write(least) !== write(most)
+  const { median, min, max } = summary
+  const value = element('b', {}, escapeXml(format(median)))
+  const isRange = format(min) !== format(max)
   if (ratio !== true) {
-    const title = isRange ? `${write(least)} to ${write(most)}` : undefined
+    const title = isRange ? `${format(min)} to ${format(max)}` : undefined
     return element('td', { title }, value)
   }
-  const range = isRange ? element('small', {}, span(write(least), write(most))) : ''
-  return element('td', {}, value, range, ratioTo(cell, cells, metric))
+  const range = isRange ? element('small', {}, formatRange(format(min), format(max))) : ''
+  return element('td', {}, value, range, renderRatio(cell, cells, metric))
 }
 
 /** Formats a range. If both ends have the same unit, it appears only once. */
-function span(least: string, most: string): string {
-  const [number = '', unit] = least.split(' ')
-  const from = unit !== undefined && most.endsWith(` ${unit}`) ? number : least
-  return escaped(`${from} \u2013 ${most}`)
+function formatRange(min: string, max: string): string {
+  const [number = '', unit] = min.split(' ')
+  const from = unit !== undefined && max.endsWith(` ${unit}`) ? number : min
+  return escapeXml(`${from} \u2013 ${max}`)
 }
 
-function ratioTo(cell: Cell, cells: readonly Cell[], metric: Metric): string {
-  const base = baselineOf(cell, cells)
-  const ratio = base === undefined ? null : ratioOf(cell, base, metric)
+function renderRatio(cell: Cell, cells: readonly Cell[], metric: Metric): string {
+  const base = findBaseline(cell, cells)
+  const ratio = base === undefined ? null : ratioToBaseline(cell, base, metric)
   if (ratio === null) return ''
-  const { median, resolved, least, most } = ratio
-  const title = `to ${base?.strategy}, round by round: ${plain(least)} to ${plain(most)}`
-  if (!resolved) return element('i', { class: 'open', title }, 'not resolved')
-  return element('i', { title }, escaped(`\u00d7 ${plain(median)}`))
+  const { median, isSignificant, min, max } = ratio
+  const title = `to ${base?.strategy}, round by round: ${formatNumber(min)} to ${formatNumber(max)}`
+  if (!isSignificant) return element('i', { class: 'open', title }, 'not resolved')
+  return element('i', { title }, escapeXml(`\u00d7 ${formatNumber(median)}`))
 }

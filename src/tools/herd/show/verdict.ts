@@ -3,14 +3,20 @@
 import type { ResultLine } from '../results.js'
 import { summarize } from '../statistics/statistics.js'
 import { baseline } from '../strategies.js'
-import { whyTooBusy } from './busy.js'
-import { type Cell, cellsOf, metrics, ratioOf, summaryOf } from './figures.js'
-import { plain, time } from './plots/scales.js'
+import {
+  type Cell,
+  groupIntoCells,
+  metrics,
+  ratioToBaseline,
+  summarizeMetric,
+} from './aggregate.js'
+import { noisyMachineWarning } from './noisy-machine.js'
+import { formatMicroseconds, formatNumber } from './plots/scales.js'
 
 /** How a strategy's context switches grow with the number of kids. */
 type Growth = 'herd' | 'between' | 'flat'
 
-interface Grown {
+interface StrategyGrowth {
   readonly name: string
   readonly growth: Growth
   /** Context switches per connection at the largest kid count. */
@@ -18,13 +24,13 @@ interface Grown {
 }
 
 /** With fewer kids than this, one extra wakeup is indistinguishable from noise. */
-const enoughKids = 8
+const minKids = 8
 
 /** Builds the summary sentence. */
-export function verdictOf(lines: readonly ResultLine[]): string {
-  const busy = whyTooBusy(lines)
+export function buildVerdict(lines: readonly ResultLine[]): string {
+  const busy = noisyMachineWarning(lines)
   if (busy !== undefined) return busy
-  const cells = cellsOf(lines)
+  const cells = groupIntoCells(lines)
   const clauses = [...herdClauses(cells, 'lab'), ...herdClauses(cells, 'server')]
   const stall = stallClause(cells)
   if (stall !== undefined) clauses.push(stall)
@@ -36,72 +42,78 @@ export function verdictOf(lines: readonly ResultLine[]): string {
 }
 
 function herdClauses(cells: readonly Cell[], kind: Cell['kind']): string[] {
-  const mine = cells.filter((cell) => cell.kind === kind)
-  const swept = grownBySweep(mine)
-  const { kids, list } = swept ?? grownByTrickle(mine)
-  const of = (growth: Growth) => list.filter((each) => each.growth === growth)
+  const kindCells = cells.filter((cell) => cell.kind === kind)
+  const swept = classifyBySweep(kindCells)
+  const { kids, list } = swept ?? classifyByTrickle(kindCells)
+  const withGrowth = (growth: Growth) => list.filter((each) => each.growth === growth)
   const clauses: string[] = []
-  const [herd, between, flat] = [of('herd'), of('between'), of('flat')]
-  const whose = kind === 'server' ? 'among the servers, ' : ''
+  const [herd, between, flat] = [withGrowth('herd'), withGrowth('between'), withGrowth('flat')]
+  const prefix = kind === 'server' ? 'among the servers, ' : ''
   if (herd.length > 0) {
     clauses.push(
-      `${names(herd)} ${verb(herd, 'has', 'have')} a herd, ${switchesOf(herd)} context switches per connection with ${kids} kids waiting`,
+      `${joinNames(herd)} ${verb(herd, 'has', 'have')} a herd, ${formatSwitchRange(herd)} context switches per connection with ${kids} kids waiting`,
     )
   }
   if (between.length > 0) {
     clauses.push(
-      `${names(between)} ${verb(between, 'lies', 'lie')} in between, with ${switchesOf(between)}`,
+      `${joinNames(between)} ${verb(between, 'lies', 'lie')} in between, with ${formatSwitchRange(between)}`,
     )
   }
   if (flat.length > 0) {
-    const however =
+    const kidsPhrase =
       swept === undefined ? `with ${kids} kids` : 'regardless of the number of waiting kids'
-    clauses.push(`${names(flat)} ${verb(flat, 'needs', 'need')} ${switchesOf(flat)} ${however}`)
+    clauses.push(
+      `${joinNames(flat)} ${verb(flat, 'needs', 'need')} ${formatSwitchRange(flat)} ${kidsPhrase}`,
+    )
   }
-  return clauses.map((clause, i) => (i === 0 ? `${whose}${clause}` : clause))
+  return clauses.map((clause, i) => (i === 0 ? `${prefix}${clause}` : clause))
 }
 
-function verb(list: readonly Grown[], one: string, several: string): string {
-  return list.length === 1 ? one : several
+function verb(list: readonly StrategyGrowth[], singular: string, plural: string): string {
+  return list.length === 1 ? singular : plural
 }
 
 /**
  * Classifies strategies by the cost of each additional kid. The parent's cost is constant, so it
  * cancels out.
  */
-function grownBySweep(cells: readonly Cell[]): { kids: number; list: Grown[] } | undefined {
+function classifyBySweep(
+  cells: readonly Cell[],
+): { kids: number; list: StrategyGrowth[] } | undefined {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
   const sizes = sweep.map(({ kids }) => kids)
-  const [least, most] = [Math.min(...sizes), Math.max(...sizes)]
-  if (!(most >= enoughKids && most >= least * 8)) return undefined
+  const [smallest, largest] = [Math.min(...sizes), Math.max(...sizes)]
+  if (!(largest >= minKids && largest >= smallest * 8)) return undefined
   const list = sweep
-    .filter(({ kids }) => kids === most)
-    .flatMap((cell): Grown[] => {
-      const first = sweep.find(({ strategy, kids }) => strategy === cell.strategy && kids === least)
-      const small = first === undefined ? null : summaryOf(first, metrics.switches)
-      const large = summaryOf(cell, metrics.switches)
+    .filter(({ kids }) => kids === largest)
+    .flatMap((cell): StrategyGrowth[] => {
+      const first = sweep.find(
+        ({ strategy, kids }) => strategy === cell.strategy && kids === smallest,
+      )
+      const small = first === undefined ? null : summarizeMetric(first, metrics.switches)
+      const large = summarizeMetric(cell, metrics.switches)
       if (small === null || large === null) return []
-      const perKid = (large.median - small.median) / (most - least)
+      const perKid = (large.median - small.median) / (largest - smallest)
       const growth = perKid >= 0.7 ? 'herd' : perKid >= 0.05 ? 'between' : 'flat'
       return [{ name: cell.strategy, growth, switches: large.median }]
     })
-  return { kids: most, list }
+  return { kids: largest, list }
 }
 
 /**
  * Classifies strategies by the kids' own context switches: in a thundering herd, nearly all kids
  * wake.
  */
-function grownByTrickle(cells: readonly Cell[]): { kids: number; list: Grown[] } {
+function classifyByTrickle(cells: readonly Cell[]): { kids: number; list: StrategyGrowth[] } {
   const trickle = cells.filter(({ shape }) => shape === 'trickle')
   const kids = Math.max(0, ...trickle.map((cell) => cell.kids))
-  if (kids < enoughKids) return { kids, list: [] }
+  if (kids < minKids) return { kids, list: [] }
   const list = trickle
     .filter((cell) => cell.kids === kids)
-    .flatMap((cell): Grown[] => {
+    .flatMap((cell): StrategyGrowth[] => {
       const [ofKids, all] = [
-        summaryOf(cell, metrics.kidSwitches),
-        summaryOf(cell, metrics.switches),
+        summarizeMetric(cell, metrics.kidSwitches),
+        summarizeMetric(cell, metrics.switches),
       ]
       if (ofKids === null || all === null) return []
       const growth = ofKids.median >= 0.7 * kids ? 'herd' : 'flat'
@@ -111,34 +123,36 @@ function grownByTrickle(cells: readonly Cell[]): { kids: number; list: Grown[] }
 }
 
 /** A strategy is mentioned if its p99 is at least this many times the baseline's in every round. */
-const farSlower = 10
+const slowdownThreshold = 10
 
 /** Names the strategies in which fast connections wait behind slow ones. */
 function stallClause(cells: readonly Cell[]): string | undefined {
   const all = cells.filter(({ shape, kind }) => shape === 'stall' && kind === 'lab')
-  const most = Math.max(0, ...all.map(({ kids }) => kids))
-  const stall = all.filter(({ kids }) => kids === most)
-  const p99 = (cell: Cell) => summaryOf(cell, metrics.p99)?.median ?? null
+  const largest = Math.max(0, ...all.map(({ kids }) => kids))
+  const stall = all.filter(({ kids }) => kids === largest)
+  const p99 = (cell: Cell) => summarizeMetric(cell, metrics.p99)?.median ?? null
   const base = stall.find(({ strategy }) => strategy === baseline)
-  const unit = base === undefined ? null : p99(base)
-  if (unit === null || unit === 0) return undefined
+  const baselineP99 = base === undefined ? null : p99(base)
+  if (baselineP99 === null || baselineP99 === 0) return undefined
   const slow = stall.filter(
-    (cell) => (ratioOf(cell, base as Cell, metrics.p99)?.least ?? 0) >= farSlower,
+    (cell) => (ratioToBaseline(cell, base as Cell, metrics.p99)?.min ?? 0) >= slowdownThreshold,
   )
   if (slow.length === 0) return undefined
-  const told = slow.map((cell) => `${time(p99(cell) ?? 0)} under ${cell.strategy}`)
-  return `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${time(unit)} under ${baseline} but ${andOf(told)}`
+  const phrases = slow.map((cell) => `${formatMicroseconds(p99(cell) ?? 0)} under ${cell.strategy}`)
+  return `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${formatMicroseconds(baselineP99)} under ${baseline} but ${joinWithAnd(phrases)}`
 }
 
-function names(list: readonly Grown[]): string {
-  return andOf(list.map(({ name }) => name))
+function joinNames(list: readonly StrategyGrowth[]): string {
+  return joinWithAnd(list.map(({ name }) => name))
 }
 
-function andOf(list: readonly string[]): string {
+function joinWithAnd(list: readonly string[]): string {
   return list.length < 2 ? list.join('') : `${list.slice(0, -1).join(', ')} and ${list.at(-1)}`
 }
 
-function switchesOf(list: readonly Grown[]): string {
-  const { least, most } = summarize(list.map(({ switches }) => switches))
-  return plain(least) === plain(most) ? plain(least) : `${plain(least)} to ${plain(most)}`
+function formatSwitchRange(list: readonly StrategyGrowth[]): string {
+  const { min, max } = summarize(list.map(({ switches }) => switches))
+  return formatNumber(min) === formatNumber(max)
+    ? formatNumber(min)
+    : `${formatNumber(min)} to ${formatNumber(max)}`
 }

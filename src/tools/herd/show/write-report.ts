@@ -1,15 +1,19 @@
-/** Writes the report and its plots into a directory. Used by `preforkd herd --out` and `preforkd herd report`. */
+/**
+ * Writes the report and its plots into a directory. Used by `preforkd herd --out` and `preforkd
+ * herd report`.
+ */
 
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { SystemError, UsageError } from '../../../errors.js'
+import { SystemError, UsageError } from '../../../common/errors.js'
 import type { ResultLine, RunLine } from '../results.js'
-import { svgOf } from './plots/plot.js'
-import { plotsOf } from './plots/plots.js'
-import { reportOf } from './report.js'
+import { renderSvg } from './plots/plot.js'
+import { buildPlots } from './plots/plots.js'
+import { renderReport } from './report.js'
 
 /** Matches the file names of generated plots, from any run. */
-const ours = /^(switches|timeline|latency|cost|drain|queue-depth|shares|lorenz)-[a-z0-9-]+\.svg$/
+const plotFilePattern =
+  /^(switches|timeline|latency|cost|drain|queue-depth|shares|lorenz)-[a-z0-9-]+\.svg$/
 
 /**
  * Writes `report.html`, and one SVG file per plot in `plots`. Creates the directory if needed and
@@ -21,23 +25,24 @@ export function writeReport(directory: string, lines: readonly [RunLine, ...Resu
   try {
     mkdirSync(plots, { recursive: true })
   } catch (error) {
-    throw new UsageError(`cannot create the directory ${directory}: ${codeOf(error)}`)
+    throw new UsageError(`cannot create the directory ${directory}: ${errorCode(error)}`)
   }
   const page = join(directory, 'report.html')
   try {
-    for (const old of readdirSync(plots)) if (ours.test(old)) rmSync(join(plots, old))
-    for (const { plots: group } of plotsOf(lines)) {
-      for (const [file, plot] of group) writeFileSync(join(plots, `${file}.svg`), svgOf(plot, true))
+    for (const old of readdirSync(plots)) if (plotFilePattern.test(old)) rmSync(join(plots, old))
+    for (const { plots: group } of buildPlots(lines)) {
+      for (const [file, plot] of group)
+        writeFileSync(join(plots, `${file}.svg`), renderSvg(plot, true))
     }
     // Write and rename, so that a browser never loads a partly written page.
-    writeFileSync(`${page}.new`, reportOf(lines))
+    writeFileSync(`${page}.new`, renderReport(lines))
     renameSync(`${page}.new`, page)
   } catch (error) {
-    throw new SystemError('writing the report', codeOf(error), directory)
+    throw new SystemError('writing the report', errorCode(error), directory)
   }
   return page
 }
 
-function codeOf(error: unknown): string {
+function errorCode(error: unknown): string {
   return (error as NodeJS.ErrnoException).code ?? String(error)
 }

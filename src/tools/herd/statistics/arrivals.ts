@@ -18,10 +18,10 @@ export interface Arrivals {
 }
 
 /** Delay after a failure, so that a refused client does not retry in a tight loop. */
-const afterFailure = 1_000
+const failureDelayUs = 1_000
 
 /** Creates the schedule for a plan. No connection is due at or after `start + duration`. */
-export function arrivalsOf(
+export function createArrivals(
   plan: ArrivalPlan,
   start: number,
   duration: number,
@@ -30,15 +30,15 @@ export function arrivalsOf(
   const end = start + duration
   switch (plan.kind) {
     case 'loop':
-      return new Loop(plan.clients, plan.gapUs, start, end)
+      return new ClosedLoopArrivals(plan.clients, plan.gapUs, start, end)
     case 'poisson':
-      return new Poisson(plan.rate, start, end, random)
+      return new PoissonArrivals(plan.rate, start, end, random)
     case 'burst':
-      return new Burst(plan.size, plan.gapUs, start, end)
+      return new BurstArrivals(plan.size, plan.gapUs, start, end)
   }
 }
 
-class Loop implements Arrivals {
+class ClosedLoopArrivals implements Arrivals {
   /**
    * When each idle client reconnects, earliest first. All wait equally long, except after failures.
    */
@@ -64,11 +64,11 @@ class Loop implements Arrivals {
   }
 
   ended(now: number, ok: boolean): void {
-    this.#due.push(now + (ok ? this.#gap : Math.max(this.#gap, afterFailure)))
+    this.#due.push(now + (ok ? this.#gap : Math.max(this.#gap, failureDelayUs)))
   }
 }
 
-class Poisson implements Arrivals {
+class PoissonArrivals implements Arrivals {
   readonly #rate: number
   readonly #end: number
   readonly #random: () => number
@@ -98,14 +98,14 @@ class Poisson implements Arrivals {
   ended(): void {}
 }
 
-class Burst implements Arrivals {
+class BurstArrivals implements Arrivals {
   readonly #size: number
   readonly #gap: number
   readonly #end: number
   #due: number
   /** When the current burst started. */
-  #begun = 0
-  #toBegin: number
+  #startedAt = 0
+  #remaining: number
   #open = 0
 
   constructor(size: number, gap: number, start: number, end: number) {
@@ -113,27 +113,27 @@ class Burst implements Arrivals {
     this.#gap = gap
     this.#end = end
     this.#due = start
-    this.#toBegin = size
+    this.#remaining = size
   }
 
   next(): number {
     // Always complete a burst that has started, even after the end of the load.
-    if (this.#toBegin > 0 && this.#toBegin < this.#size) return this.#due
-    if (this.#toBegin === 0 || this.#due >= this.#end) return Number.POSITIVE_INFINITY
+    if (this.#remaining > 0 && this.#remaining < this.#size) return this.#due
+    if (this.#remaining === 0 || this.#due >= this.#end) return Number.POSITIVE_INFINITY
     return this.#due
   }
 
   take(now: number): number {
-    if (this.#toBegin === this.#size) this.#begun = now
-    this.#toBegin--
+    if (this.#remaining === this.#size) this.#startedAt = now
+    this.#remaining--
     this.#open++
-    return this.#begun
+    return this.#startedAt
   }
 
   ended(now: number): void {
     this.#open--
-    if (this.#open > 0 || this.#toBegin > 0) return
-    this.#toBegin = this.#size
+    if (this.#open > 0 || this.#remaining > 0) return
+    this.#remaining = this.#size
     this.#due = now + this.#gap
   }
 }

@@ -7,7 +7,7 @@ import type { Drain } from '../results.js'
 import { percentile } from './statistics.js'
 
 /** Collects the reply times of bursts of one size. The size is 0 for a load without bursts. */
-export class Bursts {
+export class BurstRecorder {
   readonly #size: number
   /** For each burst, keyed by its start time: the milliseconds until each reply. */
   readonly #replies = new Map<number, number[]>()
@@ -17,7 +17,7 @@ export class Bursts {
   }
 
   /** Records a reply. `start` is the start of its burst. Both times are in microseconds. */
-  answered(start: number, now: number): void {
+  recordReply(start: number, now: number): void {
     if (this.#size === 0) return
     const replies = this.#replies.get(start) ?? []
     replies.push((now - start) / 1000)
@@ -26,15 +26,15 @@ export class Bursts {
 
   /** The median burst; null if no burst was served completely. */
   get drain(): Drain | null {
-    const whole = [...this.#replies.values()].filter(({ length }) => length === this.#size)
-    if (whole.length === 0) return null
-    const last = whole.map((replies) => Math.max(...replies))
+    const complete = [...this.#replies.values()].filter(({ length }) => length === this.#size)
+    if (complete.length === 0) return null
+    const last = complete.map((replies) => Math.max(...replies))
     const curve = Array.from({ length: this.#size }, (_, i) => {
-      const times = whole.map((replies) => replies[i] as number)
+      const times = complete.map((replies) => replies[i] as number)
       return [round(percentile(times, 0.5)), i + 1] as const
     })
     return {
-      bursts: whole.length,
+      bursts: complete.length,
       lastReplyMs: {
         p50: round(percentile(last, 0.5)),
         p90: round(percentile(last, 0.9)),

@@ -1,7 +1,7 @@
 /** Measures how evenly connections are distributed over the kids. Pure. */
 
 /** Statistics on the number of connections per kid. */
-export interface Spread {
+export interface Fairness {
   readonly jain: number
   readonly jainExpected: number
   readonly largestShare: number
@@ -12,7 +12,7 @@ export interface Spread {
  * Jain's fairness index ranges from 1 (an even split, or no connections) down to 1/kids (one kid
  * got everything). `jainExpected` is the index of a uniformly random split.
  */
-export function spreadOf(accepted: readonly number[]): Spread {
+export function measureFairness(accepted: readonly number[]): Fairness {
   const kids = accepted.length
   const total = accepted.reduce((sum, count) => sum + count, 0)
   const squares = accepted.reduce((sum, count) => sum + count * count, 0)

@@ -6,19 +6,19 @@
 import type { Percentiles } from '../results.js'
 
 /** Buckets per power of two. Below this value, each microsecond has its own bucket. */
-const perDoubling = 64
+const bucketsPerDoubling = 64
 
 export type Histogram = readonly (readonly [us: number, count: number])[]
 
 /** Counts latencies by bucket, and also keeps the exact maximum. */
-export class Latencies {
+export class LatencyHistogram {
   readonly #counts = new Map<number, number>()
-  #most = 0
+  #maxUs = 0
 
   add(us: number): void {
     const bucket = bucketOf(us)
     this.#counts.set(bucket, (this.#counts.get(bucket) ?? 0) + 1)
-    if (us > this.#most) this.#most = us
+    if (us > this.#maxUs) this.#maxUs = us
   }
 
   /** The buckets in ascending order. */
@@ -29,7 +29,7 @@ export class Latencies {
   get percentiles(): Percentiles {
     const { histogram } = this
     const at = (p: number) => percentileOf(histogram, p)
-    const max = histogram.length === 0 ? null : Math.round(this.#most)
+    const max = histogram.length === 0 ? null : Math.round(this.#maxUs)
     return { p50: at(0.5), p90: at(0.9), p99: at(0.99), p999: at(0.999), max }
   }
 }
@@ -37,8 +37,8 @@ export class Latencies {
 /** The lower bound of the bucket that a latency falls into. */
 export function bucketOf(us: number): number {
   const whole = Math.max(0, Math.floor(us))
-  if (whole < perDoubling) return whole
-  const step = 2 ** (Math.floor(Math.log2(whole)) - Math.log2(perDoubling))
+  if (whole < bucketsPerDoubling) return whole
+  const step = 2 ** (Math.floor(Math.log2(whole)) - Math.log2(bucketsPerDoubling))
   return Math.floor(whole / step) * step
 }
 

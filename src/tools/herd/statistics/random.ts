@@ -4,7 +4,7 @@
  * Returns a generator of numbers in [0, 1). The algorithm is mulberry32, which is in the public
  * domain.
  */
-export function randomFrom(seed: number): () => number {
+export function seededRandom(seed: number): () => number {
   let state = seed | 0
   return () => {
     state = (state + 0x6d2b79f5) | 0
@@ -16,10 +16,10 @@ export function randomFrom(seed: number): () => number {
 
 /** Returns a shuffled copy of the values. */
 export function shuffle<T>(values: readonly T[], random: () => number): T[] {
-  const left = [...values]
+  const remaining = [...values]
   const shuffled: T[] = []
-  while (left.length > 0) {
-    shuffled.push(...left.splice(Math.floor(random() * left.length), 1))
+  while (remaining.length > 0) {
+    shuffled.push(...remaining.splice(Math.floor(random() * remaining.length), 1))
   }
   return shuffled
 }

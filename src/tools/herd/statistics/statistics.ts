@@ -10,14 +10,14 @@ export function percentile(values: readonly number[], p: number): number {
 /** The median and range of a value over several rounds. */
 export interface Summary {
   median: number
-  least: number
-  most: number
+  min: number
+  max: number
 }
 
 export function summarize(values: readonly number[]): Summary {
   return {
     median: percentile(values, 0.5),
-    least: Math.min(...values),
-    most: Math.max(...values),
+    min: Math.min(...values),
+    max: Math.max(...values),
   }
 }

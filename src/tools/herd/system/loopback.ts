@@ -22,7 +22,7 @@ export function listenOnLoopback(
   backlog: number,
   { reusePort }: { readonly reusePort: boolean },
 ): LoopbackSocket {
-  return bound(port, reusePort, (fd) => orThrow(binding.listen(fd, backlog), 'listen'))
+  return bindSocket(port, reusePort, (fd) => orThrow(binding.listen(fd, backlog), 'listen'))
 }
 
 /**
@@ -30,16 +30,20 @@ export function listenOnLoopback(
  * @throws SystemError
  */
 export function reservePort(): LoopbackSocket {
-  return bound(0, true, () => {})
+  return bindSocket(0, true, () => {})
 }
 
-function bound(port: number, reusePort: boolean, then: (fd: number) => void): LoopbackSocket {
+function bindSocket(
+  port: number,
+  reusePort: boolean,
+  afterBind: (fd: number) => void,
+): LoopbackSocket {
   ensureLoaded()
   const fd = orThrow(binding.socket(4), 'socket')
   try {
     if (reusePort) orThrow(binding.setOption(fd, 'SO_REUSEPORT', 1), 'setting SO_REUSEPORT')
     orThrow(binding.bindTcp(fd, loopback, port), 'binding a socket on loopback')
-    then(fd)
+    afterBind(fd)
     return { fd, port: orThrow(binding.getSocketName(fd), 'getsockname').port }
   } catch (error) {
     close(fd)

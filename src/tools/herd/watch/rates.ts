@@ -1,7 +1,7 @@
 /** Computes per-second rates from two samples of a server, and formats them as text. Pure. */
 
 import { type Cost, costBetween } from '../counters.js'
-import { plain } from '../show/plots/scales.js'
+import { formatNumber } from '../show/plots/scales.js'
 import type { Sample } from './sample.js'
 
 /**
@@ -18,22 +18,22 @@ export interface Rates {
 }
 
 /** The rates of a process between two samples; undefined if it is not in both. */
-export function ratesOf(pid: number, before: Sample, after: Sample): Rates | undefined {
-  const [was, is] = [before.costs.get(pid), after.costs.get(pid)]
+export function computeRates(pid: number, before: Sample, after: Sample): Rates | undefined {
+  const [previous, current] = [before.costs.get(pid), after.costs.get(pid)]
   const seconds = (after.at - before.at) / 1000
-  if (was === undefined || is === undefined || !(seconds > 0)) return undefined
-  const cost = costBetween(was, is)
+  if (previous === undefined || current === undefined || !(seconds > 0)) return undefined
+  const cost = costBetween(previous, current)
   // The counters of a thread vanish when it exits, so the difference can be negative.
-  const each = (value: number) => Math.max(0, value) / seconds
+  const perSecond = (value: number) => Math.max(0, value) / seconds
   return {
-    voluntary: each(cost.voluntary),
-    involuntary: each(cost.involuntary),
-    cpuPercent: cost.cpuNs === null ? null : each(cost.cpuNs) / 1e7,
-    delayMs: cost.delayNs === null ? null : each(cost.delayNs) / 1e6,
+    voluntary: perSecond(cost.voluntary),
+    involuntary: perSecond(cost.involuntary),
+    cpuPercent: cost.cpuNs === null ? null : perSecond(cost.cpuNs) / 1e7,
+    delayMs: cost.delayNs === null ? null : perSecond(cost.delayNs) / 1e6,
   }
 }
 
-export function total(all: readonly Rates[]): Rates {
+export function sumRates(all: readonly Rates[]): Rates {
   const sum = (values: readonly (number | null)[]) =>
     values.some((value) => value === null) ? null : values.reduce<number>((a, b) => a + (b ?? 0), 0)
   return {
@@ -45,50 +45,56 @@ export function total(all: readonly Rates[]): Rates {
 }
 
 /** The header row. */
-export const heading = row('', 'pid', 'vol/s', 'invol/s', 'CPU %', 'delay ms/s')
+export const heading = formatRow('', 'pid', 'vol/s', 'invol/s', 'CPU %', 'delay ms/s')
 
 /**
  * Formats one interval: parent, kids, total and backlogs. Shows only the `maxKids` kids that woke
  * most often.
  */
-export function linesOf(before: Sample, after: Sample, most = Number.POSITIVE_INFINITY): string[] {
-  const kids = after.kids.map((pid) => ({ pid, rates: ratesOf(pid, before, after) }))
+export function formatInterval(
+  before: Sample,
+  after: Sample,
+  maxKids = Number.POSITIVE_INFINITY,
+): string[] {
+  const kids = after.kids.map((pid) => ({ pid, rates: computeRates(pid, before, after) }))
   const known = kids.flatMap(({ rates }) => (rates === undefined ? [] : [rates]))
-  const often = ({ rates }: (typeof kids)[number]) => -(rates?.voluntary ?? 0)
+  const sortKey = ({ rates }: (typeof kids)[number]) => -(rates?.voluntary ?? 0)
   const shown =
-    kids.length <= most ? kids : [...kids].sort((a, b) => often(a) - often(b)).slice(0, most)
-  const left = kids.length - shown.length
+    kids.length <= maxKids
+      ? kids
+      : [...kids].sort((a, b) => sortKey(a) - sortKey(b)).slice(0, maxKids)
+  const omitted = kids.length - shown.length
   return [
-    line('parent', `${after.parent}`, ratesOf(after.parent, before, after)),
-    ...shown.map(({ pid, rates }) => line('kid', `${pid}`, rates)),
-    ...(left === 0 ? [] : [`... and ${left} more kids`]),
-    line('kids', `${kids.length}`, total(known)),
+    formatRates('parent', `${after.parent}`, computeRates(after.parent, before, after)),
+    ...shown.map(({ pid, rates }) => formatRates('kid', `${pid}`, rates)),
+    ...(omitted === 0 ? [] : [`... and ${omitted} more kids`]),
+    formatRates('kids', `${kids.length}`, sumRates(known)),
     ...after.listeners.map(({ address, depth }) => `queue ${address}: ${depth} waiting`),
-    ...changes(before, after),
+    ...describeChanges(before, after),
   ]
 }
 
-function line(who: string, pid: string, rates: Rates | undefined): string {
-  if (rates === undefined) return row(who, pid, '-', '-', '-', '-')
+function formatRates(role: string, pid: string, rates: Rates | undefined): string {
+  if (rates === undefined) return formatRow(role, pid, '-', '-', '-', '-')
   const { voluntary, involuntary, cpuPercent, delayMs } = rates
-  const text = (value: number | null) => (value === null ? '-' : plain(value))
-  return row(who, pid, text(voluntary), text(involuntary), text(cpuPercent), text(delayMs))
+  const text = (value: number | null) => (value === null ? '-' : formatNumber(value))
+  return formatRow(role, pid, text(voluntary), text(involuntary), text(cpuPercent), text(delayMs))
 }
 
-function row(who: string, ...values: string[]): string {
-  return who.padEnd(7) + values.map((value) => value.padStart(11)).join('')
+function formatRow(role: string, ...values: string[]): string {
+  return role.padEnd(7) + values.map((value) => value.padStart(11)).join('')
 }
 
 /** Describes rare events: kids that started or exited, and listen queue overflows. */
-function changes(before: Sample, after: Sample): string[] {
-  const [came, went] = [
+function describeChanges(before: Sample, after: Sample): string[] {
+  const [started, exited] = [
     after.kids.filter((pid) => !before.kids.includes(pid)).length,
     before.kids.filter((pid) => !after.kids.includes(pid)).length,
   ]
   const overflows = after.overflows - before.overflows
   const drops = after.drops - before.drops
   return [
-    ...(came + went > 0 ? [`kids: ${came} started, ${went} exited`] : []),
+    ...(started + exited > 0 ? [`kids: ${started} started, ${exited} exited`] : []),
     ...(overflows + drops > 0
       ? [`listeners of this machine overflowed ${overflows} times, dropped ${drops}`]
       : []),
@@ -96,7 +102,7 @@ function changes(before: Sample, after: Sample): string[] {
 }
 
 /** Explains which information about a server is unavailable. */
-export function unseen({ parent, kids, listeners, hidden, costs }: Sample): string[] {
+export function describeLimitations({ parent, kids, listeners, hidden, costs }: Sample): string[] {
   const noSchedstat = [...costs.values()].some(({ cpuNs }: Cost) => cpuNs === null)
   return [
     ...(kids.length === 0 ? [`process ${parent} has no kids`] : []),

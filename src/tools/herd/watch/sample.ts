@@ -1,11 +1,11 @@
 /** Samples a running server through /proc. `preforkd herd watch` takes one sample per second. */
 
 import { readdirSync, readlinkSync } from 'node:fs'
-import { parseListeners, type TcpListener } from '../../../features/taken-ports/tcp-listeners.js'
+import { parseListeners, type TcpListener } from '../../../features/port-conflicts/tcp-listeners.js'
 import { readOrEmpty } from '../../../system/processes/proc.js'
-import { statOf } from '../../../system/processes/stat.js'
-import { type Cost, costOfAll, listenTroubles } from '../counters.js'
-import { kidsOf } from '../lab/processes.js'
+import { readProcessStat } from '../../../system/processes/stat.js'
+import { type Cost, readListenDrops, totalCost } from '../counters.js'
+import { childPids } from '../lab/processes.js'
 
 /** The state of a server at one moment. */
 export interface Sample {
@@ -28,21 +28,21 @@ export interface Sample {
  * Takes a sample of a server. Returns undefined if the process has exited or its pid has been
  * reused.
  */
-export function takeSample(pid: number, startedAt = startOf(pid)): Sample | undefined {
-  const now = startOf(pid)
+export function takeSample(pid: number, startedAt = processStartTime(pid)): Sample | undefined {
+  const now = processStartTime(pid)
   if (now === undefined || now !== startedAt) return undefined
-  const { parent, kids } = familyOf(pid)
+  const { parent, kids } = findParentAndKids(pid)
   const all = [...new Set([pid, parent, ...kids])]
   const inodes = new Set<number>()
-  const hidden = all.filter((each) => !addSockets(each, inodes))
+  const hidden = all.filter((each) => !collectSocketInodes(each, inodes))
   const tables = ['tcp', 'tcp6'].map((name) => readOrEmpty(`/proc/${pid}/net/${name}`))
   return {
     at: performance.now(),
     parent,
     kids,
-    costs: new Map([parent, ...kids].map((each) => [each, costOfAll([each], 'all')])),
+    costs: new Map([parent, ...kids].map((each) => [each, totalCost([each], 'all')])),
     listeners: tables.flatMap(parseListeners).filter(({ inode }) => inodes.has(inode)),
-    ...listenTroubles(pid),
+    ...readListenDrops(pid),
     hidden,
   }
 }
@@ -51,19 +51,19 @@ export function takeSample(pid: number, startedAt = startOf(pid)): Sample | unde
  * The kids are the children of the process. If its only child has children of its own, those are
  * the kids, because npx or a shell may wrap the server.
  */
-function familyOf(pid: number): { parent: number; kids: number[] } {
-  const children = kidsOf(pid)
-  const [only] = children
-  if (children.length !== 1 || only === undefined) return { parent: pid, kids: children }
-  const grandchildren = kidsOf(only)
+function findParentAndKids(pid: number): { parent: number; kids: number[] } {
+  const children = childPids(pid)
+  const [onlyChild] = children
+  if (children.length !== 1 || onlyChild === undefined) return { parent: pid, kids: children }
+  const grandchildren = childPids(onlyChild)
   return grandchildren.length === 0
     ? { parent: pid, kids: children }
-    : { parent: only, kids: grandchildren }
+    : { parent: onlyChild, kids: grandchildren }
 }
 
 /** The start time of a process in clock ticks since boot; undefined if it is not running. */
-export function startOf(pid: number): number | undefined {
-  const stat = statOf(pid)
+export function processStartTime(pid: number): number | undefined {
+  const stat = readProcessStat(pid)
   return stat === undefined || ['Z', 'X'].includes(stat.state) ? undefined : stat.startedAt
 }
 
@@ -71,13 +71,13 @@ export function startOf(pid: number): number | undefined {
  * Listeners are opened early, so check only the first file descriptors. A server may have thousands
  * of connections.
  */
-const mostDescriptors = 256
+const maxFdsScanned = 256
 
 /** Adds the socket inodes of a process to `inodes`. Returns false on EACCES. */
-function addSockets(pid: number, inodes: Set<number>): boolean {
+function collectSocketInodes(pid: number, inodes: Set<number>): boolean {
   let names: string[]
   try {
-    names = readdirSync(`/proc/${pid}/fd`).slice(0, mostDescriptors)
+    names = readdirSync(`/proc/${pid}/fd`).slice(0, maxFdsScanned)
   } catch (error) {
     // Any other error means that the process has exited, so there is nothing to miss.
     return (error as NodeJS.ErrnoException).code !== 'EACCES'

@@ -3,9 +3,9 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { UsageError } from '../../../errors.js'
-import { heading, linesOf, unseen } from './rates.js'
-import { type Sample, startOf, takeSample } from './sample.js'
+import { UsageError } from '../../../common/errors.js'
+import { describeLimitations, formatInterval, heading } from './rates.js'
+import { processStartTime, type Sample, takeSample } from './sample.js'
 
 export interface WatchOptions {
   /** The number of samples to print; Infinity to run until `signal` aborts. */
@@ -19,14 +19,14 @@ export interface WatchOptions {
    */
   readonly rows?: number | undefined
   /** The sampling interval in milliseconds. Defaults to 1000. */
-  readonly beat?: number
+  readonly intervalMs?: number
 }
 
 /** Moves the cursor to the top left corner and clears the screen. */
-const anew = '\u001b[H\u001b[J'
+const clearScreen = '\u001b[H\u001b[J'
 
 /** Lines reserved for the header, the parent, the total, backlogs and remarks. */
-const otherLines = 8
+const reservedLines = 8
 
 /**
  * Watches a process and its kids. Resolves when the time is up, the signal aborts, or the process
@@ -34,15 +34,15 @@ const otherLines = 8
  * @throws UsageError if the process does not exist
  */
 export async function watch(pid: number, options: WatchOptions): Promise<void> {
-  const { seconds, write, signal, rows, beat = 1000 } = options
-  const startedAt = startOf(pid)
+  const { seconds, write, signal, rows, intervalMs = 1000 } = options
+  const startedAt = processStartTime(pid)
   let before = takeSample(pid, startedAt)
   if (before === undefined) throw new UsageError(`there is no process ${pid}`)
-  let told = ''
+  let lastRemarks = ''
   if (rows === undefined) write(`${'time'.padEnd(9)}${heading}\n`)
   let next = performance.now()
   for (let i = 0; i < seconds && !signal.aborted; i++) {
-    next = Math.max(next + beat, performance.now())
+    next = Math.max(next + intervalMs, performance.now())
     try {
       await pause(next - performance.now(), undefined, { signal })
     } catch {
@@ -54,25 +54,30 @@ export async function watch(pid: number, options: WatchOptions): Promise<void> {
       write(`process ${pid} has exited\n`)
       return
     }
-    const remarks = unseen(after)
+    const remarks = describeLimitations(after)
     if (rows === undefined) {
       // Print remarks only when they change.
-      const fresh = remarks.join('\n') === told ? [] : remarks
-      write(plainText([...linesOf(before, after), ...fresh]))
-      told = remarks.join('\n')
+      const newRemarks = remarks.join('\n') === lastRemarks ? [] : remarks
+      write(withTimestamps([...formatInterval(before, after), ...newRemarks]))
+      lastRemarks = remarks.join('\n')
     } else {
-      write(picture(before, after, remarks, rows))
+      write(renderScreen(before, after, remarks, rows))
     }
     before = after
   }
 }
 
-function plainText(lines: readonly string[]): string {
+function withTimestamps(lines: readonly string[]): string {
   const time = new Date().toISOString().slice(11, 19)
   return lines.map((line) => `${time} ${line}\n`).join('')
 }
 
-function picture(before: Sample, after: Sample, remarks: readonly string[], rows: number): string {
-  const most = Math.max(1, rows - otherLines - after.listeners.length - remarks.length)
-  return `${anew}${[heading, ...linesOf(before, after, most), ...remarks].join('\n')}\n`
+function renderScreen(
+  before: Sample,
+  after: Sample,
+  remarks: readonly string[],
+  rows: number,
+): string {
+  const maxKids = Math.max(1, rows - reservedLines - after.listeners.length - remarks.length)
+  return `${clearScreen}${[heading, ...formatInterval(before, after, maxKids), ...remarks].join('\n')}\n`
 }

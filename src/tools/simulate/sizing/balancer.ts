@@ -1,8 +1,11 @@
 /** A simulated load balancer that distributes clients over several simulated servers. */
 
 import { queuedInKids } from '../../../core/listeners/newest-first.js'
-import { ClientShare, lookEvery } from '../../../features/admin/report/client-share.js'
-import { randomFrom } from '../../herd/statistics/random.js'
+import {
+  BalancerWeight,
+  weightUpdateIntervalMs,
+} from '../../../features/admin/report/balancer-weight.js'
+import { seededRandom } from '../../herd/statistics/random.js'
 import type { Request } from '../client.js'
 import type { Server } from '../server.js'
 
@@ -10,34 +13,36 @@ import type { Server } from '../server.js'
  * The balancing algorithms. `agent` is weighted round-robin, in which an overloaded server lowers
  * its weight, as with HAProxy's agent check.
  */
-export const balances = ['random', 'round-robin', 'least-connections', 'agent'] as const
-export type Balance = (typeof balances)[number]
+export const balanceAlgorithms = ['random', 'round-robin', 'least-connections', 'agent'] as const
+export type BalanceAlgorithm = (typeof balanceAlgorithms)[number]
 
 /** The interval of the agent check, as in examples/hosts/haproxy.cfg. */
-const askEvery = 500
+const agentIntervalMs = 500
 
 interface Host {
   readonly server: Server
-  readonly share: ClientShare
+  readonly share: BalancerWeight
   weight: number
   /** The current weight in smooth weighted round-robin. The credits of all hosts sum to 0. */
-  turn: number
+  credit: number
 }
 
 export class Balancer {
   readonly #hosts: readonly Host[]
-  readonly #balance: Balance
-  readonly #random = randomFrom(1)
+  readonly #balance: BalanceAlgorithm
+  readonly #random = seededRandom(1)
 
-  constructor(servers: readonly Server[], balance: Balance) {
+  constructor(servers: readonly Server[], balance: BalanceAlgorithm) {
     this.#hosts = servers.map((server) => ({
-      ...{ server, weight: 1, turn: 0 },
-      share: new ClientShare(),
+      server,
+      weight: 1,
+      credit: 0,
+      share: new BalancerWeight(),
     }))
     this.#balance = balance
     if (balance !== 'agent') return
-    this.#look()
-    this.#ask()
+    this.#updateShares()
+    this.#pollWeights()
   }
 
   /**
@@ -45,48 +50,48 @@ export class Balancer {
    * it.
    */
   connect(request: Request): (() => void) | undefined {
-    const { server } = this.#next()
+    const { server } = this.#pickHost()
     const client = server.connect(0, [request])
     return client && (() => server.hangUp(client))
   }
 
-  #next(): Host {
+  #pickHost(): Host {
     const hosts = this.#hosts
     if (this.#balance === 'random') {
       return hosts[Math.floor(this.#random() * hosts.length)] as Host
     }
-    const all = hosts.reduce((sum, { weight }) => sum + weight, 0)
-    for (const host of hosts) host.turn += host.weight
-    const able = this.#balance === 'least-connections' ? leastBusy(hosts) : hosts
-    const next = able.reduce((first, host) => (host.turn > first.turn ? host : first))
-    next.turn -= all
+    const totalWeight = hosts.reduce((sum, { weight }) => sum + weight, 0)
+    for (const host of hosts) host.credit += host.weight
+    const candidates = this.#balance === 'least-connections' ? leastBusy(hosts) : hosts
+    const next = candidates.reduce((first, host) => (host.credit > first.credit ? host : first))
+    next.credit -= totalWeight
     return next
   }
 
-  #ask(): void {
+  #pollWeights(): void {
     for (const host of this.#hosts) host.weight = host.share.percent
-    this.#hosts[0]?.server.clock.after(askEvery, () => this.#ask())
+    this.#hosts[0]?.server.clock.after(agentIntervalMs, () => this.#pollWeights())
   }
 
   /** Updates each server's weight, as its parent would. */
-  #look(): void {
+  #updateShares(): void {
     for (const { server, share } of this.#hosts) {
       const { state } = server.parent
-      share.look(state, server.waiting + queuedInKids(state))
+      share.update(state, server.waiting + queuedInKids(state))
     }
-    this.#hosts[0]?.server.clock.after(lookEvery, () => this.#look())
+    this.#hosts[0]?.server.clock.after(weightUpdateIntervalMs, () => this.#updateShares())
   }
 }
 
 /** The hosts with the fewest connections. */
 function leastBusy(hosts: readonly Host[]): readonly Host[] {
-  const open = hosts.map(openAt)
+  const open = hosts.map(countConnections)
   const fewest = Math.min(...open)
   return hosts.filter((_, i) => open[i] === fewest)
 }
 
 /** The number of connections that a server has, including its backlog. */
-function openAt({ server }: Host): number {
+function countConnections({ server }: Host): number {
   let open = server.waiting
   for (const { connections } of server.kids.values()) open += connections.size
   return open

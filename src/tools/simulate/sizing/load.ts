@@ -1,29 +1,29 @@
 /** The traffic for a simulated server: Poisson arrivals at a given rate, or a recorded load. */
 
 import { readFileSync } from 'node:fs'
-import { UsageError } from '../../../errors.js'
-import { recordingOpens } from '../../../features/admin/ctl/ctl-record.js'
-import { randomFrom } from '../../herd/statistics/random.js'
-import type { Part } from '../client.js'
-import { exponential } from './draws.js'
-import type { Work } from './work.js'
+import { UsageError } from '../../../common/errors.js'
+import { recordingHeader } from '../../../features/admin/ctl/ctl-record.js'
+import { seededRandom } from '../../herd/statistics/random.js'
+import type { HandlerPhase } from '../client.js'
+import { exponential } from './distributions.js'
+import type { ServiceModel } from './service-time.js'
 
-export interface Visit {
+export interface Arrival {
   /** Milliseconds since the start of the load. */
   readonly at: number
-  readonly parts: readonly Part[]
+  readonly parts: readonly HandlerPhase[]
 }
 
 export interface Load {
   readonly count: number
   /** The approximate duration of the load. */
-  readonly lasts: number
+  readonly durationMs: number
   /** Iterates over the arrivals in order. Every call yields the same ones. */
-  visits(): Iterator<Visit>
+  arrivals(): Iterator<Arrival>
 }
 
 /** Parses the value of `--rate` into requests per millisecond. Throws UsageError. */
-export function rateOf(text: string): number {
+export function parseRate(text: string): number {
   const [, number, unit = ''] = /^(\d{1,9}(?:\.\d{1,6})?)\/(s|m|h)$/.exec(text.trim()) ?? []
   const seconds = { s: 1, m: 60, h: 3_600 }[unit] ?? 0
   if (Number(number) > 0) return Number(number) / seconds / 1_000
@@ -33,16 +33,20 @@ export function rateOf(text: string): number {
 }
 
 /** Poisson arrivals with an average of `rate` per millisecond. */
-export function atRate(rate: number, work: Work, count: number, seed: number): Load {
+export function poissonLoad(rate: number, work: ServiceModel, count: number, seed: number): Load {
   const gap = exponential(1 / rate)
   return {
     count,
-    lasts: count / rate,
-    *visits() {
+    durationMs: count / rate,
+    *arrivals() {
       // Use separate generators, so that the arrival times do not depend on the service times.
-      const [when, what] = [randomFrom(seed), randomFrom(seed + 1_000_003)]
-      for (let [left, at] = [count, gap(when)]; left > 0; left--, at += gap(when)) {
-        yield { at, parts: work(what) }
+      const [arrivalRandom, serviceRandom] = [seededRandom(seed), seededRandom(seed + 1_000_003)]
+      for (
+        let [left, at] = [count, gap(arrivalRandom)];
+        left > 0;
+        left--, at += gap(arrivalRandom)
+      ) {
+        yield { at, parts: work(serviceRandom) }
       }
     },
   }
@@ -52,7 +56,7 @@ export function atRate(rate: number, work: Work, count: number, seed: number): L
  * Reads a recorded load. Each line after the header has a request's arrival time, CPU time and wait
  * time, in milliseconds. Throws UsageError.
  */
-export function recordedIn(file: string): Load {
+export function readRecordedLoad(file: string): Load {
   let text: string
   try {
     text = readFileSync(file, 'utf8')
@@ -61,29 +65,32 @@ export function recordedIn(file: string): Load {
     throw new UsageError(`--from ${file} cannot be read: ${code}`)
   }
   const [first = '', ...lines] = text.trimEnd().split(/\r?\n/)
-  if (first.trim() !== recordingOpens) {
-    const why = first.startsWith('preforkd-load ')
+  if (first.trim() !== recordingHeader) {
+    const hint = first.startsWith('preforkd-load ')
       ? ': it was written by a later release of preforkd'
       : ''
-    throw new UsageError(`--from ${file} must begin with the line ${recordingOpens}${why}`)
+    throw new UsageError(`--from ${file} must begin with the line ${recordingHeader}${hint}`)
   }
-  const visits = lines.map((line, at): Visit => visitOf(line, `line ${at + 2} of ${file}`))
-  visits.sort((a, b) => a.at - b.at)
-  const [begin, end] = [visits[0], visits.at(-1)]
+  const sorted = lines.map((line, at): Arrival => parseArrival(line, `line ${at + 2} of ${file}`))
+  sorted.sort((a, b) => a.at - b.at)
+  const [begin, end] = [sorted[0], sorted.at(-1)]
   if (begin === undefined || end === undefined)
     throw new UsageError(`--from ${file} has no requests`)
-  const moved = visits.map(({ at, parts }) => ({ at: at - begin.at, parts }))
-  return { count: moved.length, lasts: end.at - begin.at, visits: () => moved.values() }
+  const rebased = sorted.map(({ at, parts }) => ({ at: at - begin.at, parts }))
+  return { count: rebased.length, durationMs: end.at - begin.at, arrivals: () => rebased.values() }
 }
 
-function visitOf(line: string, where: string): Visit {
+function parseArrival(line: string, location: string): Arrival {
   const words = line.trim().split(/\s+/)
   if (words.length !== 3 || !words.every((word) => /^\d{1,15}(\.\d+)?$/.test(word))) {
     throw new UsageError(
-      `${where} must contain three numbers in milliseconds (arrival time, CPU time and wait time), not ${JSON.stringify(line.slice(0, 60))}`,
+      `${location} must contain three numbers in milliseconds (arrival time, CPU time and wait time), not ${JSON.stringify(line.slice(0, 60))}`,
     )
   }
   const [at = 0, cpu = 0, wait = 0] = words.map(Number)
-  const computes: Part = { does: 'compute', lasts: cpu }
-  return { at, parts: wait === 0 ? [computes] : [computes, { does: 'wait', lasts: wait }] }
+  const computePhase: HandlerPhase = { kind: 'compute', durationMs: cpu }
+  return {
+    at,
+    parts: wait === 0 ? [computePhase] : [computePhase, { kind: 'wait', durationMs: wait }],
+  }
 }

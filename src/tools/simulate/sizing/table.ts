@@ -1,91 +1,104 @@
 /** Formats simulation results as a table of at most 80 columns. */
 
-import { aligned, barOf } from '../../../columns.js'
-import { plain } from '../../herd/show/plots/scales.js'
-import { at, type Findings } from './play.js'
+import { alignColumns, sparklineBar } from '../../../common/columns.js'
+import { formatNumber } from '../../herd/show/plots/scales.js'
+import { quantile, type SimulationResult } from './run-scenario.js'
 
 /** One variant of the options, and its result. */
 export interface Row {
   /** The values that distinguish this variant; empty if it is the only one. */
   readonly name: string
-  readonly findings: Findings
+  readonly result: SimulationResult
 }
 
 /** If a line would be longer, the variants are numbered instead of named. */
-const widest = 80
+const maxLineLength = 80
 /** At this utilization, slots or CPUs count as saturated. */
-export const all = 0.98
+export const saturationThreshold = 0.98
 
 const titles = ['', 'p50', 'p99', 'p99.9', 'p50', 'p99', 'p99.9', 'slots', 'cores', 'kids', 'shed']
 
-export function tableOf(rows: readonly Row[]): string {
-  const named = linesOf(rows, ({ name }) => name)
-  if (named.every(({ length }) => length <= widest)) return named.join('\n')
+export function formatTable(rows: readonly Row[]): string {
+  const named = formatLines(rows, ({ name }) => name)
+  if (named.every(({ length }) => length <= maxLineLength)) return named.join('\n')
   const numbers = new Map(rows.map((row, i) => [row, `(${i + 1})`]))
   const short = (row: Row) => numbers.get(row) as string
-  return [...linesOf(rows, short), ...rows.map((row) => `${short(row)} ${row.name}`)].join('\n')
+  return [...formatLines(rows, short), ...rows.map((row) => `${short(row)} ${row.name}`)].join('\n')
 }
 
-function linesOf(rows: readonly Row[], nameOf: (row: Row) => string): string[] {
-  const cells = rows.map((row) => [nameOf(row), ...figuresOf(row.findings)])
-  const [head = '', ...lines] = aligned([titles, ...cells], (column) => column > 0)
-  const remarks = rows.flatMap((row) => remarksOn(nameOf(row), row.findings))
-  return [above(head), head, ...lines, ...remarks]
+function formatLines(rows: readonly Row[], nameOf: (row: Row) => string): string[] {
+  const cells = rows.map((row) => [nameOf(row), ...formatCells(row.result)])
+  const [head = '', ...lines] = alignColumns([titles, ...cells], (column) => column > 0)
+  const remarks = rows.flatMap((row) => formatRemarks(nameOf(row), row.result))
+  return [formatGroupTitles(head), head, ...lines, ...remarks]
 }
 
 /** The line of group titles, each aligned with its first column. */
-function above(head: string): string {
-  const places = [head.indexOf('p50'), head.lastIndexOf('p50'), head.indexOf('slots')]
+function formatGroupTitles(head: string): string {
+  const offsets = [head.indexOf('p50'), head.lastIndexOf('p50'), head.indexOf('slots')]
   return ['wait, ms', 'latency, ms', 'busy, %'].reduce(
-    (line, title, i) => line.padEnd(places[i] as number) + title,
+    (line, title, i) => line.padEnd(offsets[i] as number) + title,
     '',
   )
 }
 
-function figuresOf({ waits, latencies, slots, cores, samples, unserved }: Findings): string[] {
+function formatCells({
+  waits,
+  latencies,
+  slots,
+  cores,
+  samples,
+  unserved,
+}: SimulationResult): string[] {
   const times = [waits, latencies].flatMap((sorted) =>
-    [0.5, 0.99, 0.999].map((p) => (sorted.length === 0 ? '-' : shortTime(at(sorted, p)))),
+    [0.5, 0.99, 0.999].map((p) =>
+      sorted.length === 0 ? '-' : formatShortTime(quantile(sorted, p)),
+    ),
   )
-  const [least, most] = kidsIn(samples)
-  const kids = least === most ? `${most}` : `${least}-${most}`
+  const [min, max] = kidCountRange(samples)
+  const kids = min === max ? `${max}` : `${min}-${max}`
   return [...times, percent(slots), percent(cores), kids, `${unserved}`]
 }
 
 /** Formats milliseconds, or seconds if the number would not fit the column. */
-function shortTime(milliseconds: number): string {
-  return milliseconds < 9_999.5 ? plain(milliseconds) : `${Math.round(milliseconds / 1_000)}s`
+function formatShortTime(milliseconds: number): string {
+  return milliseconds < 9_999.5
+    ? formatNumber(milliseconds)
+    : `${Math.round(milliseconds / 1_000)}s`
 }
 
-function percent(part: number): string {
-  return `${Math.round(part * 100)}`
+function percent(fraction: number): string {
+  return `${Math.round(fraction * 100)}`
 }
 
-export function kidsIn(samples: Findings['samples']): [least: number, most: number] {
+export function kidCountRange(samples: SimulationResult['samples']): [least: number, most: number] {
   const counts = samples.map(({ kids }) => kids)
   return [Math.min(...counts), Math.max(...counts)]
 }
 
 /** Remarks that interpret the numbers: goodput, pool size over time, and the bottleneck. */
-function remarksOn(name: string, findings: Findings): string[] {
-  const { slots, cores, samples, goodput, came, unserved } = findings
+function formatRemarks(name: string, result: SimulationResult): string[] {
+  const { slots, cores, samples, goodput, arrived, unserved } = result
   const remarks: string[] = []
-  const what = name === '' ? '' : `${name}: `
+  const prefix = name === '' ? '' : `${name}: `
   if (goodput !== undefined) {
-    const share = percent(1 - unserved / came)
-    remarks.push(`${what}goodput ${plain(goodput)}/s: ${share} % of clients got their response`)
+    const share = percent(1 - unserved / arrived)
+    remarks.push(
+      `${prefix}goodput ${formatNumber(goodput)}/s: ${share} % of clients got their response`,
+    )
   }
-  const [least, most] = kidsIn(samples)
-  if (least !== most) {
+  const [min, max] = kidCountRange(samples)
+  if (min !== max) {
     const parts = Array.from({ length: 30 }, (_, i) => {
       const { kids = 0 } = samples[Math.floor((i * samples.length) / 30)] ?? {}
-      return barOf(kids / most)
+      return sparklineBar(kids / max)
     })
-    remarks.push(`${what}kids over time ${parts.join('')}`)
+    remarks.push(`${prefix}kids over time ${parts.join('')}`)
   }
-  if (cores >= all) {
-    remarks.push(`${what}too few cores: more kids would not help`)
-  } else if (slots >= all && goodput === undefined) {
-    remarks.push(`${what}too few slots: waiting times keep growing`)
+  if (cores >= saturationThreshold) {
+    remarks.push(`${prefix}too few cores: more kids would not help`)
+  } else if (slots >= saturationThreshold && goodput === undefined) {
+    remarks.push(`${prefix}too few slots: waiting times keep growing`)
   }
   return remarks
 }

@@ -3,27 +3,27 @@
 import { PassThrough } from 'node:stream'
 import t from 'tap'
 import { Channel } from '../../../../src/features/messages/ipc/channel.js'
-import { ownTurn } from '../../../../src/features/messages/ipc/delivery.js'
+import { waitForDeliveryTurn } from '../../../../src/features/messages/ipc/delivery.js'
 import { encodeFrame } from '../../../../src/features/messages/ipc/frames.js'
 
 /** A channel, and the raw streams of its other side. */
-function raw(options = {}): { channel: Channel; out: PassThrough; in: PassThrough } {
+function rawChannel(options = {}): { channel: Channel; out: PassThrough; in: PassThrough } {
   const ends = { in: new PassThrough(), out: new PassThrough() }
   return { channel: new Channel(ends, options), out: ends.in, in: ends.out }
 }
 
 t.test('Channel: messages arrive in order at the listeners for their type', async (t) => {
   const [one, other] = Channel.pair()
-  const heard: unknown[] = []
-  const listener = (data: unknown) => void heard.push(data)
+  const received: unknown[] = []
+  const listener = (data: unknown) => void received.push(data)
   const end = other.on('a', listener)
   other.on('a', listener)
-  other.onAny((data, type) => void heard.push([type, data]))
+  other.onAny((data, type) => void received.push([type, data]))
   one.send('a', { n: 1 })
   one.send('b', Buffer.of(1, 2))
   one.sendToAll('c')
   await one.ask('all').catch(() => {})
-  t.strictSame(heard, [
+  t.strictSame(received, [
     { n: 1 },
     { n: 1 },
     ['a', { n: 1 }],
@@ -31,10 +31,10 @@ t.test('Channel: messages arrive in order at the listeners for their type', asyn
     ['c', undefined],
   ])
   end()
-  heard.length = 0
+  received.length = 0
   one.send('a', 2)
   await one.ask('all').catch(() => {})
-  t.strictSame(heard, [2, ['a', 2]])
+  t.strictSame(received, [2, ['a', 2]])
 })
 
 t.test('Channel: questions are answered synchronously or asynchronously, or refused', async (t) => {
@@ -58,8 +58,8 @@ t.test('Channel: questions are answered synchronously or asynchronously, or refu
     code: 'REFUSED',
     message: 'no handler is registered for "nobody"',
   })
-  const late = { code: 'TIMEOUT', message: 'no answer to "never" within 10 ms' }
-  await t.rejects(one.ask('never', undefined, { timeout: 10 }), late)
+  const timeoutError = { code: 'TIMEOUT', message: 'no answer to "never" within 10 ms' }
+  await t.rejects(one.ask('never', undefined, { timeout: 10 }), timeoutError)
   const open = t.rejects(one.ask('never'), { code: 'CLOSED' })
   await other.close()
   await open
@@ -70,10 +70,10 @@ t.test('Channel: too many concurrent questions are refused, and work again later
   const [one, other] = Channel.pair()
   const waiting: (() => void)[] = []
   other.answer('wait', () => new Promise<void>((resolve) => waiting.push(resolve)))
-  const asked = Array.from({ length: 1_025 }, () => one.ask('wait'))
-  await t.rejects(asked.pop() as Promise<unknown>, { message: 'too many concurrent requests' })
+  const questions = Array.from({ length: 1_025 }, () => one.ask('wait'))
+  await t.rejects(questions.pop() as Promise<unknown>, { message: 'too many concurrent requests' })
   for (const settle of waiting) settle()
-  await Promise.all(asked)
+  await Promise.all(questions)
   const again = one.ask('wait')
   while (waiting.length === 1_024) await new Promise(setImmediate)
   waiting.at(-1)?.()
@@ -100,7 +100,7 @@ t.test('Channel: a sender that respects backpressure loses nothing', async (t) =
 })
 
 t.test('Channel: the send buffer is bounded, and dropped messages are counted', async (t) => {
-  const { channel, in: reading } = raw({ maxWaiting: 100_000 })
+  const { channel, in: reading } = rawChannel({ maxWaiting: 100_000 })
   for (let i = 0; i < 200; i++) channel.send('x', Buffer.alloc(1_000))
   const { waiting, dropped, sent } = channel.traffic
   t.ok(waiting <= 100_000)
@@ -117,16 +117,16 @@ t.test('Channel: the send buffer is bounded, and dropped messages are counted', 
 })
 
 t.test('Channel: malformed input closes it, after delivering the earlier messages', async (t) => {
-  const { channel, out } = raw()
-  const heard: unknown[] = []
-  channel.on('x', (data) => void heard.push(data))
+  const { channel, out } = rawChannel()
+  const received: unknown[] = []
+  channel.on('x', (data) => void received.push(data))
   const open = t.rejects(channel.ask('x'), { code: 'CLOSED' })
   out.write(Buffer.concat([...encodeFrame('message', 'x', 0, 1), Buffer.alloc(12, 255)]))
   out.write(Buffer.concat(encodeFrame('message', 'x', 0, 2)))
   await t.rejects(channel.closed, { code: 'MALFORMED', message: /^the other side sent a m/ })
   await open
   await t.rejects(channel.drained(), { code: 'CLOSED' })
-  t.strictSame(heard, [1])
+  t.strictSame(received, [1])
   t.equal(channel.send('x'), false)
 })
 
@@ -135,13 +135,13 @@ t.test(
   async (t) => {
     const bytes = Buffer.concat(encodeFrame('message', 'x', 0, { n: 1 }))
     for (let cut = 0; cut <= bytes.length; cut++) {
-      const { channel, out } = raw()
-      let heard = 0
-      channel.on('x', () => heard++)
+      const { channel, out } = rawChannel()
+      let received = 0
+      channel.on('x', () => received++)
       out.end(bytes.subarray(0, cut))
       if (cut === 0 || cut === bytes.length) await channel.closed
       else await t.rejects(channel.closed, { code: 'CUT_OFF' })
-      t.equal(heard, cut === bytes.length ? 1 : 0)
+      t.equal(received, cut === bytes.length ? 1 : 0)
     }
   },
 )
@@ -170,18 +170,18 @@ t.test('Channel: delivery yields to timers and is fair between channels', async 
 t.test(
   'Channel: a new message does not overtake channels that are waiting for their turn',
   async (t) => {
-    const { channel, out } = raw()
+    const { channel, out } = rawChannel()
     const order: string[] = []
-    const heard = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
-    const waiting = [1, 2, 3].map(() => ownTurn().then(() => order.push('waited')))
+    const received = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
+    const waiting = [1, 2, 3].map(() => waitForDeliveryTurn().then(() => order.push('waited')))
     out.end(Buffer.concat(encodeFrame('message', 'x', 0, 1)))
-    await Promise.all([heard, ...waiting, channel.closed])
+    await Promise.all([received, ...waiting, channel.closed])
     t.strictSame(order, ['waited', 'waited', 'waited', 'new'])
   },
 )
 
 t.test('Channel: destroy() discards buffered messages, unlike close()', async (t) => {
-  const bare = raw()
+  const bare = rawChannel()
   bare.channel.send('x')
   bare.channel.destroy()
   await bare.channel.closed

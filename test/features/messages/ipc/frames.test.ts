@@ -5,7 +5,7 @@
 import t from 'tap'
 import { type Data, encodeFrame, type Frame } from '../../../../src/features/messages/ipc/frames.js'
 import fc from '../../../fast-check.js'
-import { mutate, read } from './mutate.js'
+import { decodeChunks, fuzzFrames } from './mutate.js'
 
 const message = (type: string, data?: Data) => Buffer.concat(encodeFrame('message', type, 0, data))
 
@@ -28,7 +28,7 @@ t.test(
     )
     t.equal(sent?.buffer, data.buffer)
     const chunk = message('x', data)
-    t.equal(read([chunk]).frames[0]?.data.buffer, chunk.buffer)
+    t.equal(decodeChunks([chunk]).frames[0]?.data.buffer, chunk.buffer)
   },
 )
 
@@ -41,32 +41,32 @@ t.test('frames: the sender rejects unserializable data and invalid types', async
 
 t.test('frames: invalid bytes are rejected as early as possible', async (t) => {
   const good = Buffer.concat(encodeFrame('question', 'sum', 1, [1]))
-  const with_ = (at: number, ...bytes: number[]) => {
+  const patched = (offset: number, ...bytes: number[]) => {
     const bad = Buffer.from(good)
-    bad.set(bytes, at)
+    bad.set(bytes, offset)
     return bad
   }
   for (const [bytes, refusal] of [
-    [with_(0, 255), 'a message of 4278190086 bytes, but the limit is 8192'],
-    [with_(0, 0, 0, 0, 2), 'a type that is longer than its message'],
-    [with_(4, 0, 0, 0, 0), 'a question without an ID'],
-    [with_(8, 0), 'a message with an ID'],
-    [with_(8, 2), 'an answer with a type'],
-    [with_(8, 9), 'a message of kind 9'],
-    [with_(9, 9), 'data in unknown format 9'],
-    [with_(9, 0), 'data without a format'],
-    [with_(10, 0), 'a question without a type'],
-    [with_(11, 1), 'a header that does not end with 0'],
-    [with_(12, 7), 'a type that is not printable'],
-    [with_(15, 0x7b), 'data that is not JSON'],
+    [patched(0, 255), 'a message of 4278190086 bytes, but the limit is 8192'],
+    [patched(0, 0, 0, 0, 2), 'a type that is longer than its message'],
+    [patched(4, 0, 0, 0, 0), 'a question without an ID'],
+    [patched(8, 0), 'a message with an ID'],
+    [patched(8, 2), 'an answer with a type'],
+    [patched(8, 9), 'a message of kind 9'],
+    [patched(9, 9), 'data in unknown format 9'],
+    [patched(9, 0), 'data without a format'],
+    [patched(10, 0), 'a question without a type'],
+    [patched(11, 1), 'a header that does not end with 0'],
+    [patched(12, 7), 'a type that is not printable'],
+    [patched(15, 0x7b), 'data that is not JSON'],
     [good.subarray(0, -1), 'within a message'],
   ] as const) {
-    t.strictSame(read([bytes]), { frames: [], refusal })
+    t.strictSame(decodeChunks([bytes]), { frames: [], refusal })
     // Earlier frames are still delivered.
-    t.equal(read([good, bytes]).frames.length, 1)
+    t.equal(decodeChunks([good, bytes]).frames.length, 1)
   }
   // An excessive length is rejected from the header alone.
-  t.match(read([with_(0, 255).subarray(0, 12)]).refusal, /the limit is 8192/)
+  t.match(decodeChunks([patched(0, 255).subarray(0, 12)]).refusal, /the limit is 8192/)
 })
 
 const data = fc.oneof(
@@ -97,18 +97,18 @@ t.test('frames: any sequence round-trips, split at every byte', async (t) => {
     fc.property(fc.array(sent, { minLength: 1, maxLength: 3 }), (all) => {
       const bytes = Buffer.concat(all.flatMap((frame) => encodeFrame(...frame)))
       const each = [...bytes].map((byte) => Buffer.of(byte))
-      if (!isSame(read(each).frames, all)) return false
+      if (!isSame(decodeChunks(each).frames, all)) return false
       for (let cut = 0; cut <= bytes.length; cut++) {
-        const { frames, refusal } = read([bytes.subarray(0, cut), bytes.subarray(cut)])
+        const { frames, refusal } = decodeChunks([bytes.subarray(0, cut), bytes.subarray(cut)])
         if (frames.length !== all.length || refusal !== '') return false
       }
-      return isSame(read([bytes]).frames, all)
+      return isSame(decodeChunks([bytes]).frames, all)
     }),
     { numRuns: 100 },
   )
 })
 
 t.test('frames: mutated streams are either decoded or rejected, and never crash', async (t) => {
-  const { refused, read } = mutate(1, 5_000)
+  const { refused, read } = fuzzFrames(1, 5_000)
   t.ok(refused > 1_000 && read > 1_000, `${refused} were refused, ${read} frames were read`)
 })

@@ -10,9 +10,9 @@ import {
   type Frame,
   FrameReader,
 } from '../../../../src/features/messages/ipc/frames.js'
-import { randomFrom } from '../../../../src/tools/herd/statistics/random.js'
+import { seededRandom } from '../../../../src/tools/herd/statistics/random.js'
 
-const good = Buffer.concat([
+const validStream = Buffer.concat([
   ...encodeFrame('question', 'sum', 1, { numbers: [1, 2, 3], deep: [[['x']]] }),
   ...encodeFrame('message', 'a picture', 0, Buffer.from('some bytes\0\xff')),
   ...encodeFrame('answer', '', 7, 'long ago'),
@@ -21,7 +21,7 @@ const good = Buffer.concat([
 ])
 
 /** The totals over all mutated streams. */
-export interface Mutated {
+export interface FuzzTotals {
   /** Streams that were rejected. */
   refused: number
   /** Frames that were decoded. */
@@ -32,42 +32,43 @@ export interface Mutated {
  * Fuzzes `count` streams. @throws Error if splitting a stream changes the result, or it fails with
  * an unexpected error
  */
-export function mutate(seed: number, count: number): Mutated {
-  const random = randomFrom(seed)
-  const below = (limit: number) => Math.floor(random() * limit)
-  const all: Mutated = { refused: 0, read: 0 }
+export function fuzzFrames(seed: number, count: number): FuzzTotals {
+  const random = seededRandom(seed)
+  const randomBelow = (limit: number) => Math.floor(random() * limit)
+  const totals: FuzzTotals = { refused: 0, read: 0 }
   for (let i = 0; i < count; i++) {
-    let bytes: Buffer = Buffer.from(good)
-    for (let changes = 1 + below(3); changes > 0; changes--) bytes = change(bytes, below)
-    const cut = below(bytes.length + 1)
-    const whole = read([bytes])
-    const pieces = read([bytes.subarray(0, cut), bytes.subarray(cut)])
+    let bytes: Buffer = Buffer.from(validStream)
+    for (let changes = 1 + randomBelow(3); changes > 0; changes--)
+      bytes = mutateBytes(bytes, randomBelow)
+    const cut = randomBelow(bytes.length + 1)
+    const whole = decodeChunks([bytes])
+    const pieces = decodeChunks([bytes.subarray(0, cut), bytes.subarray(cut)])
     if (!isDeepStrictEqual(whole, pieces)) {
       throw new Error(`seed ${seed}, stream ${i}: cut at ${cut} it reads otherwise`)
     }
-    if (!['', 'within a message'].includes(whole.refusal)) all.refused++
-    all.read += whole.frames.length
+    if (!['', 'within a message'].includes(whole.refusal)) totals.refused++
+    totals.read += whole.frames.length
   }
-  return all
+  return totals
 }
 
 /** Changes one byte, deletes a range, or repeats a range. */
-function change(bytes: Buffer, below: (limit: number) => number): Buffer {
-  const at = below(bytes.length)
-  const to = Math.min(bytes.length, at + 1 + below(20))
-  switch (below(4)) {
+function mutateBytes(bytes: Buffer, randomBelow: (limit: number) => number): Buffer {
+  const at = randomBelow(bytes.length)
+  const to = Math.min(bytes.length, at + 1 + randomBelow(20))
+  switch (randomBelow(4)) {
     case 0:
       return Buffer.concat([bytes.subarray(0, at), bytes.subarray(to)])
     case 1:
       return Buffer.concat([bytes.subarray(0, to), bytes.subarray(at)])
     default:
-      if (at < bytes.length) bytes[at] = below(2) === 0 ? below(256) : below(4)
+      if (at < bytes.length) bytes[at] = randomBelow(2) === 0 ? randomBelow(256) : randomBelow(4)
       return bytes
   }
 }
 
 /** Decodes all frames in these chunks, and returns the reason if the rest is invalid. */
-export function read(chunks: readonly Buffer[]): { frames: Frame[]; refusal: string } {
+export function decodeChunks(chunks: readonly Buffer[]): { frames: Frame[]; refusal: string } {
   const reader = new FrameReader(8_192)
   const frames: Frame[] = []
   try {
@@ -75,7 +76,7 @@ export function read(chunks: readonly Buffer[]): { frames: Frame[]; refusal: str
       reader.feed(chunk)
       for (let frame = reader.next(); frame !== undefined; frame = reader.next()) frames.push(frame)
     }
-    return { frames, refusal: reader.isWithin ? 'within a message' : '' }
+    return { frames, refusal: reader.hasPartialFrame ? 'within a message' : '' }
   } catch (error) {
     if (!(error instanceof ChannelError) || error.code !== 'MALFORMED') throw error
     return { frames, refusal: error.message.replace('the other side sent ', '') }

@@ -5,34 +5,43 @@
 
 import t from 'tap'
 import {
-  MOST_SAMPLES,
+  downsample,
+  MAX_SAMPLES,
   type QueueSample,
-  thinned,
 } from '../../../../src/tools/herd/queue-samples.js'
 import type { MeasurementLine } from '../../../../src/tools/herd/results.js'
-import { sweepKids } from '../../../../src/tools/herd/shapes.js'
-import { type Cell, cellsOf } from '../../../../src/tools/herd/show/figures.js'
+import { sweepKidCounts } from '../../../../src/tools/herd/shapes.js'
+import { type Cell, groupIntoCells } from '../../../../src/tools/herd/show/aggregate.js'
 import { drainPlot } from '../../../../src/tools/herd/show/plots/drain-plot.js'
 import { linePlot } from '../../../../src/tools/herd/show/plots/line-plot.js'
 import { paretoPlot } from '../../../../src/tools/herd/show/plots/pareto-plot.js'
 import { percentilesPlot } from '../../../../src/tools/herd/show/plots/percentiles-plot.js'
-import { type Plot, spread, svgOf } from '../../../../src/tools/herd/show/plots/plot.js'
-import { plotsOf } from '../../../../src/tools/herd/show/plots/plots.js'
+import { layOutLabels, type Plot, renderSvg } from '../../../../src/tools/herd/show/plots/plot.js'
+import { buildPlots } from '../../../../src/tools/herd/show/plots/plots.js'
 import { queuePlot } from '../../../../src/tools/herd/show/plots/queue-plot.js'
-import { linearScale, logScale, plain, time } from '../../../../src/tools/herd/show/plots/scales.js'
-import { stripsText } from '../../../../src/tools/herd/show/plots/strips.js'
+import {
+  formatMicroseconds,
+  formatNumber,
+  linearScale,
+  logScale,
+} from '../../../../src/tools/herd/show/plots/scales.js'
+import {
+  connectionShares,
+  lorenzPlot,
+  sharesPlot,
+} from '../../../../src/tools/herd/show/plots/shares-plot.js'
 import { switchesPlot } from '../../../../src/tools/herd/show/plots/switches-plot.js'
-import { lorenzPlot, sharesOf, sharesPlot } from '../../../../src/tools/herd/show/shares.js'
-import { timelinePlot, timelineText } from '../../../../src/tools/herd/show/timeline.js'
+import { formatTimelines } from '../../../../src/tools/herd/show/plots/text-timelines.js'
+import { timelinePlot, timelineText } from '../../../../src/tools/herd/show/plots/timeline-plot.js'
 import fc from '../../../fast-check.js'
 import { measurement, sampleRun, timeline } from './sample.js'
-import { find, type Node, parseXml } from './xml.js'
+import { findElements, type Node, parseXml } from './xml.js'
 
 function draw(plot: Plot): Node {
-  const svg = parseXml(svgOf(plot, true))
+  const svg = parseXml(renderSvg(plot, true))
   t.equal(svg.name, 'svg')
-  const { width = '', height = '' } = find(svg, { class: 'paper' })[0]?.attributes ?? {}
-  for (const text of find(svg, { name: 'text' })) {
+  const { width = '', height = '' } = findElements(svg, { class: 'paper' })[0]?.attributes ?? {}
+  for (const text of findElements(svg, { name: 'text' })) {
     const [x, y] = [Number(text.attributes.x), Number(text.attributes.y)]
     if (!(x >= 0 && x <= Number(width) && y >= 0 && y <= Number(height)))
       t.fail(`${plot.title}: ${JSON.stringify(text.text)} is outside, at ${x}, ${y}`)
@@ -41,19 +50,25 @@ function draw(plot: Plot): Node {
 }
 
 function labels(node: Node): string[] {
-  return find(node, { name: 'text' }).map(({ text }) => text)
+  return findElements(node, { name: 'text' }).map(({ text }) => text)
 }
 
 function cells(...lines: MeasurementLine[]): Cell[] {
-  return cellsOf(lines)
+  return groupIntoCells(lines)
 }
 
-const draws: Readonly<Record<string, (cells: readonly Cell[], title: string) => Plot>> = {
-  ...{ switchesPlot, percentilesPlot, drainPlot, sharesPlot, lorenzPlot, paretoPlot, queuePlot },
+const plotters: Readonly<Record<string, (cells: readonly Cell[], title: string) => Plot>> = {
+  switchesPlot,
+  percentilesPlot,
+  drainPlot,
+  sharesPlot,
+  lorenzPlot,
+  paretoPlot,
+  queuePlot,
 }
 
 t.test('plots: every plot of a run is well-formed and has a unique file name', async (t) => {
-  const groups = plotsOf(sampleRun())
+  const groups = buildPlots(sampleRun())
   t.equal(groups.length, 8, 'each kind of plot')
   const files = groups.flatMap(({ plots }) => plots)
   t.equal(new Set(files.map(([file]) => file)).size, files.length)
@@ -71,22 +86,31 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
   const huge = { ...zero, kidCpuUs: 1e15, kidSwitchesVoluntary: 1e15 }
   const one = measurement('accept', 'burst')
   const far = { p50: 1e12, p90: 1e12, p99: 1e12, p999: 1e12, max: 1e12 }
-  const given: Record<string, Cell[]> = {
+  const inputs: Record<string, Cell[]> = {
     nothing: [],
     'nothing answered': cells({
-      ...{ ...one, connections: 0, latencyUs: none, histogram: [], perConnection: zero },
-      ...{ kidsAccepted: [0, 0, 0, 0, 0, 0, 0, 0], drain: null },
+      ...one,
+      connections: 0,
+      latencyUs: none,
+      histogram: [],
+      perConnection: zero,
+      kidsAccepted: [0, 0, 0, 0, 0, 0, 0, 0],
+      drain: null,
     }),
     'one of everything': cells(measurement('accept', 'burst', 1)),
     zeros: cells({
-      ...{ ...one, perConnection: zero, histogram: [[0, 3]] },
-      ...{ latencyUs: { p50: 0, p90: 0, p99: 0, p999: 0, max: 0 } },
+      ...one,
+      perConnection: zero,
+      histogram: [[0, 3]],
+      latencyUs: { p50: 0, p90: 0, p99: 0, p999: 0, max: 0 },
       drain: { bursts: 1, lastReplyMs: { p50: 0, p90: 0, max: 0 }, curve: [[0, 0]] },
     }),
     'zero beside huge': cells(
       { ...one, perConnection: zero },
       {
-        ...{ ...measurement('poll', 'burst'), perConnection: huge, latencyUs: far },
+        ...measurement('poll', 'burst'),
+        perConnection: huge,
+        latencyUs: far,
         histogram: [
           [1, 1e12],
           [1e12, 1],
@@ -96,11 +120,11 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
     ),
     'no schedstat': cells({ ...one, perConnection: { ...zero, kidCpuUs: null } }),
   }
-  for (const [what, some] of Object.entries(given)) {
-    for (const [name, plot] of Object.entries(draws)) {
-      const svg = draw(plot(some, what))
+  for (const [inputName, some] of Object.entries(inputs)) {
+    for (const [name, plot] of Object.entries(plotters)) {
+      const svg = draw(plot(some, inputName))
       if (some.length === 0) t.ok(labels(svg).includes('nothing was measured'), name)
-      else t.ok(find(svg, { name: 'text' }).length > 1, `${name}: ${what}`)
+      else t.ok(findElements(svg, { name: 'text' }).length > 1, `${name}: ${inputName}`)
     }
   }
 })
@@ -108,17 +132,17 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
 t.test('switches plot: has a dot per kid count, error bars, and a label per line', async (t) => {
   const lines = [1, 2, 3].flatMap((round) =>
     (['accept', 'epoll'] as const).flatMap((name) =>
-      sweepKids.map((kids) => measurement(name, 'sweep', kids, round)),
+      sweepKidCounts.map((kids) => measurement(name, 'sweep', kids, round)),
     ),
   )
   const svg = draw(switchesPlot(cells(...lines), 'sweep'))
-  t.equal(find(svg, { class: 'curve' }).length, 2)
-  t.equal(find(svg, { class: 'dot' }).length, 2 * sweepKids.length)
-  t.equal(find(svg, { class: 'range' }).length, 2 * sweepKids.length)
+  t.equal(findElements(svg, { class: 'curve' }).length, 2)
+  t.equal(findElements(svg, { class: 'dot' }).length, 2 * sweepKidCounts.length)
+  t.equal(findElements(svg, { class: 'range' }).length, 2 * sweepKidCounts.length)
   for (const text of ['accept', 'epoll', 'kids', 'switches per connection', '1', '64'])
     t.ok(labels(svg).includes(text), text)
   const [accept, epoll] = ['c0', 'c2'].map((name) => {
-    const dots = find(find(svg, { class: name })[0] as Node, { class: 'dot' })
+    const dots = findElements(findElements(svg, { class: name })[0] as Node, { class: 'dot' })
     return dots.map(({ attributes }) => Number(attributes.cy))
   })
   t.ok((epoll?.[0] ?? 0) - (epoll?.at(-1) ?? 0) > 150, 'epoll climbs')
@@ -130,14 +154,16 @@ t.test(
   async (t) => {
     const even = measurement('accept', 'open', 4, 1, { kidsAccepted: [10, 10, 10, 10] })
     const one = measurement('epollexclusive', 'open', 4, 1, { kidsAccepted: [0, 40, 0, 0] })
-    t.strictSame(cells(even, one).map(sharesOf), [
+    t.strictSame(cells(even, one).map(connectionShares), [
       [0.25, 0.25, 0.25, 0.25],
       [1, 0, 0, 0],
     ])
     const svg = draw(sharesPlot(cells(even, one), 'shares'))
-    const bars = find(svg, { class: 'bar' }).map(({ attributes }) => Number(attributes.height))
+    const bars = findElements(svg, { class: 'bar' }).map(({ attributes }) =>
+      Number(attributes.height),
+    )
     t.strictSame(bars, [30, 30, 30, 30, 30, 0, 0, 0])
-    t.equal(find(svg, { class: 'fair' }).length, 2)
+    t.equal(findElements(svg, { class: 'fair' }).length, 2)
     t.ok(labels(svg).includes('max 100 %'))
   },
 )
@@ -148,9 +174,12 @@ t.test('queue plot: has one row per strategy, all from one round and on one scal
       queueDepth: depths.map((depth, i): QueueSample => [i * 10, depth]),
     })
   const lines = [
-    ...[at('accept', 1, [0, 9, 9]), at('reuseport', 1, [9, 9, 9])],
-    ...[at('accept', 2, [0, 0, 0]), at('reuseport', 2, [1, 0, 0])],
-    ...[at('accept', 3, [0, 1, 0]), at('reuseport', 3, [2, 4, 0])],
+    at('accept', 1, [0, 9, 9]),
+    at('reuseport', 1, [9, 9, 9]),
+    at('accept', 2, [0, 0, 0]),
+    at('reuseport', 2, [1, 0, 0]),
+    at('accept', 3, [0, 1, 0]),
+    at('reuseport', 3, [2, 4, 0]),
     // An interrupted round, which not every strategy has.
     at('accept', 4, [2, 2, 2]),
   ]
@@ -161,7 +190,8 @@ t.test('queue plot: has one row per strategy, all from one round and on one scal
   t.ok(texts.includes('milliseconds since the load began, round 3'), 'the median round is shown')
   const heights = ['c0', 'c4'].map((name) => {
     const { d = '' } =
-      find(find(svg, { class: name })[0] as Node, { class: 'bar' })[0]?.attributes ?? {}
+      findElements(findElements(svg, { class: name })[0] as Node, { class: 'bar' })[0]
+        ?.attributes ?? {}
     const ys = [...d.matchAll(/[ML]\S+ ([^ML]+)/g)].map(([, y]) => Number(y))
     return Math.max(...ys) - Math.min(...ys)
   })
@@ -176,21 +206,21 @@ t.test('downsample: keeps the peak backlog', async (t) => {
     [30, 2],
     [40, 3],
   ]
-  t.strictSame(thinned(some), some)
-  t.strictSame(thinned(some, 3), [
+  t.strictSame(downsample(some), some)
+  t.strictSame(downsample(some, 3), [
     [0, 5],
     [20, 2],
     [40, 3],
   ])
-  t.strictSame(thinned([]), [])
+  t.strictSame(downsample([]), [])
   const depths = fc.array(fc.nat({ max: 4096 }), { minLength: 1, maxLength: 2000 })
   fc.assert(
     fc.property(depths, (depths) => {
-      const kept = thinned(depths.map((depth, i): QueueSample => [i, depth]))
+      const kept = downsample(depths.map((depth, i): QueueSample => [i, depth]))
       const deepest = Math.max(...kept.map(([, depth]) => depth))
       return (
-        kept.length <= MOST_SAMPLES &&
-        kept.length > Math.min(depths.length, MOST_SAMPLES) / 2 &&
+        kept.length <= MAX_SAMPLES &&
+        kept.length > Math.min(depths.length, MAX_SAMPLES) / 2 &&
         deepest === Math.max(...depths) &&
         kept.every(([ms], i) => i === 0 || ms > (kept[i - 1] as QueueSample)[0])
       )
@@ -207,23 +237,24 @@ t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', 
   const svg = draw(
     paretoPlot(cells(at('accept', 10, 900), at('poll', 20, 100), at('epoll', 30, 500)), 'cost'),
   )
-  const place = (name: string) => {
+  const dotPosition = (name: string) => {
     const { cx, cy } =
-      find(find(svg, { class: name })[0] as Node, { class: 'dot' })[0]?.attributes ?? {}
+      findElements(findElements(svg, { class: name })[0] as Node, { class: 'dot' })[0]
+        ?.attributes ?? {}
     return [cx, cy] as const
   }
-  const [[acceptX, acceptY], [pollX, pollY]] = [place('c0'), place('c1')]
-  const front = find(svg, { class: 'front' })[0]?.attributes.d
+  const [[acceptX, acceptY], [pollX, pollY]] = [dotPosition('c0'), dotPosition('c1')]
+  const front = findElements(svg, { class: 'front' })[0]?.attributes.d
   t.equal(front, `M${acceptX} ${acceptY}L${pollX} ${acceptY}L${pollX} ${pollY}`)
 })
 
 t.test('timeline plot: has a mark per wakeup, filled if the kid got the connection', async (t) => {
   const svg = draw(timelinePlot(timeline('epoll', 8, 10), 'epoll'))
-  t.equal(find(svg, { class: 'dot' }).length, 10)
-  t.equal(find(svg, { class: 'hollow' }).length, 70)
+  t.equal(findElements(svg, { class: 'dot' }).length, 10)
+  t.equal(findElements(svg, { class: 'hollow' }).length, 70)
   t.match(labels(svg)[1], '80 wakeups for 10 connections, 70 for nothing')
   const long = draw(timelinePlot(timeline('accept', 64, 500), 'accept'))
-  t.equal(find(long, { class: 'dot' }).length, 40, 'only the first are shown')
+  t.equal(findElements(long, { class: 'dot' }).length, 40, 'only the first are shown')
   t.strictSame(timelineText(timeline('epoll', 3, 4)), [
     ' 1 \u25cf\u25cb\u25cb\u25cf',
     ' 2 \u25cb\u25cb\u25cf\u25cb',
@@ -234,49 +265,51 @@ t.test('timeline plot: has a mark per wakeup, filled if the kid got the connecti
 
 t.test('text timelines: are printed side by side, unless they have too many kids', async (t) => {
   const lines = [timeline('epoll', 2, 3), timeline('accept', 2, 3), timeline('queue', 17, 3)]
-  t.strictSame(stripsText(lines)?.split('\n').slice(1), [
+  t.strictSame(formatTimelines(lines)?.split('\n').slice(1), [
     `  ${'accept'.padEnd(46)}epoll`,
     `  ${' 1 \u25cf \u25cf'.padEnd(46)} 1 \u25cf\u25cb\u25cf`,
     `  ${' 2  \u25cf'.padEnd(46)} 2 \u25cb\u25cf\u25cb`,
   ])
-  t.equal(stripsText([]), undefined)
+  t.equal(formatTimelines([]), undefined)
 })
 
 t.test('plots: markup and invalid characters in names are escaped', async (t) => {
   const name = `</text><script>alert('1')</script>&amp;"\u0000\ud800`
   const svg = draw(
     linePlot({
-      ...{ title: name, description: name, names: { x: name, y: name } },
+      title: name,
+      description: name,
+      names: { x: name, y: name },
       series: [{ name, points: [[1, 1]] }],
-      x: (values, ends) => linearScale(values, ends, plain),
-      y: (values, ends) => logScale(values, ends, time),
+      x: (values, ends) => linearScale(values, ends, formatNumber),
+      y: (values, ends) => logScale(values, ends, formatMicroseconds),
     }),
   )
-  t.equal(find(svg, { name: 'script' }).length, 0)
+  t.equal(findElements(svg, { name: 'script' }).length, 0)
   const shown = name.replace('\u0000', '\ufffd').replace('\ud800', '\ufffd')
   t.equal(labels(svg).filter((text) => text === shown).length, 4)
-  t.equal(find(svg, { name: 'title' })[0]?.text, shown)
+  t.equal(findElements(svg, { name: 'title' })[0]?.text, shown)
 })
 
 t.test('scales: ticks are in range, ascending and few enough, for any values', async () => {
   const values = fc.array(fc.double({ min: 1e-9, max: 1e18, noNaN: true }), { maxLength: 20 })
   fc.assert(
     fc.property(values, fc.boolean(), (values, isLog) => {
-      const scale = (isLog ? logScale : linearScale)(values, [50, 300], plain)
-      const places = scale.ticks.map(({ value }) => scale.at(value))
-      const ordered = places.every((at, i) => i === 0 || at > (places[i - 1] as number))
+      const scale = (isLog ? logScale : linearScale)(values, [50, 300], formatNumber)
+      const positions = scale.ticks.map(({ value }) => scale.at(value))
+      const ordered = positions.every((at, i) => i === 0 || at > (positions[i - 1] as number))
       const named = scale.ticks.filter(({ label }) => label !== '').length
-      const inside = [...places, ...values.map(scale.at)].every((at) => at >= 50 && at <= 300)
+      const inside = [...positions, ...values.map(scale.at)].every((at) => at >= 50 && at <= 300)
       return ordered && inside && named >= 1 && named <= 11
     }),
   )
 })
 
 t.test('plots: labels never overlap', async () => {
-  const wanted = fc.array(fc.double({ min: 50, max: 290, noNaN: true }), { maxLength: 12 })
+  const preferred = fc.array(fc.double({ min: 50, max: 290, noNaN: true }), { maxLength: 12 })
   fc.assert(
-    fc.property(wanted, (wanted) => {
-      const placed = spread(wanted, 15, 50, 290)
+    fc.property(preferred, (preferred) => {
+      const placed = layOutLabels(preferred, 15, 50, 290)
       const sorted = [...placed].sort((a, b) => a - b)
       return (
         sorted.every((y, i) => i === 0 || y - (sorted[i - 1] as number) > 14.99) &&
@@ -287,8 +320,19 @@ t.test('plots: labels never overlap', async () => {
 })
 
 t.test('plots: numbers are short and have a suitable unit', async (t) => {
-  t.strictSame([0, 0.012345, 1.2345, 12.345, 123.45, 12_345, 1e7].map(plain), [
-    ...['0', '0.012', '1.23', '12.3', '123', '12345', '1e7'],
+  t.strictSame([0, 0.012345, 1.2345, 12.345, 123.45, 12_345, 1e7].map(formatNumber), [
+    '0',
+    '0.012',
+    '1.23',
+    '12.3',
+    '123',
+    '12345',
+    '1e7',
   ])
-  t.strictSame([0, 12, 1500, 2_000_000].map(time), ['0 \u00b5s', '12 \u00b5s', '1.5 ms', '2 s'])
+  t.strictSame([0, 12, 1500, 2_000_000].map(formatMicroseconds), [
+    '0 \u00b5s',
+    '12 \u00b5s',
+    '1.5 ms',
+    '2 s',
+  ])
 })

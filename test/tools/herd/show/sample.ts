@@ -6,11 +6,11 @@ import type {
   RunLine,
   TimelineLine,
 } from '../../../../src/tools/herd/results.js'
-import { type ShapeName, shapeNames, sweepKids } from '../../../../src/tools/herd/shapes.js'
+import { type ShapeName, shapeNames, sweepKidCounts } from '../../../../src/tools/herd/shapes.js'
 import {
   type StrategyName,
+  strategyByName,
   strategyNames,
-  strategyOf,
 } from '../../../../src/tools/herd/strategies.js'
 
 /** A seeded generator, so that the samples are reproducible. */
@@ -32,13 +32,20 @@ export const run: RunLine = {
   node: 'v20.20.2',
   commit: '0123abc+',
   options: {
-    ...{ kids: [8], rounds: 3, seconds: 1, shapes: [...shapeNames], clients: 32, rate: 1000 },
-    ...{ strategies: strategyNames, seed: 7, quick: false },
+    kids: [8],
+    rounds: 3,
+    seconds: 1,
+    shapes: [...shapeNames],
+    clients: 32,
+    rate: 1000,
+    strategies: strategyNames,
+    seed: 7,
+    quick: false,
   },
 }
 
 /** Typical context switches per connection, of the kids and of the parent. */
-function switchesOf(strategy: StrategyName, kids: number): [number, number] {
+function typicalSwitches(strategy: StrategyName, kids: number): [number, number] {
   switch (strategy) {
     case 'poll':
     case 'epoll':
@@ -67,18 +74,26 @@ export function measurement(
 ): MeasurementLine {
   const next = random(round * 1000 + strategyNames.indexOf(strategy) * 17 + kids)
   const noise = () => 0.9 + 0.2 * next()
-  const [ofKids, ofParent] = switchesOf(strategy, kids)
-  const server = strategyOf(strategy).kind === 'server'
+  const [kidSwitches, parentSwitches] = typicalSwitches(strategy, kids)
+  const server = strategyByName(strategy).kind === 'server'
   const slow = shape === 'stall' && /reuseport/.test(strategy)
-  const p50 = (server ? 250 : 50 + 3 * ofKids) * noise()
+  const p50 = (server ? 250 : 50 + 3 * kidSwitches) * noise()
   const p99 = (slow ? 40_000 : 4 * p50) * noise()
   const counts = Array.from({ length: kids }, (_, kid) =>
     strategy === 'epollexclusive' ? (kid === 0 ? 880 : 0) : Math.round(100 * noise()),
   )
   const total = counts.reduce((a, b) => a + b, 0)
   return {
-    ...{ type: 'measurement', round, order: round, strategy, shape, kids, seconds: 1 },
-    ...{ connections: total, failed: 0, perSecond: 20_000 * noise() },
+    type: 'measurement',
+    round,
+    order: round,
+    strategy,
+    shape,
+    kids,
+    seconds: 1,
+    connections: total,
+    failed: 0,
+    perSecond: 20_000 * noise(),
     latencyUs: { p50, p90: p50 * 2, p99, p999: p99 * 1.5, max: p99 * 2 },
     histogram: [
       [Math.round(p50 * 0.8), Math.round(total * 0.5)],
@@ -90,14 +105,14 @@ export function measurement(
     perConnection: {
       emptyAccepts: server ? null : 0.1,
       waits: server ? null : 1.1,
-      kidSwitchesVoluntary: ofKids * noise(),
+      kidSwitchesVoluntary: kidSwitches * noise(),
       kidSwitchesInvoluntary: 0,
-      parentSwitchesVoluntary: ofParent * noise(),
+      parentSwitchesVoluntary: parentSwitches * noise(),
       parentSwitchesInvoluntary: 0,
-      kidCpuUs: (server ? 200 : 20 + 3 * ofKids) * noise(),
-      parentCpuUs: ofParent * 6,
+      kidCpuUs: (server ? 200 : 20 + 3 * kidSwitches) * noise(),
+      parentCpuUs: parentSwitches * 6,
       kidRunDelayUs: 3 * noise(),
-      parentRunDelayUs: ofParent,
+      parentRunDelayUs: parentSwitches,
     },
     kidsAccepted: counts,
     jain: total ** 2 / (kids * counts.reduce((sum, count) => sum + count ** 2, 0)),
@@ -108,9 +123,9 @@ export function measurement(
       shape === 'burst'
         ? {
             bursts: 20,
-            lastReplyMs: { p50: 2 + ofKids / 10 + 0.2 * next(), p90: 3, max: 4 },
+            lastReplyMs: { p50: 2 + kidSwitches / 10 + 0.2 * next(), p90: 3, max: 4 },
             curve: Array.from({ length: kids }, (_, i): [number, number] => [
-              1 + (i * (1 + ofKids / 10)) / kids,
+              1 + (i * (1 + kidSwitches / 10)) / kids,
               i + 1,
             ]),
           }
@@ -119,8 +134,14 @@ export function measurement(
     queueDepth:
       strategy === 'cluster-reuseport'
         ? []
-        : Array.from({ length: 101 }, (_, i) => [i * 10, Math.floor(noise() * i * ofKids * 0.1)]),
-    ...{ overflows: 0, drops: 0, threads: server ? 'all' : 'main', warnings: [] },
+        : Array.from({ length: 101 }, (_, i) => [
+            i * 10,
+            Math.floor(noise() * i * kidSwitches * 0.1),
+          ]),
+    overflows: 0,
+    drops: 0,
+    threads: server ? 'all' : 'main',
+    warnings: [],
     client: { cpuUsPerConnection: 12, busy: 0.4, saturated: false },
     ...changes,
   }
@@ -153,11 +174,11 @@ export function sampleRun(rounds = 3): [RunLine, ...ResultLine[]] {
   for (let round = 1; round <= rounds; round++) {
     for (const shape of shapeNames) {
       for (const name of names) {
-        for (const kids of shape === 'sweep' ? sweepKids : [8]) {
-          const isTooMuch = shape === 'saturate' && name === 'queue'
+        for (const kids of shape === 'sweep' ? sweepKidCounts : [8]) {
+          const isClientSaturated = shape === 'saturate' && name === 'queue'
           const client = { cpuUsPerConnection: 12, busy: 0.97, saturated: true }
           const warnings = ['The client was the bottleneck, so this measures its capacity.']
-          const changes = isTooMuch ? { client, warnings } : {}
+          const changes = isClientSaturated ? { client, warnings } : {}
           lines.push(measurement(name, shape, kids, round, changes))
         }
       }

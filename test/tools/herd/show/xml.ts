@@ -11,7 +11,7 @@ export interface Node {
   readonly text: string
 }
 
-type Open = { -readonly [Key in keyof Node]: Node[Key] } & { children: Node[] }
+type MutableNode = { -readonly [Key in keyof Node]: Node[Key] } & { children: Node[] }
 
 const entities: Readonly<Record<string, string>> = {
   '&amp;': '&',
@@ -34,13 +34,13 @@ function decode(text: string): string {
 
 /** Parses a document and returns its root element. */
 export function parseXml(source: string): Node {
-  const root: Open = { name: '', attributes: {}, children: [], text: '' }
+  const root: MutableNode = { name: '', attributes: {}, children: [], text: '' }
   const open = [root]
   const tag = /<(\/?)([a-zA-Z][\w-]*)((?: [a-zA-Z][\w:-]*="[^"<]*")*)(\/?)>/y
   const body = source.replace(/^<!DOCTYPE html>\n/, '')
   let at = 0
   while (at < body.length) {
-    const top = open.at(-1) as Open
+    const top = open.at(-1) as MutableNode
     if (body[at] !== '<') {
       const end = body.indexOf('<', at)
       const text = decode(body.slice(at, end === -1 ? body.length : end))
@@ -52,20 +52,21 @@ export function parseXml(source: string): Node {
     const found = tag.exec(body)
     if (found === null) throw new Error(`no tag: ${body.slice(at, at + 60)}`)
     at = tag.lastIndex
-    const [, closes, name = '', written = '', alone] = found
+    const [, closes, name = '', attributeText = '', selfClosing] = found
     if (closes === '/') {
-      if (top.name !== name || written !== '') throw new Error(`</${name}> within <${top.name}>`)
+      if (top.name !== name || attributeText !== '')
+        throw new Error(`</${name}> within <${top.name}>`)
       open.pop()
       continue
     }
     const attributes: Record<string, string> = {}
-    for (const [, key = '', value = ''] of written.matchAll(/ ([^=]+)="([^"]*)"/g)) {
+    for (const [, key = '', value = ''] of attributeText.matchAll(/ ([^=]+)="([^"]*)"/g)) {
       if (key in attributes) throw new Error(`${key} twice in <${name}>`)
       attributes[key] = decode(value)
     }
-    const node: Open = { name, attributes, children: [], text: '' }
+    const node: MutableNode = { name, attributes, children: [], text: '' }
     top.children.push(node)
-    if (alone !== '/') open.push(node)
+    if (selfClosing !== '/') open.push(node)
   }
   const [only] = root.children
   if (open.length !== 1 || root.children.length !== 1 || only === undefined)
@@ -74,12 +75,12 @@ export function parseXml(source: string): Node {
 }
 
 /** Finds all descendants with the given class or tag name. */
-export function find(node: Node, wanted: { class?: string; name?: string }): Node[] {
+export function findElements(node: Node, selector: { class?: string; name?: string }): Node[] {
   return node.children.flatMap((child) => {
     const classes = (child.attributes.class ?? '').split(' ')
-    const is =
-      (wanted.class === undefined || classes.includes(wanted.class)) &&
-      (wanted.name === undefined || child.name === wanted.name)
-    return [...(is ? [child] : []), ...find(child, wanted)]
+    const matches =
+      (selector.class === undefined || classes.includes(selector.class)) &&
+      (selector.name === undefined || child.name === selector.name)
+    return [...(matches ? [child] : []), ...findElements(child, selector)]
   })
 }

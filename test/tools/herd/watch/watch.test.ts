@@ -8,19 +8,33 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { parseFlags } from '../../../../src/cli/flags.js'
-import { UsageError } from '../../../../src/errors.js'
-import { parseListeners } from '../../../../src/features/taken-ports/tcp-listeners.js'
+import { UsageError } from '../../../../src/common/errors.js'
+import { parseListeners } from '../../../../src/features/port-conflicts/tcp-listeners.js'
 import type { Cost } from '../../../../src/tools/herd/counters.js'
-import { linesOf, ratesOf, unseen } from '../../../../src/tools/herd/watch/rates.js'
-import { type Sample, startOf, takeSample } from '../../../../src/tools/herd/watch/sample.js'
+import {
+  computeRates,
+  describeLimitations,
+  formatInterval,
+} from '../../../../src/tools/herd/watch/rates.js'
+import {
+  processStartTime,
+  type Sample,
+  takeSample,
+} from '../../../../src/tools/herd/watch/sample.js'
 import { watch } from '../../../../src/tools/herd/watch/watch.js'
-import { isAlive, offspring, signal as stop, until, within } from '../../../harness/processes.js'
+import {
+  childPids,
+  isAlive,
+  signal as stop,
+  waitUntil,
+  withTimeout,
+} from '../../../harness/processes.js'
 
 /**
  * A parent with a listener and two kids, which it wakes 50 times per second. They exit when it
  * does.
  */
-const server = `
+const serverSource = `
   const { spawn } = require('node:child_process')
   const up = (port) => {
     const kids = [1, 2].map(() => spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'] }))
@@ -33,10 +47,10 @@ const server = `
 `
 
 /** Starts the server, optionally behind a shell. Returns the spawned pid and the port. */
-async function start(t: Test, behind: boolean): Promise<{ pid: number; port: number }> {
-  const node = [process.execPath, '-e', server]
+async function start(t: Test, behindShell: boolean): Promise<{ pid: number; port: number }> {
+  const node = [process.execPath, '-e', serverSource]
   // A second command keeps the shell from exec'ing the first.
-  const [command = '', ...args] = behind ? ['sh', '-c', '"$0" "$@"; true', ...node] : node
+  const [command = '', ...args] = behindShell ? ['sh', '-c', '"$0" "$@"; true', ...node] : node
   const env = { PATH: process.env.PATH }
   const started = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'], env })
   const pid = started.pid as number
@@ -44,10 +58,10 @@ async function start(t: Test, behind: boolean): Promise<{ pid: number; port: num
   t.teardown(async () => {
     // The server and its kids exit on EOF of stdin.
     started.stdin.end()
-    await within(ended, 'the server to end')
+    await withTimeout(ended, 'the server to end')
   })
-  const [told] = await within(once(started.stdout, 'data'), 'its port')
-  return { pid, port: Number(`${told}`) }
+  const [portLine] = await withTimeout(once(started.stdout, 'data'), 'its port')
+  return { pid, port: Number(`${portLine}`) }
 }
 
 t.test(
@@ -58,10 +72,10 @@ t.test(
     await stop(pid, 'SIGSTOP')
     const client = connect(port, '127.0.0.1')
     t.teardown(() => client.destroy())
-    await within(once(client, 'connect'), 'the connection')
+    await withTimeout(once(client, 'connect'), 'the connection')
     const texts: string[] = []
     const signal = new AbortController().signal
-    await watch(pid, { seconds: 2, write: (text) => texts.push(text), signal, beat: 300 })
+    await watch(pid, { seconds: 2, write: (text) => texts.push(text), signal, intervalMs: 300 })
     t.equal(texts.length, 3, 'one write for the header, and one per sample')
     t.match(texts[0], /^time +pid +vol\/s +invol\/s +CPU % +delay ms\/s\n$/)
     const lines = (texts[2] ?? '')
@@ -74,7 +88,7 @@ t.test(
         .slice(1, 3)
         .map((line) => Number(line.split(/ +/)[1]))
         .sort(),
-      offspring(pid).sort(),
+      childPids(pid).sort(),
     )
     t.match(lines[3], /^kids +2 /)
     t.equal(lines[4], `queue 127.0.0.1:${port}: 1 waiting`)
@@ -83,22 +97,22 @@ t.test(
     const switches = () => {
       const after = takeSample(pid)
       if (before === undefined || after === undefined) throw new Error('it has gone')
-      return after.kids.map((kid) => ratesOf(kid, before, after)?.voluntary ?? 0)
+      return after.kids.map((kid) => computeRates(kid, before, after)?.voluntary ?? 0)
     }
-    await until(() => switches().every((each) => each > 0), 'both kids to wake')
-    await until(() => takeSample(pid)?.listeners[0]?.depth === 0, 'the queue to be empty')
+    await waitUntil(() => switches().every((each) => each > 0), 'both kids to wake')
+    await waitUntil(() => takeSample(pid)?.listeners[0]?.depth === 0, 'the queue to be empty')
 
-    const pictures: string[] = []
+    const screens: string[] = []
     await watch(pid, {
       seconds: 1,
-      write: (text) => pictures.push(text),
+      write: (text) => screens.push(text),
       signal,
-      beat: 50,
+      intervalMs: 50,
       rows: 9,
     })
-    t.equal(pictures.length, 1, 'a terminal gets one full redraw per sample')
-    t.ok(pictures[0]?.startsWith('\u001b[H\u001b[J'))
-    t.match(pictures[0], '... and 1 more kids', 'only as many kids as fit are shown')
+    t.equal(screens.length, 1, 'a terminal gets one full redraw per sample')
+    t.ok(screens[0]?.startsWith('\u001b[H\u001b[J'))
+    t.match(screens[0], '... and 1 more kids', 'only as many kids as fit are shown')
   },
 )
 
@@ -107,27 +121,36 @@ t.test(
   async (t) => {
     const { pid } = await start(t, true)
     const sample = takeSample(pid)
-    const [parent] = offspring(pid)
+    const [parent] = childPids(pid)
     t.equal(sample?.parent, parent)
-    t.strictSame([...(sample?.kids ?? [])].sort(), offspring(parent as number).sort())
+    t.strictSame([...(sample?.kids ?? [])].sort(), childPids(parent as number).sort())
     t.equal(sample?.listeners.length, 1, "the child's listener is found")
   },
 )
 
 t.test('herd watch: stops at once on abort, and reports when the server exits', async (t) => {
-  const mark = new AbortController()
-  const watching = watch(process.pid, { seconds: Infinity, write: () => {}, signal: mark.signal })
-  mark.abort()
-  await within(watching, 'the watch to end')
+  const controller = new AbortController()
+  const watching = watch(process.pid, {
+    seconds: Infinity,
+    write: () => {},
+    signal: controller.signal,
+  })
+  controller.abort()
+  await withTimeout(watching, 'the watch to end')
 
   const sleeper = spawn('sleep', ['60'])
   const ended = once(sleeper, 'exit')
   const pid = sleeper.pid as number
   const texts: string[] = []
   const signal = new AbortController().signal
-  const other = watch(pid, { seconds: 1000, write: (text) => texts.push(text), signal, beat: 20 })
+  const other = watch(pid, {
+    seconds: 1000,
+    write: (text) => texts.push(text),
+    signal,
+    intervalMs: 20,
+  })
   sleeper.kill('SIGKILL')
-  await within(Promise.all([other, ended]), 'the end of both')
+  await withTimeout(Promise.all([other, ended]), 'the end of both')
   t.equal(texts.at(-1), `process ${pid} has exited\n`)
   t.notOk(isAlive(pid))
   await t.rejects(
@@ -136,7 +159,7 @@ t.test('herd watch: stops at once on abort, and reports when the server exits', 
   )
 })
 
-const nothing: Cost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
+const noCost: Cost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
 
 function sample(changes: Partial<Sample>): Sample {
   const rest = { listeners: [], overflows: 0, drops: 0, hidden: [] }
@@ -147,23 +170,30 @@ t.test('herd watch: rates are per second, never negative, and unknown for a new 
   const cost = { voluntary: 30, involuntary: 3, cpuNs: 15e6, delayNs: 3e6 }
   // Assigns the costs to pids 1, 2 and so on.
   const costs = (...all: Cost[]) => new Map(all.map((each, at) => [at + 1, each]))
-  const before = sample({ costs: costs(cost, nothing) })
+  const before = sample({ costs: costs(cost, noCost) })
   const after = sample({
-    ...{ at: 1500, costs: costs(nothing, cost, cost), overflows: 2, drops: 3 },
+    at: 1500,
+    costs: costs(noCost, cost, cost),
+    overflows: 2,
+    drops: 3,
     listeners: [{ inode: 1, address: '[::1]:80', depth: 7 }],
   })
-  t.strictSame(ratesOf(2, before, after), {
+  t.strictSame(computeRates(2, before, after), {
     voluntary: 20,
     involuntary: 2,
     cpuPercent: 1,
     delayMs: 2,
   })
-  t.match(ratesOf(1, before, after), { voluntary: 0, cpuPercent: 0 })
+  t.match(computeRates(1, before, after), { voluntary: 0, cpuPercent: 0 })
   t.strictSame(
-    linesOf({ ...before, kids: [2, 4] }, after).map((line) => line.replaceAll(/ +/g, ' ')),
+    formatInterval({ ...before, kids: [2, 4] }, after).map((line) => line.replaceAll(/ +/g, ' ')),
     [
-      ...['parent 1 0 0 0 0', 'kid 2 20 2 1 2', 'kid 3 - - - -', 'kids 2 20 2 1 2'],
-      ...['queue [::1]:80: 7 waiting', 'kids: 1 started, 1 exited'],
+      'parent 1 0 0 0 0',
+      'kid 2 20 2 1 2',
+      'kid 3 - - - -',
+      'kids 2 20 2 1 2',
+      'queue [::1]:80: 7 waiting',
+      'kids: 1 started, 1 exited',
       'listeners of this machine overflowed 2 times, dropped 3',
     ],
   )
@@ -171,8 +201,8 @@ t.test('herd watch: rates are per second, never negative, and unknown for a new 
 
 t.test('herd watch: explains which information is unavailable', async (t) => {
   t.strictSame(
-    unseen(
-      sample({ kids: [], hidden: [7, 8], costs: new Map([[7, { ...nothing, cpuNs: null }]]) }),
+    describeLimitations(
+      sample({ kids: [], hidden: [7, 8], costs: new Map([[7, { ...noCost, cpuNs: null }]]) }),
     ),
     [
       'process 1 has no kids',
@@ -180,7 +210,7 @@ t.test('herd watch: explains which information is unavailable', async (t) => {
       'cannot read the descriptors of 2 processes (such as 7): run as their user or as root to see all queues',
     ],
   )
-  t.strictSame(unseen(sample({})), [
+  t.strictSame(describeLimitations(sample({})), [
     'it has no TCP listener: /proc does not show the queue of a Unix socket',
   ])
 })
@@ -200,17 +230,17 @@ t.test('parseListeners: reads listeners from /proc/net/tcp and tcp6', async (t) 
 })
 
 t.test('herd watch and report: reject invalid pids, numbers and arguments', async (t) => {
-  t.equal(startOf(4_194_305), undefined)
-  const said = async (...argv: string[]) => {
+  t.equal(processStartTime(4_194_305), undefined)
+  const outcomeFor = async (...argv: string[]) => {
     try {
       const flags = parseFlags(['herd', ...argv])
-      return flags.action === 'run' ? await flags.does() : flags.action
+      return flags.action === 'run' ? await flags.run() : flags.action
     } catch (error) {
       if (error instanceof UsageError) return error.message
       throw error
     }
   }
-  for (const [argv, sentence] of [
+  for (const [argv, message] of [
     [['watch'], 'herd watch requires the pid of a server'],
     [['watch', 'x'], 'PID must be a process ID, not "x"'],
     [['watch', '0'], 'PID must be a process ID, not "0"'],
@@ -227,7 +257,7 @@ t.test('herd watch and report: reject invalid pids, numbers and arguments', asyn
     [['report', 'a', 'b'], 'unexpected argument "b"'],
     [['report', '/none/x.jsonl', '--out', '/none'], 'cannot read /none/x.jsonl: ENOENT'],
   ] as const) {
-    t.equal(await said(...argv), sentence)
+    t.equal(await outcomeFor(...argv), message)
   }
   t.equal(parseFlags(['herd', 'watch', '7', '--seconds', '3']).action, 'run')
   t.match(parseFlags(['herd', 'report', '--help']), { text: /^Usage: preforkd herd report FILE/ })

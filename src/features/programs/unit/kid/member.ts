@@ -1,8 +1,8 @@
 /** What the primary and the workers of a unit have in common. */
 
 import type { Address } from 'node:cluster'
-import type { Inheritance } from '../../../../kid/kernel/loop/inheritance.js'
-import type { OwnKid } from '../../../../kid/life/own-kid.js'
+import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
+import type { Inheritance } from '../../../../kid/runtime/loop/inheritance.js'
 import { setCloseOnExec } from '../../../../system/descriptors.js'
 import { requestSync } from '../../kid/request-channel.js'
 import type { UnitReply, UnitRequest } from '../protocol.js'
@@ -31,13 +31,13 @@ export function onInternalMessage(
 export type InheritedListener = Inheritance['listeners'][number]
 
 export class UnitMember {
-  protected readonly kid: OwnKid
+  protected readonly kid: KidProcess
   /** The listeners that the kid was started with. */
   protected readonly inherited: readonly InheritedListener[]
   /** Those that the parent may order it for. Only known here if the option `listen` names them. */
   protected served: readonly number[] = []
 
-  constructor(kid: OwnKid, inherited: readonly InheritedListener[]) {
+  constructor(kid: KidProcess, inherited: readonly InheritedListener[]) {
     const { settings } = kid.inheritance
     this.kid = kid
     this.inherited = inherited
@@ -50,8 +50,8 @@ export class UnitMember {
   }
 
   /**
-   * Each process of a unit serves only the listeners that it asks for. If the parent has opened them
-   * for the program, it knows which these are. Otherwise it learns that here.
+   * Each process of a unit serves only the listeners that it asks for. If the parent has opened
+   * them for the program, it knows which these are. Otherwise it learns that here.
    */
   protected reportServed(isServed: (listener: InheritedListener) => boolean): void {
     const { listeners, settings } = this.kid.inheritance

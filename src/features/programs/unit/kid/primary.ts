@@ -5,9 +5,9 @@ import cluster, { type Worker } from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { KidError } from '../../../../errors.js'
-import type { KidListener } from '../../../../kid/kernel/handler/handler.js'
-import type { OwnKid } from '../../../../kid/life/own-kid.js'
+import { KidError } from '../../../../common/errors.js'
+import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
+import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../system/descriptors.js'
 import { ConnectionSocket } from '../../../handlers/sockets/connection-socket.js'
 import { socketNameOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
@@ -38,7 +38,7 @@ export class UnitPrimary extends UnitMember {
   #saidReady = false
 
   /** Call it before the program runs, and before other features close their descriptors. */
-  constructor(kid: OwnKid, inherited: readonly InheritedListener[], onFirstFork: () => void) {
+  constructor(kid: KidProcess, inherited: readonly InheritedListener[], onFirstFork: () => void) {
     super(kid, inherited)
     this.#onFirstFork = onFirstFork
     const { settings } = kid.inheritance
@@ -207,7 +207,10 @@ export class UnitPrimary extends UnitMember {
 
 const notSpawned: WorkerExit = { code: null, signal: null, isCrash: true, isReplaced: false }
 
-/** Node.js takes the descriptor from a socket that is sent, but never closes it. It would keep its slot. */
+/**
+ * Node.js takes the descriptor from a socket that is sent, but never closes it. It would keep its
+ * slot.
+ */
 function releaseSentSockets(child: ChildProcess): void {
   const { send } = child
   child.send = function (this: ChildProcess, ...args: unknown[]) {

@@ -2,7 +2,7 @@
 
 import fs, { type PathLike } from 'node:fs'
 import { resolve } from 'node:path'
-import type { KidListener } from '../../../../kid/kernel/handler/handler.js'
+import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 
 /*
  * Primaries remove a stale socket file before they fork. The parent links it back at the fork, but

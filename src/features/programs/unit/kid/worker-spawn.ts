@@ -3,12 +3,12 @@
 import cluster, { type ClusterSettings, type Worker } from 'node:cluster'
 import {
   type KidSettings,
-  kidSettingsName,
+  kidSettingsEnvName,
   primaryPidName,
 } from '../../../../protocol/kid-settings.js'
 import { environmentNames as names } from '../../../../protocol/limits.js'
 import { programFd } from '../../../../system/native-files.js'
-import { places } from '../../../../system/processes/kid-files.js'
+import { kidFileOffsets } from '../../../../system/processes/kid-files.js'
 import type { WorkerPlan } from '../protocol.js'
 
 /** Taken before the program or a library can replace it. */
@@ -43,7 +43,7 @@ export function spawnWorker(
   const inheritAll = (fds: Readonly<Record<string, number>>) =>
     Object.fromEntries(Object.entries(fds).map(([name, fd]) => [name, inherit(fd)]))
   if (plan.programFd !== undefined && programFd !== undefined) {
-    for (const offset of [places.program, places.addon, places.launcher])
+    for (const offset of [kidFileOffsets.program, kidFileOffsets.addon, kidFileOffsets.launcher])
       inherit(programFd + offset)
   }
   const { listeners = [] } = inherited
@@ -51,7 +51,7 @@ export function spawnWorker(
   for (const { fd } of listeners) inherit(fd)
 
   const { execArgv = process.execArgv, inspectPort } = cluster.settings
-  const planned: KidSettings = JSON.parse(plan.env[kidSettingsName] as string)
+  const planned: KidSettings = JSON.parse(plan.env[kidSettingsEnvName] as string)
   const settings: KidSettings = {
     ...planned,
     ...inheritAll(inherited.shared),
@@ -72,7 +72,7 @@ export function spawnWorker(
     ...plan.env,
     [names.listenFds]: String(listeners.length),
     [names.listenFdNames]: listeners.map(({ name }) => name.replaceAll(':', ';')).join(':'),
-    [kidSettingsName]: JSON.stringify(settings),
+    [kidSettingsEnvName]: JSON.stringify(settings),
     [primaryPidName]: String(process.pid),
   })
 }

@@ -4,12 +4,12 @@ import cluster, { type Address, type Worker } from 'node:cluster'
 import { once } from 'node:events'
 import { isIPv6, type Server, Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { KidListener } from '../../../../kid/kernel/handler/handler.js'
-import { untilIdle } from '../../../../kid/life/asked-end.js'
-import type { OwnKid } from '../../../../kid/life/own-kid.js'
+import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
+import { waitForEmptyLoop } from '../../../../kid/lifecycle/shutdown-signal.js'
+import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 import { primaryPidName } from '../../../../protocol/kid-settings.js'
 import { clearParentDeathSignal } from '../../../../system/processes/process.js'
-import type { Asked } from '../../kid/asked.js'
+import type { ListenRequest } from '../../kid/listen-arguments.js'
 import {
   type InheritedListener,
   type InternalMessage,
@@ -32,9 +32,11 @@ export class UnitWorker extends UnitMember {
   /** The primary has left it to the worker to end like any kid. */
   mustEnd = false
 
-  /** Call it before the program runs. `servers` returns those that listen at a listener of the kid. */
+  /**
+   * Call it before the program runs. `servers` returns those that listen at a listener of the kid.
+   */
   constructor(
-    kid: OwnKid,
+    kid: KidProcess,
     inherited: readonly InheritedListener[],
     servers: () => readonly Server[],
   ) {
@@ -77,7 +79,7 @@ export class UnitWorker extends UnitMember {
   }
 
   /** Has the primary emit `listening`. Node.js does so only for servers that ask the primary. */
-  onListening(server: Server, { host, path, fd, options }: Asked): void {
+  onListening(server: Server, { host, path, fd, options }: ListenRequest): void {
     if (options?.exclusive) return
     const bound = server.address()
     const address =
@@ -93,7 +95,10 @@ export class UnitWorker extends UnitMember {
     if (process.connected) this.#send?.({ cmd: internalCmd, ...message }, () => {})
   }
 
-  /** `worker.disconnect()` closes the servers that have asked the primary, and waits for them. Ours too. */
+  /**
+   * `worker.disconnect()` closes the servers that have asked the primary, and waits for them. Ours
+   * too.
+   */
   #closeOnDisconnect(servers: () => readonly Server[]): void {
     const { disconnect } = process
     process.disconnect = () => {
@@ -121,6 +126,6 @@ export class UnitWorker extends UnitMember {
     }
     if (hasHandler) return
     this.kid.loop.commands.unref()
-    await Promise.race([untilIdle(), sleep(disconnectGraceMs, undefined, { ref: false })])
+    await Promise.race([waitForEmptyLoop(), sleep(disconnectGraceMs, undefined, { ref: false })])
   }
 }

@@ -1,18 +1,21 @@
-/** Makes kids of the workers that a program forks, by the requests of its primary. One for each server. */
+/**
+ * Makes kids of the workers that a program forks, by the requests of its primary. One for each
+ * server.
+ */
 
-import type { ToldEffect } from '../../../../core/events.js'
+import type { ReportedEffect } from '../../../../core/events.js'
 import type { Kid } from '../../../../core/kids/kid-record.js'
 import type { KidNumber } from '../../../../core/numbers.js'
 import { leaderOf, workersOf } from '../../../../core/units/members.js'
 import { hasClients } from '../../../../options/listen-address.js'
 import type { KidProcess, Launcher } from '../../../../parent/kids/kid-process.js'
 import type { KidPart } from '../../../../parent/kids/spawn/kid-part.js'
+import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
-import type { WantedKid } from '../../../../parent/kids/spawn/wanted-kid.js'
 import type { Attached, Handover } from '../../../../parent/loop/attached.js'
 import type { Parent } from '../../../../parent/loop/parent.js'
 import type { Preforker } from '../../../../parent/server/preforker.js'
-import { linkBack } from '../../../../system/sockets/socket-file.js'
+import { restoreFromBackupLink } from '../../../../system/sockets/socket-file.js'
 import { hasPrimary } from '../../options.js'
 import { openRequestPipes } from '../../parent/request-pipes.js'
 import { maxRequestBytes, parseUnitRequest, type UnitReply, type UnitRequest } from '../protocol.js'
@@ -42,7 +45,7 @@ export class Units implements Attached {
     this.#server = server
   }
 
-  onlyTry(): void {
+  enableTrialMode(): void {
     this.#isTrial = true
   }
 
@@ -50,11 +53,11 @@ export class Units implements Attached {
     this.#isUpgrade = handover !== undefined
   }
 
-  launcherFor({ numbers }: WantedKid): Launcher | undefined {
+  launcherFor({ numbers }: KidSpec): Launcher | undefined {
     return numbers.workerOf === undefined ? undefined : this.#launcher
   }
 
-  forKid({ options, numbers }: WantedKid, _: KidProcess, open: OpenPipe): KidPart | undefined {
+  forKid({ options, numbers }: KidSpec, _: KidProcess, open: OpenPipe): KidPart | undefined {
     const { number: kid, isPrimary, workerOf } = numbers
     if (workerOf === undefined && !(isPrimary && hasPrimary(options))) return undefined
     const { kidFds, ...pipes } = openRequestPipes(open, {
@@ -62,20 +65,20 @@ export class Units implements Attached {
       maxBytes: maxRequestBytes,
       parse: parseUnitRequest,
       handle: async (request) => this.#handle(kid, request),
-      broke: (detail) => this.#server.parent?.tell({ type: 'broke', kid, detail }),
+      broke: (detail) => this.#server.parent?.dispatch({ type: 'broke', kid, detail }),
     })
     return {
       ...pipes,
-      spareFds: kidFds,
-      settings: (inKid) => ({
-        unitPipes: [inKid(kidFds[0]), inKid(kidFds[1])],
+      unnamedFds: kidFds,
+      settings: (toKidFd) => ({
+        unitPipes: [toKidFd(kidFds[0]), toKidFd(kidFds[1])],
         isTrial: this.#isTrial,
         primaryPid: workerOf === undefined ? undefined : this.#units.get(workerOf)?.primaryPid,
       }),
     }
   }
 
-  hear(news: ToldEffect): void {
+  onEvent(news: ReportedEffect): void {
     if (news.type === 'up') this.#announce(news.kid)
     else if (news.type === 'gone') this.#forget(news.kid)
   }
@@ -87,23 +90,27 @@ export class Units implements Attached {
     if (request.type === 'fork') return this.#fork(parent, kid, request)
     if (request.type === 'listens') {
       const { listener, on } = request
-      if (listener < parent.state.listeners.length) parent.serves(sender, listener, on)
+      if (listener < parent.state.listeners.length) parent.setKidListening(sender, listener, on)
       return {}
     }
     const unit = this.#units.get(sender)
     const worker = unit?.workers.get(request.kid)
     if (request.type === 'ready' && (worker !== undefined || request.kid === sender)) {
-      parent.tell({ type: 'programReady', kid: request.kid })
+      parent.dispatch({ type: 'programReady', kid: request.kid })
     }
     // The parent may have given the worker up.
     if (unit === undefined || worker === undefined) return {}
     if (request.type === 'spawned' && !worker.attach(request.pid, unit.primaryPid)) {
-      parent.tell({ type: 'broke', kid: sender, detail: 'named a worker that is not its child' })
+      parent.dispatch({
+        type: 'broke',
+        kid: sender,
+        detail: 'named a worker that is not its child',
+      })
     } else if (request.type === 'exit') {
       const { code, signal, isReplaced } = request
       const isCrash = request.isCrash || worker.wasKilled
-      parent.tell({ type: 'workerExit', kid: request.kid, isCrash, isReplaced })
-      worker.end(isCrash ? { code, signal } : { code, signal, asked: true })
+      parent.dispatch({ type: 'workerExit', kid: request.kid, isCrash, isReplaced })
+      worker.end(isCrash ? { code, signal } : { code, signal, wasRequested: true })
     }
     return {}
   }
@@ -119,12 +126,12 @@ export class Units implements Attached {
     this.#units.set(kid.number, unit)
     // Many primaries remove a stale socket file before they fork.
     for (const [number, { file }] of parent.listeners.entries()) {
-      if (file !== undefined && state.listeners[number]?.open) linkBack(file)
+      if (file !== undefined && state.listeners[number]?.open) restoreFromBackupLink(file)
     }
     const options = parent.optionsOf(kid.generation)
     const launcher = new WorkerLauncher(request, pid, output)
     this.#launcher = launcher
-    parent.tell({
+    parent.dispatch({
       type: 'fork',
       kid: kid.number,
       index: request.index,

@@ -1,13 +1,13 @@
 /** Stands in for the spawn of a worker: opens its pipes, and tells the primary how to start it. */
 
-import { reasonOf } from '../../../../errors.js'
+import { reasonOf } from '../../../../common/errors.js'
 import type { KidOutput } from '../../../../parent/kids/kid-output.js'
 import type { LaunchEvents, Launcher } from '../../../../parent/kids/kid-process.js'
 import { kidVariables } from '../../../../parent/kids/spawn/environment.js'
-import type { InKid, KidPart } from '../../../../parent/kids/spawn/kid-part.js'
+import type { KidPart, ToKidFd } from '../../../../parent/kids/spawn/kid-part.js'
+import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
 import { preloadFlags } from '../../../../parent/kids/spawn/program.js'
-import type { WantedKid } from '../../../../parent/kids/spawn/wanted-kid.js'
 import { close, isNonBlocking, setNonBlocking } from '../../../../system/descriptors.js'
 import { socketNameOf, type UnitReply, type UnitRequest } from '../protocol.js'
 import { connectTo, openUnixSocket } from '../system/rendezvous.js'
@@ -47,17 +47,20 @@ export class WorkerLauncher implements Launcher {
     }
   }
 
-  launch(wanted: WantedKid, parts: readonly KidPart[], on: LaunchEvents): WorkerProcess {
+  launch(wanted: KidSpec, parts: readonly KidPart[], on: LaunchEvents): WorkerProcess {
     const { firstFd } = this.#request
-    const inKid: InKid = (fd) => firstFd + this.#placeholders.indexOf(fd)
+    const toKidFd: ToKidFd = (fd) => firstFd + this.#placeholders.indexOf(fd)
     const programFd = wanted.files.length > 0 ? firstFd + this.#placeholders.length : undefined
-    const env = Object.assign({}, ...parts.map((part) => part.env?.(inKid)))
+    const env = Object.assign({}, ...parts.map((part) => part.env?.(toKidFd)))
     const plan = {
       kid: wanted.numbers.number,
-      env: { ...env, ...kidVariables(wanted, parts, inKid) },
+      env: { ...env, ...kidVariables(wanted, parts, toKidFd) },
       inspectorFlags: parts.flatMap(({ flags = [] }) => flags),
       preloadFlags: preloadFlags(programFd),
-      pipes: this.#placeholders.map((fd) => ({ fd: inKid(fd), isNonBlocking: isNonBlocking(fd) })),
+      pipes: this.#placeholders.map((fd) => ({
+        fd: toKidFd(fd),
+        isNonBlocking: isNonBlocking(fd),
+      })),
       programFd,
     }
     this.reply = { plan }

@@ -1,18 +1,21 @@
-/** The process of a worker. It is a child of its primary, so the parent can watch it but not reap it. */
+/**
+ * The process of a worker. It is a child of its primary, so the parent can watch it but not reap
+ * it.
+ */
 
-import type { KidEnd, LaunchEvents, RunningProcess } from '../../../../parent/kids/kid-process.js'
+import type { KidExit, LaunchEvents, RunningProcess } from '../../../../parent/kids/kid-process.js'
 import {
   expectsInspectorSignal,
   inspectorSignal,
 } from '../../../../system/processes/inspector-signal.js'
 import { ProcessHandle } from '../../../../system/processes/process-handle.js'
-import { statOf } from '../../../../system/processes/stat.js'
+import { readProcessStat } from '../../../../system/processes/stat.js'
 
 /** How long a process may take to die of SIGKILL and be reported, before it is given up. */
 const killTimeoutMs = 5_000
 
 /** Only the process that reaps an orphan learns its exit code. */
-const orphanEnd: KidEnd = { code: null, signal: null, asked: true }
+const orphanEnd: KidExit = { code: null, signal: null, wasRequested: true }
 
 export class WorkerProcess implements RunningProcess {
   pid: number | undefined
@@ -35,7 +38,7 @@ export class WorkerProcess implements RunningProcess {
     if (this.pid !== undefined) return false
     // The handle comes first, so that the pid cannot be reused after the check.
     const handle = ProcessHandle.open(pid, () => this.#onDeath())
-    if (statOf(pid)?.parent !== primaryPid) {
+    if (readProcessStat(pid)?.parent !== primaryPid) {
       handle?.close()
       return false
     }
@@ -67,7 +70,7 @@ export class WorkerProcess implements RunningProcess {
     )
   }
 
-  end(end: KidEnd): void {
+  end(end: KidExit): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
     clearTimeout(this.#killTimer)
@@ -84,7 +87,7 @@ export class WorkerProcess implements RunningProcess {
 /** Kills what is left in the process group of a primary that has been reaped. */
 export function killProcessGroup(primaryPid: number): void {
   // The kernel reuses the number only once the group is empty.
-  if (statOf(primaryPid) === undefined) signalByPid(-primaryPid, 'SIGKILL')
+  if (readProcessStat(primaryPid) === undefined) signalByPid(-primaryPid, 'SIGKILL')
 }
 
 function signalByPid(pid: number, signal: NodeJS.Signals | number): boolean {

@@ -1,15 +1,15 @@
 /** Connects the parent to a process that it does not spawn, without passing a descriptor. */
 
-import { SystemError } from '../../../../errors.js'
+import { SystemError } from '../../../../common/errors.js'
 import { binding } from '../../../../system/binding.js'
 import { close } from '../../../../system/descriptors.js'
 import { orThrow } from '../../../../system/errno.js'
 
 /*
  * A worker needs pipes to the parent, but its primary spawns it. So the primary listens on an
- * abstract Unix socket for a moment, the parent connects once for each pipe, and the worker inherits
- * what the primary accepts. Any local process can reach such a socket, so both sides check the pid
- * of their peer (SO_PEERCRED).
+ * abstract Unix socket for a moment, the parent connects once for each pipe, and the worker
+ * inherits what the primary accepts. Any local process can reach such a socket, so both sides check
+ * the pid of their peer (SO_PEERCRED).
  */
 
 const unixFamily = 1
@@ -34,7 +34,9 @@ export function listenAt(name: string): number {
   }
 }
 
-/** Returns a non-blocking connection to the process `pid`, which listens there. @throws SystemError */
+/**
+ * Returns a non-blocking connection to the process `pid`, which listens there. @throws SystemError
+ */
 export function connectTo(name: string, pid: number): number {
   const fd = openUnixSocket()
   try {
@@ -49,7 +51,9 @@ export function connectTo(name: string, pid: number): number {
   }
 }
 
-/** Returns the next waiting connection of the process `pid`. @throws SystemError if there is none */
+/**
+ * Returns the next waiting connection of the process `pid`. @throws SystemError if there is none
+ */
 export function acceptFrom(listener: number, pid: number): number {
   for (;;) {
     const fd = orThrow(binding.accept(listener), 'accept')

@@ -1,7 +1,7 @@
 /*
  * The lab's native addon: blocking system calls, which a real server must never make, and shared
- * memory. Used only by src/tools/herd/lab/calls.ts. Built only on Linux, because the lab measures
- * Linux.
+ * memory. Used only by src/tools/herd/lab/syscalls.ts. Built only on Linux, because the lab
+ * measures Linux.
  *
  * As in preforkd's main addon, each function makes one system call and returns its result or a
  * negated errno.

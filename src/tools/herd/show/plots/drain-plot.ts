@@ -1,26 +1,26 @@
 /** Plots how quickly the connections of a burst are served, for the `burst` shape. */
 
 import { percentile } from '../../statistics/statistics.js'
-import { type Cell, metrics, summaryOf } from '../figures.js'
+import { type Cell, metrics, summarizeMetric } from '../aggregate.js'
 import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
-import { linearScale, plain } from './scales.js'
+import { formatNumber, linearScale } from './scales.js'
 
 /** Draws the `burst` cells of one kid count. */
 export function drainPlot(cells: readonly Cell[], title: string): Plot {
   const series = cells.map((cell): Series => {
-    const points = answersOverTime(cell)
-    const last = summaryOf(cell, metrics.lastReply)
+    const points = responsesOverTime(cell)
+    const last = summarizeMetric(cell, metrics.lastReply)
     const top = points.at(-1)?.[1] ?? 0
-    const isRange = last !== null && last.least < last.most && points.length > 0
+    const hasRange = last !== null && last.min < last.max && points.length > 0
     return {
       name: cell.strategy,
       points,
-      ranges: isRange
+      ranges: hasRange
         ? [
             [
-              [last.least, top],
-              [last.most, top],
+              [last.min, top],
+              [last.max, top],
             ],
           ]
         : [],
@@ -33,16 +33,16 @@ export function drainPlot(cells: readonly Cell[], title: string): Plot {
     names: { x: 'milliseconds since the burst began', y: 'connections answered' },
     series,
     steps: true,
-    level: true,
-    x: (values, ends) => linearScale(values, ends, plain),
-    y: (values, ends) => linearScale(values, ends, plain),
+    endsAtSameHeight: true,
+    x: (values, ends) => linearScale(values, ends, formatNumber),
+    y: (values, ends) => linearScale(values, ends, formatNumber),
   })
 }
 
 /**
  * For each number of served connections, the median time over all rounds at which it was reached.
  */
-function answersOverTime({ rounds }: Cell): [number, number][] {
+function responsesOverTime({ rounds }: Cell): [number, number][] {
   const times = new Map<number, number[]>()
   for (const { drain } of rounds) {
     for (const [ms, answered] of drain?.curve ?? []) {

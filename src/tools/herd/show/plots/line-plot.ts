@@ -3,10 +3,18 @@
  * drain and Lorenz plots.
  */
 
-import { type AxisNames, axes, type Box, nothing, type Plot, spread, width } from './plot.js'
+import {
+  type AxisTitles,
+  type Box,
+  drawAxes,
+  emptyPlot,
+  layOutLabels,
+  type Plot,
+  plotWidth,
+} from './plot.js'
 import type { Scale } from './scales.js'
 import { element, label, path } from './svg.js'
-import { colourOf } from './theme.js'
+import { colorClass } from './theme.js'
 
 type Point = readonly [x: number, y: number]
 
@@ -24,7 +32,7 @@ export interface Series {
 export interface LinePlot {
   readonly title: string
   readonly description: string
-  readonly names: AxisNames
+  readonly names: AxisTitles
   readonly series: readonly Series[]
   /** Creates the scale of an axis from all its values and its first and last pixel. */
   readonly x: (values: readonly number[], ends: readonly [number, number]) => Scale
@@ -37,57 +45,71 @@ export interface LinePlot {
    * Set if all lines end at the same height. The labels are then sorted by where the lines end, and
    * each gets a color swatch.
    */
-  readonly level?: boolean
+  readonly endsAtSameHeight?: boolean
   /**
    * The horizontal offset between the error bars of different series, so that they do not overlap.
    */
-  readonly apart?: number
+  readonly barOffsetPx?: number
 }
 
-export const box: Box = { left: 52, right: 318, top: 50, bottom: 290 }
+export const plotArea: Box = { left: 52, right: 318, top: 50, bottom: 290 }
 const height = 334
-const nameAt = box.right + 16
+const labelX = plotArea.right + 16
 
 /** Draws the chart, skipping series without points. */
 export function linePlot(plot: LinePlot): Plot {
-  const { title, description, names, dots = false, steps = false, level = false, apart = 0 } = plot
+  const {
+    title,
+    description,
+    names,
+    dots = false,
+    steps = false,
+    endsAtSameHeight = false,
+    barOffsetPx = 0,
+  } = plot
   const series = plot.series
     .map((each) => ({ ...each, points: each.points.filter(isDrawable) }))
     .filter(({ points }) => points.length > 0)
-  if (series.length === 0) return nothing(title, description)
+  if (series.length === 0) return emptyPlot(title, description)
   const all = series.flatMap(({ points, ranges = [] }) => [...points, ...ranges.flat()])
   const x = plot.x(
     all.map(([x]) => x),
-    [box.left, box.right],
+    [plotArea.left, plotArea.right],
   )
   const y = plot.y(
     all.map(([, y]) => y),
-    [box.bottom, box.top],
+    [plotArea.bottom, plotArea.top],
   )
-  const place = ([px, py]: Point): [number, number] => [x.at(px), y.at(py)]
-  const ends = series.map(({ points }) => place(points.at(-1) as Point))
-  const heights = spread(
+  const toPixels = ([px, py]: Point): [number, number] => [x.at(px), y.at(py)]
+  const ends = series.map(({ points }) => toPixels(points.at(-1) as Point))
+  const heights = layOutLabels(
     // Dividing by 1000 barely changes the height, but sorts the labels by x.
-    ends.map(([x, y]) => (level ? box.top + x / 1000 : y)),
+    ends.map(([x, y]) => (endsAtSameHeight ? plotArea.top + x / 1000 : y)),
     15,
-    box.top + 4,
-    box.bottom,
+    plotArea.top + 4,
+    plotArea.bottom,
   )
   const drawn = series.map(({ name, colour, points, ranges = [] }, i) => {
-    const placed = points.map(place)
-    const aside = (i - (series.length - 1) / 2) * apart
+    const pixels = points.map(toPixels)
+    const offsetPx = (i - (series.length - 1) / 2) * barOffsetPx
     const [endX, endY] = ends[i] as [number, number]
     return element(
       'g',
-      { class: colour === undefined ? colourOf(name) : `c${colour}` },
-      path(steps ? stepped(placed) : placed, { class: 'curve' }),
-      ...ranges.map(([from, to]) => range(place(from), place(to), aside)),
-      ...(dots || placed.length === 1 ? placed.map(dot) : []),
-      level ? swatch(heights[i] as number) : leader(endX, endY, heights[i] as number),
-      label(nameAt, (heights[i] as number) + 4, name),
+      { class: colour === undefined ? colorClass(name) : `c${colour}` },
+      path(steps ? toSteps(pixels) : pixels, { class: 'curve' }),
+      ...ranges.map(([from, to]) => errorBar(toPixels(from), toPixels(to), offsetPx)),
+      ...(dots || pixels.length === 1 ? pixels.map(dot) : []),
+      endsAtSameHeight ? swatch(heights[i] as number) : leader(endX, endY, heights[i] as number),
+      label(labelX, (heights[i] as number) + 4, name),
     )
   })
-  return { title, description, width, height, body: axes(box, x, y, names) + drawn.join('') }
+  return {
+    title,
+    description,
+    width: plotWidth,
+    height,
+    body: drawAxes(plotArea, x, y, names) + drawn.join(''),
+  }
 }
 
 function isDrawable([x, y]: Point): boolean {
@@ -99,23 +121,23 @@ function dot([cx, cy]: readonly [number, number]): string {
 }
 
 /** Draws the leader line from the end of a curve to its label. */
-function leader(x: number, y: number, nameY: number): string {
-  const points = [[x, y] as const, [box.right + 3, y] as const, [nameAt - 3, nameY] as const]
+function leader(x: number, y: number, labelY: number): string {
+  const points = [[x, y] as const, [plotArea.right + 3, y] as const, [labelX - 3, labelY] as const]
   return path(points, { class: 'leader' })
 }
 
 /** Draws a short sample of the line next to its label. */
 function swatch(y: number): string {
-  return path([[nameAt - 13, y] as const, [nameAt - 4, y] as const], { class: 'curve' })
+  return path([[labelX - 13, y] as const, [labelX - 4, y] as const], { class: 'curve' })
 }
 
 /** Draws an error bar from the minimum to the maximum over all rounds. */
-export function range([x1, y1]: Point, [x2, y2]: Point, aside = 0): string {
-  return element('line', { class: 'range', x1: x1 + aside, y1, x2: x2 + aside, y2 })
+export function errorBar([x1, y1]: Point, [x2, y2]: Point, offsetPx = 0): string {
+  return element('line', { class: 'range', x1: x1 + offsetPx, y1, x2: x2 + offsetPx, y2 })
 }
 
 /** Inserts corner points so that each value holds until the next one. */
-function stepped(points: readonly Point[]): Point[] {
+function toSteps(points: readonly Point[]): Point[] {
   return points.flatMap((point, i): Point[] => {
     const before = points[i - 1]
     return before === undefined ? [point] : [[point[0], before[1]], point]

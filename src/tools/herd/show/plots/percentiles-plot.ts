@@ -1,15 +1,15 @@
 /** Plots latency by percentile. Like HdrHistogram, it stretches the axis toward the tail. */
 
 import type { MeasurementLine } from '../../results.js'
-import { type Cell, metrics, summaryOf } from '../figures.js'
+import { type Cell, metrics, summarizeMetric } from '../aggregate.js'
 import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
-import { logScale, type Scale, time } from './scales.js'
+import { formatMicroseconds, logScale, type Scale } from './scales.js'
 
 /** Draws the cells of one shape and kid count. */
 export function percentilesPlot(cells: readonly Cell[], title: string): Plot {
   const series = cells.map((cell): Series => {
-    const p99 = summaryOf(cell, metrics.p99)
+    const p99 = summarizeMetric(cell, metrics.p99)
     return {
       name: cell.strategy,
       points: latencyByPercentile(cell.rounds),
@@ -18,8 +18,8 @@ export function percentilesPlot(cells: readonly Cell[], title: string): Plot {
           ? []
           : [
               [
-                [at99, p99.least],
-                [at99, p99.most],
+                [p99Position, p99.min],
+                [p99Position, p99.max],
               ],
             ],
     }
@@ -30,30 +30,30 @@ export function percentilesPlot(cells: readonly Cell[], title: string): Plot {
       'Latency by percentile, all rounds together; bars at 99 % are the range of the rounds.',
     names: { x: 'percentile of connections', y: 'latency' },
     series,
-    apart: 4,
-    x: partScale,
-    y: (values, ends) => logScale(values, ends, time),
+    barOffsetPx: 4,
+    x: percentileScale,
+    y: (values, ends) => logScale(values, ends, formatMicroseconds),
   })
 }
 
 /** A percentile axis. A fraction p of the connections is given as 1 / (1 - p). */
-export function partScale(values: readonly number[], ends: readonly [number, number]): Scale {
-  const most = values.reduce((a, b) => Math.max(a, b), 10)
-  return logScale([1, most], ends, ofOneIn, decades(most))
+export function percentileScale(values: readonly number[], ends: readonly [number, number]): Scale {
+  const max = values.reduce((a, b) => Math.max(a, b), 10)
+  return logScale([1, max], ends, formatPercentile, decadeTicks(max))
 }
 
 /** The position of p99 on an axis of 1 / (1 - p). */
-const at99 = 100
+const p99Position = 100
 
-function ofOneIn(n: number): string {
+function formatPercentile(n: number): string {
   // A label at 0 % would add nothing and overlap the next one.
   return n === 1 ? '' : `${Number((100 - 100 / n).toPrecision(12))} %`
 }
 
-function decades(most: number): number[] {
+function decadeTicks(max: number): number[] {
   const ticks = [1, 2]
-  for (let n = 10; n <= most * 1.001; n *= 10) ticks.push(n)
-  return most > 1e5 ? ticks.filter((n) => n !== 2) : ticks
+  for (let n = 10; n <= max * 1.001; n *= 10) ticks.push(n)
+  return max > 1e5 ? ticks.filter((n) => n !== 2) : ticks
 }
 
 /** The number of segments in a curve. */

@@ -1,7 +1,7 @@
 /** What all plots share: the SVG frame, the title, the axes and label placement. */
 
 import type { Scale } from './scales.js'
-import { element, escaped, label } from './svg.js'
+import { element, escapeXml, label } from './svg.js'
 import { plotCss, themeCss } from './theme.js'
 
 /** A rendered plot. */
@@ -15,7 +15,7 @@ export interface Plot {
 }
 
 /** The width of every plot. Its text is still legible on a 375-pixel screen. */
-export const width = 440
+export const plotWidth = 440
 
 /** The area inside the axes of a plot. */
 export interface Box {
@@ -28,20 +28,20 @@ export interface Box {
 /**
  * Renders the `svg` element. With `standalone` it is a complete file that includes its own styles.
  */
-export function svgOf(plot: Plot, alone: boolean): string {
+export function renderSvg(plot: Plot, standalone: boolean): string {
   const { title, description, height, body } = plot
-  const style = alone ? element('style', {}, `${themeCss('svg')}${plotCss}`) : ''
+  const style = standalone ? element('style', {}, `${themeCss('svg')}${plotCss}`) : ''
   return element(
     'svg',
     {
-      ...(alone ? { xmlns: 'http://www.w3.org/2000/svg' } : {}),
+      ...(standalone ? { xmlns: 'http://www.w3.org/2000/svg' } : {}),
       class: 'plot',
       viewBox: `0 0 ${plot.width} ${height}`,
-      ...(alone ? { width: plot.width * 2, height: height * 2 } : {}),
+      ...(standalone ? { width: plot.width * 2, height: height * 2 } : {}),
       role: 'img',
     },
-    element('title', {}, escaped(title)),
-    element('desc', {}, escaped(description)),
+    element('title', {}, escapeXml(title)),
+    element('desc', {}, escapeXml(description)),
     style,
     element('rect', { class: 'paper', width: plot.width, height }),
     label(10, 20, title, { class: 'title' }),
@@ -50,19 +50,19 @@ export function svgOf(plot: Plot, alone: boolean): string {
 }
 
 /** A placeholder for a plot without data. */
-export function nothing(title: string, description: string): Plot {
-  const body = label(width / 2, 62, 'nothing was measured', { class: 'soft middle' })
-  return { title, description, width, height: 100, body }
+export function emptyPlot(title: string, description: string): Plot {
+  const body = label(plotWidth / 2, 62, 'nothing was measured', { class: 'soft middle' })
+  return { title, description, width: plotWidth, height: 100, body }
 }
 
-export interface AxisNames {
+export interface AxisTitles {
   /** The axis title, including the unit. */
   readonly x: string
   readonly y: string
 }
 
 /** Draws both axes with grid lines, tick labels and titles. */
-export function axes(box: Box, x: Scale, y: Scale, names: AxisNames): string {
+export function drawAxes(box: Box, x: Scale, y: Scale, names: AxisTitles): string {
   const { left, right, top, bottom } = box
   const parts: string[] = []
   for (const { value, label: text } of y.ticks) {
@@ -84,20 +84,20 @@ export function axes(box: Box, x: Scale, y: Scale, names: AxisNames): string {
 /**
  * Returns a y position for each label, as close as possible to the preferred one without overlap.
  */
-export function spread(
-  wanted: readonly number[],
+export function layOutLabels(
+  preferred: readonly number[],
   gap: number,
   top: number,
   bottom: number,
 ): number[] {
-  const order = wanted.map((_, i) => i).sort((a, b) => (wanted[a] ?? 0) - (wanted[b] ?? 0))
-  const placed = new Array<number>(wanted.length).fill(0)
+  const order = preferred.map((_, i) => i).sort((a, b) => (preferred[a] ?? 0) - (preferred[b] ?? 0))
+  const placed = new Array<number>(preferred.length).fill(0)
   let next = top
   for (const i of order) {
-    placed[i] = Math.max(next, wanted[i] ?? 0)
+    placed[i] = Math.max(next, preferred[i] ?? 0)
     next = (placed[i] ?? 0) + gap
   }
-  let last = Math.max(bottom, top + gap * (wanted.length - 1))
+  let last = Math.max(bottom, top + gap * (preferred.length - 1))
   for (const i of [...order].reverse()) {
     placed[i] = Math.min(last, placed[i] ?? 0)
     last = (placed[i] ?? 0) - gap

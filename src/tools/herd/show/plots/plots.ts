@@ -3,20 +3,20 @@
 import type { ResultLine, TimelineLine } from '../../results.js'
 import type { ShapeName } from '../../shapes.js'
 import { strategyNames } from '../../strategies.js'
-import { type Cell, cellsOf } from '../figures.js'
-import { lorenzPlot, sharesPlot } from '../shares.js'
-import { timelinePlot } from '../timeline.js'
+import { type Cell, groupIntoCells } from '../aggregate.js'
 import { drainPlot } from './drain-plot.js'
 import { paretoPlot } from './pareto-plot.js'
 import { percentilesPlot } from './percentiles-plot.js'
 import type { Plot } from './plot.js'
 import { queuePlot } from './queue-plot.js'
+import { lorenzPlot, sharesPlot } from './shares-plot.js'
 import { switchesPlot } from './switches-plot.js'
+import { timelinePlot } from './timeline-plot.js'
 
 /** Plots that share a heading and a caption. */
 export interface PlotGroup {
   readonly heading: string
-  readonly sentence: string
+  readonly caption: string
   /** The shapes whose warnings apply to these plots. */
   readonly shapes: readonly ShapeName[]
   /** Each plot with its file name, without `.svg`. */
@@ -25,7 +25,7 @@ export interface PlotGroup {
 
 type Draw = (cells: readonly Cell[], title: string) => Plot
 
-const words = { lab: 'the lab', server: 'servers' } as const
+const kindLabels = { lab: 'the lab', server: 'servers' } as const
 
 /**
  * The shapes that get a backlog plot. `stall` shows connections stuck behind a busy kid, and
@@ -39,64 +39,64 @@ function hasQueue({ rounds }: Cell): boolean {
 }
 
 /** Returns all plots for which there is data. */
-export function plotsOf(lines: readonly ResultLine[]): PlotGroup[] {
-  const cells = cellsOf(lines)
+export function buildPlots(lines: readonly ResultLine[]): PlotGroup[] {
+  const cells = groupIntoCells(lines)
   const groups: PlotGroup[] = [
     {
       heading: 'Context switches by number of kids',
-      sentence:
+      caption:
         'Each connection arrives while all kids are waiting. A line that rises with the number of kids shows a thundering herd: every additional kid is woken needlessly. A flat line means that only the kids that are needed wake up.',
       shapes: ['sweep'],
-      plots: bySweep(cells),
+      plots: sweepPlots(cells),
     },
     {
       heading: 'Who woke when',
-      sentence:
+      caption:
         'Each row is a kid, and each column is a connection. A mark is a kid that woke: filled if it got the connection, hollow if it woke for nothing and went back to sleep. A herd fills whole columns.',
       shapes: ['trickle'],
-      plots: strips(lines),
+      plots: timelinePlots(lines),
     },
     {
       heading: 'Latency by percentile',
-      sentence:
+      caption:
         'The right side shows the slowest connections: the time within which 99 or 99.9 % of all connections were answered. The bars at 99 % show the range across rounds. If two bars overlap, the difference may be noise.',
       shapes: ['open', 'stall', 'trickle'],
-      plots: byShape(cells, ['open', 'stall', 'trickle'], 'latency', percentilesPlot),
+      plots: plotsByShape(cells, ['open', 'stall', 'trickle'], 'latency', percentilesPlot),
     },
     {
       heading: 'CPU cost versus tail latency',
-      sentence:
+      caption:
         'Cheap strategies are on the left, and fast ones are at the bottom. The dashed line joins the strategies that no other strategy beats on both. The crosses show the range across rounds.',
       shapes: ['open', 'stall'],
-      plots: byShape(cells, ['open', 'stall'], 'cost', paretoPlot),
+      plots: plotsByShape(cells, ['open', 'stall'], 'cost', paretoPlot),
     },
     {
       heading: 'How a burst drains',
-      sentence:
+      caption:
         'One connection per kid arrives at the same moment. A steep line means fast replies. A line ends when the last client has its reply.',
       shapes: ['burst'],
-      plots: byShape(cells, ['burst'], 'drain', drainPlot),
+      plots: plotsByShape(cells, ['burst'], 'drain', drainPlot),
     },
     {
       heading: 'Queue depth over time',
-      sentence:
+      caption:
         'The height is the number of connections waiting to be accepted; all rows of a plot use the same scale. Under stall, a queue that lasts 50 ms is stuck behind a busy kid while other kids are idle. Under saturate, a full row means that clients are waiting for the server, and an empty row means that the server is waiting for clients. Connections that have been accepted but are not being served yet are not included (cluster-rr has such connections).',
       shapes: queueShapes,
-      plots: byShape(cells.filter(hasQueue), queueShapes, 'queue-depth', queuePlot),
+      plots: plotsByShape(cells.filter(hasQueue), queueShapes, 'queue-depth', queuePlot),
     },
     {
       heading: 'Who gets the connections',
-      sentence:
+      caption:
         'Each bar is a kid, the busiest first. The dashed line marks an equal share. A few tall bars are not a problem in themselves, because busy kids have warm caches. Nor does an even distribution mean that no connection waits, as the stall plots show.',
       shapes: ['trickle', 'open', 'saturate'],
-      plots: byShape(cells, ['trickle', 'open', 'saturate'], 'shares', sharesPlot),
+      plots: plotsByShape(cells, ['trickle', 'open', 'saturate'], 'shares', sharesPlot),
     },
     {
       heading: 'Lorenz curves',
-      sentence:
+      caption:
         'The cumulative share of the load, starting with the least busy kids. The diagonal is an equal distribution. The lower the line, the more of the work is done by a few kids.',
       shapes: ['open'],
-      plots: byShape(cells, ['open'], 'lorenz', lorenzPlot),
+      plots: plotsByShape(cells, ['open'], 'lorenz', lorenzPlot),
     },
   ]
   return groups.filter(({ plots }) => plots.length > 0)
@@ -106,44 +106,44 @@ export function plotsOf(lines: readonly ResultLine[]): PlotGroup[] {
  * One plot per shape and kid count. The lab's strategies and the real servers get separate plots,
  * because they are not comparable.
  */
-function byShape(
+function plotsByShape(
   cells: readonly Cell[],
   shapes: readonly ShapeName[],
-  what: string,
+  filePrefix: string,
   draw: Draw,
 ): [string, Plot][] {
   return shapes.flatMap((shape) => {
     const sizes = [...new Set(cells.filter((cell) => cell.shape === shape).map(({ kids }) => kids))]
     return sizes.flatMap((kids) =>
-      byKind(cells.filter((cell) => cell.shape === shape && cell.kids === kids)).map(
-        ([kind, mine]): [string, Plot] => [
-          `${what}-${shape}-${kids}-${kind}`,
-          draw(mine, `${shape}, ${kids} ${kids === 1 ? 'kid' : 'kids'}: ${words[kind]}`),
+      groupByKind(cells.filter((cell) => cell.shape === shape && cell.kids === kids)).map(
+        ([kind, group]): [string, Plot] => [
+          `${filePrefix}-${shape}-${kids}-${kind}`,
+          draw(group, `${shape}, ${kids} ${kids === 1 ? 'kid' : 'kids'}: ${kindLabels[kind]}`),
         ],
       ),
     )
   })
 }
 
-function bySweep(cells: readonly Cell[]): [string, Plot][] {
+function sweepPlots(cells: readonly Cell[]): [string, Plot][] {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
-  return byKind(sweep).map(([kind, mine]) => [
+  return groupByKind(sweep).map(([kind, group]) => [
     `switches-${kind}`,
-    switchesPlot(mine, `sweep: ${words[kind]}`),
+    switchesPlot(group, `sweep: ${kindLabels[kind]}`),
   ])
 }
 
-function byKind(cells: readonly Cell[]): [Cell['kind'], Cell[]][] {
+function groupByKind(cells: readonly Cell[]): [Cell['kind'], Cell[]][] {
   return (['lab', 'server'] as const)
     .map((kind): [Cell['kind'], Cell[]] => [kind, cells.filter((cell) => cell.kind === kind)])
-    .filter(([, mine]) => mine.length > 0)
+    .filter(([, group]) => group.length > 0)
 }
 
 /** One timeline plot per strategy, in the standard order. */
-function strips(lines: readonly ResultLine[]): [string, Plot][] {
-  const place = ({ strategy }: TimelineLine) => strategyNames.indexOf(strategy)
+function timelinePlots(lines: readonly ResultLine[]): [string, Plot][] {
+  const strategyIndex = ({ strategy }: TimelineLine) => strategyNames.indexOf(strategy)
   return lines
     .filter((line) => line.type === 'timeline')
-    .sort((a, b) => place(a) - place(b))
+    .sort((a, b) => strategyIndex(a) - strategyIndex(b))
     .map((line) => [`timeline-${line.strategy}`, timelinePlot(line, line.strategy)])
 }

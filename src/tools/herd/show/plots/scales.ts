@@ -16,13 +16,17 @@ export interface Tick {
   readonly label: string
 }
 
-type Ends = readonly [from: number, to: number]
+type PixelRange = readonly [from: number, to: number]
 
 /** An axis from zero to a round number above the largest value. */
-export function linearScale(values: readonly number[], [from, to]: Ends, format: Format): Scale {
-  const most = Math.max(0, ...values.filter(Number.isFinite))
-  const step = niceStep(most === 0 ? 1 : most)
-  const end = Math.max(1, Math.ceil(most / step)) * step
+export function linearScale(
+  values: readonly number[],
+  [from, to]: PixelRange,
+  format: Format,
+): Scale {
+  const max = Math.max(0, ...values.filter(Number.isFinite))
+  const step = niceStep(max === 0 ? 1 : max)
+  const end = Math.max(1, Math.ceil(max / step)) * step
   const ticks: Tick[] = []
   for (let i = 0; i * step <= end * 1.000001; i++) {
     ticks.push({ value: i * step, label: format(i * step) })
@@ -31,11 +35,11 @@ export function linearScale(values: readonly number[], [from, to]: Ends, format:
 }
 
 /** A step that gives three to six ticks: 1, 2 or 5 times a power of ten. */
-function niceStep(most: number): number {
-  const rough = most / 5
+function niceStep(max: number): number {
+  const rough = max / 5
   const power = 10 ** Math.floor(Math.log10(rough))
-  const times = [1, 2, 5, 10].find((times) => times * power >= rough * 0.999) ?? 10
-  return times * power
+  const multiplier = [1, 2, 5, 10].find((multiplier) => multiplier * power >= rough * 0.999) ?? 10
+  return multiplier * power
 }
 
 /**
@@ -44,34 +48,36 @@ function niceStep(most: number): number {
  */
 export function logScale(
   values: readonly number[],
-  [from, to]: Ends,
+  [from, to]: PixelRange,
   format: Format,
-  at?: readonly number[],
+  tickValues?: readonly number[],
 ): Scale {
-  const above = values.filter((value) => Number.isFinite(value) && value > 0)
+  const positive = values.filter((value) => Number.isFinite(value) && value > 0)
   // Use a loop, because there may be too many values to spread into Math.min.
-  let least = Number.POSITIVE_INFINITY
-  let most = 0
-  for (const value of above) {
-    least = Math.min(least, value)
-    most = Math.max(most, value)
+  let min = Number.POSITIVE_INFINITY
+  let max = 0
+  for (const value of positive) {
+    min = Math.min(min, value)
+    max = Math.max(max, value)
   }
-  if (above.length === 0) [least, most] = [1, 10]
-  let [low, high] = at === undefined ? [roundDown(least), roundUp(most)] : [least, most]
+  if (positive.length === 0) [min, max] = [1, 10]
+  let [low, high] = tickValues === undefined ? [roundDown(min), roundUp(max)] : [min, max]
   if (low === high) [low, high] = [low / 2, high * 2]
   const [bottom, top] = [Math.log(low), Math.log(high)]
   return {
     ticks:
-      (at ?? []).length > 0 ? ticksAt(at ?? [], low, high, format) : logTicks(low, high, format),
+      (tickValues ?? []).length > 0
+        ? ticksAt(tickValues ?? [], low, high, format)
+        : logTicks(low, high, format),
     at: (value) => {
-      const place = value > 0 ? clamp(Math.log(value), bottom, top) : bottom
-      return from + ((to - from) * (place - bottom)) / (top - bottom)
+      const logValue = value > 0 ? clamp(Math.log(value), bottom, top) : bottom
+      return from + ((to - from) * (logValue - bottom)) / (top - bottom)
     },
   }
 }
 
-function ticksAt(at: readonly number[], low: number, high: number, format: Format): Tick[] {
-  return at
+function ticksAt(tickValues: readonly number[], low: number, high: number, format: Format): Tick[] {
+  return tickValues
     .filter((value) => value >= low * 0.999 && value <= high * 1.001)
     .map((value) => ({ value, label: format(value) }))
 }
@@ -86,14 +92,14 @@ const roundNumbers = [1, 1.5, 2, 3, 5, 7, 10]
 function logTicks(low: number, high: number, format: Format): Tick[] {
   const [first, last] = [Math.floor(Math.log10(low) + 1e-9), Math.ceil(Math.log10(high) - 1e-9)]
   const decades = Math.log10(high / low)
-  const every = Math.ceil((last - first) / 7)
-  const within = decades > 7 ? [1] : decades > 1.01 ? [1, 2, 5] : roundNumbers.slice(0, -1)
+  const labelEvery = Math.ceil((last - first) / 7)
+  const multipliers = decades > 7 ? [1] : decades > 1.01 ? [1, 2, 5] : roundNumbers.slice(0, -1)
   const ticks: Tick[] = []
   for (let power = first; power <= last; power++) {
-    for (const times of within) {
-      const value = times * 10 ** power
+    for (const multiplier of multipliers) {
+      const value = multiplier * 10 ** power
       if (value < low * 0.999 || value > high * 1.001) continue
-      const labelled = times === 1 ? (power - first) % every === 0 : decades <= 2.5
+      const labelled = multiplier === 1 ? (power - first) % labelEvery === 0 : decades <= 2.5
       ticks.push({ value, label: labelled ? format(value) : '' })
     }
   }
@@ -102,14 +108,15 @@ function logTicks(low: number, high: number, format: Format): Tick[] {
 
 function roundDown(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value))
-  const times = [...roundNumbers].reverse().find((times) => times * power <= value * 1.000001) ?? 1
-  return times * power
+  const multiplier =
+    [...roundNumbers].reverse().find((multiplier) => multiplier * power <= value * 1.000001) ?? 1
+  return multiplier * power
 }
 
 function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value))
-  const times = roundNumbers.find((times) => times * power >= value * 0.999999) ?? 10
-  return times * power
+  const multiplier = roundNumbers.find((multiplier) => multiplier * power >= value * 0.999999) ?? 10
+  return multiplier * power
 }
 
 function clamp(value: number, low: number, high: number): number {
@@ -120,28 +127,28 @@ function clamp(value: number, low: number, high: number): number {
  * Formats a number with up to three significant digits, but never rounds its integer part: 0.012,
  * 1.23, 12.3, 1234.
  */
-export function plain(value: number): string {
+export function formatNumber(value: number): string {
   if (value === 0) return '0'
   const size = Math.abs(value)
   if (size >= 1e6 || size < 1e-4)
     return value.toExponential(1).replace('.0e', 'e').replace('e+', 'e')
   if (size >= 99.95) return value.toFixed(0)
-  if (size >= 9.995) return dropZeros(value.toFixed(1))
-  return dropZeros(value.toPrecision(size >= 1 ? 3 : 2))
+  if (size >= 9.995) return trimTrailingZeros(value.toFixed(1))
+  return trimTrailingZeros(value.toPrecision(size >= 1 ? 3 : 2))
 }
 
-function dropZeros(text: string): string {
+function trimTrailingZeros(text: string): string {
   return text.includes('.') ? text.replace(/\.?0+$/, '') : text
 }
 
 /** Formats microseconds in a suitable unit: 150 us, 1.5 ms, 2 s. */
-export function time(us: number): string {
-  if (us < 999.5) return `${plain(us)} \u00b5s`
-  if (us < 999_500) return `${plain(us / 1000)} ms`
-  return `${plain(us / 1_000_000)} s`
+export function formatMicroseconds(us: number): string {
+  if (us < 999.5) return `${formatNumber(us)} \u00b5s`
+  if (us < 999_500) return `${formatNumber(us / 1000)} ms`
+  return `${formatNumber(us / 1_000_000)} s`
 }
 
 /** Formats a fraction as a percentage. */
-export function percent(part: number): string {
-  return `${plain(part * 100)} %`
+export function formatPercent(fraction: number): string {
+  return `${formatNumber(fraction * 100)} %`
 }

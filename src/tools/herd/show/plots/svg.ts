@@ -6,7 +6,7 @@ export type Attributes = Readonly<Record<string, string | number | undefined>>
  * Escapes text for use as content or as an attribute value, and replaces characters that XML
  * forbids.
  */
-export function escaped(text: string): string {
+export function escapeXml(text: string): string {
   return (
     text
       // biome-ignore lint/suspicious/noControlCharactersInRegex: XML forbids exactly these characters.
@@ -21,19 +21,21 @@ export function escaped(text: string): string {
 
 /** Builds an element. `content` must already be escaped. Undefined attributes are omitted. */
 export function element(name: string, attributes: Attributes, ...content: string[]): string {
-  const all = Object.entries(attributes)
+  const attributeText = Object.entries(attributes)
     .filter(([, value]) => value !== undefined)
     .map(
       ([key, value]) =>
-        ` ${key}="${escaped(typeof value === 'number' ? coordinate(value) : `${value}`)}"`,
+        ` ${key}="${escapeXml(typeof value === 'number' ? formatCoordinate(value) : `${value}`)}"`,
     )
     .join('')
-  return content.length === 0 ? `<${name}${all}/>` : `<${name}${all}>${content.join('')}</${name}>`
+  return content.length === 0
+    ? `<${name}${attributeText}/>`
+    : `<${name}${attributeText}>${content.join('')}</${name}>`
 }
 
 /** Builds an SVG `text` element. */
 export function label(x: number, y: number, text: string, attributes: Attributes = {}): string {
-  return element('text', { x, y, ...attributes }, escaped(text))
+  return element('text', { x, y, ...attributes }, escapeXml(text))
 }
 
 /** Builds an SVG path through the points; an empty string if there are none. */
@@ -42,14 +44,16 @@ export function path(
   attributes: Attributes,
 ): string {
   if (points.length === 0) return ''
-  const d = points.map(([x, y], i) => `${i === 0 ? 'M' : 'L'}${coordinate(x)} ${coordinate(y)}`)
+  const d = points.map(
+    ([x, y], i) => `${i === 0 ? 'M' : 'L'}${formatCoordinate(x)} ${formatCoordinate(y)}`,
+  )
   return element('path', { d: d.join(''), ...attributes })
 }
 
 /**
  * Rounds to a hundredth of a pixel. Throws on NaN or Infinity, which would be a bug in the plot.
  */
-function coordinate(value: number): string {
+function formatCoordinate(value: number): string {
   if (!Number.isFinite(value)) throw new RangeError(`${value} in a plot`)
   return `${Math.round(value * 100) / 100}`
 }

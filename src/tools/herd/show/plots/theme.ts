@@ -10,16 +10,36 @@ import type { StrategyName } from '../../strategies.js'
  * four are for the real servers, which never share a plot with the others. No plot relies on color
  * alone, because every line is labeled.
  */
-const light = [
-  ...['#20252b', '#c8500a', '#d99000', '#0067a8', '#b4568f', '#8a7a00', '#00865f', '#3d9fd6'],
-  ...['#c2185b', '#5e35b1', '#63401f', '#5f9a1e'],
+const lightColors = [
+  '#20252b',
+  '#c8500a',
+  '#d99000',
+  '#0067a8',
+  '#b4568f',
+  '#8a7a00',
+  '#00865f',
+  '#3d9fd6',
+  '#c2185b',
+  '#5e35b1',
+  '#63401f',
+  '#5f9a1e',
 ]
-const dark = [
-  ...['#f0f2f4', '#ff8040', '#f0b03c', '#4aa8f0', '#e39ac6', '#e8dc50', '#2fc79a', '#8fd0f7'],
-  ...['#ff6f9f', '#a98bf0', '#b88a5c', '#b5e07a'],
+const darkColors = [
+  '#f0f2f4',
+  '#ff8040',
+  '#f0b03c',
+  '#4aa8f0',
+  '#e39ac6',
+  '#e8dc50',
+  '#2fc79a',
+  '#8fd0f7',
+  '#ff6f9f',
+  '#a98bf0',
+  '#b88a5c',
+  '#b5e07a',
 ]
 
-const colours: Readonly<Record<StrategyName, number>> = {
+const colorIndexes: Readonly<Record<StrategyName, number>> = {
   accept: 0,
   poll: 1,
   epoll: 2,
@@ -35,21 +55,21 @@ const colours: Readonly<Record<StrategyName, number>> = {
 }
 
 /** The CSS class for a strategy's color. Unknown names are gray. */
-export function colourOf(name: string): string {
-  const number = Object.hasOwn(colours, name) ? colours[name as StrategyName] : undefined
+export function colorClass(name: string): string {
+  const number = Object.hasOwn(colorIndexes, name) ? colorIndexes[name as StrategyName] : undefined
   return number === undefined ? 'c-other' : `c${number}`
 }
 
-function variables(list: readonly string[], rest: string): string {
-  return list.map((colour, i) => `--c${i}:${colour};`).join('') + rest
+function cssVariables(list: readonly string[], extraCss: string): string {
+  return list.map((colour, i) => `--c${i}:${colour};`).join('') + extraCss
 }
 
-const lightVariables = variables(
-  light,
+const lightVariables = cssVariables(
+  lightColors,
   '--ink:#20252b;--soft:#59636e;--line:#e2e6ea;--edge:#98a2ad;--paper:#ffffff;--page:#f5f6f8;--alarm:#a33b00;--alarm-paper:#fff3e8;',
 )
-const darkVariables = variables(
-  dark,
+const darkVariables = cssVariables(
+  darkColors,
   '--ink:#e9edf1;--soft:#a4aeb9;--line:#313942;--edge:#6b7682;--paper:#181d23;--page:#0f1317;--alarm:#ffb27a;--alarm-paper:#33230f;',
 )
 
@@ -78,6 +98,6 @@ export const plotCss = `
 .plot .dot,.plot .bar{fill:currentColor}
 .plot .hollow{fill:var(--paper);stroke:currentColor;stroke-width:1.2}
 .plot .fair{stroke:var(--ink);stroke-width:1;stroke-dasharray:3 2}
-${light.map((_, i) => `.plot .c${i}{color:var(--c${i})}`).join('')}
+${lightColors.map((_, i) => `.plot .c${i}{color:var(--c${i})}`).join('')}
 .plot .c-other{color:var(--soft)}
 `

@@ -1,0 +1,190 @@
+/**
+ * Normalizes the arguments before parsing: maps commands and flags of other process managers, and
+ * fills in omitted values.
+ */
+
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { UsageError } from '../common/errors.js'
+import { findClosestWord } from '../options/did-you-mean.js'
+import { getOptionRow, textOptionNames } from '../options/registry.js'
+import { usableCpus } from '../system/processes/cgroups.js'
+import { flagName } from './flag-names.js'
+import { commandFlags, hasOptionalValue } from './flags.js'
+import { probeNodeFlag } from './node-flag-probe.js'
+import { subcommands } from './subcommands.js'
+
+/** Commands from pm2 and other tools that have a clear equivalent in preforkd. */
+const commandAliases: Readonly<Record<string, readonly string[]>> = {
+  status: ['ctl', 'status'],
+  stop: ['ctl', 'stop'],
+  reload: ['ctl', 'reload'],
+  restart: ['ctl', 'reload'],
+  ls: ['list'],
+  ps: ['list'],
+  monit: ['top'],
+  version: ['--version'],
+}
+/**
+ * ctl shortcuts that yield to a program with the same name, because older versions would run that
+ * program.
+ */
+const yieldingShortcuts = ['rollback', 'promote']
+/** The common ctl commands, which also work without the `ctl` prefix. */
+export const ctlShortcuts = ['status', 'reload', 'stop', ...yieldingShortcuts]
+/** All subcommand names. */
+export const commands = [...subcommands.flatMap(({ names }) => names), 'completion']
+
+/** Whether Node.js can resolve `name` as a program. It may omit `.js` or be a directory. */
+function isProgram(name: string, cwd: string): boolean {
+  try {
+    createRequire(join(cwd, '/')).resolve(name.startsWith('/') ? name : `./${name}`)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/**
+ * Returns the arguments in canonical form. A command wins over a file with the same name; use
+ * `./status` for the file. Throws UsageError for an argument that is not a file and looks like a
+ * misspelled command. `probe` classifies Node.js flags.
+ */
+export function normalizeArgs(
+  argv: readonly string[],
+  cwd: string,
+  probe = probeNodeFlag,
+): string[] {
+  const [first = '', ...rest] = argv
+  const asFlags = (words: readonly string[]) => normalizeFlags(words, cwd, probe)
+  if (first === '' || first.startsWith('-')) return asFlags(argv)
+  if (first === 'help') {
+    const [topic = ''] = rest
+    const subcommand = subcommands.find(({ words }) => words?.includes(topic))
+    if (subcommand !== undefined) return [subcommand.names[0] as string, topic, '--help']
+    if (topic === 'completion') return [topic]
+    return commands.includes(topic) ? [topic, '--help'] : ['--help', ...rest]
+  }
+  if (first === 'start' && rest.length > 0) return asFlags(rest)
+  const alias = commandAliases[first]
+  if (alias !== undefined) return [...alias, ...rest]
+  if (commands.includes(first) || isProgram(first, cwd)) return [...argv]
+  if (yieldingShortcuts.includes(first)) return ['ctl', ...argv]
+  if (first === 'logs') {
+    throw new UsageError(
+      'there is no command "logs": read the file set by logFile, or follow events with preforkd ctl events',
+    )
+  }
+  const isPath = /[./\\]/.test(first)
+  const suggestion = isPath
+    ? undefined
+    : findClosestWord(first, [...commands, ...Object.keys(commandAliases), ...yieldingShortcuts])
+  if (suggestion !== undefined) {
+    throw new UsageError(`no such file or command: ${first}, did you mean ${suggestion}?`)
+  }
+  return [...argv]
+}
+
+/**
+ * Whether an option's value is required, optional, or `on`/`off`. A switch may take another value
+ * after `=`.
+ */
+type ValueKind = 'needed' | 'optional' | 'switch'
+
+const valueKinds = new Map<string, ValueKind>([
+  ...textOptionNames.map((name) => [flagName(name), valueKindOf(name)] as const),
+  ...commandFlags
+    .filter(([flag]) => flag.includes('<'))
+    .map(([flag]) => [flag.split(' ')[0] as string, 'needed'] as const),
+])
+
+function valueKindOf(name: (typeof textOptionNames)[number]): ValueKind {
+  const { placeholder, isList } = getOptionRow(name).kind
+  // The argument after --watch may be the program.
+  if (placeholder === 'on|off' || (isList && hasOptionalValue(name))) return 'switch'
+  return hasOptionalValue(name) ? 'optional' : 'needed'
+}
+
+/** Flags of Node.js and of other process managers that map to a preforkd option. */
+const flagAliases: Readonly<Record<string, string>> = {
+  '--inspect': '--inspect-kids',
+  '-i': '--kids',
+  '--instances': '--kids',
+  '--workers': '--kids',
+}
+
+/** preforkd's flags that take no value. */
+const valuelessFlags: ReadonlySet<string> = new Set([
+  ...commandFlags.filter(([flag]) => !flag.includes('<')).map(([flag]) => flag),
+  '--help',
+  '-h',
+  '--version',
+  '--',
+])
+
+/** Catches the most likely typo: `--kid 4` for `--kids 4`. */
+function rejectKidTypo(word: string, next = ''): void {
+  const [, count] = /^--kid(?:=| )(\d+)$/.exec(word === '--kid' ? `--kid ${next}` : word) ?? []
+  if (count === undefined) return
+  throw new UsageError(
+    `--kid takes a command that implements the kid protocol, did you mean --kids ${count}?`,
+  )
+}
+
+/** Maps an alias to preforkd's flag. Node's --inspect takes a value only after `=`. */
+function resolveFlagAlias(arg: string): string {
+  if (arg === '--inspect') return '--inspect-kids=on'
+  const [name = ''] = arg.split('=', 1)
+  return `${flagAliases[name] ?? name}${arg.slice(name.length)}`
+}
+
+/**
+ * Normalizes the flags before the program. A bare switch becomes `=on`. A missing value is an
+ * error, so that the next option is not taken as the value. Node.js flags are forwarded to the
+ * kids.
+ */
+function normalizeFlags(
+  argv: readonly string[],
+  cwd: string,
+  probe: typeof probeNodeFlag,
+): string[] {
+  const words: string[] = []
+  for (let index = 0; index < argv.length; index++) {
+    const arg = argv[index] as string
+    // The rest is the program and its own arguments.
+    if (!arg.startsWith('-')) return [...words, ...argv.slice(index)]
+    const word = resolveFlagAlias(arg)
+    rejectKidTypo(word, argv[index + 1])
+    const value = valueKinds.get(word)
+    const next = argv[index + 1]
+    if (value === undefined) {
+      const isOurs = valuelessFlags.has(word) || valueKinds.has(word.split('=', 1)[0] as string)
+      const flag = isOurs ? [word] : toNodeArgs(word, next, probe)
+      words.push(...flag)
+      index += flag.length - 1
+    } else if (value === 'switch' && !/^(on|off)$/i.test(next ?? '')) words.push(`${word}=on`)
+    else if (value === 'optional' && (next === undefined || next.startsWith('-'))) words.push(word)
+    else if (next === undefined || valueKinds.has(next)) {
+      throw new UsageError(`${arg} requires a value`)
+    } else if (value === 'optional' && isProgram(next, cwd)) words.push(`${word}=on`)
+    else {
+      // `max` is pm2's word for one process per CPU.
+      words.push(word, word === '--kids' && next === 'max' ? String(usableCpus()) : next)
+      index++
+    }
+  }
+  return words
+}
+
+/**
+ * Wraps a Node.js flag and its value in --node-args. An unknown flag is returned unchanged for the
+ * parser to reject.
+ */
+function toNodeArgs(word: string, next: string | undefined, probe: typeof probeNodeFlag): string[] {
+  const kind = probe(word)
+  if (kind === undefined) return [word]
+  if (kind === 'complete') return [`--node-args=${word}`]
+  if (kind === 'joined') throw new UsageError(`${word} requires a value after =: ${word}=VALUE`)
+  if (next === undefined || next.startsWith('-')) throw new UsageError(`${word} requires a value`)
+  return [`--node-args=${word}`, `--node-args=${next}`]
+}

@@ -1,0 +1,28 @@
+/** Aligned columns and sparkline bars for terminal output. Pure. */
+
+/**
+ * Formats each row as a line without trailing spaces. `isRight` selects the right-aligned columns,
+ * e.g. for numbers.
+ */
+export function alignColumns(
+  rows: readonly (readonly string[])[],
+  isRight: (column: number) => boolean = () => false,
+): string[] {
+  const widths: number[] = []
+  for (const row of rows) {
+    for (const [column, { length }] of row.entries())
+      widths[column] = Math.max(widths[column] ?? 0, length)
+  }
+  const pad = (text: string, column: number) =>
+    isRight(column)
+      ? text.padStart(widths[column] as number)
+      : text.padEnd(widths[column] as number)
+  return rows.map((row) => row.map(pad).join('  ').trimEnd())
+}
+
+const bars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
+
+/** The sparkline character for a fraction from 0 to 1. */
+export function sparklineBar(fraction: number): string {
+  return bars[Math.max(0, Math.ceil(fraction * bars.length) - 1)] as string
+}

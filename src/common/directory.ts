@@ -1,0 +1,120 @@
+/**
+ * Tracks the working directory under the path that the user typed, because a deploy repoints a
+ * symlink such as `current` to the next release.
+ */
+
+import { existsSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
+
+/** The working directory at startup, with symlinks resolved. */
+const initialRealCwd = currentDirectory()
+/** The same directory under the user's path, which may contain symlinks. */
+const logicalCwd = initialRealCwd === undefined ? undefined : findLogicalPath(initialRealCwd)
+/** The real directory that `logicalCwd` pointed to when this process last entered it. */
+let enteredRealCwd = initialRealCwd
+
+/**
+ * Returns undefined if the directory was removed before the first call. After that, Node.js caches
+ * the result.
+ */
+function currentDirectory(): string | undefined {
+  try {
+    return process.cwd()
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Finds the user's path for `directory`. A shell keeps it in PWD. A service manager does not, but
+ * then the command line often contains it: `/srv/current/server.js`.
+ */
+function findLogicalPath(directory: string): string {
+  const args = process.argv.slice(1).map((arg) => arg.replace(/^--[\w-]+=/, ''))
+  const names = [process.env.PWD ?? '', ...args.flatMap(withAncestors)]
+  const stats = tryStat(directory)
+  const isAlias = (name: string) => {
+    const other = name.startsWith('/') && name !== directory ? tryStat(name) : undefined
+    return other !== undefined && other.ino === stats?.ino && other.dev === stats.dev
+  }
+  return names.find(isAlias) ?? directory
+}
+
+function withAncestors(path: string): string[] {
+  return path.startsWith('/') && dirname(path) !== path
+    ? [resolve(path), ...withAncestors(dirname(path))]
+    : []
+}
+
+/** Returns undefined if the file is missing or inaccessible. */
+export function tryStat(path: string): Stats | undefined {
+  try {
+    return statSync(path)
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * The absolute working directory, symlinks included. Undefined if it was removed before this
+ * process could read it.
+ */
+export function workingDirectory(): string | undefined {
+  const current = currentDirectory()
+  return current === enteredRealCwd ? logicalCwd : current
+}
+
+/**
+ * The working directory if its path goes through a symlink that a deploy may repoint, or else
+ * undefined.
+ */
+export function linkedDirectory(): string | undefined {
+  const isLinked = currentDirectory() === enteredRealCwd && logicalCwd !== initialRealCwd
+  return isLinked && logicalCwd !== undefined && existsSync(logicalCwd) ? logicalCwd : undefined
+}
+
+/** Calls chdir to enter the release that the working directory's symlink points to now. */
+export function followLinkedDirectory(): void {
+  const link = linkedDirectory()
+  if (link === undefined) return
+  try {
+    process.chdir(link)
+    enteredRealCwd = currentDirectory()
+  } catch {
+    // The release is not accessible to this user, or was just deleted. Reading its files will
+    // report that.
+  }
+}
+
+/** Resolves a path against the working directory. */
+export function absolutePath(path: string): string {
+  return resolve(workingDirectory() ?? '/', path)
+}
+
+/**
+ * Rewrites a path to go through the working directory's symlink. Node.js makes `process.argv[1]`
+ * absolute with the real path.
+ */
+export function toLogicalPath(path: string): string {
+  return initialRealCwd !== undefined &&
+    logicalCwd !== undefined &&
+    path.startsWith(`${initialRealCwd}/`)
+    ? logicalCwd + path.slice(initialRealCwd.length)
+    : path
+}
+
+/**
+ * Resolves the directory symlinks in an absolute path. A symlink to a file keeps its name, as in
+ * `process.argv[1]`. If the directory is inaccessible, the path is returned unchanged.
+ *
+ * This calls realpath(3). Node's module loader caches symlink targets forever, so the parent must
+ * never give it a path through a symlink that a deploy switches.
+ */
+export function resolveDirectories(path: string): string {
+  try {
+    if (tryStat(path)?.isDirectory()) return realpathSync.native(path)
+    return join(realpathSync.native(dirname(path)), basename(path))
+  } catch {
+    return path
+  }
+}

@@ -1,0 +1,112 @@
+/** The parent's keep-alive policy for parked connections. Runs at the end of every turn. */
+
+import { tryReserveNotice } from '../notices.js'
+import { replacesInPlace } from '../pool/replace-in-place.js'
+import type { State } from '../state.js'
+import { census, type Step, scheduleTurn } from '../step.js'
+import { isFull, type Kid } from './kid-record.js'
+import { getKidState, isIdle } from './kid-states.js'
+
+/**
+ * How long a kid must be full while another has a free slot before it is sent `room`. This is well
+ * above the time for which kids batch their statuses, so a kid that only appears idle does not
+ * count.
+ */
+const roomNoticeDelayMs = 5
+/** The minimum time between two `room` notices to the same kid. */
+const roomNoticeIntervalMs = 100
+/**
+ * How long a draining kid keeps idle connections when something is waiting for its exit. A load
+ * balancer may be sending a request right then, and the response can announce the close. Closing
+ * immediately would leave that request unanswered.
+ */
+const stopGraceMs = 1_000
+
+/**
+ * Sends `room` to full kids while others have free slots, and cuts the drain grace period short if
+ * too many kids are draining. Call this while any connection is parked.
+ */
+export function manageParkedConnections(step: Step): void {
+  if (step.state.phase === 'running') sendRoomNotices(step)
+  if (isGraceShort(step.state)) unparkAfterGrace(step)
+  limitKidsInGrace(step)
+}
+
+/*
+ * A request on a parked connection must wait for its own kid, because no other kid has the socket.
+ * But the kid can respond with `Connection: close`, so that the client reconnects to an idle kid.
+ * So a kid that is full, or reports waiting requests, is sent `room` once another kid has had a
+ * free slot for a while. A blocked kid gets the notice after it has recovered.
+ */
+function sendRoomNotices(step: Step): void {
+  const { state, now, effects } = step
+  if (census(step).idle === 0) return
+  let idleSince = Number.POSITIVE_INFINITY
+  for (const kid of state.kids.values()) {
+    const isFree = isIdle(kid) && kid.waiting === 0 && kid.replaceReason === ''
+    if (isFree) idleSince = Math.min(idleSince, kid.since)
+  }
+  for (const kid of state.kids.values()) {
+    if (kid.parked === 0 || kid.stage !== 'up') continue
+    const kidState = getKidState(kid)
+    // An ordered kid has a free slot, or will report that it has none. A booked kid may be idle and
+    // quick.
+    if (kidState === 'ordered' || kidState === 'late' || (!isFull(kid) && kid.waiting === 0))
+      continue
+    const fullFor = kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since + roomNoticeDelayMs
+    const at = Math.max(
+      fullFor,
+      idleSince + roomNoticeDelayMs,
+      kid.roomSentAt + roomNoticeIntervalMs,
+    )
+    if (at > now) scheduleTurn(step, at)
+    else if (tryReserveNotice(kid)) {
+      kid.roomSentAt = now
+      scheduleTurn(step, now + roomNoticeIntervalMs)
+      effects.push({ type: 'room', kid: kid.number })
+    }
+  }
+}
+
+/*
+ * A draining kid may keep its parked connections for the grace period, and costs a whole process
+ * for that long. Repeated reloads would pile up such kids. So at most `maxKids` of them are
+ * allowed; beyond that, the oldest must close their connections.
+ */
+function limitKidsInGrace(step: Step): void {
+  const { kids, settings } = step.state
+  if (census(step).leaving <= settings.maxKids) return
+  const inGrace = [...kids.values()].filter(hasOnlyParked)
+  const excess = Math.max(0, inGrace.length - settings.maxKids)
+  for (const kid of inGrace.slice(0, excess)) sendUnpark(step, kid, 'too many')
+}
+
+/**
+ * After a stop nobody will serve another request, and with in-place replacement a draining kid
+ * delays its successor. In both cases idle connections are closed early, unless the user has set
+ * drainGrace. After an ordinary reload or an upgrade, other kids are serving.
+ */
+function isGraceShort({ phase, ending, settings }: State): boolean {
+  const isAwaited = (phase === 'leaving' && !ending.handedOver) || replacesInPlace(settings)
+  return isAwaited && !settings.hasExplicitDrainGrace
+}
+
+function unparkAfterGrace(step: Step): void {
+  for (const kid of step.state.kids.values()) {
+    if (kid.stage !== 'leaving' || kid.parked === 0 || kid.unparkSent) continue
+    const at = kid.since + stopGraceMs
+    if (at > step.now) scheduleTurn(step, at)
+    else sendUnpark(step, kid, 'stop')
+  }
+}
+
+/** Sends `unpark`, which makes a kid close its parked connections. The flag prevents repeats. */
+export function sendUnpark({ effects }: Step, kid: Kid, reason: 'stop' | 'too many'): void {
+  kid.unparkSent = true
+  effects.push({ type: 'unpark', kid: kid.number, reason })
+}
+
+function hasOnlyParked(kid: Kid): boolean {
+  const hasWork = kid.held + kid.detached + kid.waiting + kid.queued > 0 || kid.order !== undefined
+  return kid.stage === 'leaving' && kid.parked > 0 && !hasWork && !kid.unparkSent
+}

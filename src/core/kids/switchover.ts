@@ -1,0 +1,54 @@
+/**
+ * `reloadStep: 'all'`: new kids wait until all of them are up, then take over all clients in one
+ * turn.
+ */
+
+import { markKidUp } from '../statuses.js'
+import { type Step, scheduleTurn } from '../step.js'
+import { isWorker } from '../units/members.js'
+import { drainReplacedKid, finishReloadIfDone } from './generations.js'
+import { sendUnpark } from './keep-alive.js'
+
+/**
+ * How long before the switch the old kids start closing keep-alive connections, on which clients
+ * would otherwise keep using the old release.
+ */
+const closeNoticeMs = 1_000
+
+/**
+ * Switches to the new generation when it is time. Once the last new kid is up there is no rollback,
+ * because connections are already being closed.
+ */
+export function switchOver(step: Step): void {
+  const { state, now, effects } = step
+  const { generations, pool, settings } = state
+  const { reload, current } = generations
+  if (settings.reloadStep !== 'all' || reload === undefined || reload.up) return
+  const fresh = [...state.kids.values()].filter(
+    (kid) => kid.generation === current && kid.stage === 'pending' && !isWorker(kid),
+  )
+  const ready = fresh.filter(({ readySlots, unit }) => readySlots > 0 && unit?.hasStarted !== false)
+  if (reload.switchAt === undefined) {
+    if (pool.initialKidsLeft > 0 || ready.length === 0 || ready.length < fresh.length) return
+    const old = [...state.kids.values()].filter(({ stage }) => stage === 'up')
+    for (const { number } of old) effects.push({ type: 'closing', kid: number })
+    reload.switchAt = old.length === 0 ? now : now + closeNoticeMs
+  }
+  if (now < reload.switchAt) {
+    scheduleTurn(step, reload.switchAt)
+    return
+  }
+  if (ready.length === 0) {
+    // All new kids have died in the meantime. Wait for their replacements.
+    reload.switchAt = undefined
+    return
+  }
+  reload.up = true
+  for (const kid of ready) markKidUp(step, kid, kid.readySlots)
+  for (const kid of state.kids.values()) {
+    if (kid.replaceReason === 'reload') drainReplacedKid(step, kid)
+    if (kid.generation === current || kid.stage !== 'leaving' || kid.parked === 0) continue
+    if (!kid.unparkSent) sendUnpark(step, kid, 'stop')
+  }
+  finishReloadIfDone(step)
+}

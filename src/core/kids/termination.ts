@@ -1,0 +1,180 @@
+/** Terminates kids (drain, quit or kill), and does the accounting when one has died. */
+
+import type { KillReason } from '../events.js'
+import { endOrder, unansweredByKid } from '../orders/orders.js'
+import { replacesInPlace } from '../pool/replace-in-place.js'
+import { getListener, type State } from '../state.js'
+import type { Step } from '../step.js'
+import { isWorker, workersOf } from '../units/members.js'
+import type { Kid } from './kid-record.js'
+import { isExiting } from './kid-states.js'
+import { minSpawnBackoffMs, recordEarlyDeath, recordFault } from './restart-budget.js'
+import { enterStage } from './stages.js'
+
+/**
+ * Kill reasons that count against the restart budget, because a replacement would fail the same
+ * way. Being slow is not one of them.
+ */
+const faultReasons: ReadonlySet<KillReason> = new Set([
+  'protocol',
+  'bad message',
+  'reads nothing',
+  'accepts nothing',
+  'bad listener',
+])
+
+/**
+ * The exit timeout of a pending kid when something is waiting for its exit. A kid reads no commands
+ * while its handler is loading.
+ */
+const pendingExitTimeoutMs = 1_000
+
+/** How long a program may clean up after it has failed to start. */
+const cleanupTimeoutMs = 5_000
+
+/** How long a kid has to exit after `quit` before it is killed. */
+export const quitTimeoutMs = 1_000
+
+/**
+ * Kills a kid. Its connections count as lost only when it is reaped, because until then it may
+ * still accept more.
+ */
+export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string): void {
+  if (kid.stage === 'killed') return
+  const { kills } = step.state.counters
+  enterStage(step, kid, 'killed')
+  kid.deadline = Number.POSITIVE_INFINITY
+  kid.atFault = faultReasons.has(reason)
+  if (reason === 'asked') kid.isExitExpected = true
+  kills[reason] = (kills[reason] ?? 0) + 1
+  step.effects.push({ type: 'kill', kid: kid.number, reason, detail })
+}
+
+/**
+ * Marks a kid as leaving, with its workers. It gets no more orders, and is killed if it stays
+ * longer than `timeout` milliseconds.
+ */
+export function markLeaving(step: Step, kid: Kid, timeoutMs: number, killReason: KillReason): void {
+  if (kid.stage !== 'leaving') {
+    enterStage(step, kid, 'leaving')
+    kid.deadline = Number.POSITIVE_INFINITY
+  }
+  for (const worker of workersOf(step.state, kid)) {
+    drainKid(step, worker)
+    if (worker.stage === 'leaving') markLeaving(step, worker, timeoutMs, killReason)
+  }
+  const deadline = Math.min(step.now + timeoutMs, step.state.ending.stopBy)
+  if (deadline >= kid.deadline) return
+  kid.deadline = deadline
+  kid.deadlineReason = killReason
+}
+
+/** Sends `leave`, unless the kid is already leaving or killed. A `reason` is reported. */
+export function drainKid(step: Step, kid: Kid, reason?: string): void {
+  if (reason !== undefined) step.effects.push({ type: 'leaving', kid: kid.number, reason })
+  if (isExiting(kid)) return
+  kid.atFault = false
+  kid.isExitExpected = true
+  startDrainTimeout(step, kid)
+  step.effects.push({ type: 'leave', kid: kid.number })
+}
+
+/**
+ * Asks a program to end that has failed to start. It stays pending, so its end counts as a failure.
+ */
+export function askToEnd(step: Step, kid: Kid): void {
+  kid.wasAskedToExit = true
+  kid.deadline = step.now + cleanupTimeoutMs
+  step.effects.push({ type: 'leave', kid: kid.number })
+  for (const worker of workersOf(step.state, kid)) {
+    drainKid(step, worker)
+    if (worker.stage === 'leaving') markLeaving(step, worker, cleanupTimeoutMs, 'stop timeout')
+  }
+}
+
+/**
+ * Marks a kid as leaving, with `leaveTimeout` to finish its connections. During a stop, only the
+ * stop's deadline applies.
+ */
+export function startDrainTimeout(step: Step, kid: Kid): void {
+  const { phase, settings } = step.state
+  const timeoutMs = phase === 'draining' ? Number.POSITIVE_INFINITY : settings.leaveTimeout
+  markLeaving(step, kid, timeoutMs, 'stop timeout')
+}
+
+/** Sends `quit`, which makes a kid drop its connections and exit. Skips a killed kid. */
+export function quitKid(step: Step, kid: Kid): void {
+  if (kid.stage === 'killed') return
+  markLeaving(step, kid, quitTimeoutMs, 'quick stop')
+  // The signals of a worker belong to the program. Its primary interrupts it, as Control-C would.
+  if (!isWorker(kid)) step.effects.push({ type: 'quit', kid: kid.number })
+}
+
+/** The kid that has been draining longest, if that is at least `stopTimeout`. */
+export function oldestDrainingKid({ kids, settings }: State, now: number): Kid | undefined {
+  return [...kids.values()]
+    .filter((kid) => !isWorker(kid))
+    .filter(({ stage, since }) => stage === 'leaving' && since + settings.stopTimeout <= now)
+    .sort((a, b) => a.since - b.since)[0]
+}
+
+/** Frees memory by quitting the kid that has been draining longest, one kid at a time. */
+export function quitOldestDrainingKid(step: Step): void {
+  const oldest = oldestDrainingKid(step.state, step.now)
+  if (oldest === undefined || oldest.deadlineReason === 'quick stop') return
+  step.effects.push({ type: 'leaving', kid: oldest.number, reason: 'memory is short' })
+  quitKid(step, oldest)
+}
+
+/**
+ * Drains a kid whose exit something is waiting for. A pending kid has no clients, so it gets a
+ * short timeout instead of time to finish loading its handler.
+ */
+export function drainKidPromptly(step: Step, kid: Kid): void {
+  // Kids that call accept() themselves may have clients before they count as up.
+  const hasNoClients = kid.stage === 'pending' && step.state.settings.takesOrders
+  drainKid(step, kid)
+  if (hasNoClients) markLeaving(step, kid, pendingExitTimeoutMs, 'stop timeout')
+}
+
+/** Drains all kids, when the server stops, parks or hands over. */
+export function drainAllKids(step: Step): void {
+  for (const kid of step.state.kids.values()) drainKidPromptly(step, kid)
+}
+
+/** Removes a reaped kid whose last status lines have been read, and counts its lost connections. */
+export function removeDeadKid(step: Step, kid: Kid): void {
+  const { state, now, effects } = step
+  const { counters, pool } = state
+  const early = kid.slots === 0
+  const unanswered = unansweredByKid(kid)
+  if (kid.order !== undefined) {
+    getListener(state, kid.order.listener).taken += unanswered
+    endOrder(state, kid, kid.order)
+  }
+  counters.deaths++
+  counters.unanswered += unanswered
+  const lost = kid.held + kid.parked + kid.detached
+  counters.lost += lost
+  // A queued request is on a parked connection, but its client is not idle.
+  const idle = Math.max(0, kid.parked - kid.queued)
+  counters.lostIdle += idle
+  if (lost + unanswered > 0) {
+    const label = kid.holds.map((hold) => hold.label).find((text) => text !== '') ?? ''
+    effects.push({ type: 'lost', kid: kid.number, lost, idle, unanswered, label })
+  }
+  state.kids.delete(kid.number)
+  for (const worker of workersOf(state, kid)) drainKid(step, worker)
+  effects.push({ type: 'gone', kid: kid.number, early })
+  // A death in an old or abandoned generation does not count against the current one.
+  if (state.phase !== 'running' || kid.generation !== state.generations.current) return
+  if (isWorker(kid) || (!early && !kid.atFault)) return
+  // An in-place reload has left no kid serving, so retry every second instead of backing off
+  // further.
+  const maxBackoffMs =
+    replacesInPlace(state.settings) && state.kids.size === 0 ? minSpawnBackoffMs : undefined
+  const backoffMs = early
+    ? recordEarlyDeath(pool.budget, now, maxBackoffMs)
+    : recordFault(pool.faults, state.numbers.nextKid, now)
+  if (backoffMs > 0 && pool.everUp) effects.push({ type: 'spawnsRest', rest: backoffMs, early })
+}

@@ -1,0 +1,60 @@
+/** Per-kid timeouts, computed when the kid comes up. */
+
+import type { CoreSettings } from '../settings.js'
+
+const never = Number.POSITIVE_INFINITY
+
+/** A kid's timeouts. Like its handler, they are not changed by a later reload. */
+export interface KidTimeouts {
+  /** Time to answer an order before other kids are ordered for the same connections. */
+  readonly lateAfterMs: number
+  /** Time to answer an order before the kid is killed. */
+  readonly answerMs: number
+  /** If true, a blocked kid is not killed for missing `answerMs`. */
+  readonly mayBlock: boolean
+  /** Time to finish a connection. */
+  readonly connectionMs: number
+  /** How long the event loop may be blocked before the kid is killed. */
+  readonly hangMs: number
+  /** If true, a kid that exceeds `hangMs` is logged instead of killed. */
+  readonly mayHang: boolean
+}
+
+/*
+ * A kid with several slots closes a connection itself after connectionTimeout. It then has this
+ * long to report the connection as done.
+ */
+const connectionGraceMs = 1_000
+
+/**
+ * A blocked one-slot kid delays only its own client, so it may block indefinitely. A blocked kid
+ * with several slots delays its other clients too, but killing it would drop their connections.
+ */
+export function kidTimeouts(
+  settings: CoreSettings,
+  slots: number,
+  supportsPing: boolean,
+): KidTimeouts {
+  const {
+    lateAfter,
+    hasExplicitAcceptTimeout,
+    acceptTimeout,
+    hasExplicitHangTimeout,
+    hangTimeout,
+  } = settings
+  const servesSeveral = slots > 1 && !settings.isSequential
+  // With `lateAfter: 'never'`, every client waits for this kid's answer.
+  const mayBlock = !hasExplicitAcceptTimeout && lateAfter !== never
+  // Without pings, a blocked kid cannot be distinguished from a broken one.
+  const isUnknown = mayBlock && servesSeveral && !supportsPing
+  // With one slot, the parent ends the connection by killing the kid.
+  const kidEnds = settings.kidEndsConnections || servesSeveral
+  return {
+    lateAfterMs: lateAfter,
+    answerMs: isUnknown ? Math.max(acceptTimeout, hangTimeout) : acceptTimeout,
+    mayBlock: mayBlock && supportsPing,
+    connectionMs: settings.connectionTimeout + (kidEnds ? connectionGraceMs : 0),
+    hangMs: hangTimeout,
+    mayHang: !hasExplicitHangTimeout && !servesSeveral,
+  }
+}

@@ -1,0 +1,117 @@
+/** Tracks listeners that programs open and close themselves with listen() and close(). */
+
+import type { Event } from '../events.js'
+import { type Kid, listensAt } from '../kids/kid-record.js'
+import { getKidState, isExiting } from '../kids/kid-states.js'
+import type { ListenerNumber } from '../numbers.js'
+import { getKid, getListener, hasClosedListeners } from '../state.js'
+import { census, type Step, scheduleTurn } from '../step.js'
+import { isWorker, leaderOf } from '../units/members.js'
+import { unwatch } from './backoff.js'
+import { type ListenerState, newListenerState } from './listener-record.js'
+
+/** Handles a listener that a program has opened or reopened. */
+export function onOpened(
+  { state, effects }: Step,
+  event: Extract<Event, { type: 'opened' }>,
+): void {
+  const { listener, depthKnown } = event
+  const { accepted, taken } = state.listeners[listener] ?? { accepted: 0, taken: 0 }
+  // Start from a fresh record, and carry over only the counts.
+  state.listeners[listener] = { ...newListenerState(listener, depthKnown), accepted, taken }
+  if (!hasClosedListeners(state)) return
+  // A stop began while the listener was being opened.
+  state.listeners[listener].open = false
+  effects.push({ type: 'closeListener', listener, handedOver: false })
+}
+
+/** How long a program may take to exit after `server.close()`, or to open one more port. */
+const graceMs = 1_000
+/** How much longer than its predecessor a program may take to open a port. */
+export const minPortWaitMs = 10_000
+/** A port that was opened later than this is not treated as part of the startup. */
+const maxListenDelayMs = 60_000
+
+/** Handles a kid's program that starts or stops serving a listener. */
+export function onListens(step: Step, event: Extract<Event, { type: 'listens' }>): void {
+  const { state, now } = step
+  const kid = getKid(state, event.kid)
+  const listener = getListener(state, event.listener)
+  const unit = leaderOf(state, kid)?.unit
+  if (event.on) {
+    kid.listensAt?.add(listener.number)
+    listener.closedBy = undefined
+    if (unit?.hasStarted === false) unit.listenedAt = now
+    if (kid.stage === 'up') listener.listenDelayMs = now - kid.upAt
+    return
+  }
+  kid.listensAt?.delete(listener.number)
+  // An exiting program closes its servers, but other kids will keep serving the listener.
+  if (isExiting(kid) || state.phase !== 'running' || !state.settings.programsListen) return
+  if (unit !== undefined && isWorker(kid)) unit.vacatedAt = now
+  else listener.closedBy = { kid: kid.number, at: now }
+  // Many programs probe a port at startup, and then need it to be free.
+  const isProbe = kid.stage === 'pending' && !state.pool.everUp
+  const isServed = [...state.kids.values()].some((each) => listensAt(each, listener.number))
+  if (!isServed && (isProbe || event.atOnce)) shutListener(step, listener)
+}
+
+/** How long a new kid may take to listen on a port that its predecessors have served. */
+export function portWaitMs({ listenDelayMs }: ListenerState): number {
+  return listenDelayMs > maxListenDelayMs ? graceMs : minPortWaitMs + listenDelayMs
+}
+
+/**
+ * Shuts listeners that no program serves or is expected to serve, so that clients are refused.
+ * Until then, clients wait in the backlog.
+ */
+export function shutUnservedListeners(step: Step): void {
+  const kids = [...step.state.kids.values()].filter((kid) => !isExiting(kid))
+  for (const listener of step.state.listeners) {
+    if (!listener.open || kids.some((kid) => listensAt(kid, listener.number))) continue
+    const at = shutTime(kids, listener)
+    if (step.now >= at) shutListener(step, listener)
+    else scheduleTurn(step, at)
+  }
+}
+
+/** When to shut a listener that none of these kids serves. */
+function shutTime(kids: readonly Kid[], listener: ListenerState): number {
+  const { closedBy } = listener
+  const closer = kids.find(({ number }) => number === closedBy?.kid)
+  if (closedBy !== undefined && closer?.stage === 'up') {
+    // A program that has closed all its servers is about to exit or to be replaced.
+    const keepsRunning = closer.unit !== undefined || closer.listensAt?.size !== 0
+    return keepsRunning ? closedBy.at + graceMs : Number.POSITIVE_INFINITY
+  }
+  if (kids.length === 0 || kids.some(({ stage }) => stage === 'pending')) {
+    return Number.POSITIVE_INFINITY
+  }
+  const upAt = kids.map((kid) => kid.upAt)
+  // A primary may fork a replacement for the worker that has served there.
+  const vacatedAt = kids.map(({ unit }) => unit?.vacatedAt ?? Number.NEGATIVE_INFINITY)
+  const since = Math.max(Math.min(...upAt), ...vacatedAt)
+  return Math.max(Math.max(...upAt) + graceMs, since + portWaitMs(listener))
+}
+
+function shutListener(step: Step, listener: ListenerState): void {
+  const { number, open } = listener
+  if (!open) return
+  listener.open = false
+  unwatch(step, listener)
+  step.effects.push(
+    { type: 'shutListener', listener: number },
+    { type: 'unserved', listener: number },
+  )
+}
+
+/** Whether any kid is available for an order on this listener. */
+export function hasAvailableKid(step: Step, listener: ListenerNumber): boolean {
+  const { idle, overcommittable } = census(step)
+  if (idle + overcommittable === 0) return false
+  if (!step.state.settings.programsListen && !step.state.hasUnits) return true
+  return [...step.state.kids.values()].some((kid) => {
+    const state = getKidState(kid)
+    return (state === 'idle' || (state === 'busy' && kid.canOvercommit)) && listensAt(kid, listener)
+  })
+}

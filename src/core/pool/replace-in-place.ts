@@ -1,0 +1,35 @@
+/**
+ * `reloadStep: 0`: a successor starts only after the old kid has exited, for apps that cannot run
+ * twice.
+ */
+
+import type { CoreSettings } from '../settings.js'
+import { census, type Step } from '../step.js'
+import { isForking, isInUnit } from '../units/members.js'
+import { getPoolNeed } from './pool.js'
+
+/** Whether a successor must not run at the same time as the kid that it replaces. */
+export function replacesInPlace({ reloadStep }: Pick<CoreSettings, 'reloadStep'>): boolean {
+  return reloadStep === 0
+}
+
+/** Whether another process may start, because an old one has exited or the pool may grow. */
+export function hasRoomForProcess(step: Step, unserved: number): boolean {
+  const { settings, pool, kids, generations } = step.state
+  const { kept, staying, pending, idle } = census(step)
+  const all = [...kids.values()].filter((kid) => !kid.isCanary)
+  // A unit has the place of the whole pool.
+  if (all.some(isInUnit)) return false
+  if (isForking(step.state)) return all.length === 0
+  const old = all.filter(({ generation }) => generation !== generations.current)
+  const processes = {
+    ...kept,
+    staying: all.length,
+    // Each draining kid counts as the pending kid that will replace it.
+    pending: pending + all.length - staying,
+    idle,
+    hasIndexZero: all.some(({ index }) => index === 0),
+  }
+  const demand = { unserved, initial: Math.max(0, pool.initialKidsLeft - old.length) }
+  return getPoolNeed(settings, processes, demand, pool.spawnRate) === 'kid'
+}

@@ -1,0 +1,182 @@
+/** The state of the core: kids, listeners and counters. Only the step function changes it. */
+
+import { InternalError } from '../common/errors.js'
+import type { Canary } from './canary/canary-record.js'
+import { newCounters } from './counters.js'
+import type { Kid } from './kids/kid-record.js'
+import { newFaultBudget, newRestartBudget } from './kids/restart-budget.js'
+import { type ListenerState, newListenerState } from './listeners/listener-record.js'
+import type { KidNumber, ListenerNumber } from './numbers.js'
+import type { Memory } from './pool/memory.js'
+import { newIdleLowWater, newSpawnRate } from './pool/pool.js'
+import type { CoreSettings } from './settings.js'
+
+/** The lifecycle phase of a server. */
+export type Phase =
+  | 'running' // kids are starting or serving
+  | 'parked' // no kids, but the listeners stay open
+  | 'draining' // a graceful stop is serving the backlog
+  | 'leaving' // the listeners are closed, and kids are finishing their connections
+  | 'stopped' // every kid has exited
+
+/** The whole state. Each nested group is owned by one file; shared fields are at the top level. */
+export interface State extends ReturnType<typeof newState> {}
+
+const never = Number.POSITIVE_INFINITY
+
+/** Creates the initial state of a server. */
+export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
+  return {
+    settings,
+    phase: 'running' as Phase,
+    kids: new Map<KidNumber, Kid>(),
+    listeners: settings.depthKnown.map((known, number) => newListenerState(number, known)),
+    /** The listener that comes first in the next round. */
+    nextListener: 0 as ListenerNumber,
+    counters: newCounters(),
+    /** The next numbers for kids and orders, and the highest `lastIdle` of a kid. */
+    numbers: { nextKid: firstKid, nextSeq: 1, lastIdle: 0 },
+    /** When the next turn must run even without an event. Computed at the end of each turn. */
+    due: never,
+    /**
+     * When the last step ran, and when the parent last resumed from a suspension. See
+     * deadline-clock.ts.
+     */
+    lastStep: 0,
+    wokeAt: Number.NEGATIVE_INFINITY,
+    /** When to check for blocked kids next. Owned by blocked-kids.ts. */
+    nextBlockedCheckAt: never,
+    /** The state of the pool. Owned by sizing.ts. */
+    pool: {
+      /** How many initial kids of a start or reload have yet to be spawned. */
+      initialKidsLeft: settings.startKids,
+      /** Whether any kid has ever been up. True from the start for a pool that starts empty. */
+      everUp: settings.startKids === 0,
+      /** When a kid was last spawned. */
+      lastSpawn: Number.NEGATIVE_INFINITY,
+      budget: newRestartBudget(),
+      faults: newFaultBudget(),
+      spawnRate: newSpawnRate(),
+      /** Connections that kids have accepted beyond their slots since the last turn. */
+      excess: 0,
+      idleLowWater: newIdleLowWater(),
+      /** Whether `poolFull` has been reported. */
+      poolFullReported: false,
+      /** The latest memory reading; undefined if memory does not limit the pool. */
+      memory: undefined as Memory | undefined,
+      /** Whether `memoryShort` has been reported. */
+      memoryShortReported: false,
+      /** The pool is frozen while a kid with a lower number is up. Owned by freeze.ts. */
+      frozenBefore: 0 as KidNumber,
+    },
+    /** Overload: connections are waiting, and no kid can accept them. Owned by overload.ts. */
+    overload: {
+      /** When the current overload began; undefined if there is none. */
+      began: undefined as number | undefined,
+      /**
+       * Since when clients have been waiting with no kid idle or starting. Late kids may still have
+       * room.
+       */
+      unattendedSince: undefined as number | undefined,
+      /** When an overload was last observed. */
+      lastSeen: 0,
+      /** Whether a slot has been free since then. */
+      hadRoom: true,
+      /** When the reported overload began; undefined if none is reported. */
+      announced: undefined as number | undefined,
+      /** Total milliseconds of overload, excluding the current period. */
+      total: 0,
+      /** When `pressure` was last sent, and whether that was in the current period. */
+      pressureSentAt: Number.NEGATIVE_INFINITY,
+      pressureSent: false,
+    },
+    /**
+     * LIFO mode: clients are giving up, so requests are queued in kids. Owned by newest-first.ts.
+     */
+    isNewestFirst: false,
+    /** Whether a program has ever forked. Otherwise a turn need not search for units. */
+    hasUnits: false,
+    /** The generations of kids. Owned by generations.ts. */
+    generations: {
+      /** The generation that new kids belong to, and the highest generation number so far. */
+      current: 1,
+      last: 1,
+      /** The latest generation that has had a kid up; 0 if there is none. */
+      proven: 0,
+      /** The generations whose program forks, of the current one and the one before. */
+      forking: [] as readonly number[],
+      reload: undefined as Reload | undefined,
+      /** The release under test. Owned by canary.ts. */
+      canary: undefined as Canary | undefined,
+    },
+    /**
+     * The time of the last request, and the number of responses that kids have counted. For
+     * canary.ts.
+     */
+    traffic: { lastAt: Number.NEGATIVE_INFINITY, responses: 0 },
+    /** The state of a stop or handover. Owned by stopping.ts. */
+    ending: {
+      /** When the stop began. */
+      since: never,
+      /** While stopping: the deadline by which every kid must have exited. */
+      stopBy: never,
+      /** A quick stop: open connections are dropped. */
+      isQuick: false,
+      /** None of the initial kids came up, so the server stopped itself. */
+      gaveUp: false,
+      /** Another parent serves the listeners now. */
+      handedOver: false,
+    },
+  }
+}
+
+/** A reload in progress. */
+export interface Reload {
+  /** The previous generation and its settings, for a rollback. */
+  from: number
+  settings: CoreSettings
+  /** Whether a new kid has been up. */
+  up: boolean
+  /** How many new kids may be starting at once. */
+  maxStarting: number
+  /** Consecutive new kids that failed to start. */
+  failures: number
+  /** With `reloadStep: 'all'`: when all clients switch to the new kids. */
+  switchAt: number | undefined
+  /** The reload failed its canary and cannot be rolled back. It replaces no more kids. */
+  isHalted: boolean
+}
+
+/** Returns a kid's record. An unknown number is a bug in the parent, and throws InternalError. */
+export function getKid(state: State, number: KidNumber): Kid {
+  const kid = state.kids.get(number)
+  if (kid === undefined) throw new InternalError(`no kid ${number} in the scoreboard`)
+  return kid
+}
+
+/** Returns a listener's record. Throws InternalError for an unknown number. */
+export function getListener(state: State, number: ListenerNumber): ListenerState {
+  const listener = state.listeners[number]
+  if (listener === undefined) throw new InternalError(`no listener ${number}`)
+  return listener
+}
+
+/** Whether the server has closed its listeners for good. */
+export function hasClosedListeners({ phase }: State): boolean {
+  return phase === 'leaving' || phase === 'stopped'
+}
+
+/** Whether a kid has clients or detached connections to report, and can still be reached. */
+export function canRequestReport(kid: Kid): boolean {
+  const hasReportable = kid.detached > 0 || (kid.reportsClients && kid.held > 0)
+  return hasReportable && kid.stage !== 'killed' && !kid.hungUp
+}
+
+/** Whether a turn needs the length of this listener's backlog. */
+export function needsBacklogDepth(state: State, number: ListenerNumber, now: number): boolean {
+  const listener = getListener(state, number)
+  if (!listener.open || listener.watched || !state.settings.takesOrders) return false
+  // During a stop, the connections in the backlog must be served even if the listener is backing
+  // off.
+  return now >= listener.backoffUntil || state.phase === 'draining'
+}

@@ -1,0 +1,182 @@
+/** Accepts clients on one admin address, and limits how many are connected at a time. */
+
+import { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
+import pTimeout from 'p-timeout'
+import { classifyAcceptError } from '../../core/listeners/accept-errors.js'
+import { accept, close, shutdownWrite, writeText } from '../../system/descriptors.js'
+import { errnoName } from '../../system/errno.js'
+import { connectionEnds } from '../../system/sockets/connection-ends.js'
+import { closeListener, type Listener } from '../../system/sockets/listeners.js'
+import { Watch } from '../../system/watch.js'
+
+/** Further clients wait in the backlog. */
+const maxClients = 16
+/** How long a client may take to send its request or to read its response. */
+const clientTimeoutMs = 10_000
+/** How long a client may stay idle while others wait for a connection. */
+const contendedIdleTimeoutMs = 100
+/** How long to stop accepting after accept(2) has failed for lack of a resource. */
+const acceptBackoffMs = 1_000
+
+/** A client of the admin interface. */
+export interface AdminClient {
+  readonly socket: Socket
+  /**
+   * The peer's credentials from the kernel; undefined unless it connected through a Unix socket.
+   */
+  readonly pid: number | undefined
+  readonly uid: number | undefined
+  /** Whether a request from this client is being handled. */
+  hasActiveRequest: boolean
+  /** How many bytes the client had read at the last check, and when it last made progress. */
+  bytesDelivered: number
+  lastProgressAt: number
+}
+
+/** Counts of admin clients that got no response, over all addresses since startup. */
+export interface ClientCounts {
+  /** Clients that timed out, or were dropped while idle to make room for others. */
+  dropped: number
+  /** Clients without permission to administer the server. */
+  refused: number
+}
+
+const forbiddenBody = '{"error":"only root and the owner of this server may control it"}\n'
+
+export type Acceptor = ReturnType<typeof createAcceptor>
+
+/**
+ * Calls `onClient` for each accepted client. With `ownerOnly`, only root and this process's user
+ * are admitted.
+ *
+ * We call accept(2) ourselves, because Node.js has no public API for the descriptor of a socket
+ * that it has accepted, and the peer's credentials are read from the descriptor.
+ */
+export function createAcceptor(
+  listener: Listener,
+  ownerOnly: boolean,
+  onClient: (client: AdminClient) => void,
+  counts: ClientCounts,
+) {
+  const clients = new Set<AdminClient>()
+  let resumeTimer: NodeJS.Timeout | undefined
+  let isClosed = false
+
+  const pauseFor = (delayMs: number) => {
+    watch.stop()
+    resumeTimer = setTimeout(resume, delayMs).unref()
+  }
+  const resume = () => {
+    clearTimeout(resumeTimer)
+    watch.start()
+  }
+  const drop = (client: AdminClient) => {
+    counts.dropped++
+    // Remove it now rather than on 'close', so that the next client can be accepted immediately.
+    clients.delete(client)
+    client.socket.destroy()
+  }
+
+  /**
+   * Drops the client that has been idle the longest, unless all are new or waiting for a response.
+   */
+  const makeRoom = () => {
+    const cutoff = performance.now() - contendedIdleTimeoutMs
+    const idle = [...clients].filter(
+      ({ hasActiveRequest, lastProgressAt }) => !hasActiveRequest && lastProgressAt <= cutoff,
+    )
+    const [first] = idle.sort((one, other) => one.lastProgressAt - other.lastProgressAt)
+    if (first === undefined) return false
+    drop(first)
+    return true
+  }
+
+  const admitClient = (fd: number) => {
+    const ends = connectionEnds(fd)
+    const { uid, pid } = (ends === 'gone' ? undefined : ends.credentials) ?? {}
+    if (ownerOnly && uid !== 0 && uid !== process.geteuid?.()) {
+      counts.refused++
+      // Nothing is read from an unauthorized client.
+      const head = `HTTP/1.1 403 Forbidden\r\nContent-Type: application/json\r\nContent-Length: ${forbiddenBody.length}\r\nConnection: close\r\n\r\n`
+      writeText(fd, head + forbiddenBody)
+      shutdownWrite(fd)
+      close(fd)
+      return
+    }
+    const socket = new Socket({ fd, readable: true, writable: true, allowHalfOpen: true })
+    const lastProgressAt = performance.now()
+    const client: AdminClient = {
+      socket,
+      pid,
+      uid,
+      hasActiveRequest: false,
+      bytesDelivered: 0,
+      lastProgressAt,
+    }
+    clients.add(client)
+    // A socket error only ends this client's connection.
+    socket.on('error', () => {})
+    socket.on('close', () => {
+      clients.delete(client)
+      resume()
+    })
+    onClient(client)
+  }
+
+  /**
+   * Accepts one client per event loop turn, so that the parent can give orders in between. A
+   * response takes half a millisecond, and many clients may arrive at once.
+   */
+  const acceptOne = () => {
+    if (clients.size >= maxClients && !makeRoom()) {
+      pauseFor(contendedIdleTimeoutMs)
+      return
+    }
+    const fd = accept(listener.fd)
+    if (fd >= 0) admitClient(fd)
+    // For example EMFILE. Clients wait in the backlog meanwhile.
+    else if (classifyAcceptError(errnoName(fd)) !== 'nothing') pauseFor(acceptBackoffMs)
+  }
+
+  const closeWith = (end: () => void) => () => {
+    if (isClosed) return
+    isClosed = true
+    watch.close()
+    end()
+  }
+
+  const watch = new Watch(listener.fd, acceptOne).unref()
+  watch.start()
+  return {
+    /** Drops clients that have made no progress. Called once per second. */
+    dropStalledClients() {
+      const now = performance.now()
+      for (const client of clients) {
+        const { socket, hasActiveRequest, bytesDelivered } = client
+        const unread = socket.writableLength
+        client.bytesDelivered = socket.bytesWritten - unread
+        // A client that waits for us is not stalled: a reload takes time, and events may be rare.
+        if (client.bytesDelivered > bytesDelivered || (hasActiveRequest && unread === 0))
+          client.lastProgressAt = now
+        if (now - client.lastProgressAt > clientTimeoutMs) drop(client)
+      }
+    },
+    /** Stops accepting and leaves the address to another process. */
+    handOver: closeWith(() => close(listener.fd)),
+    /** Stops accepting and removes the address. */
+    close: closeWith(() => closeListener(listener)),
+    /**
+     * Waits until pending responses are delivered or `timeoutMs` has passed, then closes all
+     * connections.
+     */
+    async drain(timeoutMs: number) {
+      for (const client of clients) if (!client.hasActiveRequest) client.socket.destroy()
+      const closed = [...clients].map(
+        ({ socket }) => new Promise((end) => socket.once('close', end)),
+      )
+      await pTimeout(Promise.all(closed), { milliseconds: timeoutMs, fallback: () => {} })
+      for (const { socket } of clients) socket.destroy()
+    },
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * The admin routes that change something (POST), such as reload, stop and resize. Control socket
+ * only. docs/steering.md describes each one.
+ */
+
+import { setImmediate } from 'node:timers/promises'
+import { reasonOf } from '../../common/errors.js'
+import { isFrozen } from '../../core/pool/freeze.js'
+import { getOptionRow, type LogLevel } from '../../options/registry.js'
+import type { Preforker } from '../../parent/server/preforker.js'
+import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
+import { captureStack, openInspector } from './inspector-routes.js'
+import {
+  type AdminRequest,
+  type AdminResponse,
+  HttpError,
+  kidNotFound,
+  queryChoice,
+  type Routes,
+  requireKid,
+  type StreamResponse,
+} from './route.js'
+
+/** The signals that may be sent to a kid. See docs/operating.md for their effects. */
+const allowedSignals = ['HUP', 'QUIT', 'ABRT', 'USR1', 'USR2', 'TERM', 'CONT', 'STOP'] as const
+
+/** A POST handler. If it returns nothing, the response is `{ ok: true }`. */
+type ControlHandler = (
+  request: AdminRequest,
+) => void | AdminResponse | Promise<void> | Promise<AdminResponse | StreamResponse>
+
+/** `onChange` is called after each request. */
+export function createControlRoutes(server: Preforker, onChange: () => void): Routes {
+  // Prefer the service, which rereads the options and notifies the service manager.
+  const target = () => server.service ?? server
+  const handlers: Readonly<Record<string, ControlHandler>> = {
+    // ?force=yes or ?canary=10m. Responds when the new kids have taken over.
+    '/reload': async ({ query }) => {
+      const mode = parseReloadMode(query)
+      await conflictOnFailure(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
+      const { generation, warnings } = server.unapplied ?? {}
+      const applies = generation === server.parent?.state.generations.current
+      return { body: { ok: true, ...(applies && { warnings }) } }
+    },
+    '/promote': () => conflictOnFailure(() => server.promote()),
+    '/rollback': async () => ({
+      body: { ok: true, ...(await conflictOnFailure(() => target().rollback())) },
+    }),
+    // ?graceful=no drops all connections. Responds when the server has stopped.
+    '/stop': async ({ query }) => {
+      const graceful = queryChoice(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
+      const stopped = new Promise<void>((resolve) => server.once('stop', resolve))
+      target()
+        .stop({ graceful })
+        .catch(() => {})
+      await stopped
+    },
+    // Responds when the new parent is up.
+    '/upgrade': () => {
+      const { service } = server
+      if (service === undefined) throw new HttpError(409, 'only a service can be upgraded')
+      return conflictOnFailure(() => service.upgrade())
+    },
+    '/park': () => {
+      requirePhase(server, 'running')
+      server.park()
+    },
+    '/resume': () => {
+      requirePhase(server, 'parked')
+      return conflictOnFailure(() => server.reload())
+    },
+    '/resize': ({ query }) => {
+      const by = queryChoice(query, 'by', ['1', '+1', '-1'])
+      requirePhase(server, 'running')
+      server.resize(by === '-1' ? -1 : 1)
+      return { body: { ok: true, maxKids: server.parent?.state.settings.maxKids } }
+    },
+    '/kids/N/recycle': ({ number }) => {
+      const parent = requireKid(server, number)
+      if (isFrozen(parent.state)) {
+        throw new HttpError(409, 'the code on disk was rejected, and a replacement would load it')
+      }
+      parent.dispatch({ type: 'recycle', kid: number })
+    },
+    '/kids/N/kill': ({ number }) => requireKid(server, number).kill(number),
+    '/kids/N/signal': ({ number, query }) => {
+      const parent = requireKid(server, number)
+      if (!parent.signal(number, `SIG${queryChoice(query, 'name', allowedSignals)}`))
+        throw kidNotFound(number)
+    },
+    '/kids/N/stack': (request) => captureStack(server, request),
+    '/kids/N/inspector': (request) => openInspector(server, request),
+    '/reopen': () => server.reopenLog(),
+    '/log-level': ({ query }) => {
+      try {
+        server.log.level = getOptionRow('logLevel').kind.read(
+          query.get('level'),
+          'level',
+        ) as LogLevel
+      } catch (error) {
+        throw new HttpError(400, reasonOf(error))
+      }
+    },
+    '/shed': async ({ query }) => {
+      const listener = query.get('listener') ?? '0'
+      const listenerCount = server.parent?.state.listeners.length ?? 0
+      if (!/^\d{1,4}$/.test(listener) || Number(listener) >= listenerCount) {
+        throw new HttpError(404, `there is no listener ${listener.slice(0, 20)}`)
+      }
+      requirePhase(server, 'running')
+      return { body: { ok: true, shed: await shedAll(server, Number(listener)) } }
+    },
+  }
+  /** Wraps a handler to log each request with the client's pid and uid. */
+  const withAuditLog = (handler: ControlHandler) => async (request: AdminRequest) => {
+    const { pid, uid } = request.client
+    const query = String(request.query).slice(0, 80)
+    const url = `${request.path}${query && `?${query}`}`
+    server.log.info({ by: { uid, pid } }, `steered: ${url}, by process ${pid} of user ${uid}`)
+    try {
+      return (await handler(request)) ?? { body: { ok: true } }
+    } finally {
+      onChange()
+    }
+  }
+  return Object.fromEntries(
+    Object.entries(handlers).map(([path, handler]) => [path, withAuditLog(handler)]),
+  )
+}
+
+function parseReloadMode(query: URLSearchParams): ReloadMode {
+  const force = queryChoice(query, 'force', ['yes', 'no'], 'no') === 'yes'
+  const mode = { force, canary: query.get('canary') ?? undefined }
+  try {
+    validateReloadMode(mode)
+  } catch (error) {
+    throw new HttpError(400, reasonOf(error))
+  }
+  return mode
+}
+
+/** Sheds as many connections as are waiting now. Connections that arrive meanwhile are kept. */
+async function shedAll(server: Preforker, listener: number): Promise<number> {
+  const { parent } = server
+  const waiting = parent?.depths()[listener] ?? 0
+  let shed = 0
+  while (shed < waiting) {
+    const count = parent?.shed(listener) ?? 0
+    if (count === 0) break
+    shed += count
+    await setImmediate()
+  }
+  return shed
+}
+
+function requirePhase(server: Preforker, phase: 'running' | 'parked'): void {
+  const actual = server.parent?.state.phase ?? 'new'
+  if (actual !== phase) throw new HttpError(409, `the server is not ${phase}, but ${actual}`)
+}
+
+/** Awaits an operation, and turns its failure into a 409 with the reason. */
+async function conflictOnFailure<T>(operation: () => Promise<T>): Promise<T> {
+  try {
+    return await operation()
+  } catch (error) {
+    throw error instanceof Error ? new HttpError(409, error.message) : error
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * The admin HTTP server: validates requests and routes them. Loaded only if an admin address is
+ * configured.
+ */
+
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { isIP } from 'node:net'
+import { performance } from 'node:perf_hooks'
+import type { ListenAddress } from '../../options/listen-address.js'
+import type { Preforker } from '../../parent/server/preforker.js'
+import type { AdminClient } from './acceptor.js'
+import { type AdminRequest, type AdminResponse, HttpError, type Routes } from './route.js'
+
+const maxHeaderBytes = 16_384
+/** No route needs a body, but some clients send an empty form. */
+const maxBodyBytes = 4_096
+
+/**
+ * An admin connection. Clients of the control socket may use every route; clients of a `status`
+ * address may only read.
+ */
+interface AdminConnection {
+  readonly client: AdminClient
+  readonly status: ListenAddress | undefined
+}
+
+/** The routes by HTTP method: GET reads, POST changes something. */
+type RoutesByMethod = Readonly<Record<'GET' | 'POST', Routes>>
+
+export class AdminHttpServer {
+  readonly #http: Server
+  readonly #server: Preforker
+  readonly #routes: RoutesByMethod
+  readonly #clients = new WeakMap<object, AdminConnection>()
+  #isClosing = false
+
+  constructor(server: Preforker, routes: RoutesByMethod) {
+    this.#server = server
+    this.#routes = routes
+    this.#http = createServer({ maxHeaderSize: maxHeaderBytes, keepAliveTimeout: 10_000 })
+    this.#http.on('request', (request, response) => this.#onRequest(request, response))
+  }
+
+  /**
+   * Serves a client until it disconnects. `status` is the address it connected to, or undefined for
+   * the control socket.
+   */
+  serve(client: AdminClient, status: ListenAddress | undefined): void {
+    this.#clients.set(client.socket, { client, status })
+    this.#http.emit('connection', client.socket)
+  }
+
+  /** Called when the server stops: each connection closes after its next response. */
+  end(): void {
+    this.#isClosing = true
+  }
+
+  #onRequest(request: IncomingMessage, response: ServerResponse): void {
+    const connection = this.#clients.get(request.socket) as AdminConnection
+    const { client } = connection
+    client.hasActiveRequest = true
+    response.once('close', () => {
+      client.hasActiveRequest = false
+      client.lastProgressAt = performance.now()
+    })
+    this.#handleRequest(request, response, connection).catch((error: unknown) => {
+      if (error instanceof HttpError) {
+        this.#send(response, { status: error.status, body: { error: error.message } })
+        return
+      }
+      this.#server.log.error({ err: error }, 'a request to the admin interface failed')
+      if (response.headersSent) response.destroy()
+      else
+        this.#send(response, {
+          status: 500,
+          body: { error: 'internal error in preforkd: see its log' },
+        })
+    })
+  }
+
+  async #handleRequest(
+    request: IncomingMessage,
+    response: ServerResponse,
+    { client, status }: AdminConnection,
+  ): Promise<void> {
+    const { statusFull, statusHosts } = this.#server.options
+    rejectLargeBody(request, response)
+    // Browsers cannot connect to a Unix socket, so it needs no Host check.
+    if (status !== undefined && status.kind !== 'unix') {
+      const own = status.kind === 'tcp' ? [status.host.toLowerCase()] : []
+      rejectUnknownHost(request.headers.host, [...own, ...statusHosts])
+    }
+    rejectCrossOrigin(request)
+    // The path is not normalized, so `/../stop` does not stop the server.
+    const [path = '', ...rest] = (request.url ?? '').split('?')
+    const { handler, number } = this.#findRoute(request.method ?? '', path, status === undefined)
+    const lastEventId = request.headers['last-event-id']
+    const adminRequest: AdminRequest = {
+      client,
+      path,
+      number,
+      query: new URLSearchParams(rest.join('?')),
+      full: status === undefined || statusFull === 'on',
+      lastEventId: typeof lastEventId === 'string' ? lastEventId : undefined,
+    }
+    const result = await handler(adminRequest)
+    if ('stream' in result) await result.stream(response)
+    else this.#send(response, result)
+  }
+
+  /** For a HEAD request, Node.js omits the body. */
+  #send(response: ServerResponse, { status = 200, type, headers, body }: AdminResponse): void {
+    const text = typeof body === 'string' ? body : `${JSON.stringify(body)}\n`
+    response.writeHead(status, {
+      'Content-Type': type ?? 'application/json',
+      'Content-Length': Buffer.byteLength(text),
+      'Cache-Control': 'no-store',
+      'X-Content-Type-Options': 'nosniff',
+      ...(this.#isClosing && { Connection: 'close' }),
+      ...headers,
+    })
+    response.end(text)
+  }
+
+  #findRoute(method: string, path: string, mayAdminister: boolean) {
+    const digits = /\/(\d{1,15})(?=\/|$)/.exec(path)
+    const pattern = digits === null ? path : path.replace(digits[0], '/N')
+    const routeMethod = (['GET', 'POST'] as const).find((each) =>
+      Object.hasOwn(this.#routes[each], pattern),
+    )
+    const handler = routeMethod && this.#routes[routeMethod][pattern]
+    if (handler === undefined || (routeMethod === 'POST' && !mayAdminister)) {
+      const hint = handler === undefined ? '' : ' here: use the control socket'
+      throw new HttpError(404, `there is no ${path.slice(0, 80)}${hint}`)
+    }
+    if (routeMethod !== (method === 'HEAD' ? 'GET' : method)) {
+      throw new HttpError(405, `${path} requires method ${routeMethod}`)
+    }
+    return { handler, number: Number(digits?.[1]) }
+  }
+}
+
+/** No route takes a body. A small one is discarded and a large one is rejected. */
+function rejectLargeBody(request: IncomingMessage, response: ServerResponse): void {
+  const { 'content-length': length = '0', 'transfer-encoding': coding } = request.headers
+  if (coding === undefined && Number(length) <= maxBodyBytes) {
+    request.resume()
+    return
+  }
+  // The unread rest of the body would be parsed as the next request.
+  response.setHeader('Connection', 'close')
+  response.once('finish', () => request.socket.destroySoon())
+  throw new HttpError(413, `the request body must not exceed ${maxBodyBytes} bytes`)
+}
+
+/**
+ * CSRF protection. If someone forwards the control socket to a port, any page in their browser
+ * could administer the server. Browsers send an Origin header with such requests, and other clients
+ * do not.
+ */
+function rejectCrossOrigin({ method, headers }: IncomingMessage): void {
+  if (method === 'GET' || method === 'HEAD' || headers.origin === undefined) return
+  throw new HttpError(403, 'requests from a browser may not control the server')
+}
+
+/**
+ * DNS rebinding protection. An attacker's page can make a browser connect to us through a name that
+ * resolves to our address, but the Host header then has the attacker's name. Only non-browser
+ * clients omit Host.
+ */
+function rejectUnknownHost(host: string | undefined, names: readonly string[]): void {
+  if (host === undefined) return
+  const name = host.toLowerCase().replace(/:\d*$/, '')
+  const isAddress = isIP(name) !== 0 || isIP(name.replace(/^\[(.*)\]$/, '$1')) === 6
+  if (isAddress || name === 'localhost' || names.includes(name)) return
+  throw new HttpError(
+    421,
+    `host name ${JSON.stringify(name.slice(0, 80))} is not allowed: add it to statusHosts`,
+  )
+}

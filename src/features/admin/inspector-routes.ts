@@ -1,0 +1,96 @@
+/**
+ * The routes that inspect a kid: its stack, and its inspector for a CPU profile or a heap snapshot.
+ * Control socket only.
+ */
+
+import type { ServerResponse } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Preforker } from '../../parent/server/preforker.js'
+import { Stacks } from '../stacks/in-parent.js'
+import type { Inspection } from '../stacks/inspection.js'
+import {
+  type AdminRequest,
+  type AdminResponse,
+  HttpError,
+  queryChoice,
+  requireKid,
+  type StreamResponse,
+} from './route.js'
+
+/** How long a kid may take to close its inspector. */
+const closeTimeoutMs = 2_000
+
+/** The longest time for which a client may use a kid's inspector. */
+const maxSessionMs = 3_600_000
+
+/** Pauses a kid briefly and returns its call stack. */
+export async function captureStack(
+  server: Preforker,
+  { number }: AdminRequest,
+): Promise<AdminResponse> {
+  const inspection = await acquireInspection(server, number)
+  await inspection.examine()
+  const { stack = [], call = '' } = inspection.lastResult ?? {}
+  const { whyClosed } = inspection
+  return {
+    body: { stack, call, whyClosed, state: server.parent?.getKidActivity(number).was ?? '' },
+  }
+}
+
+/**
+ * Opens a kid's inspector for ?for=profile, ?for=record or ?for=heap. During a heap snapshot the
+ * kid gets no orders. The client receives the address as a line of JSON, and the inspector stays
+ * open until the client disconnects.
+ */
+export async function openInspector(
+  server: Preforker,
+  { number, query }: AdminRequest,
+): Promise<StreamResponse> {
+  const isForHeap = queryChoice(query, 'for', ['profile', 'record', 'heap']) === 'heap'
+  const inspection = await acquireInspection(server, number)
+  const setOrdersPaused = (on: boolean) => {
+    if (isForHeap) server.parent?.dispatch({ type: 'inspected', kid: number, on })
+  }
+  const stream = async (response: ServerResponse) => {
+    // The client may have disconnected meanwhile.
+    if (response.destroyed) return
+    const clientClosed = new Promise((resolve) => response.once('close', resolve))
+    const session = inspection.use(async (client) => {
+      setOrdersPaused(true)
+      inspection.notices.expectClient()
+      response.writeHead(200, { 'Content-Type': 'application/json', Connection: 'close' })
+      response.write(`${JSON.stringify({ address: client.address })}\n`)
+      await Promise.race([clientClosed, client.closed])
+      setOrdersPaused(false)
+    }, maxSessionMs)
+    await session.catch(() => {})
+    if (!response.headersSent) {
+      const reason = inspection.whyClosed || 'it is not running JavaScript right now'
+      throw new HttpError(409, `the inspector of kid ${number} did not open: ${reason}`)
+    }
+    response.end()
+  }
+  return { stream }
+}
+
+async function acquireInspection(server: Preforker, number: number): Promise<Inspection> {
+  requireKid(server, number)
+  const inspection = server.part(Stacks)?.inspections.get(number)
+  if (inspection === undefined) {
+    throw new HttpError(
+      409,
+      `kid ${number} is not a Node.js process, or has a debugger attached (inspectKids)`,
+    )
+  }
+  // The parent may be inspecting the kid itself, because it is blocked.
+  await inspection.examining
+  // The previous client has its response, but the kid may not have closed its inspector yet.
+  for (
+    const deadline = performance.now() + closeTimeoutMs;
+    inspection.isBusy && performance.now() < deadline;
+  ) {
+    await delay(10)
+  }
+  if (inspection.isBusy) throw new HttpError(409, `kid ${number} is already being inspected`)
+  return inspection
+}

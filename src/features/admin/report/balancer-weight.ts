@@ -1,0 +1,65 @@
+/**
+ * Computes the weight for a load balancer: the fraction of its normal traffic that this server can
+ * take.
+ */
+
+import type { Kid } from '../../../core/kids/kid-record.js'
+import { isBlocked } from '../../../core/kids/kid-states.js'
+import type { State } from '../../../core/state.js'
+
+/** How often the weight is updated. */
+export const weightUpdateIntervalMs = 100
+
+/*
+ * The weight decays by a factor on each update while clients wait, and recovers by a step while
+ * they do not. It is deliberately not the fraction of free slots: a small pool is full now and half
+ * free a moment later, and a balancer uses the last reply until it checks again. All clients would
+ * rush from host to host, and wait ten times as long as behind a balancer with fixed weights.
+ */
+const decayFactor = 0.98
+const recoveryStep = 0.005
+/**
+ * If more clients wait than the pool has slots, the server is far too slow for its weight, so the
+ * weight decays faster.
+ */
+const overloadDecayExponent = 3
+/**
+ * If every server had a weight of 0, HAProxy would refuse all clients. A queue is better than that.
+ */
+const minWeight = 0.01
+
+export class BalancerWeight {
+  #weight = 1
+
+  /** Updates the weight. `waiting` is the number of connections in the backlogs. */
+  update({ kids, settings }: State, waiting: number): void {
+    const slots = settings.maxKids * settings.slots
+    if (waiting === 0 && countOccupiedSlots(kids.values()) < slots) {
+      this.#weight = Math.min(1, this.#weight + recoveryStep)
+      return
+    }
+    const excess = Math.max(0, waiting / slots - 1)
+    this.#weight = Math.max(
+      minWeight,
+      this.#weight * decayFactor ** (1 + overloadDecayExponent * excess),
+    )
+  }
+
+  get percent(): number {
+    return Math.round(100 * this.#weight)
+  }
+}
+
+/**
+ * Counts the occupied slots. All slots of a blocked kid count; a kid without a slot limit has room
+ * until it blocks.
+ */
+function countOccupiedSlots(kids: Iterable<Kid>): number {
+  let sum = 0
+  for (const kid of kids) {
+    if (kid.stage === 'leaving') continue
+    if (isBlocked(kid)) sum += kid.slots
+    else if (!kid.canOvercommit) sum += kid.held
+  }
+  return sum
+}

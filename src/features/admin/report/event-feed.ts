@@ -1,0 +1,205 @@
+/**
+ * Streams a server's events as server-sent events. Retains recent ones, so that a client that
+ * reconnects misses nothing.
+ */
+
+import type { ServerResponse } from 'node:http'
+import { Tally } from '../../../parent/kids/tally.js'
+import type { Preforker } from '../../../parent/server/preforker.js'
+import type { ClientCounts } from '../acceptor.js'
+import { type AdminRequest, HttpError, type StreamResponse } from '../route.js'
+
+/** Events that are retained. None of them occurs per connection. */
+const lifecycleKinds = [
+  'ready',
+  'spawn',
+  'idle',
+  'kill',
+  'gone',
+  'lost',
+  'reload',
+  'reloadFailed',
+  'stop',
+] as const
+/**
+ * All retained kinds. Overloads are merged as in the log, not passed on as the library emits them:
+ * see `StatusCollector`.
+ */
+const retainedKinds: readonly string[] = [...lifecycleKinds, 'overload', 'shed']
+/**
+ * Per-connection events. They are sent only to subscribers that request them, and are not retained.
+ */
+const perConnectionKinds = ['order', 'done', 'cut', 'skip'] as const
+const allKinds: readonly string[] = [...retainedKinds, ...perConnectionKinds]
+
+const maxRetained = 512
+/**
+ * The newest events are retained whatever their kind, so reconnecting clients miss none of them.
+ */
+const alwaysRetained = 256
+/** A subscriber that leaves more than this unread is dropped. */
+const maxUnreadBytes = 1_048_576
+/** How often a subscriber gets a heartbeat, even if nothing happens. */
+const heartbeatIntervalMs = 15_000
+
+/** An event as it is sent to subscribers. */
+interface FeedEvent {
+  /**
+   * Greater than the id of every earlier event, even from an earlier server on the same address.
+   */
+  readonly id: number
+  readonly kind: string
+  readonly payload: { readonly at: number; readonly kid?: number; readonly code?: number | null }
+}
+
+interface Subscriber {
+  readonly response: ServerResponse
+  readonly full: boolean
+  /** Filters by kind and by kid. Undefined means all retained kinds, or all kids. */
+  readonly kinds: readonly string[] | undefined
+  readonly kids: readonly number[] | undefined
+}
+
+export class EventFeed {
+  readonly #counts: ClientCounts
+  readonly #retained: FeedEvent[] = []
+  readonly #subscribers = new Set<Subscriber>()
+  /** Listens to exactly those per-connection events that some subscriber currently wants. */
+  readonly #updateListeners: () => void
+  readonly #sheds: Tally[] = []
+  /**
+   * A new server starts above its predecessor's ids, because a server uses less than one id per
+   * microsecond.
+   */
+  #lastId = Date.now() * 1_000
+
+  constructor(server: Preforker, counts: ClientCounts) {
+    this.#counts = counts
+    for (const kind of lifecycleKinds)
+      server.on(kind, (payload: object = {}) => this.add(kind, payload))
+    // Shed events may occur in every turn, so they are aggregated.
+    server.on('shed', ({ listener, count }) => {
+      this.#sheds[listener] ??= new Tally((sum) => this.add('shed', { listener, count: sum }))
+      this.#sheds[listener].add(count)
+    })
+    const forwarders = perConnectionKinds.map(
+      (kind) =>
+        [kind, (payload: object) => this.#broadcast(this.#createEvent(kind, payload))] as const,
+    )
+    this.#updateListeners = () => {
+      for (const [kind, forward] of forwarders) {
+        server.off(kind, forward)
+        if ([...this.#subscribers].some(({ kinds }) => kinds?.includes(kind)))
+          server.on(kind, forward)
+      }
+    }
+  }
+
+  /** Retains an event and sends it to the subscribers. */
+  add(kind: string, payload: object): void {
+    const entry = this.#createEvent(kind, payload)
+    this.#retained.push(entry)
+    if (this.#retained.length > maxRetained) this.#evictOne()
+    this.#broadcast(entry)
+  }
+
+  /**
+   * Evicts routine kid starts and exits first. There are many, and they would push out the
+   * failures.
+   */
+  #evictOne(): void {
+    const older = this.#retained.slice(0, -alwaysRetained)
+    this.#retained.splice(Math.max(0, older.findIndex(isRoutine)), 1)
+  }
+
+  /** Subscribes a client to all retained kinds, or to the kinds and kids in its query. */
+  subscribe({ query, full, lastEventId }: AdminRequest): StreamResponse {
+    const kinds = queryList(query, 'kind')
+    const unknown = kinds?.find((kind) => !allKinds.includes(kind))
+    if (unknown !== undefined) {
+      throw new HttpError(
+        400,
+        `unknown event kind ${unknown}; expected one of ${allKinds.join(', ')}`,
+      )
+    }
+    const kids = queryList(query, 'kid')?.map(Number)
+    // Browsers send Last-Event-ID by themselves; other clients may use ?after. With neither, only
+    // new events are sent.
+    const afterId = Number(lastEventId ?? query.get('after') ?? Number.NaN)
+    return { stream: (response) => this.#startStream({ response, full, kinds, kids }, afterId) }
+  }
+
+  /** Ends all streams. */
+  close(): void {
+    // The array has holes for listeners that have shed nothing.
+    for (const tally of this.#sheds) tally?.flush()
+    for (const { response } of this.#subscribers) response.end()
+  }
+
+  #startStream(subscriber: Subscriber, afterId: number): void {
+    const { response } = subscriber
+    response.writeHead(200, {
+      'Content-Type': 'text/event-stream',
+      'Cache-Control': 'no-store',
+      // Close the connection when the stream ends.
+      Connection: 'close',
+      'X-Content-Type-Options': 'nosniff',
+    })
+    response.write(': events of preforkd\n\n')
+    for (const entry of this.#retained) if (entry.id > afterId) this.#send(subscriber, entry)
+    this.#subscribers.add(subscriber)
+    this.#updateListeners()
+    const heartbeat = setInterval(() => response.write(':\n\n'), heartbeatIntervalMs).unref()
+    response.once('close', () => {
+      clearInterval(heartbeat)
+      this.#subscribers.delete(subscriber)
+      this.#updateListeners()
+    })
+  }
+
+  #createEvent(kind: string, payload: object): FeedEvent {
+    const { type: _, ...rest } = payload as { type?: string }
+    return { id: ++this.#lastId, kind, payload: { at: Date.now(), ...rest } }
+  }
+
+  #broadcast(entry: FeedEvent): void {
+    for (const subscriber of this.#subscribers) this.#send(subscriber, entry)
+  }
+
+  #send({ response, full, kinds = retainedKinds, kids }: Subscriber, entry: FeedEvent): void {
+    const { id, kind, payload } = entry
+    if (!kinds.includes(kind) || kids?.some((kid) => kid === payload.kid) === false) return
+    response.write(`id: ${id}\nevent: ${kind}\ndata: ${JSON.stringify(eventData(entry, full))}\n\n`)
+    if (response.writableLength <= maxUnreadBytes) return
+    this.#counts.dropped++
+    response.destroy()
+  }
+}
+
+/** Whether the event is part of every kid's normal lifecycle. */
+function isRoutine({ kind, payload }: FeedEvent): boolean {
+  return kind === 'spawn' || kind === 'idle' || (kind === 'gone' && payload.code === 0)
+}
+
+/**
+ * An event's JSON data. Untrusted clients learn what happened, but not what the server or its
+ * clients were doing.
+ */
+function eventData({ id, kind, payload }: FeedEvent, full: boolean): object {
+  if (full) return { id, kind, ...payload }
+  const {
+    pid: _,
+    detail: __,
+    label: ___,
+    stack: ____,
+    reason,
+    ...rest
+  } = payload as Record<string, unknown>
+  return { id, kind, ...rest, ...(kind === 'kill' ? { reason } : {}) }
+}
+
+/** The values of a query parameter that may be repeated or comma-separated. */
+function queryList(query: URLSearchParams, name: string): string[] | undefined {
+  const values = query.getAll(name).flatMap((text) => text.split(','))
+  return values.length === 0 ? undefined : values
+}

@@ -1,0 +1,49 @@
+/**
+ * Redacts reports for untrusted clients: they must not learn what the server and its clients do,
+ * where it runs, or why things failed.
+ */
+
+import type { ListenerStatus } from '../../../parent/server/status.js'
+import type { CrashReport } from './crashes.js'
+import { diagnose } from './findings.js'
+import type { KidReport, ServerReport } from './report.js'
+import type { DetailedRequestsReport, RequestsReport } from './requests.js'
+
+export function redactReport(report: ServerReport): object {
+  const { pid: _, version: __, node: ___, url: ____, projects: _____, ...rest } = report
+  // Request paths may contain tokens.
+  const requests = report.requests && withoutPaths(report.requests)
+  return {
+    ...rest,
+    requests,
+    release: report.release && { rejected: report.release.rejected, frozen: report.release.frozen },
+    findings: diagnose({
+      now: report.now,
+      machine: report.machine,
+      requests,
+      failing: report.failing,
+    }),
+    crashes: report.crashes && withoutMessage(report.crashes),
+    reloads: report.reloads.map(({ reason: _, ...record }) => record),
+    kids: report.kids.map(redactKid),
+    listeners: report.listeners.map(redactListener),
+  }
+}
+
+function withoutMessage({ count, last }: CrashReport): CrashReport {
+  // `how` may quote a spawn error, which includes a path.
+  return { count, last: last && { at: last.at, kid: last.kid } }
+}
+
+function withoutPaths({ failed: _, slow: __, ...figures }: DetailedRequestsReport): RequestsReport {
+  return figures
+}
+
+export function redactKid({ pid: _, label: __, ...kid }: KidReport): object {
+  return kid
+}
+
+export function redactListener({ address: _, name, ...listener }: ListenerStatus): object {
+  // The name is dropped too, because an unnamed listener is named after its address.
+  return listener
+}

@@ -1,0 +1,82 @@
+/** The request and response types of admin routes, and functions that all routes share. */
+
+import type { ServerResponse } from 'node:http'
+import type { Parent } from '../../parent/loop/parent.js'
+import type { Preforker } from '../../parent/server/preforker.js'
+import type { AdminClient } from './acceptor.js'
+
+/** A validated request to an admin route. */
+export interface AdminRequest {
+  readonly client: AdminClient
+  readonly path: string
+  /** The number in a path such as `/kids/3`; NaN if the path has none. */
+  readonly number: number
+  readonly query: URLSearchParams
+  /** Whether the client is trusted. If not, the response must be redacted. */
+  readonly full: boolean
+  /** The Last-Event-ID header of an event subscriber. */
+  readonly lastEventId: string | undefined
+}
+
+/** A route's response. An object body is sent as JSON. */
+export interface AdminResponse {
+  readonly status?: number
+  readonly type?: string
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body: object | string
+}
+
+/** A streaming response. It may still throw an HttpError before it has sent headers. */
+export interface StreamResponse {
+  stream(response: ServerResponse): void | Promise<void>
+}
+
+/** Route handlers by path. `N` in a path stands for a number. */
+export type Routes = Readonly<
+  Record<
+    string,
+    (
+      request: AdminRequest,
+    ) => AdminResponse | StreamResponse | Promise<AdminResponse | StreamResponse>
+  >
+>
+
+/** Thrown by a route to send an error response. */
+export class HttpError extends Error {
+  readonly status: number
+
+  /**
+   * `status` is 400 for an invalid request, 404 for something that does not exist, 409 for
+   * something impossible right now.
+   */
+  constructor(status: number, message: string) {
+    super(message)
+    this.status = status
+  }
+}
+
+/** The 404 for a kid that does not exist. */
+export function kidNotFound(number: number): HttpError {
+  return new HttpError(404, `there is no kid ${number}: it has exited, or never existed`)
+}
+
+/** Returns the parent after checking that it has this kid. @throws HttpError if it does not */
+export function requireKid({ parent }: Preforker, number: number): Parent {
+  if (parent?.state.kids.has(number) !== true) throw kidNotFound(number)
+  return parent
+}
+
+/** Reads a query parameter that must be one of `allowed`. */
+export function queryChoice<Choice extends string>(
+  query: URLSearchParams,
+  name: string,
+  allowed: readonly Choice[],
+  defaultValue?: Choice,
+): Choice {
+  // A plus sign in a query string is decoded as a space.
+  const value = query.get(name)?.replace(' ', '+') ?? defaultValue
+  const found = allowed.find((choice) => choice === value)
+  if (found !== undefined) return found
+  const actual = value === undefined ? '' : `, not ${JSON.stringify(value.slice(0, 40))}`
+  throw new HttpError(400, `${name} must be ${allowed.join(' or ')}${actual}`)
+}

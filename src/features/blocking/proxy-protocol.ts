@@ -1,0 +1,55 @@
+/**
+ * Reads the PROXY protocol header of a connection before its blocking handler runs (option
+ * `proxyProtocol`).
+ */
+
+import { parseProxyHeader } from '../proxy-protocol/parse.js'
+import { applyProxiedAddresses, headerTimeoutMs } from '../proxy-protocol/receive.js'
+import { isTrusted, type TrustedProxies } from '../proxy-protocol/trusted-networks.js'
+import type { BlockingConnection } from './connection.js'
+import { ConnectionError } from './errors.js'
+import type { BlockingHandler } from './serve-sequentially.js'
+
+/**
+ * Wraps a handler so that it only gets connections from a trusted proxy that sent a valid header in
+ * time.
+ */
+export function withProxyHeader(
+  handler: BlockingHandler,
+  trusted: TrustedProxies,
+): BlockingHandler {
+  return (connection, kid) => {
+    receiveHeader(connection, trusted)
+    return handler(connection, kid)
+  }
+}
+
+function receiveHeader(connection: BlockingConnection, trusted: TrustedProxies): void {
+  if (!isTrusted(trusted, connection)) {
+    rejectConnection(connection, `${connection.remoteAddress} is not in trustedProxies`)
+  }
+  const { timeout } = connection
+  const deadline = performance.now() + headerTimeoutMs
+  let buffered: Buffer = Buffer.alloc(0)
+  for (;;) {
+    connection.timeout = Math.max(0, deadline - performance.now())
+    const chunk = connection.read()
+    if (chunk.length === 0)
+      rejectConnection(connection, 'it closed before sending a complete PROXY header')
+    buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk])
+    const parsed = parseProxyHeader(buffered)
+    if (parsed === 'more') continue
+    if ('error' in parsed)
+      rejectConnection(connection, `it did not send a valid PROXY header: ${parsed.error}`)
+    connection.timeout = timeout
+    connection.unshift(buffered.subarray(parsed.length))
+    applyProxiedAddresses(connection, parsed.proxied)
+    return
+  }
+}
+
+/** Resets the connection without sending a response. */
+function rejectConnection(connection: BlockingConnection, reason: string): never {
+  connection.reset()
+  throw new ConnectionError('PROXY', reason)
+}

@@ -1,0 +1,105 @@
+/** Serves connections with a blocking handler, one at a time (option `blocking`). */
+
+import { reasonOf } from '../../common/errors.js'
+import type { ConnectionEvents, Serve } from '../../kid/runtime/contract.js'
+import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { isPromise } from '../../kid/runtime/handler/promise.js'
+import { close, pollPeerState } from '../../system/descriptors.js'
+import { formatHostPort } from '../../system/sockets/client-name.js'
+import { type HandlerConfig, SocketConnection } from '../handlers/sockets/socket-connection.js'
+import { BlockingConnection } from './connection.js'
+import { ConnectionError } from './errors.js'
+
+/**
+ * Serves one connection, which ends when the handler returns or its promise settles. If the handler
+ * throws or rejects, the kid logs the error, closes the connection and continues.
+ */
+export type BlockingHandler = (connection: BlockingConnection, kid: Kid) => unknown
+
+/** Lingering close: discards what the client still sends, so that no RST destroys the response. */
+const lingeringClose: HandlerConfig = {
+  handler: (socket) => socket.end(),
+  halfOpen: 'on',
+  logDebug: () => {},
+}
+
+/** Runs the handler for one connection at a time, even if it is asynchronous. */
+export function serveSequentially(handler: BlockingHandler): Serve {
+  const waiting: (() => void)[] = []
+  let isBusy = false
+  const startNext = () => {
+    const begin = waiting.shift()
+    if (begin === undefined) isBusy = false
+    else begin()
+  }
+  return (fd, kid) => {
+    const connection = new BlockingConnection(fd)
+    let events: ConnectionEvents | undefined
+    let hasEnded = false
+    const end = () => {
+      if (hasEnded) return
+      hasEnded = true
+      const mustDrain = connection.complete()
+      if (!mustDrain) close(fd)
+      events?.complete()
+      const closed = () => events?.closed()
+      if (!mustDrain) closed()
+      else
+        new SocketConnection(fd, kid, lingeringClose).start({
+          complete() {},
+          clientGone() {},
+          closed,
+        })
+      const queueIndex = waiting.indexOf(begin)
+      if (queueIndex < 0) startNext()
+      else waiting.splice(queueIndex, 1)
+    }
+    const fail = (error: unknown) => {
+      const { log } = kid
+      if (hasEnded) return
+      // Any client can cause this, so log it at debug level only.
+      if (error instanceof ConnectionError) {
+        log.debug(`the connection has ended: ${reasonOf(error)}`)
+      } else log.error({ err: error }, 'the handler failed; its connection is closed')
+      end()
+    }
+    const begin = () => {
+      try {
+        const returned = handler(connection, kid)
+        if (isPromise(returned)) {
+          returned.then(end, fail)
+          return
+        }
+      } catch (error) {
+        fail(error)
+        return
+      }
+      end()
+    }
+    return {
+      start(listeners) {
+        events = listeners
+        if (isBusy) waiting.push(begin)
+        else {
+          isBusy = true
+          begin()
+        }
+      },
+      get client() {
+        const { remoteAddress, remotePort } = hasEnded ? {} : connection
+        return remoteAddress === undefined ? '' : formatHostPort(remoteAddress, remotePort ?? 0)
+      },
+      destroy() {
+        if (hasEnded) return
+        connection.reset()
+        end()
+      },
+      /**
+       * Runs only with an asynchronous handler, because a synchronous one blocks the event loop.
+       */
+      onTick() {
+        if (!hasEnded && pollPeerState(fd) === 'gone') events?.clientGone()
+      },
+    }
+  }
+}

@@ -1,0 +1,197 @@
+/**
+ * One HTTP/2 request. As in HTTP/1, it starts when it has a slot and is subject to the client
+ * timeouts.
+ */
+
+import { AsyncResource } from 'node:async_hooks'
+import type { ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
+import type { Slot, Work } from '../../kid/runtime/contract.js'
+import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
+import { retryAfterSeconds } from '../../protocol/retry-after.js'
+import { AbandonedRequest, onResponseClose } from './abandoned.js'
+import type { HttpLimits } from './limits/limits.js'
+import { SendTimeout } from './limits/send-timeout.js'
+import { isSafeMethod } from './request-headers.js'
+import { clientClosedStatus, type RequestObservers } from './request-observers.js'
+import { kidOf } from './requests.js'
+
+/** INTERNAL_ERROR, for a stream that is cut off in mid-response (RFC 9113, 7). */
+const internalError = 2
+/** CANCEL: the client no longer needs the response. */
+const cancel = 8
+
+/** The gRPC health stream. It never ends, and its clients must learn of a shutdown at once. */
+const grpcHealthWatchPath = '/grpc.health.v1.Health/Watch'
+
+/** Stores a stream's response object, if the app uses the compatibility API. */
+const responseOfStream = Symbol('preforkd.response')
+
+interface TaggedStream {
+  [responseOfStream]?: ServerResponse
+}
+
+/** Records an HTTP/2 request that the app receives through the compatibility API. */
+export function recordHttp2Response(response: ServerResponse, observers: RequestObservers): void {
+  const { stream } = response as unknown as { readonly stream: TaggedStream }
+  // Node.js may emit `request` after `checkContinue` for the same request.
+  if (stream[responseOfStream] === response) return
+  stream[responseOfStream] = response
+  const record = observers.begin(response.req, performance.now(), kidOf(response.req))
+  if (record !== undefined)
+    onResponseClose(response, () =>
+      observers.end(record, response, clientClosedStatus, performance.now()),
+    )
+}
+
+export class Http2Request implements Work {
+  state: Work['state'] = 'over'
+  timer: Work['timer']
+  /**
+   * Only safe requests are queued in an overload. Node.js destroys a stream whose client closes, so
+   * any other could not run later, as it must.
+   */
+  declare readonly isSafe?: true
+  readonly #stream: ServerHttp2Stream & TaggedStream
+  readonly #path: string | undefined
+  readonly #slot: Slot | undefined
+  readonly #onDone: () => void
+  readonly #limits: HttpLimits
+  /** Passes the request to the app; undefined once that has happened. */
+  #dispatch: (() => void) | undefined
+  #sendTimeout: SendTimeout | undefined
+  /** The start of `requestTimeout`, moved forward as body bytes arrive. */
+  #startedAt = performance.now()
+  /** Body bytes received since the last tick. */
+  #newBytes = 0
+  #hasExpired = false
+  #abandoned: AbandonedRequest | undefined
+
+  /** `onDone` is called when the request has released its slot. */
+  constructor(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    slot: Slot | undefined,
+    limits: HttpLimits,
+    onDone: () => void,
+  ) {
+    this.#stream = stream
+    this.#path = headers[':path']
+    if (isSafeMethod(headers[':method'])) this.isSafe = true
+    this.#slot = slot
+    this.#onDone = onDone
+    this.#limits = limits
+    stream.once('aborted', this.#onAborted)
+    if (!stream.endAfterHeaders) this.#countBytes()
+  }
+
+  /**
+   * Wraps `push`, because a stream has no `bytesRead` and a `data` listener would start the flow.
+   */
+  #countBytes(): void {
+    const stream = this.#stream
+    const push = stream.push.bind(stream)
+    const countingPush = (chunk: Uint8Array | null, ...rest: []) => {
+      this.#newBytes += chunk?.length ?? 0
+      return push(chunk, ...rest)
+    }
+    stream.push = countingPush
+  }
+
+  /** Calls `dispatch` now, or when a slot is free. */
+  dispatchWithSlot(dispatch: () => void): void {
+    this.#dispatch = dispatch
+    if (this.#slot === undefined) this.begin()
+    else this.#slot.ask(this)
+    // The callback will run when another request ends, and must not inherit that request's
+    // AsyncLocalStorage context.
+    if (this.state === 'waits') this.#dispatch = AsyncResource.bind(dispatch)
+  }
+
+  /** Called when a slot has been assigned. */
+  begin(): void {
+    const dispatch = this.#dispatch
+    this.#dispatch = undefined
+    // The client may have disconnected during the wait.
+    if (this.#stream.writable) dispatch?.()
+  }
+
+  /**
+   * Whether this is a long-lived response with no buffered output. `isQuiet`: the connection has
+   * had no recent traffic.
+   */
+  isIdleStream(isQuiet: boolean): boolean {
+    const { headersSent, writableLength } = this.#stream
+    return headersSent && writableLength === 0 && (isQuiet || this.#path === grpcHealthWatchPath)
+  }
+
+  onClose(): void {
+    if (this.#abandoned === undefined || this.#abandoned.isDone) this.#end()
+  }
+
+  /** The stream was aborted before the response ended. Runs before the app's listeners. */
+  readonly #onAborted = (): void => {
+    const stream = this.#stream
+    const isByClient = stream.rstCode === cancel || stream.session?.destroyed !== false
+    if (isByClient && !stream.headersSent) this.#slot?.countAbandoned?.(this)
+    const response = this.#stream[responseOfStream]
+    // The request was never dispatched, or the app uses the stream API directly.
+    if (response === undefined) return
+    this.#abandoned = new AbandonedRequest(response, this.#slot?.tellsOfEnd === true, this.#end)
+    if (this.#hasExpired) this.#abandoned.expire()
+  }
+
+  /** Releases the slot once the stream has closed and the app has stopped working on it. */
+  readonly #end = (): void => {
+    this.#slot?.end(this)
+    this.#onDone()
+  }
+
+  /** Sends a 503, because the request waited too long for a slot or held it for too long. */
+  refuse(hasSlot: boolean): boolean {
+    this.#hasExpired = hasSlot
+    this.#abandoned?.expire()
+    this.#respond(503)
+    return true
+  }
+
+  /** Responds instead of the app. If the app's response has started, resets the stream. */
+  #respond(status: number): void {
+    const stream = this.#stream
+    if (stream.destroyed || stream.closed) return
+    if (stream.headersSent) {
+      stream.close(internalError)
+      return
+    }
+    const retry = status === 503 ? { 'retry-after': `${retryAfterSeconds}` } : {}
+    stream.respond({ ':status': status, ...retry }, { endStream: true })
+    // Stop the client from sending the rest of the body.
+    stream.close()
+  }
+
+  /** Checks the timeouts. Called every `tickMs`. */
+  onTick(now: number, tickMs: number): void {
+    const stream = this.#stream
+    const { requestTimeout, sendTimeout, leastRate } = this.#limits
+    if (stream.writableLength > 0) {
+      this.#sendTimeout ??= new SendTimeout(stream, sendTimeout, () => {
+        this.#respond(503)
+        stream.destroy()
+      })
+    }
+    this.#sendTimeout?.onTick()
+    if (stream.endAfterHeaders) return
+    this.#startedAt = creditReceivedBytes(this.#startedAt, this.#newBytes, now, leastRate)
+    this.#newBytes = 0
+    // The app has left data unread, so the delay is not the client's fault.
+    if (stream.readableLength > 0 || this.state === 'waits') this.#startedAt += tickMs
+    else if (now - this.#startedAt >= requestTimeout && stream.state.remoteClose === 0)
+      this.#respond(408)
+  }
+
+  /** Extends the timeouts after the event loop was blocked. */
+  extendTimeouts(delayMs: number): void {
+    this.#startedAt += delayMs
+    this.#sendTimeout?.restart()
+  }
+}

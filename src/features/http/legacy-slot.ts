@@ -1,0 +1,90 @@
+/**
+ * Gives `kid` objects a version 1 `Slot`, for apps that import an older preforkd/http than their
+ * kid runs.
+ */
+
+import type { KidFeature } from '../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { type Slot, slotOf, Work } from '../../kid/runtime/contract.js'
+import { slot1OfKid } from '../../kid/runtime/handler/shared-symbols.js'
+import { KidHandle } from '../../kid/runtime/loop/kid-handle.js'
+
+export function attach({ inheritance }: KidProcess): KidFeature {
+  const { shedAfter } = inheritance.settings
+  Object.defineProperty(KidHandle.prototype, slot1OfKid, {
+    get(this: KidHandle) {
+      const slot = slotOf(this)
+      const value = slot && createVersion1Slot(slot, shedAfter)
+      // Cache the adapter on the instance.
+      Object.defineProperty(this, slot1OfKid, { value })
+      return value
+    },
+  })
+  return {}
+}
+
+/** An HTTP/2 request, as the older copy represents it. */
+interface Request {
+  begin(): void
+  expire(): void
+}
+
+/**
+ * The older copy calls `resume` and `park` for HTTP/1, and `beginRequest` and `endRequest` for
+ * HTTP/2. `patience` is its name for how long a request may wait, in milliseconds.
+ */
+export function createVersion1Slot(slot: Slot, patience: number | undefined) {
+  const workByRequest = new Map<Request | undefined, Work>()
+  /** The older copy starts work itself if it need not wait, and times out waiting work itself. */
+  const requestSlot = (request: Request | undefined, begin: () => void, expire: () => boolean) => {
+    let isQueued = false
+    const existing = workByRequest.get(request)
+    if (existing?.state === 'runs') return true
+    const work = new Work(
+      () => isQueued && begin(),
+      (hasSlot) => hasSlot && expire(),
+    )
+    workByRequest.set(request, work)
+    slot.ask(work)
+    isQueued = true
+    return work.state !== 'waits'
+  }
+  const park = () => slot.end(workByRequest.get(undefined))
+  const adapter = {
+    patience,
+    /** Set by the older copy. Responds to a request that has held its slot for too long. */
+    refuse: undefined as (() => boolean) | undefined,
+    resume: (begin: () => void) => requestSlot(undefined, begin, () => adapter.refuse?.() === true),
+    park,
+    giveUp: park,
+    beginRequest(request: Request) {
+      const expire = () => {
+        request.expire()
+        return true
+      }
+      return requestSlot(request, () => request.begin(), expire)
+    },
+    endRequest(request: Request) {
+      const work = workByRequest.get(request)
+      workByRequest.delete(request)
+      if (work !== undefined) slot.end(work)
+    },
+    /** No-ops: the kid now detects long-running work itself. */
+    stay: () => {},
+    heldUp: () => {},
+    clientGone: () => slot.clientGone(),
+    cut: () => slot.cut(),
+    onUnpark: (listener: () => void) => slot.onUnpark(listener),
+    onCrowd: (listener: (excess: number) => void) => slot.onCrowd(listener),
+    get isDetached() {
+      return slot.isDetached
+    },
+    get shouldEnd() {
+      return slot.shouldEnd
+    },
+    set isAtWork(isAtWork: (() => boolean) | undefined) {
+      slot.isAtWork = isAtWork
+    },
+  }
+  return adapter
+}

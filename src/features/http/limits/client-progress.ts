@@ -1,0 +1,136 @@
+/** Tracks the phase of an HTTP/1 client and the timeout that applies to it. */
+
+import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+import { creditReceivedBytes } from '../../../kid/runtime/handler/request-time.js'
+import { type HttpLimits, proxyKeepAliveMs } from './limits.js'
+
+/*
+ * Node.js enforces headersTimeout and requestTimeout for servers that listen, and a program that
+ * calls `listen()` keeps that behavior. For other apps, Node's versions would do harm. They count
+ * from the connect, although load balancers connect in advance. They cut off clients whose data
+ * arrived while the event loop was blocked. And they count time in which the app does not read.
+ */
+
+/*
+ * - idle: no byte of the next request has arrived.
+ * - head: part of the request headers has arrived.
+ * - busy: one or more requests are being answered, waiting for a slot, or still arriving.
+ * - over: `Connection: close` was sent, and further requests are ignored.
+ * - else: the connection was upgraded to another protocol, or is a tunnel.
+ */
+export type HttpPhase = 'idle' | 'head' | 'busy' | 'over' | 'else'
+
+/** A new connection counts as silent if it has sent nothing for this long. */
+export const silentAfterMs = 1_000
+
+export class ClientProgress {
+  phase: HttpPhase
+  readonly socket: Socket
+  /**
+   * The client is a local proxy, which should be the one to close the connection. Undefined until
+   * that is known.
+   */
+  isLocalProxy: boolean | undefined
+  readonly #limits: HttpLimits
+  /**
+   * When the phase, or the latest pipelined request, started. Moved forward as body bytes arrive.
+   */
+  #since = performance.now()
+  /** `bytesRead` when the connection was last idle, or at the last check of the body. */
+  #bytesAtMark: number
+
+  constructor(socket: Socket, limits: HttpLimits) {
+    this.socket = socket
+    this.#limits = limits
+    this.#bytesAtMark = socket.bytesRead
+    // The start of a request may have been read along with the PROXY header.
+    this.phase = this.#bytesAtMark === 0 ? 'idle' : 'head'
+  }
+
+  /** Whether the client connected a while ago and has sent nothing. */
+  isSilentAt(now: number): boolean {
+    const { bytesRead, destroyed } = this.socket
+    return (
+      this.phase === 'idle' && bytesRead === 0 && !destroyed && now - this.#since >= silentAfterMs
+    )
+  }
+
+  /** When the last response ended; undefined before the first one and during a request. */
+  get idleSince(): number | undefined {
+    return this.phase === 'idle' && this.#bytesAtMark > 0 ? this.#since : undefined
+  }
+
+  /** Whether the connection is idle and no bytes have arrived since. */
+  get isStillIdle(): boolean {
+    return this.phase === 'idle' && this.socket.bytesRead === this.#bytesAtMark
+  }
+
+  /** Milliseconds since the current phase started. */
+  phaseAgeMs(now: number): number {
+    return now - this.#since
+  }
+
+  /**
+   * The value of `bytesRead` at the end of the current request of `length` bytes. NaN if its start
+   * is unknown.
+   */
+  requestEndOffset(length: number): number {
+    return this.phase === 'idle' || this.phase === 'head' ? this.#bytesAtMark + length : Number.NaN
+  }
+
+  /** Enters the phase `busy`. The request's timeout counts from its first byte. */
+  markRequestReceived(now: number): void {
+    if (this.phase !== 'head') this.#since = now
+    this.phase = 'busy'
+  }
+
+  /** Waits for the next request. Pass `head` if part of it has already arrived. */
+  awaitNext(phase: 'idle' | 'head', now: number): void {
+    this.phase = phase
+    this.#since = now
+    this.#bytesAtMark = this.socket.bytesRead
+  }
+
+  /**
+   * Extends the timeout after the event loop was blocked, because the client's data may be waiting
+   * unread.
+   */
+  extendTimeouts(delayMs: number): void {
+    this.#since += delayMs
+  }
+
+  /** Whether the client has timed out. `request` is its latest request. Called every `tickMs`. */
+  hasTimedOut(now: number, tickMs: number, request: IncomingMessage | undefined): boolean {
+    if (this.phase === 'idle' && !this.isStillIdle) {
+      this.phase = 'head'
+      this.#since = now
+    }
+    const isReceivingBody = this.phase === 'busy' && request?.complete === false
+    if (isReceivingBody) this.#creditBody(request, now, tickMs)
+    return now - this.#since >= this.#timeoutMs(isReceivingBody, tickMs)
+  }
+
+  #creditBody(request: IncomingMessage, now: number, tickMs: number): void {
+    // The app has left data unread, so the delay is not the client's fault.
+    if (request.readableLength > 0) this.#since += tickMs
+    const newBytes = this.socket.bytesRead - this.#bytesAtMark
+    this.#bytesAtMark += newBytes
+    this.#since = creditReceivedBytes(this.#since, newBytes, now, this.#limits.leastRate)
+  }
+
+  /** The timeout of the current phase. */
+  #timeoutMs(isReceivingBody: boolean, tickMs: number): number {
+    const { headersTimeout, requestTimeout } = this.#limits
+    const { keepAliveTimeout, keepAliveBufferMs = tickMs } = this.#limits
+    if (this.phase === 'head') return headersTimeout
+    if (isReceivingBody) return requestTimeout
+    if (this.phase !== 'idle') return Infinity
+    if (this.#bytesAtMark > 0 && this.isLocalProxy) return proxyKeepAliveMs
+    // Node.js closes the connection at the same time, unless the app listens for `timeout`.
+    if (this.#bytesAtMark > 0) return keepAliveTimeout + keepAliveBufferMs
+    // The kid's firstByteTimeout covers a silent client, but not one that has completed a TLS
+    // handshake.
+    return 'encrypted' in this.socket ? headersTimeout : Infinity
+  }
+}

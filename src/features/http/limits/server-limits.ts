@@ -1,0 +1,62 @@
+/** Reads the timeouts that an app has set on its own HTTP server. */
+
+import { createServer, type Server } from 'node:http'
+import type { HttpLimits } from './limits.js'
+
+/** The defaults of Node.js, in milliseconds. */
+const nodeDefaults = { headersTimeout: 60_000, requestTimeout: 300_000 }
+/** The default of `server.keepAliveTimeoutBuffer`. */
+const defaultKeepAliveBufferMs = 1_000
+
+let cachedKeepAliveMs: number | undefined
+
+/**
+ * Node's default `keepAliveTimeout`, which depends on the version. Computed lazily, because few
+ * kids need it.
+ */
+function nodeDefaultKeepAliveMs(): number {
+  cachedKeepAliveMs ??= createServer().keepAliveTimeout
+  return cachedKeepAliveMs
+}
+
+/**
+ * Returns limits that fall back to the server's own settings unless they were set explicitly. The
+ * getters read the server each time, as Node.js does, because programs often change timeouts after
+ * `listen()`. A headersTimeout or requestTimeout of 0 or Node's default is ignored: Node.js
+ * enforces neither on a server that does not listen, and a kid must not wait forever.
+ */
+export function withServerLimits(limits: HttpLimits, server: Partial<Server>): HttpLimits {
+  const serverValue = (name: keyof typeof nodeDefaults): number | undefined => {
+    const value = server[name] ?? 0
+    const isSet = value > 0 && value !== nodeDefaults[name] && !limits.given.includes(name)
+    return isSet ? value : undefined
+  }
+  const isKeepAliveExplicit = limits.given.includes('keepAliveTimeout')
+  return {
+    ...limits,
+    get headersTimeout() {
+      return serverValue('headersTimeout') ?? limits.headersTimeout
+    },
+    get requestTimeout() {
+      return serverValue('requestTimeout') ?? limits.requestTimeout
+    },
+    get leastRate() {
+      return serverValue('requestTimeout') === undefined
+        ? limits.leastRate
+        : Number.POSITIVE_INFINITY
+    },
+    get keepAliveTimeout() {
+      // In Node.js, 0 means no limit. An HTTP/2 server has no such setting.
+      return isKeepAliveExplicit
+        ? limits.keepAliveTimeout
+        : server.keepAliveTimeout || Number.POSITIVE_INFINITY
+    },
+    get isDefaultKeepAlive() {
+      return !isKeepAliveExplicit && server.keepAliveTimeout === nodeDefaultKeepAliveMs()
+    },
+    get keepAliveBufferMs() {
+      const { keepAliveTimeoutBuffer } = server as { keepAliveTimeoutBuffer?: number }
+      return keepAliveTimeoutBuffer ?? defaultKeepAliveBufferMs
+    },
+  }
+}

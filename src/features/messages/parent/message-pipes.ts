@@ -1,0 +1,67 @@
+/** A kid's two message pipes, one in each direction. Only with the `messages` option. */
+
+import pTimeout from 'p-timeout'
+import { eofTimeoutMs } from '../../../parent/kids/output-pipe.js'
+import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import { type OpenPipe, openPipePair } from '../../../parent/kids/spawn/pipes.js'
+import { environmentNames as names } from '../../../protocol/limits.js'
+import { close, setNonBlocking } from '../../../system/descriptors.js'
+import { Channel } from '../ipc/channel.js'
+import type { ChannelError } from '../ipc/errors.js'
+
+/**
+ * How long to keep reading a dead kid's remaining messages, if the program consumes them slowly.
+ */
+const maxReadAfterExitMs = 10_000
+
+/**
+ * Opens both pipes with `openPipePair`. `onConnect` receives the channel once the kid has its ends.
+ * If the kid sends malformed data, `onMalformed` receives a description.
+ */
+export function openMessagePipes(
+  open: OpenPipe,
+  onConnect: (channel: Channel) => void,
+  onMalformed: (detail: string) => void,
+): KidPart {
+  const { down, up } = openPipePair(open)
+  const kidFds = [down.readFd, up.writeFd]
+  const parentFds = { in: up.readFd, out: down.writeFd }
+  // A kid must never block on its parent.
+  for (const fd of kidFds) setNonBlocking(fd, true)
+  let channel: Channel | undefined
+  let hasExited = false
+  return {
+    fds: { messagesInFd: down.readFd, messagesOutFd: up.writeFd },
+    // Kids in other languages learn the descriptors only from these variables.
+    env: (toKidFd) => ({
+      [names.messagesInFd]: String(toKidFd(down.readFd)),
+      [names.messagesOutFd]: String(toKidFd(up.writeFd)),
+    }),
+    start() {
+      for (const fd of kidFds) close(fd)
+      channel = new Channel(parentFds)
+      channel.closed.catch(({ code, message }: ChannelError) => {
+        // A dying kid may leave half a message.
+        if (code === 'MALFORMED' && !hasExited) onMalformed(message)
+      })
+      onConnect(channel)
+    },
+    abandon() {
+      for (const fd of [...kidFds, parentFds.in, parentFds.out]) close(fd)
+    },
+    ignore: () => channel?.destroy(),
+    /** Resolves when the kid's last messages have been read, or no more arrive. Never rejects. */
+    async end() {
+      hasExited = true
+      if (channel === undefined) return
+      const isClosed = channel.closed.catch(() => {}).then(() => true)
+      const receivedCount = () => channel?.traffic.received.messages ?? 0
+      const deadline = performance.now() + maxReadAfterExitMs
+      for (let before = -1; receivedCount() > before && performance.now() < deadline; ) {
+        before = receivedCount()
+        if (await pTimeout(isClosed, { milliseconds: eofTimeoutMs, fallback: () => false })) return
+      }
+      channel.destroy()
+    },
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Aggregates the application metrics that kids report, and formats them for Prometheus. One per
+ * server.
+ */
+
+import { performance } from 'node:perf_hooks'
+import { isDeepStrictEqual } from 'node:util'
+import { formatMetric } from './prometheus-format.js'
+import {
+  type Aggregator,
+  areValidLabels,
+  coversOnlyLiveKids,
+  isMetric,
+  type MetricDefinition,
+  parseSeriesValues,
+  type ReportedMetric,
+  valuesPerSeries,
+} from './protocol.js'
+
+/** The most values that all metrics together may have. Each is one line of /metrics. */
+const maxValues = 20_000
+
+/** A metric's values by label string. */
+type Series = ReadonlyMap<string, readonly number[]>
+
+interface Metric {
+  readonly head: MetricDefinition
+  /** The newest kid that has reported this metric. */
+  kid: number
+  /**
+   * The totals over all kids, including exited ones. They stay 0 for metrics that cover only live
+   * kids.
+   */
+  readonly totals: Map<string, number[]>
+}
+
+const aggregateFunctions: Readonly<Record<Aggregator, (values: readonly number[]) => number>> = {
+  sum: (values) => values.reduce((sum, value) => sum + value, 0),
+  first: (values) => values[0] as number,
+  min: (values) => Math.min(...values),
+  max: (values) => Math.max(...values),
+  average: (values) => aggregateFunctions.sum(values) / values.length,
+}
+
+/*
+ * Each kid reports its cumulative counts, and the increase since its last report is added to the
+ * totals. So the totals never decrease, whichever kids start, exit or fail to respond.
+ */
+export class AggregatedMetrics {
+  /** The number of metrics and series that were rejected as malformed or over the limit. */
+  refused = 0
+  readonly #metrics = new Map<string, Metric>()
+  /** The last report of each live kid, by metric name. */
+  readonly #lastReports = new Map<number, Map<string, Series>>()
+  #valueCount = 0
+  /** Whether anything was rejected because of `maxValues`. */
+  #isFull = false
+  #nextSweepAt = 0
+
+  /** The live kids that have reported metrics. */
+  get kids(): number[] {
+    return [...this.#lastReports.keys()]
+  }
+
+  /** Merges a kid's report. @throws TypeError if it is not an array */
+  merge(kid: number, reported: unknown): void {
+    if (!Array.isArray(reported)) throw new TypeError('metrics must be sent as an array')
+    if (this.#isFull) this.#removeUnreported()
+    const previous = this.#lastReports.get(kid)
+    const current = new Map<string, Series>()
+    for (const each of reported as unknown[]) {
+      const metric = isMetric(each) ? this.#resolveMetric(kid, each) : undefined
+      if (metric === undefined) this.refused++
+      else {
+        const { name, series } = each as ReportedMetric
+        current.set(name, this.#addSeries(metric, series, previous?.get(name)))
+      }
+    }
+    this.#lastReports.set(kid, current)
+  }
+
+  /** Forgets an exited kid. Its counts stay in the totals. */
+  forget(kid: number): void {
+    this.#lastReports.delete(kid)
+  }
+
+  /** All metrics in the Prometheus text format. */
+  text(): string {
+    let text = ''
+    for (const { head, totals } of this.#metrics.values()) {
+      const series = coversOnlyLiveKids(head) ? this.#aggregateLive(head) : totals
+      if (series.size > 0) text += formatMetric(head, series)
+    }
+    return text
+  }
+
+  /**
+   * Finds or creates a reported metric. If its definition differs, a newer kid resets the metric
+   * and an older kid is rejected.
+   */
+  #resolveMetric(kid: number, reported: ReportedMetric): Metric | undefined {
+    const { name, help, type, aggregator = 'sum', bounds = [] } = reported
+    const known = this.#metrics.get(name)
+    if (known !== undefined) {
+      if (type === known.head.type && isDeepStrictEqual(bounds, known.head.bounds)) {
+        known.kid = Math.max(known.kid, kid)
+        return known
+      }
+      if (kid < known.kid) return undefined
+      this.#remove(known)
+    }
+    if (!this.#reserve(1 + bounds.length)) return undefined
+    // Copy only the known fields, because a kid may have sent more.
+    const head = { name, help, type, aggregator, bounds }
+    const metric: Metric = { head, kid, totals: new Map() }
+    this.#metrics.set(name, metric)
+    return metric
+  }
+
+  /** Adds the increase since `previous`. Returns the series that were accepted. */
+  #addSeries(
+    metric: Metric,
+    reported: ReportedMetric['series'],
+    previous: Series | undefined,
+  ): Series {
+    const { head, totals } = metric
+    const accepted = new Map<string, readonly number[]>()
+    for (const [labels, each] of Object.entries(reported)) {
+      const numbers = parseSeriesValues(each, head)
+      const total = numbers && (totals.get(labels) ?? this.#createTotal(metric, labels))
+      if (numbers === undefined || total === undefined) {
+        this.refused++
+        continue
+      }
+      accepted.set(labels, numbers)
+      if (!coversOnlyLiveKids(head)) addIncrease(total, numbers, previous?.get(labels))
+    }
+    return accepted
+  }
+
+  /**
+   * Creates the total for a new label string; undefined if the labels are malformed or there is no
+   * room.
+   */
+  #createTotal({ head, totals }: Metric, labels: string): number[] | undefined {
+    const size = valuesPerSeries(head)
+    if (!areValidLabels(labels) || !this.#reserve(size)) return undefined
+    const total = new Array<number>(size).fill(0)
+    totals.set(labels, total)
+    return total
+  }
+
+  /** Reserves room for `numbers` values. Returns false if that exceeds the limit. */
+  #reserve(numbers: number): boolean {
+    const isOverLimit = this.#valueCount + numbers > maxValues
+    if (isOverLimit) this.#isFull = true
+    else this.#valueCount += numbers
+    return !isOverLimit
+  }
+
+  /**
+   * Removes metrics and series that no live kid reports. This takes milliseconds, so it runs at
+   * most once per second.
+   */
+  #removeUnreported(): void {
+    const now = performance.now()
+    if (now < this.#nextSweepAt) return
+    this.#nextSweepAt = now + 1_000
+    this.#isFull = false
+    const kids = [...this.#lastReports.values()]
+    for (const metric of this.#metrics.values()) {
+      const { head, totals } = metric
+      const liveSeries = kids.flatMap((reported) => reported.get(head.name) ?? [])
+      if (liveSeries.length === 0) this.#remove(metric)
+      for (const [labels, total] of totals) {
+        if (liveSeries.some((series) => series.has(labels))) continue
+        totals.delete(labels)
+        this.#valueCount -= total.length
+      }
+    }
+  }
+
+  #remove({ head, totals }: Metric): void {
+    this.#valueCount -= 1 + (head.bounds?.length ?? 0) + totals.size * valuesPerSeries(head)
+    totals.clear()
+    this.#metrics.delete(head.name)
+    for (const reported of this.#lastReports.values()) reported.delete(head.name)
+  }
+
+  /** Aggregates a metric over the live kids. */
+  #aggregateLive({ name, aggregator = 'sum' }: MetricDefinition): Series {
+    const reported = new Map<string, (readonly number[])[]>()
+    for (const series of this.#lastReports.values()) {
+      for (const [labels, numbers] of series.get(name) ?? []) {
+        const all = reported.get(labels) ?? []
+        all.push(numbers)
+        reported.set(labels, all)
+      }
+    }
+    const aggregate = (all: (readonly number[])[]) =>
+      (all[0] as readonly number[]).map((_, index) =>
+        aggregateFunctions[aggregator](all.map((numbers) => numbers[index] as number)),
+      )
+    return new Map([...reported].map(([labels, all]) => [labels, aggregate(all)]))
+  }
+}
+
+/** Adds a kid's increase since its last report. A count that has decreased was reset. */
+function addIncrease(
+  total: number[],
+  current: readonly number[],
+  previous: readonly number[] = [],
+): void {
+  const last = (current[0] as number) >= (previous[0] ?? 0) ? previous : []
+  current.forEach((number, index) => {
+    total[index] = (total[index] as number) + number - (last[index] ?? 0)
+  })
+}

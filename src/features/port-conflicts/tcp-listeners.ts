@@ -1,0 +1,56 @@
+/** Parses the TCP listeners of a network namespace from /proc, with the length of each backlog. */
+
+export interface TcpListener {
+  readonly inode: number
+  /** In preforkd's notation: `127.0.0.1:8000`, `[::1]:8000`. */
+  readonly address: string
+  /** The number of connections waiting to be accepted. */
+  readonly depth: number
+}
+
+/** The kernel's state codes for a listening socket and for a socket without a peer. */
+const listenState = '0A'
+const unconnectedState = '07'
+
+/** Parses the listeners in /proc/PID/net/tcp or tcp6. Pure. */
+export function parseListeners(table: string): TcpListener[] {
+  return parseSocketTable(table, listenState)
+}
+
+/** Parses the bound, unconnected sockets in /proc/PID/net/udp or udp6. Pure. */
+export function parseUdpPorts(table: string): TcpListener[] {
+  return parseSocketTable(table, unconnectedState)
+}
+
+function parseSocketTable(table: string, wantedState: string): TcpListener[] {
+  const found: TcpListener[] = []
+  for (const line of table.split('\n').slice(1)) {
+    const [, local = '', , state, queues = '', , , , , inode] = line.trim().split(/\s+/)
+    if (state !== wantedState) continue
+    const address = parseHexAddress(local)
+    const depth = Number.parseInt(queues.split(':')[1] ?? '', 16)
+    if (address === undefined || Number.isNaN(depth) || inode === undefined) continue
+    found.push({ inode: Number(inode), address, depth })
+  }
+  return found
+}
+
+/** `0100007F:1F40` is 127.0.0.1:8000. Each group of four bytes is little-endian. */
+function parseHexAddress(hex: string): string | undefined {
+  const match = /^((?:[0-9A-F]{8}){1,4}):([0-9A-F]{4})$/.exec(hex)
+  if (match === null) return undefined
+  const [, words = '', port = ''] = match
+  const bytes = (words.match(/.{8}/g) ?? []).flatMap((word) =>
+    (word.match(/../g) ?? []).reverse().map((byte) => Number.parseInt(byte, 16)),
+  )
+  const host = bytes.length === 4 ? bytes.join('.') : formatIpv6(bytes)
+  return `${host}:${Number.parseInt(port, 16)}`
+}
+
+function formatIpv6(bytes: readonly number[]): string {
+  const groups = Array.from({ length: bytes.length / 2 }, (_, i) =>
+    (((bytes[2 * i] ?? 0) << 8) | (bytes[2 * i + 1] ?? 0)).toString(16),
+  )
+  // The URL class abbreviates IPv6 addresses.
+  return new URL(`http://[${groups.join(':')}]`).hostname
+}

@@ -1,0 +1,163 @@
+/**
+ * Asks the parent to open the addresses that a program listens on, for all kids. Used when the
+ * option `listen` is empty.
+ */
+
+import type { ListenOptions, Server } from 'node:net'
+import { resolve } from 'node:path'
+import type { Inheritance } from '../../../kid/runtime/loop/inheritance.js'
+import type { KidSettings } from '../../../protocol/kid-settings.js'
+import { setCloseOnExec } from '../../../system/descriptors.js'
+import { addressOfDescriptor, describeDescriptor } from '../../../system/sockets/socket-name.js'
+import {
+  formatListenerRequest,
+  type ListenerReply,
+  type ListenerRequest,
+} from '../listen-requests.js'
+import type { ListenRequest } from './listen-arguments.js'
+import type { Claim, ListenerAddress, ListenerClaims } from './listener-claims.js'
+import { PortProbes } from './port-probes.js'
+import { requestSync } from './request-channel.js'
+
+/** Stands in for the reply of a dead parent. The kid is about to exit anyway. */
+const noAnswer: ListenerReply = { type: 'alone' }
+
+/** The port for an exported app if `PORT` is not set. */
+const defaultPort = 8_000
+
+/** Parents of earlier releases have this limit, and do not send it. */
+const earlierMaxListeners = 12
+
+function formatUnsharedWarning(address: string, max = earlierMaxListeners): string {
+  return `only this kid serves ${address}, because its program and others have opened too many places: kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
+}
+
+type Settings = NonNullable<KidSettings['places']>
+type InheritedListener = Inheritance['listeners'][number]
+
+export class DynamicListeners implements ListenerClaims {
+  readonly opensOnRequest = true
+  readonly #settings: Settings
+  /** The listeners that this kid may get orders for, by number. */
+  readonly #listeners: InheritedListener[]
+  readonly #inherited: readonly InheritedListener[]
+  /** Listeners that other kids serve and this program has not claimed yet. */
+  readonly #expected: Set<number>
+  /** Only if other kids have opened ports before. */
+  readonly #probes: PortProbes | undefined
+  #isForExport = false
+
+  /** Empties `listeners`, and adds each one back when the program claims it. */
+  constructor(settings: Settings, listeners: InheritedListener[]) {
+    this.#settings = settings
+    this.#expected = new Set(settings.usual)
+    this.#inherited = listeners.splice(0)
+    this.#listeners = listeners
+    if (this.#inherited.length > 0) this.#probes = new PortProbes(() => this.#unclaimedPorts())
+    const { handed, pipes, spares } = settings
+    for (const fd of [...pipes, ...Object.values(spares)]) setCloseOnExec(fd)
+    if (handed > 0) {
+      const names = this.#inherited.slice(0, handed).map(({ name }) => name.replaceAll(':', ';'))
+      process.env.LISTEN_FDS = String(handed)
+      process.env.LISTEN_PID = String(process.pid)
+      process.env.LISTEN_FDNAMES = names.join(':')
+    }
+  }
+
+  get isComplete(): boolean {
+    return this.#settings.usual.length > 0 && this.#expected.size === 0
+  }
+
+  /** The first kid cannot know whether its program will listen on more addresses. */
+  get nextListenTimeoutMs(): number {
+    return this.#settings.usual.length > 0 ? 1_000 : 100
+  }
+
+  claim(request: ListenRequest, server: Server): Claim {
+    // Such a server waits for a single client, like an FTP data port, or only probes whether the
+    // port is free.
+    if (server.maxConnections <= 1) return 'alone'
+    const type = this.#isForExport ? 'export' : 'listen'
+    const probed = request.port === 0 ? this.#probes?.takePort() : undefined
+    const wanted = probed === undefined ? request : { ...request, port: probed }
+    // A bare port means loopback.
+    const address =
+      this.#isForExport && request.host === undefined ? `${request.port}` : formatAddress(wanted)
+    const answer = this.#sendRequest({ type, address })
+    if (answer.type === 'alone') {
+      if (answer.isFull) process.stderr.write(`${formatUnsharedWarning(address, answer.max)}\n`)
+      return 'alone'
+    }
+    if (answer.type === 'failed') return { code: answer.code }
+    return answer.places.map(({ listener, spare }) => {
+      this.#expected.delete(listener)
+      const inherited =
+        this.#inherited[listener] ?? this.#listenerFromSpare(listener, spare as number)
+      this.#listeners[listener] = inherited
+      return { number: listener, ...addressOfDescriptor(inherited.fd) }
+    })
+  }
+
+  addressForExport(): ListenOptions {
+    this.#isForExport = true
+    const { PORT = '' } = process.env
+    return /^\s*\d{1,5}\s*$/.test(PORT) ? { port: Number(PORT), host: '::' } : { port: defaultPort }
+  }
+
+  get missing(): string[] {
+    return [...this.#expected].map((number) => `${this.#inherited[number]?.address}`)
+  }
+
+  dropMissing(): void {
+    for (const listener of this.#expected) this.#sendRequest({ type: 'close', listener })
+  }
+
+  release(claimed: readonly ListenerAddress[], immediately: boolean): void {
+    const type = immediately && this.#settings.knowsFree ? 'free' : 'close'
+    for (const { number } of claimed) {
+      delete this.#listeners[number]
+      this.#sendRequest({ type, listener: number })
+    }
+  }
+
+  /** The ports of the server that the program has not asked for. */
+  #unclaimedPorts(): number[] {
+    return this.#inherited
+      .filter(({ number, address }) => !(number in this.#listeners || address.startsWith('unix:')))
+      .map(({ address }) => Number(address.slice(address.lastIndexOf(':') + 1)))
+  }
+
+  #listenerFromSpare(number: number, id: number): InheritedListener {
+    const fd = this.#settings.spares[id] as number
+    const address = describeDescriptor(fd)
+    return { number, name: address, fd, address }
+  }
+
+  /**
+   * Blocks until the parent replies, because `server.address()` must be correct as soon as
+   * `listen()` returns.
+   */
+  #sendRequest(question: ListenerRequest): ListenerReply {
+    return (
+      requestSync<ListenerReply>(this.#settings.pipes, formatListenerRequest(question)) ?? noAnswer
+    )
+  }
+}
+
+/**
+ * Formats the request in the syntax of the option `listen`. Without a host, Node.js listens on all
+ * addresses.
+ */
+function formatAddress({ path, host, port, fd, options = {} }: ListenRequest): string {
+  if (fd !== undefined) return `fd:${fd}`
+  if (path !== undefined) {
+    const mode =
+      (options.writableAll ? 0o222 : 0) |
+      (options.readableAll ? 0o444 : 0) |
+      (0o777 & ~process.umask())
+    return `unix:${resolve(path)}?mode=0${mode.toString(8)}`
+  }
+  const bindHost = host || '::'
+  if (bindHost === '::' && options.ipv6Only) return `[::]:${port}?ipv6only=1`
+  return `${bindHost.includes(':') ? `[${bindHost}]` : bindHost}:${port}`
+}

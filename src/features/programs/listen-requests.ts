@@ -1,0 +1,50 @@
+/**
+ * The requests that a kid sends when its program calls `listen()` or `close()`, and the parent's
+ * replies. One line each, on two dedicated pipes.
+ */
+
+/** Longer requests are rejected. A socket path has at most 107 bytes. */
+export const maxListenRequestBytes = 512
+
+export type ListenerRequest =
+  /**
+   * Listen on an address, in the syntax of the option `listen`. With `export`, the program only
+   * exports an app, so any address of the earlier kids will do.
+   */
+  | { readonly type: 'listen' | 'export'; readonly address: string }
+  /**
+   * The program closed its server, or did not open it in time. Clients wait briefly, in case the
+   * program is exiting. With `free`, the program binds the address itself right after the reply.
+   */
+  | { readonly type: 'close' | 'free'; readonly listener: number }
+
+/** Encoded as JSON. */
+export type ListenerReply =
+  /**
+   * The listeners that the kid now serves. `spare` is the id of the unbound socket, for a listener
+   * that was opened after the kid started.
+   */
+  | {
+      readonly type: 'at'
+      readonly places: readonly { readonly listener: number; readonly spare?: number | undefined }[]
+    }
+  /**
+   * The program must open it by itself, and has it alone. `isFull`: because all `max` sockets that
+   * all kids have are used.
+   */
+  | { readonly type: 'alone'; readonly isFull?: boolean; readonly max?: number }
+  /** The address cannot be opened; `code` is the error code. */
+  | { readonly type: 'failed'; readonly code: string }
+
+export function formatListenerRequest(request: ListenerRequest): string {
+  const argument = 'listener' in request ? request.listener : request.address
+  return `${request.type} ${argument}\n`
+}
+
+/** Parses a line without its newline. Returns undefined if it is invalid. */
+export function parseListenerRequest(line: string): ListenerRequest | undefined {
+  const [, type, argument = ''] = /^(listen|export|close|free) (.+)$/.exec(line) ?? []
+  if (type === 'listen' || type === 'export') return { type, address: argument }
+  const isClose = type === 'close' || type === 'free'
+  return isClose && /^\d{1,6}$/.test(argument) ? { type, listener: Number(argument) } : undefined
+}

@@ -1,0 +1,337 @@
+/** Opens a listener for all kids when a program calls `listen()`. One instance per server. */
+
+import type { ListenError } from '../../../common/errors.js'
+import type { Kid } from '../../../core/kids/kid-record.js'
+import { minPortWaitMs, portWaitMs } from '../../../core/listeners/program-listeners.js'
+import type { KidNumber, ListenerNumber } from '../../../core/numbers.js'
+import { getListener, hasClosedListeners, type State } from '../../../core/state.js'
+import { isWorker, workersOf } from '../../../core/units/members.js'
+import {
+  formatListenAddress,
+  type ListenAddress,
+  parseListenAddress,
+  type SocketAddress,
+  type TcpAddress,
+} from '../../../options/listen-address.js'
+import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import type { KidNumbers } from '../../../parent/kids/spawn/kid-spec.js'
+import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
+import { firstListenerFd } from '../../../parent/kids/spawn/server-command.js'
+import type { Parent } from '../../../parent/loop/parent.js'
+import { identityOf } from '../../../system/processes/identity.js'
+import { readOrEmpty } from '../../../system/processes/proc.js'
+import {
+  type Listener,
+  reopenListener,
+  reopenOnNewPort,
+} from '../../../system/sockets/listeners.js'
+import { openListener } from '../../../system/sockets/open-listener.js'
+import { openListeners } from '../../../system/sockets/open-listeners.js'
+import { addBackupLink, restoreFromBackupLink } from '../../../system/sockets/socket-file.js'
+import { maxSharedListeners, UnboundSockets } from '../../../system/sockets/unbound.js'
+import type { ListenerReply, ListenerRequest } from '../listen-requests.js'
+import { AddressChanges } from './address-changes.js'
+import { openListenPipes } from './listen-pipes.js'
+
+export class ProgramListeners {
+  readonly sockets = new UnboundSockets()
+  readonly addressChanges = new AddressChanges()
+  /** The error of the last request, if it failed. Most programs exit after that. */
+  lastError: ListenError | undefined
+  readonly #parent: Parent
+  readonly #activatedCount: number
+  readonly #isTrial: boolean
+  /** For each listener, the id of the inherited unbound socket that it was made from. */
+  readonly #spares = new Map<ListenerNumber, number>()
+  /** Which kid has opened each listener of `listen(0)`. */
+  readonly #openers = new Map<ListenerNumber, KidNumber>()
+  /** Serializes requests, because two kids may ask for the same address at once. */
+  #queue: Promise<unknown> = Promise.resolve()
+
+  /**
+   * The first `activatedCount` listeners come from socket activation. In a trial run (`isTrial`),
+   * an address that another server holds is replaced with a free one.
+   */
+  constructor(parent: Parent, activatedCount: number, isTrial: boolean) {
+    this.#parent = parent
+    this.#activatedCount = activatedCount
+    this.#isTrial = isTrial
+  }
+
+  /** The pipes, spare sockets and settings for a kid that is about to be spawned. */
+  forKid({ number: kid, workerOf }: KidNumbers, open: OpenPipe): KidPart {
+    const { kidFds, ...pipes } = openListenPipes(
+      open,
+      (request) => this.#enqueue(kid, request),
+      (detail) => this.#parent.dispatch({ type: 'broke', kid, detail }),
+    )
+    // A worker gets the sockets of its primary, and its unit waits for the usual ports.
+    const free = workerOf === undefined ? this.sockets.free : []
+    const usual = workerOf === undefined ? this.#commonListeners() : []
+    const { state } = this.#parent
+    const waits = usual.map((number) => portWaitMs(getListener(state, number)))
+    return {
+      ...pipes,
+      unnamedFds: [...kidFds, ...free.map(({ fd }) => fd)],
+      settings: (toKidFd) => ({
+        portWaitMs: portWaitInReload(state, Math.max(0, ...waits)),
+        places: {
+          pipes: [toKidFd(kidFds[0]), toKidFd(kidFds[1])],
+          spares: Object.fromEntries(free.map(({ id, fd }) => [id, toKidFd(fd)])),
+          usual,
+          handed: this.#activatedCount,
+          knowsFree: true,
+        },
+      }),
+    }
+  }
+
+  /** Queues a request behind earlier ones. Never rejects. */
+  #enqueue(kid: KidNumber, request: ListenerRequest): Promise<ListenerReply> {
+    const reply = this.#queue.then(() => this.#handleRequest(kid, request))
+    this.#queue = reply
+    return reply
+  }
+
+  /** The listeners that every running kid serves, and that a new kid will probably claim too. */
+  #commonListeners(): ListenerNumber[] {
+    const { state } = this.#parent
+    const up = [...state.kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
+    if (up.length === 0) return []
+    const serves = (kid: Kid, number: ListenerNumber) =>
+      [kid, ...workersOf(state, kid)].some(({ listensAt }) => listensAt?.has(number))
+    return this.#findListeners((_, number) => up.every((kid) => serves(kid, number)))
+  }
+
+  /**
+   * The numbers of the matching listeners. With `isOpen` false, searches those that programs have
+   * closed.
+   */
+  #findListeners(
+    matches: (address: SocketAddress, number: ListenerNumber) => boolean | undefined,
+    isOpen = true,
+  ): ListenerNumber[] {
+    const { state, listeners } = this.#parent
+    return [...listeners.entries()]
+      .filter(([number, { address }]) => {
+        return state.listeners[number]?.open === isOpen && matches(address, number)
+      })
+      .map(([number]) => number)
+  }
+
+  async #handleRequest(kid: KidNumber, request: ListenerRequest): Promise<ListenerReply> {
+    const { state } = this.#parent
+    if ('listener' in request) {
+      const { type, listener } = request
+      // The number is untrusted. A kid may free only a listener that its program has claimed.
+      const { listensAt, stage } = state.kids.get(kid) ?? {}
+      // The program has looked for a free port, as get-port does. Now that port must be free.
+      const wasProbe = stage === 'pending' && this.#openers.get(listener) === kid
+      const immediately = (type === 'free' || wasProbe) && listensAt?.has(listener) === true
+      if (listener < state.listeners.length) this.#close(kid, listener, immediately)
+      return { type: 'alone' }
+    }
+    this.lastError = undefined
+    // The server is stopping and the kid will follow. Until then its program gets no listeners.
+    if (hasClosedListeners(state)) return this.#replyWith([])
+    const reply = await this.#find(kid, request)
+    // The kid may have died meanwhile.
+    if (reply.type !== 'at' || !state.kids.has(kid)) return reply
+    for (const { listener } of reply.places) this.#parent.setKidListening(kid, listener, true)
+    return reply
+  }
+
+  #close(kid: KidNumber, listener: ListenerNumber, immediately: boolean): void {
+    this.addressChanges.onClose(kid, listener)
+    if (!this.#parent.state.kids.has(kid)) return
+    this.#parent.dispatch({ type: 'listens', kid, listener, on: false, atOnce: immediately })
+  }
+
+  /** Opens an address, or returns the listener that already has its port. */
+  async #openTcp(kid: KidNumber, address: TcpAddress): Promise<ListenerReply> {
+    const { state } = this.#parent
+    const formatted = formatListenAddress(address)
+    const [open] = this.#findListeners((other) => formatListenAddress(other) === formatted)
+    for (const listener of open === undefined ? this.#findListeners(hasPort(address)) : []) {
+      const { closedBy } = getListener(state, listener)
+      // A running program is moving its server to another address. One that is still starting is
+      // only probing.
+      const isMoving = closedBy?.kid === kid && state.kids.get(kid)?.stage === 'up'
+      if (isMoving) this.#close(kid, listener, true)
+    }
+    const reply = open === undefined ? await this.#open(address) : this.#replyWith([open])
+    for (const { listener } of reply.type === 'at' ? reply.places : []) {
+      const isOnPort = this.#findListeners(hasPort(address)).includes(listener)
+      if (isOnPort) this.addressChanges.onListen(kid, listener, formatted)
+    }
+    return reply
+  }
+
+  /**
+   * The first `listen(0)` of each kid shares one listener, which never is one with a fixed port. A
+   * listener's name is the address that was asked for, and survives an upgrade.
+   */
+  async #openAnyPort(kid: KidNumber, address: TcpAddress): Promise<ListenerReply> {
+    const { state, listeners, options } = this.#parent
+    const isAlike = ({ name }: SocketAddress) => name === address.name
+    const own = state.kids.get(kid)
+    // A primary and its workers never share such a port.
+    const counterparts = [...state.kids.values()].filter(
+      ({ number, workerOf }) => workerOf === kid || number === own?.workerOf,
+    )
+    const [shared] = this.#findListeners(isAlike).filter((number) =>
+      counterparts.every(({ listensAt }) => !listensAt?.has(number)),
+    )
+    if (shared !== undefined) return this.#replyWith([shared])
+    // If a kid of the same release is up without such a port, the program only looks for a free
+    // one.
+    const isServing = (other: Kid) =>
+      other.stage === 'up' && other.generation === own?.generation && !isWorker(own)
+    if ([...state.kids.values()].some((other) => other.number !== kid && isServing(other))) {
+      return { type: 'alone' }
+    }
+    // Otherwise such a search would use up a socket in every reload.
+    for (const number of this.#findListeners(isAlike, false)) {
+      const reopened = reopenOnNewPort(listeners[number] as Listener, options.backlog)
+      if (reopened === undefined) continue
+      listeners[number] = reopened
+      this.#openers.set(number, kid)
+      return this.#replyWith([this.#parent.addListener(reopened)])
+    }
+    const reply = await this.#open(address)
+    if (reply.type === 'at') for (const each of reply.places) this.#openers.set(each.listener, kid)
+    return reply
+  }
+
+  async #find(
+    kid: KidNumber,
+    { type, address: text }: Extract<ListenerRequest, { address: string }>,
+  ): Promise<ListenerReply> {
+    let address: ListenAddress
+    try {
+      address = parseListenAddress(text)
+    } catch {
+      // For example an abstract socket name.
+      return { type: 'alone' }
+    }
+    const claimed = this.#parent.state.kids.get(kid)?.listensAt
+    const unclaimed = this.#findListeners((_, number) => !claimed?.has(number))
+    const isFirst = (claimed?.size ?? 0) === 0
+    if (type === 'export' && isFirst && unclaimed.length > 0) return this.#replyWith(unclaimed)
+    // A kid's first descriptors are the socket-activated listeners.
+    const activatedIndex = address.kind === 'fd' ? address.fd - firstListenerFd : -1
+    if (activatedIndex >= 0 && activatedIndex < this.#activatedCount)
+      return this.#replyWith([activatedIndex])
+    if (address.kind === 'loopback') return this.#open(address)
+    if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'alone' }
+    if (address.kind === 'tcp') {
+      if (address.port !== 0) return this.#openTcp(kid, address)
+      // A further port is for the program's own use, and its clients must reach this very process.
+      return isFirst ? this.#openAnyPort(kid, address) : { type: 'alone' }
+    }
+    const formatted = formatListenAddress(address)
+    const [existing] = this.#findListeners((other) => formatListenAddress(other) === formatted)
+    if (existing !== undefined) {
+      // Many programs unlink the socket file before they listen.
+      const { file } = this.#parent.listeners[existing] ?? {}
+      if (file !== undefined) restoreFromBackupLink(file)
+      return this.#replyWith([existing])
+    }
+    return this.#open(address)
+  }
+
+  #replyWith(numbers: readonly ListenerNumber[]): ListenerReply {
+    const places = numbers.map((listener) => ({ listener, spare: this.#spares.get(listener) }))
+    return { type: 'at', places }
+  }
+
+  async #open(address: ListenAddress): Promise<ListenerReply> {
+    const { options, state } = this.#parent
+    const identity = identityOf(options)
+    const runsAsOtherUser = identity?.changes === true
+    if (runsAsOtherUser && state.pool.everUp) {
+      // At startup a program may use the parent's privileges. Later it may not, because a kid could
+      // be compromised.
+      if (address.kind === 'unix') return { type: 'alone' }
+      if (address.kind === 'tcp' && isPrivileged(address.port))
+        return { type: 'failed', code: 'EACCES' }
+    }
+    const formatted = formatListenAddress(address)
+    // Reuse a socket that the program closed earlier at this address.
+    const [closedNumber] = this.#findListeners(
+      (other) => other.kind === 'tcp' && formatListenAddress(other) === formatted,
+      false,
+    )
+    const closedListener =
+      closedNumber === undefined ? undefined : this.#parent.listeners[closedNumber]
+    const owner = runsAsOtherUser ? { user: String(identity.uid), group: String(identity.gid) } : {}
+    const wanted = address.kind === 'unix' ? { ...address, ...owner } : address
+    try {
+      if (closedListener !== undefined) {
+        reopenListener(closedListener, options.backlog)
+        return this.#replyWith([this.#parent.addListener(closedListener)])
+      }
+      const opened = await openListeners([wanted], options.backlog, [], (one, backlog) =>
+        openListener(one, backlog, this.sockets),
+      )
+      return this.#replyWith(opened.map((listener) => this.#register(listener)))
+    } catch (error) {
+      const { code = 'EADDRINUSE' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
+      if (code === 'ENOBUFS') {
+        const max = maxSharedListeners(address.kind === 'unix' ? 1 : 4)
+        return { type: 'alone', isFull: true, max }
+      }
+      if (code === 'EADDRINUSE') {
+        // A program may probe its port on one address and then listen on another. In later kids the
+        // probe collides with the server's own listener, but it must succeed as it did in the first
+        // kid.
+        const [existing] = this.#findListeners(hasPort(address))
+        if (existing !== undefined) return this.#replyWith([existing])
+        if (this.#isTrial) return this.#open(freeAddressLike(address))
+      }
+      this.lastError = error as ListenError
+      return { type: 'failed', code }
+    }
+  }
+
+  #register(listener: Listener): ListenerNumber {
+    if (listener.file !== undefined) listener.file = addBackupLink(listener.file)
+    const number = this.#parent.addListener(listener)
+    const spare = this.sockets.take(listener.fd)
+    if (spare !== undefined) this.#spares.set(number, spare)
+    return number
+  }
+}
+
+/**
+ * How long a new kid waits for its program to listen on the old kids' ports. Undefined unless it is
+ * the first kid of a reload: otherwise no old kid drains for it, or a new kid already serves those
+ * ports.
+ */
+export function portWaitInReload(
+  { kids, generations }: State,
+  waitMs = minPortWaitMs,
+): number | undefined {
+  const up = [...kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
+  const newest = generations.canary?.generation ?? generations.current
+  // The kid of a promoted canary is replaced like an old one.
+  const isOld = ({ generation, replaceReason: outgoing }: Kid) =>
+    generation !== newest || outgoing === 'reload'
+  return up.length > 0 && up.every(isOld) ? waitMs : undefined
+}
+
+function hasPort(address: ListenAddress): (other: SocketAddress) => boolean {
+  return (other) => address.kind === 'tcp' && other.kind === 'tcp' && other.port === address.port
+}
+
+/** A free address of the same kind. */
+function freeAddressLike(address: ListenAddress): ListenAddress {
+  if (address.kind === 'unix') return { ...address, path: `${address.path}.${process.pid}` }
+  return 'port' in address ? { ...address, port: 0 } : address
+}
+
+/** Whether the port is below `ip_unprivileged_port_start`. */
+function isPrivileged(port: number): boolean {
+  const first = readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start')
+  return port > 0 && port < Number(first === '' ? 1_024 : first)
+}

@@ -1,0 +1,13 @@
+/** The plain-text error response for a request that the handler did not answer. */
+
+const reasonPhrases = {
+  400: 'Bad Request',
+  408: 'Request Timeout',
+  500: 'Internal Server Error',
+}
+
+/** Returns a complete CGI response with this status. */
+export function formatErrorResponse(status: keyof typeof reasonPhrases = 400): string {
+  const text = `${status} ${reasonPhrases[status]}`
+  return `Status: ${text}\r\nContent-Type: text/plain\r\n\r\n${text}\n`
+}

@@ -1,0 +1,145 @@
+/**
+ * The child process of an upgrade (SIGUSR2): a new parent, started from the current files on disk,
+ * that inherits the listeners.
+ */
+
+import type { ChildProcess } from 'node:child_process'
+import { Socket } from 'node:net'
+import pTimeout from 'p-timeout'
+import { linkedDirectory, toLogicalPath } from '../../common/directory.js'
+import { escapeInvisible } from '../../parent/kids/kid-output.js'
+import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
+import type { KeyedListener } from '../../parent/loop/attached.js'
+import { close, openPipe, openSocketPair } from '../../system/descriptors.js'
+import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
+import { newParentUpLine } from './system/handover.js'
+import { encodeHandover } from './system/handover-format.js'
+
+/** The old parent's handle on the new parent, until that is up. */
+export class NewParent {
+  /** Carries the state that is handed over besides the listeners. */
+  readonly socket: Socket
+  readonly #process: ChildProcess
+  /**
+   * Resolves when the new parent reports that it is up. Rejects with one sentence if it exits
+   * first.
+   */
+  readonly #ready: Promise<void>
+  /** Resolves when the new parent has exited or failed to spawn. */
+  readonly #exited: Promise<void>
+  /** Set during a graceful stop. When it fires, the new parent is killed. */
+  #killTimer: NodeJS.Timeout | undefined
+
+  /**
+   * Spawns the same command again. `env` is this parent's original environment, from which the new
+   * one reads the service manager's settings. Throws if the pipes cannot be created; `waitUntilUp`
+   * reports any later failure.
+   */
+  constructor(listeners: readonly KeyedListener[], env: NodeJS.ProcessEnv, firstKid: number) {
+    const answerPipe = openPipe()
+    let sockets: readonly [number, number] | undefined
+    try {
+      sockets = openSocketPair()
+      const { fds, env: variables } = encodeHandover(listeners, answerPipe.writeFd, firstKid)
+      const [program = '', ...args] = process.argv.slice(1)
+      const command = [...process.execArgv, toLogicalPath(program), ...args]
+      this.#process = startProcess(process.execPath, command, {
+        cwd: linkedDirectory(),
+        env: { ...env, ...variables },
+        stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1]],
+      })
+    } catch (error) {
+      close(answerPipe.readFd)
+      if (sockets !== undefined) close(sockets[0])
+      throw error
+    } finally {
+      close(answerPipe.writeFd)
+      if (sockets !== undefined) close(sockets[1])
+    }
+    this.socket = new Socket({ fd: sockets[0] })
+    // The new parent has died. Its exit reports that.
+    this.socket.on('error', () => {})
+    // The new parent must outlive this one.
+    this.#process.unref()
+    this.socket.unref()
+    this.#exited = new Promise((resolve) => {
+      this.#process.once('exit', () => resolve())
+      onSpawnError(this.#process, () => resolve())
+    })
+    this.#ready = waitForAnswer(this.#process, answerPipe.readFd)
+    this.#ready.catch(() => {})
+  }
+
+  /** The new parent's pid; -1 if it failed to spawn. */
+  get pid(): number {
+    return this.#process.pid ?? -1
+  }
+
+  /**
+   * Resolves once the new parent is up. Rejects if it exits first or is not up within `timeoutMs`.
+   * After a rejection the process is gone.
+   */
+  async waitUntilUp(timeoutMs: number): Promise<void> {
+    try {
+      await pTimeout(this.#ready, {
+        milliseconds: timeoutMs,
+        message: `the new parent did not start within ${timeoutMs} ms`,
+      })
+    } catch (error) {
+      // Wait for its exit, because it may hold resources such as the pid file's lock.
+      await this.ensureExited()
+      throw error
+    }
+  }
+
+  /**
+   * Stops the new parent: gracefully within `timeoutMs`, so that its kids finish their connections,
+   * or with 0 immediately. Resolves when it has exited.
+   */
+  stop(timeoutMs = 0): Promise<void> {
+    // Keep this process alive until the new parent has exited.
+    this.#process.ref()
+    if (timeoutMs === 0) signalProcess(this.#process, 'SIGKILL')
+    else if (this.#killTimer === undefined) {
+      // Send SIGTERM only once, because a second one would turn it into a quick stop.
+      signalProcess(this.#process, 'SIGTERM')
+      this.#killTimer = setTimeout(() => void this.stop(), timeoutMs)
+      void this.#exited.then(() => clearTimeout(this.#killTimer))
+    }
+    return this.#exited
+  }
+
+  /**
+   * Resolves when the new parent has exited. Kills it unless it is stopping gracefully, since it
+   * may then have connections.
+   */
+  ensureExited(): Promise<void> {
+    return this.#killTimer === undefined ? this.stop() : this.#exited
+  }
+}
+
+function waitForAnswer(child: ChildProcess, readFd: number): Promise<void> {
+  const answerPipe = new Socket({ fd: readFd, writable: false }).unref()
+  const isClosed = new Promise<void>((resolve) => answerPipe.once('close', () => resolve()))
+  return new Promise<void>((resolve, reject) => {
+    let reason = ''
+    // On a read error, the new parent's exit is more informative.
+    answerPipe.on('error', () => {})
+    answerPipe.on('data', (chunk) => {
+      if (String(chunk) === newParentUpLine) resolve()
+      else reason = `: ${escapeInvisible(String(chunk))}`
+    })
+    onSpawnError(child, reject)
+    child.once('exit', async (code, signal) => {
+      // Its last message may still be in the pipe.
+      await pTimeout(isClosed, { milliseconds: eofTimeoutMs, fallback: () => {} })
+      const exitDescription = signal === null ? `with exit code ${code}` : `by ${signal}`
+      // Versions before the first release cannot read the handover, and never report why they exit.
+      if (reason === '' && signal === null) {
+        reason =
+          ': see standard error for the cause; if that release is too old for an upgrade, restart the server'
+      }
+      reject(new Error(`the new parent ended ${exitDescription} before it was up${reason}`))
+    })
+  })
+}

@@ -1,0 +1,134 @@
+/**
+ * Encodes and decodes the handover of an upgrade. It must stay compatible with what other releases
+ * write.
+ */
+
+import { fstatSync } from 'node:fs'
+import { UsageError } from '../../../common/errors.js'
+import { formatListenAddress, formatNamedAddress } from '../../../options/listen-address.js'
+import type { KeyedListener } from '../../../parent/loop/attached.js'
+import type { Listener } from '../../../system/sockets/listeners.js'
+import { describeDescriptor } from '../../../system/sockets/socket-name.js'
+
+/** The environment variable that lists the listeners for the new parent. */
+export const handoverVariable = 'PREFORKD_BEQUEST'
+
+/** The new parent's first inherited descriptor. */
+const firstInheritedFd = 3
+
+/**
+ * The version of everything that passes between the two parents: this JSON, the answer, and the
+ * store's lines. docs/dev/contributing.md explains when to raise it.
+ */
+const version = 1
+
+interface EncodedHandover {
+  /** Missing in the first release, whose format is otherwise the same. */
+  readonly version?: number
+  /**
+   * The inodes of the descriptors, in order. They expose a forged or stale variable. In every
+   * version the last one is the answer pipe, so that any release can report a handover that it does
+   * not understand.
+   */
+  readonly inodes?: readonly string[]
+  readonly left?: readonly (Listener & Pick<KeyedListener, 'key'>)[]
+  /**
+   * The number of the new parent's first kid, so that no number is reused. Earlier releases start
+   * at 1.
+   */
+  readonly firstKid?: number
+}
+
+/** The decoded handover. */
+interface DecodedHandover {
+  readonly left: readonly KeyedListener[]
+  readonly answerFd: number
+  /** The socket that carries the shared store. Missing before the first release. */
+  readonly socketFd?: number | undefined
+  /** Why this release cannot take over. If set, only `answerFd` is valid. */
+  readonly refusal?: string
+  readonly firstKid?: number | undefined
+}
+
+/**
+ * Returns the descriptors (from 3 on) and the environment variable for spawning the new parent. The
+ * last descriptor is the answer pipe. The caller appends one more, a socket for all other state.
+ */
+export function encodeHandover(
+  left: readonly KeyedListener[],
+  answerFd: number,
+  firstKid: number,
+): { fds: number[]; env: Record<string, string> } {
+  const fds = [...left.map(({ listener }) => listener.fd), answerFd]
+  const handover: EncodedHandover = {
+    version,
+    inodes: fds.map(inodeOf),
+    left: left.map(({ key, listener }) => ({ key, ...listener })),
+    firstKid,
+  }
+  // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
+  const text = JSON.stringify(handover, (_, value: unknown) =>
+    typeof value === 'bigint' ? { bigint: String(value) } : value,
+  )
+  return { fds, env: { [handoverVariable]: text } }
+}
+
+/**
+ * Decodes the old parent's handover. Anyone can set the variable, so it is trusted only if this
+ * process has exactly the files that it lists. @throws UsageError otherwise
+ */
+export function decodeHandover(text: string): DecodedHandover {
+  try {
+    const parsed = JSON.parse(text, (_, value: { bigint?: string } | null) =>
+      typeof value === 'object' && value?.bigint !== undefined ? BigInt(value.bigint) : value,
+    )
+    const handover: EncodedHandover = Array.isArray(parsed) ? { left: parsed } : parsed
+    const { version: senderVersion = 1, inodes, left = [], firstKid } = handover
+    const answerFd = firstInheritedFd + (inodes === undefined ? left.length : inodes.length - 1)
+    if (inodes === undefined ? matchesLegacyList(left) : matchesInodes(inodes)) {
+      if (senderVersion > version) {
+        const refusal = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${version}): stop it, then start this release`
+        return { left: [], answerFd, refusal }
+      }
+      if (answerFd === firstInheritedFd + left.length) {
+        const listeners = left.map(({ key, ...listener }, i) => {
+          return { key, listener: { ...listener, fd: firstInheritedFd + i } }
+        })
+        return { left: listeners, answerFd, socketFd: inodes && answerFd + 1, firstKid }
+      }
+    }
+  } catch {
+    // Unparsable text was not written by preforkd either.
+  }
+  throw new UsageError(`${handoverVariable} is set, but not by preforkd: unset it`)
+}
+
+/**
+ * The old parent's addresses, in the syntax of the `listen` option. Empty if this process was not
+ * started by an upgrade. @throws UsageError like `decodeHandover`
+ */
+export function inheritedAddresses(env: NodeJS.ProcessEnv): readonly string[] {
+  const text = env[handoverVariable]
+  if (text === undefined) return []
+  return decodeHandover(text).left.map(({ listener }) => formatNamedAddress(listener.address))
+}
+
+function matchesInodes(inodes: readonly string[]): boolean {
+  return inodes.length > 0 && inodes.every((inode, i) => inode === inodeOf(firstInheritedFd + i))
+}
+
+/**
+ * Before the first release, the handover was a list without inodes and had no socket. So compare
+ * the addresses instead.
+ */
+function matchesLegacyList(left: NonNullable<EncodedHandover['left']>): boolean {
+  const areSame = left.every(
+    ({ address }, i) => describeDescriptor(firstInheritedFd + i) === formatListenAddress(address),
+  )
+  return left.length > 0 && areSame && fstatSync(firstInheritedFd + left.length).isFIFO()
+}
+
+/** The inode of an open file. Throws if there is no such descriptor. */
+function inodeOf(fd: number): string {
+  return String(fstatSync(fd, { bigint: true }).ino)
+}

@@ -1,0 +1,67 @@
+/**
+ * Selects the kids that seem blocked, so that the parent can take their stacks. Pure; called once
+ * per second.
+ */
+
+import type { Kid } from '../../core/kids/kid-record.js'
+import type { KidNumber } from '../../core/numbers.js'
+
+const never = Number.POSITIVE_INFINITY
+
+/**
+ * A kid normally answers a ping or an order within a millisecond. After this long, it is suspected
+ * of being blocked.
+ */
+const suspectAfterMs = 500
+/**
+ * At most this many kids are examined per window. If more block at once, they usually have the same
+ * cause.
+ */
+const maxExaminationsPerWindow = 3
+const windowMs = 10_000
+
+/** When each kid's last examination began. */
+export type ExaminationTimes = ReadonlyMap<KidNumber, number>
+
+/**
+ * Returns the kids to examine now, and the time at which the next one becomes due (Infinity if none
+ * does).
+ */
+export function findSuspectedKids(kids: Iterable<Kid>, examined: ExaminationTimes, now: number) {
+  let budget = maxExaminationsPerWindow
+  for (const at of examined.values()) if (at > now - windowMs) budget--
+  const due: KidNumber[] = []
+  let next = never
+  for (const kid of kids) {
+    const from = suspectedFrom(kid)
+    const at = examined.get(kid.number)
+    // A kid that has been silent since its last examination is still doing the same thing.
+    if (from === never || (at !== undefined && at > kid.lastStatusAt)) continue
+    if (from > now) next = Math.min(next, from)
+    else if (due.length < budget) due.push(kid.number)
+  }
+  return { kids: due, next }
+}
+
+/**
+ * The time from which a kid is suspected: no later than halfway to the timeout that would kill it.
+ */
+export function suspectedFrom(kid: Kid): number {
+  const {
+    stage,
+    since,
+    lastStatusAt: heardAt,
+    deadline,
+    ping,
+    order,
+    timeouts: patience,
+    inspectedAt,
+  } = kid
+  if (stage === 'killed' || inspectedAt !== undefined) return never
+  // A kid that is not up gets no pings, so judge by how long it has been silent.
+  if (stage !== 'up') return (Math.max(since, heardAt) + deadline) / 2
+  const byPing =
+    ping === undefined ? never : ping.since + Math.min(suspectAfterMs, patience.hangMs / 2)
+  if (order === undefined || order.isStanding || patience.mayBlock) return byPing
+  return Math.min(byPing, order.at + Math.min(suspectAfterMs, patience.answerMs / 2))
+}

@@ -1,0 +1,226 @@
+/**
+ * The file watcher of `preforkd --watch`: reports changes to given files, or to files in given
+ * folders.
+ */
+
+import { existsSync, readdirSync, readlinkSync, watch } from 'node:fs'
+import { basename, dirname, join, resolve, sep } from 'node:path'
+import { isRemote, pollDirectory } from './polling.js'
+
+/** Changes are debounced, because an editor saves several files at once. */
+const debounceMs = 100
+/** Each watched directory uses one of the user's inotify watches. */
+const maxDirectories = 1_000
+/** How many missing ancestor directories a file may have. */
+const maxMissingAncestors = 20
+
+/** The exhausted resource for each inotify(7) error. */
+const inotifyLimitMessages: Readonly<Record<string, string>> = {
+  EMFILE: 'the inotify instance limit was reached (fs.inotify.max_user_instances)',
+  ENOSPC: 'the inotify watch limit was reached (fs.inotify.max_user_watches)',
+}
+
+export interface WatchTargets {
+  /** Directories to watch recursively, except for node_modules and names that begin with a dot. */
+  readonly directories: readonly string[]
+  /** Individual files to watch, including the symlinks on their paths. */
+  readonly files: readonly string[]
+  /** Files to ignore, because the server itself writes them. */
+  readonly except: readonly string[]
+}
+
+/**
+ * Watches each directory separately, because the recursive mode of fs.watch also walks
+ * node_modules. Editors replace files on save, so a single file is watched through its directory.
+ */
+export class FileWatcher {
+  readonly #onChange: (path: string) => void
+  #targets: WatchTargets = { directories: [], files: [], except: [] }
+  #files: ReadonlySet<string> = new Set()
+  /** The files passed to `add`. */
+  readonly #loaded = new Set<string>()
+  /** Missing directories of loaded files, until their creation has been reported. */
+  #missing = new Set<string>()
+  #watchers = new Map<string, { pollNow?(): void; close(): void }>()
+  #timer: NodeJS.Timeout | undefined
+  #firstChangedPath = ''
+  #onPollingFallback: (pollingReason: string) => void
+
+  /**
+   * `onChange` receives the first path of each burst of changes. `onPollingFallback` receives the
+   * reason if polling is needed.
+   */
+  constructor(
+    onChange: (path: string) => void,
+    onPollingFallback: (pollingReason: string) => void = () => {},
+  ) {
+    this.#onChange = onChange
+    this.#onPollingFallback = onPollingFallback
+  }
+
+  /**
+   * Replaces the watched set with `targets` and the `loaded` files (see `add`). No change is missed
+   * during the switch.
+   */
+  begin(targets: WatchTargets, loaded: Iterable<Iterable<string>> = []): void {
+    const [oldWatchers, missed] = [this.#watchers, this.#missing]
+    this.#watchers = new Map()
+    this.#missing = new Set()
+    this.#targets = targets
+    this.#files = new Set(targets.files.flatMap(symlinkChain))
+    this.#loaded.clear()
+    for (const file of this.#files) this.#watch(dirname(file))
+    for (const directory of targets.directories) this.#watchTree(directory)
+    for (const files of loaded) this.add(files)
+    // The new watchers cannot see directories that were created just before they started.
+    for (const directory of missed) this.#reportIfCreated(directory)
+    for (const watcher of oldWatchers.values()) {
+      watcher.pollNow?.()
+      watcher.close()
+    }
+  }
+
+  /**
+   * Watches these files, even if they do not exist yet. Deleting one does not count as a change,
+   * because some programs write a module, load it and delete it.
+   */
+  add(files: Iterable<string>): void {
+    for (const file of files) {
+      this.#loaded.add(file)
+      let directory = dirname(file)
+      let first: string | undefined
+      for (let missing = 0; missing < maxMissingAncestors && !existsSync(directory); missing++) {
+        first = directory
+        directory = dirname(directory)
+      }
+      this.#watch(directory)
+      if (first === undefined) continue
+      this.#missing.add(first)
+      this.#reportIfCreated(first)
+    }
+  }
+
+  /** Reports a change to `path`, after the debounce delay. */
+  reportChange(path: string): void {
+    if (this.#timer === undefined) this.#firstChangedPath = path
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined
+      this.#onChange(this.#firstChangedPath)
+    }, debounceMs)
+  }
+
+  /** The number of watched directories. */
+  get directories(): number {
+    return this.#watchers.size
+  }
+
+  /** Stops watching and discards unreported changes. */
+  close(): void {
+    clearTimeout(this.#timer)
+    for (const watcher of this.#watchers.values()) watcher.close()
+    this.#watchers.clear()
+  }
+
+  #watchTree(directory: string): void {
+    if (this.#watchers.size >= maxDirectories) return
+    this.#watch(directory)
+    try {
+      for (const entry of readdirSync(directory, { withFileTypes: true })) {
+        if (entry.isDirectory() && !isIgnoredName(entry.name)) {
+          this.#watchTree(join(directory, entry.name))
+        }
+      }
+    } catch {
+      // The path is a file, or it is gone.
+      this.#unwatch(directory)
+    }
+  }
+
+  #watch(directory: string): void {
+    if (this.#watchers.has(directory) || this.#watchers.size >= maxDirectories) return
+    const onEvent = (name: string | null) => this.#onEvent(directory, name)
+    let pollingReason: string | undefined = `${directory} is on a network file system`
+    try {
+      if (!isRemote(directory)) {
+        const watcher = watch(directory, (_, name) => onEvent(name))
+        watcher.on('error', () => this.#unwatch(directory))
+        this.#watchers.set(directory, watcher)
+        return
+      }
+    } catch (error) {
+      pollingReason = inotifyLimitMessages[(error as NodeJS.ErrnoException).code ?? '']
+      // A directory that is gone or unreadable is simply not watched.
+      if (pollingReason === undefined) return
+    }
+    this.#watchers.set(directory, pollDirectory(directory, onEvent))
+    this.#onPollingFallback(pollingReason)
+    // Warn only once.
+    this.#onPollingFallback = () => {}
+  }
+
+  #onEvent(directory: string, name: string | null): void {
+    const path = name === null ? directory : join(directory, name)
+    if (this.#missing.has(path)) this.#reportIfCreated(path)
+    if (!this.#isRelevant(path)) return
+    // The path may be a new directory.
+    if (this.#isInWatchedTree(path)) this.#watchTree(path)
+    this.reportChange(path)
+  }
+
+  #reportIfCreated(directory: string): void {
+    if (!existsSync(directory)) return
+    this.#missing.delete(directory)
+    this.reportChange(directory)
+  }
+
+  #isRelevant(path: string): boolean {
+    if (this.#files.has(path)) return true
+    if (this.#loaded.has(path)) return existsSync(path)
+    return this.#isInWatchedTree(path) && !this.#targets.except.includes(path)
+  }
+
+  #isInWatchedTree(path: string): boolean {
+    return this.#targets.directories.some((directory) => {
+      const isBelow = path.startsWith(directory + sep)
+      return isBelow && !path.slice(directory.length).split(sep).some(isIgnoredName)
+    })
+  }
+
+  #unwatch(directory: string): void {
+    this.#watchers.get(directory)?.close()
+    this.#watchers.delete(directory)
+  }
+}
+
+function isIgnoredName(name: string): boolean {
+  return name === 'node_modules' || basename(name).startsWith('.')
+}
+
+/** The most symlinks that Linux follows in one path. */
+const maxSymlinks = 40
+
+/**
+ * Returns the path, each symlink along it, and the resolved file. A deploy may switch any of those
+ * links: `current` in /srv/shop/current/handler.js, or `..data` in a Kubernetes volume.
+ */
+export function symlinkChain(path: string): string[] {
+  const chain = [path]
+  let resolved = path
+  /** The end of the prefix that has been checked. */
+  let end = 0
+  for (let links = 0; end < resolved.length && links < maxSymlinks; ) {
+    const next = resolved.indexOf(sep, end + 1)
+    end = next === -1 ? resolved.length : next
+    const link = resolved.slice(0, end)
+    try {
+      resolved = resolve(dirname(link), readlinkSync(link), `.${resolved.slice(end)}`)
+      chain.push(link, resolved)
+      links++
+      end = 0
+    } catch {
+      // The prefix is not a symlink, or does not exist right now.
+    }
+  }
+  return [...new Set(chain)]
+}

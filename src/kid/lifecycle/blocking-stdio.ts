@@ -1,0 +1,33 @@
+/** Makes a kid's writes to stdout and stderr synchronous, as they are for a file or a terminal. */
+
+import { SystemError } from '../../common/errors.js'
+import { setNonBlocking } from '../../system/descriptors.js'
+
+/**
+ * Node.js buffers in memory whatever a full pipe does not accept, and `process.exit()` discards
+ * that buffer: after a 64 kB burst of output, the app's last error would be lost. The buffer is
+ * also unbounded. The parent never stops reading, even if its own log is stuck, so a blocking write
+ * waits only briefly.
+ */
+export function makeStdioBlocking(): void {
+  for (const [name, fd] of Object.entries({ stdout: 1, stderr: 2 })) {
+    const original = Object.getOwnPropertyDescriptor(process, name)
+    const create = original?.get
+    if (original === undefined || create === undefined || !original.configurable) continue
+    // Node.js sets O_NONBLOCK when it creates the stream, on first use.
+    Object.defineProperty(process, name, {
+      ...original,
+      get(): unknown {
+        const stream: unknown = create.call(process)
+        Object.defineProperty(process, name, original)
+        try {
+          setNonBlocking(fd, false)
+        } catch (error) {
+          // The app has closed the descriptor.
+          if (!(error instanceof SystemError)) throw error
+        }
+        return stream
+      },
+    })
+  }
+}

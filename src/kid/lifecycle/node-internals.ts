@@ -1,0 +1,244 @@
+/** Everything in Node.js that preforkd patches, and everything undocumented that it relies on. */
+
+/*
+ * Most of these would fail silently in a new release, so a kid probes them on one that we have not
+ * tested. Add a row with every new patch or private field.
+ */
+
+import { EventEmitter } from 'node:events'
+import { createRequire } from 'node:module'
+
+/** The releases on which `npm run test:nodes` has passed. Minor releases get backports. */
+const testedReleases = ['20.20', '22.24', '24.24', '26.15']
+
+export interface NodeInternal {
+  readonly name: string
+  /** `patch`: we replace or wrap it. `private`: we rely on it, and Node.js does not document it. */
+  readonly kind: 'patch' | 'private'
+  /** What it is for. This stops working if Node.js changes it. */
+  readonly purpose: string
+  /**
+   * Whether it is still as we expect. A probe is synchronous, runs before our patches, and opens no
+   * port. Missing for patches of documented functions, and where only real traffic would show it.
+   */
+  readonly probe?: () => boolean
+}
+
+// biome-ignore format: one row a line
+export const nodeInternals: readonly NodeInternal[] = [
+  // The process
+  { kind: 'private', name: 'Module._load(), process.mainModule', purpose: 'loading a CommonJS entry with its require hooks', probe: () => hasFunction(builtin('module'), '_load') },
+  { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath', purpose: 'hiding our own flags from the program and its child processes' },
+  { kind: 'patch', name: 'the getters of process.stdout and process.stderr', purpose: 'blocking writes, so that no output is lost at exit', probe: hasStdioGetters },
+  { kind: 'patch', name: 'process.setuid(), seteuid(), setgid(), setegid()', purpose: 'keeping the signal that kills a kid when its parent dies' },
+  { kind: 'patch', name: 'process.send, process.connected, process.disconnect()', purpose: 'messages between kids, and waitReady' },
+  { kind: 'private', name: 'WATCH_REPORT_DEPENDENCIES, which makes the module loader call process.send', purpose: 'finding the files for --watch' },
+  { kind: 'private', name: 'process._debugEnd()', purpose: 'closing the inspector after a stack trace was taken', probe: () => !process.features.inspector || hasFunction(process, '_debugEnd') },
+  { kind: 'private', name: 'the handler of SIGUSR1, and the text "Debugger listening on"', purpose: 'stack traces of blocked kids' },
+
+  // node:net and node:dgram
+  { kind: 'patch', name: 'listen(), close(), address(), getConnections(), listening and asyncDispose of net.Server', purpose: 'serving the listeners of the parent' },
+  { kind: 'private', name: 'the options of net.createServer() as properties of the server', purpose: 'applying them to accepted connections', probe: keepsServerOptions },
+  { kind: 'private', name: 'the list of options of net.createServer()', purpose: 'applying every option to accepted connections', probe: hasNoNewServerOption },
+  { kind: 'private', name: 'pauseOnCreate and emitClose of net.Socket', purpose: 'pauseOnConnect, and the close event of connections', probe: readsSocketOptions },
+  { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(builtin('net').Socket.prototype, '_read') },
+  { kind: 'patch', name: 'the addresses and bytesRead of an accepted socket', purpose: 'the PROXY protocol' },
+  { kind: 'patch', name: 'connect(), ref() and unref() of net.Socket; _write() and _writev() of Unix sockets; ref() and unref() of child processes', purpose: 'waiting for pending work, and noticing a probe of our own port' },
+  { kind: 'patch', name: 'bind() and bindSync() of dgram.Socket', purpose: 'binding without a cluster primary' },
+  { kind: 'private', name: 'reuseAddr in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid', probe: hasUdpState },
+
+  // node:cluster
+  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, cluster.worker and cluster.workers', purpose: 'messages between the kids of a program that does not fork', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'isPrimary')?.writable === true },
+  { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of a program a kid', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'settings')?.writable === true },
+  { kind: 'patch', name: 'process.disconnect() of a worker, and send() of its child process', purpose: "closing a worker's servers, and freeing the slot of a socket that was sent" },
+  { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the program does not see' },
+  { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(Reflect.get(builtin('cluster'), 'setupPrimary') ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
+  { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (builtin('cluster').Worker)(), 'state') === 'none' },
+  { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
+
+  // node:http
+  { kind: 'patch', name: 'emit(), close() and closeIdleConnections() of an HTTP server, and its listeners for request', purpose: 'slots, draining, metrics and the access log' },
+  { kind: 'patch', name: 'end() and writeHead() of single responses', purpose: 'abandoned requests and declined upgrades' },
+  { kind: 'private', name: 'a timeout event that is handled keeps its HTTP connection', purpose: 'keep-alive connections of proxies', probe: keepsSocketAtTimeout },
+  { kind: 'private', name: 'response._keepAliveTimeout', purpose: 'the Keep-Alive header for proxies', probe: () => writeHead({ _keepAliveTimeout: 7_000 })._header.includes('timeout=7') },
+  { kind: 'private', name: 'response.shouldKeepAlive', purpose: 'Connection: close while a kid drains', probe: () => writeHead({ shouldKeepAlive: false })._header.includes('Connection: close') },
+  { kind: 'private', name: 'response._last', purpose: 'knowing the last response of a connection', probe: () => writeHead({ shouldKeepAlive: false })._last && !writeHead({})._last },
+  { kind: 'private', name: 'calling EventEmitter again for captureRejections', purpose: 'answering a rejected request with 500', probe: capturesRejectionsLater },
+  { kind: 'private', name: 'the property listener of a wrapped listener', purpose: 'removing and listing the listeners of a server', probe: unwrapsListeners },
+  { kind: 'private', name: 'the parser reads the body of an upgrade from Node.js 26 on; server.shouldUpgradeCallback', purpose: 'declining an upgrade to h2c' },
+
+  // node:tls
+  { kind: 'private', name: 'TLSSocket._parent', purpose: 'slots, draining and metrics for HTTPS', probe: hasTlsParent },
+  { kind: 'patch', name: 'the prototype of an accepted TLSSocket', purpose: 'ending TLS connections like plain ones', probe: inheritsSocketMethods },
+  { kind: 'private', name: 'requestCert, rejectUnauthorized and ca as properties of tls.Server', purpose: 'separate session tickets for different client rules', probe: keepsTlsOptions },
+
+  // Pending work
+  { kind: 'patch', name: 'setTimeout() in all its forms, and scheduler.wait()', purpose: 'waiting for timers while a kid drains' },
+  { kind: 'private', name: '_idleNext, _idlePrev, _idleStart, _idleTimeout, _repeat and _onTimeout of timers', purpose: 'waiting for timers while a kid drains', probe: hasTimerLists },
+  { kind: 'private', name: 'the names in process.getActiveResourcesInfo()', purpose: 'waiting for files, DNS and new connections while a kid drains', probe: namesFileRequests },
+]
+
+/**
+ * One warning for each internal that has changed. None on a tested release, which is not probed.
+ */
+export function warningsAboutInternals(version = process.versions.node): string[] {
+  if (testedReleases.some((release) => version.startsWith(`${release}.`))) return []
+  return nodeInternals
+    .filter(hasChanged)
+    .map(
+      ({ name, purpose }) =>
+        `untested Node.js: ${version} has changed ${name}, which preforkd needs for ${purpose}; update preforkd, or use Node.js ${testedReleases.join(', ')}`,
+    )
+}
+
+function hasChanged({ probe }: NodeInternal): boolean {
+  try {
+    return probe?.() === false
+  } catch (error) {
+    // The permission model may forbid a probe.
+    return (error as NodeJS.ErrnoException).code !== 'ERR_ACCESS_DENIED'
+  }
+}
+
+interface Builtins {
+  cluster: typeof import('node:cluster')
+  dgram: typeof import('node:dgram')
+  fs: typeof import('node:fs')
+  http: typeof import('node:http')
+  module: object
+  net: typeof import('node:net')
+  timers: typeof import('node:timers')
+  tls: typeof import('node:tls')
+}
+
+/** Loaded only for a probe: most kids need neither node:tls nor node:dgram. */
+function builtin<Name extends keyof Builtins>(name: Name): Builtins[Name] {
+  return createRequire('/')(`node:${name}`)
+}
+
+const noop = () => {}
+
+function hasFunction(owner: object, name: string): boolean {
+  return typeof Reflect.get(owner, name) === 'function'
+}
+
+function hasAll(owner: object, expected: object): boolean {
+  return Object.entries(expected).every(([name, value]) => Reflect.get(owner, name) === value)
+}
+
+function hasStdioGetters(): boolean {
+  return ['stdout', 'stderr'].every((name) => {
+    const { get, configurable } = Object.getOwnPropertyDescriptor(process, name) ?? {}
+    return get !== undefined && configurable === true
+  })
+}
+
+const serverOptions = {
+  allowHalfOpen: true,
+  pauseOnConnect: true,
+  noDelay: true,
+  keepAlive: true,
+  highWaterMark: 1_234,
+}
+
+function keepsServerOptions(): boolean {
+  const server = new (builtin('net').Server)({ ...serverOptions, keepAliveInitialDelay: 7_000 })
+  return hasAll(server, { ...serverOptions, keepAliveInitialDelay: 7 })
+}
+
+/** Only the source of the constructor shows an option that we do not know. */
+function hasNoNewServerOption(): boolean {
+  const known = [...Object.keys(serverOptions), 'keepAliveInitialDelay', 'blockList']
+  const used = [...`${builtin('net').Server}`.matchAll(/\boptions\??\.(\w+)/g)]
+  return used.every(([, name]) => known.includes(`${name}`))
+}
+
+function readsSocketOptions(): boolean {
+  const source = `${builtin('net').Socket}`
+  return source.includes('.pauseOnCreate') && /emitClose( =|:) false/.test(source)
+}
+
+function hasUdpState(): boolean {
+  const socket = builtin('dgram').createSocket({ type: 'udp4', reuseAddr: true })
+  const symbols = Object.getOwnPropertySymbols(socket)
+  const key = symbols.find(({ description }) => description === 'state symbol')
+  const hasState = key !== undefined && Reflect.get(socket, key).reuseAddr === true
+  socket.close()
+  return hasState
+}
+
+function keepsSocketAtTimeout(): boolean {
+  const socket = new (builtin('net').Socket)()
+  const server = new (builtin('http').Server)().on('timeout', noop)
+  server.emit('connection', socket)
+  const isKept = socket.emit('timeout') && !socket.destroyed
+  socket.destroy()
+  return isKept
+}
+
+/** A response with these fields, after it has made its header. */
+function writeHead(fields: object): { _header: string; _last: boolean } {
+  const { IncomingMessage, ServerResponse } = builtin('http')
+  const request = new IncomingMessage(new (builtin('net').Socket)())
+  Object.assign(request, { httpVersionMajor: 1, httpVersionMinor: 1 })
+  return Object.assign(new ServerResponse(request), fields).writeHead(200) as never
+}
+
+function capturesRejectionsLater(): boolean {
+  let isCaptured = false
+  const then = () => {
+    isCaptured = true
+  }
+  const emitter = new EventEmitter().on('event', () => ({ then }))
+  EventEmitter.call(emitter, { captureRejections: true })
+  emitter.emit('event')
+  return isCaptured
+}
+
+function unwrapsListeners(): boolean {
+  const wrapper = Object.assign(() => {}, { listener: noop })
+  return new EventEmitter().on('event', wrapper).listeners('event')[0] === noop
+}
+
+function hasTlsParent(): boolean {
+  const { createSecureContext, TLSSocket } = builtin('tls')
+  const socket = new (builtin('net').Socket)()
+  // Without `ca`, Node.js would load its root certificates.
+  const secureContext = createSecureContext({ ca: [] })
+  const secure = new TLSSocket(socket, { isServer: true, secureContext })
+  const hasParent = Reflect.get(secure, '_parent') === socket
+  secure.on('error', noop).destroy()
+  return hasParent
+}
+
+/** Our methods call those of `net.Socket`, and would skip an override in `TLSSocket`. */
+function inheritsSocketMethods(): boolean {
+  const { prototype } = builtin('tls').TLSSocket
+  const methods = ['destroy', 'destroySoon', 'emit', 'end', 'push', 'resetAndDestroy']
+  return methods.every((name) => !Object.hasOwn(prototype, name))
+}
+
+function keepsTlsOptions(): boolean {
+  const options = { requestCert: true, rejectUnauthorized: false, ca: [] }
+  return hasAll(new (builtin('tls').Server)(options), options)
+}
+
+function hasTimerLists(): boolean {
+  const { setTimeout, clearTimeout } = builtin('timers')
+  // No other timer has this delay, so it is alone in its list.
+  const delayMs = 987_654_321
+  const timer = setTimeout(noop, delayMs)
+  const list: object = Reflect.get(timer, '_idlePrev') ?? {}
+  const isAsExpected =
+    hasAll(timer, { _idleNext: list, _idleTimeout: delayMs, _repeat: null }) &&
+    hasAll(list, { _idleNext: timer, _idlePrev: timer }) &&
+    hasFunction(timer, '_onTimeout') &&
+    typeof Reflect.get(timer, '_idleStart') === 'number'
+  clearTimeout(timer)
+  return isAsExpected
+}
+
+function namesFileRequests(): boolean {
+  builtin('fs').access('/', noop)
+  return process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'))
+}

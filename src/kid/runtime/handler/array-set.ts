@@ -1,0 +1,80 @@
+/** An insertion-ordered set, backed by an array, for short-lived objects such as connections. */
+
+/** The array is not compacted while it has fewer holes than this. */
+const minHolesToCompact = 32
+
+/*
+ * A `Set` allocates a new hash table every few changes, and the old table points to the new one.
+ * After a major GC, an old table sits in V8's old generation and retains all later tables and their
+ * members. So every connection survived until the next major GC, and each took a third longer. This
+ * set reuses one array.
+ */
+export class ArraySet<T extends object> {
+  /** The number of members. Read-only for callers. */
+  size = 0
+  /** The property in which each member stores its array index. */
+  readonly #indexKey = Symbol('at')
+  readonly #entries: (T | undefined)[] = []
+  /** All entries before this index are holes. */
+  #first = 0
+
+  /** The oldest member. */
+  get first(): T | undefined {
+    while (this.#first < this.#entries.length && this.#entries[this.#first] === undefined) {
+      this.#first++
+    }
+    return this.#entries[this.#first]
+  }
+
+  has(member: T): boolean {
+    return (member as Indexed)[this.#indexKey] !== undefined
+  }
+
+  /** Appends a member, unless it is already in the set. */
+  add(member: T): void {
+    if ((member as Indexed)[this.#indexKey] !== undefined) return
+    if (this.#entries.length >= 2 * this.size + minHolesToCompact) this.#compact()
+    ;(member as Indexed)[this.#indexKey] = this.#entries.length
+    this.#entries.push(member)
+    this.size++
+  }
+
+  /** Returns false if it was not a member. */
+  delete(member: T): boolean {
+    const index = (member as Indexed)[this.#indexKey]
+    if (index === undefined) return false
+    this.#entries[index] = undefined
+    ;(member as Indexed)[this.#indexKey] = undefined
+    this.size--
+    return true
+  }
+
+  clear(): void {
+    for (const member of this) this.delete(member)
+  }
+
+  /**
+   * Iterates in insertion order. Members that are added or deleted during the iteration are
+   * skipped.
+   */
+  *[Symbol.iterator](): Iterator<T> {
+    for (const member of this.#entries.slice(this.#first)) {
+      if (member !== undefined && this.has(member)) yield member
+    }
+  }
+
+  #compact(): void {
+    let length = 0
+    for (const member of this.#entries) {
+      if (member === undefined) continue
+      this.#entries[length] = member
+      ;(member as Indexed)[this.#indexKey] = length++
+    }
+    // Truncating keeps the backing store, so clear the tail or it would retain those members.
+    this.#entries.fill(undefined, length)
+    this.#entries.length = length
+    this.#first = 0
+  }
+}
+
+type Indexed = Record<symbol, number | undefined>

@@ -1,0 +1,27 @@
+/**
+ * The symbols through which copies of this package find each other's objects. An app may import a
+ * different release than its kid runs.
+ */
+
+/*
+ * A key without a number is version 1. An incompatible change needs a new key, and a copy that does
+ * not find its key must cope without it. Only `HttpService` carries its own version, because a
+ * handler without the key would be mistaken for an app. See docs/dev/contributing.md.
+ */
+
+/** On a socket: the `Kid` that serves it. */
+export const kidOfSocket = Symbol.for('preforkd.kid')
+/** On a TLS socket: the accepted socket under it. */
+export const acceptedOfSocket = Symbol.for('preforkd.accepted')
+/** On a kid: the `Slot` of its connection, and its version 1 adapter. */
+export const slotOfKid = Symbol.for('preforkd.slot.2')
+export const slot1OfKid = Symbol.for('preforkd.slot')
+/** On a kid: its `ExitHooks`. */
+export const exitHooksOfKid = Symbol.for('preforkd.lastWords')
+/**
+ * On `process`, in a program that calls `listen()`: a promise of the `Kid`, which settles when it
+ * can send messages.
+ */
+export const kidOfProgram = Symbol.for('preforkd.program')
+/** On a handler made by `http`: its `HttpService`. */
+export const serviceOfHandler = Symbol.for('preforkd.http')

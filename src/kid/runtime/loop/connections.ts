@@ -1,0 +1,181 @@
+/** The set of a kid's connections: starts, finds, polls, detaches and destroys them. */
+
+import type { Socket } from 'node:net'
+import type { OrderCommand } from '../../../protocol/commands.js'
+import { MAX_REPORTED } from '../../../protocol/limits.js'
+import { connectionsThatFit, parkedThatFit } from '../../../system/processes/descriptor-limits.js'
+import { acceptedSocketOf, type Serve } from '../contract.js'
+import { ArraySet } from '../handler/array-set.js'
+import type { Detached, KidListener } from '../handler/handler.js'
+import { Connection, type ConnectionOwner } from './connection.js'
+import type { DetachedConnections } from './detached.js'
+import { isIdleConnection, isQuiet } from './idle-connections.js'
+import { type HandleParts, KidHandle } from './kid-handle.js'
+import type { Loop } from './loop.js'
+import { ParkedLimit } from './parked-limit.js'
+import { QueueDelay } from './queue-delay.js'
+import type { World } from './world.js'
+
+/** How often to check for disconnects that no socket event has reported. */
+const pollIntervalMs = 1_000
+
+export class Connections implements ConnectionOwner {
+  readonly loop: Loop
+  readonly world: World
+  readonly settings: HandleParts['inheritance']['settings']
+  readonly delays: QueueDelay
+  readonly crowd: ParkedLimit
+  readonly supportsParking: boolean
+  readonly supportsEndReasons: boolean
+  readonly sockets = new ArraySet<Connection>()
+  readonly onEmpty: () => void
+  /** Set once the handler has loaded. */
+  serve: Serve | undefined
+  readonly #parts: HandleParts
+  readonly #detached: DetachedConnections
+  /** How many connections fit within the descriptor limit. */
+  readonly #maxConnections: number
+  #pollTimer: object | undefined
+
+  constructor(parts: HandleParts, loop: Loop, detached: DetachedConnections, onEmpty: () => void) {
+    this.#parts = parts
+    this.loop = loop
+    const { world } = loop
+    this.world = world
+    this.delays = new QueueDelay(world)
+    loop.server = this
+    this.#detached = detached
+    this.onEmpty = onEmpty
+    const { features, settings, listeners, isUnbounded } = parts.inheritance
+    this.settings = settings
+    this.supportsParking = features.has('parking')
+    this.supportsEndReasons = features.has('ends')
+    const { maxParked, slots } = settings
+    const limit = world.descriptorLimit()
+    this.#maxConnections = connectionsThatFit(listeners.length, limit)
+    const parkedLimit = parkedThatFit(maxParked, { slots, listeners: listeners.length }, limit)
+    // Active connections take precedence over parked ones.
+    const spareDescriptors = () =>
+      this.#maxConnections - slots - loop.scheduler.working - detached.count
+    this.crowd = new ParkedLimit(
+      world,
+      loop.scheduler,
+      isUnbounded ? spareDescriptors : () => parkedLimit,
+    )
+  }
+
+  get freeDescriptors(): number {
+    return this.#maxConnections - this.sockets.size - this.#detached.count
+  }
+
+  get isOverfull(): boolean {
+    const { rules, working } = this.loop.scheduler
+    return rules.isUnbounded && working > rules.slots && this.delays.othersHaveRoom
+  }
+
+  /**
+   * Whether only idle, long-lived connections are left, so that no client is waiting for a
+   * response.
+   */
+  get areAllIdle(): boolean {
+    for (const connection of this.sockets) {
+      if (!connection.isOpen || !isIdle(connection, this.world)) return false
+    }
+    return true
+  }
+
+  /**
+   * Starts serving an accepted descriptor, which the connection then owns. It holds a slot, except
+   * for a `queue` order. With `isGone`, the client has already disconnected and the descriptor is
+   * just closed.
+   */
+  begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void {
+    const connection = new Connection(this, order.seq, listener, isGone ? undefined : fd)
+    if (order.type === 'queue') connection.beginParked()
+    if (isGone) {
+      this.world.close(fd)
+      this.loop.dispatch({ type: 'over', connection, outcome: 'skip' })
+      return
+    }
+    this.sockets.add(connection)
+    // The new connection may leave too few descriptors for the parked ones.
+    if (this.loop.scheduler.rules.isUnbounded || this.loop.scheduler.parked > 0)
+      this.crowd.checkLimit()
+    this.#pollTimer ??= this.world.setTimeout(this.#poll, pollIntervalMs).unref()
+    connection.start((this.serve as Serve)(fd, new KidHandle(this.#parts, connection)))
+  }
+
+  /** Implements `Kid.detach`, including its errors. */
+  detach(socket: Socket, detached: Detached): void {
+    const connection = this.#find(socket)
+    const served = connection?.served
+    if (connection === undefined || connection.runningWork === 0 || !served || socket.destroyed) {
+      throw new Error(
+        'detach: this socket does not belong to this kid, is closed, or has lost its slot',
+      )
+    }
+    const onEnd = this.#detached.add(served, detached)
+    this.sockets.delete(connection)
+    connection.detach(onEnd)
+  }
+
+  #find(socket: Socket): Connection | undefined {
+    const accepted = acceptedSocketOf(socket)
+    for (const connection of this.sockets) {
+      if (connection.isOpen && connection.served?.socket === accepted) return connection
+    }
+    return undefined
+  }
+
+  /**
+   * Reports the client address of each connection that holds a slot. Returns the number of lines
+   * sent.
+   */
+  reportClients(): number {
+    if (!this.#parts.inheritance.features.has('clients')) return 0
+    let reported = 0
+    for (const { isOpen, served, runningWork, seq } of this.sockets) {
+      const text = isOpen && runningWork > 0 ? served?.client : undefined
+      if (text === undefined || text === '') continue
+      if (reported === MAX_REPORTED) break
+      reported++
+      this.loop.dispatch({ type: 'tell', status: { type: 'client', seq, text } })
+    }
+    return reported
+  }
+
+  destroyAll(): void {
+    for (const { served } of this.sockets) served?.destroy()
+  }
+
+  /**
+   * Polls connections that have lasted for a full interval. Parked ones are skipped: they have a
+   * reader, so their sockets report a disconnect.
+   */
+  readonly #poll = (): void => {
+    this.#pollTimer = undefined
+    for (const connection of this.sockets) {
+      const { isOpen, wasChecked, runningWork, waitingWork } = connection
+      if (isOpen && wasChecked && (runningWork > 0 || waitingWork.length > 0))
+        connection.served?.onTick?.()
+      connection.wasChecked = true
+    }
+    // No timer runs without connections, so an idle kid can sleep.
+    if (this.sockets.size > 0)
+      this.#pollTimer = this.world.setTimeout(this.#poll, pollIntervalMs).unref()
+  }
+}
+
+/** Whether the connection is idle, with no client waiting for a response. False if unknown. */
+function isIdle(connection: Connection, world: World): boolean {
+  const { fd, served, runningWork, lastWork, isAtWork } = connection
+  if (served?.isSilent) return true
+  if (fd === undefined || runningWork === 0) return false
+  // The client is not reading its output.
+  if (served?.socket === undefined || served.socket.writableLength > 0) return false
+  // HTTP/2 multiplexes requests, so the last data sent may belong to another stream.
+  if (connection.rests !== undefined) return connection.rests(isQuiet(world.tcpAgesOf(fd)))
+  // The app uses an older copy of preforkd, which does not report this.
+  if (lastWork !== undefined && isAtWork === undefined) return false
+  return isIdleConnection(world.tcpAgesOf(fd), isAtWork !== undefined)
+}

@@ -1,0 +1,173 @@
+/**
+ * Manages detached connections: counts them, collects their status, and closes them when the kid
+ * drains.
+ */
+
+import { MAX_COUNT, MAX_REPORTED } from '../../../protocol/limits.js'
+import type { Status } from '../../../protocol/statuses.js'
+import type { ServedConnection } from '../contract.js'
+import type { Detached } from '../handler/handler.js'
+import type { World } from './world.js'
+
+/**
+ * The interval between two closes, shortened if there are many. Disconnected clients reconnect at
+ * once, and all of them together could overwhelm a database.
+ */
+const maxGapMs = 100
+
+interface Entry {
+  readonly served: ServedConnection
+  readonly detached: Detached
+}
+
+export class DetachedConnections {
+  readonly #sendStatus: (status: Status) => void
+  readonly #maxCount: number
+  readonly #onEmpty: () => void
+  readonly #onError: (error: unknown, message: string) => void
+  readonly #world: World
+  readonly #entries = new Map<number, Entry>()
+  #lastId = 0
+  /** Closes one connection; undefined until draining starts. */
+  #end: ((id: number) => void) | undefined
+  /**
+   * The connections that have not been asked to close yet, and the deadline for asking them all.
+   */
+  #remaining = new Set<number>()
+  #deadline = 0
+  #timer: object | undefined
+  #jitterTimer: object | undefined
+
+  /**
+   * `onEmpty` is called whenever the last connection ends. `onError` gets errors thrown by the
+   * handler's callbacks.
+   */
+  constructor(
+    world: World,
+    sendStatus: (status: Status) => void,
+    maxCount: number,
+    onEmpty: () => void,
+    onError: (error: unknown, message: string) => void,
+  ) {
+    this.#world = world
+    this.#sendStatus = sendStatus
+    this.#maxCount = maxCount
+    this.#onEmpty = onEmpty
+    this.#onError = onError
+  }
+
+  get count(): number {
+    return this.#entries.size
+  }
+
+  /**
+   * Registers a connection, and returns the function to call when it is complete. Throws if the
+   * limit is reached.
+   */
+  add(served: ServedConnection, detached: Detached): () => void {
+    if (this.#entries.size >= this.#maxCount) {
+      throw new Error(
+        `detach: this kid already has ${this.#maxCount} detached connections, the limit set by maxDetached`,
+      )
+    }
+    const id = ++this.#lastId
+    this.#entries.set(id, { served, detached })
+    // Deferred, because the handler that has just detached the connection may still be using it.
+    const end = this.#end
+    if (end !== undefined) this.#world.setImmediate(() => end(id))
+    return () => {
+      this.#entries.delete(id)
+      this.#remaining.delete(id)
+      this.#sendStatus({ type: 'ended', count: 1 })
+      if (this.#entries.size === 0) this.#onEmpty()
+    }
+  }
+
+  /**
+   * Sends the status of each connection and ends the report, which already has `reported` lines.
+   */
+  report(reported: number): void {
+    let lines = reported
+    for (const [id, { detached }] of this.#entries) {
+      if (++lines > MAX_REPORTED) break
+      let text = ''
+      try {
+        text = detached.status()
+      } catch (error) {
+        this.#onError(error, 'status of a detached connection failed')
+      }
+      this.#sendStatus({ type: 'detached', id, text })
+    }
+    this.#sendStatus({ type: 'reported', count: Math.min(MAX_COUNT, this.#entries.size) })
+  }
+
+  /**
+   * Asks the connections to close, spread over `withinMs`. Also applies to connections that are
+   * detached later. Calling it again reschedules those not asked yet.
+   */
+  terminateAll(reason: string, withinMs: number): void {
+    if (this.#end === undefined) this.#remaining = new Set(this.#entries.keys())
+    this.#deadline = this.#world.now() + withinMs
+    this.#endStaggered(this.#end === this.#drop ? this.#drop : (id) => this.#terminate(id, reason))
+  }
+
+  /** Destroys the connections one by one, within the time given to `terminateAll`. */
+  dropAll(): void {
+    if (this.#end === this.#drop) return
+    this.#remaining = new Set(this.#entries.keys())
+    this.#endStaggered(this.#drop)
+  }
+
+  /**
+   * Calls `end`, which closes all connections at once, at a random point in the time that `dropAll`
+   * would take. The jitter keeps kids from doing so simultaneously.
+   */
+  endAllWithJitter(end: () => void): void {
+    const withinMs = this.#gapMs(this.count) * this.count
+    this.#jitterTimer ??= this.#world.setTimeout(end, Math.random() * withinMs).unref()
+  }
+
+  /** Destroys all connections immediately. */
+  destroyAll(): void {
+    for (const { served } of this.#entries.values()) served.destroy()
+  }
+
+  readonly #drop = (id: number): void => this.#entries.get(id)?.served.destroy()
+
+  #gapMs(count: number): number {
+    return Math.min(maxGapMs, Math.max(0, this.#deadline - this.#world.now()) / count)
+  }
+
+  #endStaggered(end: (id: number) => void): void {
+    this.#end = end
+    this.#world.clearTimeout(this.#timer)
+    const remaining = this.#remaining
+    const gapMs = this.#gapMs(remaining.size)
+    const startedAt = this.#world.now()
+    let ended = 0
+    const next = () => {
+      // Catch up, because timers can be late and have a resolution of 1 ms.
+      const due =
+        gapMs === 0 ? remaining.size : 1 + Math.floor((this.#world.now() - startedAt) / gapMs)
+      for (const id of remaining) {
+        if (ended >= due) break
+        ended++
+        remaining.delete(id)
+        end(id)
+      }
+      if (remaining.size > 0) this.#timer = this.#world.setTimeout(next, gapMs).unref()
+    }
+    next()
+  }
+
+  #terminate(id: number, reason: string): void {
+    const entry = this.#entries.get(id)
+    if (entry === undefined) return
+    try {
+      entry.detached.terminate(reason)
+    } catch (error) {
+      this.#onError(error, 'terminate of a detached connection failed; it is closed')
+      entry.served.destroy()
+    }
+  }
+}

@@ -1,0 +1,394 @@
+/**
+ * The I/O around a kid's slot scheduler: reads the parent's commands, accepts without blocking,
+ * sends statuses and starts work.
+ */
+
+import { canRetryAccept } from '../../../core/listeners/accept-errors.js'
+import { type Command, type OrderCommand, parseCommand } from '../../../protocol/commands.js'
+import { LineSplitter } from '../../../protocol/line-splitter.js'
+import { formatStatus } from '../../../protocol/statuses.js'
+import { shouldRetryRead } from '../../../system/descriptors.js'
+import { errnoName } from '../../../system/errno.js'
+import type { Work } from '../contract.js'
+import type { KidListener } from '../handler/handler.js'
+import { type AcceptPace, createAcceptPace, takeBudget } from '../scheduler/overload/accept-pace.js'
+import { createScheduler, isStandingOrderDue, step, takeSlot } from '../scheduler/scheduler.js'
+import type { Event, Scheduler } from '../scheduler/types.js'
+import type { Connection } from './connection.js'
+import type { Inheritance } from './inheritance.js'
+import { Overload } from './overload.js'
+import { StatusWriter } from './status-writer.js'
+import { formatKidTitle } from './title.js'
+import type { WatchControl, World } from './world.js'
+
+/**
+ * How many per-connection accept errors one order tolerates. After that the kid answers, so that
+ * the parent is not kept waiting.
+ */
+const maxAcceptRetries = 16
+
+/** How long a blocking kid may serve consecutive orders without returning to its event loop. */
+const maxTurnMs = 50
+/**
+ * How long a blocking kid waits for its next order before it returns to the event loop. Under load
+ * the order arrives within 0.1 ms.
+ */
+const nextOrderTimeoutMs = 1
+
+/**
+ * The process title is updated at most this often, because a kid may serve thousands of connections
+ * per second.
+ */
+const titleIntervalMs = 500
+
+/** The receiver of accepted connections. */
+export interface ConnectionSink {
+  /**
+   * How many more connections fit within the descriptor limit. Read only when slots are not the
+   * limit.
+   */
+  readonly freeDescriptors: number
+  /** Serves an accepted descriptor. `isGone`: the client has already disconnected. */
+  begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void
+}
+
+/**
+ * Handlers for the parent's commands other than orders. `leave` is also called if the parent dies.
+ */
+export type CommandHandlers = Record<
+  Exclude<Command['type'], OrderCommand['type'] | 'ping' | 'lifo' | 'fifo'>,
+  () => void
+>
+
+export class Loop {
+  readonly scheduler: Scheduler
+  readonly world: World
+  readonly reports: StatusWriter
+  readonly overload: Overload
+  /**
+   * The watch on the command pipe. Once started, it keeps the process alive unless it is unref'd.
+   */
+  readonly commands: WatchControl
+  /** The time and result of the last poll of the listeners. */
+  backlogPolledAt = 0
+  hadBacklog = false
+  /** Set before the first order. */
+  server: ConnectionSink | undefined
+  readonly #inheritance: Inheritance
+  readonly #handlers: CommandHandlers
+  /**
+   * Whether to skip connections whose client has disconnected, and whether a half-close counts as a
+   * disconnect.
+   */
+  readonly #skipsGone: boolean
+  readonly #halfCloseIsGone: boolean
+  readonly #lines: LineSplitter
+  readonly #buffer = Buffer.allocUnsafe(4096)
+  /** Work that has a slot but has not started yet. */
+  readonly #readyWork: { connection: Connection; work: Work }[] = []
+  #isStartingWork = false
+  /** Undefined until the first order of a kid whose accepts are paced. */
+  #pace: AcceptPace | undefined
+  /** An order that pacing has postponed. */
+  #postponed: { readonly order: OrderCommand; readonly timer: object } | undefined
+  #wakeTimer: object | undefined
+  /** Set while a title update is pending. */
+  #titleTimer: object | undefined
+
+  constructor(world: World, inheritance: Inheritance, handlers: CommandHandlers) {
+    this.world = world
+    const { settings, features, commandFd, statusFd, isUnbounded } = inheritance
+    const { skipGone, serves, blocking, slots, renews, lateAfter } = settings
+    const isSequential = blocking === 'on'
+    this.scheduler = createScheduler({
+      slots,
+      isUnbounded,
+      renews,
+      isSequential,
+      reservationMs: lateAfter,
+    })
+    this.#handlers = handlers
+    world.setTitle(formatKidTitle(inheritance))
+    this.#inheritance = inheritance
+    this.#skipsGone = skipGone === 'on' && features.has('ends')
+    this.#halfCloseIsGone = serves.kind === 'handler' && serves.protocol !== 'tcp'
+    // The parent never sends an overlong line. If one arrives, the sender is not our parent, so
+    // drain.
+    this.#lines = new LineSplitter(this.#handleCommand, handlers.leave)
+    this.commands = world.watch(commandFd, this.#readCommands)
+    this.reports = new StatusWriter(world, statusFd, this)
+    this.overload = new Overload(this, inheritance)
+  }
+
+  /**
+   * Passes an event to the scheduler and performs its actions. Work starts before this returns,
+   * unless other work is starting.
+   */
+  dispatch(event: Event): void {
+    for (const action of step(this.scheduler, event)) {
+      switch (action.type) {
+        case 'say':
+          this.reports.write(action.statuses.map(formatStatus))
+          this.#titleTimer ??= this.world.setTimeout(this.#updateTitle, titleIntervalMs).unref()
+          break
+        case 'reportSoon':
+          this.reports.scheduleReport(action.when)
+          break
+        case 'accept':
+          this.#acceptAtPace(action.order, action.count)
+          break
+        case 'begin':
+          // Work may finish synchronously and pass its slot on. Queue the next start, so that it
+          // does not nest.
+          this.#readyWork.push(action as unknown as { connection: Connection; work: Work })
+          break
+        case 'look': {
+          const hasBacklog = action.isUrgent
+            ? this.isBacklogReadable
+            : this.isBacklogReadableCached()
+          this.dispatch({ type: 'looked', hasBacklog, now: this.world.now() })
+          break
+        }
+        case 'wake':
+          this.#wakeAt(action.at)
+          break
+        default:
+          action satisfies never
+      }
+    }
+    if (this.#readyWork.length > 0 && !this.#isStartingWork) this.#startReadyWork()
+  }
+
+  /** Requests a slot. If one is free, the work starts before this returns. */
+  requestSlot(connection: Connection, work: Work): void {
+    if (this.#isStartingWork || !takeSlot(this.scheduler, connection)) {
+      this.dispatch({ type: 'ask', connection, work })
+      return
+    }
+    this.#readyWork.push({ connection, work })
+    this.#startReadyWork()
+  }
+
+  /**
+   * Closes the listeners, so that nothing more is accepted. An order that is already in flight is
+   * answered with 0.
+   */
+  stopAccepting(): void {
+    if (!this.scheduler.takesOrders) return
+    // The array may be sparse; `forEach` skips the holes.
+    this.#inheritance.listeners.forEach(({ fd }) => {
+      try {
+        this.world.close(fd)
+      } catch {
+        // The handler has closed this descriptor by mistake. The kid still finishes its
+        // connections.
+      }
+    })
+    this.dispatch({ type: 'leave' })
+    this.#declinePostponed()
+  }
+
+  /** Whether any listener has connections in its backlog. */
+  get isBacklogReadable(): boolean {
+    const { listeners } = this.#inheritance
+    return this.scheduler.takesOrders && listeners.some(({ fd }) => this.world.isReadable(fd))
+  }
+
+  #startReadyWork(): void {
+    this.#isStartingWork = true
+    try {
+      // The queue may grow during the loop.
+      for (let next = this.#readyWork.shift(); next !== undefined; next = this.#readyWork.shift()) {
+        next.connection.beginWork(next.work)
+      }
+    } finally {
+      // The app may survive an exception thrown here, and later work must still start.
+      this.#isStartingWork = false
+    }
+  }
+
+  #wakeAt(time: number): void {
+    const { world } = this
+    world.clearTimeout(this.#wakeTimer)
+    // Round up: Node.js would truncate the delay and wake the kid twice.
+    this.#wakeTimer = world.setTimeout(this.#onWake, Math.ceil(time - world.now()))
+  }
+
+  readonly #onWake = (): void => this.dispatch({ type: 'wake', now: this.world.now() })
+
+  /**
+   * Like `isBacklogReadable`, but cached for a millisecond, because it is called whenever a slot
+   * becomes free.
+   */
+  isBacklogReadableCached(): boolean {
+    const now = this.world.now()
+    if (now - this.backlogPolledAt >= 1) {
+      this.backlogPolledAt = now
+      this.hadBacklog = this.isBacklogReadable
+    }
+    return this.hadBacklog
+  }
+
+  readonly #updateTitle = (): void => {
+    this.#titleTimer = undefined
+    this.world.setTitle(formatKidTitle(this.#inheritance, this.scheduler.working))
+  }
+
+  readonly #readCommands = (): void => {
+    const bytes = this.world.read(this.#inheritance.commandFd, this.#buffer)
+    if (bytes > 0) {
+      this.#lines.feed(this.#buffer, bytes)
+      if (this.scheduler.rules.isSequential) this.#serveNextOrders()
+      return
+    }
+    if (shouldRetryRead(bytes)) return
+    // EOF or a read error: either way the parent is gone.
+    this.commands.stop()
+    this.#handlers.leave()
+  }
+
+  /**
+   * For blocking kids: reads the next order right after serving a connection, because under load it
+   * is already there and an event loop turn would cost as much as the connection. Timers, signals
+   * and logging are delayed by at most `maxTurnMs`.
+   */
+  #serveNextOrders(): void {
+    const { scheduler, world } = this
+    const { commandFd } = this.#inheritance
+    const deadline = world.now() + maxTurnMs
+    while (scheduler.working === 0 && scheduler.takesOrders && world.now() < deadline) {
+      if (scheduler.standingOrder !== undefined) {
+        this.dispatch({ type: 'report' })
+        continue
+      }
+      let bytes = world.read(commandFd, this.#buffer)
+      if (bytes < 0) {
+        // No order arrived while the kid was busy. Report the finished connection, then wait for
+        // one.
+        this.dispatch({ type: 'report' })
+        if (world.waitUntil(commandFd, 'readable', nextOrderTimeoutMs) !== 'ready') break
+        bytes = world.read(commandFd, this.#buffer)
+      }
+      if (bytes <= 0) break
+      this.#lines.feed(this.#buffer, bytes)
+    }
+    // A standing order may have arrived just before the deadline, and nothing else would trigger
+    // it.
+    if (isStandingOrderDue(scheduler)) this.reports.scheduleReport('now')
+  }
+
+  readonly #handleCommand = (line: string): void => {
+    const command = parseCommand(line)
+    switch (command.type) {
+      case 'accept':
+      case 'next':
+      case 'queue':
+        this.dispatch(command)
+        return
+      case 'lifo':
+        this.#declinePostponed()
+        this.overload.onLifo()
+        return
+      case 'fifo':
+        this.overload.onFifo()
+        return
+      case 'ping':
+        // Bypass the scheduler: nothing has changed, so neither a report nor a title update is due.
+        this.world.writeText(this.#inheritance.statusFd, formatStatus({ type: 'pong' }))
+        return
+      case 'unknown':
+        // A command from a newer release.
+        return
+      default:
+        this.#handlers[command.type]()
+    }
+  }
+
+  /**
+   * Accepts now, or postpones the order. A postponed order becomes late, so the parent orders other
+   * kids meanwhile.
+   */
+  #acceptAtPace(order: OrderCommand, count: number): void {
+    if (count === 0 || !this.#isPaced(order)) {
+      this.#accept(order, count)
+      return
+    }
+    const { world } = this
+    const { requests } = this.overload.hangUps
+    const sample = { now: world.now(), idleMs: world.idleTime(), requests }
+    this.#pace ??= createAcceptPace(sample)
+    const allowed = takeBudget(this.#pace, sample, count)
+    if (allowed > 0) {
+      this.#accept(order, allowed)
+      return
+    }
+    const retry = () => {
+      this.#postponed = undefined
+      this.#acceptAtPace(order, count)
+    }
+    const timer = world.setTimeout(retry, Math.ceil(this.#pace.until - sample.now))
+    this.#postponed = { order, timer }
+  }
+
+  /**
+   * Only kids without a slot limit are paced. An explicit `acceptTimeout` turns pacing off, because
+   * it may be shorter than a pause.
+   */
+  #isPaced({ type, listener: number }: OrderCommand): boolean {
+    const { listeners, settings, isUnbounded } = this.#inheritance
+    if (!isUnbounded || type === 'queue' || !this.overload.mayReorder) return false
+    const listener = listeners[number]
+    const isHttp = listener !== undefined && this.overload.httpKindAt(listener) !== undefined
+    return isHttp && !settings.given.includes('acceptTimeout')
+  }
+
+  #declinePostponed(): void {
+    const postponed = this.#postponed
+    if (postponed === undefined) return
+    this.#postponed = undefined
+    this.world.clearTimeout(postponed.timer)
+    this.#accept(postponed.order, 0)
+  }
+
+  #accept(order: OrderCommand, maxCount: number): void {
+    const { world } = this
+    const listener = this.#inheritance.listeners[order.listener]
+    const accepted: number[] = []
+    const isForQueue = order.type === 'queue'
+    const capacity =
+      (this.scheduler.rules.isUnbounded || isForQueue) && this.server
+        ? this.server.freeDescriptors
+        : maxCount
+    let code = ''
+    for (let retries = 0; listener && accepted.length < maxCount && retries < maxAcceptRetries; ) {
+      if (accepted.length >= capacity) {
+        code = 'EMFILE'
+        break
+      }
+      const fd = world.accept(listener.fd)
+      if (fd >= 0) {
+        accepted.push(fd)
+        continue
+      }
+      const error = errnoName(fd)
+      if (canRetryAccept(error)) {
+        retries++
+        continue
+      }
+      if (error !== 'EAGAIN') code = error
+      break
+    }
+    if (this.#pace !== undefined && !isForQueue) this.#pace.budget += maxCount - accepted.length
+    if (isForQueue && accepted.length > 0) this.overload.expect(accepted.length)
+    this.dispatch({ type: 'accepted', order, tried: maxCount, count: accepted.length, code })
+    for (const fd of accepted) {
+      const isGone = this.#skipsGone && world.isClientGone(fd, this.#halfCloseIsGone)
+      const shouldSkip = this.overload.shouldSkipAccepted(fd, listener as KidListener, isGone)
+      this.server?.begin(fd, order, listener as KidListener, shouldSkip)
+      // Report now: the timeout of the next connection in the batch starts when the parent learns
+      // that this one has ended.
+      if (this.scheduler.rules.isSequential && accepted.length > 1)
+        this.dispatch({ type: 'report' })
+    }
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Measures how long a request waited because this kid was busy, and tracks whether other kids had
+ * room.
+ */
+
+import type { World } from './world.js'
+
+/** Shorter waits are ignored, because TCP_INFO ages have a resolution of up to 10 ms. */
+const minWaitMs = 10
+/**
+ * Requests that are read in the same event loop turn share one delay, so one measurement per
+ * millisecond is enough.
+ */
+const measureIntervalMs = 1
+/** How often to sample the kid's CPU wait time. A sample takes 13 us on a loaded machine. */
+const sampleIntervalMs = 20
+/** How long the parent's `room` command stays valid, and how often the kid may prompt one. */
+const roomValidMs = 1_000
+const askIntervalMs = 100
+
+interface CpuWaitSample {
+  readonly at: number
+  readonly cpuWaitMs: number
+}
+
+export class QueueDelay {
+  readonly #world: World
+  #roomUntil = Number.NEGATIVE_INFINITY
+  #askedAt = Number.NEGATIVE_INFINITY
+  #measuredAt = Number.NEGATIVE_INFINITY
+  /** The last two samples of the kid's total CPU wait time. */
+  #latest: CpuWaitSample
+  #previous: CpuWaitSample
+
+  constructor(world: World) {
+    this.#world = world
+    this.#latest = { at: world.now(), cpuWaitMs: world.cpuWaitMs() }
+    this.#previous = this.#latest
+  }
+
+  /** Handles the parent's `room` command: other kids have had free slots for a while. */
+  onRoom(): void {
+    this.#roomUntil = this.#world.now() + roomValidMs
+  }
+
+  /** Whether other kids had free slots recently. */
+  get othersHaveRoom(): boolean {
+    return this.#world.now() < this.#roomUntil
+  }
+
+  /** Whether to report a wait now, which prompts the parent to send `room`. Rate-limited. */
+  mayAsk(now: number): boolean {
+    if (this.othersHaveRoom || now - this.#askedAt < askIntervalMs) return false
+    this.#askedAt = now
+    return true
+  }
+
+  /**
+   * How many milliseconds the request that starts on this connection has waited. Returns 0 for a
+   * short wait, or if another request has just been measured.
+   */
+  measureMs(fd: number, now: number): number {
+    if (now - this.#measuredAt < measureIntervalMs) return 0
+    this.#measuredAt = now
+    const ageMs = this.#world.tcpAgesOf(fd).received
+    const isDue = now - this.#latest.at >= sampleIntervalMs
+    if (ageMs < minWaitMs && !isDue) return 0
+    const cpuWaitMs = this.#world.cpuWaitMs()
+    // Subtract the time spent waiting for a CPU, which any other kid would have lost too.
+    const baseline = this.#latest.at <= now - ageMs ? this.#latest : this.#previous
+    const waitedMs = ageMs - (cpuWaitMs - baseline.cpuWaitMs)
+    if (isDue) {
+      this.#previous = this.#latest
+      this.#latest = { at: now, cpuWaitMs }
+    }
+    return waitedMs >= minWaitMs ? waitedMs : 0
+  }
+}

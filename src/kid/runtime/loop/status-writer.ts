@@ -1,0 +1,86 @@
+/**
+ * The kid's end of the status pipe. Writes answers immediately, and batches changes that can wait.
+ */
+
+import type { ReportWhen, Scheduler } from '../scheduler/types.js'
+import { hasUnreportedChanges } from '../scheduler/unreported.js'
+import type { World } from './world.js'
+
+/** Up to this size, `writeText` needs no Buffer. It is also far below PIPE_BUF. */
+const maxWriteBytes = 448
+
+/**
+ * How long changes are batched. Every write wakes the parent, which costs more than handling the
+ * line (4 kids x 8 slots, 32 closed-loop clients: a third fewer wakeups). No timeout or statistic
+ * of the parent is this fine.
+ */
+const batchDelayMs = 2
+
+/** The part of the kid's loop that the writer uses. */
+export interface Reporter {
+  readonly scheduler: Scheduler
+  /** Whether any listener has connections in its backlog. */
+  isBacklogReadableCached(): boolean
+  dispatch(event: { type: 'report' }): void
+}
+
+/**
+ * Writes block while the pipe is full, so a stalled parent stalls the kid. Errors are ignored: only
+ * EPIPE is possible, and the command pipe reports the parent's death too.
+ */
+export class StatusWriter {
+  /** Whether to report at the end of this event loop turn. */
+  isUrgent = false
+  readonly #world: World
+  readonly #fd: number
+  readonly #loop: Reporter
+  /** Whether `#onTurnEnd` is scheduled. */
+  #isScheduled = false
+  #batchTimer: object | undefined
+
+  constructor(world: World, fd: number, loop: Reporter) {
+    this.#world = world
+    this.#fd = fd
+    this.#loop = loop
+  }
+
+  /** Writes lines immediately, and cancels any pending report. */
+  write(lines: readonly string[]): void {
+    if (this.#batchTimer !== undefined) this.#world.clearTimeout(this.#batchTimer)
+    this.#batchTimer = undefined
+    this.isUrgent = false
+    let text = ''
+    for (const line of lines) {
+      if (text.length + line.length > maxWriteBytes) {
+        this.#world.writeText(this.#fd, text)
+        text = ''
+      }
+      text += line
+    }
+    if (text !== '') this.#world.writeText(this.#fd, text)
+  }
+
+  /**
+   * Schedules a report for the end of this event loop turn if it is urgent, otherwise 2 ms later.
+   * Most requests start and end within one turn and leave nothing to report, so the timer, which
+   * costs a wakeup, is set only at the end of the turn.
+   */
+  scheduleReport(when: ReportWhen): void {
+    this.isUrgent ||=
+      when === 'now' || (when === 'ifAwaited' && this.#loop.isBacklogReadableCached())
+    if (this.#isScheduled || (this.#batchTimer !== undefined && !this.isUrgent)) return
+    this.#isScheduled = true
+    this.#world.setImmediate(this.#onTurnEnd)
+  }
+
+  readonly #onTurnEnd = (): void => {
+    this.#isScheduled = false
+    if (this.isUrgent) this.#loop.dispatch({ type: 'report' })
+    else if (hasUnreportedChanges(this.#loop.scheduler)) {
+      this.#batchTimer ??= this.#world.setTimeout(() => {
+        this.#batchTimer = undefined
+        this.#loop.dispatch({ type: 'report' })
+      }, batchDelayMs)
+    }
+  }
+}

@@ -1,0 +1,382 @@
+/**
+ * The slot scheduler of a kid: decides which work gets a slot and what to report to the parent.
+ * `step(scheduler, event)` returns the actions to perform.
+ */
+
+import type { OrderCommand } from '../../../protocol/commands.js'
+import { PARKED_SEQ } from '../../../protocol/limits.js'
+import type { Status } from '../../../protocol/statuses.js'
+import type {
+  Action,
+  ConnectionRecord,
+  Event,
+  ReportWhen,
+  Scheduler,
+  SchedulerRules,
+  Work,
+} from './types.js'
+import { hasUnreportedChanges, markChanged, takeUnreportedChanges } from './unreported.js'
+
+/*
+ * Each unit of work holds one slot.
+ * - A connection starts with one unit. For a socket handler, it lasts until the connection ends.
+ * - In HTTP each request is a unit, so a keep-alive connection has none between requests: it is
+ *   parked.
+ * - An HTTP/2 connection may have several units at once.
+ *
+ * Connections in the backlog need slots too, and the parent sends orders for them. So that neither
+ * side starves, free slots alternate between the backlog and work that waits here:
+ * - On the backlog's turn, the parent is notified at once and the slot is briefly reserved for its
+ *   order.
+ * - If an order was answered with 0 for lack of a slot, the next free slot is owed to the backlog,
+ *   provided that it is not empty.
+ *
+ * The parent counts connections, not units of work. So an order may take a slot that an HTTP/2
+ * stream is using, and the new connection's work then waits.
+ *
+ * The caller owns the state, which is mutated in place. There is no I/O and no clock here.
+ */
+
+const noActions: Action[] = []
+
+/** Creates the state of a kid without connections. */
+export function createScheduler(rules: SchedulerRules): Scheduler {
+  return {
+    rules,
+    maxRunning: rules.isUnbounded ? Number.POSITIVE_INFINITY : rules.slots,
+    working: 0,
+    extraSlots: 0,
+    parked: 0,
+    waiting: 0,
+    queue: [],
+    takesOrders: true,
+    standingOrder: undefined,
+    reservedUntil: undefined,
+    isOwedToBacklog: false,
+    isBacklogsTurn: false,
+    reportedWorking: 0,
+    reportedWaiting: 0,
+    changed: [],
+    ended: [],
+  }
+}
+
+/** Whether there is a slot for a new connection. */
+export function canAccept({ rules, working }: Scheduler): boolean {
+  return rules.isUnbounded || working < (rules.isSequential ? 1 : rules.slots)
+}
+
+/** Whether the parent knows of a free slot, and so expects an answer to the standing order. */
+export function isStandingOrderDue({ standingOrder, reportedWorking, rules }: Scheduler): boolean {
+  if (standingOrder === undefined) return false
+  return rules.isUnbounded || reportedWorking < (rules.isSequential ? 1 : rules.slots)
+}
+
+/** Handles one event. Returns the actions to perform, in order. */
+export function step(scheduler: Scheduler, event: Event): Action[] {
+  switch (event.type) {
+    case 'accept':
+    case 'queue':
+      return [acceptAction(scheduler, event)]
+    case 'next':
+      if (!scheduler.takesOrders) return [acceptAction(scheduler, event)]
+      scheduler.standingOrder = event
+      // A blocking kid handles the standing order after it has read all its commands.
+      return !scheduler.rules.isSequential && isStandingOrderDue(scheduler) && canAccept(scheduler)
+        ? [acceptAction(scheduler, event)]
+        : noActions
+    case 'accepted':
+      return answerOrder(scheduler, event)
+    case 'ask': {
+      const { connection, work } = event
+      if (takeSlot(scheduler, connection)) return [{ type: 'begin', connection, work }]
+      if (connection.waitingWork.push(work) === 1) {
+        scheduler.queue.push(connection)
+        if (connection.runningWork === 0) scheduler.waiting++
+      }
+      return [...assignFreeSlots(scheduler), ...reportIfChanged(scheduler)]
+    }
+    case 'stays': {
+      const { connection } = event
+      connection.isRenewed ||= scheduler.rules.renews || connection.isLabelled
+      connection.isLabelled = false
+      markChanged(scheduler, connection)
+      return reportIfChanged(scheduler)
+    }
+    case 'end':
+      return endWork(scheduler, event.connection, event.isBrief)
+    case 'withdraw': {
+      const { connection, work } = event
+      connection.waitingWork.splice(connection.waitingWork.indexOf(work), 1)
+      if (connection.waitingWork.length > 0) return noActions
+      removeFromQueue(scheduler, connection)
+      return reportIfChanged(scheduler)
+    }
+    case 'over': {
+      const { connection, outcome } = event
+      const seq = connection.reportedState === 'parked' ? PARKED_SEQ : connection.seq
+      scheduler.ended.push({ type: outcome, seq, count: 1 })
+      removeConnection(scheduler, connection)
+      const started = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
+      return [...started, { type: 'reportSoon', when: reportUrgency(scheduler, 'now') }]
+    }
+    case 'detach': {
+      const { connection } = event
+      const { seq } = connection
+      markChanged(scheduler, connection)
+      const sent = sendStatuses(scheduler, { type: 'detach', seq, count: 1 })
+      scheduler.reportedWorking--
+      removeConnection(scheduler, connection)
+      return [...sent, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
+    }
+    case 'label': {
+      const { connection, text } = event
+      markChanged(scheduler, connection)
+      const sent = sendStatuses(scheduler, { type: 'label', seq: connection.seq, text })
+      connection.isLabelled = true
+      return sent
+    }
+    case 'looked':
+      scheduler.isOwedToBacklog = false
+      if (!event.hasBacklog) return assignFreeSlots(scheduler, true)
+      scheduler.isBacklogsTurn = false
+      scheduler.reservedUntil = event.now + scheduler.rules.reservationMs
+      return [
+        { type: 'wake', at: scheduler.reservedUntil },
+        { type: 'reportSoon', when: 'now' },
+        ...assignFreeSlots(scheduler),
+      ]
+    case 'waited':
+      return reportPastWait(scheduler, event.connection)
+    case 'decline': {
+      const { standingOrder: order } = scheduler
+      scheduler.standingOrder = undefined
+      return order === undefined ? noActions : [{ type: 'accept', order, count: 0 }]
+    }
+    case 'leave': {
+      const { standingOrder } = scheduler
+      scheduler.takesOrders = false
+      scheduler.isOwedToBacklog = false
+      scheduler.reservedUntil = undefined
+      return [
+        ...(standingOrder === undefined ? noActions : [acceptAction(scheduler, standingOrder)]),
+        ...assignFreeSlots(scheduler),
+      ]
+    }
+    case 'tell':
+      return sendStatuses(scheduler, event.status)
+    case 'report':
+      // If a slot is free for the standing order, the report goes out with its answer.
+      return scheduler.standingOrder !== undefined && canAccept(scheduler)
+        ? [acceptAction(scheduler, scheduler.standingOrder)]
+        : sendStatuses(scheduler)
+    case 'wake':
+      if (scheduler.reservedUntil === undefined) return noActions
+      // Node.js timers can fire up to 2 ms early. Set another one, or the slot would stay reserved.
+      if (event.now < scheduler.reservedUntil)
+        return [{ type: 'wake', at: scheduler.reservedUntil }]
+      scheduler.reservedUntil = undefined
+      return assignFreeSlots(scheduler)
+    default:
+      return event satisfies never
+  }
+}
+
+function acceptAction(scheduler: Scheduler, order: OrderCommand): Action {
+  scheduler.standingOrder = undefined
+  const { rules, working, takesOrders } = scheduler
+  // Beyond its slots, a kid accepts one connection per event loop turn, and so none while it is
+  // computing.
+  const free = Math.max(rules.isUnbounded ? 1 : 0, rules.slots - working)
+  const count = order.type === 'queue' ? order.count : Math.min(order.count, free)
+  return { type: 'accept', order, count: takesOrders ? count : 0 }
+}
+
+function answerOrder(
+  scheduler: Scheduler,
+  { order, tried, count, code }: Extract<Event, { type: 'accepted' }>,
+): Action[] {
+  const { seq } = order
+  const remaining = order.count - count
+  // A standing order stays open for further slots, unless the backlog is empty.
+  const staysOpen = order.type === 'next' && count > 0 && remaining > 0 && code === ''
+  const isBacklogDrained = count < tried
+  const sent = sendStatuses(
+    scheduler,
+    code === '' ? { type: 'accepted', seq, count } : { type: 'failed', seq, count, code },
+    ...(staysOpen && isBacklogDrained ? [{ type: 'accepted', seq, count: 0 } as const] : []),
+  )
+  if (order.type === 'queue') {
+    scheduler.parked += count
+    return sent
+  }
+  if (staysOpen && !isBacklogDrained) scheduler.standingOrder = { ...order, count: remaining }
+  scheduler.working += count
+  scheduler.reportedWorking += count
+  scheduler.isOwedToBacklog = tried === 0 && scheduler.takesOrders
+  scheduler.reservedUntil = undefined
+  if (scheduler.queue.length === 0 && scheduler.standingOrder === undefined) return sent
+  return [...sent, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
+}
+
+/** Assigns free slots alternately to the backlog and to waiting work. */
+function assignFreeSlots(scheduler: Scheduler, isBacklogEmpty = false): Action[] {
+  const actions: Action[] = []
+  const isFull = () =>
+    scheduler.maxRunning - scheduler.working - scheduler.extraSlots <=
+    Number(scheduler.reservedUntil !== undefined)
+  while (scheduler.queue.length > 0 && !isFull()) {
+    const isForBacklog =
+      scheduler.reservedUntil === undefined &&
+      (scheduler.isOwedToBacklog || scheduler.isBacklogsTurn)
+    if (isForBacklog && scheduler.takesOrders && !isBacklogEmpty) {
+      actions.push({ type: 'look', isUrgent: scheduler.isOwedToBacklog })
+      break
+    }
+    const connection = scheduler.queue.shift() as ConnectionRecord
+    if (connection.runningWork === 0) scheduler.waiting--
+    const work = connection.waitingWork.shift() as Work
+    occupySlot(scheduler, connection)
+    actions.push({ type: 'begin', connection, work })
+    // Round robin: the connection's next unit of work goes to the back of the queue.
+    if (connection.waitingWork.length > 0) scheduler.queue.push(connection)
+    scheduler.isBacklogsTurn = true
+  }
+  return actions
+}
+
+/**
+ * Takes a slot for a connection's work if one is free and nothing is waiting. This and `returnSlot`
+ * are the fast path of most requests, so the loop calls them directly instead of creating events.
+ */
+export function takeSlot(scheduler: Scheduler, connection: ConnectionRecord): boolean {
+  if (!canTakeSlot(scheduler)) return false
+  occupySlot(scheduler, connection)
+  return true
+}
+
+/** Whether new work would start immediately. */
+export function canTakeSlot(scheduler: Scheduler): boolean {
+  const reserved = Number(scheduler.reservedUntil !== undefined) + Number(scheduler.isOwedToBacklog)
+  return (
+    scheduler.queue.length === 0 &&
+    scheduler.maxRunning - scheduler.working - scheduler.extraSlots > reserved
+  )
+}
+
+/** Whether a slot is free, even if it is reserved for the backlog. */
+export function hasFreeSlot(scheduler: Scheduler): boolean {
+  return scheduler.working + scheduler.extraSlots < scheduler.maxRunning
+}
+
+/**
+ * Releases a request's slot if nothing is waiting and the parent never learned that it was taken.
+ * On false, dispatch `end` instead.
+ */
+export function returnSlot(scheduler: Scheduler, connection: ConnectionRecord): boolean {
+  if (connection.runningWork > 1 || connection.reportedState !== 'parked' || connection.isChanged)
+    return false
+  if (scheduler.queue.length > 0 || scheduler.standingOrder !== undefined) return false
+  connection.runningWork = 0
+  scheduler.working--
+  scheduler.parked++
+  return true
+}
+
+/** Updates the counters when a unit of the connection's work gets a slot. */
+function occupySlot(scheduler: Scheduler, connection: ConnectionRecord): void {
+  if (connection.runningWork++ > 0) scheduler.extraSlots++
+  else {
+    scheduler.parked--
+    scheduler.working++
+  }
+}
+
+function endWork(scheduler: Scheduler, connection: ConnectionRecord, isBrief: boolean): Action[] {
+  if (returnSlot(scheduler, connection)) return noActions
+  if (--connection.runningWork > 0) scheduler.extraSlots--
+  else {
+    scheduler.working--
+    scheduler.parked++
+    if (connection.waitingWork.length > 0) scheduler.waiting++
+  }
+  if (connection.reportedState === 'slot' && connection.runningWork === 0)
+    markChanged(scheduler, connection)
+  const started = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
+  if (!connection.isChanged) {
+    return scheduler.standingOrder === undefined
+      ? started
+      : [...started, ...reportIfOrderDue(scheduler)]
+  }
+  // The client may send its next request right away, so report the free slot promptly only if the
+  // backlog is not empty.
+  return [
+    ...started,
+    { type: 'reportSoon', when: reportUrgency(scheduler, isBrief ? 'later' : 'ifAwaited') },
+  ]
+}
+
+/**
+ * Briefly reports a request that has just started as waiting, so that the parent replies whether
+ * other kids have room.
+ */
+function reportPastWait(scheduler: Scheduler, connection: ConnectionRecord): Action[] {
+  // The parent counts connections, and this one has other work in a slot.
+  if (connection.runningWork > 1) return noActions
+  connection.runningWork = 0
+  scheduler.waiting++
+  markChanged(scheduler, connection)
+  const sent = sendStatuses(scheduler)
+  scheduler.waiting--
+  connection.runningWork = 1
+  markChanged(scheduler, connection)
+  return [...sent, ...reportIfChanged(scheduler)]
+}
+
+/** Removes a connection and all its work. */
+function removeConnection(scheduler: Scheduler, connection: ConnectionRecord): void {
+  connection.reportedState = undefined
+  if (connection.waitingWork.length > 0) {
+    connection.waitingWork.length = 0
+    removeFromQueue(scheduler, connection)
+  }
+  if (connection.runningWork === 0) scheduler.parked--
+  else {
+    scheduler.working--
+    scheduler.extraSlots -= connection.runningWork - 1
+    connection.runningWork = 0
+  }
+}
+
+function removeFromQueue(scheduler: Scheduler, connection: ConnectionRecord): void {
+  scheduler.queue.splice(scheduler.queue.indexOf(connection), 1)
+  if (connection.runningWork === 0) scheduler.waiting--
+}
+
+/** Sends statuses to the parent, preceded by all unreported changes. */
+function sendStatuses(scheduler: Scheduler, ...statuses: Status[]): Action[] {
+  const sent: Action = { type: 'say', statuses: [...takeUnreportedChanges(scheduler), ...statuses] }
+  if (scheduler.standingOrder === undefined) return [sent]
+  // If the parent now knows of a free slot, it expects the answer to the standing order.
+  return [sent, ...reportIfOrderDue(scheduler)]
+}
+
+function reportIfOrderDue(scheduler: Scheduler): Action[] {
+  return isStandingOrderDue(scheduler) ? [{ type: 'reportSoon', when: 'now' }] : noActions
+}
+
+function reportIfChanged(scheduler: Scheduler): Action[] {
+  return hasUnreportedChanges(scheduler) ? [{ type: 'reportSoon', when: 'later' }] : noActions
+}
+
+/**
+ * A report is urgent if the parent expects the answer to an order, if the kid has become idle, or
+ * if the parent thinks that the kid is full while half of its slots are free.
+ */
+function reportUrgency(scheduler: Scheduler, whenUrgent: ReportWhen): ReportWhen {
+  const { rules, reportedWorking, working } = scheduler
+  if (scheduler.standingOrder !== undefined && isStandingOrderDue(scheduler)) return 'now'
+  const unreportedFree = reportedWorking - working
+  const wasFull = reportedWorking >= rules.slots && unreportedFree * 2 >= rules.slots
+  return unreportedFree > 0 && (working === 0 || wasFull) ? whenUrgent : 'later'
+}

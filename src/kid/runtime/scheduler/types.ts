@@ -1,0 +1,125 @@
+/** The state, events and actions of the slot scheduler. */
+
+import type { OrderCommand } from '../../../protocol/commands.js'
+import type { Status } from '../../../protocol/statuses.js'
+
+/** A unit of work that needs a slot. Opaque to the scheduler. */
+export type Work = object
+
+/** The scheduler's state for one connection. */
+export interface ConnectionRecord {
+  /** The sequence number of the order that accepted it. */
+  readonly seq: number
+  /** How many units of its work hold a slot, and the units that are waiting for one. */
+  runningWork: number
+  readonly waitingWork: Work[]
+  /** The state last reported to the parent; undefined once the connection is removed. */
+  reportedState: 'slot' | 'parked' | undefined
+  /** A label was reported for its current work. */
+  isLabelled: boolean
+  /** New work has started since the last report, so the parent must reset its timer and label. */
+  isRenewed: boolean
+  /** Whether it is in the scheduler's `changed` list. */
+  isChanged: boolean
+}
+
+export interface SchedulerRules {
+  readonly slots: number
+  /** Slots are no limit: work starts without a free one, and orders may exceed them. */
+  readonly isUnbounded: boolean
+  /** The handler is blocking, so the kid serves one connection at a time. */
+  readonly isSequential: boolean
+  /** The connection's timeout restarts with each unit of work. */
+  readonly renews: boolean
+  /** How long a free slot is reserved for an order. */
+  readonly reservationMs: number
+}
+
+export interface Scheduler {
+  readonly rules: SchedulerRules
+  /** How many units of work may run at once. */
+  readonly maxRunning: number
+  /**
+   * Connections with work in a slot, and the additional slots that those connections hold (HTTP/2).
+   */
+  working: number
+  extraSlots: number
+  /** Connections without work in a slot, and how many of those have waiting work. */
+  parked: number
+  waiting: number
+  /** Connections with work that is waiting for a slot, in FIFO order. */
+  queue: ConnectionRecord[]
+  /** Whether the kid still takes orders, and the standing order for its next free slots. */
+  takesOrders: boolean
+  standingOrder: OrderCommand | undefined
+  /** When the reservation of a slot for an order expires; undefined if there is none. */
+  reservedUntil: number | undefined
+  /**
+   * The next free slot goes to the backlog, either because an order found none or because it is its
+   * turn.
+   */
+  isOwedToBacklog: boolean
+  isBacklogsTurn: boolean
+  /** The values of `working` and `waiting` as the parent knows them. */
+  reportedWorking: number
+  reportedWaiting: number
+  /**
+   * Connections that may have changed since the last report, and unreported ends of connections.
+   */
+  changed: ConnectionRecord[]
+  ended: EndStatus[]
+}
+
+export type EndStatus = Extract<Status, { type: 'done' | 'cut' | 'skip' }>
+
+export type Event =
+  | OrderCommand
+  /** The result of an `accept` action. `code` is the errno that ended it early, or empty. */
+  | { type: 'accepted'; order: OrderCommand; tried: number; count: number; code: string }
+  /** A connection requests a slot for a unit of work. */
+  | { type: 'ask'; connection: ConnectionRecord; work: Work }
+  /** A unit of work did not finish synchronously, so it must be reported. */
+  | { type: 'stays'; connection: ConnectionRecord }
+  /** A unit of work that held a slot has ended. `isBrief`: it finished synchronously. */
+  | { type: 'end'; connection: ConnectionRecord; isBrief: boolean }
+  /** A waiting unit of work is cancelled. */
+  | { type: 'withdraw'; connection: ConnectionRecord; work: Work }
+  /** A connection and all its work are complete. */
+  | { type: 'over'; connection: ConnectionRecord; outcome: EndStatus['type'] }
+  /** A connection stays open without a slot. */
+  | { type: 'detach'; connection: ConnectionRecord }
+  | { type: 'label'; connection: ConnectionRecord; text: string }
+  /** The result of a `look` action: whether any backlog has connections. */
+  | { type: 'looked'; hasBacklog: boolean; now: number }
+  /**
+   * The work that has just started was delayed because this kid was busy, and the parent may not
+   * know that.
+   */
+  | { type: 'waited'; connection: ConnectionRecord }
+  /** Answer the standing order, if any, with 0. */
+  | { type: 'decline' }
+  /** The kid is draining and takes no more orders. */
+  | { type: 'leave' }
+  /** Send any other status to the parent. */
+  | { type: 'tell'; status: Status }
+  /** Send the unreported changes now. */
+  | { type: 'report' }
+  /** The timer of a `wake` action has fired. It may be early, late or spurious. */
+  | { type: 'wake'; now: number }
+
+export type Action =
+  /** Accept up to `count` connections, then dispatch `accepted`. */
+  | { type: 'accept'; order: OrderCommand; count: number }
+  /** Start work that now has a slot. */
+  | { type: 'begin'; connection: ConnectionRecord; work: Work }
+  /** Poll the listeners for waiting connections, then dispatch `lastCheckAt`. */
+  | { type: 'look'; isUrgent: boolean }
+  | { type: 'say'; statuses: Status[] }
+  | { type: 'reportSoon'; when: ReportWhen }
+  | { type: 'wake'; at: number }
+
+/**
+ * When to dispatch `report`: in this event loop turn, in this turn only if the backlog is not
+ * empty, or within a few milliseconds.
+ */
+export type ReportWhen = 'now' | 'ifAwaited' | 'later'

@@ -1,0 +1,91 @@
+/**
+ * Computes the status lines that bring the parent up to date: the difference between the reported
+ * state and the actual one.
+ */
+
+import { PARKED_SEQ } from '../../../protocol/limits.js'
+import type { Status } from '../../../protocol/statuses.js'
+import type { ConnectionRecord, Scheduler } from './types.js'
+
+type Line = Extract<Status, { type: 'done' | 'cut' | 'skip' | 'park' | 'resume' }>
+
+/** Lines that free slots are sent before those that take them. */
+const lineOrder = ['done', 'cut', 'skip', 'park', 'resume'] as const
+
+/** Marks a connection whose state may differ from what was last reported. */
+export function markChanged(scheduler: Scheduler, connection: ConnectionRecord): void {
+  if (connection.isChanged) return
+  connection.isChanged = true
+  scheduler.changed.push(connection)
+}
+
+/** Whether there is anything to report. Discards changes that have cancelled out. */
+export function hasUnreportedChanges(scheduler: Scheduler): boolean {
+  if (
+    scheduler.ended.length > 0 ||
+    waitingCountToReport(scheduler) !== undefined ||
+    scheduler.changed.some(isUnreported)
+  )
+    return true
+  for (const connection of scheduler.changed) connection.isChanged = false
+  scheduler.changed = []
+  return false
+}
+
+/** Returns all unreported changes, and marks them as reported. */
+export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
+  const lines: Line[] = scheduler.ended
+  scheduler.ended = []
+  for (const connection of scheduler.changed) {
+    connection.isChanged = false
+    if (!isUnreported(connection)) continue
+    const { seq } = connection
+    if (connection.reportedState === 'slot') lines.push({ type: 'park', seq, count: 1 })
+    if (connection.runningWork > 0) lines.push({ type: 'resume', seq, count: 1 })
+    connection.reportedState = connection.runningWork > 0 ? 'slot' : 'parked'
+    connection.isRenewed = false
+  }
+  scheduler.changed = []
+  for (const { type, seq } of lines) {
+    if (type === 'resume') scheduler.reportedWorking++
+    else if (seq !== PARKED_SEQ) scheduler.reportedWorking--
+  }
+  const all: Status[] = lines.length > 1 ? mergeLines(lines) : lines
+  const isAnyWaiting = scheduler.waiting > 0 || scheduler.reportedWaiting > 0
+  const count = isAnyWaiting ? waitingCountToReport(scheduler) : undefined
+  if (count === undefined) return all
+  scheduler.reportedWaiting = count
+  return [...all, { type: 'waiting', count }]
+}
+
+/** Merges lines with the same type and order number into one. */
+function mergeLines(lines: readonly Line[]): Line[] {
+  const all: Line[] = []
+  for (const type of lineOrder) {
+    const counts = new Map<number, number>()
+    for (const line of lines) {
+      if (line.type === type) counts.set(line.seq, (counts.get(line.seq) ?? 0) + line.count)
+    }
+    for (const [seq, count] of counts) all.push({ type, seq, count })
+  }
+  return all
+}
+
+/**
+ * Whether the connection's state differs from the reported one, or it has started new work since.
+ */
+function isUnreported({ reportedState, runningWork, isRenewed }: ConnectionRecord): boolean {
+  if (reportedState === undefined) return false
+  return reportedState === 'slot' ? runningWork === 0 || isRenewed : runningWork > 0
+}
+
+/**
+ * The number of waiting requests, if it has changed from or to zero, doubled or halved; otherwise
+ * undefined. The parent needs only a rough figure, and each line costs time.
+ */
+function waitingCountToReport(scheduler: Scheduler): number | undefined {
+  const { waiting: current, reportedWaiting: reported } = scheduler
+  const isSignificant =
+    (reported === 0) !== (current === 0) || current > reported * 2 || current * 2 < reported
+  return isSignificant ? current : undefined
+}

@@ -1,0 +1,277 @@
+/** Pure functions that format the more complex log lines. */
+
+import { type Level, pino } from 'pino'
+import { reasonOf } from '../../common/errors.js'
+import type { HeldConnection, KillReason, ReportedEffect } from '../../core/events.js'
+import type { OutputLine } from '../kids/kid-output.js'
+import type { KidExit } from '../kids/kid-process.js'
+import { escapeInvisible, sanitizeLine } from '../kids/sanitize.js'
+import type { UnreapedProcess } from '../kids/spawn/spawned-process.js'
+import type { KidActivity } from '../loop/attached.js'
+import type { Pause } from '../loop/pauses.js'
+
+/** A log line: the level, then pino's arguments. */
+export type LogLine = readonly [level: Level, fields: object, text: string]
+
+/** The reported effect of one type. */
+export type ReportedEffectOf<Type extends ReportedEffect['type']> = ReportedEffect & {
+  readonly type: Type
+}
+
+/**
+ * What the log shows about a kid: its age in milliseconds, its connections, its label and its
+ * activity.
+ */
+export interface KidLogInfo extends KidActivity {
+  readonly pid: number | undefined
+  readonly age: number
+  readonly wasUp: boolean
+  readonly held: number
+  readonly label: string
+  /** The activity of the process, as a phrase that completes "it was". */
+  readonly was: string
+}
+
+/** The log line for a kill: the reason, and what the kid was doing. */
+export function killLogLine(
+  { kid, reason, detail }: ReportedEffectOf<'kill'>,
+  killed: KidLogInfo,
+): LogLine {
+  const { pid, age, held, label, missed = '' } = killed
+  const at = label === '' || detail.includes(label) ? '' : `, at: ${label}`
+  const stuck = `${at}${describeActivity(killed)}${reason === 'hangs' ? missed : ''}`
+  const activity = stuckKillReasons.has(reason) ? stuck : at
+  const fields = { kid, kidPid: pid, reason, age, held, label, ...stackField(killed) }
+  // A kid that is still starting has no connections to lose, so this is not a warning.
+  const level = reason === 'stop timeout' && !killed.wasUp ? 'info' : 'warn'
+  return [level, fields, `killed kid ${kid}: ${reason}: ${detail}${activity}`]
+}
+
+/** The log line for a blocked kid, with what it is doing. */
+export function blockedLogLine(
+  { kid, lasted }: ReportedEffectOf<'blocked'>,
+  blocked: KidLogInfo,
+): LogLine {
+  const { pid, held, label } = blocked
+  const at = label === '' ? '' : `, at: ${label}`
+  const activity = `${at}${describeActivity(blocked)}`
+  const fields = {
+    kid,
+    kidPid: pid,
+    lasted: Math.round(lasted),
+    held,
+    label,
+    ...stackField(blocked),
+  }
+  const seconds = Math.round(lasted / 1_000)
+  return [
+    'warn',
+    fields,
+    `kid ${kid} is blocked: its event loop has not run for ${seconds} s${activity}`,
+  ]
+}
+
+/** Formats a duration as seconds with one decimal. */
+export function formatSeconds(milliseconds: number): string {
+  return `${(milliseconds / 1_000).toFixed(1)} s`
+}
+
+/** A message suffix that describes what a kid was doing: whether it was running, and where. */
+export function describeActivity({ was, where = '' }: Pick<KidLogInfo, 'was' | 'where'>): string {
+  const activity = [was, where].filter((each) => each !== '').join(', ')
+  return activity === '' ? '' : `; it was ${activity}`
+}
+
+/** The `stack` log field, if there is a stack. */
+export function stackField({ stack = [] }: KidActivity): Pick<KidActivity, 'stack'> {
+  return stack.length === 0 ? {} : { stack }
+}
+
+/** Kill reasons for which the log adds what the kid was doing instead of responding. */
+const stuckKillReasons: ReadonlySet<KillReason> = new Set([
+  'accept timeout',
+  'ready timeout',
+  'connection timeout',
+  'hangs',
+  'stop timeout',
+  'reads nothing',
+  'quick stop',
+])
+
+/**
+ * The log line for the connections lost with a dead kid. A kid with an open order may have accepted
+ * more. During a stop, losses are expected (a quick stop, or a timeout), so the level is info.
+ */
+export function lostConnectionsLogLine(
+  effect: ReportedEffectOf<'lost'>,
+  isStopping: boolean,
+): LogLine {
+  const { kid, lost, idle, unanswered, label } = effect
+  const notAnswered = 'from an unanswered order'
+  const more = unanswered === 0 ? '' : `, and possibly ${unanswered} more, ${notAnswered}`
+  const idlePart = idle === 0 ? '' : `, ${idle} of them idle`
+  const losses =
+    lost === 0
+      ? `possibly ${formatConnections(unanswered)} lost, ${notAnswered}`
+      : `${formatConnections(lost)} lost${idlePart}${more}`
+  const at = label === '' ? '' : `, at: ${label}`
+  const level = isStopping ? 'info' : 'error'
+  return [level, { kid, lost, idle, unanswered }, `kid ${kid} died: ${losses}${at}`]
+}
+
+/** Formats a count as "1 connection" or "N connections". */
+export function formatConnections(count: number): string {
+  return `${count} connection${count === 1 ? '' : 's'}`
+}
+
+/** A kid that has exited. */
+export interface ExitedKid {
+  readonly kid: number
+  readonly pid: number | undefined
+  readonly end: KidExit
+  /** What the kid was doing for its clients; empty if unknown. */
+  readonly label?: string
+}
+
+/**
+ * The log line for a kid's exit. A clean or requested exit is at level debug, because its reason
+ * was already logged.
+ */
+export function exitLogLine({ kid, pid, end, label = '' }: ExitedKid): LogLine {
+  const { code, signal, spawnError, wasRequested: asked, unreaped: left } = end
+  const kidFields = { kid, kidPid: pid }
+  if (spawnError !== undefined) {
+    return ['error', kidFields, `kid ${kid} could not be spawned: ${reasonOf(spawnError)}`]
+  }
+  if (left !== undefined) return ['error', kidFields, `kid ${kid} ${describeUnreaped(left, pid)}`]
+  if (code === 0 || asked === true) return ['debug', kidFields, `kid ${kid} has gone`]
+  const activity = label === '' ? '' : `, at: ${label}`
+  return [
+    'warn',
+    { ...kidFields, code, signal, label },
+    `kid ${kid} ended ${describeExit(end)}${activity}`,
+  ]
+}
+
+/** Describes a kid's exit, as a phrase that follows "ended". */
+export function describeExit({
+  code,
+  signal,
+  spawnError,
+  unreaped: left,
+  outOfMemory,
+}: KidExit): string {
+  if (spawnError !== undefined) return `before it started: ${reasonOf(spawnError)}`
+  if (left !== undefined) return 'with an unknown exit status'
+  if (outOfMemory === true) return `by ${signal} from the kernel: memory ran out`
+  return signal === null ? `with exit code ${code}` : `by ${signal}`
+}
+
+function describeUnreaped(
+  { tracer, isAlive: lives }: UnreapedProcess,
+  pid: number | undefined,
+): string {
+  const why = tracer === undefined ? '' : `: process ${tracer} is tracing it`
+  return lives === undefined
+    ? `is dead, but ${pid} stays a zombie${why}`
+    : `was killed, but process ${pid} does not end${why}; goes on without it`
+}
+
+/** The log line for what a stop is waiting for. `oldest` are the longest-running connections. */
+export function stopProgressLogLine(kids: number, oldest: readonly HeldConnection[]): LogLine {
+  const descriptions = oldest.map(({ kid, age, label }) => {
+    const activity = label === '' ? '' : `: ${label}`
+    return `kid ${kid}, ${Math.round(age / 1_000)} s${activity}`
+  })
+  const suffix =
+    descriptions.length === 0 ? '' : `; the oldest connections: ${descriptions.join('; ')}`
+  return ['info', { kids }, `waits for ${kids} ${kids === 1 ? 'kid' : 'kids'} to finish${suffix}`]
+}
+
+/** The log line for a parent that resumes after a pause. */
+export function pauseLogLine({ lasted, ran }: Pause): LogLine {
+  const seconds = (lasted / 1_000).toFixed(1)
+  const why = ran
+    ? 'something in this process blocked its event loop'
+    : 'this process was suspended or starved of CPU'
+  return ['warn', { lasted: Math.round(lasted) }, `goes on after ${seconds} s: ${why}`]
+}
+
+/** pino's level names by number, and its numbers by name. */
+const { labels, values } = pino.levels
+const pinoLevels = labels as Record<string, Level>
+/** The levels of other loggers: bunyan uses pino's numbers, and winston the npm or syslog names. */
+const foreignLevels: Record<string, Level> = {
+  ...pinoLevels,
+  silly: 'trace',
+  trace: 'trace',
+  debug: 'debug',
+  verbose: 'debug',
+  http: 'debug',
+  info: 'info',
+  notice: 'info',
+  warn: 'warn',
+  warning: 'warn',
+  error: 'error',
+  err: 'error',
+  fatal: 'fatal',
+  crit: 'fatal',
+  critical: 'fatal',
+  alert: 'fatal',
+  emerg: 'fatal',
+}
+
+/**
+ * Converts a line of a kid's output into a log line. A JSON log record keeps its fields. `server`
+ * is the server's name, which a kid cannot override.
+ */
+export function outputLogLine(
+  kid: number,
+  { stream, text, colored = text }: OutputLine,
+  server?: string,
+  hasColors = false,
+): LogLine {
+  const streamLevel = stream === 'stderr' ? 'warn' : 'info'
+  const record = text.startsWith('{"') ? parseRecord(text, hasColors) : undefined
+  const recordLevel = record?.level
+  // Only pino records keep a low level. Others get at least their stream's level, so that
+  // `logLevel` shows them like any other output.
+  const isPinoRecord = typeof recordLevel === 'number' && text.startsWith('{"level":')
+  const level = (isPinoRecord ? pinoLevels : foreignLevels)[String(recordLevel).toLowerCase()]
+  if (record === undefined || level === undefined) {
+    return [streamLevel, { kid, stream }, hasColors ? colored : text]
+  }
+  const { message, msg = message } = record
+  for (const name of reservedFields) delete record[name]
+  if (msg === message) delete record.message
+  if (server !== undefined) delete record.name
+  const effectiveLevel =
+    isPinoRecord || Number(values[level]) > Number(values[streamLevel]) ? level : streamLevel
+  return [effectiveLevel, { ...record, kid, stream }, typeof msg === 'string' ? msg : '']
+}
+
+/**
+ * The fields that identify when and by whom a line was written. A kid's values for them are not
+ * trusted.
+ */
+const reservedFields = ['level', 'time', 'pid', 'hostname', 'kid', 'stream', 'msg'] as const
+
+function parseRecord(text: string, hasColors: boolean): Record<string, unknown> | undefined {
+  try {
+    // JSON.parse may decode escaped control characters, so escape them again. Stack traces keep
+    // their newlines.
+    return JSON.parse(text, (key, value) => {
+      if (typeof value === 'string') {
+        const lines = key === 'msg' ? [value] : value.split('\n')
+        const colors = hasColors && key !== 'level' ? 'keep' : 'strip'
+        return lines.map((line) => sanitizeLine(line, colors)).join('\n')
+      }
+      if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+      return Object.fromEntries(
+        Object.entries(value).map(([name, inner]) => [escapeInvisible(name), inner]),
+      )
+    }) as Record<string, unknown>
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,113 @@
+/** The parent's log, which goes to stderr unless a feature replaces it. Writing never blocks. */
+
+import pTimeout from 'p-timeout'
+import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
+import type { Options } from '../../options/registry.js'
+import { exitAtOnce } from '../../system/processes/process.js'
+import { LineWriter } from './line-writer.js'
+
+const stderr = 2
+/** How long to wait for the last lines when the log is closed. */
+const flushTimeoutMs = 1_000
+
+export interface Log {
+  readonly logger: Logger
+  /** The log does not go to stderr, so its readers do not see the CLI's error messages. */
+  readonly isSeparateFromStderr?: boolean
+  /** The log goes to a terminal, so the colors in an app's lines are kept. */
+  readonly hasColors?: boolean
+  /** How many lines were dropped because of a slow reader, a closed stderr or a full disk. */
+  dropped(): number
+  /** Reopens the file after a log rotation, and logs the result. Does nothing without a file. */
+  reopen(): void
+  /**
+   * Flushes the buffered lines, and drops later ones. Settles even if writing fails. Never rejects.
+   */
+  close(): Promise<void>
+}
+
+/** The options that configure the log. */
+export type LogOptions = Pick<Options, 'logLevel'> & Partial<Options>
+
+/**
+ * Opens a server's log. A feature may replace `open`. @throws UsageError if the log cannot be
+ * opened safely
+ */
+export const logFactory: { open(options: LogOptions): Log } = { open: openOnStderr }
+
+/** How lines are formatted: pino's options, and a transform in front of the destination. */
+interface LogFormat {
+  readonly lines?: LoggerOptions
+  readonly through?: (to: DestinationStream) => DestinationStream
+}
+
+/**
+ * Opens a JSON log on stderr. The parent's event loop never waits for it, so a slow reader or a
+ * full disk costs log lines, not connections.
+ */
+export function openOnStderr(
+  { logLevel, name }: LogOptions,
+  { lines, through }: LogFormat = {},
+): Log {
+  const writer = new LineWriter(stderr, (lost, cause) => logDroppedLines(logger, lost, cause))
+  const logger = createLogger(through?.(writer) ?? writer, { logLevel, name }, lines)
+  if (openWriters.size === 0) process.on('exit', flushOpenWriters)
+  openWriters.add(writer)
+  return {
+    logger,
+    dropped: () => writer.dropped,
+    reopen: () => {},
+    close: () => {
+      openWriters.delete(writer)
+      if (openWriters.size === 0) process.off('exit', flushOpenWriters)
+      return closeLog(logger, writer)
+    },
+  }
+}
+
+/** An embedding program may exit without stopping its server. These writers are flushed then. */
+const openWriters = new Set<LineWriter>()
+
+function flushOpenWriters(): void {
+  for (const writer of openWriters) writer.flushAtExit()
+}
+
+/** Logs how many lines were dropped. */
+export function logDroppedLines(logger: Logger, lost: number, cause: string): void {
+  const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
+  logger[level]({ lost }, `log lines can be written again: ${lost} were lost (${cause})`)
+}
+
+/**
+ * Flushes and closes the log. Anything that outlives the server, such as an upgrade, is silenced.
+ */
+export function closeLog(logger: Logger, writer: LineWriter): Promise<void> {
+  const closed = writer.close()
+  logger.level = 'silent'
+  return waitForLogFlush(closed)
+}
+
+export function createLogger(
+  stream: DestinationStream,
+  { logLevel, name }: LogOptions,
+  lines?: LoggerOptions,
+): Logger {
+  return pino({ level: logLevel, base: { name, pid: process.pid }, ...lines }, stream)
+}
+
+/** Waits for the last lines, with a timeout, because a hanging write must not prevent the exit. */
+export async function waitForLogFlush(closed: Promise<void>): Promise<void> {
+  // A normal exit would wait for the thread that is stuck in write(2).
+  const exitWithoutWaiting = () => void process.prependOnceListener('exit', exitAtOnce)
+  await pTimeout(closed, { milliseconds: flushTimeoutMs, fallback: exitWithoutWaiting })
+}
+
+/**
+ * Wraps a logger that the embedding program supplied. preforkd does not close or reopen it, or
+ * count its dropped lines.
+ */
+export function borrowLog(external: Logger, name?: string): Log {
+  // Add the name, because the program may use the same logger for several servers.
+  const logger = name === undefined ? external : external.child({ name })
+  return { logger, dropped: () => 0, reopen: () => {}, close: async () => {} }
+}

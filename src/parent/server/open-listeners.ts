@@ -1,0 +1,131 @@
+/**
+ * Opens a server's listeners at startup: new sockets, activated sockets, and those inherited from
+ * an old parent.
+ */
+
+import { UsageError } from '../../common/errors.js'
+import {
+  formatListenAddress,
+  hasClients,
+  type ListenAddress,
+} from '../../options/listen-address.js'
+import type { Options } from '../../options/registry.js'
+import { cannotListen } from '../../system/sockets/listen-failure.js'
+import { closeListener, type Listener } from '../../system/sockets/listeners.js'
+import { openListener } from '../../system/sockets/open-listener.js'
+import { type OpenListener, openListenerGroups } from '../../system/sockets/open-listeners.js'
+import type {
+  ActivatedAddress,
+  AdoptedListeners,
+  Attached,
+  Handover,
+  KeyedListener,
+} from '../loop/attached.js'
+
+/** The address that stands for all activated sockets. It is also the key of their listeners. */
+const allActivated: ActivatedAddress = { kind: 'handed', name: 'systemd', wanted: 'all' }
+export const activatedKey = formatListenAddress(allActivated)
+
+/**
+ * Opens all listeners, in the order of the `listen` option. If it throws ListenError or UsageError,
+ * everything opened here is closed again, and activated sockets are left unchanged.
+ */
+export async function openListeners(
+  options: Options,
+  handover?: Handover,
+  activation?: Attached,
+): Promise<KeyedListener[]> {
+  if (!hasClients(options)) return []
+  // A program that calls listen() itself also gets the activated sockets.
+  const configured =
+    options.listen.length === 0 && activation?.hasActivatedSockets ? [allActivated] : options.listen
+  const listen = configured.map((address) => restrictForForeignKids(options, address))
+  const activated = listen.filter(isActivatedAddress)
+  const groups: (readonly ListenAddress[])[] = listen
+    .filter((address) => !isActivatedAddress(address))
+    .map((address) => [address])
+  // Adopt activated sockets as one group: no fd may be used twice, and one address may match
+  // several.
+  if (activated.length > 0) groups.push(activated)
+  const requests = groups.map((addresses) => {
+    const key = addresses.map(formatListenAddress).join(' ')
+    // Only the old parent knows which sockets these keys stand for. `0` is an ephemeral loopback
+    // port.
+    const isUnknown = addresses === activated || key === '0'
+    return { key, addresses, listeners: (isUnknown && handover?.claim(key)) || [] }
+  })
+  const open: OpenListener = async (address, backlog) =>
+    handover?.claim(formatListenAddress(address), address.name)[0] ?? openListener(address, backlog)
+  const activatedRequest = requests.find(({ addresses }) => addresses === activated)
+  const adopted =
+    activatedRequest?.listeners.length === 0 ? adopt(activated, activation) : undefined
+  activatedRequest?.listeners.push(...(adopted?.listeners ?? []))
+  try {
+    const unopened = requests.filter(({ listeners }) => listeners.length === 0)
+    const opened = await openListenerGroups(
+      unopened.flatMap(({ addresses }) => addresses),
+      options.backlog,
+      requests.flatMap(({ listeners }) => listeners),
+      open,
+    )
+    for (const [i, { listeners }] of unopened.entries()) listeners.push(...(opened[i] ?? []))
+    for (const { addresses, listeners } of requests) {
+      if (addresses.length === 1) for (const each of listeners) applyTlsFlag(each, addresses[0])
+    }
+    const all = requests.flatMap(({ key, listeners }) =>
+      listeners.map((listener) => ({ key, listener })),
+    )
+    assertDepthKnownForShedding(options, all)
+    adopted?.keep()
+    return all
+  } catch (error) {
+    for (const each of requests.flatMap(({ listeners }) => listeners)) {
+      if (!each.inherited) closeListener(each)
+    }
+    adopted?.abandon()
+    throw error
+  }
+}
+
+/** @throws ListenError, UsageError */
+function adopt(
+  addresses: readonly ActivatedAddress[],
+  activation: Attached | undefined,
+): AdoptedListeners {
+  if (activation?.adopt !== undefined) return activation.adopt(addresses)
+  throw cannotListen(
+    addresses[0] ?? allActivated,
+    'this build of preforkd does not support inherited sockets',
+  )
+}
+
+/**
+ * Limits a bare port to 127.0.0.1 for `kid` and `server`. A kid in another language may support
+ * only one listener, and a server looks up one fd per name, so clients of a second listener would
+ * never be served.
+ */
+function restrictForForeignKids({ serves }: Options, address: ListenAddress): ListenAddress {
+  const needsSingleListener = serves.kind === 'kid' || serves.kind === 'server'
+  return needsSingleListener && address.kind === 'loopback'
+    ? { ...address, ipv4Only: true }
+    : address
+}
+
+/** An upgrade may turn TLS on or off for an address while keeping its listener. */
+function applyTlsFlag(listener: Listener, address: ListenAddress | undefined): void {
+  if (address?.tls) listener.address.tls = true
+  else delete listener.address.tls
+}
+
+function isActivatedAddress(address: ListenAddress): address is ActivatedAddress {
+  return address.kind === 'fd' || address.kind === 'handed'
+}
+
+function assertDepthKnownForShedding(options: Options, opened: readonly KeyedListener[]): void {
+  const without = opened.find(({ listener }) => !listener.depthKnown)
+  if (options.shedAfter === undefined || without === undefined) return
+  const address = formatListenAddress(without.listener.address)
+  throw new UsageError(
+    `shedAfter cannot be enforced for ${address}: its queue length is unknown, and so are the waiting times`,
+  )
+}

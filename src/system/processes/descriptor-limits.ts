@@ -1,0 +1,94 @@
+/** Compares the open file limit with the number of descriptors that the options may need. */
+
+import { SystemError } from '../../common/errors.js'
+import { binding, withAddonFallback } from '../binding.js'
+
+export const { descriptorLimit } = binding
+
+/*
+ * Nothing here raises the limit. Node.js raises its soft limit to the hard one at startup, and kids
+ * inherit that. (Under `ulimit -Sn 256`, parent and kids had the hard limit of 20000.) Only the
+ * user who starts preforkd can raise it further.
+ */
+
+/**
+ * The parent's descriptors per kid: command and status pipes, stdout, stderr and the pidfd. An
+ * access log adds one, and messages add two.
+ */
+const minDescriptorsPerKid = 6
+
+/** The parent's own descriptors: 20 for Node.js, the log, the pid file, and 6 during a spawn. */
+const parentOverhead = 40
+
+/**
+ * A kid's own descriptors: 16 for Node.js, stdio, its two pipes, and a few for loading the handler.
+ */
+const kidOverhead = 32
+
+/**
+ * Measured: with fewer descriptors, a one-kid server does not start, or `preforkd ctl` gets no
+ * response.
+ */
+const minDescriptors = { server: 36, ctl: 21 } as const
+
+/**
+ * Fails early, instead of later with an obscure error.
+ * @throws SystemError
+ */
+export function assertEnoughDescriptors(purpose: keyof typeof minDescriptors): void {
+  const limit = withAddonFallback(descriptorLimit, Number.POSITIVE_INFINITY)
+  if (limit >= minDescriptors[purpose]) return
+  throw new SystemError(
+    `starting ${purpose === 'server' ? 'a server' : 'preforkd ctl'}`,
+    'EMFILE',
+    `this process may open only ${limit} files, but needs at least ${minDescriptors[purpose]}; raise the limit with ulimit -n, or LimitNOFILE= in systemd`,
+  )
+}
+
+/** The options that determine how many descriptors are needed. */
+export interface DescriptorDemand {
+  readonly maxKids: number
+  readonly slots: number
+  readonly listen: readonly unknown[]
+  readonly accessLog?: string | undefined
+  readonly watch?: readonly string[] | undefined
+  readonly messages?: 'on' | 'off'
+}
+
+/** A startup warning if the pool may run out of descriptors; otherwise undefined. */
+export function descriptorsWarning(
+  { maxKids, slots, listen, accessLog, watch, messages }: DescriptorDemand,
+  limit = descriptorLimit(),
+): string | undefined {
+  const pipes = [accessLog, watch].filter((option) => option !== undefined).length
+  const perKid = minDescriptorsPerKid + pipes + (messages === 'on' ? 2 : 0)
+  const remedy = 'raise it (ulimit -n, or LimitNOFILE= in systemd)'
+  const neededByParent = parentOverhead + listen.length + perKid * maxKids
+  if (neededByParent > limit) {
+    return `maxKids (${maxKids}) needs ${neededByParent} descriptors in the parent, ${perKid} for each kid, but the limit is ${limit}: ${remedy} or lower maxKids`
+  }
+  const neededByKid = kidOverhead + listen.length + slots
+  if (neededByKid > limit) {
+    return `slots (${slots}) needs ${neededByKid} descriptors in each kid, but the limit is ${limit}: ${remedy} or lower slots`
+  }
+  return undefined
+}
+
+/** The share of the limit that is reserved for the app's files and database connections. */
+const appShare = 0.25
+
+/** How many connections fit within a kid's descriptor limit. */
+export function connectionsThatFit(listeners: number, limit = descriptorLimit()): number {
+  return Math.max(1, Math.floor(limit * (1 - appShare)) - kidOverhead - listeners)
+}
+
+/**
+ * How many connections a kid may park: `maxParked`, or fewer if there are not enough descriptors.
+ */
+export function parkedThatFit(
+  maxParked: number,
+  { slots, listeners }: { slots: number; listeners: number },
+  limit = descriptorLimit(),
+): number {
+  return Math.max(1, Math.min(maxParked, connectionsThatFit(listeners, limit) - slots))
+}

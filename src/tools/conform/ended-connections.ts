@@ -1,0 +1,57 @@
+/**
+ * Counts, per order, the connections that the kid under test has reported as ended, so that a case
+ * can wait for them.
+ */
+
+import { PARKED_SEQ } from '../../protocol/limits.js'
+import type { Status } from '../../protocol/statuses.js'
+
+/*
+ * When a parked connection ends, the status line does not identify its order. Such connections are
+ * counted together, and each order may claim as many of them as it has parked.
+ */
+export class EndedConnections {
+  readonly #ended = new Map<number, number>()
+  readonly #parked = new Map<number, number>()
+  #endedParked = 0
+
+  /** Updates the counts from a status line. */
+  onStatus(status: Status): void {
+    switch (status.type) {
+      case 'done':
+      case 'cut':
+      case 'skip':
+        if (status.seq === PARKED_SEQ) this.#endedParked += status.count
+        else addCount(this.#ended, status.seq, status.count)
+        return
+      case 'park':
+        addCount(this.#parked, status.seq, status.count)
+        return
+      case 'resume':
+        addCount(this.#parked, status.seq, -status.count)
+        return
+      default:
+        // biome-ignore format: none of these ends a connection
+        status.type satisfies 'idle' | 'accepted' | 'failed' | 'waiting' | 'leaving' | 'shutdown' | 'label' | 'detach'
+          | 'ended' | 'detached' | 'client' | 'reported' | 'pong' | 'abandoned' | 'overload' | 'queues' | 'queued'
+    }
+  }
+
+  /**
+   * Whether all `count` connections of an order have ended. If so, the order claims those that
+   * ended while parked, so that no other order counts them.
+   */
+  haveAllEnded(seq: number, count: number): boolean {
+    const missing = count - (this.#ended.get(seq) ?? 0)
+    const fromParked = Math.min(this.#endedParked, this.#parked.get(seq) ?? 0)
+    if (missing > fromParked || missing < 0) return false
+    this.#endedParked -= missing
+    addCount(this.#parked, seq, -missing)
+    addCount(this.#ended, seq, missing)
+    return true
+  }
+}
+
+function addCount(counts: Map<number, number>, seq: number, count: number): void {
+  counts.set(seq, (counts.get(seq) ?? 0) + count)
+}

@@ -1,0 +1,157 @@
+/** The cases in which a kid must exit: on `leave`, on EOF from its parent, or on a signal. */
+
+import { formatCommand } from '../../protocol/commands.js'
+import { environmentNames } from '../../protocol/limits.js'
+import { acceptSilentClient, type Case, skipIfOneSlot } from './case.js'
+import type { Harness } from './harness.js'
+import { ConformanceFailure, describeExit } from './kid-under-test.js'
+
+/** How long a real parent waits after SIGQUIT before it sends SIGKILL. */
+const quitTimeoutMs = 1_000
+
+/** Waits for the kid to exit, and checks that its exit code is 0. */
+async function expectCleanExit(harness: Harness): Promise<void> {
+  const end = await harness.waitForExit()
+  if (end.code !== 0) {
+    throw new ConformanceFailure(`expected it to exit with code 0, but it ${describeExit(end)}`)
+  }
+}
+
+export const exitCases: readonly Case[] = [
+  {
+    title: 'leave',
+    endsKid: true,
+    async run(harness) {
+      harness.closeListeners()
+      await harness.kid.send(harness.kid.leaveLine())
+      await expectCleanExit(harness)
+      await harness.waitUntilRefused('after its exit, including in its child processes')
+      return undefined
+    },
+  },
+  {
+    title: 'leave with an open connection',
+    endsKid: true,
+    async run(harness) {
+      const order = await acceptSilentClient(harness)
+      harness.closeListeners()
+      await harness.kid.send(harness.kid.leaveLine())
+      await harness.finish(order)
+      await expectCleanExit(harness)
+      return undefined
+    },
+  },
+  {
+    title: 'leave closes the listeners first',
+    skip: skipIfOneSlot,
+    endsKid: true,
+    async run(harness) {
+      const order = await acceptSilentClient(harness)
+      harness.closeListeners()
+      await harness.kid.send(harness.kid.leaveLine())
+      await harness.waitUntilRefused('before its open connections are finished')
+      await harness.finish(order)
+      await expectCleanExit(harness)
+      return undefined
+    },
+  },
+  {
+    title: 'leave immediately after an order',
+    endsKid: true,
+    async run(harness) {
+      await harness.connect()
+      const sendLine = (line: string) => harness.kid.send(line + harness.kid.leaveLine())
+      const order = await harness.order({ minAccepted: 0 }, sendLine)
+      harness.closeListeners()
+      if (order.clients.length > 0) await harness.finish(order)
+      await expectCleanExit(harness)
+      return undefined
+    },
+  },
+  {
+    title: 'unpark while it is leaving',
+    endsKid: true,
+    async run(harness) {
+      const order = await acceptSilentClient(harness)
+      const parks = await harness.parksConnections()
+      harness.closeListeners()
+      // A real parent sends `unpark` only to a kid whose connections are all parked; other kids
+      // treat it as an unknown command. Send both commands in one write, because a kid without
+      // connections may exit right after `leave`.
+      await harness.kid.send(harness.kid.leaveLine() + formatCommand({ type: 'unpark' }))
+      if (!parks) await harness.finish(order)
+      await expectCleanExit(harness)
+      return parks ? undefined : 'it does not park connections'
+    },
+  },
+  {
+    title: 'leave before it is up',
+    start: 'unready',
+    endsKid: true,
+    async run(harness) {
+      await harness.kid.send(harness.kid.leaveLine())
+      await harness.waitForExit(harness.limits.ready + harness.limits.done)
+      return undefined
+    },
+  },
+  {
+    title: 'end of file',
+    endsKid: true,
+    async run(harness) {
+      harness.kid.closeCommandPipe()
+      await harness.waitForExit()
+      return undefined
+    },
+  },
+  {
+    title: 'end of file with an open connection',
+    endsKid: true,
+    async run(harness) {
+      const order = await acceptSilentClient(harness)
+      harness.kid.closeCommandPipe()
+      await harness.finish(order)
+      await harness.waitForExit()
+      return undefined
+    },
+  },
+  {
+    title: 'SIGTERM with an open connection',
+    endsKid: true,
+    async run(harness) {
+      const order = await acceptSilentClient(harness)
+      harness.kid.signal('SIGTERM')
+      await harness.finish(order)
+      await harness.waitForExit()
+      return undefined
+    },
+  },
+  {
+    title: 'SIGQUIT with an open connection',
+    endsKid: true,
+    async run(harness) {
+      await acceptSilentClient(harness)
+      harness.kid.signal('SIGQUIT')
+      const poll = () => harness.kid.end
+      await harness.kid.waitFor(
+        poll,
+        Math.max(quitTimeoutMs, harness.limits.accept),
+        'the kid to exit',
+      )
+      return undefined
+    },
+  },
+  {
+    title: 'another protocol version is rejected',
+    start: 'other version',
+    endsKid: true,
+    async run(harness) {
+      const { kid, limits } = harness
+      const poll = () => (kid.end !== undefined || kid.slots > 0 ? true : undefined)
+      await kid.waitFor(poll, limits.ready, 'it to exit')
+      if (kid.slots === 0) return undefined
+      throw new ConformanceFailure(
+        `expected it to exit when ${environmentNames.protocol} is not 1, but it sent "idle ${kid.slots}"`,
+      )
+    },
+  },
+]

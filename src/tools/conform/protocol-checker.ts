@@ -1,0 +1,98 @@
+/**
+ * Validates a kid's status lines with the real parent's state machine. The orders come from the
+ * test case instead of from a round.
+ */
+
+import { ping } from '../../core/kids/blocked-kids.js'
+import type { Kid } from '../../core/kids/kid-record.js'
+import { getKidState } from '../../core/kids/kid-states.js'
+import { addKid } from '../../core/kids/stages.js'
+import { drainKid } from '../../core/kids/termination.js'
+import type { ListenerNumber } from '../../core/numbers.js'
+import { giveOrder } from '../../core/orders/orders.js'
+import type { CoreSettings } from '../../core/settings.js'
+import { newState, type State } from '../../core/state.js'
+import { onStatus } from '../../core/statuses.js'
+import { newStep, type Step } from '../../core/step.js'
+import type { Status } from '../../protocol/statuses.js'
+
+/** A constant clock, because timeouts are not checked here. */
+const now = 0
+
+export class ProtocolChecker {
+  /** The state of a parent that has only this kid. */
+  readonly state: State
+  readonly #kid: Kid
+
+  constructor(settings: CoreSettings) {
+    this.state = newState(settings)
+    this.#kid = addKid(this.#step())
+  }
+
+  /** The number of connections that the kid can serve at once; 0 until it is up. */
+  get slots(): number {
+    return this.#kid.slots
+  }
+
+  /** The number of open connections, according to the kid's status lines. */
+  get held(): number {
+    return this.#kid.held + this.#kid.parked
+  }
+
+  /** The number of parked connections, which are included in `held`. */
+  get parked(): number {
+    return this.#kid.parked
+  }
+
+  /** Whether the kid has sent `leaving`. */
+  get announcedLeaving(): boolean {
+    return this.#kid.announcedLeaving
+  }
+
+  /** Whether all slots are taken. */
+  get isBusy(): boolean {
+    return getKidState(this.#kid) === 'busy'
+  }
+  get supportsStanding(): boolean {
+    return this.#kid.supportsStanding
+  }
+
+  /** Records a normal or standing order. The test case chooses its sequence number. */
+  recordOrder(seq: number, listener: ListenerNumber, count: number, standing = false): void {
+    this.state.numbers.nextSeq = seq
+    giveOrder(this.#step(), this.#kid, listener, count, standing ? 'standing' : 'plain')
+  }
+
+  /** Records that the kid was asked for a report on its detached connections. */
+  recordReportRequest(): void {
+    this.#kid.reporting ??= { named: 0 }
+  }
+
+  /** Whether the kid has announced that it answers pings. */
+  get supportsPing(): boolean {
+    return this.#kid.supportsPing
+  }
+  get hasPendingPing(): boolean {
+    return this.#kid.ping !== undefined
+  }
+
+  recordPing(): void {
+    ping(this.#step(), this.#kid)
+  }
+
+  /** Records that the kid was sent `leave`. */
+  recordLeave(): void {
+    drainKid(this.#step(), this.#kid)
+  }
+
+  /** Applies a status line. Returns a description of the protocol violation, if there is one. */
+  checkStatus(status: Status): string | undefined {
+    const violation = onStatus(this.#step(), this.#kid, status)
+    if (status.type === 'pong') this.#kid.ping = undefined
+    return violation
+  }
+
+  #step(): Step {
+    return newStep(this.state, now)
+  }
+}

@@ -1,0 +1,249 @@
+/**
+ * Starts and stops the processes of a strategy for a measurement: its kids, and its parent if it
+ * has one.
+ */
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { KidError } from '../../common/errors.js'
+import { builtFile } from '../../common/package.js'
+import { close, openPipe, setNonBlocking } from '../../system/descriptors.js'
+import { readProcessStat } from '../../system/processes/stat.js'
+import { LabProcess } from './lab/lab-process.js'
+import { createCounters, type SharedCounters } from './lab/shared-counters.js'
+import { type StrategyName, strategyByName } from './strategies.js'
+import { listenOnLoopback, queueDepth, reservePort } from './system/loopback.js'
+
+/** How long a herd may take to become ready, and to exit. */
+const herdTimeoutMs = 30_000
+const pollIntervalMs = 5
+
+/** The usual value of net.core.somaxconn. Overflows are reported. */
+const backlog = 4096
+
+/** The kids of a strategy, ready for connections. */
+export interface Herd {
+  readonly port: number
+  readonly counts: SharedCounters
+  readonly kidPids: readonly number[]
+  /** undefined if the kids have no parent. */
+  readonly parentPid: number | undefined
+  /** The number of connections in the backlog; undefined if the server opens its own listener. */
+  depth(): number | undefined
+  /** @throws KidError if a process has exited */
+  check(): void
+  stop(): Promise<void>
+}
+
+/**
+ * Starts a strategy and resolves when all its kids are ready. @throws KidError or SystemError,
+ * after stopping all its processes
+ */
+export async function startHerd(
+  strategy: StrategyName,
+  kids: number,
+  signal: AbortSignal,
+): Promise<Herd> {
+  const builder = new HerdBuilder(strategy, kids)
+  try {
+    builder.start()
+    await builder.ready(signal)
+    return builder.herd()
+  } catch (error) {
+    await builder.stop()
+    throw error
+  }
+}
+
+class HerdBuilder {
+  readonly #strategy: StrategyName
+  readonly #kids: number
+  readonly #memory = createCounters()
+  readonly #processes: LabProcess[] = []
+  readonly #listeners: number[] = []
+  /** File descriptors that are passed to the children and closed here once they are spawned. */
+  readonly #childFds: number[] = []
+  #parent: LabProcess | undefined
+  #port = 0
+  #stopped: Promise<void> | undefined
+
+  constructor(strategy: StrategyName, kids: number) {
+    this.#strategy = strategy
+    this.#kids = kids
+  }
+
+  start(): void {
+    switch (this.#strategy) {
+      case 'accept':
+      case 'flock':
+        this.#startKids(() => [this.#listen({ blocking: true })])
+        break
+      case 'poll':
+      case 'epoll':
+      case 'epollexclusive':
+        this.#startKids(() => [this.#listen({ blocking: false })])
+        break
+      case 'reuseport':
+        this.#startKids(() => [this.#listenWithReusePort()])
+        break
+      case 'command':
+      case 'queue':
+        this.#startWithLabParent()
+        break
+      case 'preforkd':
+        this.#startPreforkd()
+        break
+      case 'cluster-rr':
+      case 'cluster-none':
+        this.#parent = this.#launch(
+          'herd/lab-cluster.js',
+          [this.#strategy, `${this.#kids}`],
+          [this.#listen({ blocking: false })],
+        )
+        break
+      case 'cluster-reuseport':
+        this.#startClusterWithPort()
+        break
+    }
+    for (const fd of this.#childFds.splice(0)) close(fd)
+  }
+
+  #launch(file: string, args: readonly string[], fds: readonly number[]): LabProcess {
+    const launched = new LabProcess(file, args, fds, { HERD_MEMORY: this.#memory.path })
+    this.#processes.push(launched)
+    return launched
+  }
+
+  /** Returns the listener that all kids share, and opens it on first use. */
+  #listen({ blocking }: { blocking: boolean }): number {
+    const [first] = this.#listeners
+    if (first !== undefined) return first
+    const { fd, port } = listenOnLoopback(0, backlog, { reusePort: false })
+    this.#listeners.push(fd)
+    this.#port = port
+    setNonBlocking(fd, !blocking)
+    return fd
+  }
+
+  /** Opens another SO_REUSEPORT listener on the same port. */
+  #listenWithReusePort(): number {
+    const { fd, port } = listenOnLoopback(this.#port, backlog, { reusePort: true })
+    this.#listeners.push(fd)
+    this.#port = port
+    setNonBlocking(fd, false)
+    return fd
+  }
+
+  #startKids(descriptors: (kid: number) => number[]): void {
+    for (let kid = 0; kid < this.#kids; kid++) {
+      this.#launch(
+        'herd/lab-kid.js',
+        [this.#strategy, this.#memory.path, `${kid}`],
+        descriptors(kid),
+      )
+    }
+  }
+
+  #startWithLabParent(): void {
+    const listener = this.#listen({ blocking: false })
+    const openChildPipe = () => {
+      const pipe = openPipe()
+      this.#childFds.push(pipe.readFd, pipe.writeFd)
+      return pipe
+    }
+    const statuses = openChildPipe()
+    const commands = Array.from({ length: this.#kids }, openChildPipe)
+    this.#startKids((kid) => [listener, commands[kid]?.readFd as number, statuses.writeFd])
+    this.#parent = this.#launch(
+      'herd/lab-parent.js',
+      [this.#strategy],
+      [listener, statuses.readFd, ...commands.map(({ writeFd }) => writeFd)],
+    )
+  }
+
+  #startPreforkd(): void {
+    const handler = builtFile('herd/lab-handler.js')
+    const flags = ['--no-config', '--handler', handler, '--listen', 'fd:3', '--log-level', 'warn']
+    const args = [...flags, '--kids', `${this.#kids}`]
+    this.#parent = this.#launch('cli/main.js', args, [this.#listen({ blocking: false })])
+  }
+
+  #startClusterWithPort(): void {
+    const { fd, port } = reservePort()
+    this.#childFds.push(fd)
+    this.#port = port
+    this.#parent = this.#launch(
+      'herd/lab-cluster.js',
+      [this.#strategy, `${this.#kids}`, `${port}`],
+      [fd],
+    )
+  }
+
+  async ready(signal: AbortSignal): Promise<void> {
+    const deadline = performance.now() + herdTimeoutMs
+    const { counts } = this.#memory
+    while (counts.countReady(this.#kids) < this.#kids) {
+      signal.throwIfAborted()
+      this.#check()
+      if (performance.now() > deadline) {
+        const message = `only ${counts.countReady(this.#kids)} of ${this.#kids} kids of ${this.#strategy} were ready after ${herdTimeoutMs / 1000} s`
+        throw new KidError(message)
+      }
+      await pause(pollIntervalMs)
+    }
+  }
+
+  /** The pids of all kids that have started. */
+  #pids(): number[] {
+    const { counts } = this.#memory
+    const all = Array.from({ length: this.#kids }, (_, kid) => counts.get(kid, 'pid'))
+    return all.filter((pid) => pid !== 0)
+  }
+
+  #check(): void {
+    for (const child of this.#processes) child.check()
+  }
+
+  herd(): Herd {
+    return {
+      port: this.#port,
+      counts: this.#memory.counts,
+      kidPids: this.#pids(),
+      parentPid: this.#parent?.pid,
+      depth: () =>
+        this.#listeners.length === 0
+          ? undefined
+          : this.#listeners.reduce((sum, fd) => sum + Math.max(0, queueDepth(fd)), 0),
+      check: () => this.#check(),
+      stop: () => this.stop(),
+    }
+  }
+
+  /** Stops every process and resolves when the last has exited. Idempotent. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop()
+    return this.#stopped
+  }
+
+  async #stop(): Promise<void> {
+    // A real server reaps its own kids, so send it SIGTERM first. The lab's own processes have
+    // nothing to clean up.
+    const graceful = strategyByName(this.#strategy).kind === 'server'
+    for (const child of this.#processes) child.kill(graceful ? 'SIGTERM' : 'SIGKILL')
+    const killTimer = setTimeout(() => {
+      for (const child of this.#processes) child.kill('SIGKILL')
+    }, herdTimeoutMs / 6)
+    await Promise.all(this.#processes.map(({ ended }) => ended))
+    clearTimeout(killTimer)
+    // If a server had to be killed, its kids exit on their parent-death signal or when their IPC
+    // channel closes.
+    const deadline = performance.now() + herdTimeoutMs
+    while (this.#pids().some(isRunning) && performance.now() < deadline) await pause(pollIntervalMs)
+    for (const fd of [...this.#childFds.splice(0), ...this.#listeners.splice(0)]) close(fd)
+    this.#memory.close()
+  }
+}
+
+/** Whether the process exists and is not a zombie. */
+function isRunning(pid: number): boolean {
+  return !['Z', 'X', undefined].includes(readProcessStat(pid)?.state)
+}

@@ -1,0 +1,123 @@
+/**
+ * Aggregates measurements over all rounds: medians, ranges and per-round ratios. Used by the
+ * tables, the plots and the verdict.
+ */
+
+import type { MeasurementLine, ResultLine } from '../results.js'
+import { type ShapeName, shapeNames } from '../shapes.js'
+import { type Summary, summarize } from '../statistics/statistics.js'
+import {
+  baseline,
+  type Strategy,
+  type StrategyName,
+  strategies,
+  strategyByName,
+} from '../strategies.js'
+
+/** The measurements of all rounds for one combination of strategy, shape and kid count. */
+export interface Cell {
+  readonly strategy: StrategyName
+  readonly kind: Strategy['kind']
+  readonly shape: ShapeName
+  readonly kids: number
+  readonly rounds: readonly MeasurementLine[]
+}
+
+/** Extracts one value from a measurement; null if it is unknown. */
+export type Metric = (line: MeasurementLine) => number | null
+
+/** A ratio to the baseline, computed for each round. */
+export interface Ratio extends Summary {
+  /** Whether there were enough rounds, and all of them agree on which value is larger. */
+  readonly isSignificant: boolean
+}
+
+/** With fewer rounds than this, they could all agree by chance. */
+const minRounds = 3
+
+/** The baselines for real servers, in order of preference. The first is the Node.js default. */
+const serverBaselines: readonly StrategyName[] = ['cluster-rr', 'cluster-none', 'cluster-reuseport']
+
+/** Groups measurements into cells, sorted by shape, kid count and strategy. */
+export function groupIntoCells(lines: readonly ResultLine[]): Cell[] {
+  const cells = new Map<string, Cell & { rounds: MeasurementLine[] }>()
+  for (const line of lines) {
+    if (line.type !== 'measurement') continue
+    const { strategy, shape, kids } = line
+    const key = `${strategy} ${shape} ${kids}`
+    const found = cells.get(key)
+    if (found !== undefined) found.rounds.push(line)
+    else
+      cells.set(key, { strategy, kind: strategyByName(strategy).kind, shape, kids, rounds: [line] })
+  }
+  const strategyIndex = ({ strategy }: Cell) =>
+    strategies.findIndex(({ name }) => name === strategy)
+  return [...cells.values()].sort(
+    (a, b) =>
+      shapeNames.indexOf(a.shape) - shapeNames.indexOf(b.shape) ||
+      a.kids - b.kids ||
+      strategyIndex(a) - strategyIndex(b),
+  )
+}
+
+/** Summarizes a metric over the rounds that have a value for it; null if none has. */
+export function summarizeMetric(cell: Cell, metric: Metric): Summary | null {
+  const values = cell.rounds.map(metric).filter((value) => value !== null)
+  return values.length === 0 ? null : summarize(values)
+}
+
+/**
+ * Finds the baseline cell with the same shape and kid count. Returns undefined if there is none, or
+ * if `cell` is the baseline.
+ */
+export function findBaseline(cell: Cell, cells: readonly Cell[]): Cell | undefined {
+  const names = cell.kind === 'lab' ? [baseline] : serverBaselines
+  for (const name of names) {
+    const found = cells.find(
+      ({ strategy, shape, kids }) =>
+        strategy === name && shape === cell.shape && kids === cell.kids,
+    )
+    if (found !== undefined) return found === cell ? undefined : found
+  }
+  return undefined
+}
+
+/**
+ * Summarizes the per-round ratio of a cell's metric to the baseline's. Returns null if no round has
+ * both values, or if the baseline is always zero.
+ */
+export function ratioToBaseline(cell: Cell, base: Cell, metric: Metric): Ratio | null {
+  const values: number[] = []
+  for (const line of cell.rounds) {
+    const other = base.rounds.find(({ round }) => round === line.round)
+    const [value, baseValue] = [metric(line), other === undefined ? null : metric(other)]
+    if (value !== null && baseValue !== null && baseValue > 0) values.push(value / baseValue)
+  }
+  if (values.length === 0) return null
+  const summary = summarize(values)
+  const oneSided = summary.min > 1 || summary.max < 1
+  return { ...summary, isSignificant: oneSided && values.length >= minRounds }
+}
+
+// Involuntary switches are excluded: they come from preemption, not from a connection waking a kid.
+const kidSwitches = ({ perConnection: each }: MeasurementLine) => each.kidSwitchesVoluntary
+
+const parentSwitches = ({ perConnection: each }: MeasurementLine) => each.parentSwitchesVoluntary
+
+/** Metrics that several modules use. CPU time, delay and latency are in microseconds. */
+export const metrics = {
+  kidSwitches,
+  parentSwitches,
+  switches: (line) => kidSwitches(line) + parentSwitches(line),
+  cpu: ({ perConnection: { kidCpuUs, parentCpuUs } }) =>
+    kidCpuUs === null ? null : kidCpuUs + (parentCpuUs ?? 0),
+  delay: ({ perConnection: { kidRunDelayUs, parentRunDelayUs } }) =>
+    kidRunDelayUs === null ? null : kidRunDelayUs + (parentRunDelayUs ?? 0),
+  p50: ({ latencyUs }) => latencyUs.p50,
+  p99: ({ latencyUs }) => latencyUs.p99,
+  /** In milliseconds. */
+  lastReply: ({ drain }) => drain?.lastReplyMs.p50 ?? null,
+  /** The peak backlog; null if it was not measured. */
+  peakBacklog: ({ queueDepth }) =>
+    queueDepth.reduce<number | null>((max, [, depth]) => Math.max(max ?? 0, depth), null),
+} satisfies Record<string, Metric>

@@ -1,0 +1,38 @@
+/**
+ * Lists the planned measurements that a run did not take, because it was interrupted or a quick run
+ * hit its time limit. Pure.
+ */
+
+import type { ResultLine, RunLine } from '../results.js'
+import { groupIntoCells } from './aggregate.js'
+
+/** Returns sentences for the tables and the report; empty if nothing is missing. */
+export function describeMissing({ options }: RunLine, lines: readonly ResultLine[]): string[] {
+  const cells = groupIntoCells(lines)
+  if (cells.length === 0) return ['This run was interrupted before anything was measured.']
+  const roundCounts = (strategy: string) =>
+    cells
+      .filter((cell) => cell.strategy === strategy)
+      .map(({ rounds }) => new Set(rounds.map(({ round }) => round)).size)
+  // Unavailable strategies are reported separately.
+  const unavailable = lines
+    .filter((line) => line.type === 'unavailable')
+    .map((line) => line.strategy)
+  const expected = options.strategies.filter((strategy) => !unavailable.includes(strategy))
+  const unmeasured = expected.filter((strategy) => roundCounts(strategy).length === 0)
+  const incomplete = expected.filter(
+    (strategy) => Math.min(...roundCounts(strategy)) < options.rounds,
+  )
+  const shapes = options.shapes.filter((shape) => !cells.some((cell) => cell.shape === shape))
+  const incompleteNames =
+    incomplete.length === expected.length ? 'all strategies' : incomplete.join(', ')
+  return [
+    ...(unmeasured.length === 0
+      ? []
+      : [`Not measured, because the run was interrupted: ${unmeasured.join(', ')}.`]),
+    ...(incomplete.length === 0
+      ? []
+      : [`Measured in fewer than ${options.rounds} rounds: ${incompleteNames}.`]),
+    ...(shapes.length === 0 ? [] : [`Nothing was measured under ${shapes.join(', ')}.`]),
+  ]
+}

@@ -1,0 +1,96 @@
+/**
+ * Shows which kids woke for each connection, as a plot or as text. A filled mark means that the kid
+ * accepted the connection, and a hollow mark is a spurious wakeup.
+ */
+
+import type { TimelineLine } from '../../results.js'
+import { emptyPlot, type Plot, plotWidth } from './plot.js'
+import { element, label } from './svg.js'
+import { colorClass } from './theme.js'
+
+/** With more connections than this, the marks would overlap. */
+const maxConnectionsShown = 40
+
+const filled = '\u25cf'
+const hollow = '\u25cb'
+
+/** Maps each kid that woke for a connection to 1 if it accepted the connection, or else 0. */
+type Wakeups = ReadonlyMap<number, 0 | 1>
+
+/** Groups the wakeups of the first connections by timestamp, which identifies the connection. */
+export function wakeupsByConnection({ wakes }: Pick<TimelineLine, 'wakes'>): Wakeups[] {
+  const connections = new Map<number, Map<number, 0 | 1>>()
+  for (const [kid, us, got] of wakes) {
+    const wakeups = connections.get(us) ?? new Map<number, 0 | 1>()
+    connections.set(us, wakeups)
+    wakeups.set(kid, got === 1 || wakeups.get(kid) === 1 ? 1 : 0)
+  }
+  return [...connections.values()].slice(0, maxConnectionsShown)
+}
+
+const left = 36
+const right = plotWidth - 14
+const top = 46
+
+/** Draws the timeline of one strategy, with one column per connection. */
+export function timelinePlot(line: TimelineLine, title: string): Plot {
+  const description =
+    'One row for each kid, one column for each connection: filled if the kid woke and got it, hollow if it woke for nothing.'
+  const connections = wakeupsByConnection(line)
+  if (connections.length === 0) return emptyPlot(title, description)
+  const rowHeight = line.kids <= 16 ? 13 : line.kids <= 32 ? 9 : 6
+  const column = (right - left) / Math.max(20, connections.length)
+  const radius = Math.min(rowHeight, column) / 2 - 0.9
+  const bottom = top + line.kids * rowHeight
+  const y = (kid: number) => top + (kid + 0.5) * rowHeight
+  const rows = Array.from({ length: line.kids }, (_, kid) => {
+    const rule = element('line', { class: 'grid', x1: left, x2: right, y1: y(kid), y2: y(kid) })
+    const isLabeled = kid === 0 || (kid + 1) % (line.kids <= 8 ? 1 : 8) === 0
+    return isLabeled
+      ? rule + label(left - 6, y(kid) + 4, `${kid + 1}`, { class: 'soft end small' })
+      : rule
+  })
+  let [wakes, got] = [0, 0]
+  const marks = connections.flatMap((connection, i) =>
+    [...connection].map(([kid, accepted]) => {
+      wakes++
+      got += accepted
+      const cx = left + (i + 0.5) * column
+      return element('circle', {
+        class: accepted === 1 ? 'dot' : 'hollow',
+        cx,
+        cy: y(kid),
+        r: radius,
+      })
+    }),
+  )
+  const caption = `kid; ${wakes} wakeups for ${connections.length} connections, ${wakes - got} for nothing`
+  return {
+    title,
+    description,
+    width: plotWidth,
+    height: bottom + 26,
+    body: [
+      label(10, top - 10, caption, { class: 'soft small' }),
+      ...rows,
+      label((left + right) / 2, bottom + 16, 'connections, one after another', {
+        class: 'soft middle small',
+      }),
+      element('g', { class: colorClass(line.strategy) }, ...marks),
+    ].join(''),
+  }
+}
+
+/**
+ * Renders the timeline as text, with one numbered line per kid and one character per connection.
+ */
+export function timelineText(line: TimelineLine): string[] {
+  const connections = wakeupsByConnection(line)
+  return Array.from({ length: line.kids }, (_, kid) => {
+    const marks = connections.map((connection) => {
+      const got = connection.get(kid)
+      return got === undefined ? ' ' : got === 1 ? filled : hollow
+    })
+    return `${`${kid + 1}`.padStart(2)} ${marks.join('')}`.trimEnd()
+  })
+}

@@ -1,0 +1,275 @@
+/**
+ * Formats the lab's results as terminal tables, one per shape and kid count. The columns that show
+ * the cost of a thundering herd come first. Pure.
+ */
+
+import { alignColumns, sparklineBar } from '../../common/columns.js'
+import type { ResultLine, RunLine } from './results.js'
+import { shapes } from './shapes.js'
+import {
+  type Cell,
+  findBaseline,
+  groupIntoCells,
+  type Metric,
+  metrics,
+  ratioToBaseline,
+  summarizeMetric,
+} from './show/aggregate.js'
+import { describeMissing } from './show/missing-measurements.js'
+import { noisyMachineWarning } from './show/noisy-machine.js'
+import { formatTimelines } from './show/plots/text-timelines.js'
+import type { Summary } from './statistics/statistics.js'
+
+interface Column {
+  readonly title: string
+  readonly text: (cell: Cell) => string
+}
+
+/** The main metric of a shape, shown with its range and as a ratio to the baseline. */
+interface Headline {
+  readonly title: string
+  readonly metric: Metric
+}
+
+const switchesHeadline: Headline = { title: 'all switches (range)', metric: metrics.switches }
+const p99Headline: Headline = { title: 'p99 us (range)', metric: metrics.p99 }
+
+const headlines: Readonly<Record<Cell['shape'], Headline>> = {
+  trickle: switchesHeadline,
+  sweep: switchesHeadline,
+  saturate: { title: 'conn/s (range)', metric: ({ perSecond }) => perSecond },
+  open: p99Headline,
+  stall: p99Headline,
+  burst: { title: 'last reply ms (range)', metric: metrics.lastReply },
+}
+
+/** Formats the tables for all measurements. */
+export function formatTables(lines: readonly ResultLine[]): string {
+  const run = lines.find((line) => line.type === 'run')
+  const cells = groupIntoCells(lines)
+  const groups = new Map<string, Cell[]>()
+  for (const cell of cells) {
+    // The sweep gets a single table, to show how the metric grows with the number of kids.
+    const key = cell.shape === 'sweep' ? 'sweep' : `${cell.shape} ${cell.kids}`
+    groups.set(key, [...(groups.get(key) ?? []), cell])
+  }
+  const tables = [...groups.values()].map((group) =>
+    group[0]?.shape === 'sweep' ? formatSweep(group) : formatGroup(group, cells),
+  )
+  const timelines = formatTimelines(lines)
+  const busy = noisyMachineWarning(lines)
+  return [
+    ...(busy === undefined ? [] : [busy]),
+    ...(run === undefined ? [] : [formatRun(run)]),
+    ...tables,
+    ...(timelines === undefined ? [] : [timelines]),
+    ...formatWarnings(lines),
+    ...formatUnavailable(lines),
+    ...(run === undefined ? [] : describeMissing(run, lines)),
+  ].join('\n\n')
+}
+
+/**
+ * Formats the header with machine, kernel, Node.js, commit and seed, which readers need to
+ * interpret the numbers.
+ */
+export function formatRun({ machine, kernel, node, commit, version, options }: RunLine): string {
+  const gigabytes = (machine.memoryBytes / 2 ** 30).toFixed(0)
+  const build = commit === null ? `preforkd ${version}` : `preforkd ${version} at ${commit}`
+  return [
+    `${machine.cores} x ${machine.cpu}, ${gigabytes} GiB, ${kernel}, Node.js ${node}, ${build}`,
+    `loopback, client on the same cores; ${options.rounds} rounds of ${options.seconds} s, seed ${options.seed}, ${options.clients} clients, ${options.rate}/s`,
+    'Per connection, median of the rounds; values for kids, with the parent in parentheses. Jain: 1 is even; in parentheses, the value for a random distribution.',
+    'x: the ratio to the baseline in the same round, median of the rounds; not resolved: the rounds disagree, or are fewer than 3.',
+  ].join('\n')
+}
+
+function formatGroup(group: readonly Cell[], cells: readonly Cell[]): string {
+  const [{ shape, kids }] = group as [Cell]
+  const shapeDescription = shapes.find(({ name }) => name === shape)?.description
+  const kinds = [
+    group.filter(({ kind }) => kind === 'lab'),
+    group.filter(({ kind }) => kind === 'server'),
+  ]
+  return [
+    `${shape}, ${kids} ${kids === 1 ? 'kid' : 'kids'}: ${shapeDescription}`,
+    // Separate tables, because the overhead of Node.js exceeds the differences between the lab's
+    // strategies.
+    ...kinds
+      .filter(({ length }) => length > 0)
+      .map((kind) => formatTable(buildColumns(kind, cells), kind)),
+  ].join('\n')
+}
+
+function buildColumns(group: readonly Cell[], cells: readonly Cell[]): Column[] {
+  const [{ shape, kind }] = group as [Cell]
+  const headline = headlines[shape]
+  const base = group.map((cell) => findBaseline(cell, cells)).find((found) => found !== undefined)
+  const lab = kind === 'lab'
+  return [
+    { title: lab ? 'lab' : 'server', text: ({ strategy }) => strategy },
+    { title: 'switches', text: kidsAndParentText('kidSwitches', 'parentSwitches') },
+    ...(lab
+      ? [{ title: 'empty', text: medianText((line) => line.perConnection.emptyAccepts) }]
+      : []),
+    ...(lab ? [{ title: 'waits', text: medianText((line) => line.perConnection.waits) }] : []),
+    { title: 'CPU us', text: formatCpu },
+    // In a closed loop, p50 is just clients divided by conn/s. For a burst, the last reply is more
+    // telling.
+    ...(shape === 'saturate' || shape === 'burst'
+      ? []
+      : [{ title: 'p50 us', text: medianText(metrics.p50) }]),
+    ...(shape === 'trickle' ? [{ title: 'p99 us', text: medianText(metrics.p99) }] : []),
+    { title: 'Jain', text: formatJainIndex },
+    {
+      title: 'most',
+      text: (cell) => formatMedianPercent(summarizeMetric(cell, (line) => line.largestShare)),
+    },
+    { title: 'unused', text: medianText((line) => line.neverUsed) },
+    { title: headline.title, text: (cell) => formatRange(summarizeMetric(cell, headline.metric)) },
+    ...(base === undefined
+      ? []
+      : [
+          {
+            title: `x ${base.strategy}`,
+            text: (cell: Cell) => formatRatio(cell, base, headline.metric),
+          },
+        ]),
+    { title: 'each kid', text: sparkline },
+  ]
+}
+
+/** Formats the sweep with one row per strategy and one column per kid count. */
+function formatSweep(group: readonly Cell[]): string {
+  const sizes = [...new Set(group.map(({ kids }) => kids))].sort((a, b) => a - b)
+  const rows = [...new Set(group.map(({ strategy }) => strategy))]
+  const at = (strategy: string, kids: number) =>
+    group.find((cell) => cell.strategy === strategy && cell.kids === kids)
+  const columns: Column[] = [
+    { title: 'kids', text: ({ strategy }) => strategy },
+    ...sizes.map((kids) => ({
+      title: `${kids}`,
+      text: ({ strategy }: Cell) => {
+        const cell = at(strategy, kids)
+        return cell === undefined
+          ? ''
+          : formatValue(summarizeMetric(cell, metrics.switches)?.median)
+      },
+    })),
+  ]
+  const first = rows.map((strategy) => group.find((cell) => cell.strategy === strategy) as Cell)
+  return `sweep: switches per connection, kids and parent together, one connection at a time\n${formatTable(columns, first)}`
+}
+
+function formatTable(columns: readonly Column[], cells: readonly Cell[]): string {
+  const rows = [
+    columns.map(({ title }) => title),
+    ...cells.map((cell) => columns.map(({ text }) => text(cell))),
+  ]
+  // Left-align names and sparklines, and right-align numbers.
+  const lines = alignColumns(rows, (at) => at > 0 && at < columns.length - 1)
+  return lines.map((line) => `  ${line}`).join('\n')
+}
+
+function medianText(metric: Metric): Column['text'] {
+  return (cell) => formatValue(summarizeMetric(cell, metric)?.median)
+}
+
+function kidsAndParentText(
+  kids: keyof typeof metrics,
+  parent: keyof typeof metrics,
+): Column['text'] {
+  return (cell) =>
+    withParent(
+      summarizeMetric(cell, metrics[kids])?.median,
+      summarizeMetric(cell, metrics[parent])?.median,
+    )
+}
+
+function formatCpu(cell: Cell): string {
+  const median = (metric: Metric) => summarizeMetric(cell, metric)?.median
+  return withParent(
+    median((line) => line.perConnection.kidCpuUs),
+    median((line) => line.perConnection.parentCpuUs),
+  )
+}
+
+function withParent(kids: number | undefined, parent: number | undefined): string {
+  return parent === undefined || parent === 0
+    ? formatValue(kids)
+    : `${formatValue(kids)} (${formatValue(parent)})`
+}
+
+function formatJainIndex(cell: Cell): string {
+  const found = summarizeMetric(cell, (line) => line.jain)?.median ?? 1
+  const expected = summarizeMetric(cell, (line) => line.jainExpected)?.median ?? 1
+  return `${found.toFixed(2)} (${expected.toFixed(2)})`
+}
+
+function formatRatio(cell: Cell, base: Cell, metric: Metric): string {
+  const ratio = cell === base ? null : ratioToBaseline(cell, base, metric)
+  if (ratio === null) return ''
+  return ratio.isSignificant ? formatRange(ratio) : 'not resolved'
+}
+
+function formatRange(summary: Summary | null): string {
+  if (summary === null) return ''
+  return `${formatValue(summary.median)} (${formatValue(summary.min)}..${formatValue(summary.max)})`
+}
+
+function formatMedianPercent(summary: Summary | null): string {
+  return summary === null ? '' : `${Math.round(summary.median * 100)}%`
+}
+
+/**
+ * Formats about three significant digits, because the measurements are no more precise than that.
+ */
+function formatValue(value: number | undefined): string {
+  if (value === undefined) return '-'
+  if (value === 0) return '0'
+  if (Math.abs(value) >= 100) return value.toFixed(0)
+  return value.toFixed(Math.abs(value) >= 10 ? 1 : 2)
+}
+
+/**
+ * One bar per kid, summed over all rounds and scaled to the busiest kid. A space if the kid got no
+ * connection.
+ */
+export function sparkline({ rounds }: Cell): string {
+  const sums = (rounds[0]?.kidsAccepted ?? []).map((_, kid) =>
+    rounds.reduce((sum, line) => sum + (line.kidsAccepted[kid] ?? 0), 0),
+  )
+  const max = Math.max(...sums)
+  return sums.map((sum) => (sum === 0 ? ' ' : sparklineBar(sum / max))).join('')
+}
+
+/** A warning lists the affected measurements only if there are at most this many. */
+const maxLocationsListed = 6
+
+/**
+ * Lists each warning once, with the measurements that it affects. Warnings that differ only in
+ * their numbers are merged.
+ */
+function formatWarnings(lines: readonly ResultLine[]): string[] {
+  const found = new Map<string, { warning: string; locations: string[] }>()
+  const measured = lines.filter((line) => line.type === 'measurement')
+  for (const { strategy, shape, kids, warnings } of measured) {
+    for (const warning of warnings) {
+      const key = warning.replace(/\d+/g, '')
+      const note = found.get(key) ?? { warning, locations: [] }
+      found.set(key, note)
+      note.locations.push(`${strategy} (${shape}, ${kids})`)
+    }
+  }
+  return [...found.values()].map(({ warning, locations }) => {
+    const distinct = [...new Set(locations)]
+    const where = distinct.length > maxLocationsListed ? '' : `: ${distinct.join(', ')}`
+    return `Note: ${warning} Similar warnings apply to ${locations.length} of ${measured.length} measurements${where}.`
+  })
+}
+
+function formatUnavailable(lines: readonly ResultLine[]): string[] {
+  return lines
+    .filter((line) => line.type === 'unavailable')
+    .map(({ strategy, reason }) => `${strategy} was skipped: ${reason}`)
+}

@@ -1,0 +1,67 @@
+/**
+ * Defines the flags of `preforkd herd report` and `preforkd herd watch`. Their values stay strings
+ * until `view-commands.ts` parses them.
+ */
+
+import { Command } from 'commander'
+import { UsageError } from '../../common/errors.js'
+
+/** The subcommand that the user chose, with its raw arguments. */
+export type ViewRequest =
+  | { readonly show: 'report'; readonly file: string; readonly out?: string | undefined }
+  | { readonly show: 'watch'; readonly pid: string; readonly seconds?: string | undefined }
+
+/**
+ * Creates the `report` and `watch` subcommands of `herd`. `onRequest` receives the parsed
+ * arguments.
+ */
+export function createViewCommands(onRequest: (request: ViewRequest) => void): Command[] {
+  const report = new Command('report')
+    .description('Regenerate the report of a run from its results.jsonl.')
+    .usage('FILE.jsonl [--out DIR]')
+    .helpOption('--help', 'Print this help.')
+    .argument('[FILE]')
+    .option('--out <DIR>', 'Where to write report.html and plots (default: next to the file).')
+    .action((file: string | undefined, { out }: { out?: string }, { args }: Command) => {
+      onRequest({
+        show: 'report',
+        file: singleArgument(file, args, 'report', 'a results file'),
+        out,
+      })
+    })
+  const watch = new Command('watch')
+    .description(
+      'Sample a running server once per second: the activity of its kids, and its queues.',
+    )
+    .usage('PID [--seconds N]')
+    .helpOption('--help', 'Print this help.')
+    .argument('[PID]')
+    .option('--seconds <N>', 'Stop after this many seconds (default: run until SIGINT).')
+    .addHelpText(
+      'after',
+      `
+PID is the parent process of any preforking server. Its kids are its children, or its grandchildren if
+it has only one child. vol/s and invol/s are voluntary and involuntary context switches per second;
+each wakeup counts as a voluntary one. CPU is relative to one core. delay is the time spent runnable
+but waiting for a core. Showing the queues of another user's processes requires root. Linux only.`,
+    )
+    .action((pid: string | undefined, { seconds }: { seconds?: string }, { args }: Command) => {
+      onRequest({
+        show: 'watch',
+        pid: singleArgument(pid, args, 'watch', 'the pid of a server'),
+        seconds,
+      })
+    })
+  return [report, watch]
+}
+
+function singleArgument(
+  value: string | undefined,
+  args: readonly string[],
+  name: string,
+  description: string,
+) {
+  if (value === undefined) throw new UsageError(`herd ${name} requires ${description}`)
+  if (args.length > 1) throw new UsageError(`unexpected argument ${JSON.stringify(args[1])}`)
+  return value
+}

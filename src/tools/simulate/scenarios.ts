@@ -1,0 +1,181 @@
+/**
+ * Parses the flags of `preforkd simulate` into the variants to compare, and into a scenario for
+ * each.
+ */
+
+import { availableParallelism } from 'node:os'
+import { readConfiguration } from '../../cli/configuration.js'
+import { flagName } from '../../cli/flag-names.js'
+import { UsageError } from '../../common/errors.js'
+import { findClosestWord } from '../../options/did-you-mean.js'
+import { parseDuration } from '../../options/durations.js'
+import { poolSize } from '../../options/parse.js'
+import type { Options } from '../../options/registry.js'
+import { buildCoreSettings } from '../../parent/loop/settings.js'
+import { type SimulateRequest, simulateDefaults, simulatedOptions } from './flags.js'
+import { type BalanceAlgorithm, balanceAlgorithms } from './sizing/balancer.js'
+import { type Load, parseRate, poissonLoad, readRecordedLoad } from './sizing/load.js'
+import type { Scenario } from './sizing/run-scenario.js'
+import { parseServiceModel, parseTime, withBlocking } from './sizing/service-time.js'
+
+type FlagValues = SimulateRequest['flagValues']
+
+export interface Variant {
+  /** The values that distinguish this variant, such as `kids 4, slots 1`. */
+  readonly name: string
+  readonly flagValues: FlagValues
+}
+
+const loadNames = ['rate', 'service', 'block'] as const
+const comparable = [
+  ...loadNames,
+  'from',
+  'timeout',
+  'cores',
+  'hosts',
+  'balance',
+  'clients',
+  'kidStarts',
+  'seed',
+  ...simulatedOptions,
+]
+
+/** Expands the --compare flags into every combination of their values. Throws UsageError. */
+export function expandVariants({ flagValues, compare }: SimulateRequest): Variant[] {
+  let variants: Variant[] = [{ name: '', flagValues }]
+  for (const text of compare) {
+    const [rawName = '', values = ''] = text.split(/=(.*)/s)
+    const name = rawName.trim().replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
+    if (!comparable.includes(name)) {
+      const suggestion = findClosestWord(name, comparable)
+      const hint = suggestion === undefined ? '' : `, did you mean ${suggestion}?`
+      throw new UsageError(
+        `--compare must look like kids=4,8, but there is no option ${rawName}${hint}`,
+      )
+    }
+    if (!values.split(',').every((value) => value.trim() !== '')) {
+      throw new UsageError(`--compare must look like kids=4,8, not ${JSON.stringify(text)}`)
+    }
+    if (flagValues[name] !== undefined) {
+      throw new UsageError(`${flagName(name)} and --compare ${text} cannot be combined`)
+    }
+    variants = variants.flatMap((variant) =>
+      values.split(',').map((value) => ({
+        name: `${variant.name}${variant.name && ', '}${rawName} ${value.trim()}`,
+        flagValues: { ...variant.flagValues, [name]: value.trim() },
+      })),
+    )
+  }
+  return variants
+}
+
+/** Builds the scenario for one set of flag values. Throws UsageError. */
+export async function buildScenario(flagValues: FlagValues, cwd: string): Promise<Scenario> {
+  const cores = parseIntegerFlag(flagValues, 'cores', availableParallelism(), 1_024)
+  const hosts = parseHostCount(flagValues)
+  const load = parseLoad(flagValues)
+  const kidStarts = parseTime(flagValues.kidStarts ?? simulateDefaults.kidStarts)
+  if (kidStarts === undefined) {
+    throw new UsageError(
+      `--kid-starts must be a time like 60ms, not ${JSON.stringify(flagValues.kidStarts)}`,
+    )
+  }
+  const timeout =
+    flagValues.timeout === undefined ? undefined : parseDuration(flagValues.timeout, '--timeout')
+  const options = await resolveOptions(flagValues, cwd)
+  const { serves, backlog, fixed, given } = options
+  if (serves.kind === 'server') {
+    throw new UsageError(
+      'a server that accepts connections itself gets no orders, so there is nothing to simulate',
+    )
+  }
+  const sizes = Object.fromEntries(given.map((name) => [name, options[name as keyof Options]]))
+  const pool = fixed ? options : { ...options, ...poolSize(sizes, cores) }
+  const isHttp = serves.kind === 'app' || (serves.kind === 'handler' && serves.protocol === 'http')
+  const settings = { ...buildCoreSettings(pool, []), depthKnown: [true], pressure: isHttp }
+  return {
+    settings,
+    load,
+    cores,
+    backlog,
+    kidStarts,
+    hosts,
+    balance: parseBalanceAlgorithm(flagValues),
+    timeout,
+  }
+}
+
+export function parseHostCount(flagValues: FlagValues): number {
+  return parseIntegerFlag(flagValues, 'hosts', 1, 100)
+}
+
+function parseBalanceAlgorithm({ balance = 'round-robin' }: FlagValues): BalanceAlgorithm {
+  const found = balanceAlgorithms.find((name) => name === balance.toLowerCase())
+  if (found !== undefined) return found
+  throw new UsageError(
+    `--balance must be ${balanceAlgorithms.join(', ')}, not ${JSON.stringify(balance)}`,
+  )
+}
+
+function parseLoad(flagValues: FlagValues): Load {
+  const { from, rate, service, block } = flagValues
+  if (from !== undefined) {
+    const other = [...loadNames, 'clients'].find((name) => flagValues[name] !== undefined)
+    if (other === undefined) return readRecordedLoad(from)
+    throw new UsageError(`--from and --${other} cannot be combined: the file defines the load`)
+  }
+  if (rate === undefined || service === undefined) {
+    throw new UsageError(
+      "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE",
+    )
+  }
+  const work =
+    block === undefined
+      ? parseServiceModel(service)
+      : withBlocking(parseServiceModel(service), block)
+  const clients = parseIntegerFlag(
+    flagValues,
+    'clients',
+    Number(simulateDefaults.clients),
+    10_000_000,
+  )
+  return poissonLoad(
+    parseRate(rate),
+    work,
+    clients,
+    parseIntegerFlag(flagValues, 'seed', 1, 2 ** 31 - 1),
+  )
+}
+
+async function resolveOptions(flagValues: FlagValues, cwd: string): Promise<Options> {
+  const { config = false, only } = flagValues
+  const explicit = Object.entries(flagValues).filter(([name]) =>
+    simulatedOptions.some((one) => one === name),
+  )
+  // The options require something to serve, so name a dummy handler. It is never loaded.
+  const served = config === false ? [['handler', 'simulated'] as const] : []
+  const all = {
+    action: 'serve',
+    watch: false,
+    config,
+    only,
+    envFiles: [],
+    texts: new Map([...served, ...explicit]),
+  } as const
+  return (await readConfiguration(all, {}, cwd)).options
+}
+
+function parseIntegerFlag(
+  flagValues: FlagValues,
+  name: string,
+  defaultValue: number,
+  max: number,
+): number {
+  const text = flagValues[name]
+  if (text === undefined) return defaultValue
+  const number = /^\d{1,10}$/.test(text) ? Number(text) : 0
+  if (number >= 1 && number <= max) return number
+  throw new UsageError(
+    `${flagName(name)} must be a whole number from 1 to ${max}, not ${JSON.stringify(text)}`,
+  )
+}

@@ -1,0 +1,52 @@
+/**
+ * Programs open and close their own ports at any time, and each kid serves only the ports that its
+ * program has opened.
+ */
+
+import { test } from 'tap'
+import { sendRequest } from '../clients/http.js'
+import type { Target } from '../clients/tcp.js'
+import { waitUntil } from '../harness/processes.js'
+import { CliRun, fixture, freePorts } from '../harness/run.js'
+
+/** Sends a request on a new connection. Returns the response body, or the kind of failure. */
+async function fetchBody(target: Target, path = '/'): Promise<string> {
+  const { failed, text } = await sendRequest(target, path)
+  return failed ?? text
+}
+
+test('app ports: a port shared by all kids, one per kid, and one that is opened later', async (t) => {
+  const port = await freePorts(4)
+  const env = { PORT: `${port}`, OWN: `${port + 1}` }
+  const run = new CliRun(t, ['--kids', '2', fixture('listening/as-told.cjs')], { env })
+  await run.ready()
+  const own = await Promise.all([1, 2].map((i) => fetchBody(port + i)))
+  const pids = own.map((text) => text.split(' ')[1])
+  t.equal(new Set(pids).size, 2, 'each kid has its own port')
+  for (const [i, pid] of pids.entries()) {
+    for (let again = 0; again < 4; again++) {
+      t.equal(
+        await fetchBody(port + 1 + i),
+        `${port + 1 + i} ${pid}`,
+        'only that kid responds on its port',
+      )
+    }
+  }
+  const late = port + 3
+  t.equal(await fetchBody(late), 'refused')
+  for (const i of [1, 2]) t.equal(await fetchBody(port + i, `/open/${late}`), 'open')
+  const served = new Set<string>()
+  // Use parallel clients, because sequential ones may all get the same kid.
+  const isServedByBoth = async () => {
+    const answers = await Promise.all(Array.from({ length: 20 }, () => fetchBody(late)))
+    for (const answer of answers) served.add(answer)
+    return served.size > 1
+  }
+  await waitUntil(isServedByBoth, 'both kids to serve the port that was opened later')
+  t.same(served, new Set(pids.map((pid) => `${late} ${pid}`)))
+  for (const i of [1, 2]) await fetchBody(port + i, `/close/${late}`)
+  const isClosed = async () => (await fetchBody(late)) === 'refused'
+  await waitUntil(isClosed, 'the port to be closed with its last server')
+  t.match(await fetchBody(port), `${port} `, 'the other ports stay open')
+  await run.stop(t)
+})

@@ -1,0 +1,90 @@
+/**
+ * A page and its scripts must come from one release. Clients load both while the server reloads
+ * with `--reload-step all`.
+ */
+
+import { test } from 'tap'
+import { Connection, fetchBody } from '../clients/http.js'
+import { waitUntil, withTimeout } from '../harness/processes.js'
+import type { CliRun } from '../harness/run.js'
+import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+
+/** An app that responds to every request with its release number. */
+const release = (number: number) =>
+  `export default (req, res) => setTimeout(() => res.end('${number}'), 2)\n`
+
+/**
+ * Simulates a browser with two keep-alive connections, which loads a page and then two scripts in
+ * parallel.
+ */
+function browser(run: CliRun) {
+  const connections: Connection[] = []
+  /** Returns the response body, or the kind of failure. */
+  const load = async (path: string, i: number) => {
+    const connection = connections[i]?.isReusable ? connections[i] : new Connection(run)
+    connections[i] = connection
+    const { failed, text } = await connection.request(path)
+    return failed ?? text
+  }
+  return {
+    async browse(): Promise<{ at: number; said: string[] }> {
+      const at = performance.now()
+      const page = await load('/', 0)
+      return { at, said: [page, ...(await Promise.all(['/a.js', '/b.js'].map(load)))] }
+    },
+    leave: () => Promise.all(connections.map((connection) => connection.disconnect())),
+  }
+}
+
+test('reloadStep all: clients get only the old release before the switch, and only the new one after', async (t) => {
+  const deploy = new Deploy(t, release(1))
+  const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '3']
+  const server = await ServerUnderLoad.ready(t, [...args, '--reload-step', 'all'])
+  let isDone = false
+  const seen: { at: number; said: string[] }[] = []
+  const browsers = Array.from({ length: 4 }, async () => {
+    const { browse, leave } = browser(server.run)
+    while (!isDone) seen.push(await browse())
+    await leave()
+  })
+  t.teardown(() => {
+    isDone = true
+  })
+  for (const number of [2, 3]) {
+    deploy.write(release(number))
+    server.signal('SIGHUP')
+    await server.waitForLog(/^reloaded: /, number - 1)
+    const switched = performance.now()
+    const loaded = seen.length
+    await waitUntil(() => seen.length >= loaded + 20, 'more pages')
+    const later = seen.filter(({ at }) => at > switched).flatMap(({ said }) => said)
+    t.same([...new Set(later)], [`${number}`])
+  }
+  isDone = true
+  await withTimeout(Promise.all(browsers), 'the browsers to finish')
+  const mixed = seen.filter(({ said }) => new Set(said).size > 1)
+  // A page may be mixed only if it was loading at the moment of a switch.
+  t.ok(mixed.length <= 2 * browsers.length, `${mixed.length} of ${seen.length} pages are mixed`)
+  t.same(
+    mixed.flatMap(({ said }) => said).filter((said) => !/^\d$/.test(said)),
+    [],
+    'no request failed',
+  )
+  await server.end(t)
+})
+
+test('reloadStep all: if one new kid fails to start, all old kids keep serving', async (t) => {
+  const deploy = new Deploy(t, release(1))
+  const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '2']
+  const server = await ServerUnderLoad.ready(t, [...args, '--reload-step', 'all'])
+  const old = server.kids
+  deploy.write(
+    `export const setup = ({ index }) => { if (index === 1) throw new Error('no') }\n${release(2)}`,
+  )
+  server.signal('SIGHUP')
+  await server.waitForLog(/^reload failed: .*; generation 1 keeps serving$/)
+  await server.waitForKids(2)
+  t.same(server.kids, old)
+  t.equal(await fetchBody(server.run), '1')
+  await server.end(t)
+})

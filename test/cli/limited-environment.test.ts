@@ -1,0 +1,91 @@
+/**
+ * The CLI in a deficient environment: too few descriptors, nowhere to write, an unreachable service
+ * manager, a broken addon.
+ */
+
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import { CliRun, fixture, startServer } from '../harness/run.js'
+import { cliPathOf, currentCheckout, install } from '../release/releases.js'
+import { preforkd } from './pseudo-terminal.js'
+
+const handler = fixture('handlers/logs.js')
+
+/** Runs a shell command line in which `preforkd` is defined as the CLI. */
+async function runInShell(t: Test, line: string, env: Record<string, string> = {}) {
+  const script = `preforkd() { ${preforkd} "$@"; }\n${line}`
+  const run = new CliRun(t, [script], { node: 'sh', program: '-c', env })
+  return { status: await run.end(t), stdout: run.stdout, stderr: run.stderr }
+}
+
+test('CLI: with too few descriptors, one sentence names the limit to raise', async (t) => {
+  const listeningApp = fixture('listening/servers.js')
+  const calls = [`--handler '${handler}'`, `'${listeningApp}'`, `--check --handler '${handler}'`]
+  for (const [limit, call] of [20, 30].flatMap((limit) => calls.map((call) => [limit, call]))) {
+    const { status, stderr, stdout } = await runInShell(t, `ulimit -n ${limit}; preforkd ${call}`)
+    t.equal(
+      stderr,
+      `preforkd: starting a server failed with EMFILE (this process may open only ${limit} files, but needs at least 36; raise the limit with ulimit -n, or LimitNOFILE= in systemd)\n`,
+    )
+    t.equal(status, 1)
+    t.equal(stdout, '')
+  }
+  const socket = join(t.testdir(), 'none')
+  const { status, stderr } = await runInShell(
+    t,
+    `ulimit -n 20; preforkd ctl --control '${socket}' status`,
+  )
+  t.match(stderr, /^preforkd: starting preforkd ctl failed with EMFILE .*raise the limit.*\n$/)
+  t.equal(status, 1)
+  const enough = await runInShell(t, `ulimit -n 36; preforkd --check --handler '${handler}'`)
+  t.equal(enough.status, 0, enough.stderr)
+})
+
+test('--check: names the directory in which it cannot create its socket', async (t) => {
+  const TMPDIR = join(t.testdir(), 'none')
+  const { status, stderr } = await runInShell(t, `preforkd --check --handler '${handler}'`, {
+    TMPDIR,
+  })
+  t.equal(
+    stderr,
+    `preforkd: --check cannot create a socket in ${TMPDIR} (ENOENT): set TMPDIR to a writable directory\n`,
+  )
+  t.equal(status, 2)
+})
+
+test('CLI: reports a full disk on stdout', {
+  skip: process.platform !== 'linux' && 'needs /dev/full',
+}, async (t) => {
+  for (const call of ['--help', `--print-config --handler '${handler}'`]) {
+    const { status, stderr } = await runInShell(t, `preforkd ${call} >/dev/full`)
+    t.match(stderr, /^preforkd: cannot write to standard output: ENOSPC.*\n$/)
+    t.equal(status, 1)
+  }
+  t.strictSame(
+    (await runInShell(t, 'preforkd --help >&-')).stderr,
+    '',
+    'a closed stdout is not an error',
+  )
+})
+
+test('CLI: a vsock NOTIFY_SOCKET gets a warning, and the server still serves', async (t) => {
+  const run = await startServer(t, ['--handler', handler], {
+    env: { NOTIFY_SOCKET: 'vsock:2:9999' },
+  })
+  t.equal((await run.client().outcome).result, 'ok')
+  await run.stop(t)
+  const warnings = run.log.filter(({ msg }) => msg.includes('vsock'))
+  t.match(warnings, [{ level: 40, msg: /^nobody is told .* NOTIFY_SOCKET is vsock:2:9999/ }])
+  t.equal(warnings.length, 1)
+})
+
+test('CLI: an addon that fails to load is reported as such, not as a listen error', async (t) => {
+  const folder = t.testdir()
+  install(currentCheckout, folder)
+  writeFileSync(join(folder, 'src/native/build/Release/preforkd.node'), 'not a library')
+  const args = ['--handler', handler, '--listen', '127.0.0.1:0', '--control', 'off']
+  const run = new CliRun(t, args, { program: cliPathOf(folder) })
+  t.equal(await run.end(t), 1)
+  t.match(run.stderr, /^preforkd: loading native code .*node-gyp rebuild.*\n$/)
+})

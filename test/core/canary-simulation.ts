@@ -1,0 +1,167 @@
+/** A server in simulated time whose kids behave according to their release, for canary tests. */
+
+import type { Effect, Event } from '../../src/core/events.js'
+import type { Kid } from '../../src/core/kids/kid-record.js'
+import type { CoreSettings } from '../../src/core/settings.js'
+import { ofType, Scenario } from './scenario.js'
+
+/** How the kids of a release handle a request. `broken` kids fail to start. */
+export type ReleaseBehavior = 'good' | '500' | 'crash' | 'hang' | 'broken'
+
+const noResponses = () => ({ requests: 0, status500: 0, errors: 0 })
+
+export class CanarySimulation {
+  readonly scenario: Scenario
+  /** Every effect so far. */
+  readonly effects: Effect[] = []
+  /** The generation that served each request. */
+  readonly servedBy: number[] = []
+  /** The behavior of each generation; the default is `good`. */
+  readonly behaviors = new Map<number, ReleaseBehavior>()
+  /** Kids whose event loop is blocked. */
+  readonly blocked = new Set<number>()
+  /** While this is set, new kids stay pending. */
+  startsSlowly = false
+  /** If false, the protocol has no status codes. */
+  speaksHttp = true
+  #counts = { fresh: noResponses(), old: noResponses() }
+
+  /** Creates a fixed pool whose kids are up. */
+  constructor(changes: Partial<CoreSettings> = {}) {
+    const { startKids = 2 } = changes
+    this.scenario = new Scenario({
+      startKids,
+      maxKids: startKids,
+      slots: 4,
+      hangTimeout: 2_000,
+      ...changes,
+    })
+    this.settle()
+  }
+
+  get state() {
+    return this.scenario.state
+  }
+
+  /** The kids that are up, each as `generation/index`. */
+  get serving(): string[] {
+    const up = [...this.state.kids.values()].filter(({ stage }) => stage === 'up')
+    return up.map(({ generation, index }) => `${generation}/${index}`).sort()
+  }
+
+  /** The results of the reloads so far. */
+  get results(): string[] {
+    const ends = ['reloaded', 'reloadFailed', 'reloadStuck', 'canaryFailed', 'canaryAborted']
+    return this.effects.map(({ type }) => type).filter((type) => ends.includes(type))
+  }
+
+  /** The newest or the oldest kid that is up. */
+  kid(which: 'new' | 'old'): Kid | undefined {
+    const up = [...this.state.kids.values()].filter(({ stage }) => stage === 'up')
+    return up.at(which === 'new' ? -1 : 0)
+  }
+
+  /** Dispatches an event, and runs all its consequences without advancing time. */
+  dispatch(event: Event): void {
+    this.#record(this.scenario.dispatch(event))
+    this.settle()
+  }
+
+  reload(behavior: ReleaseBehavior, durationMs = 0, changes: Partial<CoreSettings> = {}): void {
+    this.behaviors.set(this.state.generations.last + 1, behavior)
+    this.#counts = { fresh: noResponses(), old: noResponses() }
+    const settings = { ...this.state.settings, ...changes }
+    // If old kids are drained first, the parent uses their earlier responses as the baseline. Do
+    // the same.
+    if (settings.reloadStep === 0 || settings.reloadStep === 'all') this.#counts.old.requests = 32
+    this.dispatch({ type: 'reload', settings, check: { durationMs } })
+  }
+
+  crash(which: 'new' | 'old'): void {
+    const kid = this.kid(which)
+    if (kid !== undefined) this.dispatch({ type: 'reaped', kid: kid.number })
+  }
+
+  /** Sends `count` sequential requests, `gapMs` apart. */
+  request(count: number, gapMs = 10): void {
+    for (let sent = 0; sent < count && this.state.phase === 'running'; sent++) {
+      this.#record(this.scenario.arrive())
+      this.settle()
+      this.advance(gapMs)
+    }
+  }
+
+  /** Advances time, with the parent's tick at each full second. */
+  advance(milliseconds: number): void {
+    const { scenario } = this
+    const end = scenario.now + milliseconds
+    while (scenario.now < end) {
+      const nextTick = (Math.floor(scenario.now / 1_000) + 1) * 1_000
+      scenario.now = Math.max(scenario.now + 1, Math.min(end, nextTick, scenario.nextDeadline()))
+      if (scenario.now === nextTick) this.#record(scenario.dispatch({ type: 'awake' }))
+      this.settle()
+    }
+  }
+
+  /** Runs turns until no kid has anything left to do. */
+  settle(): void {
+    for (let turns = 0; turns < 200; turns++) {
+      const effects = this.scenario.turn()
+      this.#record(effects)
+      const acted = [...this.state.kids.values()].filter((kid) => this.#act(kid))
+      if (acted.length === 0 && ofType(effects, 'again').length === 0) return
+    }
+    throw new Error('the server does not come to rest')
+  }
+
+  /** Lets a kid take one action. Returns false if it has nothing to do. */
+  #act(kid: Kid): boolean {
+    const { scenario } = this
+    const { number, stage, generation } = kid
+    const behavior = this.behaviors.get(generation) ?? 'good'
+    if (stage === 'killed') this.#record(scenario.reap(number))
+    else if (this.blocked.has(number)) return false
+    else if (stage === 'leaving') this.#record(scenario.reap(number))
+    else if (stage === 'pending') {
+      if (this.startsSlowly || kid.readySlots > 0) return false
+      this.#record(
+        behavior === 'broken'
+          ? scenario.reap(number)
+          : scenario.receiveLine(number, 'idle 4 pings'),
+      )
+    } else if (kid.ping !== undefined) this.#record(scenario.receiveLine(number, 'pong'))
+    else if (kid.order !== undefined) this.#serve(kid, behavior)
+    else return false
+    return true
+  }
+
+  #serve({ number, generation, order }: Kid, behavior: ReleaseBehavior): void {
+    const { scenario } = this
+    const count = Math.min(1, scenario.backlogs[order?.listener ?? 0] ?? 0)
+    this.#record(scenario.answerOrder(number, count))
+    if (count === 0) return
+    this.servedBy.push(generation)
+    if (behavior === 'crash') this.#record(scenario.reap(number))
+    else if (behavior === 'hang') this.blocked.add(number)
+    else this.#record(scenario.finishConnection(number))
+    const { canary } = this.state.generations
+    if (canary === undefined || !this.speaksHttp) return
+    const side = this.#counts[generation === canary.generation ? 'fresh' : 'old']
+    if (behavior === 'good' || behavior === '500') side.requests++
+    if (behavior === '500') side.errors = ++side.status500
+    const counts = { ...structuredClone(this.#counts), failingPath: '', busiestOld: undefined }
+    this.#record(scenario.dispatch({ type: 'responses', generation: canary.generation, ...counts }))
+  }
+
+  #record(effects: readonly Effect[]): void {
+    this.effects.push(...effects)
+  }
+}
+
+/** A simulated server that has just had traffic. */
+export function busySimulation(changes: Partial<CoreSettings> = {}): CanarySimulation {
+  const server = new CanarySimulation(changes)
+  server.request(10)
+  server.servedBy.length = 0
+  return server
+}

@@ -1,0 +1,135 @@
+/** Tests that kids are not killed for a suspended parent or for CPU starvation. */
+
+import t from 'tap'
+import { ofType, Scenario } from './scenario.js'
+
+t.test(
+  'suspend: an open order keeps its remaining time after parent and kids resume',
+  async (t) => {
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arriveAndTurn(1)
+    // The parent and its kid were stopped for three seconds, so the order looks long overdue.
+    scenario.now += 3_000
+    t.strictSame(ofType(scenario.turn(), 'kill'), [])
+    scenario.answerOrder(1, 1)
+    t.equal(scenario.state.counters.accepted, 1)
+  },
+)
+
+t.test(
+  'suspend: a kid that still does not answer is killed one timeout after resuming',
+  async (t) => {
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arriveAndTurn(1)
+    scenario.now += 3_000
+    scenario.turn()
+    t.strictSame(ofType(scenario.advance(999), 'kill'), [])
+    t.strictSame(
+      ofType(scenario.advance(1), 'kill').map(({ reason }) => reason),
+      ['accept timeout'],
+    )
+  },
+)
+
+t.test('suspend: a parent that is delayed repeatedly still kills eventually', async (t) => {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+  scenario.arriveAndTurn(1)
+  let killed = 0
+  for (let i = 0; i < 8; i++) {
+    scenario.now += 1_500
+    killed += ofType(scenario.turn(), 'kill').length
+  }
+  t.equal(killed, 1)
+})
+
+t.test('suspend: a short pause extends deadlines only by that pause', async (t) => {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, connectionTimeout: 60_000 })
+  scenario.arriveAndTurn(1)
+  scenario.answerOrder(1, 1)
+  scenario.turn()
+  scenario.advance(59_500)
+  scenario.dispatch({ type: 'awake' })
+  scenario.now += 1_000
+  t.strictSame(ofType(scenario.turn(), 'kill'), [])
+  scenario.dispatch({ type: 'awake' })
+  t.equal(ofType(scenario.advance(1_000), 'kill').length, 1)
+})
+
+t.test('suspend: a starting kid keeps its remaining readyTimeout', async (t) => {
+  const scenario = new Scenario({ startKids: 1, maxKids: 1 })
+  scenario.turn()
+  scenario.now += 60_000
+  t.strictSame(ofType(scenario.turn(), 'kill'), [])
+  scenario.receiveLine(1, 'idle 1')
+  t.equal(scenario.kidState(1), 'idle')
+})
+
+t.test(
+  'CPU starvation: a kid gets more time to answer, but at most ten times as much',
+  async (t) => {
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arriveAndTurn(1)
+    const startedAt = scenario.now
+    let killed: unknown[] = []
+    while (killed.length === 0) {
+      // Before it kills a kid, the parent checks for CPU starvation.
+      const before = scenario.now
+      scenario.now = Math.max(scenario.nextDeadline(), before + 1)
+      scenario.dispatch({ type: 'starved', kid: 1, time: scenario.now - before })
+      killed = ofType(scenario.turn(), 'kill')
+    }
+    t.match(killed, [{ detail: 'did not answer order 1 within 1000 ms' }])
+    const took = scenario.now - startedAt
+    t.ok(took > 9_000 && took < 11_100, `killed after ${took} ms`)
+  },
+)
+
+t.test(
+  'CPU starvation: is credited once, and only to timeouts that had already started',
+  async (t) => {
+    const scenario = Scenario.ready({
+      slots: 2,
+      startKids: 1,
+      maxKids: 1,
+      connectionTimeout: 10_000,
+    })
+    scenario.arriveAndTurn(1)
+    scenario.answerOrder(1, 1)
+    scenario.turn()
+    const { due = 0 } = scenario.kid(1).holds[0] ?? {}
+    scenario.now += 3_000
+    scenario.dispatch({ type: 'starved', kid: 1, time: 1_000 })
+    scenario.dispatch({ type: 'starved', kid: 1, time: 1_000 })
+    t.equal(scenario.kid(1).holds[0]?.due, due + 1_000)
+    scenario.now += 50
+    scenario.arriveAndTurn(1)
+    const { due: answer = 0 } = scenario.kid(1).order ?? {}
+    scenario.dispatch({ type: 'starved', kid: 1, time: 50 })
+    t.equal(scenario.kid(1).order?.due, answer)
+  },
+)
+
+t.test('CPU starvation: a starting kid is credited exactly the time that it waited', async (t) => {
+  const scenario = new Scenario({ startKids: 1, maxKids: 1, readyTimeout: 10_000 })
+  scenario.turn()
+  const killedAfter = (ms: number, time: number) => {
+    scenario.advance(ms - 1)
+    scenario.now += 1
+    scenario.dispatch({ type: 'starved', kid: 1, time })
+    return ofType(scenario.turn(), 'kill').map(({ reason }) => reason)
+  }
+  t.strictSame(killedAfter(10_000, 7_000), [])
+  t.strictSame(killedAfter(7_000, 5_000), [])
+  t.strictSame(killedAfter(5_000, 0), ['ready timeout'])
+})
+
+t.test('CPU starvation: does not extend stopTimeout', async (t) => {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, stopTimeout: 10_000 })
+  scenario.arriveAndTurn(1)
+  scenario.answerOrder(1, 1)
+  scenario.stop()
+  scenario.turn()
+  scenario.now += 10_000
+  scenario.dispatch({ type: 'starved', kid: 1, time: 9_000 })
+  t.match(ofType(scenario.turn(), 'kill'), [{ reason: 'stop timeout' }])
+})

@@ -1,0 +1,56 @@
+/**
+ * An independent model of which statuses the protocol allows when, to check the core's validation
+ * against.
+ */
+
+import type { Kid } from '../../src/core/kids/kid-record.js'
+import type { Status } from '../../src/protocol/statuses.js'
+
+/** Whether the protocol allows this kid to send this status now. */
+export function isAllowedStatus(kid: Kid, status: Status): boolean {
+  const isUp = kid.slots > 0
+  const isReady = isUp || kid.readySlots > 0
+  const free = kid.canOvercommit ? Number.POSITIVE_INFINITY : kid.slots - kid.held
+  const holds = (seq: number) =>
+    kid.holds.filter((hold) => hold.seq === seq).reduce((sum, { count }) => sum + count, 0)
+  switch (status.type) {
+    case 'idle':
+      return !isReady
+    case 'accepted':
+    case 'failed':
+      if (!isUp || kid.order?.seq !== status.seq) return false
+      return status.count <= Math.min(kid.order.count, kid.order.isForQueue ? status.count : free)
+    case 'done':
+    case 'skip':
+    case 'cut':
+      return isUp && status.count <= (status.seq === 0 ? kid.parked : holds(status.seq))
+    case 'resume':
+      return isUp && status.count <= Math.min(kid.parked, free)
+    case 'waiting':
+      return isUp && status.count <= kid.parked
+    case 'park':
+    case 'detach':
+      return isUp && status.count <= holds(status.seq)
+    case 'ended':
+      return isUp && status.count <= kid.detached
+    case 'detached':
+    case 'client':
+      return isUp && (kid.reporting?.named ?? 512) < 512
+    case 'reported':
+      return isUp && kid.reporting !== undefined
+    case 'pong':
+      return isUp && kid.supportsPing && kid.ping !== undefined
+    case 'abandoned':
+    case 'overload':
+    case 'queued':
+      return isUp
+    case 'queues':
+      return isUp && status.listener < kid.emptyAnswers.length
+    case 'label':
+      return isUp && holds(status.seq) > 0
+    case 'leaving':
+      return isReady && !kid.announcedLeaving
+    case 'shutdown':
+      return isReady
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * A small script language for testing the core. Each step is an event, followed by a colon and the
+ * expected effects; without a colon, no effect is expected. Text in parentheses is a comment.
+ */
+
+import t from 'tap'
+import type { Effect } from '../../src/core/events.js'
+import type { CoreSettings } from '../../src/core/settings.js'
+import { Scenario } from './scenario.js'
+
+/**
+ * Settings and a script. The kids are already up, unless the script starts with `begin`. A first
+ * step such as `up next` lists their capabilities.
+ */
+export type ScriptCase = readonly [settings: Partial<CoreSettings>, story: string]
+
+/** The action for each first word of a step. A leading number selects a kid. */
+const actions: Readonly<
+  Record<string, (scenario: Scenario, words: readonly string[], kid: number) => Effect[]>
+> = {
+  begin: () => [],
+  up: () => [],
+  turn: (scenario) => scenario.turn(),
+  come: (scenario, [count = '1', , listener = '0']) =>
+    scenario.arriveAndTurn(Number(count), Number(listener)),
+  arrive: (scenario, [count = '1', , listener = '0']) =>
+    scenario.arrive(Number(count), Number(listener)),
+  pass: (scenario, [milliseconds]) => scenario.advance(Number(milliseconds)),
+  stop: (scenario) => scenario.stop(),
+  quit: (scenario) => scenario.stop(false),
+  reload: (scenario) => scenario.dispatch({ type: 'reload', settings: scenario.state.settings }),
+  resize: (scenario, [by]) => scenario.dispatch({ type: 'resize', by: Number(by) as 1 | -1 }),
+  park: (scenario) => scenario.dispatch({ type: 'park' }),
+  readable: (scenario) => scenario.dispatch({ type: 'readable', listener: 0 }),
+  turnAway: (scenario, [count]) =>
+    scenario.dispatch({ type: 'turnAway', listener: 0, count: Number(count) }),
+  shed: (scenario, [count, code]) => {
+    const shed = { type: 'shed', listener: 0, count: Number(count) } as const
+    scenario.backlogs[0] = (scenario.backlogs[0] ?? 0) - shed.count
+    return scenario.dispatch(code === undefined ? shed : { ...shed, code })
+  },
+  handOver: (scenario) => scenario.dispatch({ type: 'handOver' }),
+  accepts: (scenario, [count], kid) => scenario.answerOrder(kid, Number(count)),
+  fails: (scenario, [code = '', count = '0'], kid) => scenario.failOrder(kid, code, Number(count)),
+  finishes: (scenario, _, kid) => scenario.finishConnection(kid),
+  says: (scenario, words, kid) => scenario.receiveLine(kid, words.join(' ')),
+  unsent: (scenario, [why, seq], kid) => {
+    const event = { type: 'unsent', kid, why: why === 'full' ? why : 'gone' } as const
+    return scenario.dispatch(seq === undefined ? event : { ...event, seq: Number(seq) })
+  },
+  fat: (scenario, _, kid) => scenario.dispatch({ type: 'recycle', kid, reason: 'maxRss: 300 MB' }),
+  seconds: (scenario, [count, , ...blocked]) =>
+    scenario.advanceSeconds(Number(count), ...blocked.map(Number)),
+  dies: (scenario, _, kid) => scenario.reap(kid),
+  hangup: (scenario, _, kid) => scenario.dispatch({ type: 'hangup', kid }),
+  recycle: (scenario, _, kid) => scenario.dispatch({ type: 'recycle', kid }),
+  ask: (scenario, _, kid) => scenario.dispatch({ type: 'ask', kid }),
+  broke: (scenario, _, kid) => scenario.dispatch({ type: 'broke', kid, detail: 'no line' }),
+  kill: (scenario, _, kid) => scenario.dispatch({ type: 'kill', kid }),
+}
+
+/** Shorthands for common sequences. The number after `parks` is the order number. */
+const shorthands = [
+  [/(\d+) parks (\d+)/g, '$1 takes; $1 says park $2 1; turn: watch'],
+  [/(\d+) serves\b/g, '$1 takes; turn: watch'],
+  [/(\d+) takes\b/g, 'come 1: unwatch, order $1 x 1; $1 accepts 1'],
+] as const
+
+/** Formats an effect as it is written in scripts. */
+export function formatEffect(effect: Effect): string {
+  switch (effect.type) {
+    case 'order': {
+      const { kid, count, listener, standing } = effect
+      const where = listener === 0 ? '' : ` of ${listener}`
+      return `${standing ? 'next' : 'order'} ${kid} x ${count}${where}`
+    }
+    case 'kill':
+      return `kill ${effect.kid} for ${effect.reason}`
+    case 'lost':
+      return `lost ${effect.lost} and ${effect.unanswered} of ${effect.kid}`
+    default: {
+      const { type, ...rest } = effect as Effect & Record<string, unknown>
+      const fields = [
+        'kid',
+        'listener',
+        'count',
+        'reason',
+        'rest',
+        'code',
+        'kids',
+        'lasted',
+        'maxKids',
+      ]
+      const words = fields.flatMap((name) => {
+        const value = rest[name]
+        return value === undefined || (name === 'listener' && value === 0) ? [] : [`${value}`]
+      })
+      return [type, ...words].join(' ')
+    }
+  }
+}
+
+/** Evaluates an inspection step: `kids` lists the kids' states, and `count` lists counters. */
+function inspect(scenario: Scenario, words: readonly string[]): string | undefined {
+  if (words[0] === 'kids') return scenario.states().join(', ')
+  if (words[0] !== 'count') return undefined
+  const counters = scenario.counters as unknown as Record<string, number>
+  return words
+    .slice(1)
+    .map((name) => `${counters[name]}`)
+    .join(', ')
+}
+
+function runStep(scenario: Scenario, step: string): string {
+  const words = step.split(' ')
+  const state = inspect(scenario, words)
+  if (state !== undefined) return state
+  const hasKid = /^\d/.test(step)
+  const [verb = '', ...rest] = hasKid ? words.slice(1) : words
+  const action = actions[verb]
+  if (action === undefined) throw new Error(`nobody knows how to ${verb}`)
+  const effects = action(scenario, rest, hasKid ? Number(words[0]) : 0)
+  return effects
+    .filter(({ type }) => type !== 'again')
+    .map(formatEffect)
+    .join(', ')
+}
+
+/** Defines one test per script, which checks that each step has exactly the expected effects. */
+export function testScripts(cases: Readonly<Record<string, ScriptCase>>): void {
+  for (const [title, [settings, script]] of Object.entries(cases)) {
+    t.test(title, async (t) => {
+      const steps = shorthands
+        .reduce((text, [short, long]) => text.replace(short, long), script)
+        .replace(/\([^)]*\)/g, '')
+        .replace(/\s+/g, ' ')
+        .trim()
+        .split(/ ?; ?/)
+      const [first = ''] = steps
+      const capabilities = first.startsWith('up ') ? first.slice(2) : ''
+      const scenario =
+        first === 'begin' ? new Scenario(settings) : Scenario.ready(settings, capabilities)
+      const actual = steps.map((step) => {
+        const [input = ''] = step.split(':')
+        const effects = runStep(scenario, input.trim())
+        return effects === '' ? input.trim() : `${input.trim()}: ${effects}`
+      })
+      t.strictSame(
+        actual,
+        steps.map((step) => step.trim()),
+      )
+    })
+  }
+}

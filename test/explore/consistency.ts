@@ -1,0 +1,80 @@
+/**
+ * Checks that a simulated kid's counts match its connections, and that the parent's counts match
+ * the kid's.
+ */
+
+import type { State } from '../../src/core/state.js'
+import { PARKED_SEQ } from '../../src/protocol/limits.js'
+import { parseStatus } from '../../src/protocol/statuses.js'
+import type { Kid } from '../../src/tools/simulate/kid.js'
+
+interface KidsAndParent {
+  readonly kids: ReadonlyMap<number, Kid>
+  readonly parent: { readonly state: State }
+  /** The numbers of the kids that have violated the protocol on purpose. */
+  readonly misbehaving: ReadonlySet<number>
+}
+
+/** The mismatches between a kid's slot scheduler and its actual connections. */
+export function schedulerViolations({ number, book, connections }: Kid): string[] {
+  let [working, further, parked, waiting, queued] = [0, 0, 0, 0, 0]
+  for (const { runningWork: works, waitingWork: waits } of connections) {
+    if (works > 0) {
+      working++
+      further += works - 1
+    } else {
+      parked++
+      if (waits.length > 0) waiting++
+    }
+    if (waits.length > 0) queued++
+  }
+  const rules: Record<string, boolean> = {
+    'connections at work': book.working === working,
+    'further work': book.extraSlots === further,
+    'parked connections': book.parked === parked,
+    'requests that wait': book.waiting === waiting,
+    'the queue': book.queue.length === queued,
+    'its slots': book.working <= book.rules.slots,
+    'who must wait':
+      queued === 0 ||
+      book.maxRunning - book.working - book.extraSlots <= Number(book.reservedUntil !== undefined),
+  }
+  const mismatches = Object.keys(rules).filter((what) => !rules[what])
+  return mismatches.map((what) => `the book of kid ${number} is wrong about ${what}`)
+}
+
+/**
+ * Checks that the parent's count, plus the statuses still in the pipe, equals what the kid has
+ * reported.
+ */
+export function parentViewViolations({ number, world, book }: Kid, { kids }: State): string[] {
+  const record = kids.get(number)
+  // Skip this if the parent holds a partial line, which is no longer in the pipe.
+  if (record === undefined || record.stage === 'killed' || world.statuses.isMidLine) return []
+  let held = record.held
+  for (const text of world.statuses.text.split('\n')) {
+    const line = parseStatus(text)
+    if (typeof line === 'string') continue
+    if (line.type === 'accepted' || line.type === 'failed' || line.type === 'resume')
+      held += line.count
+    else if (line.type === 'park' || line.type === 'detach') held -= line.count
+    else if (line.type === 'done' || line.type === 'cut' || line.type === 'skip') {
+      if (line.seq !== PARKED_SEQ) held -= line.count
+    }
+  }
+  if (held === book.reportedWorking) return []
+  return [
+    `kid ${number} has told of ${book.reportedWorking} in slots, and the parent hears of ${held}`,
+  ]
+}
+
+/** All inconsistencies between the kids and their parent. Misbehaving kids are skipped. */
+export function consistencyViolations({ kids, parent, misbehaving }: KidsAndParent): string[] {
+  const honest = [...kids.values()].filter(
+    ({ isAlive, number }) => isAlive && !misbehaving.has(number),
+  )
+  return honest.flatMap((kid) => [
+    ...schedulerViolations(kid),
+    ...parentViewViolations(kid, parent.state),
+  ])
+}

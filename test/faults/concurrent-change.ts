@@ -1,0 +1,33 @@
+/**
+ * The reload or upgrade that some columns run during a row's fault. It starts with the first
+ * client, and must eventually succeed.
+ */
+
+import type { Server } from './server.js'
+
+export const concurrentChanges = {
+  reload: {
+    signal: 'SIGHUP',
+    successLog: /^reloaded: /,
+    failureLog: /^(no reload|reload failed): /,
+  },
+  upgrade: {
+    signal: 'SIGUSR2',
+    successLog: /^upgrade: the new parent is up/,
+    failureLog: /^upgrade failed: /,
+  },
+} as const
+
+export type ConcurrentChange = keyof typeof concurrentChanges
+
+/**
+ * Waits for the reload or upgrade to end. If the fault made it fail, retries it, which must now
+ * succeed.
+ */
+export async function waitForChange(server: Server, change: ConcurrentChange): Promise<void> {
+  const { signal, successLog, failureLog } = concurrentChanges[change]
+  const either = new RegExp(`${successLog.source}|${failureLog.source}`)
+  if (successLog.test((await server.logged(either)).msg)) return
+  server.signal(signal)
+  await server.logged(successLog)
+}

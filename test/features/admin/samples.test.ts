@@ -1,0 +1,52 @@
+/** The per-minute samples: each keeps its minute's peaks, and at most a day is retained. */
+
+import t from 'tap'
+import { type Sample, Samples } from '../../../src/features/admin/report/samples.js'
+
+const states = { pending: 0, idle: 1, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
+
+function sampleAt(second: number): Sample {
+  return {
+    at: 1_000 * second,
+    accepted: 3 * second,
+    done: 0,
+    shed: 0,
+    lost: 0,
+    states,
+    gaveUp: 0,
+    held: second % 7,
+    waiting: second % 60 === 30 ? 99 : 0,
+    rss: 1,
+    kidsRss: 1,
+    load: 0,
+    kidsLoad: second % 2,
+    missed: 0,
+    requests: undefined,
+  }
+}
+
+t.test('Samples: sixty seconds aggregate into one minute sample', async (t) => {
+  const samples = new Samples()
+  const figures = { total: 1, perSecond: 1, p50: 1, p99: 1, errors5xx: 0, shareOf5xx: 0 }
+  const requestedWindows: number[] = []
+  for (let second = 1; second <= 119; second++) {
+    samples.add(sampleAt(second), (seconds) => {
+      requestedWindows.push(seconds)
+      return figures
+    })
+  }
+  const [minute, ...others] = samples.since(0, 'minute')
+  t.strictSame([others, requestedWindows], [[], [60]])
+  t.match(minute, { at: 60_000, accepted: 180, held: 6, waiting: 99, kidsLoad: 0.5 })
+  t.equal(minute?.requests, figures)
+  t.strictSame(samples.since(60_000, 'minute'), [])
+})
+
+t.test('Samples: at most one day of minutes is retained', async (t) => {
+  const samples = new Samples()
+  for (let second = 1; second <= 60 * 1_500; second++) {
+    samples.add(sampleAt(second), () => undefined)
+  }
+  t.equal(samples.since(0, 'minute').length, 1_440)
+  t.equal(samples.since(0, 'minute').at(-1)?.at, 90_000_000)
+})

@@ -1,0 +1,22 @@
+/**
+ * A server's state after a signal's action has begun. For tests that simulate many signals without
+ * a server.
+ */
+
+import type { SignalAction } from '../../../src/features/service/signal-actions.js'
+import type { RunState } from '../../../src/parent/server/lifecycle.js'
+
+export function stateAfterAction(action: SignalAction, doing: RunState): RunState {
+  switch (action) {
+    case 'stop':
+      return 'draining'
+    case 'quit':
+      return 'quitting'
+    case 'park':
+      return 'parked'
+    case 'reload':
+      return 'running'
+    default:
+      return doing
+  }
+}

@@ -1,0 +1,82 @@
+/** Which kids the parent examines, and when: before they are killed, and only a few at a time. */
+
+import t from 'tap'
+import { findSuspectedKids, suspectedFrom } from '../../../src/features/stacks/blocked-kids.js'
+import { Scenario } from '../../core/scenario.js'
+
+const fiveKids = { slots: 4, startKids: 5, minKids: 5, maxKids: 5 }
+const never = Number.POSITIVE_INFINITY
+
+/** Returns the kids that are due to be examined now. */
+function dueKids(scene: Scenario, examined = new Map<number, number>()): readonly number[] {
+  return findSuspectedKids(scene.state.kids.values(), examined, scene.now).kids
+}
+
+t.test(
+  'blocked kids: a kid is suspected while it owes an answer, and no longer once it responds',
+  async (t) => {
+    const scene = Scenario.ready({ ...fiveKids, hangTimeout: 5_000 }, ' pings')
+    t.strictSame(dueKids(scene), [])
+    scene.advanceSeconds(12, 2)
+    t.strictSame(dueKids(scene), [2])
+    t.strictSame(dueKids(scene, new Map([[2, scene.now]])), [], 'a kid is examined only once')
+    scene.receiveLine(2, 'pong')
+    t.strictSame(dueKids(scene), [])
+    t.equal(suspectedFrom(scene.kid(2)), never)
+  },
+)
+
+t.test('blocked kids: a kid is suspected by half of its timeout', async (t) => {
+  const scene = Scenario.ready({ ...fiveKids, hangTimeout: 600 }, ' pings')
+  for (let second = 0; second < 15 && scene.kid(1).ping === undefined; second++) {
+    scene.advanceSeconds(1, 1)
+  }
+  t.equal(suspectedFrom(scene.kid(1)) - (scene.kid(1).ping?.since ?? 0), 300)
+  const starting = new Scenario({ ...fiveKids, readyTimeout: 8_000 })
+  starting.turn()
+  t.equal(suspectedFrom(starting.kid(1)) - starting.kid(1).since, 4_000)
+  const { kids, next } = findSuspectedKids(starting.state.kids.values(), new Map(), starting.now)
+  t.strictSame(
+    [kids, next],
+    [[], suspectedFrom(starting.kid(1))],
+    'the next check is scheduled for that time',
+  )
+})
+
+t.test('blocked kids: if many block at once, three are examined per ten seconds', async (t) => {
+  const scene = Scenario.ready({ ...fiveKids, hangTimeout: 60_000 }, ' pings')
+  scene.advanceSeconds(13, 1, 2, 3, 4, 5)
+  t.strictSame(dueKids(scene), [1, 2, 3])
+  const examined = new Map([1, 2, 3].map((kid) => [kid, scene.now]))
+  t.strictSame(dueKids(scene, examined), [])
+  scene.advanceSeconds(10, 1, 2, 3, 4, 5)
+  t.strictSame(dueKids(scene, examined), [4, 5])
+})
+
+t.test(
+  'blocked kids: a kid that is being inspected gets no orders and is not killed',
+  async (t) => {
+    const scene = Scenario.ready({ ...fiveKids, hangTimeout: 5_000 }, ' pings')
+    scene.dispatch({ type: 'inspected', kid: 1, on: true })
+    scene.advanceSeconds(100, 1)
+    scene.arrive(4)
+    scene.turn()
+    t.equal(scene.kid(1).order, undefined)
+    t.strictSame([dueKids(scene), scene.kidState(1)], [[], 'late'])
+    scene.dispatch({ type: 'inspected', kid: 1, on: false })
+    t.equal(scene.kidState(1), 'idle')
+    scene.dispatch({ type: 'inspected', kid: 99, on: true })
+    t.match(scene.counters, { kills: {} })
+  },
+)
+
+t.test('blocked kids: a roll call detects them immediately', async (t) => {
+  const scene = Scenario.ready(fiveKids, ' pings')
+  scene.advanceSeconds(3)
+  scene.dispatch({ type: 'rollCall' })
+  t.equal(scene.kidState(1), 'idle')
+  for (const kid of [2, 3, 4, 5]) scene.receiveLine(kid, 'pong')
+  scene.now += 600
+  scene.dispatch({ type: 'rollCall' })
+  t.strictSame(scene.states(), ['late', 'idle', 'idle', 'idle', 'idle'])
+})

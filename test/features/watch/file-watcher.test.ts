@@ -1,0 +1,176 @@
+/** The file watcher: what counts as a change, and that a burst of changes is reported once. */
+
+import { once } from 'node:events'
+import { mkdirSync, renameSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import { FileWatcher, type WatchTargets } from '../../../src/features/watch/file-watcher.js'
+import { isRemote, pollDirectory } from '../../../src/features/watch/polling.js'
+import { waitUntil } from '../../harness/processes.js'
+
+function createWatcher(t: Test, targets: Partial<WatchTargets> = {}) {
+  const cwd = t.testdir({
+    app: {
+      'h.js': '',
+      lib: { 'l.js': '' },
+      node_modules: { a: { 'i.js': '' } },
+      '.git': { index: '' },
+    },
+    'c.mjs': '',
+    'other.js': '',
+  })
+  const at = (name: string) => join(cwd, name)
+  const changes: string[] = []
+  const all = { directories: [at('app')], files: [at('c.mjs')], except: [at('app/l.log')] }
+  const it = new FileWatcher((path) => changes.push(path))
+  it.begin({ ...all, ...targets })
+  t.teardown(() => it.close())
+  const write = (...names: string[]) => {
+    for (const name of names) writeFileSync(at(name), `${Math.random()}`)
+  }
+  /** Waits for a change, then returns all changes since the last call. */
+  const next = async () => {
+    await waitUntil(() => changes.length > 0, 'a change')
+    return changes.splice(0).map((path) => path.slice(cwd.length + 1))
+  }
+  return { at, it, write, next, changes }
+}
+
+test('FileWatcher: reports a change in a watched directory or a named file', async (t) => {
+  const { write, next } = createWatcher(t)
+  for (const name of ['app/h.js', 'app/lib/l.js', 'app/new.js', 'c.mjs']) {
+    write(name)
+    t.strictSame(await next(), [name])
+  }
+})
+
+test('FileWatcher: misses no change while the targets are replaced', async (t) => {
+  const { at, it, write, next, changes } = createWatcher(t)
+  write('app/h.js')
+  it.begin({ directories: [at('app')], files: [], except: [] })
+  t.strictSame(await next(), ['app/h.js'])
+  const seen = watch(at('app'))
+  write('app/h.js')
+  // The older watcher gets the event first, but reports it only after the debounce delay.
+  await once(seen, 'change')
+  seen.close()
+  t.strictSame(changes, [])
+  it.begin({ directories: [], files: [], except: [] })
+  t.strictSame(await next(), ['app/h.js'])
+})
+
+test('FileWatcher: does not miss a directory that is created while the targets are replaced', async (t) => {
+  const targets = { directories: [], files: [], except: [] }
+  const { at, it, write, next } = createWatcher(t, targets)
+  const missingFiles = [at('new/n.js'), at('other.js')]
+  it.add(missingFiles)
+  mkdirSync(at('new'))
+  write('new/n.js')
+  it.begin(targets, [missingFiles])
+  t.strictSame(await next(), ['new'])
+  it.begin(targets, [missingFiles])
+  write('other.js')
+  t.strictSame(await next(), ['other.js'], 'the new directory is reported only once')
+})
+
+test('FileWatcher: a burst of changes is reported once', async (t) => {
+  const { write, next } = createWatcher(t)
+  write('app/h.js', 'app/lib/l.js', 'app/a.js', 'app/b.js', 'c.mjs')
+  t.strictSame(await next(), ['app/h.js'])
+})
+
+test("FileWatcher: ignores the server's own files, node_modules, dotfiles and sibling files", async (t) => {
+  const { write, next, it } = createWatcher(t)
+  t.equal(it.directories, 3, 'node_modules is not watched')
+  write('app/l.log', 'app/node_modules/a/i.js', 'app/.git/index', 'app/.swp', 'other.js')
+  write('app/h.js')
+  t.strictSame(await next(), ['app/h.js'], 'the first relevant change is reported')
+})
+
+test('FileWatcher: keeps watching a file that an editor replaces', async (t) => {
+  const { write, next, at } = createWatcher(t)
+  for (let i = 0; i < 3; i++) {
+    write('c.new')
+    renameSync(at('c.new'), at('c.mjs'))
+    t.strictSame(await next(), ['c.mjs'])
+  }
+})
+
+test("FileWatcher: reports a switched symlink anywhere on a file's path", async (t) => {
+  const { at } = createWatcher(t)
+  const switchLink = (link: string, target: string) => {
+    symlinkSync(target, at('new'))
+    renameSync(at('new'), at(link))
+  }
+  for (const release of ['one', 'two']) {
+    mkdirSync(at(release))
+    writeFileSync(at(`${release}/c.json`), release)
+  }
+  switchLink('current', 'one')
+  // This is how Kubernetes mounts a ConfigMap.
+  mkdirSync(at('config'))
+  switchLink('config/..data', '../one')
+  switchLink('config/c.json', '..data/c.json')
+  const targets = { directories: [], files: [at('current/c.json'), at('config/c.json')] }
+  const changes: string[] = []
+  const it = new FileWatcher((path) => changes.push(path))
+  it.begin({ ...targets, except: [] })
+  t.teardown(() => it.close())
+  for (const [link, target] of [
+    ['current', 'two'],
+    ['config/..data', '../two'],
+  ] as const) {
+    switchLink(link, target)
+    await waitUntil(() => changes.length > 0, 'a change')
+    t.strictSame(changes.splice(0), [at(link)])
+  }
+})
+
+test('FileWatcher: watches a new directory, and stops watching a deleted one', async (t) => {
+  const { write, next, at, it } = createWatcher(t)
+  mkdirSync(at('app/sub/deep'), { recursive: true })
+  t.strictSame(await next(), ['app/sub'])
+  write('app/sub/deep/f.js')
+  t.strictSame(await next(), ['app/sub/deep/f.js'])
+  const before = it.directories
+  rmSync(at('app/sub'), { recursive: true })
+  await next()
+  await waitUntil(() => it.directories < before, 'the watch to end')
+  write('app/h.js')
+  t.strictSame(await next(), ['app/h.js'])
+})
+
+test('FileWatcher: an added file counts when it is created or changed, and so do its missing directories', async (t) => {
+  const { write, next, at, it } = createWatcher(t, { directories: [], files: [] })
+  it.add([at('app/lib/l.js'), at('new/deep/n.js'), at('other.js')])
+  write('app/lib/data', 'app/h.js', 'c.mjs')
+  rmSync(at('other.js'))
+  write('app/lib/l.js')
+  t.strictSame(await next(), ['app/lib/l.js'], 'sibling files and deletions are ignored')
+  write('other.js')
+  t.strictSame(await next(), ['other.js'])
+  mkdirSync(at('new'))
+  t.strictSame(await next(), ['new'])
+})
+
+test('FileWatcher: a missing directory is not an error', async (t) => {
+  const { it } = createWatcher(t, { directories: ['/nowhere/at/all'], files: [] })
+  t.equal(it.directories, 0)
+})
+
+test('pollDirectory: detects changes without inotify', async (t) => {
+  const cwd = t.testdir({ 'a.js': '', 'gone.js': '', same: '', lib: {} })
+  const changes = new Set<string>()
+  const polled = pollDirectory(cwd, (name) => changes.add(name))
+  t.teardown(() => polled.close())
+  writeFileSync(join(cwd, 'a.js'), 'longer')
+  writeFileSync(join(cwd, 'new.js'), '')
+  writeFileSync(join(cwd, 'lib/l.js'), '')
+  rmSync(join(cwd, 'gone.js'))
+  await waitUntil(() => changes.size > 0, 'a change')
+  t.strictSame([...changes].sort(), ['a.js', 'gone.js', 'new.js'])
+  writeFileSync(join(cwd, 'last.js'), '')
+  polled.pollNow()
+  t.ok(changes.has('last.js'), 'pollNow() does not wait for the interval')
+  t.equal(isRemote(cwd), false)
+})

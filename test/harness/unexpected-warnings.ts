@@ -1,0 +1,17 @@
+/** Finds the warnings in a server's log that the test machine does not explain. */
+
+/** The tests may run as root, and next to programs that starve them of CPU for seconds. */
+const machineWarnings = [
+  /^kids run as root, like their parent/,
+  /^overload (begins|is over)/,
+  /^goes on after \d/,
+]
+
+/** The log lines at level warn or above that are neither caused by the machine nor `expected`. */
+export function unexpectedWarnings<Line extends { readonly level: number; readonly msg: string }>(
+  log: readonly Line[],
+  expected: readonly RegExp[] = [],
+): Line[] {
+  const allowed = [...machineWarnings, ...expected]
+  return log.filter(({ level, msg }) => level >= 40 && !allowed.some((each) => each.test(msg)))
+}

@@ -1,0 +1,148 @@
+/** In each protocol, a slow but steady upload succeeds and a trickling one times out. */
+
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2'
+import { createServer as createHttpsServer } from 'node:https'
+import { connect, type Socket } from 'node:net'
+import type { Writable } from 'node:stream'
+import { connect as connectTls } from 'node:tls'
+import t, { type Test } from 'tap'
+import type { BlockingConnection } from '../../../src/features/blocking/connection.js'
+import { RequestInput } from '../../../src/features/blocking/scgi.js'
+import { httpLimits } from '../../../src/features/http/limits/limits.js'
+import { attachServer } from '../../../src/features/http/server/attach.js'
+import { serveScgi } from '../../../src/features/scgi/handler.js'
+import { scgiLimits } from '../../../src/features/scgi/limits.js'
+import type { Handler } from '../../../src/kid/runtime/handler/handler.js'
+import { HttpTestServer, post } from '../../features/http/test-server.js'
+import { withTimeout } from '../../harness/processes.js'
+import { fixture } from '../../harness/test-server.js'
+
+const requestTimeout = 400
+const rate = 500
+const pem = readFileSync(fixture('listening/localhost.pem'))
+const tlsOptions = { key: pem, cert: pem }
+
+/** Upload patterns: `piece` bytes every 50 ms. Both take longer than `requestTimeout`. */
+const steady = { piece: 200, pieces: 20 }
+const trickling = { piece: 1, pieces: 200 }
+type UploadPattern = typeof steady
+
+function respondAfterBody(request: IncomingMessage, response: ServerResponse): void {
+  request.resume().on('end', () => response.end('taken'))
+}
+
+function httpHandler(server: unknown): Handler {
+  const limits = { ...httpLimits(), requestTimeout, leastRate: rate }
+  const attached = attachServer(server as Parameters<typeof attachServer>[0], limits, false)
+  return (socket, kid) => attached.begin(socket, kid)
+}
+
+/** Sends the body in pieces until it is complete or the stream closes. */
+function sendSlowly(stream: Writable, { piece, pieces }: UploadPattern): void {
+  let left = pieces
+  const timer = setInterval(() => {
+    if (left-- > 0 && stream.writable) stream.write('x'.repeat(piece))
+    else clearInterval(timer)
+  }, 50)
+  stream.once('close', () => clearInterval(timer))
+}
+
+/** Uploads over a socket and returns the first bytes of the response. */
+async function upload(socket: Socket, head: string, pattern: UploadPattern): Promise<string> {
+  socket.on('error', () => {}).write(head)
+  sendSlowly(socket, pattern)
+  const [text] = await withTimeout(once(socket, 'data'), 'an answer')
+  socket.destroy()
+  return String(text)
+}
+
+async function uploadOverHttp2(port: number, pattern: UploadPattern): Promise<string> {
+  const session = connectHttp2(`http://127.0.0.1:${port}`)
+  const stream = session.request({ ':method': 'POST', ':path': '/' }).on('error', () => {})
+  sendSlowly(stream, pattern)
+  // The app responds only after the end of the body.
+  setTimeout(() => stream.end(), 50 * (pattern.pieces + 1)).unref()
+  const [headers] = await withTimeout(once(stream, 'response'), 'an answer')
+  session.destroy()
+  return String(headers[':status'])
+}
+
+function scgiHead({ piece, pieces }: UploadPattern): string {
+  const header = `CONTENT_LENGTH\0${piece * pieces}\0SCGI\x001\0`
+  return `${header.length}:${header},`
+}
+
+const httpHead = ({ piece, pieces }: UploadPattern) => post(piece * pieces, '')
+
+interface Row {
+  readonly handler: Handler
+  ask(port: number, pattern: UploadPattern): Promise<string>
+}
+
+const rows: Record<string, Row> = {
+  'HTTP/1': {
+    handler: httpHandler(createServer(respondAfterBody)),
+    ask: (port, pattern) => upload(connect(port, '127.0.0.1'), httpHead(pattern), pattern),
+  },
+  'HTTP/1 over TLS': {
+    handler: httpHandler(createHttpsServer(tlsOptions, respondAfterBody)),
+    ask: (port, pattern) =>
+      upload(
+        connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false }),
+        httpHead(pattern),
+        pattern,
+      ),
+  },
+  'HTTP/2': {
+    handler: httpHandler(createHttp2Server(respondAfterBody as never)),
+    ask: uploadOverHttp2,
+  },
+  SCGI: {
+    handler: serveScgi(
+      async (_env, body, out) => {
+        for await (const _ of body);
+        out.end('Status: 200 OK\r\n\r\n')
+      },
+      { ...scgiLimits(), requestTimeout, leastRate: rate },
+    ),
+    ask: (port, pattern) => upload(connect(port, '127.0.0.1'), scgiHead(pattern), pattern),
+  },
+}
+
+for (const [name, { handler, ask }] of Object.entries(rows)) {
+  t.test(`${name}: a steady upload succeeds, and a trickling one gets a 408`, async (t: Test) => {
+    const { port } = await HttpTestServer.start(t, handler)
+    const [taken, cut] = await Promise.all([ask(port, steady), ask(port, trickling)])
+    t.match(taken, /200/)
+    t.match(cut, /408/)
+  })
+}
+
+t.test('blocking SCGI: received bytes extend the request timeout', async (t) => {
+  const timeouts: number[] = []
+  const connection = {
+    set timeout(value: number) {
+      timeouts.push(value)
+    },
+    read: () => Buffer.alloc(5_000),
+  }
+  // One of the 60 seconds is left, and each chunk earns ten more.
+  const since = performance.now() - 59_000
+  const input = (limits = {}) =>
+    new RequestInput(
+      connection as unknown as BlockingConnection,
+      15_000,
+      Buffer.alloc(0),
+      since,
+      scgiLimits(limits),
+    )
+  t.equal(input().read().length, 15_000)
+  t.strictSame(timeouts.splice(0).map(seconds), [1, 11, 21])
+  input({ requestTimeout: 60_000 }).read()
+  t.strictSame(timeouts.map(seconds), [1, 1, 1], 'an explicit requestTimeout is not extended')
+})
+
+const seconds = (milliseconds: number) => Math.ceil(milliseconds / 1_000)

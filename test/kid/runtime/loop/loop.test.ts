@@ -1,0 +1,76 @@
+/** How a kid's loop handles orders, tested without a parent. */
+
+import t from 'tap'
+import type { Inheritance } from '../../../../src/kid/runtime/loop/inheritance.js'
+import { Loop } from '../../../../src/kid/runtime/loop/loop.js'
+import { formatKidTitle } from '../../../../src/kid/runtime/loop/title.js'
+import { realWorld } from '../../../../src/kid/runtime/loop/world.js'
+import {
+  close,
+  openPipe,
+  read,
+  setNonBlocking,
+  writeText,
+} from '../../../../src/system/descriptors.js'
+
+const noop = () => {}
+const events = {
+  leave: noop,
+  pressure: noop,
+  report: noop,
+  room: noop,
+  unpark: noop,
+  interrupt: noop,
+  closing: noop,
+  hurry: noop,
+  rebalance: noop,
+}
+
+t.test('process title: shows pending, idle or the number of connections', async (t) => {
+  const inheritance = { number: 3, settings: {} } as unknown as Inheritance
+  const titles = [undefined, 0, 2].map((working) => formatKidTitle(inheritance, working))
+  t.strictSame(
+    titles,
+    ['pending', 'idle', 'busy 2'].map((state) => `preforkd: kid 3 ${state}`),
+  )
+})
+
+t.test('blocking kid: does not forget an order that arrives at the end of its turn', async (t) => {
+  const [commands, statuses] = [openPipe(), openPipe()]
+  setNonBlocking(statuses.readFd, true)
+  const { title } = process
+  let skipped = 0
+  const world = { ...realWorld, now: () => realWorld.now() + skipped }
+  t.teardown(() => {
+    process.title = title
+    for (const fd of [commands.writeFd, statuses.readFd, statuses.writeFd]) close(fd)
+  })
+  const inheritance = {
+    number: 1,
+    listeners: [],
+    features: new Set(),
+    commandFd: commands.readFd,
+    statusFd: statuses.writeFd,
+    settings: { skipGone: 'off', serves: { kind: 'handler' }, blocking: 'on', slots: 1 },
+  }
+  const loop = new Loop(world, inheritance as unknown as Inheritance, events)
+  const dispatch = loop.dispatch.bind(loop)
+  // The kid has just found no next order. Now one arrives, but the turn has already lasted too
+  // long.
+  loop.dispatch = (event) => {
+    dispatch(event)
+    if (event.type !== 'report' || skipped > 0) return
+    writeText(commands.writeFd, 'next 2 0 1\n')
+    skipped = 60_000
+  }
+  loop.commands.start()
+  writeText(commands.writeFd, 'accept 1 0 1\n')
+  const buffer = Buffer.alloc(100)
+  let output = ''
+  // Bounded, so that a missing answer fails the test instead of hanging it.
+  for (let turns = 0; turns < 1_000_000 && !output.includes('accepted 2 0'); turns++) {
+    await new Promise((resolve) => setImmediate(resolve))
+    output += buffer.toString('latin1', 0, Math.max(0, read(statuses.readFd, buffer)))
+  }
+  t.equal(output, 'accepted 1 0\naccepted 2 0\n', 'the second order is answered too')
+})

@@ -1,0 +1,91 @@
+/** QueueDelay counts waits behind other requests, but not short waits or waits for a CPU. */
+
+import { existsSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { Worker } from 'node:worker_threads'
+import t from 'tap'
+import { QueueDelay } from '../../../../src/kid/runtime/loop/queue-delay.js'
+import { realWorld, type World } from '../../../../src/kid/runtime/loop/world.js'
+import { CpuWait } from '../../../../src/system/processes/cpu-wait.js'
+
+/** How long to keep trying to provoke a wait for a CPU. */
+const timeoutMs = 20_000
+
+/** A QueueDelay whose sockets received their data `received()` ms ago. */
+function createQueueDelay(
+  received: () => number,
+  world: Partial<World> = { now: () => 0, cpuWaitMs: () => 0 },
+): QueueDelay {
+  return new QueueDelay({
+    ...realWorld,
+    ...world,
+    tcpAgesOf: () => ({ sent: 0, received: received() }),
+  })
+}
+
+t.test('QueueDelay: a request has waited if its data arrived a while ago', async (t) => {
+  let age = 0
+  const queueDelay = createQueueDelay(() => age)
+  queueDelay.measureMs(0, 0)
+  for (const [now, ageMs, hasWaited] of [
+    [10, 3, false],
+    [20, 40, true],
+    [20.5, 40, false],
+    [40, 40, true],
+    [30, 1, false],
+  ] as const) {
+    age = ageMs
+    t.equal(queueDelay.measureMs(0, now) > 0, hasWaited, `at ${now} ms, after ${ageMs} ms`)
+  }
+})
+
+t.test('QueueDelay: prompts the parent at intervals until it sends room', async (t) => {
+  const queueDelay = createQueueDelay(() => 0)
+  t.ok(queueDelay.mayAsk(0))
+  t.notOk(queueDelay.mayAsk(50))
+  t.ok(queueDelay.mayAsk(150))
+  queueDelay.onRoom()
+  t.ok(queueDelay.othersHaveRoom)
+  t.notOk(queueDelay.mayAsk(1_000))
+})
+
+const skipReason = existsSync('/proc/self/schedstat')
+  ? false
+  : 'this kernel has no /proc/self/schedstat'
+
+t.test(
+  'QueueDelay: time spent waiting for a CPU does not count',
+  { skip: skipReason },
+  async (t) => {
+    const spin = 'for (;;) {}'
+    const threads = Array.from({ length: 4 * availableParallelism() }, () => {
+      return new Worker(spin, { eval: true })
+    })
+    t.teardown(() => Promise.all(threads.map((thread) => thread.terminate())))
+    const cpuWaitMs = new CpuWait()
+    const end = performance.now() + timeoutMs
+    let longCalls = 0
+    while (longCalls < 5 && performance.now() < end) {
+      let took = 0
+      const queueDelay = createQueueDelay(() => took, {})
+      queueDelay.measureMs(0, performance.now())
+      // Read between QueueDelay's two samples, so that it never sees less CPU wait than this test.
+      const waitedBefore = cpuWaitMs.total
+      const startedAt = performance.now()
+      // Spin for slightly longer than the measurement interval.
+      while (performance.now() - startedAt < 1.5);
+      took = performance.now() - startedAt
+      const waited = cpuWaitMs.total - waitedBefore
+      const delay = queueDelay.measureMs(0, performance.now())
+      // A hypervisor may also stall this thread, which is not under test.
+      if (took < 12 || took - waited > 3) continue
+      longCalls++
+      t.equal(
+        delay,
+        0,
+        `after ${took.toFixed(1)} ms, ${waited.toFixed(1)} of them waiting for a CPU`,
+      )
+    }
+    t.equal(longCalls, 5, 'five turns had to wait for a CPU')
+  },
+)

@@ -1,0 +1,55 @@
+/**
+ * Work that arrives while other work is starting waits for it, and still starts if that work
+ * throws.
+ */
+
+import t from 'tap'
+import type { Connection } from '../../../../src/kid/runtime/loop/connection.js'
+import type { Inheritance } from '../../../../src/kid/runtime/loop/inheritance.js'
+import { type CommandHandlers, Loop } from '../../../../src/kid/runtime/loop/loop.js'
+import { realWorld } from '../../../../src/kid/runtime/loop/world.js'
+import { newConnection } from '../scheduler/scheduler-harness.js'
+
+t.test('Loop: an app that throws does not lose other requests', async (t) => {
+  const watch = { start: () => {} }
+  const world = { ...realWorld, setTitle: () => {}, setImmediate: () => {}, watch: () => watch }
+  const inheritance = {
+    number: 1,
+    listeners: [],
+    features: new Set(),
+    settings: { skipGone: 'off', serves: { kind: 'handler' }, slots: 8 },
+  }
+  const loop = new Loop(
+    world as unknown as typeof realWorld,
+    inheritance as unknown as Inheritance,
+    {} as CommandHandlers,
+  )
+  const started: string[] = []
+  /** Requests a slot for a parked connection. */
+  const requestSlot = (name: string, begin = () => {}) => {
+    const beginWork = () => {
+      started.push(name)
+      begin()
+    }
+    const connection = { ...newConnection(1), runningWork: 0, reportedState: 'parked', beginWork }
+    loop.scheduler.parked++
+    loop.requestSlot(connection as unknown as Connection, {} as Parameters<Loop['requestSlot']>[1])
+  }
+  t.throws(
+    () =>
+      requestSlot('first', () => {
+        requestSlot('second')
+        t.strictSame(started, ['first'], 'the second request waits')
+        throw new Error('the app fails')
+      }),
+    { message: 'the app fails' },
+  )
+  requestSlot('third')
+  t.strictSame(started, ['first', 'second', 'third'])
+  requestSlot('fourth', () => requestSlot('fifth'))
+  t.strictSame(
+    started.slice(3),
+    ['fourth', 'fifth'],
+    'work that is requested during a start also starts',
+  )
+})

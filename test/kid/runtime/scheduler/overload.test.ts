@@ -1,0 +1,263 @@
+/**
+ * The pure overload logic of a kid: detection, accept pacing, the request queue and the concurrency
+ * limit.
+ */
+
+import t from 'tap'
+import {
+  createAcceptPace,
+  takeBudget,
+} from '../../../../src/kid/runtime/scheduler/overload/accept-pace.js'
+import {
+  initialLimit,
+  maxRunning,
+  nextLimit,
+} from '../../../../src/kid/runtime/scheduler/overload/concurrency-limit.js'
+import {
+  beginWindow,
+  createOverloadDetector,
+  isWindowOver,
+  recordAccept,
+  recordHangUp,
+} from '../../../../src/kid/runtime/scheduler/overload/overload-detector.js'
+import {
+  createRequestQueue,
+  hangUpAction,
+  markHungUp,
+  markStarted,
+  oldestSince,
+  peekNext,
+  queueLength,
+  type RequestQueue,
+  removeRequest,
+} from '../../../../src/kid/runtime/scheduler/overload/request-queue.js'
+import fc from '../../../fast-check.js'
+
+/** Replays `count` evenly spaced hang-ups. Returns whether an overload was ever detected. */
+function detectsOverload({
+  count = 50,
+  gapMs = 60,
+  requestsEach = 1,
+  idleShare = 0,
+  hasQueue = false,
+}) {
+  const detector = createOverloadDetector({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
+  for (let at = 1; at <= count; at++) {
+    const [now, requests] = [at * gapMs, at * requestsEach]
+    const totals = { now, requests, hangUps: at - 1, idleMs: now * idleShare }
+    if (isWindowOver(detector, now, requests)) beginWindow(detector, totals)
+    if (recordHangUp(detector, { ...totals, hangUps: at }, hasQueue)) return true
+  }
+  return false
+}
+
+t.test(
+  'overload detector: needs a standing queue and a significant share of hang-ups',
+  async (t) => {
+    const table = [
+      ['all clients hang up on a saturated event loop', {}, true],
+      ['all hang up while requests wait for a slot', { idleShare: 0.9, hasQueue: true }, true],
+      ['one in three hangs up', { requestsEach: 3 }, true],
+      ['five hang up on a slow server', { count: 5, gapMs: 2_000 }, true],
+      ['only four hang up', { count: 4, gapMs: 500 }, false],
+      ['one client in ten hangs up', { requestsEach: 10 }, false],
+      ['all hang up, but nothing waits', { idleShare: 0.5 }, false],
+      ['many hang up in one moment', { gapMs: 1 }, false],
+      ['the hang-ups are minutes apart', { gapMs: 60_000, hasQueue: true }, false],
+    ] as const
+    for (const [title, facts, expected] of table) t.equal(detectsOverload(facts), expected, title)
+  },
+)
+
+t.test(
+  'overload detector: triggers on five consecutive dead connections from a standing backlog',
+  async (t) => {
+    const play = (pattern: string, gapMs: number) => {
+      const detector = createOverloadDetector({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
+      return [...pattern].some((letter, at) => recordAccept(detector, at * gapMs, letter === 'x'))
+    }
+    t.equal(play('..xxxxx', 500), true)
+    t.equal(play('xxxx.xxxx.', 500), false, 'a live client resets the count')
+    t.equal(play('xxxxxxxxxx', 1), false, 'a single burst is not a standing queue')
+  },
+)
+
+t.test('accept pace: a saturated kid accepts about as much as it can finish', async (t) => {
+  // Up to the last accept, 40 requests took 50 ms each.
+  const paceAfterAccept = () => {
+    const pace = createAcceptPace({ now: 0, idleMs: 0, requests: 0 })
+    takeBudget(pace, { now: 5_000, idleMs: 3_000, requests: 40 }, 1)
+    return pace
+  }
+  const table = [
+    ['its turns are short', { now: 5_099, idleMs: 3_000, requests: 42 }, 100],
+    ['it has been idle', { now: 6_000, idleMs: 3_300, requests: 54 }, 100],
+    ['it has been busy for a second', { now: 6_000, idleMs: 3_000, requests: 60 }, 22],
+    ['one request has blocked it', { now: 6_000, idleMs: 3_000, requests: 41 }, 16],
+  ] as const
+  for (const [title, sample, expected] of table) {
+    t.equal(takeBudget(paceAfterAccept(), sample, 100), expected, title)
+  }
+  const pace = paceAfterAccept()
+  const at = (now: number, idleMs: number) => takeBudget(pace, { now, idleMs, requests: 60 }, 20)
+  t.strictSame(
+    [at(6_000, 3_000), at(6_001, 3_000), at(6_099, 3_090), at(6_100, 3_091)],
+    [20, 2, 0, 20],
+    'the budget lasts 100 ms, and is lifted if the kid was idle meanwhile',
+  )
+})
+
+interface Request {
+  readonly name: string
+  readonly since: number
+}
+
+function queueOf(...times: number[]) {
+  const queue = createRequestQueue<Request>()
+  queue.waiting.push(...times.map((since, at) => ({ name: 'abcdefghijkl'.charAt(at), since })))
+  return queue
+}
+
+function startAll(queue: RequestQueue<Request>, now: number): string {
+  let names = ''
+  for (let next = peekNext(queue, now); next !== undefined; next = peekNext(queue, now)) {
+    markStarted(queue, next)
+    names += next.name
+  }
+  return names
+}
+
+t.test('request queue: the newest starts first, and deferred requests last in order', async (t) => {
+  const queue = queueOf(0, 1, 2, 3, 4, 5)
+  const [, b, c, , e] = queue.waiting as Request[]
+  markHungUp(queue, b as Request, 'defer', 10)
+  markHungUp(queue, c as Request, 'skip', 10)
+  markHungUp(queue, e as Request, 'defer', 10)
+  t.equal(startAll(queue, 20), 'fdabe')
+  t.equal(oldestSince(queue), Number.POSITIVE_INFINITY)
+})
+
+t.test('request queue: a client that outlasts the others gets every fourth start', async (t) => {
+  const play = (now: number) => {
+    const queue = queueOf(0, 0, 0, ...Array(7).fill(now))
+    markHungUp(queue, queue.waiting[0] as Request, 'skip', 2_000)
+    return startAll(queue, now)
+  }
+  t.equal(play(3_900), 'jihgfedcb', 'not while it may be about to hang up as well')
+  t.equal(play(4_000), 'jihbgfecd')
+})
+
+t.test('request queue: a beacon does not shorten the estimated client timeout', async (t) => {
+  const queue = queueOf(0, 2_000)
+  markHungUp(queue, queue.waiting[0] as Request, 'skip', 2_000)
+  markHungUp(queue, queue.waiting[0] as Request, 'defer', 2_001)
+  t.equal(queue.clientTimeoutMs, 2_000)
+})
+
+t.test('request queue: in every order of events, each request leaves exactly once', async (t) => {
+  const moves = ['arrive', 'start', 'skip', 'defer', 'withdraw', 'wait'] as const
+  const violations = new Set<string>()
+  let sequences = 0
+  const play = (sequence: readonly (typeof moves)[number][]) => {
+    const queue = createRequestQueue<Request>()
+    const queued = new Set<Request>()
+    let now = 0
+    const leave = (request: Request) => queued.delete(request) || violations.add('left twice')
+    const start = () => {
+      const next = peekNext(queue, now)
+      if (next === undefined) return
+      if (queue.deferred.includes(next) && queue.waiting.length > 0)
+        violations.add('deferred first')
+      markStarted(queue, next)
+      leave(next)
+    }
+    for (const move of sequence) {
+      const [oldest] = queue.waiting
+      const any = queue.deferred[0] ?? oldest
+      if (move === 'arrive') {
+        const request = { name: '', since: now }
+        queue.waiting.push(request)
+        queued.add(request)
+      } else if (move === 'start') start()
+      else if (move === 'wait') now += 3_000
+      else if (move === 'withdraw' && any !== undefined) {
+        removeRequest(queue, any)
+        leave(any)
+      } else if (move !== 'withdraw' && oldest !== undefined) {
+        markHungUp(queue, oldest, move, now)
+        if (move === 'skip') leave(oldest)
+      }
+      if (queueLength(queue) !== queued.size) violations.add('wrong length')
+    }
+    for (let left = queued.size; left > 0; left--) start()
+    if (queued.size + queueLength(queue) > 0) violations.add('never started')
+    sequences++
+  }
+  const extend = (sequence: (typeof moves)[number][]): void => {
+    if (sequence.length === 8) play(sequence)
+    else for (const move of moves) extend([...sequence, move])
+  }
+  extend(['arrive', 'arrive'])
+  t.strictSame([...violations], [])
+  t.equal(sequences, 6 ** 6)
+})
+
+t.test('hangUpAction: each rule skips or defers the requests of closed clients', async (t) => {
+  const actions = (['safe', 'given up', 'none'] as const).map((rule) =>
+    [true, false]
+      .flatMap((isSafe) =>
+        [true, false].map((hasGivenUp) => hangUpAction(rule, { isSafe, hasGivenUp })),
+      )
+      .join(' '),
+  )
+  t.strictSame(actions, [
+    'skip skip defer defer',
+    'skip defer skip defer',
+    'defer defer defer defer',
+  ])
+})
+
+/** The limit after `totalMs` of identical samples. */
+function limitAfter(totalMs: number, sample: object, value = initialLimit.value): number {
+  let limit = { ...initialLimit, value }
+  const defaults = { elapsedMs: 20, idleMs: 0, delayMs: 10, isBinding: true, oldestMs: 0 }
+  for (let at = 0; at < totalMs; at += 20) limit = nextLimit(limit, { ...defaults, ...sample })
+  return maxRunning(limit)
+}
+
+t.test('concurrency limit: follows the utilization of the event loop', async (t) => {
+  t.equal(limitAfter(20_000, {}, 100), 2, 'a saturated loop runs two requests at a time')
+  t.ok(limitAfter(400, { idleMs: 20 }) > 400, 'an idle loop soon runs hundreds')
+  t.equal(
+    limitAfter(400, { idleMs: 20, isBinding: false }),
+    2,
+    'the limit grows only while requests wait',
+  )
+  t.equal(
+    limitAfter(980, { idleMs: 20, oldestMs: 1_000 }),
+    4,
+    'the limit grows slowly if requests take long',
+  )
+  t.equal(limitAfter(60, { delayMs: 500 }, 64), 8, 'a long timer delay halves the limit')
+  t.ok(limitAfter(600, { delayMs: 0 }) > 100, 'a loop that only polls is not saturated')
+})
+
+t.test('concurrency limit: is at least 2, and at most doubles in one sample', async (t) => {
+  const ms = fc.double({ min: 0, max: 60_000, noNaN: true })
+  const sample = fc.record({
+    elapsedMs: ms,
+    idleMs: ms,
+    delayMs: ms,
+    oldestMs: ms,
+    isBinding: fc.boolean(),
+  })
+  const holds = fc.property(fc.array(sample, { maxLength: 30 }), (samples) => {
+    let limit = initialLimit
+    return samples.every((each) => {
+      const before = limit.value
+      limit = nextLimit(limit, each)
+      return limit.value >= 2 && limit.value <= 2 * before
+    })
+  })
+  t.doesNotThrow(() => fc.assert(holds))
+})

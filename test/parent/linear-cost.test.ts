@@ -1,0 +1,116 @@
+/**
+ * Tests that the parent handles any input from a kid in linear time, so that no kid can delay the
+ * others.
+ */
+
+import { test } from 'tap'
+import { encodeFrame, FrameReader } from '../../src/features/messages/ipc/frames.js'
+import { Store } from '../../src/features/messages/parent/store.js'
+import { AggregatedMetrics } from '../../src/features/metrics/aggregated-metrics.js'
+import { InspectorNotices } from '../../src/features/stacks/inspector-notices.js'
+import { parseLoadedFile } from '../../src/features/watch/loaded-files.js'
+import { KidOutput } from '../../src/parent/kids/kid-output.js'
+import { readLines } from '../../src/parent/kids/line-pipe.js'
+import { outputLogLine } from '../../src/parent/reporting/log-lines.js'
+import { LineSplitter } from '../../src/protocol/line-splitter.js'
+import { parseStatus } from '../../src/protocol/statuses.js'
+import { openPipe, write } from '../../src/system/descriptors.js'
+
+/** Strings that a kid might repeat to make its parent work hard. */
+const pieces = [
+  'x',
+  '\n',
+  ' ',
+  '\t',
+  '\\',
+  '"',
+  '\xff',
+  '\xff\n',
+  '\x1b[2J',
+  '\xe2\x80\x8b',
+  '9',
+  '{"',
+  'x'.repeat(4_095),
+  `${'x'.repeat(4_095)}\n`,
+  `${'x'.repeat(62)}\n`,
+  'done 1 1\n',
+  'Debugger listening on ws://127.0.0.1:',
+  'Debugger listening on ',
+  'file:///%2f\n',
+  '/../',
+]
+
+/** How the parent processes the input of each channel. */
+const channels: Readonly<Record<string, (text: string) => unknown>> = {
+  'the status pipe': (text) => {
+    for (const line of text.split('\n')) parseStatus(line)
+    new LineSplitter(parseStatus, () => {}).feed(Buffer.from(text, 'latin1'))
+  },
+  // Start with a control character, because clean input skips the sanitizer.
+  'the pipe of the access log': (text) =>
+    readLines(() => {}).bytes(Buffer.from(`\x01${text}\n`, 'latin1')),
+  'the pipe of loaded files': (text) =>
+    readLines((lines) => lines.split('\n').forEach(parseLoadedFile)).bytes(
+      Buffer.from(text, 'latin1'),
+    ),
+  output: async (text) => {
+    const output = new KidOutput((line) => outputLogLine(1, line, undefined), openPipe)
+    output.release()
+    write(output.kidFds[1] as number, Buffer.from(text, 'latin1'))
+    output.start()
+    await output.end()
+  },
+  'notices of the inspector': (text) => {
+    const notices = new InspectorNotices()
+    notices.expect(() => {})
+    notices.expectClient(() => {})
+    notices.scan(Buffer.from(text, 'latin1'))
+    notices.strip(text)
+  },
+  messages: (text) => {
+    const reader = new FrameReader(1_048_576)
+    const store = new Store()
+    const metric = { name: 'a', help: '', type: 'gauge', series: { [text.slice(0, 200)]: [1] } }
+    const metrics = Array.from({ length: Math.ceil(text.length / 256) }, () => metric)
+    const question = { do: 'set', key: 'a', value: text }
+    for (const data of [question, metrics]) {
+      for (const part of encodeFrame('question', 'a', 1, data)) reader.feed(part)
+    }
+    store.answer(reader.next()?.data)
+    new AggregatedMetrics().merge(1, reader.next()?.data)
+  },
+}
+
+/** The minimum CPU time of five runs, in milliseconds. */
+async function measureCpuMs(work: () => unknown): Promise<number> {
+  let minMs = Infinity
+  for (let time = 0; time < 5; time++) {
+    const before = process.cpuUsage()
+    await work()
+    const { user, system } = process.cpuUsage(before)
+    minMs = Math.min(minMs, (user + system) / 1_000)
+  }
+  return minMs
+}
+
+/** Shorter times cannot be measured reliably. */
+const minMeasurableMs = 2
+/** The allowed cost of a full pipe on a slow machine. */
+const maxCostMs = 150
+
+for (const [channel, handle] of Object.entries(channels)) {
+  test(`cost of ${channel}: 8 times the input takes less than 20 times as long, and a full pipe is cheap`, async (t) => {
+    for (const piece of pieces) {
+      const costs: number[] = []
+      for (const length of [1_000, 8_000, 64_000]) {
+        const text = piece.repeat(Math.ceil(length / piece.length)).slice(0, length)
+        costs.push(await measureCpuMs(() => handle(text)))
+      }
+      const [small = 0, middle = 0, large = 0] = costs.map((cost) =>
+        Math.max(cost, minMeasurableMs),
+      )
+      const isLinear = middle < 20 * small && large < 20 * middle && large < maxCostMs
+      t.ok(isLinear, `${JSON.stringify(piece.slice(0, 40))}: ${costs.join(', ')} ms`)
+    }
+  })
+}

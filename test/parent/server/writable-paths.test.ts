@@ -1,0 +1,149 @@
+/**
+ * Tests whether kids of another user could replace the files that the parent writes or relies on.
+ */
+
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import { checkConfiguration } from '../../../src/cli/check.js'
+import { UsageError } from '../../../src/common/errors.js'
+import { writablePathsWarning } from '../../../src/features/service/writable-paths.js'
+import { parseOptions } from '../../../src/options/parse.js'
+import {
+  assertNotKidWritable,
+  findWritableAncestor,
+} from '../../../src/parent/server/writable-paths.js'
+import type { Identity } from '../../../src/system/processes/identity.js'
+import { needsMissingFeature } from '../../options/missing-features.js'
+
+const [uid, gid] = [54_321, 54_322]
+const kidUser: Identity = {
+  uid,
+  gid,
+  groups: [gid, 54_323],
+  name: undefined,
+  home: '/',
+  shell: undefined,
+  changes: true,
+}
+const notAsRoot = process.geteuid?.() !== 0 && 'needs root'
+
+/** A directory whose ancestors belong to root or to us, or are sticky like /tmp. */
+function protectedDirectory(t: Test): string {
+  const path = mkdtempSync('/tmp/preforkd-')
+  t.teardown(() => rmSync(path, { recursive: true, force: true }))
+  chmodSync(path, 0o755)
+  return path
+}
+
+function makeDirectory(path: string, mode: number, owner?: { uid: number; gid: number }): string {
+  mkdirSync(path)
+  chmodSync(path, mode)
+  if (owner !== undefined) chownSync(path, owner.uid, owner.gid)
+  return path
+}
+
+test("writable paths: finds the nearest ancestor that the kids' user can write to", async (t) => {
+  const root = protectedDirectory(t)
+  const modes = { group: 0o775, closed: 0o755, open: 0o777, shared: 0o1777 }
+  for (const [name, mode] of Object.entries(modes)) makeDirectory(join(root, name), mode)
+  for (const name of ['open/below', 'shared/below']) makeDirectory(join(root, name), 0o755)
+  writeFileSync(join(root, 'shared/there'), '')
+  symlinkSync(join(root, 'closed'), join(root, 'open/link'))
+  symlinkSync(join(root, 'open'), join(root, 'closed/link'))
+  for (const [path, open] of Object.entries({
+    new: undefined,
+    // The directory's group is not one of the kids' groups.
+    'group/new': undefined,
+    // Opening the path will report this error.
+    'no/such/directory': undefined,
+    'open/new': 'open',
+    'open/below/new': 'open',
+    // In a sticky directory, only files that already exist are safe.
+    'shared/there': undefined,
+    'shared/new': 'shared',
+    'shared/below/new': undefined,
+    // A symlink is only as safe as the directory that contains it.
+    'open/link/new': 'open',
+    'closed/link/new': 'open',
+  })) {
+    t.equal(findWritableAncestor(join(root, path), kidUser), open && join(root, open), path)
+  }
+})
+
+test("writable paths: includes directories of the kids' own user and groups", {
+  skip: notAsRoot,
+}, async (t) => {
+  const root = protectedDirectory(t)
+  const own = makeDirectory(join(root, 'own'), 0o500, { uid, gid: 0 })
+  t.equal(findWritableAncestor(join(own, 'new'), kidUser), own, 'the owner may change the mode')
+  const group = makeDirectory(join(root, 'group'), 0o770, { uid: 0, gid: 54_323 })
+  t.equal(findWritableAncestor(join(group, 'new'), kidUser), group)
+  const without = makeDirectory(join(root, 'without'), 0o707, { uid: 0, gid: 54_323 })
+  t.equal(
+    findWritableAncestor(join(without, 'new'), kidUser),
+    undefined,
+    'the group bits override the bits for others',
+  )
+  const kept = makeDirectory(join(root, 'kept'), 0o1777)
+  const theirs = makeDirectory(join(kept, 'theirs'), 0o755, { uid, gid })
+  t.equal(findWritableAncestor(join(theirs, 'new'), kidUser), theirs)
+})
+
+const handler = '/no-such-handler.js'
+
+test('writable paths: are rejected for logFile, pidFile, control and a socket with an owner', {
+  skip: notAsRoot,
+}, async (t) => {
+  const root = protectedDirectory(t)
+  const open = makeDirectory(join(root, 'open'), 0o777)
+  const baseOptions = { handler, user: uid, group: gid }
+  const path = join(open, 'x')
+  const suffix = `cannot be used: kids run as user ${uid}, who can write to ${open}`
+  for (const [given, start] of [
+    [{ logFile: path }, `logFile ${path} `],
+    [{ pidFile: path }, `pidFile ${path} `],
+    [{ control: path }, `control ${path} `],
+    [
+      { listen: `unix:${path}?user=nobody` },
+      `listen unix:${path}, which changes the owner of its file, `,
+    ],
+  ] as const) {
+    if (needsMissingFeature(given)) continue
+    const message = start + suffix
+    const options = parseOptions({ ...baseOptions, ...given })
+    t.throws(() => assertNotKidWritable(options), new UsageError(message))
+    await t.rejects(
+      checkConfiguration({ ...baseOptions, ...given }, options),
+      new UsageError(message),
+      'by --check too',
+    )
+    assertNotKidWritable(parseOptions({ handler, ...given }))
+  }
+  assertNotKidWritable(parseOptions({ ...baseOptions, listen: `unix:${path}` }))
+  assertNotKidWritable(parseOptions({ ...baseOptions, logFile: join(root, 'x') }))
+})
+
+test('writable paths: a program or configuration file that kids can change causes a warning', {
+  skip: notAsRoot,
+}, async (t) => {
+  const root = protectedDirectory(t)
+  const options = parseOptions({ handler, user: uid, group: gid })
+  const file = join(root, 'preforkd.config.mjs')
+  writeFileSync(file, '')
+  t.equal(writablePathsWarning(options, [process.execPath, file]), undefined)
+  chownSync(file, uid, gid)
+  t.equal(
+    writablePathsWarning(options, [process.execPath, file]),
+    `kids could become root: their user ${uid} can write to ${file}, and the parent relies on ${file}`,
+  )
+  t.equal(writablePathsWarning(parseOptions({ handler }), [file]), undefined)
+})

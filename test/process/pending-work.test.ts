@@ -1,0 +1,168 @@
+/**
+ * A draining kid waits for work that its program does after a response, but not for work that never
+ * ends.
+ */
+
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createServer as createSecureServer } from 'node:https'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import { fetchBody } from '../clients/http.js'
+import { withTimeout } from '../harness/processes.js'
+import {
+  fixture,
+  type ServerOptions,
+  socketPath,
+  type TestServer,
+  withServer,
+} from '../harness/test-server.js'
+
+/** Long enough that all ACKs and TLS messages arrive before the response. */
+const slowDelayMs = 500
+/** A backend that answers `slow` after a delay, and keeps its connections open. */
+const sockets = new Set<Socket>()
+const serveBackend = (socket: Socket) => {
+  sockets.add(socket.on('error', () => {}))
+  socket.on('data', (request) => {
+    if (String(request) === 'quick') socket.write('done')
+    else if (String(request) === 'slow') setTimeout(() => socket.write('done'), slowDelayMs).unref()
+  })
+}
+const service = createServer(serveBackend).listen(0, '127.0.0.1')
+const certificate = fixture('listening/localhost.pem')
+const pem = readFileSync(certificate)
+const secureService = createSecureServer({ key: pem, cert: pem }, (_request, response) => {
+  setTimeout(() => response.end('done'), slowDelayMs).unref()
+}).listen(0, '127.0.0.1')
+await Promise.all([service, secureService].map((each) => once(each.unref(), 'listening')))
+
+/**
+ * Runs a test against a program that logs its finished work to a file. `done` stops the server and
+ * reads that file.
+ */
+function withBackgroundWork(
+  title: string,
+  options: ServerOptions,
+  body: (t: Test, served: TestServer, done: () => Promise<string[]>) => Promise<void>,
+): void {
+  const ports = [service, secureService].map((each) => String((each.address() as AddressInfo).port))
+  let file = ''
+  let unixService: Server | undefined
+  const serverOptions = (t: Test) => {
+    file = join(t.testdir({ done: '' }), 'done')
+    const path = socketPath(t)
+    unixService = createServer(serveBackend).listen(path)
+    const app = { app: fixture('listening/afterwards.js'), appArgs: [file, ...ports, path] }
+    // Timeouts run in wall-clock time, which a loaded machine uses up.
+    const longTimeouts = { readyTimeout: 120_000, stopTimeout: 300_000 }
+    return {
+      ...app,
+      ...longTimeouts,
+      env: { NODE_EXTRA_CA_CERTS: certificate },
+      kids: 1,
+      ...options,
+    }
+  }
+  withServer(title, serverOptions, async (t, served) => {
+    await body(t, served, async () => {
+      await withTimeout(served.server.stop(), 'the server to stop', 20_000)
+      return readFileSync(file, 'utf8').split('\n').filter(Boolean).sort()
+    })
+    for (const socket of sockets) socket.destroy()
+    unixService?.close()
+  })
+}
+
+/** The backend that each kind of work calls. */
+const backendByWork: Record<string, Server> = {
+  socket: service,
+  'next question': service,
+  'unread answer': service,
+  https: secureService,
+  fetch: secureService,
+}
+const timers = ['timer', 'callback', 'promisified', 'scheduler', 'steps']
+const others = ['file', 'computes', 'child process', 'unix socket']
+for (const what of [...timers, ...others, ...Object.keys(backendByWork)]) {
+  withBackgroundWork(
+    `drain: waits for work after the response: ${what}`,
+    {},
+    async (t, served, done) => {
+      const backendCalled = backendByWork[what] && once(backendByWork[what], 'connection')
+      t.equal(await fetchBody(served, encodeURI(`/${what}`)), 'accepted')
+      if (backendCalled) await withTimeout(backendCalled, 'the program to call the backend')
+      // Reload instead of stopping: a stop gives timers only 2 s, which a loaded machine may use
+      // up.
+      await served.server.reload()
+      await served.event('gone')
+      t.same(await done(), [what])
+    },
+  )
+}
+
+withBackgroundWork(
+  'loops, intervals, idle handles and long-lived child processes do not delay a drain',
+  { stopTimeout: 3_600_000 },
+  async (t, served, done) => {
+    for (const path of ['idle', 'profile', 'socket']) await fetchBody(served, `/${path}`)
+    await served.server.reload()
+    await served.event('gone')
+    t.same(await done(), ['socket'])
+  },
+)
+
+withBackgroundWork(
+  'reload: the old kid waits for a timer of more than 2 s',
+  {},
+  async (t, served, done) => {
+    await fetchBody(served, '/long%20timer')
+    await served.server.reload()
+    await served.event('gone')
+    t.same(await done(), ['long timer'])
+  },
+)
+
+const cutTimer = /^the program must end although .*: a timer$/
+
+withBackgroundWork(
+  'stop: cuts off a forgotten timer and logs it',
+  { logs: [cutTimer] },
+  async (t, served, done) => {
+    await fetchBody(served, '/forgotten%20timer')
+    t.same(await done(), [])
+  },
+)
+
+for (const [title, options] of [
+  ['with reloadStep 0', { reloadStep: 0, logs: [cutTimer] }],
+  ['if it is due after leaveTimeout', { leaveTimeout: 100_000, logs: [cutTimer] }],
+  ['with waitForWork off', { waitForWork: 'off' }],
+] as const) {
+  withBackgroundWork(
+    `a reload does not wait for a timer ${title}`,
+    options,
+    async (t, served, done) => {
+      await fetchBody(served, '/forgotten%20timer')
+      await served.server.reload()
+      await served.event('gone')
+      t.same(await done(), [])
+    },
+  )
+}
+
+withBackgroundWork(
+  'drain: the log names the work that was cut off',
+  // Leaves the kid time to check, log and exit, even on a loaded machine.
+  { stopTimeout: 8_000, logs: [/^the program must end although .*: a response from 127/] },
+  async (t, served, done) => {
+    service.removeAllListeners('connection')
+    service.on('connection', (socket) => sockets.add(socket.on('error', () => {})))
+    const backendCalled = once(service, 'connection')
+    await fetchBody(served, '/socket')
+    await withTimeout(backendCalled, 'the program to call the backend')
+    t.same(await done(), [])
+    t.match(await served.logged(/^the program must end/), { cut: 1 })
+  },
+)

@@ -1,0 +1,59 @@
+/**
+ * Tests that everything built for an earlier release still works: embedding programs, scripts,
+ * monitors, and kids in any language.
+ */
+
+import { test } from 'tap'
+import { buildRelease, currentCheckout, releases, skipWithoutHistory } from './releases.js'
+import { listPublicSurface } from './surface/all.js'
+import { listLogLines, listStrings } from './surface/log-lines.js'
+
+/** The intentional removals, by reason. CHANGELOG.md lists each change that users notice. */
+const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {
+  'with the option preload, kids are not copies of one process any more': [
+    'log line: copies of the process that has loaded the handler crash:',
+    'log line: kids cannot be copies of one process:',
+    'log line: random bytes drawn at ... are the same in all kids:',
+    'log line: the handler is loaded:',
+    'log line: the process that kids are copies of ended:',
+  ],
+  'these lines are the same, but the program fills in which file it is': [
+    'log line: goes on with the old access log:',
+    'log line: goes on with the old log file:',
+    'log line: reopened access log ...',
+    'log line: reopened log file ...',
+  ],
+  'this line is the same, but a function fills in the word for kids': [
+    'log line: memory allows no more than ... kids:',
+  ],
+  'it still stands alone, and may have a path too': ['flag preforkd --watch'],
+  'the kids of a program are a cluster, so they have messages unless that is off': [
+    'default of app: messages "off"',
+  ],
+  'only the kid called it, before the handler had the connection': [
+    'type preforkd/blocking BlockingConnection.beginsWith',
+  ],
+  'it is taken without proxyProtocol too': [
+    'option of much more: trustedProxies "10.0.0.0/8" is ["10.0.0.0/8"]',
+  ],
+}
+const removed = new Set(Object.values(intentionalRemovals).flat())
+
+test('compatibility: the public surface of every release still exists, except for intentional removals', {
+  skip: skipWithoutHistory,
+}, async (t) => {
+  // Compare with all strings, because a message may be built in one place and logged in another.
+  const current = new Set([
+    ...(await listPublicSurface(t, currentCheckout)),
+    ...listStrings(currentCheckout),
+  ])
+  for (const commit of releases) {
+    const folder = buildRelease(commit)
+    const offers = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
+    t.ok(offers.length > 2_000, `${commit} offers ${offers.length} things`)
+    const missing = offers.filter((line) => !current.has(line) && !removed.has(line))
+    t.same(missing, [], `nothing from the surface of ${commit} is missing`)
+  }
+  const reappeared = [...removed].filter((line) => current.has(line))
+  t.same(reappeared, [], 'every intentional removal is still removed')
+})

@@ -1,0 +1,107 @@
+/** Extracts the first words of log lines from the bundles of a built checkout. */
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import ts from 'typescript'
+
+/** Lists the prefixes of the messages that are logged. */
+export function listLogLines(folder: string): string[] {
+  const logged = findPrefixes(folder, (node) => {
+    const isCall = ts.isCallExpression(node) && isLogger.test(node.expression.getText())
+    return isCall ? node.arguments.at(-1) : undefined
+  })
+  return [...logged, ...documentedLogLines(folder)]
+}
+
+const isLogger = /\blog(ger)?(\.\w+|\[.*\])$/
+
+/**
+ * The log lines that docs/troubleshooting.md quotes. This covers those that are built far from
+ * where they are logged.
+ */
+function documentedLogLines(folder: string): string[] {
+  const page = readFileSync(join(folder, 'docs/troubleshooting.md'), 'utf8')
+  // Other tables have the names of fields, such as `kid`, with which many other texts begin.
+  const section =
+    page.split(/^## /m).find((each) => /^(Log lines|What a log line means)\n/.test(each)) ?? ''
+  const lines = [...section.matchAll(/^\| `(.+?)`/gm)].map(([, line = '']) => {
+    const words = line.replace(/:.*/, ':').replaceAll(/\d+/g, '...')
+    return `log line: ${words.replace(/,? ?\.\.\.$/, '')}`
+  })
+  return listStrings(folder).filter((text) => lines.some((line) => text.startsWith(line)))
+}
+
+/** Lists the prefix of every string in the bundles, logged or not. */
+export function listStrings(folder: string): string[] {
+  return findPrefixes(folder, (node) =>
+    ts.isStringLiteralLike(node) || ts.isTemplateExpression(node) ? node : undefined,
+  )
+}
+
+function findPrefixes(folder: string, select: (node: ts.Node) => ts.Node | undefined): string[] {
+  const found = new Set<string>()
+  const visit = (node: ts.Node): void => {
+    const text = select(node)
+    for (const words of text === undefined ? [] : firstWordsOf(text))
+      found.add(`log line: ${words}`)
+    ts.forEachChild(node, visit)
+  }
+  const dist = join(folder, 'dist')
+  for (const file of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
+    if (!/\.c?js$/.test(file)) continue
+    const text = readFileSync(join(dist, file), 'utf8')
+    visit(ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true))
+  }
+  return [...found]
+}
+
+/** Returns the words up to the first colon, for each text that an expression may become. */
+export function firstWordsOf(message: ts.Node): string[] {
+  return possibleStrings(message).flatMap((line) => {
+    const words = /^[a-z]\w*( .*?)?(:|$)/i.exec(line)?.[0]
+    // An empty substitution leaves a gap, and no line is really logged like that.
+    return words === undefined || / [ :,]/.test(words) ? [] : [words]
+  })
+}
+
+/**
+ * The strings that an expression can evaluate to. `...` stands for a value that is only known at
+ * run time.
+ */
+function possibleStrings(node: ts.Node): string[] {
+  if (ts.isStringLiteralLike(node)) return [node.text]
+  if (ts.isParenthesizedExpression(node)) return possibleStrings(node.expression)
+  if (ts.isConditionalExpression(node)) {
+    return [...possibleStrings(node.whenTrue), ...possibleStrings(node.whenFalse)]
+  }
+  if (ts.isTemplateExpression(node)) {
+    return node.templateSpans.reduce(
+      (before, { expression, literal }) =>
+        before.flatMap((head) =>
+          // Only the text up to the first colon is needed.
+          head.includes(':')
+            ? [head]
+            : possibleStrings(expression).map((value) => head + value + literal.text),
+        ),
+      [node.head.text],
+    )
+  }
+  const value = ts.isIdentifier(node) ? findInitializer(node) : undefined
+  return value === undefined ? ['...'] : possibleStrings(value)
+}
+
+/** The initializer of a constant that is declared in an enclosing block. */
+function findInitializer({ text, parent }: ts.Identifier): ts.Expression | undefined {
+  for (let block = parent; block !== undefined && !ts.isSourceFile(block); block = block.parent) {
+    if (!ts.isBlock(block) && !ts.isCaseClause(block)) continue
+    for (const statement of block.statements) {
+      if (!ts.isVariableStatement(statement)) continue
+      if (statement.declarationList.flags & ts.NodeFlags.Let) continue
+      const found = statement.declarationList.declarations.find(
+        ({ name }) => ts.isIdentifier(name) && name.text === text,
+      )
+      if (found !== undefined) return found.initializer
+    }
+  }
+  return undefined
+}

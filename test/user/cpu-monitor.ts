@@ -1,0 +1,214 @@
+/** Records when processes were waiting for a CPU. That time is not the server's fault. */
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { now } from '../clients/http.js'
+import { adjustedNow } from '../harness/adjusted-timeout.js'
+import { readProcStat } from '../harness/processes.js'
+
+/** The minimum time between two samples. */
+const sampleIntervalMs = 40
+/** How often this process measures its own event loop delay. */
+const ownSampleIntervalMs = 10
+/**
+ * The maximum fraction of the time spent on sampling, because on a busy machine the clients need
+ * the CPU.
+ */
+const maxSamplingFraction = 0.05
+
+/** A cumulative time series in milliseconds, such as how long a process has waited in total. */
+interface TimeSeries {
+  readonly at: number[]
+  readonly total: number[]
+}
+
+const newSeries = (time: number): TimeSeries => ({ at: [time], total: [0] })
+
+interface WatchedProcess {
+  readonly waited: TimeSeries
+  readonly ran: TimeSeries
+  /** The totals of each thread, kept because its time still counts after it has ended. */
+  readonly threads: Map<string, Times>
+}
+
+type Times = [ran: number, waited: number]
+
+export class CpuMonitor {
+  readonly #processes = new Map<number, WatchedProcess>()
+  #lastSampleAt = now()
+  /**
+   * This process's own delay: while it works for one client, the others wait for it and not for the
+   * server.
+   */
+  readonly #own = newSeries(now())
+  readonly #ownTimer = setInterval(() => {
+    const at = now()
+    appendSample(this.#own, at, Math.max(0, at - (this.#own.at.at(-1) ?? at) - ownSampleIntervalMs))
+  }, ownSampleIntervalMs)
+  /**
+   * The delay caused by the load of the whole machine. A process may also be waiting for one that
+   * is not watched, such as one that is just starting.
+   */
+  readonly #machine = newSeries(now())
+  #lastAdjustedNow = adjustedNow()
+  /**
+   * Steal time, in which the hypervisor took a CPU away. The kernel does not count that as run
+   * queue wait.
+   */
+  readonly #host = newSeries(now())
+  #lastStolen = readStealTimes()
+  #timer = setTimeout(() => this.#sampleAndReschedule(), sampleIntervalMs)
+  readonly #watched = new Set<number>()
+
+  /** Watches a process and its children until they exit. */
+  watch(pid: number): void {
+    this.#watched.add(pid)
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer)
+    clearInterval(this.#ownTimer)
+  }
+
+  /** For how long these processes together were delayed between two times. */
+  starvedMs(from: number, to: number, pids: readonly number[]): number {
+    this.#sampleUntil(to)
+    const own = pids.reduce((sum, pid) => sum + increaseBetween(this.#waitsOf(pid), from, to), 0)
+    return (
+      Math.max(own, increaseBetween(this.#machine, from, to)) +
+      increaseBetween(this.#host, from, to)
+    )
+  }
+
+  /**
+   * Describes a process's run and wait time between two times, to show whether it or the machine
+   * was slow.
+   */
+  describeProcess(pid: number, from: number, to: number): string {
+    this.#sampleUntil(to)
+    const [ran, waited] = [this.#processes.get(pid)?.ran, this.#waitsOf(pid)].map((series) =>
+      increaseBetween(series, from, to).toFixed(0),
+    )
+    return `process ${pid} ran for ${ran} ms and had no core for ${waited} ms`
+  }
+
+  /** Samples again if needed, because on a busy machine the last sample may be seconds old. */
+  #sampleUntil(time: number): void {
+    if (this.#lastSampleAt < time) this.#sample()
+  }
+
+  #waitsOf(pid: number): TimeSeries | undefined {
+    return pid === process.pid ? this.#own : this.#processes.get(pid)?.waited
+  }
+
+  #sampleAndReschedule(): void {
+    const startedAt = now()
+    this.#sample()
+    this.#timer = setTimeout(
+      () => this.#sampleAndReschedule(),
+      Math.max(sampleIntervalMs, (now() - startedAt) / maxSamplingFraction),
+    )
+  }
+
+  #sample(): void {
+    const at = now()
+    const last = this.#lastSampleAt
+    this.#lastSampleAt = at
+    const fair = adjustedNow()
+    appendSample(this.#machine, at, Math.max(0, at - last - (fair - this.#lastAdjustedNow)))
+    this.#lastAdjustedNow = fair
+    const before = this.#lastStolen
+    this.#lastStolen = readStealTimes()
+    appendSample(
+      this.#host,
+      at,
+      Math.max(0, ...this.#lastStolen.map((time, i) => time - (before[i] ?? 0))),
+    )
+    for (const pid of this.#watched) {
+      // The process may have started since the last sample.
+      const watched = this.#processes.get(pid) ?? {
+        waited: newSeries(last),
+        ran: newSeries(last),
+        threads: new Map(),
+      }
+      this.#processes.set(pid, watched)
+      const more = readTimeDeltas(pid, watched.threads)
+      if (more === undefined) {
+        // The process has exited, so its wait since the last sample is unknown. Count the whole
+        // interval.
+        appendSample(watched.waited, at, at - last)
+        this.#watched.delete(pid)
+        continue
+      }
+      for (const child of childrenOf(pid)) this.#watched.add(child)
+      appendSample(watched.ran, at, more[0])
+      appendSample(watched.waited, at, more[1])
+    }
+  }
+}
+
+/** Appends a sample. A run of equal totals keeps only its first and last point. */
+function appendSample({ at, total }: TimeSeries, time: number, more: number): void {
+  const count = at.length
+  const sum = (total[count - 1] ?? 0) + more
+  if (count > 1 && total[count - 1] === sum && total[count - 2] === sum) at[count - 1] = time
+  else {
+    at.push(time)
+    total.push(sum)
+  }
+}
+
+function increaseBetween(series: TimeSeries | undefined, from: number, to: number): number {
+  if (series === undefined) return 0
+  const { at, total } = series
+  const before = Math.max(0, lowerBound(at, from) - 1)
+  const after = Math.min(at.length - 1, lowerBound(at, to))
+  return Math.max(0, (total[after] ?? 0) - (total[before] ?? 0))
+}
+
+/** Binary search: the index of the first time that is not before `time`. */
+function lowerBound(times: readonly number[], time: number): number {
+  let low = 0
+  let high = times.length
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if ((times[middle] as number) >= time) high = middle
+    else low = middle + 1
+  }
+  return low
+}
+
+/**
+ * The run time and run queue wait of a process's threads since the last call, in milliseconds;
+ * undefined once it has exited. All threads count, because the main thread waits for others, as
+ * when it reads a file.
+ */
+function readTimeDeltas(pid: number, threads: Map<string, Times>): Times | undefined {
+  const more: Times = [0, 0]
+  try {
+    for (const thread of readdirSync(`/proc/${pid}/task`)) {
+      const text = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')
+      const times = text.split(' ').map((nanoseconds) => Number(nanoseconds) / 1e6) as Times
+      for (const i of [0, 1] as const) more[i] += times[i] - (threads.get(thread)?.[i] ?? 0)
+      threads.set(thread, times)
+    }
+  } catch {
+    // A thread has just ended, or the whole process has.
+    if (readProcStat(pid) === undefined) return undefined
+  }
+  return more
+}
+
+/** The steal time of each CPU since boot, in milliseconds: see proc(5). */
+function readStealTimes(): number[] {
+  const lines = readFileSync('/proc/stat', 'latin1').matchAll(/^cpu\d+(?: \d+){7} (\d+)/gm)
+  return [...lines].map(([, ticks]) => Number(ticks) * 10)
+}
+
+function childrenOf(pid: number): number[] {
+  try {
+    const words = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').trim()
+    return words === '' ? [] : words.split(' ').map(Number)
+  } catch {
+    return []
+  }
+}
