@@ -235,7 +235,9 @@ function featuresTable(): string {
         .map((file) => `${name}/${file}`)
         .filter((file) => existsSync(join(root, 'src/features', file)))
       const [first = ''] = files
-      const [, summary = ''] = /^\/\*\* (.+?\.) /.exec(readText(`src/features/${first}`)) ?? []
+      const unwrapped = readText(`src/features/${first}`).replaceAll(/\n \*/g, '')
+      const [, summary] = /^\/\*\* (.+?\.)[ /]/.exec(unwrapped) ?? []
+      if (summary === undefined) throw new Error(`${first} does not open with a sentence`)
       const attachPoints = [
         inParent.includes(`'./${name}/in-parent.js'`) && 'parent',
         inKids.includes(`'./${name}/in-kids.js'`) && 'kid',
@@ -244,7 +246,7 @@ function featuresTable(): string {
       ]
       return [`\`${first}\``, summary, attachPoints.filter(Boolean).join(', ')]
     })
-  return markdownTable(['read first', 'what the feature does', 'attaches to'], rows).trimEnd()
+  return markdownTable(['Read first', 'What the feature does', 'Attaches to'], rows).trimEnd()
 }
 
 /** Replaces the generated section of a page, if it has one, and keeps the hand-written rest. */

@@ -3,6 +3,7 @@
  * fills in omitted values.
  */
 
+import { spawnSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { UsageError } from '../common/errors.js'
@@ -11,7 +12,6 @@ import { getOptionRow, textOptionNames } from '../options/registry.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { flagName } from './flag-names.js'
 import { commandFlags, hasOptionalValue } from './flags.js'
-import { probeNodeFlag } from './node-flag-probe.js'
 import { subcommands } from './subcommands.js'
 
 /** Commands from pm2 and other tools that have a clear equivalent in preforkd. */
@@ -187,4 +187,35 @@ function toNodeArgs(word: string, next: string | undefined, probe: typeof probeN
   if (kind === 'joined') throw new UsageError(`${word} requires a value after =: ${word}=VALUE`)
   if (next === undefined || next.startsWith('-')) throw new UsageError(`${word} requires a value`)
   return [`--node-args=${word}`, `--node-args=${next}`]
+}
+
+/* Detects whether a command-line flag that preforkd does not know is a Node.js flag. */
+
+/**
+ * How Node.js parses a flag. `complete`: it needs no further argument. `open`: the next argument is
+ * its value. `joined`: it needs a value after `=`. undefined: Node.js has no such flag.
+ */
+export type NodeFlagKind = 'complete' | 'open' | 'joined' | undefined
+
+/**
+ * Runs node with the flag, because no list covers all Node.js and V8 flags and their values.
+ * Node.js exits before it loads any code, within 15 ms of CPU time.
+ */
+export function probeNodeFlag(flag: string): NodeFlagKind {
+  const isAllowed = process.allowedNodeEnvironmentFlags.has(flag)
+  if (isAllowed && flag.includes('=')) return 'complete'
+  // Ignore other short flags: they mean something else to people who start servers.
+  if (!isAllowed && !/^--\w/.test(flag)) return undefined
+  const { NODE_OPTIONS: _, ...env } = process.env
+  const { status, stderr } = spawnSync(process.execPath, [flag, '--version'], {
+    env,
+    encoding: 'utf8',
+    stdio: ['ignore', 'ignore', 'pipe'],
+    timeout: 5_000,
+  })
+  if (status === 0) return 'complete'
+  if (/ requires an argument$/m.test(stderr)) return 'open'
+  return /^Error: illegal value for flag /m.test(stderr) && !flag.includes('=')
+    ? 'joined'
+    : undefined
 }

@@ -36,16 +36,17 @@ function decidingOption(name: OptionName, given: PreforkerOptions): OptionName {
 }
 
 function formatValue(name: OptionName, given: PreforkerOptions, options: Options): string {
-  const { kind, default: standard, defaultDescription: usually } = getOptionRow(name)
+  const { kind, default: standard, defaultDescription } = getOptionRow(name)
   // Show addresses as the user wrote them, including names, modes and owners.
   if (name === 'listen') return JSON.stringify([given.listen ?? standard].flat())
   // A default with a `usually` text depends on more than the other options.
-  const hasVariableDefault = standard !== undefined && usually !== undefined
+  const hasVariableDefault = standard !== undefined && defaultDescription !== undefined
   // Some options have a different name in the parsed Options, so parse those here.
   const rawValue = given[name] ?? standard
   const read = () => (rawValue === undefined ? undefined : kind.read(rawValue, name))
   const value: unknown = name in options ? options[name as keyof Options] : read()
-  if (hasVariableDefault && given[name] === undefined && value !== undefined) return usually
+  if (hasVariableDefault && given[name] === undefined && value !== undefined)
+    return defaultDescription
   if (value !== undefined && value !== null) return kind.write(value)
   return kind.hasOff ? 'off' : defaultText(name) || 'none'
 }

@@ -87,7 +87,7 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
     staying++
     if (stage === 'pending') pending++
     else if (!canServe(kid)) {
-      // Its slots are no room for anybody.
+      // It listens nowhere, so its slots are not capacity.
     } else if (isFree) idle++
     else if (blocked) {
       // A blocked kid offers no capacity, because it may not recover soon.
@@ -127,19 +127,13 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
 }
 
 /** A kid's next deadline: its own, that of its oldest connection, or that of its order. */
-export function nextDeadline({
-  deadline,
-  holds,
-  order,
-  timeouts: patience,
-  inspectedAt,
-}: Kid): number {
+export function nextDeadline({ deadline, holds, order, timeouts, inspectedAt }: Kid): number {
   // Holds are sorted by the time of the answer, so the first one is the oldest.
   const hold = holds[0]
   let due = deadline
   if (inspectedAt !== undefined) return due
   if (hold !== undefined) due = Math.min(due, hold.due)
   if (order === undefined) return due
-  if (!order.late && !order.isStanding) due = Math.min(due, order.at + patience.lateAfterMs)
+  if (!order.late && !order.isStanding) due = Math.min(due, order.at + timeouts.lateAfterMs)
   return Math.min(due, order.due)
 }

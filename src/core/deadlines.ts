@@ -5,7 +5,7 @@ import { nextDeadline } from './census.js'
 import { ping } from './kids/blocked-kids.js'
 import type { Kid } from './kids/kid-record.js'
 import { markForReplacement } from './kids/recycling.js'
-import { askToEnd, killKid } from './kids/termination.js'
+import { askToExit, killKid } from './kids/termination.js'
 import type { KidNumber } from './numbers.js'
 import { markOrderLate } from './orders/orders.js'
 import type { State } from './state.js'
@@ -49,13 +49,13 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
     const detail = describeMissedDeadline(state, kid, now)
     const { drainsOnReadyTimeout } = settingsForKid(state, kid)
     if (drainsOnReadyTimeout && kid.stage === 'pending' && !kid.wasAskedToExit && !kid.hungUp) {
-      askToEnd(step, kid)
+      askToExit(step, kid)
       step.effects.push({ type: 'tooSlow', kid: kid.number, detail })
     } else killKid(step, kid, kid.deadlineReason, detail)
     return
   }
   if (kid.inspectedAt !== undefined) return
-  const { timeouts: patience, order } = kid
+  const { timeouts, order } = kid
   const hold = kid.holds[0]
   if (hold !== undefined && hold.due <= now) {
     const age = Math.round(now - hold.since)
@@ -65,19 +65,24 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
   }
   if (order === undefined) return
   if (order.due <= now) {
-    const { answerMs: answer } = patience
+    const { answerMs } = timeouts
     // A queue order goes to a busy kid, which may be serving a blocking request.
-    const mayBlock = patience.mayBlock || (order.isForQueue && kid.supportsPing)
+    const mayBlock = timeouts.mayBlock || (order.isForQueue && kid.supportsPing)
     if (!mayBlock || kid.answeredPing > order.at) {
-      killKid(step, kid, 'accept timeout', `did not answer order ${order.seq} within ${answer} ms`)
+      killKid(
+        step,
+        kid,
+        'accept timeout',
+        `did not answer order ${order.seq} within ${answerMs} ms`,
+      )
       return
     }
     // The kid's event loop may not have turned since the order. Ping it, and check again after
     // another accept timeout.
     ping(step, kid)
-    order.due = now + answer
+    order.due = now + answerMs
   }
-  if (order.late || order.isStanding || order.at + patience.lateAfterMs > now) return
+  if (order.late || order.isStanding || order.at + timeouts.lateAfterMs > now) return
   markOrderLate(state, kid, order, now)
 }
 
@@ -99,9 +104,10 @@ export function expediteReload({ state, now }: Step): void {
 
 function describeMissedDeadline(state: State, kid: Kid, now: number): string {
   const { ending } = state
-  const { deadlineReason: overdue, since } = kid
-  if (overdue === 'closed its pipe') return 'it is still running, but the parent cannot reach it'
-  if (overdue === 'ready timeout') {
+  const { deadlineReason, since } = kid
+  if (deadlineReason === 'closed its pipe')
+    return 'it is still running, but the parent cannot reach it'
+  if (deadlineReason === 'ready timeout') {
     const { readyTimeout } = settingsForKid(state, kid)
     const limit = Number.isFinite(readyTimeout) ? readyTimeout : Math.round(now - since)
     return `did not start within ${limit} ms`

@@ -57,8 +57,8 @@ export type Event =
    */
   | { type: 'listens'; kid: KidNumber; listener: ListenerNumber; on: boolean; atOnce?: boolean }
   /**
-   * The program of a kid forks a worker with this index. `listeners` are those that the kid serves
-   * itself. Both they and `rules` count only at the first fork.
+   * A kid's program forks a worker with this index. `listeners` are the ones that the kid serves
+   * itself. `listeners` and `rules` are used only at the first fork.
    */
   | {
       type: 'fork'
@@ -70,7 +70,8 @@ export type Event =
   /** A process of a unit has called `process.send('ready')`. */
   | { type: 'programReady'; kid: KidNumber }
   /**
-   * A primary has reaped a worker. `isReplaced`: it has forked another since that one disconnected.
+   * A primary has reaped a worker. `isReplaced`: it has forked a new worker since that one
+   * disconnected.
    */
   | { type: 'workerExit'; kid: KidNumber; isCrash: boolean; isReplaced: boolean }
   /** The latest memory reading; undefined if memory does not limit the pool. */
@@ -246,7 +247,8 @@ export type Notification =
   /** The kid missed `readyTimeout` and was asked to exit. */
   | { type: 'tooSlow'; kid: KidNumber; detail: string }
   /**
-   * A primary is asked to end, because this worker or all of them have crashed during the start.
+   * A primary was asked to exit, because `worker` crashed during startup (all workers, if
+   * undefined).
    */
   | { type: 'unitFailed'; kid: KidNumber; worker: KidNumber | undefined }
   /** The kid's event loop has been blocked for `lasted` ms, but it is not killed for that. */

@@ -279,17 +279,17 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
   }
   if (findings.answeredEmpty.length > 0) countEmptyAnswers(step, listener, depth)
   const { staying, orders } = census(step)
-  const { inFlight: out, promised, standing } = orders[number] as OpenOrders
+  const { inFlight, promised, standing } = orders[number] as OpenOrders
   const waiting = Math.min(depth, listener.toServe) - promised
   if (waiting <= 0) {
-    if (depth === 0 && out === 0) watch(step, listener)
+    if (depth === 0 && inFlight === 0) watch(step, listener)
     return 0
   }
   if (listener.retryAt <= now) beginAttempt(listener)
   const minKids = findings.hasLateOrder ? listener.ordersAtOnce : 0
   const isQueued = isQueuedInKids(state, number)
   const share = isQueued ? assignToQueues : assignConnections
-  const shares = share(step, listener, waiting, minKids, state.settings.maxOrders - out)
+  const shares = share(step, listener, waiting, minKids, state.settings.maxOrders - inFlight)
   findings.hasLateOrder = false
   const fairShare = Math.floor(waiting / staying)
   let unserved = waiting
@@ -308,7 +308,7 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
     }
   }
   if (
-    out === 0 &&
+    inFlight === 0 &&
     unserved === waiting &&
     (isQueued ? hasEmptyQueueAnswer : hasAvailableKid)(step, number)
   ) {

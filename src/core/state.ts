@@ -103,7 +103,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       last: 1,
       /** The latest generation that has had a kid up; 0 if there is none. */
       proven: 0,
-      /** The generations whose program forks, of the current one and the one before. */
+      /** The generations whose program forks. Only the current and the previous one are kept. */
       forking: [] as readonly number[],
       reload: undefined as Reload | undefined,
       /** The release under test. Owned by canary.ts. */

@@ -97,7 +97,7 @@ static napi_value send_to(napi_env env, napi_callback_info info) {
   return outcome(env, sendto(fd, data, size, 0, (struct sockaddr *)&un, length));
 }
 
-/* Makes a call that takes a descriptor and the address of a Unix socket. */
+/* Calls bind or connect with (fd, path) of a Unix socket. */
 static napi_value with_path(napi_env env, napi_callback_info info, int (*call)(int, const struct sockaddr *, socklen_t)) {
   napi_value values[2];
   int fd;

@@ -89,8 +89,8 @@ static int seal_file(int fd) {
 #endif
 
 /*
- * map(fd, size, offset): a part of a file as an ArrayBuffer, until the process ends. What is
- * written to it is in the file.
+ * map(fd, size, offset): maps a part of a file as an ArrayBuffer (MAP_SHARED). It is never
+ * unmapped.
  */
 static napi_value map_file(napi_env env, napi_callback_info info) {
   napi_value values[3];

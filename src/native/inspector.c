@@ -11,12 +11,12 @@
 #ifdef __linux__
 /* Node's own SIGUSR1 handler, which posts a semaphore that one of its threads waits on. */
 static void (*open_inspector)(int, siginfo_t *, void *);
-/* The parent of preforkd. For a worker of node:cluster it is the grandparent. */
+/* The pid of preforkd's parent process. For a node:cluster worker, that is its grandparent. */
 static pid_t parent;
 
 /*
- * Other processes of this user may send the signal too. The kernel says who did, and only kill()
- * may claim SI_USER. The call is safe in a handler.
+ * Other processes of this user may send the signal too, so check si_pid. Only kill() can set
+ * SI_USER, so it cannot be forged. Node's handler is async-signal-safe.
  */
 static void on_inspector_signal(int signal, siginfo_t *info, void *context) {
   (void)signal;
@@ -26,9 +26,8 @@ static void on_inspector_signal(int signal, siginfo_t *info, void *context) {
 }
 
 /*
- * inspectAt(signal, sender): from now on this signal opens the inspector of Node.js, if the process
- * `sender` has sent it. Call it before anybody listens for SIGUSR1. -ENOENT if Node.js would not
- * open it at SIGUSR1.
+ * inspectAt(signal, sender): makes this signal open the Node.js inspector if it comes from the pid
+ * `sender`. Call it before adding a SIGUSR1 listener. -ENOENT if Node.js has no SIGUSR1 handler.
  */
 static int inspect_at(int signal, int sender) {
   struct sigaction action;

@@ -102,8 +102,8 @@ export function assertNoContradictions(given: Values, pool: Pool): void {
       )
     }
   }
-  for (const { findViolation: broken } of [...multiOptionRules, ...addedRules]) {
-    const sentence = broken(given, pool)
+  for (const { findViolation } of [...multiOptionRules, ...addedRules]) {
+    const sentence = findViolation(given, pool)
     if (sentence !== undefined) throw new UsageError(sentence)
   }
 }

@@ -157,13 +157,13 @@ export function pickOptionsFor<By extends Reader>(
 export function defaultText(name: OptionName): string {
   const {
     kind,
-    defaultDescription: usually,
+    defaultDescription,
     default: standard,
     plainDefault,
     appDefault,
     needs,
   } = getOptionRow(name)
-  if (usually !== undefined) return usually
+  if (defaultDescription !== undefined) return defaultDescription
   const write = (given: unknown) =>
     typeof given === 'string' ? given : kind.write(kind.read(given, name) as NonNullable<unknown>)
   if (standard === undefined) return ''

@@ -15,9 +15,11 @@ export const kidSettingsEnvName = 'PREFORKD_KID_SETTINGS'
 export const listenPidEnvName = 'LISTEN_PID'
 
 /** A primary of node:cluster sets this to its pid for the workers that it forks as kids. */
-export const primaryPidName = 'PREFORKD_PRIMARY_PID'
+export const primaryPidEnvName = 'PREFORKD_PRIMARY_PID'
 
-/** `process` has the symbol of this name if the app's entry was given to the CommonJS loader. */
+/**
+ * The key of a symbol that is set on `process` if the CommonJS loader has loaded the app's entry.
+ */
 export const commonJsEntryMark = 'preforkd.commonJsEntry'
 
 /**
@@ -59,15 +61,17 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
    * The parent's pid. If the kid's ppid differs, the parent has died and the kid was reparented.
    */
   readonly parent: number
-  /** Only for a kid that may fork, and for its workers: the pipes for requests and for replies. */
+  /** The request and reply pipes. Set only for a kid that may fork, and for its workers. */
   readonly unitPipes?: readonly [request: number, reply: number]
-  /** The names of further descriptors in these settings that its workers share with it. */
+  /** The names of other descriptor settings that the kid's workers inherit. */
   readonly sharedWithWorkers?: readonly string[]
-  /** Only for a worker of node:cluster: the pid of the kid that has forked it. */
+  /** For a node:cluster worker: the pid of its primary. */
   readonly primaryPid?: number | undefined
-  /** The flags of Node.js that the program has given that worker. */
+  /** For a worker: the Node.js flags that the program has set for it. */
   readonly workerExecArgv?: readonly string[]
-  /** The descriptor of that worker's first listener; undefined if its unit had closed them all. */
+  /**
+   * For a worker: the descriptor of its first listener; undefined if its unit had closed them all.
+   */
   readonly firstListenerFd?: number | undefined
 }
 

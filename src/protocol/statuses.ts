@@ -171,7 +171,6 @@ function parseText(line: string, type: 'label' | 'client'): Status | string {
  *   their clients before being served. With order 0, they were parked.
  * - `park`, `resume`: connections wait for their next request without a slot, or take a slot again.
  * - `detach`: connections stay open without a slot, until `ended`.
- * - `primary`: the program in preforkd's own kid has forked workers, and serves no clients itself.
  * - `abandoned`, `overload`, `queues`, `queued`: see core/listeners/newest-first.ts.
  */
 export function formatStatus(status: Status): string {

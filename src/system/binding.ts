@@ -50,7 +50,7 @@ export interface Binding {
   /** Sets SO_LINGER. A negative value restores the default, in which close never blocks. */
   setLinger(fd: number, seconds: number): Result
   bindUnix(fd: number, path: string): Result
-  /** Done at once if the listener has room in its backlog; otherwise -EAGAIN. */
+  /** Succeeds immediately if the listener's backlog has room; otherwise -EAGAIN. */
   connectUnix(fd: number, path: string): Result
   /** Two connected Unix sockets, close-on-exec and blocking. Linux and BSD only. */
   socketPair(): [number, number] | Result
@@ -92,8 +92,8 @@ export interface Binding {
   /** Makes a memfd immutable for every process that has it open. Linux only. */
   seal(fd: number): Result
   /**
-   * A part of a file as memory that is the file, until the process ends. `offset` is a multiple of
-   * the page size.
+   * Maps a part of a file (MAP_SHARED), and never unmaps it. `offset` is a multiple of the page
+   * size.
    */
   map(fd: number, size: number, offset: number): ArrayBuffer | Result
   /**
@@ -149,8 +149,8 @@ export interface Binding {
    */
   waitFor(type: 0 | 1 | 3, id: number, reap: 0 | 1): [number, number, number] | Result
   /**
-   * From now on this signal opens the inspector of Node.js, if the process `sender` sends it.
-   * -ENOENT if Node.js would not open it at SIGUSR1. Linux only.
+   * Makes this signal open the Node.js inspector if it comes from the pid `sender`. -ENOENT if
+   * Node.js has no SIGUSR1 handler. Linux only.
    */
   inspectAt(signal: number, sender: number): Result
   ignoreSignal(signal: number): Result

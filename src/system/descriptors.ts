@@ -58,8 +58,8 @@ export function openMemoryFile(): number | undefined {
 }
 
 /**
- * A part of a file, as memory. What is written to it is in the file at once, also if the process
- * dies. Returns undefined if the system refuses.
+ * Maps a part of a file (MAP_SHARED). Writes reach the file immediately, even if the process dies.
+ * Returns undefined if mmap fails.
  */
 export function mapFile(fd: number, size: number, offset = 0): ArrayBuffer | undefined {
   const memory = binding.map(fd, size, offset)

@@ -9,7 +9,7 @@ import { parseEnv } from 'node:util'
 import { test } from 'tap'
 import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
-import { applyPortVariable } from '../../src/cli/platform-port.js'
+import { applyPortVariable } from '../../src/cli/run-server.js'
 import { fetchBody } from '../clients/http.js'
 import { CliRun } from '../harness/run.js'
 

@@ -96,7 +96,7 @@ test('app ports: a running program can move its server to another address on the
   await run.stop(t)
 })
 
-test('a reload says that another address on the same port requires a restart', async (t) => {
+test('a reload warns that another address on the same port requires a restart', async (t) => {
   const port = await freePorts(1)
   // Each kid probes another address first, which must not cause a warning.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`

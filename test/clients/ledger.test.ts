@@ -14,12 +14,12 @@ test('Ledger: counts outcomes, and separates explained from unexplained losses',
   fifth?.end('lost', 'closed')
   t.throws(() => third?.end('answered'), /it was lost, and now answered/)
   t.equal(
-    ledger.explain('killed', ({ data: told }) => told.kid === 1),
+    ledger.explain('killed', ({ data }) => data.kid === 1),
     1,
     'explain() counts only lost entries',
   )
   t.equal(
-    ledger.explain('shed', ({ data: told }) => told.kid === 2, 1),
+    ledger.explain('shed', ({ data }) => data.kid === 2, 1),
     1,
     'explain() stops at the given maximum',
   )

@@ -155,11 +155,11 @@ export class Client {
     return new Promise((resolve, reject) => {
       const fail = () => reject(new Error(`never heard ${pattern}: ${this.#text}`))
       if (this.socket.closed) fail()
-      const heard = () => {
+      const onMatch = () => {
         this.socket.off('close', fail)
         resolve()
       }
-      this.#waiting.push({ pattern, resolve: heard })
+      this.#waiting.push({ pattern, resolve: onMatch })
       this.socket.once('close', fail)
     })
   }

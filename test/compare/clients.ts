@@ -173,15 +173,13 @@ export async function measureKeepAlive(
   await clients.finish()
   const { entries } = clients.ledger
   const measured = entries.filter(({ sentAt }) => sentAt > startedAt + settle * 1_000)
-  const answered = measured.filter(({ outcome: became }) => became === 'answered')
-  const light = answered.flatMap(({ data: told, took = 0 }) =>
-    told.path === '/fast' ? [took] : [],
-  )
+  const answered = measured.filter(({ outcome }) => outcome === 'answered')
+  const light = answered.flatMap(({ data, took = 0 }) => (data.path === '/fast' ? [took] : []))
   return {
     'p50 ms': percentile(light, 0.5),
     'p90 ms': percentile(light, 0.9),
     'p99 ms': percentile(light, 0.99),
-    'kept %': (100 * answered.filter(({ data: told }) => told.isKept).length) / answered.length,
+    'kept %': (100 * answered.filter(({ data }) => data.isKept).length) / answered.length,
     failed: measured.length - answered.length,
   }
 }

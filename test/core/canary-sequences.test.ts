@@ -89,10 +89,10 @@ function runSequence(pool: Partial<CoreSettings>, sequence: readonly ActionName[
     if (state.phase !== 'running') assert.equal(canary, undefined)
     else if (!canary?.isSideBySide) assert.deepEqual(canaries, [], 'no kid outlives its canary')
     else {
-      const outgoing = [...state.kids.values()].filter((kid) => kid.replaceReason === 'reload')
+      const marked = [...state.kids.values()].filter((kid) => kid.replaceReason === 'reload')
       assert.ok(current < canary.generation, 'the old generation stays current')
       assert.deepEqual(
-        outgoing.filter(({ stage }) => stage === 'up'),
+        marked.filter(({ stage }) => stage === 'up'),
         [],
         'no old kid is replaced',
       )

@@ -70,7 +70,7 @@ export function kidViolations(kid: Kid): string[] {
   const expect = (holds: boolean, message: LazyMessage) => {
     if (!holds) violations.push(message())
   }
-  const { holds, order, slots, stage, canOvercommit: stretches } = kid
+  const { holds, order, slots, stage, canOvercommit } = kid
   const sum = holds.reduce((total, hold) => total + hold.count, 0)
   expect(kid.held === sum, () => 'holds the sum of its holds')
   expect(
@@ -78,10 +78,10 @@ export function kidViolations(kid: Kid): string[] {
     () => 'has no empty hold',
   )
   // The open order is not included, because parked connections may resume while it is in transit.
-  expect(stretches || kid.held <= slots, () => 'has slots for what it holds')
+  expect(canOvercommit || kid.held <= slots, () => 'has slots for what it holds')
   expect(kid.waiting <= kid.parked, () => 'has requests waiting of parked connections only')
   expect(
-    order === undefined || order.excused || order.isForQueue || stretches || kid.held < slots,
+    order === undefined || order.excused || order.isForQueue || canOvercommit || kid.held < slots,
     () => 'is excused for an order that finds it full',
   )
   expect(
@@ -92,7 +92,7 @@ export function kidViolations(kid: Kid): string[] {
   if (order?.isStanding) {
     expect(order.excused && !order.late, () => 'is excused for its standing order')
     expect(
-      (order.at === never) === (isFull(kid) && !stretches),
+      (order.at === never) === (isFull(kid) && !canOvercommit),
       () => 'has time to answer a standing order from when a slot is free',
     )
   }
@@ -309,11 +309,11 @@ function turnViolations(
   if (after.due > earliestDeadline(after, now))
     violations.push('the next turn is too late for what is due')
   after.listeners.forEach((listener, number) => {
-    const {
-      inFlight: out,
-      promised,
-      standing,
-    } = orders[number] ?? { inFlight: 0, promised: 0, standing: 0 }
+    const { inFlight, promised, standing } = orders[number] ?? {
+      inFlight: 0,
+      promised: 0,
+      standing: 0,
+    }
     const was = before.listeners[number]
     const depth = depths[number] ?? 0
     const sent = effects.filter(
@@ -346,7 +346,7 @@ function turnViolations(
       wasPolled &&
       listener.open &&
       idle > 0 &&
-      out === 0 &&
+      inFlight === 0 &&
       !isBackingOff &&
       !after.isNewestFirst
     ) {

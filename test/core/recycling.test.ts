@@ -3,7 +3,7 @@
  */
 
 import t from 'tap'
-import { applyJitter } from '../../src/core/kids/jitter.js'
+import { applyJitter } from '../../src/core/kids/kid-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { ofType, orders, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'

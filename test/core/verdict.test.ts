@@ -1,8 +1,8 @@
 /** Tests the verdict on a new release, and the statistical test behind it. */
 
 import { test } from 'tap'
-import { fisherExact } from '../../src/core/canary/fisher.js'
 import {
+  fisherExact,
   judgeRelease,
   type ReleaseStats,
   type VerdictInput,

@@ -151,22 +151,22 @@ export class Checks {
 
   /** Runs the periodic checks. Call this after each simulated event. */
   afterEvent(): void {
-    const { executedCount: happened } = (this.server as Server).clock
-    if (happened % requestCheckInterval === 0) this.#checkRequests()
-    if (happened % fullCheckInterval === 0) this.checkAll()
+    const { executedCount } = (this.server as Server).clock
+    if (executedCount % requestCheckInterval === 0) this.#checkRequests()
+    if (executedCount % fullCheckInterval === 0) this.checkAll()
   }
 
   /** Checks that no sleeping kid holds back a status, or a request for which it has a free slot. */
   #checkRequests(): void {
     const { processes, now } = this.server as Server
-    for (const [kid, { state: doing, isStopped, sleptAt }] of processes) {
+    for (const [kid, { state, isStopped, sleptAt }] of processes) {
       const { number, book, world } = kid
-      const { working, extraSlots: further, rules, waiting, reportedWorking } = book
-      const idleMs = doing === 'sleeps' && !isStopped && !world.isBlockedOnWrite ? now - sleptAt : 0
+      const { working, extraSlots, rules, waiting, reportedWorking } = book
+      const idleMs = state === 'sleeps' && !isStopped && !world.isBlockedOnWrite ? now - sleptAt : 0
       if (idleMs < maxSlotReservationMs) continue
       if (reportedWorking !== working)
         this.faults.push(`kid ${number} has kept its news for itself`)
-      if (waiting === 0 || working + further >= rules.slots) continue
+      if (waiting === 0 || working + extraSlots >= rules.slots) continue
       this.faults.push(
         `a request has waited for ${Math.round(idleMs)} ms while kid ${number} was idle`,
       )
@@ -179,8 +179,8 @@ export class Checks {
     const { kidEndsConnections, connectionTimeout } = parent.state.settings
     if (!kidEndsConnections || processes.get(kid)?.state !== 'sleeps') return
     if (this.#plan.faults.some((fault) => faultsDelayingKids.has(fault))) return
-    for (const { runningWork: works, served: held } of kid.connections) {
-      const lasts = works > 0 ? now - (held as SimulatedConnection).since : 0
+    for (const { runningWork, served } of kid.connections) {
+      const lasts = runningWork > 0 ? now - (served as SimulatedConnection).since : 0
       if (lasts < connectionTimeout + timeoutSlackMs) continue
       this.faults.push(`kid ${kid.number} has let a client stay for ${Math.round(lasts)} ms`)
     }
@@ -210,8 +210,8 @@ export class Checks {
     // answered.
     if (settings.lateAfter === never || settings.maxOrders < never) return
     if (this.#plan.faults.some((fault) => faultsDelayingOrders.has(fault))) return
-    for (const [kid, { state: doing, isStopped, sleptAt }] of processes) {
-      const isIdle = doing === 'sleeps' && !isStopped && now - sleptAt >= maxOrderDelayMs
+    for (const [kid, { state, isStopped, sleptAt }] of processes) {
+      const isIdle = state === 'sleeps' && !isStopped && now - sleptAt >= maxOrderDelayMs
       if (!isIdle || !kid.isUp || !canAccept(kid.book) || kid.isLeaving) continue
       if (this.#misbehaving.has(kid.number)) continue
       const waited = Math.round(now - cameAt)
@@ -220,25 +220,20 @@ export class Checks {
   }
 
   /** Checks that shedAfter sheds only clients that have waited that long. */
-  checkShed({ arrivedAt: cameAt }: Client): void {
+  checkShed({ arrivedAt }: Client): void {
     const { now, parent } = this.server as Server
     const { shedAfter } = parent.state.settings
     if (shedAfter === never || this.#plan.faults.includes('an operator meddles')) return
-    const waited = now - cameAt
+    const waited = now - arrivedAt
     if (waited < shedAfter) this.faults.push(`a client was shed after ${waited} ms`)
   }
 
   /** Checks that only connections that exceeded connectionTimeout are cut. */
-  readonly cut = ({
-    since,
-    endedAt,
-    closedWhileBusy: endedAtWork,
-    peer: guest,
-  }: SimulatedConnection): void => {
+  readonly cut = ({ since, endedAt, closedWhileBusy, peer }: SimulatedConnection): void => {
     const { connectionTimeout } = (this.server as Server).parent.state.settings
-    const took = endedAtWork ? endedAt - since : 0
+    const took = closedWhileBusy ? endedAt - since : 0
     if (took >= connectionTimeout - timerSlackMs) return
-    this.faults.push(`client ${guest.number} was cut after ${Math.round(took)} ms`)
+    this.faults.push(`client ${peer.number} was cut after ${Math.round(took)} ms`)
   }
 
   /**
@@ -323,7 +318,7 @@ export class Checks {
     const { settings } = state
     const orderedAt = state.kids.get(effect.kid)?.order?.at ?? now
     const oldest = Math.min(
-      ...[...kid.connections].map(({ served: held }) => (held as SimulatedConnection).since),
+      ...[...kid.connections].map(({ served }) => (served as SimulatedConnection).since),
     )
     const isHeldUp = process.state !== 'sleeps' || process.isStopped
     // It would answer if it had a CPU. A kid that was blocked until just now, or until its timeout,

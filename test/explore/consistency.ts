@@ -18,15 +18,15 @@ interface KidsAndParent {
 /** The mismatches between a kid's slot scheduler and its actual connections. */
 export function schedulerViolations({ number, book, connections }: Kid): string[] {
   let [working, further, parked, waiting, queued] = [0, 0, 0, 0, 0]
-  for (const { runningWork: works, waitingWork: waits } of connections) {
-    if (works > 0) {
+  for (const { runningWork, waitingWork } of connections) {
+    if (runningWork > 0) {
       working++
-      further += works - 1
+      further += runningWork - 1
     } else {
       parked++
-      if (waits.length > 0) waiting++
+      if (waitingWork.length > 0) waiting++
     }
-    if (waits.length > 0) queued++
+    if (waitingWork.length > 0) queued++
   }
   const rules: Record<string, boolean> = {
     'connections at work': book.working === working,

@@ -73,14 +73,14 @@ function pauseProcess(
 
 /** Changes conditions for `milliseconds`. */
 function changeConditions(
-  { server, conditions: now }: Simulation,
+  { server, conditions }: Simulation,
   milliseconds: number,
   changes: Partial<Conditions>,
 ): void {
-  Object.assign(now, changes)
+  Object.assign(conditions, changes)
   const names = Object.keys(changes) as (keyof typeof normalConditions)[]
   const before = Object.fromEntries(names.map((name) => [name, normalConditions[name]]))
-  server.clock.after(milliseconds, () => void Object.assign(now, before))
+  server.clock.after(milliseconds, () => void Object.assign(conditions, before))
 }
 
 const withKid = (
@@ -112,19 +112,19 @@ export const faults = {
   'kids die': [400, withKid((_simulation, _random, kid) => kid.die())],
   'kids talk nonsense': [
     200,
-    withKid(({ server, conditions: now }, random, kid) => {
+    withKid(({ server, conditions }, random, kid) => {
       if (!kid.isUp || kid.world.statuses.isClosed) return
-      now.misbehaving.add(kid.number)
+      conditions.misbehaving.add(kid.number)
       const status = random.pick(invalidStatuses(server.parent.state.kids.get(kid.number)))
       kid.world.writeText(fds.statuses, formatStatus(status))
     }),
   ],
   'kids close their pipes': [
     400,
-    withKid(({ server, conditions: now }, _random, kid) => {
+    withKid(({ server, conditions }, _random, kid) => {
       const { orders, statuses } = kid.world
       if (statuses.isClosed) return
-      now.misbehaving.add(kid.number)
+      conditions.misbehaving.add(kid.number)
       orders.isClosed = true
       statuses.isClosed = true
       kid.world.onCommandsReadable = undefined
@@ -133,9 +133,9 @@ export const faults = {
   ],
   'kids cannot accept': [
     500,
-    withKid(({ conditions: now }, random, kid) => {
-      now.misbehaving.add(kid.number)
-      now.failing.set(kid, random.pick(['EAGAIN', 'EBADF', 'EINVAL', 'EMFILE']))
+    withKid(({ conditions }, random, kid) => {
+      conditions.misbehaving.add(kid.number)
+      conditions.failing.set(kid, random.pick(['EAGAIN', 'EBADF', 'EINVAL', 'EMFILE']))
     }),
   ],
   'kids answer late': [
@@ -192,11 +192,11 @@ export const faults = {
   ],
   'kids have no core': [
     600,
-    ({ server, conditions: now }, random) => {
+    ({ server, conditions }, random) => {
       // Leave kids equally long to work between two periods of starvation.
-      if (server.now < now.starvedUntil) return
+      if (server.now < conditions.starvedUntil) return
       const lasts = random.pick([100, 1_000, 4_000])
-      now.starvedUntil = server.now + 2 * lasts
+      conditions.starvedUntil = server.now + 2 * lasts
       for (let core = 0; core < server.environment.cores; core++) {
         const hog = new CpuHog(server.machine)
         hog.hasPriority = true

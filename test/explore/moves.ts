@@ -31,11 +31,11 @@ export interface Move {
 
 type KidAction = (kid: Kid, world: World) => boolean
 
-const isWorking = ({ runningWork: works }: Connection): boolean => works > 0
-const isWaiting = ({ runningWork: works, waitingWork: waits }: Connection): boolean =>
-  works === 0 && waits.length > 0
-const isIdle = ({ runningWork: works, waitingWork: waits }: Connection): boolean =>
-  works === 0 && waits.length === 0
+const isWorking = ({ runningWork }: Connection): boolean => runningWork > 0
+const isWaiting = ({ runningWork, waitingWork }: Connection): boolean =>
+  runningWork === 0 && waitingWork.length > 0
+const isIdle = ({ runningWork, waitingWork }: Connection): boolean =>
+  runningWork === 0 && waitingWork.length === 0
 
 /** An action on the first open connection that matches. */
 function onFirstConnection(
@@ -57,13 +57,10 @@ const normalMoves: Readonly<Record<string, KidAction>> = {
     kid.comeUp()
     return true
   },
-  'reads commands': (
-    { world: { hasPendingCommands: hasToHear, orders, onCommandsReadable: hear } },
-    world,
-  ) => {
-    if (!hasToHear) return false
+  'reads commands': ({ world: { hasPendingCommands, orders, onCommandsReadable } }, world) => {
+    if (!hasPendingCommands) return false
     orders.maxReadBytes = world.nextRead(orders.text)
-    hear?.()
+    onCommandsReadable?.()
     return true
   },
   'ends its turn': ({ world }) => {
@@ -75,9 +72,9 @@ const normalMoves: Readonly<Record<string, KidAction>> = {
   wakes: ({ number }, world) => {
     const due = world.timersOf(number).find(({ at }) => at <= world.now)
     if (due === undefined) return false
-    const { callback: act } = due.timer
+    const { callback } = due.timer
     due.timer.callback = undefined
-    act?.()
+    callback?.()
     return true
   },
   'completes a connection': onFirstConnection(isWorking, (guest) => guest.destroy()),

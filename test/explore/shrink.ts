@@ -20,11 +20,11 @@ export function shrink(plan: Plan, fails: (plan: Plan) => boolean): Plan {
 }
 
 function* smallerThan(plan: Plan): Generator<Plan> {
-  const { faults, clients, durationMs: lasts } = plan
+  const { faults, clients, durationMs } = plan
   for (const omitted of faults)
     yield { ...plan, faults: faults.filter((fault) => fault !== omitted) }
   for (const fraction of [0.1, 0.5, 0.9]) {
     if (clients > 1) yield { ...plan, clients: Math.floor(clients * fraction) }
-    if (lasts > 1) yield { ...plan, durationMs: Math.floor(lasts * fraction) }
+    if (durationMs > 1) yield { ...plan, durationMs: Math.floor(durationMs * fraction) }
   }
 }

@@ -147,7 +147,7 @@ class LoadGenerator {
   }
 
   begin(): void {
-    const { server, conditions: now } = this.simulation
+    const { server, conditions } = this.simulation
     if (this.#left <= 0 || server.now > this.plan.durationMs) {
       this.isOver = true
       return
@@ -155,10 +155,10 @@ class LoadGenerator {
     // Occasionally pause the arrivals, so that there is time for more faults.
     const pauseMs = this.#random.chance(5) ? this.#random.upTo(2_000) : 0
     server.clock.after(pauseMs + this.#random.upTo(2 * this.#gap) * tick, () => {
-      for (let i = 0; i < now.burst && this.#left > 0; i++) {
+      for (let i = 0; i < conditions.burst && this.#left > 0; i++) {
         this.#left--
         const listener = this.#random.upTo(this.settings.depthKnown.length - 1)
-        const isImpatient = this.#random.chance(now.impatient)
+        const isImpatient = this.#random.chance(conditions.impatient)
         const client = server.connect(listener, this.#requests(isImpatient))
         if (client !== undefined && isImpatient) this.#leave(client)
       }

@@ -115,13 +115,21 @@ export function stateKey(world: World): string {
 /** The part of a connection that the slot scheduler knows. */
 function schedulerView({
   seq,
-  runningWork: works,
-  waitingWork: waits,
-  reportedState: told,
+  runningWork,
+  waitingWork,
+  reportedState,
   ...flags
 }: Connection): object {
   const { isLabelled, isRenewed, isChanged } = flags
-  return { seq, works, waits: waits.length, told, isLabelled, isRenewed, isChanged }
+  return {
+    seq,
+    works: runningWork,
+    waits: waitingWork.length,
+    told: reportedState,
+    isLabelled,
+    isRenewed,
+    isChanged,
+  }
 }
 
 function isTime(value: number): boolean {

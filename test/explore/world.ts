@@ -257,8 +257,8 @@ export class World implements KidKernel, ParentKernel, Protocol {
   }
 
   unpark({ connections }: Kid): void {
-    for (const { served: held, runningWork: works, waitingWork: waits } of [...connections]) {
-      if (works === 0 && waits.length === 0) held?.destroy()
+    for (const { served, runningWork, waitingWork } of [...connections]) {
+      if (runningWork === 0 && waitingWork.length === 0) served?.destroy()
     }
   }
 

@@ -32,11 +32,14 @@ void test('fault matrix: the invariant checks report violations after a failing 
       await signal(server.pid, 'SIGKILL')
     },
   }
-  const { violations, clients, servedTwice: again } = await runRow(row, seed)
+  const { violations, clients, servedTwice } = await runRow(row, seed)
   for (const [i, prefix] of ['T1: ended by itself with SIGKILL', 'T8', 'T5', 'T6'].entries()) {
     t.ok(violations[i]?.startsWith(prefix), `${prefix}: ${violations[i]}`)
   }
-  t.match({ ...clients, again }, { sent: 1, answered: 0, unexplained: { eof: 1 }, again: 1 })
+  t.match(
+    { ...clients, again: servedTwice },
+    { sent: 1, answered: 0, unexplained: { eof: 1 }, again: 1 },
+  )
 })
 
 /**

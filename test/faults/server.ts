@@ -122,8 +122,8 @@ export class Server extends TestProcess {
       // Output may still be in flight. A surviving process can hold stderr open forever, so wait
       // only briefly for it. No other process has the IPC channel, so wait longer for that.
       const stderrClosed = withTimeout(closed, 'stderr to close', stderrWaitMs)
-      const told = withTimeout(disconnected, 'the IPC channel to close', ipcWaitMs)
-      await Promise.allSettled([stderrClosed, told])
+      const ipcClosed = withTimeout(disconnected, 'the IPC channel to close', ipcWaitMs)
+      await Promise.allSettled([stderrClosed, ipcClosed])
       return this.exit as ExitStatus
     })
     this.ended.catch(() => {})
@@ -206,7 +206,7 @@ export class Server extends TestProcess {
   /** Waits until `count` events of this name match, including past ones, and returns the last. */
   async waitForEvent<Name extends keyof PreforkerEvents>(
     name: Name,
-    matches: (told: RecordedEvent<Name>) => boolean = () => true,
+    matches: (event: RecordedEvent<Name>) => boolean = () => true,
     count = 1,
     timeoutMs?: number,
   ): Promise<RecordedEvent<Name>> {

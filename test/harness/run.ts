@@ -109,7 +109,7 @@ export async function assertCheckFails(
   const before = childPids(process.pid)
   const error = await runCommand(['--check', ...args]).catch((error: unknown) => error)
   if (!(error instanceof PreforkdError)) throw error
-  t.match(error, { exitCode, message: message })
+  t.match(error, { exitCode, message })
   t.notMatch(error.message, '\n', 'one line')
   t.strictSame(childPids(process.pid), before, 'nothing is left running')
 }

@@ -142,8 +142,8 @@ t.test(
 
 t.test('option registry: a path is formatted in quotes, and a keyword is not', async (t) => {
   for (const name of optionNames) {
-    const { kind, creates: makes } = getOptionRow(name)
-    if (makes !== 'file') continue
+    const { kind, creates } = getOptionRow(name)
+    if (creates !== 'file') continue
     const format = (value: string) => kind.write(kind.read(value, name) as NonNullable<unknown>)
     t.equal(format('/a b'), '"/a b"', name)
     if (kind.words?.includes('-')) t.equal(format('-'), '-', name)

@@ -77,7 +77,7 @@ export class LoadClients {
   }
 
   async #send(entry: Entry<RequestInfo>, address: Endpoint): Promise<void> {
-    const { data: told } = entry
+    const { data } = entry
     const { keepAlive } = this.#plan
     const idle = this.#idle.get(address) ?? []
     this.#idle.set(address, idle)
@@ -86,15 +86,15 @@ export class LoadClients {
     while (connection?.isReusable === false) connection = idle.shift()
     connection ??= new Connection(address)
     const answer = await connection.request({
-      path: `${told.path}?${told.number}`,
+      path: `${data.path}?${data.number}`,
       timeout: requestTimeoutMs,
       ...(keepAlive ? {} : { headers: { Connection: 'close' } }),
-      ...(told.isPost ? { body: 'a=1' } : {}),
+      ...(data.isPost ? { body: 'a=1' } : {}),
     })
-    told.by = answer.headers['x-served-by'] ?? ''
-    told.release = answer.text.split(' ')[1]
-    told.isKept = answer.before > 0
-    const problem = this.#findProblem(answer, told)
+    data.by = answer.headers['x-served-by'] ?? ''
+    data.release = answer.text.split(' ')[1]
+    data.isKept = answer.before > 0
+    const problem = this.#findProblem(answer, data)
     entry.end(problem === undefined ? 'answered' : 'lost', problem)
     if (connection.isReusable && idle.length < maxIdleConnections) idle.push(connection)
     else void connection.disconnect()
@@ -114,12 +114,12 @@ export class LoadClients {
   async waitForResponses(
     count: number,
     description: string,
-    predicate: (told: RequestInfo) => boolean = () => true,
+    predicate: (info: RequestInfo) => boolean = () => true,
   ) {
     const { entries } = this.ledger
     const from = entries.length
-    const matches = ({ outcome: became, data: told }: Entry<RequestInfo>) =>
-      became === 'answered' && predicate(told)
+    const matches = ({ outcome, data }: Entry<RequestInfo>) =>
+      outcome === 'answered' && predicate(data)
     await waitUntil(
       () => entries.slice(from).filter(matches).length >= count,
       `${count} ${description}`,
@@ -136,7 +136,7 @@ export class LoadClients {
   /** Stops sending, and waits for the outstanding responses. */
   async end(): Promise<void> {
     clearInterval(this.#timer)
-    const isOpen = () => this.ledger.entries.some(({ outcome: became }) => became === undefined)
+    const isOpen = () => this.ledger.entries.some(({ outcome }) => outcome === undefined)
     await waitUntil(() => !isOpen(), 'the last answers', 2 * requestTimeoutMs)
     for (const connection of [...this.#idle.values()].flat()) await connection.disconnect()
     this.#idle.clear()

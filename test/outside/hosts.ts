@@ -29,7 +29,7 @@ interface HostScenario {
 /** Waits until clients get responses from a release that only this host has. */
 async function waitUntilServing(host: Host, { balancer, clients }: TestBed, release: string) {
   if (balancer.name === 'haproxy') await balancer.waitForHealth(host.name, true)
-  await clients.waitForResponses(20, `answers of ${release}`, (told) => told.release === release)
+  await clients.waitForResponses(20, `answers of ${release}`, (info) => info.release === release)
 }
 
 /** If each request blocks this long, two kids cannot serve their third of the load. */
@@ -80,8 +80,7 @@ const definitions: readonly HostScenario[] = [
       await clients.waitForResponses(1_500, 'during the overload')
       const duringOverload = clients.ledger.entries.filter(({ sentAt }) => sentAt >= from)
       const share =
-        duringOverload.filter(({ data: told }) => told.by === host.name).length /
-        duringOverload.length
+        duringOverload.filter(({ data }) => data.by === host.name).length / duringOverload.length
       const slowShare =
         duringOverload.filter(({ took = 0 }) => took > 1_000).length / duringOverload.length
       host.deploy('quick')

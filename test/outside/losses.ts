@@ -51,16 +51,14 @@ export function summarizeLoad(
     const elsewhere = new Set(outage.host === undefined ? [] : others.flatMap((one) => one.numbers))
     ledger.explain('harmed', (entry) => isExplainedByOutage(outage, entry, elsewhere))
   }
-  const posts = ledger.entries
-    .filter(({ data: told }) => told.isPost)
-    .map(({ data: told }) => told.number)
+  const posts = ledger.entries.filter(({ data }) => data.isPost).map(({ data }) => data.number)
   const arePosts = new Set(posts)
   const { waits, unexplained } = ledger
   const at = (share: number) => Math.round(waits[Math.floor(share * (waits.length - 1))] ?? 0)
   return {
     requests: ledger.entries.length,
     posts: posts.length,
-    lost: ledger.entries.filter(({ outcome: became }) => became === 'lost').length,
+    lost: ledger.entries.filter(({ outcome }) => outcome === 'lost').length,
     unexplained: countOccurrences(
       unexplained.map(
         ({ how, data: { isPost, by } }) => `${isPost ? 'POST' : 'GET'} ${how} by ${by || 'nobody'}`,

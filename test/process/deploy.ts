@@ -143,8 +143,7 @@ export class Clients {
 
   /** Waits until `count` more connections have ended. */
   async waitForMore(count: number): Promise<void> {
-    const ended = () =>
-      this.ledger.entries.filter(({ outcome: became }) => became !== undefined).length
+    const ended = () => this.ledger.entries.filter(({ outcome }) => outcome !== undefined).length
     const goal = ended() + count
     await waitUntil(() => ended() >= goal, `${count} more connections`)
   }

@@ -111,8 +111,8 @@ export async function testProgram(
   } catch (error) {
     problems.push((error as Error).message)
   }
-  for (const { data: told, took = 0, how } of ledger.unexplained)
-    problems.push(`a client of ${told} was lost after ${Math.round(took)} ms: ${how}`)
+  for (const { data, took = 0, how } of ledger.unexplained)
+    problems.push(`a client of ${data} was lost after ${Math.round(took)} ms: ${how}`)
   // A server that is expected not to come up may log any warnings.
   const expected = program.warning === undefined ? [slowStart, ...(program.expected ?? [])] : [/^/]
   problems.push(...(await stopAndCheck(server, expected)))

@@ -304,7 +304,7 @@ t.test('formatStatus: makes any reason or label fit into a line', async (t) => {
   fc.assert(
     fc.property(seq, fc.string({ unit: 'binary', maxLength: 100 }), (seq, free) => {
       for (const line of [
-        formatStatus({ type: 'label', seq: seq, text: free }),
+        formatStatus({ type: 'label', seq, text: free }),
         formatStatus({ type: 'leaving', reason: free }),
       ]) {
         const read = parseStatus(withoutNewline(line))
@@ -317,7 +317,7 @@ t.test('formatStatus: makes any reason or label fit into a line', async (t) => {
 
 t.test('formatStatus: an errno without a valid name becomes EUNKNOWN', async (t) => {
   for (const code of ['UNKNOWN', '', 'EMFILE\n', 'Unknown system error -999']) {
-    t.equal(formatStatus({ type: 'failed', seq: 1, count: 0, code: code }), 'failed 1 0 EUNKNOWN\n')
+    t.equal(formatStatus({ type: 'failed', seq: 1, count: 0, code }), 'failed 1 0 EUNKNOWN\n')
   }
 })
 

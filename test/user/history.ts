@@ -34,7 +34,7 @@ export class History {
   constructor(pool: Pool, server: Server, ledger: Ledger<UserRequest>, until: number) {
     this.pool = pool
     this.server = server
-    this.visits = ledger.entries.filter(({ data: told }) => told.pool === pool.name)
+    this.visits = ledger.entries.filter(({ data }) => data.pool === pool.name)
     this.journal = new Journal(server.journal, until)
     for (const { pid, at } of server.killed) this.deaths.set(pid, at)
     for (const { pid, exitsAt } of this.journal.kids.values()) {
@@ -55,11 +55,11 @@ export class History {
 
   /** Which kid accepted a request's connection, and when; undefined if the app never saw it. */
   findAccept({
-    data: told,
+    data,
     sentAt,
     endedAt = Number.POSITIVE_INFINITY,
   }: RequestEntry): AcceptedConnection | undefined {
-    const { answer, port } = told
+    const { answer, port } = data
     if (answer === undefined) return this.journal.acceptedFrom(port, 0, sentAt)
     const opened = this.byConnection.get(answer.connection)?.[0]?.sentAt
     return this.journal.acceptedFrom(port, opened ?? sentAt, endedAt)
@@ -72,9 +72,9 @@ export class History {
   }
 
   /** How many requests were sent later, but started earlier by the same kid. */
-  countOvertakers({ data: told, sentAt }: RequestEntry): number {
+  countOvertakers({ data, sentAt }: RequestEntry): number {
     const { served, kids } = this.journal
-    const own = served.get(told.id)
+    const own = served.get(data.id)
     const begun = kids.get(own?.pid ?? 0)?.begun ?? []
     let count = 0
     for (let i = (own?.position ?? 0) - 1; i >= 0; i--) {
@@ -100,10 +100,10 @@ export class History {
         hold(pid, at, closed)
       return holds
     }
-    for (const { data: told } of this.visits) {
-      const served = this.journal.served.get(told.id)
+    for (const { data } of this.visits) {
+      const served = this.journal.served.get(data.id)
       // A pipelined request shares the slot of the previous one.
-      if (served !== undefined && !told.pipelined) hold(served.pid, served.begins, served.ends)
+      if (served !== undefined && !data.pipelined) hold(served.pid, served.begins, served.ends)
     }
     return holds
   }

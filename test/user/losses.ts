@@ -30,14 +30,14 @@ export function explainLosses(history: History, ledger: Ledger<UserRequest>): vo
   // HTTP requires the client to retry such a request.
   explained(
     'the answer before it was the last of its connection',
-    ({ data: told }) =>
-      told.pipelined &&
-      !journal.served.has(told.id) &&
-      history.othersOnConnection(told).some((other) => other.wasLast),
+    ({ data }) =>
+      data.pipelined &&
+      !journal.served.has(data.id) &&
+      history.othersOnConnection(data).some((other) => other.wasLast),
   )
   explained(
     'a WebSocket ended with a goodbye before the word was heard',
-    ({ how, data: told }) => how === 'goodbye' && !journal.served.has(told.id),
+    ({ how, data }) => how === 'goodbye' && !journal.served.has(data.id),
   )
 }
 
@@ -54,7 +54,7 @@ export function checkTotals(
   const killed = Object.keys(kills)
   const duplicates = findDuplicates([...journal.kids.values()].flatMap(({ begun }) => begun))
   const dead = visits.filter(({ reason }) => reason === kidDied || reason === diedBeforeAccept)
-  const lostByUsers = new Set(dead.map(({ data: told }) => told.port)).size
+  const lostByUsers = new Set(dead.map(({ data }) => data.port)).size
   return failedChecks([
     [cut + shed + abandoned === 0, `it has cut ${cut}, shed ${shed} and abandoned ${abandoned}`],
     [killed.length === 0, `it has killed kids: ${killed}`],

@@ -8,10 +8,12 @@ export async function runAndReport(seconds: number, seed: number, only = pools):
   let hasPassed = true
   for (const pool of only) {
     const result = await runUserTest(pool, seconds / only.length, seed)
-    const { problems: wrong, sums, idle, took, overtaken, reloads, deaths } = result
-    hasPassed &&= wrong.length === 0
+    const { problems, sums, idle, took, overtaken, reloads, deaths } = result
+    hasPassed &&= problems.length === 0
     const { sent, answered, left, explained } = sums
-    console.log(`${wrong.length === 0 ? 'ok     ' : 'FAILED '} users of ${pool.name}, SEED=${seed}`)
+    console.log(
+      `${problems.length === 0 ? 'ok     ' : 'FAILED '} users of ${pool.name}, SEED=${seed}`,
+    )
     console.log(`        ${sent} sent, ${answered} answered, ${left} left by the client`)
     for (const [reason, count] of Object.entries(explained)) {
       console.log(`        ${count} lost: ${reason}`)
@@ -20,7 +22,7 @@ export async function runAndReport(seconds: number, seed: number, only = pools):
     console.log(
       `        ${reloads} reloads, ${deaths} deaths; overtaken at most ${overtaken} times`,
     )
-    for (const text of wrong) console.log(text)
+    for (const text of problems) console.log(text)
   }
   return hasPassed
 }

@@ -18,8 +18,8 @@ export function formatTimeline(
   startedAt: number,
 ): string {
   const { journal, server, deaths, pool } = history
-  const { data: told, sentAt, endedAt = sentAt, outcome: became, how } = entry
-  const { answer, id, spec: wish, port } = told
+  const { data, sentAt, endedAt = sentAt, outcome, how } = entry
+  const { answer, id, spec, port } = data
   const at = (time: number | undefined) =>
     time === undefined ? 'never' : (time - startedAt).toFixed(0)
   const wait = slowPhases.find((each) => each.visited === entry)
@@ -37,7 +37,7 @@ export function formatTimeline(
     [served?.works, 'the kid had all of it'],
     [served?.answers, 'the kid answered'],
     [answer?.answeredAt, 'the first byte of the answer came'],
-    [endedAt, `over: ${became} ${how}`],
+    [endedAt, `over: ${outcome} ${how}`],
   ]
   const isNear = (from: number, to: number) => to > sentAt - 20 && from < endedAt + 20
   for (const [from, to] of server.reloads) {
@@ -69,7 +69,7 @@ export function formatTimeline(
   }
   const timeline = lines.filter(([time]) => time !== undefined).sort(([a = 0], [b = 0]) => a - b)
   return [
-    `${pool.name}, request ${id} ${JSON.stringify(wish)}: ${became} ${how}`,
+    `${pool.name}, request ${id} ${JSON.stringify(spec)}: ${outcome} ${how}`,
     ...(wait === undefined
       ? []
       : [`${wait.what} for ${wait.idle.toFixed(0)} ms between ${wait.span.map(at).join(' and ')}`]),

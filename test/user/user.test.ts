@@ -14,13 +14,12 @@ const seconds = 20
 for (const pool of pools) {
   test(`user test (${pool.name}): no request is lost or delayed without a reason`, async (t) => {
     const seed = runSeed()
-    const {
-      problems: wrong,
-      sums,
-      reloads,
-      deaths,
-    } = await runUserTest(pool, seconds / pools.length, seed)
-    t.strictSame(wrong, [], `SEED=${seed}`)
+    const { problems, sums, reloads, deaths } = await runUserTest(
+      pool,
+      seconds / pools.length,
+      seed,
+    )
+    t.strictSame(problems, [], `SEED=${seed}`)
     t.equal(sums.open, 0, 'every request has ended')
     t.ok(
       sums.answered > 0 && reloads + deaths > 0,

@@ -75,8 +75,8 @@ export class WaitAnalysis {
   *#phasesOf(visited: RequestEntry): Generator<Phase> {
     const { pool, journal, deaths, available, server } = this.#history
     const client = process.pid
-    const { data: told } = visited
-    const { answer, pauses, spec: wish, id } = told
+    const { data } = visited
+    const { answer, pauses, spec, id } = data
     const { endedAt = visited.sentAt } = visited
     const accepted = this.#history.findAccept(visited)
     const kid = journal.kids.get(accepted?.pid ?? 0)
@@ -101,7 +101,7 @@ export class WaitAnalysis {
       yield { what, span, by: [server.pid, pid, ...startingKids], reasons: [busy] }
     }
     const isAfterLastResponse =
-      told.pipelined && this.#history.othersOnConnection(told).some((each) => each.wasLast)
+      data.pipelined && this.#history.othersOnConnection(data).some((each) => each.wasLast)
     if (kid === undefined || (isAfterLastResponse && visited.outcome === 'lost')) return
     const { pid, busy, blocked } = kid
     const death = deaths.get(pid) ?? Number.POSITIVE_INFINITY
@@ -128,7 +128,7 @@ export class WaitAnalysis {
       span: [works, Math.min(answers, over)],
       by: [pid],
       reasons: [blocked],
-      wanted: workDurationMs(wish) - (wish.blocks ?? 0) + (wish.parts ?? 1) * timerSlackMs,
+      wanted: workDurationMs(spec) - (spec.blocks ?? 0) + (spec.parts ?? 1) * timerSlackMs,
     }
     if (visited.outcome !== 'left') {
       yield {
@@ -145,10 +145,10 @@ export class WaitAnalysis {
   }
 
   /** When other requests on the same connection were in flight, if either was pipelined. */
-  #othersOn({ data: told }: RequestEntry): Span[] {
-    const all = this.#history.byConnection.get(told.answer?.connection ?? 0) ?? []
+  #othersOn({ data }: RequestEntry): Span[] {
+    const all = this.#history.byConnection.get(data.answer?.connection ?? 0) ?? []
     const spans = all
-      .filter(({ data: other }) => other !== told && (other.pipelined || told.pipelined))
+      .filter(({ data: other }) => other !== data && (other.pipelined || data.pipelined))
       .map(({ sentAt, endedAt = sentAt }): Span => [sentAt, endedAt])
     return mergeSpans(spans)
   }

@@ -87,8 +87,8 @@ export function needsOldKid({ generations }: State): boolean {
 }
 
 /**
- * Programs give work that must happen once to index 0 or to `cluster.isPrimary`. A long canary is
- * neither, unless the program forks: then the canary is a whole unit.
+ * Programs run one-off work at index 0 or in `cluster.isPrimary`. A long canary is neither, unless
+ * the program forks: then the canary is a whole unit with its own primary.
  */
 function needsOwnPrimary(state: State, { settings, durationMs }: Canary): boolean {
   return settings.startsAlone && (durationMs === 0 || isForking(state))
@@ -174,7 +174,7 @@ export function reviewCanary(step: Step): void {
   updateTrafficShare(state, canary)
   const verdict = judgeRelease(collectVerdictInput(step, canary, kids, canary.upAt))
   if (verdict !== 'wait' && verdict !== 'pass') {
-    const { generation, fresh, old, failingPath, evidenceKid: witness, isSideBySide } = canary
+    const { generation, fresh, old, failingPath, evidenceKid, isSideBySide } = canary
     dropCanary(step, canary, 'its release has failed')
     step.effects.push({
       type: 'canaryFailed',
@@ -183,7 +183,7 @@ export function reviewCanary(step: Step): void {
       fresh: { ...fresh },
       old: { ...old },
       failingPath,
-      kid: witness,
+      kid: evidenceKid,
       isSideBySide,
     })
   } else if (canary.isPromoted || (verdict === 'pass' && isResponsive(step, canary, kids))) {
@@ -235,9 +235,9 @@ function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean
   canary.pingedAt ??= step.now
   const { pingedAt } = canary
   const silent = kids.filter((kid) => {
-    const { supportsPing, timeouts: patience, inspectedAt } = kid
+    const { supportsPing, timeouts, inspectedAt } = kid
     // Skip kids without a hang timeout: nothing would end the wait for their pong.
-    const hasLimit = !patience.mayHang && Number.isFinite(patience.hangMs)
+    const hasLimit = !timeouts.mayHang && Number.isFinite(timeouts.hangMs)
     const canAnswer = isServing(kid) && supportsPing && inspectedAt === undefined
     return hasLimit && canAnswer && kid.upAt <= pingedAt && kid.answeredPing < pingedAt
   })

@@ -94,10 +94,10 @@ export function requestReport(effects: Step['effects'], kid: Kid): void {
 
 function canPing(
   { overload }: State,
-  { supportsPing, reportsClients, held, timeouts: patience }: Kid,
+  { supportsPing, reportsClients, held, timeouts }: Kid,
 ): boolean {
   if (supportsPing) return true
-  return reportsClients && held > 0 && !patience.mayHang && overload.announced !== undefined
+  return reportsClients && held > 0 && !timeouts.mayHang && overload.announced !== undefined
 }
 
 function replaceUnit(step: Step, primary: Kid, reason: string): void {
@@ -107,13 +107,13 @@ function replaceUnit(step: Step, primary: Kid, reason: string): void {
 }
 
 function checkUnansweredPing(step: Step, kid: Kid): void {
-  const { ping, timeouts: patience } = kid
+  const { ping, timeouts } = kid
   if (ping === undefined) return
   const blockedMs = step.now - ping.since
-  // No client waits for a process that listens nowhere. It may be there to compute.
+  // A process without listeners keeps no client waiting, and may be meant for CPU-bound work.
   const mayHang =
-    patience.mayHang || (!canServe(kid) && !step.state.settings.hasExplicitHangTimeout)
-  if (blockedMs >= patience.hangMs && !mayHang) {
+    timeouts.mayHang || (!canServe(kid) && !step.state.settings.hasExplicitHangTimeout)
+  if (blockedMs >= timeouts.hangMs && !mayHang) {
     const leader = leaderOf(step.state, kid)
     if (leader?.unit !== undefined) replaceUnit(step, leader, `kid ${kid.number} is blocked`)
     if (kid.unit === undefined) {
@@ -130,7 +130,7 @@ function checkUnansweredPing(step: Step, kid: Kid): void {
     // The pool may need another kid.
     step.effects.push({ type: 'again' })
   }
-  if (blockedMs >= patience.hangMs && !ping.isLogged) {
+  if (blockedMs >= timeouts.hangMs && !ping.isLogged) {
     ping.isLogged = true
     step.effects.push({ type: 'blocked', kid: kid.number, lasted: blockedMs })
   }

@@ -10,7 +10,7 @@ import { maxConcurrentStarts } from '../pool/spawn-throttle.js'
 import type { CoreSettings } from '../settings.js'
 import type { Reload, State } from '../state.js'
 import { census, type Step } from '../step.js'
-import { isWorker, noteForking } from '../units/members.js'
+import { isWorker, markForking } from '../units/members.js'
 import { isPoolMember } from './indexes.js'
 import type { Kid } from './kid-record.js'
 import { isExiting } from './kid-states.js'
@@ -76,7 +76,7 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
     if (durationMs > 0) markForReplacement(kid, 'reload')
     else if (isPoolMember(kid)) pool.initialKidsLeft--
   }
-  if (adopted.some(({ unit }) => unit !== undefined)) noteForking(step.state, generation)
+  if (adopted.some(({ unit }) => unit !== undefined)) markForking(step.state, generation)
   for (const kid of adopted) if (isPoolMember(kid) && kid.stage === 'up') onSuccessorUp(step, kid)
 }
 
@@ -116,7 +116,7 @@ export function onSuccessorUp(step: Step, successor: Kid): void {
     }
   }
   if (successor.replaceReason === '') {
-    if (successor.unit !== undefined) letAllGo(step)
+    if (successor.unit !== undefined) drainAllReplacedKids(step)
     // With in-place replacement, the old kid has already exited.
     else if (!replacesInPlace(step.state.settings)) drainOneReplacedKid(step)
   }
@@ -132,34 +132,31 @@ export function drainOneReplacedKid(step: Step): void {
   if (first !== undefined) drainReplacedKid(step, first)
 }
 
-/** A unit is up, and takes the place of a whole pool. */
-export function letAllGo(step: Step): void {
+/** Drains all kids that are marked for replacement, because a unit replaces the whole pool. */
+export function drainAllReplacedKids(step: Step): void {
   for (const kid of replaceableKids(step)) drainReplacedKid(step, kid)
 }
 
-/** The outgoing kids that may leave now. */
+/** The kids that are marked for replacement and may drain now. */
 function replaceableKids(step: Step): Kid[] {
   const { kids, generations, pool, settings } = step.state
   const keepsOldKids = mustKeepOldKids(step)
-  // A unit leaves as a whole, so it stays until all the kids that replace it are up.
-  const mayUnitGo = () =>
+  // A unit drains as a whole, so it stays until all its replacements are up.
+  const canUnitDrain = () =>
     replacesInPlace(settings) || (pool.initialKidsLeft === 0 && census(step).kept.pending === 0)
   const canDrain = (kid: Kid) =>
     !kid.isCanary &&
     !isWorker(kid) &&
     !(keepsOldKids && kid.generation !== generations.current) &&
-    (kid.unit === undefined || mayUnitGo())
+    (kid.unit === undefined || canUnitDrain())
   return [...kids.values()].filter(
     (kid) =>
       kid.replaceReason !== '' && !isNearConnectionLimit(kid) && !isExiting(kid) && canDrain(kid),
   )
 }
 
-function isPromotedCanary(
-  { generations }: State,
-  { generation, replaceReason: outgoing }: Kid,
-): boolean {
-  return generation === generations.current && outgoing === 'reload'
+function isPromotedCanary({ generations }: State, { generation, replaceReason }: Kid): boolean {
+  return generation === generations.current && replaceReason === 'reload'
 }
 
 /** Drains a kid that is marked for replacement, unless it is already leaving or killed. */

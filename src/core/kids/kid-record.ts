@@ -5,7 +5,6 @@ import type { KillReason } from '../events.js'
 import type { KidNumber, ListenerNumber } from '../numbers.js'
 import type { CoreSettings } from '../settings.js'
 import type { Unit } from '../units/unit-record.js'
-import { applyJitter } from './jitter.js'
 import { kidTimeouts } from './timeouts.js'
 
 /** A kid's lifecycle stage. Stages only move forward: see stages.ts. */
@@ -81,13 +80,7 @@ export function newKid(
   now: number,
   isPrimary = false,
 ) {
-  const {
-    maxConnections,
-    maxConnectionsJitter,
-    maxAge,
-    takesOrders: commanded,
-    readyTimeout,
-  } = settings
+  const { maxConnections, maxConnectionsJitter, maxAge, takesOrders, readyTimeout } = settings
   const listeners = settings.depthKnown.length
   const connectionLimit = applyJitter(maxConnections, maxConnectionsJitter, number)
   return {
@@ -98,9 +91,9 @@ export function newKid(
     generation,
     /** Whether the kid's program sees itself as the node:cluster primary. */
     isPrimary,
-    /** Set once its program has forked: see units.ts. */
+    /** Set once the kid's program has called `cluster.fork()`: see units.ts. */
     unit: undefined as Unit | undefined,
-    /** The kid whose program has forked this one. A worker does not count in the pool. */
+    /** For a cluster worker: its primary. Workers do not count in the pool size. */
     workerOf: undefined as KidNumber | undefined,
     /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
     isCanary: false,
@@ -187,7 +180,7 @@ export function newKid(
      * While pending: when the kid must be up (or, without the protocol, is assumed to be up). While
      * leaving: when it must have exited. Otherwise Infinity.
      */
-    deadline: now + (commanded ? readyTimeout : assumeUpAfterMs),
+    deadline: now + (takesOrders ? readyTimeout : assumeUpAfterMs),
     /** The kill reason to use if `deadline` passes. */
     deadlineReason: 'ready timeout' as KillReason,
     /** The kid missed `readyTimeout` and was sent `leave` before being killed. */
@@ -220,7 +213,7 @@ export function newKid(
      * connection nor been drained, or it was killed for misbehaving. Starts as false for servers
      * that call accept() themselves, because the parent cannot observe them.
      */
-    atFault: commanded,
+    atFault: takesOrders,
     announcedLeaving: false,
     hungUp: false,
     /**
@@ -240,8 +233,8 @@ export function listensAt({ listensAt: listeners }: Kid, listener: ListenerNumbe
 }
 
 /** Whether a kid has slots for `more` additional connections. Always true if it can overcommit. */
-export function canHold({ held, slots, canOvercommit: stretches }: Kid, more: number): boolean {
-  return stretches || held + more <= slots
+export function canHold({ held, slots, canOvercommit }: Kid, more: number): boolean {
+  return canOvercommit || held + more <= slots
 }
 
 /**
@@ -250,4 +243,22 @@ export function canHold({ held, slots, canOvercommit: stretches }: Kid, more: nu
  */
 export function isFull({ held, fullAt }: Kid): boolean {
   return held >= fullAt
+}
+
+/*
+ * Varies the limits from kid to kid, so that kids that start together are not recycled together.
+ */
+
+/**
+ * Returns `limit`, varied by up to the fraction `jitter` in either direction. The result depends
+ * only on the kid's number, so tests are reproducible.
+ */
+export function applyJitter(limit: number, jitter: number, kid: number): number {
+  if (limit === Number.POSITIVE_INFINITY) return limit
+  return Math.max(1, Math.round(limit * (1 + jitter * (2 * hashToUnitInterval(kid) - 1))))
+}
+
+/** Maps consecutive numbers to well-spread values from 0 to 1 (Knuth's multiplicative hash). */
+function hashToUnitInterval(kid: number): number {
+  return ((kid * 2_654_435_761) % 4_294_967_296) / 4_294_967_296
 }

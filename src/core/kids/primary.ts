@@ -1,13 +1,13 @@
-/** Which kid is the primary of the cluster that a program sees. Asked before a spawn. */
+/** Decides which kid a program sees as the node:cluster primary. */
 
 import type { State } from '../state.js'
 import { isPoolMember } from './indexes.js'
 import type { Kid } from './kid-record.js'
 
 /*
- * To a program that listens, all kids together are a cluster of node:cluster, and its first kid is
- * the primary. Most programs serve there as in the others. One that forks becomes a unit with
- * workers of its own: see units.ts.
+ * To a program, the kids look like a node:cluster whose primary is the first kid. Most programs
+ * serve clients in that kid as in any other. A program that forks becomes a unit with its own
+ * workers: see units.ts.
  */
 
 /** Whether the next kid of the pool will be the primary. */
@@ -18,9 +18,9 @@ export function needsPrimary({ kids, settings }: State): boolean {
 }
 
 /**
- * The kid that is the primary of the pool now: the newest that is up and has not forked. In a
- * reload that is the old one until the new one is up. undefined if there is none. A canary has a
- * primary of its own, which `ofCanary` asks for.
+ * The pool's current primary, if any: the newest one that is up and has not forked. During a
+ * reload, that is the old one until the new one is up. With `ofCanary`, returns the canary's
+ * primary instead.
  */
 export function primaryOf({ kids }: State, ofCanary = false): Kid | undefined {
   const isUp = ({ stage, slots }: Kid) => stage === 'up' || (stage === 'leaving' && slots > 0)

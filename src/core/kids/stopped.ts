@@ -11,7 +11,7 @@ import { killKid } from './termination.js'
  */
 export function onStopped(step: Step, kid: Kid, isDebugged: boolean): void {
   const { state, now } = step
-  const { ping, order, timeouts: patience } = kid
+  const { ping, order, timeouts } = kid
   if (ping !== undefined) ping.since = now
   if (isDebugged || kid.stage !== 'up' || kid.inspectedAt !== undefined) return
   const orderedAt = order === undefined || order.isStanding ? now : order.at
@@ -19,7 +19,7 @@ export function onStopped(step: Step, kid: Kid, isDebugged: boolean): void {
   const clientWaitMs = now - (state.overload.unattendedSince ?? now)
   // Clients need to wait only half the timeout, because other kids were ordered first. With less, a
   // short burst would trigger the kill.
-  if (unansweredMs < patience.answerMs || clientWaitMs < patience.answerMs / 2) return
-  const detail = `did not answer within ${patience.answerMs} ms, and no other kid can accept connections`
+  if (unansweredMs < timeouts.answerMs || clientWaitMs < timeouts.answerMs / 2) return
+  const detail = `did not answer within ${timeouts.answerMs} ms, and no other kid can accept connections`
   killKid(step, kid, 'accept timeout', detail)
 }

@@ -51,8 +51,8 @@ export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string
 }
 
 /**
- * Marks a kid as leaving, with its workers. It gets no more orders, and is killed if it stays
- * longer than `timeout` milliseconds.
+ * Marks a kid and its workers as leaving. They get no more orders, and are killed after
+ * `timeoutMs`.
  */
 export function markLeaving(step: Step, kid: Kid, timeoutMs: number, killReason: KillReason): void {
   if (kid.stage !== 'leaving') {
@@ -80,9 +80,10 @@ export function drainKid(step: Step, kid: Kid, reason?: string): void {
 }
 
 /**
- * Asks a program to end that has failed to start. It stays pending, so its end counts as a failure.
+ * Asks a program that failed to start to exit. The kid stays pending, so that its exit counts as a
+ * failed start.
  */
-export function askToEnd(step: Step, kid: Kid): void {
+export function askToExit(step: Step, kid: Kid): void {
   kid.wasAskedToExit = true
   kid.deadline = step.now + cleanupTimeoutMs
   step.effects.push({ type: 'leave', kid: kid.number })
@@ -106,7 +107,7 @@ export function startDrainTimeout(step: Step, kid: Kid): void {
 export function quitKid(step: Step, kid: Kid): void {
   if (kid.stage === 'killed') return
   markLeaving(step, kid, quitTimeoutMs, 'quick stop')
-  // The signals of a worker belong to the program. Its primary interrupts it, as Control-C would.
+  // A worker's signals belong to the program. Its primary sends it SIGINT, as Ctrl-C would.
   if (!isWorker(kid)) step.effects.push({ type: 'quit', kid: kid.number })
 }
 

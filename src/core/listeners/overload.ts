@@ -109,19 +109,19 @@ export function countExpiredConnections(
   const { state, now } = step
   const { shedAfter } = state.settings
   if (shedAfter === Number.POSITIVE_INFINITY) return 0
-  const { arrivals: tail } = listener
+  const { arrivals } = listener
   if (depth === 0) {
-    tail.length = 0
+    arrivals.length = 0
     return 0
   }
   const sampleIntervalMs = shedAfter / 10
-  const last = tail.at(-1)
+  const last = arrivals.at(-1)
   if (last === undefined || now - last.at >= sampleIntervalMs) {
-    tail.push({ at: now, arrived: listener.taken + depth })
+    arrivals.push({ at: now, arrived: listener.taken + depth })
   }
-  scheduleTurn(step, (tail.at(-1)?.at ?? now) + sampleIntervalMs)
-  while (tail[1] !== undefined && tail[1].at <= now - shedAfter) tail.shift()
-  const oldest = tail[0]
+  scheduleTurn(step, (arrivals.at(-1)?.at ?? now) + sampleIntervalMs)
+  while (arrivals[1] !== undefined && arrivals[1].at <= now - shedAfter) arrivals.shift()
+  const oldest = arrivals[0]
   if (oldest === undefined) return 0
   if (oldest.at > now - shedAfter) {
     scheduleTurn(step, oldest.at + shedAfter)

@@ -43,8 +43,8 @@ export function giveOrder(
 }
 
 /** Resumed connections have filled the kid's slots again, so an empty answer is not its fault. */
-export function excuseEmptyAnswer({ order, canOvercommit: stretches }: Kid): void {
-  if (order === undefined || stretches) return
+export function excuseEmptyAnswer({ order, canOvercommit }: Kid): void {
+  if (order === undefined || canOvercommit) return
   order.excused = true
   if (order.isStanding) order.at = order.due = never
 }

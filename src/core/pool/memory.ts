@@ -24,8 +24,8 @@ const assumedKidBytes = 128e6
 /** Kids grow over time through caches and uncollected garbage, so the pool leaves 25% headroom. */
 const growthFactor = 1.25
 
-function currentKidBytes({ kidAverage: ofKid }: Memory): number {
-  return ofKid === 0 ? assumedKidBytes : Math.max(ofKid, minKidBytes)
+function currentKidBytes({ kidAverage }: Memory): number {
+  return kidAverage === 0 ? assumedKidBytes : Math.max(kidAverage, minKidBytes)
 }
 
 /** The memory that a kid is expected to need in the long run. */
@@ -34,8 +34,8 @@ export function expectedKidBytes(memory: Memory): number {
 }
 
 /** The memory used by everything except the kids, in bytes. */
-export function usedByOthers({ used, kidsTotal: ofKids }: Memory): number {
-  return Math.max(0, used - ofKids)
+export function usedByOthers({ used, kidsTotal }: Memory): number {
+  return Math.max(0, used - kidsTotal)
 }
 
 /** How many kids fit at their current size. */

@@ -108,14 +108,14 @@ export function keepsIndexZero({ minSpare, minKids }: PoolLimits): boolean {
 export function getPoolNeed(
   limits: PoolLimits,
   { staying, pending, idle, hasIndexZero }: PoolCounts,
-  { unserved, initial: first }: Demand,
+  { unserved, initial }: Demand,
   spawnRate: SpawnRate,
   maxSize = limits.maxKids,
 ): 'kid' | 'look' | 'nothing' {
   const { minKids, maxKids, minSpare, maxSpare, slots } = limits
   const lacksIndexZero = !hasIndexZero && keepsIndexZero(limits)
   if (staying < maxSize) {
-    if (staying < minKids || first > 0 || lacksIndexZero) return 'kid'
+    if (staying < minKids || initial > 0 || lacksIndexZero) return 'kid'
     // A waiting connection justifies an immediate spawn. Spares are limited by the spawn rate.
     if (unserved > pending * slots) return 'kid'
     // Starting kids count as spares. Otherwise a burst would spawn one kid per connection.
@@ -131,11 +131,11 @@ export function getPoolNeed(
 export function shouldShrink(
   limits: PoolLimits,
   { staying, pending, idle }: PoolCounts,
-  { currentMin: fewest, previousMin: before }: IdleLowWater,
+  { currentMin, previousMin }: IdleLowWater,
   longestIdleMs: number,
 ): boolean {
   if (staying > limits.maxKids) return true
   if (staying <= limits.minKids || pending > 0 || idle === 0) return false
   if (limits.minSpare === 0) return longestIdleMs >= limits.idleTimeout
-  return Math.min(fewest, before) > limits.maxSpare
+  return Math.min(currentMin, previousMin) > limits.maxSpare
 }

@@ -18,7 +18,7 @@ export function hasRoomForProcess(step: Step, unserved: number): boolean {
   const { settings, pool, kids, generations } = step.state
   const { kept, staying, pending, idle } = census(step)
   const all = [...kids.values()].filter((kid) => !kid.isCanary)
-  // A unit has the place of the whole pool.
+  // A unit is the whole pool, so nothing may start next to it.
   if (all.some(isInUnit)) return false
   if (isForking(step.state)) return all.length === 0
   const old = all.filter(({ generation }) => generation !== generations.current)

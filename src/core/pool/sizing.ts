@@ -108,7 +108,7 @@ function shedConnections(
 function sizePool(step: Step, depths: readonly number[], unserved: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
-  const { spawnRate: rhythm, idleLowWater: lull } = pool
+  const { spawnRate, idleLowWater } = pool
   // Until one kid has been up, failed kids are not replaced: if all initial kids fail, so would the
   // next.
   if (!pool.everUp && hasExhaustedStarts(step)) {
@@ -118,9 +118,9 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   if (spawnCanary(step)) return true
   if (isFrozen(state)) return false
   const { kept } = census(step)
-  recordIdleKids(lull, kept.idle, now)
-  const isNewInterval = now >= rhythm.endsAt
-  if (isNewInterval) beginSizingInterval(settings, kept, rhythm, now)
+  recordIdleKids(idleLowWater, kept.idle, now)
+  const isNewInterval = now >= spawnRate.endsAt
+  if (isNewInterval) beginSizingInterval(settings, kept, spawnRate, now)
   const maxSize =
     pool.memory === undefined ? settings.maxKids : maxKidsForMemory(settings, pool.memory)
   const demand = { unserved, initial: pool.initialKidsLeft }
@@ -128,7 +128,7 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   const isComplete = kept.staying >= maxSize && pool.memory?.kidAverage !== 0
   if (pool.memory !== undefined && !pool.memoryShortReported && isComplete) {
     // Report the shortage only if the pool would grow without the memory limit.
-    pool.memoryShortReported = getPoolNeed(settings, kept, demand, rhythm) === 'kid'
+    pool.memoryShortReported = getPoolNeed(settings, kept, demand, spawnRate) === 'kid'
     if (pool.memoryShortReported) {
       effects.push({ type: 'memoryShort', kids: kept.staying, memory: pool.memory })
     }
@@ -147,14 +147,14 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   if (need === 'kid') return trySpawnKid(step, unserved)
   if (need === 'patience') {
     if (replacesInPlace(settings)) makeRoomForSuccessor(step)
-    scheduleTurn(step, rhythm.endsAt)
+    scheduleTurn(step, spawnRate.endsAt)
     return awaitsSuccessor(step)
   }
   if (isNewInterval) shrinkPool(step, kept)
-  if (need === 'look' || census(step).hasKidToReplace) scheduleTurn(step, rhythm.endsAt)
+  if (need === 'look' || census(step).hasKidToReplace) scheduleTurn(step, spawnRate.endsAt)
   if (isForking(state)) return false
   if (settings.minSpare === 0 && kept.idle > 0 && kept.staying > settings.minKids) {
-    scheduleTurn(step, Math.max(rhythm.endsAt, kept.idleSince + settings.idleTimeout))
+    scheduleTurn(step, Math.max(spawnRate.endsAt, kept.idleSince + settings.idleTimeout))
   }
   // Report a full pool only during an overload, because all kids may be blocked briefly at any
   // time.
@@ -217,17 +217,17 @@ function spawnBackoffEnd(step: Step): number {
 function trySpawnKid(step: Step, unserved: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
-  const { spawnRate: rhythm } = pool
+  const { spawnRate } = pool
   const gapEnds = pool.lastSpawn + settings.minSpawnIntervalMs
   if (now < gapEnds || !hasMemoryForKid(step)) {
-    scheduleTurn(step, now < gapEnds ? gapEnds : rhythm.endsAt)
+    scheduleTurn(step, now < gapEnds ? gapEnds : spawnRate.endsAt)
     return false
   }
   const { number, index, generation, isPrimary } = addKid(step)
   if (pool.initialKidsLeft > 0) pool.initialKidsLeft--
-  else if (rhythm.left > 0) rhythm.left--
+  else if (spawnRate.left > 0) spawnRate.left--
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary })
-  scheduleTurn(step, rhythm.endsAt)
+  scheduleTurn(step, spawnRate.endsAt)
   if (currentPoolNeed(step, unserved) === 'kid') effects.push({ type: 'again' })
   return true
 }

@@ -1,4 +1,4 @@
-/** Tells the processes of units from other kids. */
+/** Queries about the primary and the workers of a unit. */
 
 import type { Kid } from '../kids/kid-record.js'
 import type { State } from '../state.js'
@@ -11,7 +11,7 @@ export function isInUnit(kid: Kid): boolean {
   return kid.unit !== undefined || kid.workerOf !== undefined
 }
 
-/** False for a process of a unit that listens nowhere, as most primaries and job workers. */
+/** False for a unit's process that has no listener, such as most primaries and job workers. */
 export function canServe(kid: Kid): boolean {
   return !isInUnit(kid) || kid.listensAt?.size !== 0
 }
@@ -22,7 +22,7 @@ export function workersOf({ kids }: State, primary: Kid): Kid[] {
   return [...kids.values()].filter(({ workerOf }) => workerOf === primary.number)
 }
 
-/** The primary of a worker, unless it has ended. For any other kid, that kid itself. */
+/** A worker's primary, or undefined if that has exited. For any other kid, the kid itself. */
 export function leaderOf({ kids }: State, kid: Kid): Kid | undefined {
   return kid.workerOf === undefined ? kid : kids.get(kid.workerOf)
 }
@@ -32,8 +32,10 @@ export function isForking({ generations }: State): boolean {
   return generations.forking.includes(generations.current)
 }
 
-/** Records that a generation forks. The one before a reload may become current again. */
-export function noteForking({ generations, pool }: State, generation: number): void {
+/**
+ * Records that a generation forks. Keeps the previous generation, which a rollback would restore.
+ */
+export function markForking({ generations, pool }: State, generation: number): void {
   const { forking, current, reload } = generations
   const isNeeded = (each: number) => each === current || each === reload?.from
   generations.forking = [...new Set([...forking, generation])].filter(isNeeded)

@@ -1,4 +1,4 @@
-/** Decides when a unit that is starting counts as up. Pure. */
+/** Decides when a starting unit counts as up. */
 
 import { type Kid, listensAt } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
@@ -9,16 +9,16 @@ import type { Unit } from './unit-record.js'
 
 /** How long to wait for another `listen()` or fork when every worker listens. */
 const quietMs = 100
-/** The same if some workers do not listen. They may never do so, or be about to crash. */
+/** The same wait if some workers do not listen. They may never listen, or be about to crash. */
 const settleMs = 1_000
 /** How long to wait for a missing port while no worker listens at all: they may just be slow. */
 const slowWorkersMs = 30_000
 
-/** The time at which the unit is up if nothing else happens; Infinity if it needs more. */
-export function upTimeOf(state: State, primary: Kid, unit: Unit): number {
+/** When the unit counts as up if nothing else happens; Infinity if it still needs an event. */
+export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const { rules, listenedAt, loadedAt, saidReady } = unit
   const workers = workersOf(state, primary).filter((worker) => !isExiting(worker))
-  // If it is the workers that send 'ready', each of them does so for itself.
+  // If the workers send 'ready' instead of the primary, wait for each of them.
   const isEachAwaited = rules.awaitsReady && !saidReady.includes(primary.number)
   const serving = workers.filter(
     (worker) =>
@@ -26,9 +26,9 @@ export function upTimeOf(state: State, primary: Kid, unit: Unit): number {
       worker.readySlots > 0 &&
       (!isEachAwaited || saidReady.includes(worker.number)),
   )
-  const hasSpoken = primary.readySlots > 0 && (!rules.awaitsReady || saidReady.length > 0)
+  const hasReportedReady = primary.readySlots > 0 && (!rules.awaitsReady || saidReady.length > 0)
   const listens = !rules.hasClients || [primary, ...workers].some(canServe)
-  if (!hasSpoken || !listens) return Number.POSITIVE_INFINITY
+  if (!hasReportedReady || !listens) return Number.POSITIVE_INFINITY
 
   const old = [...state.kids.values()].filter(
     (kid) => kid.stage === 'up' && leaderOf(state, kid) !== primary,

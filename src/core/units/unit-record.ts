@@ -2,17 +2,17 @@
 
 import type { KidNumber } from '../numbers.js'
 
-/** What the start of a unit depends on, besides the settings. */
+/** The conditions for a unit's startup, in addition to the settings. */
 export interface StartRules {
-  /** If not, the unit is up without listening anywhere. */
+  /** If false, the unit can be up without any listener. */
   readonly hasClients: boolean
   /** Whether one of its processes must call `process.send('ready')`. */
   readonly awaitsReady: boolean
-  /** The release is on trial, in `--check` or in an upgrade, so any crash rejects it. */
+  /** The release is being tested, by `--check` or in an upgrade, so any crash rejects it. */
   readonly isTrial: boolean
 }
 
-/** It belongs to the record of the primary. */
+/** The state of a unit, stored in its primary's record. */
 export interface Unit extends ReturnType<typeof newUnit> {}
 
 export function newUnit(rules: StartRules, now: number) {
@@ -28,11 +28,11 @@ export function newUnit(rules: StartRules, now: number) {
     startCrashes: 0,
     /** Set when the start is complete. Until then none of its processes takes orders. */
     hasStarted: false,
-    /** How long it took from the first fork until it listened everywhere. */
+    /** The time from the first fork until the unit listened on all its ports. */
     startupMs: 0,
-    /** When the workers crashed for which the primary has not forked a replacement. */
+    /** The crash times of the workers that the primary has not replaced yet. */
     crashedAt: [] as number[],
-    /** When a worker last ended or closed a server. Another one may take over its ports. */
+    /** When a worker last exited or closed a server. Another worker may take over its ports. */
     vacatedAt: Number.NEGATIVE_INFINITY,
     /** The event loop of the primary has been blocked for longer than `hangTimeout`. */
     isHung: false,

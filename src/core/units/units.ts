@@ -2,35 +2,35 @@
 
 import { settingsForKid } from '../canary/canary-kids.js'
 import type { Event } from '../events.js'
-import { finishReloadIfDone, letAllGo } from '../kids/generations.js'
+import { drainAllReplacedKids, finishReloadIfDone } from '../kids/generations.js'
 import { isPoolMember } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
 import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
 import { addKid } from '../kids/stages.js'
-import { askToEnd, drainKid, killKid } from '../kids/termination.js'
+import { askToExit, drainKid, killKid } from '../kids/termination.js'
 import { getKid, type State } from '../state.js'
 import { markKidUp } from '../statuses.js'
 import { type Step, scheduleTurn } from '../step.js'
-import { canServe, leaderOf, noteForking, workersOf } from './members.js'
-import { upTimeOf } from './readiness.js'
+import { canServe, leaderOf, markForking, workersOf } from './members.js'
+import { unitUpTime } from './readiness.js'
 import { newUnit, type StartRules, type Unit } from './unit-record.js'
 
 /*
  * Workers are kids: each has a record and its own pipes, and takes orders. But the program decides
- * how many there are and when they end. So the pool counts only the primary, and whatever would
- * replace one process replaces the whole unit. A unit comes up as a whole, and leaves as a whole
- * (`markLeaving` in termination.ts).
+ * how many there are and when they exit. So the pool counts only the primary, and any reason to
+ * replace one process replaces the whole unit. A unit comes up and drains as a whole (`markLeaving`
+ * in termination.ts).
  */
 
 const never = Number.POSITIVE_INFINITY
 
 /** How long the primary may take to fork a replacement for a worker that has crashed. */
 const reforkTimeoutMs = 5_000
-/** If nobody else serves, a start survives this many crashes for each worker, as under `node`. */
+/** If no other kid serves, startup tolerates this many crashes per worker, as under `node`. */
 const maxStartCrashes = 3
 
-/** A program calls `cluster.fork()`. Adds the record of its worker. */
+/** Handles `cluster.fork()` by adding a record for the new worker. */
 export function onFork(step: Step, event: Extract<Event, { type: 'fork' }>): void {
   const { state, effects } = step
   const primary = getKid(state, event.kid)
@@ -43,7 +43,7 @@ export function onFork(step: Step, event: Extract<Event, { type: 'fork' }>): voi
   worker.workerOf = primary.number
   worker.isCanary = primary.isCanary
   worker.listensAt = new Set()
-  // A worker may take as long as it likes, and serves until its unit has a successor.
+  // A worker has no start timeout or connection limit. It serves until its unit is replaced.
   worker.deadline = never
   worker.connectionLimit = never
   effects.push({ type: 'spawn', kid: worker.number, index, generation, workerOf: primary.number })
@@ -64,18 +64,18 @@ function beginUnit(
   primary.connectionLimit = never
   state.hasUnits = true
   step.census = undefined
-  if (!isExiting(primary)) noteForking(state, primary.generation)
+  if (!isExiting(primary)) markForking(state, primary.generation)
   if (!isPoolMember(primary) || primary.generation !== state.generations.current) return unit
   for (const kid of state.kids.values()) {
     if (kid !== primary && isPoolMember(kid))
       drainKid(step, kid, 'the program forks its own workers')
   }
-  if (unit.hasStarted) letAllGo(step)
+  if (unit.hasStarted) drainAllReplacedKids(step)
   finishReloadIfDone(step)
   return unit
 }
 
-/** A process of a unit has called `process.send('ready')`. */
+/** Handles `process.send('ready')` from a process of a unit. */
 export function onProgramReady({ state, now }: Step, { kid }: { kid: number }): void {
   const unit = leaderOf(state, getKid(state, kid))?.unit
   if (unit === undefined || unit.hasStarted || unit.saidReady.includes(kid)) return
@@ -83,7 +83,7 @@ export function onProgramReady({ state, now }: Step, { kid }: { kid: number }): 
   unit.listenedAt = now
 }
 
-/** The primary has reaped a worker. The event `reaped` follows. */
+/** Handles a worker that its primary has reaped. The `reaped` event follows. */
 export function onWorkerExit(step: Step, event: Extract<Event, { type: 'workerExit' }>): void {
   const { state, now } = step
   const worker = getKid(state, event.kid)
@@ -100,31 +100,32 @@ export function onWorkerExit(step: Step, event: Extract<Event, { type: 'workerEx
   if (++unit.startCrashes > allowed) failStart(step, primary, unit, worker)
 }
 
-/** Whether there is something better to fall back on than a unit whose worker has crashed. */
+/** Whether one worker crash rejects the unit, because another release or kid can serve instead. */
 function isOnTrial({ kids, generations }: State, { rules }: Unit): boolean {
   if (rules.isTrial || generations.reload !== undefined) return true
   return [...kids.values()].some((kid) => kid.stage === 'up' && canServe(kid))
 }
 
-/** The primary will end before it was up, which fails a start or a reload like that of any kid. */
+/** Asks the primary to exit before it is up, which fails the start or reload as for any kid. */
 function failStart(step: Step, primary: Kid, unit: Unit, worker?: Kid): void {
   unit.hasStarted = false
   step.effects.push({ type: 'unitFailed', kid: primary.number, worker: worker?.number })
-  askToEnd(step, primary)
+  askToExit(step, primary)
 }
 
-/** Call this in every turn. */
+/** Starts, replaces or kills units whose time has come. Call this in every turn. */
 export function superviseUnits(step: Step): void {
   for (const primary of step.state.kids.values()) {
-    const { unit, stage, wasAskedToExit: wasAsked } = primary
+    const { unit, stage, wasAskedToExit } = primary
     if (unit === undefined) continue
     if (stage === 'up') replaceIfDue(step, primary, unit)
-    else if (stage === 'pending' && !wasAsked && !unit.hasStarted) startIfDue(step, primary, unit)
+    else if (stage === 'pending' && !wasAskedToExit && !unit.hasStarted)
+      startIfDue(step, primary, unit)
     else if (stage === 'leaving' && unit.isHung) killIfDrained(step, primary)
   }
 }
 
-/** A primary that hangs cannot end its workers. They die with it. */
+/** Kills a hung primary once its workers have drained. It cannot stop them, so they die with it. */
 function killIfDrained(step: Step, primary: Kid): void {
   const hasClients = ({ held, parked, order }: Kid) => held + parked > 0 || order !== undefined
   if (workersOf(step.state, primary).some(hasClients)) return
@@ -132,7 +133,7 @@ function killIfDrained(step: Step, primary: Kid): void {
 }
 
 function startIfDue(step: Step, primary: Kid, unit: Unit): void {
-  const upAt = upTimeOf(step.state, primary, unit)
+  const upAt = unitUpTime(step.state, primary, unit)
   if (isDue(step, upAt)) {
     unit.hasStarted = true
     unit.startupMs = unit.listenedAt - unit.forkedAt
@@ -143,24 +144,24 @@ function startIfDue(step: Step, primary: Kid, unit: Unit): void {
 }
 
 function replaceIfDue(step: Step, primary: Kid, unit: Unit): void {
-  // Other kids leave after exactly so many connections. A unit waits for its successor.
+  // Other kids drain exactly at their connection limit. A unit waits for its successor.
   if (isNearConnectionLimit(primary)) markForReplacement(primary, 'maxConnections of its unit')
   if (primary.replaceReason !== '') return
   const reason = isDue(step, reforkDeadline(unit))
     ? 'a worker has crashed, and the program has not forked another'
-    : workersOf(step.state, primary).map(whyReplace).find(Boolean)
+    : workersOf(step.state, primary).map(workerReplaceReason).find(Boolean)
   if (reason === undefined) return
   markForReplacement(primary, reason)
   step.census = undefined
 }
 
-function whyReplace({
+function workerReplaceReason({
   number,
-  replaceReason: outgoing,
+  replaceReason,
   stage,
   isExitExpected,
 }: Kid): string | undefined {
-  if (outgoing !== '') return `${outgoing} (its worker kid ${number})`
+  if (replaceReason !== '') return `${replaceReason} (its worker kid ${number})`
   return stage === 'leaving' && isExitExpected ? `its worker kid ${number} leaves` : undefined
 }
 
@@ -168,7 +169,7 @@ function reforkDeadline({ crashedAt: [first = never] }: Unit): number {
   return first + reforkTimeoutMs
 }
 
-/** If the time has not come, asks for a turn then. */
+/** Whether `at` has passed. If not, schedules a turn for that time. */
 function isDue(step: Step, at: number): boolean {
   if (step.now < at) scheduleTurn(step, at)
   return step.now >= at

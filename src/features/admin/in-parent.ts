@@ -120,7 +120,7 @@ attachToServers((server) => {
     ended(kid, end) {
       const { state, actions } = server.parent ?? {}
       const { slots = 0, stage } = state?.kids.get(kid) ?? {}
-      // A kid that is told to drain while it starts also exits with 0.
+      // A kid that is drained while it starts also exits with 0.
       const mayExit = slots > 0 || stage === 'leaving'
       collector.crashes.recordExit(kid, end, mayExit, actions?.processOf(kid)?.output)
     },

@@ -1,7 +1,9 @@
 /** Hooks: event callbacks from the configuration, which a reload may replace. */
 
+import type { EventEmitter } from 'node:events'
+import type { Logger } from 'pino'
+import type { Hooks } from '../../options/registry.js'
 import { attachToServers } from '../../parent/server/preforker.js'
-import { attachHooks } from './hooks.js'
 
 attachToServers((server) => {
   const attach = () => attachHooks(server, server.options.hooks, server.log)
@@ -14,3 +16,31 @@ attachToServers((server) => {
     },
   }
 })
+
+/*
+ * Hooks: functions from the configuration that are called on the server events of the same name.
+ */
+
+/**
+ * Registers each hook on its event: `onReady` on `ready`, and so on. If a hook throws or rejects,
+ * the error is only logged. The server does not wait for hooks. Returns a function that removes
+ * them, for a reload that changes the hooks.
+ */
+export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: Logger): () => void {
+  const attached: [event: string, listener: (payload?: unknown) => void][] = []
+  for (const [name, hook] of Object.entries(hooks) as [string, (payload?: unknown) => unknown][]) {
+    const listener = async (payload?: unknown) => {
+      try {
+        await hook(payload)
+      } catch (err) {
+        log.error({ err }, `hook ${name} failed`)
+      }
+    }
+    const event = name.slice('on'.length).toLowerCase()
+    emitter.on(event, listener)
+    attached.push([event, listener])
+  }
+  return () => {
+    for (const [event, listener] of attached) emitter.off(event, listener)
+  }
+}

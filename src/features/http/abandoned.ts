@@ -30,7 +30,7 @@ type TrackedResponse = ServerResponse & {
   [ownListener]?: () => void
 }
 
-/** With HTTP/1 the name `stream` is the app's. Total.js has a method there. */
+/** With HTTP/1, `stream` may be the app's own property. Total.js defines such a method. */
 function http2StreamOf(response: TrackedResponse): EventEmitter | undefined {
   return response.req.httpVersionMajor === 2 && response.stream instanceof EventEmitter
     ? response.stream

@@ -82,8 +82,8 @@ export class HttpConnection extends ClientProgress implements Work {
   /** Callbacks that dispatch a request or an Upgrade, queued until a slot is free. */
   readonly #queuedDispatches: (() => void)[] = []
   /**
-   * The latest response. `#forcedClose` is true if we turned off its keep-alive against the
-   * client's wish.
+   * The latest response. `#forcedClose` is true if we turned off the keep-alive that the client
+   * requested.
    */
   #latestResponse: Response | undefined
   #forcedClose = false

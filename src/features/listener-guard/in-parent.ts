@@ -15,8 +15,8 @@ attachToServers((server) => {
   return {
     begin() {
       const { sockets, options } = server
-      const { takesOrders: commanded } = kidTraits(options.serves)
-      guard = new ListenerGuard(sockets, { commanded, backlog: options.backlog })
+      const { takesOrders } = kidTraits(options.serves)
+      guard = new ListenerGuard(sockets, { commanded: takesOrders, backlog: options.backlog })
     },
     opened: (number, listener) => guard?.opened(number, listener),
     onTick() {

@@ -1,49 +1,46 @@
-/**
- * What the kids of a program tell each other through their parent. To the program they are a
- * cluster of node:cluster.
- */
+/** The messages with which the parent and a program's kids emulate node:cluster. */
 
 import type { Address } from 'node:cluster'
 
-/** The variable that tells a kid what it is in the cluster: a `MemberRole` as JSON. */
-export const memberName = 'PREFORKD_MEMBER'
+/** The environment variable that holds a kid's `MemberRole` as JSON. */
+export const memberEnvName = 'PREFORKD_MEMBER'
 
-/** What a kid is in the cluster. */
+/** A kid's identity in the emulated cluster. */
 export interface MemberRole {
   readonly id: number
   readonly isPrimary: boolean
 }
 
 /**
- * The type of a message by a kid is this and its number. The parent passes it on to the primary,
- * and perhaps to others.
+ * The type prefix of a message from a kid, followed by the sender's number. The parent relays it to
+ * the primary and to other kids that listen.
  */
-export const saidBy = 'preforkd.by '
-/** The type of a message by the primary is this and the number of the kid that it is for. */
-export const saidTo = 'preforkd.to '
+export const fromKidPrefix = 'preforkd.by '
+/** The type prefix of a message from the primary, followed by the recipient's number. */
+export const toKidPrefix = 'preforkd.to '
 /**
- * The question of a kid whose program begins to listen for messages: for those to the primary
- * (true), or to all.
+ * A kid's request when its program adds a `message` listener. The data is true for messages to the
+ * primary, and false for broadcasts.
  */
-export const listensType = 'preforkd.listens'
-/** The question of a primary that wants the kid with this number replaced. */
-export const dismissType = 'preforkd.dismiss'
+export const subscribeType = 'preforkd.listens'
+/** A primary's request to replace a kid. The data is that kid's number. */
+export const replaceKidType = 'preforkd.dismiss'
 /**
- * The question of a kid that has a server with TLS: its name, and its keys for tickets. The answer
- * is the keys that all have.
+ * The request of a kid with a TLS server. The data is the server's fingerprint and ticket keys. The
+ * reply is the keys that all kids share.
  */
 export const ticketsType = 'preforkd.tickets'
-/** The parent tells the primary what happens to a kid. Its data is `MemberNews`. */
-export const memberType = 'preforkd.member'
+/** The parent's notification to the primary about another kid. The data is a `MemberEvent`. */
+export const memberEventType = 'preforkd.member'
 
-/** What happens to a kid, as the events of node:cluster are called. */
-export interface MemberNews {
+/** A kid's lifecycle event, named as in node:cluster. */
+export interface MemberEvent {
   readonly is: 'online' | 'listening' | 'exit'
   readonly id: number
   readonly pid: number | undefined
-  /** Where it listens, as node:cluster says it. */
+  /** The listening address, in the format of node:cluster. */
   readonly address?: Address
-  /** How it has ended, and whether that was asked for. */
+  /** How the kid exited, and whether the exit was requested. */
   readonly code?: number | null
   readonly signal?: string | null
   readonly isAsked?: boolean

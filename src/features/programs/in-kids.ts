@@ -10,7 +10,7 @@ import { kidOfProgram } from '../../kid/runtime/handler/shared-symbols.js'
 import type { Inheritance } from '../../kid/runtime/loop/inheritance.js'
 import { addressOfDescriptor } from '../../system/sockets/socket-name.js'
 import { channel } from '../messages/in-kids.js'
-import { type MemberRole, memberName } from './cluster.js'
+import { type MemberRole, memberEnvName } from './cluster.js'
 import type { Role } from './kid/cluster.js'
 import { DynamicListeners } from './kid/dynamic-listeners.js'
 import { type ListenerClaims, noClaims, StaticListeners } from './kid/listener-claims.js'
@@ -23,7 +23,7 @@ export function attach(kid: KidProcess): KidFeature {
   const { argv, env, execArgv } = process
   const [, program = ''] = argv
   const flags = [...execArgv, ...(env.NODE_OPTIONS ?? '').split(/\s+/)]
-  // If a worker cannot run, it fails as under `node`, where its primary sees that.
+  // A worker that cannot run fails as under `node`, so that its primary sees the failure.
   const isWorker = inheritance.settings.primaryPid !== undefined
   const problem = isWorker ? undefined : checkProgramFile(program, flags)
   if (problem !== undefined) throw new KidError(problem)
@@ -35,7 +35,7 @@ export function attach(kid: KidProcess): KidFeature {
   const { listeners } = inheritance
   // `DynamicListeners` empties the list.
   const inherited = [...listeners]
-  const claims = claimsOf(inheritance)
+  const claims = createListenerClaims(inheritance)
   const role = isWorker ? { id: 0, isPrimary: false, channel } : takeRole(env, inheritance)
   const app = new App(kid, claims, role, inherited)
   // The program starts running after this function returns.
@@ -49,7 +49,7 @@ export function attach(kid: KidProcess): KidFeature {
   }
 }
 
-function claimsOf({ listeners, settings }: Inheritance): ListenerClaims {
+function createListenerClaims({ listeners, settings }: Inheritance): ListenerClaims {
   if (settings.primaryPid !== undefined && settings.firstListenerFd === undefined) return noClaims
   return settings.places === undefined
     ? new StaticListeners(
@@ -63,8 +63,8 @@ function claimsOf({ listeners, settings }: Inheritance): ListenerClaims {
  * none, so the id falls back to the index.
  */
 function takeRole(env: NodeJS.ProcessEnv, { index, settings }: Inheritance): Role {
-  const text = env[memberName]
-  delete env[memberName]
+  const text = env[memberEnvName]
+  delete env[memberEnvName]
   if (text === undefined) return { id: index + 1, isPrimary: false }
   const { id, isPrimary } = JSON.parse(text) as MemberRole
   // Under a parent of an earlier release, a program must not take the branch that forks.

@@ -47,9 +47,9 @@ attachToServers((server) => {
       isTrial = true
     },
     begin() {
-      const { parent, options, lifecycle: life } = server
+      const { parent, options, lifecycle } = server
       if (parent === undefined || options.listen.length > 0) return
-      listeners = new ProgramListeners(parent, life.activatedCount, isTrial)
+      listeners = new ProgramListeners(parent, lifecycle.activatedCount, isTrial)
     },
     forKid({ options, numbers }, _, open) {
       const { parent } = server

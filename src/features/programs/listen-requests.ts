@@ -29,8 +29,8 @@ export type ListenerReply =
       readonly places: readonly { readonly listener: number; readonly spare?: number | undefined }[]
     }
   /**
-   * The program must open it by itself, and has it alone. `isFull`: because all `max` sockets that
-   * all kids have are used.
+   * The program must open the address itself, for this kid only. `isFull`: all `max` shared sockets
+   * are in use.
    */
   | { readonly type: 'alone'; readonly isFull?: boolean; readonly max?: number }
   /** The address cannot be opened; `code` is the error code. */

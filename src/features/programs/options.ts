@@ -49,7 +49,7 @@ export const programRows = {
   },
 } satisfies Rows
 
-/** Whether the first kid is the primary. Without messages, it could not hear from the others. */
+/** Whether the first kid is the primary. That needs `messages`, to reach the other kids. */
 export function hasPrimary({ serves, clusterPrimary, messages }: Options): boolean {
   return serves.kind === 'app' && clusterPrimary === 'on' && messages === 'on'
 }
@@ -67,7 +67,7 @@ declare module '../../protocol/kid-settings.js' {
      * before it reports ready.
      */
     readonly portWaitMs?: number | undefined
-    /** Set for a primary in `--check`, whose listeners no client knows. */
+    /** Set for a primary under `--check`, whose listeners get no clients. */
     readonly isTrial?: boolean
     /** Set if the program chooses its own addresses. See listen-requests.ts. */
     readonly places?: {

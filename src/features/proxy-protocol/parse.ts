@@ -4,7 +4,6 @@
  */
 
 import { isIPv4, isIPv6, SocketAddress } from 'node:net'
-import { crc32c } from './crc32c.js'
 
 /**
  * Parses the header at the start of `bytes` and ignores the rest. Reports an error as soon as a
@@ -214,4 +213,28 @@ function validateTlvs(header: Buffer, start: number): string | undefined {
 function checksumMatches(header: Buffer, offset: number): boolean {
   const zeroed = Buffer.from(header).fill(0, offset, offset + 4)
   return crc32c(zeroed) === header.readUInt32BE(offset)
+}
+
+/*
+ * CRC-32C (Castagnoli), the optional checksum of a version 2 PROXY header. zlib has only the IEEE
+ * CRC-32.
+ */
+
+/**
+ * The polynomial 0x1EDC6F41 in reversed bit order, because bytes are processed from the lowest bit.
+ */
+const polynomial = 0x82f6_3b78
+
+/** The lookup table, indexed by byte. */
+const table = Uint32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte
+  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1
+  return crc
+})
+
+/** Returns the checksum as an unsigned 32-bit integer. */
+export function crc32c(bytes: Uint8Array): number {
+  let crc = 0xffff_ffff
+  for (const byte of bytes) crc = (crc >>> 8) ^ (table[(crc ^ byte) & 0xff] as number)
+  return ~crc >>> 0
 }

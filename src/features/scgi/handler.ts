@@ -2,15 +2,16 @@
  * Serves SCGI, with one request per connection. Used by kids and by `scgi()` in handler modules.
  */
 
+import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { slotOf } from '../../kid/runtime/contract.js'
 import type { Handler, Kid } from '../../kid/runtime/handler/handler.js'
+import { requestObservers } from '../../kid/runtime/requests.js'
+import { unmapIPv4 } from '../../system/sockets/client-name.js'
 import { ScgiClientError } from './client-error.js'
 import { formatErrorResponse } from './error-response.js'
-import type { ScgiEnv } from './header-parser.js'
+import { HeaderParser, type HeaderResult, type ScgiEnv } from './header-parser.js'
 import { type ScgiLimits, type ScgiOptions, scgiLimits } from './limits.js'
-import { readHeader } from './read-header.js'
-import { reportRequest } from './report-request.js'
 import { RequestBody } from './request-body.js'
 import { Response } from './response.js'
 
@@ -70,4 +71,95 @@ function failRequest(error: unknown, body: RequestBody, out: Response, kid: Kid)
   if (clientError?.isTimeout) slotOf(kid)?.cut()
   if (out.hasStarted) out.destroy()
   else out.end(formatErrorResponse(clientError === undefined ? 500 : clientError.status))
+}
+
+/* Reads an SCGI header from a socket, with a timeout. Leaves the body unread. */
+
+type Header = Extract<HeaderResult, { type: 'complete' }>
+
+/**
+ * Resolves with the header, with an error if it is invalid or late, or with undefined if the client
+ * closed without sending anything. Leaves the socket paused, with the bytes after the header
+ * unshifted. Never rejects.
+ */
+export function readHeader(
+  socket: Socket,
+  limits: ScgiLimits,
+): Promise<Header | ScgiClientError | undefined> {
+  const parser = new HeaderParser(limits)
+  const timeoutMs = Math.min(limits.headersTimeout, limits.requestTimeout)
+  return new Promise((resolve) => {
+    let hasData = false
+    const settle = (result: Header | ScgiClientError | undefined) => {
+      clearTimeout(timer)
+      socket.pause()
+      socket.off('data', onData).off('end', onEnd).off('close', onClose)
+      resolve(result)
+    }
+    const onData = (chunk: Buffer) => {
+      hasData = true
+      const result = parser.feed(chunk)
+      if (result.type === 'incomplete') return
+      if (result.type === 'malformed') {
+        settle(new ScgiClientError('ERR_SCGI_MALFORMED', result.reason))
+        return
+      }
+      settle(result)
+      if (result.rest.length > 0) socket.unshift(result.rest)
+    }
+    const onEnd = () => {
+      const truncated = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header is incomplete')
+      settle(hasData ? truncated : undefined)
+    }
+    const onClose = () => settle(undefined)
+    const onTimeout = () => {
+      const message = `the header did not arrive within ${timeoutMs} ms`
+      settle(new ScgiClientError('ERR_SCGI_HEADERS_TIMEOUT', message))
+    }
+    const timer = Number.isFinite(timeoutMs) ? setTimeout(onTimeout, timeoutMs) : undefined
+    socket.on('data', onData).on('end', onEnd).on('close', onClose)
+    // An earlier reader, such as that of the PROXY header, may have paused the socket.
+    socket.resume()
+  })
+}
+
+/* Reports SCGI requests to observers, such as the scoreboard and the access log. */
+
+/** Reports a request to the observers now, and its status and size when the response closes. */
+export function reportRequest(
+  env: ScgiEnv,
+  begun: number,
+  kid: Kid,
+  socket: Socket,
+  response: Response,
+): void {
+  if (requestObservers.length === 0) return
+  const request = {
+    // Read `kid.waited` now: later the client may have sent more data or disconnected.
+    begun,
+    kid,
+    waited: kid.waited,
+    address: unmapIPv4(env.REMOTE_ADDR ?? socket.remoteAddress ?? ''),
+    method: env.REQUEST_METHOD ?? '',
+    url: env.REQUEST_URI ?? '',
+    protocol: env.SERVER_PROTOCOL ?? 'SCGI',
+    referer: env.HTTP_REFERER,
+    userAgent: env.HTTP_USER_AGENT,
+    id: env.HTTP_X_REQUEST_ID,
+  }
+  const endCallbacks = requestObservers.map((observe) => observe(request))
+  response.firstBytes = ''
+  response.once('close', () => {
+    const status = parseCgiStatus(response.firstBytes ?? '')
+    for (const onEnd of endCallbacks) onEnd(status, socket.bytesWritten)
+  })
+}
+
+/** The HTTP status that a web server derives from a CGI response (RFC 3875, section 6.3.3). */
+export function parseCgiStatus(responseStart: string): number {
+  if (responseStart === '') return 499
+  const [header = ''] = responseStart.split(/\r?\n\r?\n/, 1)
+  const explicitStatus = /^(?:Status:[ \t]*|HTTP\/[\d.]+ )(\d{3})\b/im.exec(header)?.[1]
+  if (explicitStatus !== undefined) return Number(explicitStatus)
+  return /^Location:/im.test(header) ? 302 : 200
 }

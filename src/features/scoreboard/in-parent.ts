@@ -37,8 +37,7 @@ export class Scoreboard implements Attached {
   /** The failed and slow requests, as of the last call of `sums`. */
   readonly notableRequests = new NotableRequests()
   /**
-   * Where each kid's entry is. Workers inherit the file of their primary, and have entries behind
-   * its.
+   * The file and offset of each kid's entry. Workers share their primary's file, at higher offsets.
    */
   readonly #files = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
   /** The totals of kids that have exited. */
@@ -107,7 +106,7 @@ export class Scoreboard implements Attached {
     return isRead ? readEventLoopRecord(readBuffer) : undefined
   }
 
-  /** Reads a part of a kid's entry into `bytes`. Returns whether all of it was there. */
+  /** Reads a part of a kid's entry into `readBuffer`. Returns false on a short read. */
   #readBytes(kid: KidNumber, size: number, from: number): boolean {
     const file = this.#files.get(kid)
     return file !== undefined && readSync(file.fd, readBuffer, 0, size, file.offset + from) === size

@@ -24,7 +24,7 @@ declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
     /** The descriptor of the kid's scoreboard entry file; undefined if it has none. */
     readonly cardFd?: number
-    /** Where in that file the entry of a worker begins. */
+    /** The offset of a worker's entry in that file. */
     readonly cardOffset?: number
   }
 }

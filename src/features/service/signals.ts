@@ -76,8 +76,8 @@ export function handleSignals(
   const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
   const onSignal = (received: Signal) => {
     // Ctrl-C stops gracefully too. A second Ctrl-C stops without waiting for requests.
-    const { runState: doing, lifecycle: life } = server
-    const isDelayed = life.stopDelay.isActive
+    const { runState, lifecycle } = server
+    const isDelayed = lifecycle.stopDelay.isActive
     const meansTerm =
       received === 'SIGINT'
         ? !isDelayed && isInForeground()
@@ -91,7 +91,13 @@ export function handleSignals(
     if (signal === 'SIGTERM') firstTerm ??= now
     const sinceTerminal = signal === 'SIGHUP' ? terminal.recordSighup() : undefined
     const times = { sinceTerm, sinceTerminal }
-    const action = actionForSignal(signal, { doing, upgrading, isAwaited, onTerminal, ...times })
+    const action = actionForSignal(signal, {
+      doing: runState,
+      upgrading,
+      isAwaited,
+      onTerminal,
+      ...times,
+    })
     if (action === 'nothing') return
     if (action === 'later') return bufferSignal(signal)
     if (received === 'SIGINT' && action === 'stop') server.interrupt()

@@ -6,7 +6,7 @@
 import { UsageError } from '../../common/errors.js'
 import { MAX_FD } from '../../options/listen-address.js'
 
-/** An inherited descriptor that is said to be a listener. It has not been validated yet. */
+/** An inherited descriptor that the environment declares as a listener. Not validated yet. */
 export interface InheritedSocket {
   readonly fd: number
   /** The socket's name; '' if it has none. */

@@ -47,21 +47,12 @@ export function findSuspectedKids(kids: Iterable<Kid>, examined: ExaminationTime
  * The time from which a kid is suspected: no later than halfway to the timeout that would kill it.
  */
 export function suspectedFrom(kid: Kid): number {
-  const {
-    stage,
-    since,
-    lastStatusAt: heardAt,
-    deadline,
-    ping,
-    order,
-    timeouts: patience,
-    inspectedAt,
-  } = kid
+  const { stage, since, lastStatusAt, deadline, ping, order, timeouts, inspectedAt } = kid
   if (stage === 'killed' || inspectedAt !== undefined) return never
   // A kid that is not up gets no pings, so judge by how long it has been silent.
-  if (stage !== 'up') return (Math.max(since, heardAt) + deadline) / 2
+  if (stage !== 'up') return (Math.max(since, lastStatusAt) + deadline) / 2
   const byPing =
-    ping === undefined ? never : ping.since + Math.min(suspectAfterMs, patience.hangMs / 2)
-  if (order === undefined || order.isStanding || patience.mayBlock) return byPing
-  return Math.min(byPing, order.at + Math.min(suspectAfterMs, patience.answerMs / 2))
+    ping === undefined ? never : ping.since + Math.min(suspectAfterMs, timeouts.hangMs / 2)
+  if (order === undefined || order.isStanding || timeouts.mayBlock) return byPing
+  return Math.min(byPing, order.at + Math.min(suspectAfterMs, timeouts.answerMs / 2))
 }

@@ -11,9 +11,9 @@ import type { Attached, KidActivity } from '../../parent/loop/attached.js'
 import { attachToServers, type Preforker } from '../../parent/server/preforker.js'
 import { inspectorFlags } from '../../system/processes/inspector-signal.js'
 import { findSuspectedKids } from './blocked-kids.js'
-import { debuggerAddress, debuggerFlags, debuggerWarning } from './debuggers.js'
 import { Inspection } from './inspection.js'
 import { InspectorNotices } from './inspector-notices.js'
+import type { DebuggerAddress } from './options.js'
 import { describeBlockingFrame } from './stack-frames.js'
 
 /** How often the parent checks for blocked kids. */
@@ -61,12 +61,12 @@ export class Stacks implements Attached {
   /** The result of the last examination, if the kid has been silent since then. */
   getKidActivity(kid: KidNumber): KidActivity | undefined {
     const inspection = this.inspections.get(kid)
-    const { lastResult: found } = inspection ?? {}
-    const heardAt = this.#server.parent?.state.kids.get(kid)?.lastStatusAt ?? 0
-    if (found === undefined || found.at <= heardAt) {
+    const { lastResult } = inspection ?? {}
+    const lastStatusAt = this.#server.parent?.state.kids.get(kid)?.lastStatusAt ?? 0
+    if (lastResult === undefined || lastResult.at <= lastStatusAt) {
       return inspection && { missed: '; no stack trace is available' }
     }
-    const { stack, call } = found
+    const { stack, call } = lastResult
     return { stack, where: stack.length > 0 ? `in ${describeBlockingFrame(stack)}` : call }
   }
 
@@ -105,3 +105,37 @@ export class Stacks implements Attached {
 }
 
 attachToServers((server) => new Stacks(server))
+
+/* The addresses and flags of the kids' debuggers, for the `inspectKids` option. */
+
+const maxPort = 65_535
+
+/**
+ * The debugger address for the kid with this index; undefined without `inspectKids`, or if the port
+ * would be too high.
+ */
+export function debuggerAddress(
+  { inspectKids }: Options,
+  index: number,
+): DebuggerAddress | undefined {
+  if (inspectKids === undefined) return undefined
+  const port = inspectKids.port + index
+  // SIGTTIN may add a kid for which no port is left. That kid starts without a debugger.
+  return port > maxPort ? undefined : { host: inspectKids.host, port }
+}
+
+/** Returns a startup warning if other machines can reach the debuggers. */
+export function debuggerWarning({ inspectKids }: Options): string | undefined {
+  if (inspectKids === undefined) return undefined
+  const { host, port } = inspectKids
+  if (/^(127\.[\d.]+|localhost|\[::1\])$/.test(host)) return undefined
+  return `inspectKids opens debuggers on ${host}:${port} and the ports after it: anyone who can connect to them can run code in your kids`
+}
+
+/**
+ * Silences Node's own inspector messages, which would be logged as warnings. The kid reports its
+ * debugger's address itself.
+ */
+export function debuggerFlags({ host, port }: DebuggerAddress): string[] {
+  return [`--inspect=${host}:${port}`, '--inspect-publish-uid=http']
+}

@@ -1,6 +1,6 @@
 /**
- * Finds the address of a kid's inspector in what Node.js writes on standard error, and keeps it out
- * of the log. One for each stderr.
+ * Finds the address of a kid's inspector in its stderr, and keeps Node's inspector messages out of
+ * the log. One instance per stderr pipe.
  */
 
 /** Node.js prints these when the inspector opens, and again when the last client disconnects. */
@@ -33,7 +33,7 @@ export class InspectorNotices {
   readonly #expected = new Map<RegExp, number>()
   /** The callback for each message that is being waited for. */
   readonly #callbacks = new Map<RegExp, (found: string) => void>()
-  /** Who waits for an address, by process, the latest last. */
+  /** The callbacks that wait for an address, keyed by process, oldest first. */
   readonly #opening = new Map<object, (address: string) => void>()
   #tail = ''
   #lastOpening: Promise<unknown> = Promise.resolve()
@@ -50,7 +50,10 @@ export class InspectorNotices {
     return opened
   }
 
-  /** The parent opens the inspector of `process`. `found` gets its address, once. */
+  /**
+   * Call before the parent opens the inspector of `process`. `found` is called once, with its
+   * address.
+   */
   expect(found: (address: string) => void, process: object = this): void {
     this.#hide(...readyNotices, closedNotice)
     this.#opening.delete(process)
@@ -58,7 +61,10 @@ export class InspectorNotices {
     this.#callbacks.set(address, this.#onAddress)
   }
 
-  /** An idle process opens its inspector only at its next event. Then it must still be closed. */
+  /**
+   * An idle process opens its inspector only at its next event, so older callbacks stay registered
+   * to close it.
+   */
   readonly #onAddress = (at: string): void => {
     const [process, found] = [...this.#opening].at(-1) ?? []
     if (process !== undefined) this.#opening.delete(process)

@@ -29,8 +29,8 @@ attachToServers((server) => {
 
   /** Updates the watched files for the current options. Only a service reloads by itself. */
   const update = () => {
-    const { options, parent, isStopping: isEnding, service } = server
-    if (isEnding || parent === undefined || service === undefined) return
+    const { options, parent, isStopping, service } = server
+    if (isStopping || parent === undefined || service === undefined) return
     if (options.watch === undefined) {
       watcher?.close()
       watcher = undefined

@@ -53,8 +53,8 @@ export class KidProcess {
    */
   runsProgram = false
   /**
-   * Set in the processes of a unit, which end in an order. Awaited once the kid has drained, before
-   * its program gets SIGTERM. `hasHandler`: whether the program listens for that.
+   * Set in the processes of a unit, which exit in a fixed order. Awaited after the drain, before
+   * the program gets SIGTERM. `hasHandler`: whether the program handles that signal.
    */
   beforeEndSignal: ((hasHandler: boolean) => Promise<void>) | undefined
   /** Set when the handler has been loaded. */
@@ -77,15 +77,15 @@ export class KidProcess {
   #drainTimeoutMs: number
   #appShutdown: Promise<unknown> | undefined
   #workFinished: Promise<void> | undefined
-  #released: Promise<void> | undefined
+  #preparedForSignal: Promise<void> | undefined
 
   constructor(inheritance: Inheritance, load: ImportModule) {
     this.inheritance = inheritance
     this.load = load
     const { settings, isUnbounded } = inheritance
     this.#drainTimeoutMs = settings.leaveTimeout
-    // A worker keeps its title, so that `pkill preforkd` does not hit a process without our
-    // handlers.
+    // A worker keeps its title, so that `pkill preforkd` does not match a process without our
+    // signal handlers.
     const world = this.#isWorker ? { ...realWorld, setTitle: ignoreSignal } : realWorld
     this.loop = new Loop(world, inheritance, {
       leave: () => this.#startDrain('drain'),
@@ -154,7 +154,7 @@ export class KidProcess {
     this.#reportAndDrain('recycle', STOPPED_LISTENING)
   }
 
-  /** Sends what features have kept for the end. May be called again. */
+  /** Runs the exit hooks, which flush the features' buffered data. Safe to call more than once. */
   async sayLastWords(): Promise<void> {
     for (const hook of this.parts.exitHooks) await this.#runOrLog('the last words failed', hook)
   }
@@ -230,7 +230,7 @@ export class KidProcess {
    * closes them itself. Without one, plain Node.js would drop them too.
    */
   #endDetached(): void {
-    if (this.#mayEndThem) this.#detached.endAllWithJitter(() => this.#signalApp())
+    if (this.#programClosesConnections) this.#detached.endAllWithJitter(() => this.#signalApp())
     else this.#detached.dropAll()
   }
 
@@ -248,7 +248,7 @@ export class KidProcess {
       setTimeout(() => this.#signalAppWhenIdle(), pollIntervalMs).unref()
       return
     }
-    if (!this.#mayEndThem) return
+    if (!this.#programClosesConnections) return
     if (connections.areAllIdle || performance.now() >= this.workDeadline) this.#signalApp()
     else setTimeout(() => this.#signalAppWhenIdle(), pollIntervalMs).unref()
   }
@@ -272,10 +272,10 @@ export class KidProcess {
   }
 
   /**
-   * Whether the program may end its long connections: at its signal, or at a message within its
-   * unit.
+   * Whether the program may close its long-lived connections itself, on a signal or on a message
+   * within its unit.
    */
-  get #mayEndThem(): boolean {
+  get #programClosesConnections(): boolean {
     return this.#hasShutdownListeners || this.beforeEndSignal !== undefined
   }
 
@@ -289,15 +289,15 @@ export class KidProcess {
   }
 
   #shutDownApp(): Promise<unknown> {
-    this.#appShutdown ??= this.#release().then(() =>
+    this.#appShutdown ??= this.#prepareForSignal().then(() =>
       this.#gotSigterm ? waitForEmptyLoop() : emitShutdownSignal(this.#shutdownSignal),
     )
     return this.#appShutdown
   }
 
-  /** Settles when the program may get its signal. */
-  #release(): Promise<void> {
-    this.#released ??= this.#finishWork().then(async () => {
+  /** Settles when the program may be sent its shutdown signal. */
+  #prepareForSignal(): Promise<void> {
+    this.#preparedForSignal ??= this.#finishWork().then(async () => {
       const { beforeEndSignal } = this
       if (beforeEndSignal === undefined) return
       await this.#runOrLog('the end of the unit failed', () =>
@@ -306,7 +306,7 @@ export class KidProcess {
       this.beforeEndSignal = undefined
       this.#endIfDone()
     })
-    return this.#released
+    return this.#preparedForSignal
   }
 
   /** Waits for the work that a program does after its responses, which would be lost on exit. */
@@ -332,7 +332,7 @@ export class KidProcess {
     this.hasEnded = true
     const { loop, features, inheritance } = this
     const { stopTimeout } = inheritance.settings
-    // A job may still be at work, and a primary may still be ending its workers.
+    // A job may still be working, and a primary may still be stopping its workers.
     const needsTime = this.#isJob || this.beforeEndSignal !== undefined
     loop.dispatch({ type: 'report' })
     // The parent may need several reads for the features' last output, so continue the shutdown
@@ -341,9 +341,9 @@ export class KidProcess {
     const finished = Promise.all(features.map((feature) => feature.finish?.(timeoutMs)))
     if (!this.#isQuickStop) {
       await this.#runOrLog('the end of the app failed', () => this.service?.end?.())
-      await this.#release()
+      await this.#prepareForSignal()
     }
-    // If SIGTERM was sent to the kid itself, the module's own listeners have already heard it.
+    // If SIGTERM was sent to the kid itself, the module's own listeners have already run.
     if (!this.#isQuickStop && (!this.#gotSigterm || (needsTime && this.#hasShutdownListeners))) {
       // Unref the command pipe, or the event loop would never be seen to be empty.
       loop.commands.unref()

@@ -15,11 +15,12 @@ export interface NodeInternal {
   readonly name: string
   /** `patch`: we replace or wrap it. `private`: we rely on it, and Node.js does not document it. */
   readonly kind: 'patch' | 'private'
-  /** What it is for. This stops working if Node.js changes it. */
+  /** What preforkd needs it for, and so what breaks if Node.js changes it. */
   readonly purpose: string
   /**
-   * Whether it is still as we expect. A probe is synchronous, runs before our patches, and opens no
-   * port. Missing for patches of documented functions, and where only real traffic would show it.
+   * Whether it still behaves as expected. A probe is synchronous, runs before our patches, and
+   * opens no port. Omitted for patches of documented functions, and where only real traffic would
+   * reveal a change.
    */
   readonly probe?: () => boolean
 }
@@ -176,7 +177,7 @@ function keepsSocketAtTimeout(): boolean {
   return isKept
 }
 
-/** A response with these fields, after it has made its header. */
+/** Creates a response with these fields, and makes it build its header. */
 function writeHead(fields: object): { _header: string; _last: boolean } {
   const { IncomingMessage, ServerResponse } = builtin('http')
   const request = new IncomingMessage(new (builtin('net').Socket)())

@@ -62,8 +62,8 @@ async function createKid(
   const { settings } = inheritance
   const isWorker = settings.primaryPid !== undefined
   installInspectorSignal(settings.parent)
-  // `pkill` may signal kids too. The parent decides what they do then. The signals of a worker are
-  // those of its program.
+  // `pkill` may signal kids too, but only the parent should react. A worker's signals are left to
+  // its program.
   for (const signal of isWorker ? [] : ignoredSignals) process.on(signal, ignoreSignal)
   closeInheritedKidFiles(
     settings.serves.kind === 'program',

@@ -5,7 +5,7 @@ import type { Rows } from '../row.js'
 
 function hook<Args extends unknown[]>(meaning: string) {
   const isHook = (input: unknown) => typeof input === 'function'
-  const kind = codeOnly<(...told: Args) => unknown>('a function', isHook)
+  const kind = codeOnly<(...args: Args) => unknown>('a function', isHook)
   return { kind, meaning, readers: ['parent' as const] }
 }
 

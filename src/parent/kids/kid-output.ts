@@ -17,7 +17,7 @@ export const maxLineBytes = 1_048_576
 const maxRecentLines = 50
 const maxRecentLineLength = 8_192
 
-/** How long to read on for the last lines of a dead kid if other kids keep its pipes open. */
+/** How long to wait for a dead kid's last lines if other kids keep its pipes open. */
 const lastLinesMs = 50
 
 const newline = 0x0a
@@ -91,7 +91,7 @@ export class KidOutput implements KidPart, OutputSummary {
    */
   readonly #held: OutputLine[] = []
   #isReleased = false
-  /** How many kids write to it: a primary shares it with its workers. */
+  /** How many kids write to these pipes. A primary shares them with its workers. */
   #writers = 1
 
   /** Opens the pipes. @throws SystemError if the parent is out of file descriptors */
@@ -139,7 +139,10 @@ export class KidOutput implements KidPart, OutputSummary {
     for (const { pipe } of this.#streams) pipe.abandon()
   }
 
-  /** Returns the part of another kid that writes here. The pipes stay open until all have ended. */
+  /**
+   * Returns a KidPart for another kid that shares these pipes. They stay open until all have
+   * exited.
+   */
   share(): KidPart {
     let isCounted = false
     return {

@@ -30,7 +30,7 @@ const terminationExits: ReadonlySet<string | number> = new Set(['SIGINT', 'SIGTE
 
 /** Callbacks for a kid's pipes and process. */
 export interface KidEvents extends PipeEvents {
-  /** The pid of a kid that a `Launcher` has started is known now. */
+  /** Reports the pid of a kid that was started through a `Launcher`. */
   spawned?(pid: number): void
   /**
    * The process is dead or was given up on. All its statuses have been delivered. Called once; only
@@ -46,16 +46,16 @@ export interface KidPartFactory {
   forKid?(kid: KidSpec, process: KidProcess, open: OpenPipe): KidPart | undefined
 }
 
-/** What the parent can do with the process of a kid. */
+/** The operations on a kid's process. */
 export type RunningProcess = Pick<SpawnedProcess, 'pid' | 'signal' | 'openInspector'>
 
 export interface LaunchEvents {
   spawned(pid: number): void
-  /** Called once, later. */
+  /** Called once, asynchronously. */
   ended(end: KidExit): void
 }
 
-/** Has another process spawn a kid, in place of the parent. */
+/** Lets another process spawn a kid instead of the parent. */
 export interface Launcher {
   /** The output that the kid shares with that process. */
   readonly output: KidOutput

@@ -110,7 +110,7 @@ export interface Attached extends KidPartFactory {
   ready?(): void
   /** Called when a program has opened or reopened a listener. */
   opened?(number: ListenerNumber, listener: Listener): void
-  /** Returns who starts a kid, if the parent does not. */
+  /** Returns a launcher if another process spawns this kid instead of the parent. */
   launcherFor?(kid: KidSpec): Launcher | undefined
   spawned?(kid: KidNumber, pid: number): void
   /** Called just before a kid is killed. */

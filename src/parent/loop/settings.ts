@@ -28,7 +28,7 @@ export function buildCoreSettings(options: Options, listeners: readonly Listener
     kidEndsConnections: kidEndsConnections(options),
     isSequential: options.blocking === 'on',
     pressure: mayPark,
-    takesOrders: takesOrders,
+    takesOrders,
     startsAlone,
     hasExplicitAcceptTimeout: options.given.includes('acceptTimeout'),
     hasExplicitHangTimeout: options.given.includes('hangTimeout'),

@@ -138,13 +138,14 @@ export interface ExitedKid {
  * was already logged.
  */
 export function exitLogLine({ kid, pid, end, label = '' }: ExitedKid): LogLine {
-  const { code, signal, spawnError, wasRequested: asked, unreaped: left } = end
+  const { code, signal, spawnError, wasRequested, unreaped } = end
   const kidFields = { kid, kidPid: pid }
   if (spawnError !== undefined) {
     return ['error', kidFields, `kid ${kid} could not be spawned: ${reasonOf(spawnError)}`]
   }
-  if (left !== undefined) return ['error', kidFields, `kid ${kid} ${describeUnreaped(left, pid)}`]
-  if (code === 0 || asked === true) return ['debug', kidFields, `kid ${kid} has gone`]
+  if (unreaped !== undefined)
+    return ['error', kidFields, `kid ${kid} ${describeUnreaped(unreaped, pid)}`]
+  if (code === 0 || wasRequested === true) return ['debug', kidFields, `kid ${kid} has gone`]
   const activity = label === '' ? '' : `, at: ${label}`
   return [
     'warn',
@@ -154,25 +155,16 @@ export function exitLogLine({ kid, pid, end, label = '' }: ExitedKid): LogLine {
 }
 
 /** Describes a kid's exit, as a phrase that follows "ended". */
-export function describeExit({
-  code,
-  signal,
-  spawnError,
-  unreaped: left,
-  outOfMemory,
-}: KidExit): string {
+export function describeExit({ code, signal, spawnError, unreaped, outOfMemory }: KidExit): string {
   if (spawnError !== undefined) return `before it started: ${reasonOf(spawnError)}`
-  if (left !== undefined) return 'with an unknown exit status'
+  if (unreaped !== undefined) return 'with an unknown exit status'
   if (outOfMemory === true) return `by ${signal} from the kernel: memory ran out`
   return signal === null ? `with exit code ${code}` : `by ${signal}`
 }
 
-function describeUnreaped(
-  { tracer, isAlive: lives }: UnreapedProcess,
-  pid: number | undefined,
-): string {
+function describeUnreaped({ tracer, isAlive }: UnreapedProcess, pid: number | undefined): string {
   const why = tracer === undefined ? '' : `: process ${tracer} is tracing it`
-  return lives === undefined
+  return isAlive === undefined
     ? `is dead, but ${pid} stays a zombie${why}`
     : `was killed, but process ${pid} does not end${why}; goes on without it`
 }

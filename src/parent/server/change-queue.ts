@@ -100,7 +100,7 @@ export class ChangeQueue {
       this.#current.controller.abort(reason)
       this.#end(this.#current, reason)
     }
-    for (const { done: end } of waiting) end.settle(reason)
+    for (const { done } of waiting) done.settle(reason)
   }
 
   #next(): void {

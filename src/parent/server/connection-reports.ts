@@ -50,7 +50,7 @@ export class ConnectionReports {
     const requests = kids.map(
       ({ number }) => this.#pending.get(number) ?? this.#begin(parent, number),
     )
-    const all = Promise.all(requests.map(({ done: end }) => end.promise))
+    const all = Promise.all(requests.map(({ done }) => done.promise))
     await pTimeout(all, { milliseconds: timeoutMs, fallback: () => {} })
     for (const each of requests) if (this.#pending.get(each.kid) === each) this.finish(each.kid)
     return requests.map(({ report }) => report)

@@ -9,7 +9,7 @@ import { describeExit, type ExitedKid } from '../reporting/log-lines.js'
 /** A kid that has exited, with its output. The last lines may not have been read yet. */
 export interface DeadKid extends ExitedKid {
   readonly output?: OutputSummary | undefined
-  /** A program has forked it. Its end explains a failure only if it is blamed. */
+  /** A cluster worker. Its exit explains a failure only if it was passed to `blame`. */
   readonly isWorker?: boolean
 }
 
@@ -21,18 +21,18 @@ export class EarlyDeaths {
   readonly #heldExits: DeadKid[] = []
   #last = noKid
   #anyUp = false
-  /** The worker whose crash has failed the start of its unit, and its end. */
+  /** The worker whose crash failed its unit's startup, and its exit. */
   #blamed: number | undefined
   #culprit: DeadKid | undefined
   /** Kids that missed `readyTimeout`. */
   readonly #timedOutKids = new Set<number>()
 
   /** Records a kid's exit. Returns the exits to log now: none until the first kid has been up. */
-  record(died: DeadKid, wasUp: boolean): ExitedKid[] {
-    if (!wasUp && !died.isWorker) this.#last = died
-    if (died.kid === this.#blamed) this.#culprit = died
-    if (this.#anyUp) return [died]
-    this.#heldExits.push(died)
+  record(dead: DeadKid, wasUp: boolean): ExitedKid[] {
+    if (!wasUp && !dead.isWorker) this.#last = dead
+    if (dead.kid === this.#blamed) this.#culprit = dead
+    if (this.#anyUp) return [dead]
+    this.#heldExits.push(dead)
     return []
   }
 
@@ -43,7 +43,8 @@ export class EarlyDeaths {
   }
 
   /**
-   * This worker is about to end. It explains the failure better than the primary, which follows it.
+   * Marks the worker that is about to exit as the cause. It explains the failure better than its
+   * primary, which exits next.
    */
   blame(worker: number | undefined): void {
     this.#blamed = worker
@@ -73,10 +74,10 @@ export class EarlyDeaths {
    * those that have not been logged.
    */
   createStartError(options: Options, isOutputShown = false): KidError {
-    const died = this.#culprit ?? this.#heldExits.find(({ isWorker }) => !isWorker) ?? noKid
+    const dead = this.#culprit ?? this.#heldExits.find(({ isWorker }) => !isWorker) ?? noKid
     const timeoutText = this.#timedOutKids.size > 0 ? describeReadyTimeout(options) : undefined
-    const sentence = describeStartFailure(died, timeoutText)
-    const lines = (isOutputShown ? died.output?.heldLines : died.output?.recentLines) ?? []
+    const sentence = describeStartFailure(dead, timeoutText)
+    const lines = (isOutputShown ? dead.output?.heldLines : dead.output?.recentLines) ?? []
     return new KidError(`no kid can start: ${sentence}${addressInUseHint(sentence, options)}`, {
       cause: lines.filter((text) => !text.startsWith(startFailurePrefix)).join('\n'),
     })

@@ -221,7 +221,7 @@ export class ServerLifecycle {
   /** Counts a kid that has come up, and settles `ready` once there are enough. */
   onUp(kid: number): void {
     const record = this.parent?.state.kids.get(kid)
-    // A unit comes up as a whole, its workers first, and is all that the pool has.
+    // A unit is the whole pool, and comes up as a whole, workers first.
     const isComplete = record !== undefined && isInUnit(record)
     if (record?.unit === undefined || this.#upKids === 0) this.#upKids++
     if (this.stopDelay.isActive) this.parent?.notify('closing', kid)

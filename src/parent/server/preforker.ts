@@ -227,7 +227,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   get handoverListeners(): readonly KeyedListener[] {
     return [
       ...this.lifecycle.openListeners,
-      ...this.lifecycle.attached.flatMap(({ handoverListeners: left = [] }) => left),
+      ...this.lifecycle.attached.flatMap(({ handoverListeners = [] }) => handoverListeners),
     ]
   }
 

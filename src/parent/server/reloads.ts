@@ -216,11 +216,11 @@ export class Reloads {
 
   /** Handles a canary that was aborted before its verdict. */
   onCanaryAborted({ generation, why }: ReportedEffectOf<'canaryAborted'>): void {
-    const { parent, reporter, runState: doing } = this.#lifecycle
+    const { parent, reporter, runState } = this.#lifecycle
     const reason = `the canary of generation ${generation} has ended, because ${why}`
     this.#lifecycle.notifyReloadEnded(parent?.state.generations.current === generation)
     reporter.logger.info({ generation }, reason)
-    if (doing === 'running') reporter.emit('reloadFailed', { reason })
+    if (runState === 'running') reporter.emit('reloadFailed', { reason })
     this.#result.settle(new CanaryAbortedError(reason))
   }
 
@@ -239,8 +239,8 @@ export class Reloads {
   }
 
   #runningParent(): Parent {
-    const { parent, runState: doing } = this.#lifecycle
-    if (parent === undefined || doing === 'draining' || doing === 'quitting') {
+    const { parent, runState } = this.#lifecycle
+    if (parent === undefined || runState === 'draining' || runState === 'quitting') {
       throw new UsageError('only a running server can be reloaded')
     }
     return parent

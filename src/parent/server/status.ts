@@ -182,12 +182,12 @@ function shownState(kid: Kid): ShownState {
 /** Collects what the log shows about a kid. @internal */
 export function getKidLogInfo(parent: Parent | undefined, number: number): KidLogInfo {
   const kid = parent?.state.kids.get(number)
-  const { pid, spawnedAt: bornAt = performance.now() } = parent?.actions.processOf(number) ?? {}
+  const { pid, spawnedAt = performance.now() } = parent?.actions.processOf(number) ?? {}
   return {
     was: '',
     ...parent?.getKidActivity(number),
     pid,
-    age: Math.round(performance.now() - bornAt),
+    age: Math.round(performance.now() - spawnedAt),
     wasUp: kid?.slots !== 0,
     held: kid?.held ?? 0,
     label: kid === undefined ? '' : getKidLabel(parent, kid),

@@ -55,8 +55,8 @@ export function pathOfDescriptor(fd: number): string {
 }
 
 /**
- * Closes them in a kid, which has loaded them. `needsLauncher`: it still needs the launcher, for
- * programs of its own. `mayFork`: its workers will need them all.
+ * Closes these files in a kid that has loaded them. `needsLauncher` keeps the launcher, for the
+ * programs that the kid runs. `mayFork` keeps all of them, for its workers.
  */
 export function closeInheritedKidFiles(needsLauncher: boolean, mayFork = false): void {
   if (programFd === undefined) return

@@ -29,8 +29,9 @@ export interface UnboundSocket {
 }
 
 /**
- * How many sockets there are of a family. A running kid cannot get more, because no descriptor is
- * ever passed. Each costs a descriptor in the parent and in every kid, so a low limit has fewer.
+ * The number of sockets per family. A running kid cannot get more, because descriptors are never
+ * passed. Each costs a descriptor in the parent and in every kid, so a low RLIMIT_NOFILE gives
+ * fewer.
  */
 export function maxSharedListeners(family: Family, limit = descriptorLimit()): number {
   const forTcp = Math.min(256, Math.floor(limit / 32))

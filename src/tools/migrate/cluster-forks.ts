@@ -1,6 +1,4 @@
-/**
- * Finds out whether an app's own code calls `cluster.fork()`, by reading it. Packages do not count.
- */
+/** Scans an app's own source, without its packages, for a call to `cluster.fork()`. */
 
 import { readFileSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'

@@ -27,7 +27,7 @@ const detachedTimeoutFraction = 0.5
 function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): KidSettings {
   const {
     slots,
-    isSequential: inTurn,
+    isSequential,
     pressure,
     connectionTimeout,
     kidEndsConnections,
@@ -45,7 +45,7 @@ function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): Kid
     overload: core.overload,
     maxOrders: unlessInfinite(core.maxOrders),
     serves: { kind: 'handler', path: '', protocol: pressure ? 'http' : 'tcp' },
-    blocking: inTurn ? 'on' : 'off',
+    blocking: isSequential ? 'on' : 'off',
     connectionTimeout: kidEndsConnections ? unlessInfinite(connectionTimeout) : undefined,
     killedAfter: kidEndsConnections ? undefined : unlessInfinite(connectionTimeout),
     renews: connectionTimeout < never,

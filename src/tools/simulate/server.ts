@@ -190,9 +190,9 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   spawn(number: number): void {
     const { settings } = this.parent.state
     const kid = new Kid(number, settings, this, this.service, this.environment.kidSettings)
-    kid.loop.onConnectionEnd = ({ served: held }, outcome) => {
-      if (outcome === 'cut') this.environment.cut(held as SimulatedConnection)
-      this.ended((held as SimulatedConnection).peer, outcome)
+    kid.loop.onConnectionEnd = ({ served }, outcome) => {
+      if (outcome === 'cut') this.environment.cut(served as SimulatedConnection)
+      this.ended((served as SimulatedConnection).peer, outcome)
     }
     const process = new KidProcess(this.machine, kid)
     this.kids.set(number, kid)
@@ -293,7 +293,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     const process = kid && this.processes.get(kid)
     if (kid === undefined || process === undefined) return
     process.state = 'gone'
-    const all = [...[...kid.connections].map(({ served: held }) => held), ...kid.detached]
+    const all = [...[...kid.connections].map(({ served }) => served), ...kid.detached]
     for (const held of all) this.ended((held as SimulatedConnection).peer, 'lost')
     kid.connections.clear()
     kid.detached.clear()

@@ -76,11 +76,11 @@ export class Service {
 
   unpark(kid: Kid, maxConnections = never): void {
     let remaining = maxConnections
-    for (const { served: held } of kid.connections) {
+    for (const { served } of kid.connections) {
       if (remaining === 0) break
-      if (!(held as SimulatedConnection).isIdle) continue
+      if (!(served as SimulatedConnection).isIdle) continue
       remaining--
-      held?.destroy()
+      served?.destroy()
     }
   }
 }
@@ -264,7 +264,7 @@ export class SimulatedConnection implements ServedConnection {
     const { connections, keepAlivePolicy } = this.kid
     const hasWaited = this.isAnswered && (this.#slot.waitedAt?.(now) ?? 0) > 0
     const idle = () =>
-      [...connections].filter(({ served: held }) => (held as SimulatedConnection).isIdle).length
+      [...connections].filter(({ served }) => (served as SimulatedConnection).isIdle).length
     return shouldCloseAfterResponse(keepAlivePolicy, {
       now,
       hasWaited,

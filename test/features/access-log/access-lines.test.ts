@@ -8,7 +8,7 @@ import {
   type CompletedRequest,
   formatAccessLine,
 } from '../../../src/features/access-log/access-lines.js'
-import { parseCgiStatus } from '../../../src/features/scgi/report-request.js'
+import { parseCgiStatus } from '../../../src/features/scgi/handler.js'
 import fc from '../../fast-check.js'
 
 const timing = { at: 0, duration: 1.5 }

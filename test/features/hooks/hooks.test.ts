@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
-import { attachHooks } from '../../../src/features/hooks/hooks.js'
+import { attachHooks } from '../../../src/features/hooks/in-parent.js'
 import { waitUntil } from '../../harness/processes.js'
 
 test("attachHooks: each hook is called on its event, with the event's payload", async (t) => {

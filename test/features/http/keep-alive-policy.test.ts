@@ -49,13 +49,13 @@ t.test(
     countClosed(policy, { from: 7_000, every: 20 })
     t.equal(policy.maxIdle, 0)
     t.ok(countClosed(policy, { from: 9_000, idle: 0 }) > 50, 'not even one is kept')
-    for (const [from, most] of [
+    for (const [from, maxIdle] of [
       [30_000, 1],
       [52_000, 2],
       [74_000, 4],
     ] as const) {
       countClosed(policy, { from })
-      t.equal(policy.maxIdle, most)
+      t.equal(policy.maxIdle, maxIdle)
     }
   },
 )

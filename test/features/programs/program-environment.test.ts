@@ -4,10 +4,7 @@
  */
 
 import t from 'tap'
-import {
-  commonEnvironment,
-  connectionEnvironment,
-} from '../../../src/features/commands/program-environment.js'
+import { commonEnvironment, connectionEnvironment } from '../../../src/features/commands/program.js'
 import { describeClient } from '../../../src/system/sockets/client-name.js'
 
 const tcp = (family: 'tcp4' | 'tcp6', host: string, port: number) => ({

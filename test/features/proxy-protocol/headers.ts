@@ -3,8 +3,7 @@
  * error, and builders for version 2.
  */
 
-import { crc32c } from '../../../src/features/proxy-protocol/crc32c.js'
-import type { ProxiedAddresses } from '../../../src/features/proxy-protocol/parse.js'
+import { crc32c, type ProxiedAddresses } from '../../../src/features/proxy-protocol/parse.js'
 
 const unknown: ProxiedAddresses = { kind: 'unknown' }
 const unix: ProxiedAddresses = { kind: 'unix' }

@@ -5,8 +5,7 @@
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { crc32c } from '../../../src/features/proxy-protocol/crc32c.js'
-import { parseProxyHeader } from '../../../src/features/proxy-protocol/parse.js'
+import { crc32c, parseProxyHeader } from '../../../src/features/proxy-protocol/parse.js'
 import fc from '../../fast-check.js'
 import { invalidHeaders, validHeaders, withChecksum } from './headers.js'
 

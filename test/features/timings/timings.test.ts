@@ -5,8 +5,7 @@
 
 import t from 'tap'
 import { Histogram } from '../../../src/features/timings/histogram.js'
-import { Timings } from '../../../src/features/timings/in-parent.js'
-import { QueueTimes } from '../../../src/features/timings/queue-times.js'
+import { QueueTimes, Timings } from '../../../src/features/timings/in-parent.js'
 import { durationBucketsMs } from '../../../src/protocol/duration-buckets.js'
 import { parseStatus, type Status } from '../../../src/protocol/statuses.js'
 import { Scenario } from '../../core/scenario.js'

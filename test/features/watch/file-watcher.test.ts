@@ -4,8 +4,12 @@ import { once } from 'node:events'
 import { mkdirSync, renameSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { FileWatcher, type WatchTargets } from '../../../src/features/watch/file-watcher.js'
-import { isRemote, pollDirectory } from '../../../src/features/watch/polling.js'
+import {
+  FileWatcher,
+  isRemote,
+  pollDirectory,
+  type WatchTargets,
+} from '../../../src/features/watch/file-watcher.js'
 import { waitUntil } from '../../harness/processes.js'
 
 function createWatcher(t: Test, targets: Partial<WatchTargets> = {}) {

@@ -54,11 +54,7 @@ async function startTestServer(
     clientGone: () => void state.gone++,
     closed: () => void state.closed++,
   })
-  const {
-    address,
-    connections,
-    debugLog: told,
-  } = await startAccepting(t, where, {
+  const { address, connections, debugLog } = await startAccepting(t, where, {
     kid: () => kid,
     handler,
     halfOpen,
@@ -70,7 +66,7 @@ async function startTestServer(
     closed: 0,
     gone: 0,
     connections,
-    told,
+    told: debugLog,
     failures,
     /** Connects a client that reads everything. */
     client: () => {

@@ -60,7 +60,7 @@ async function fetchStatus(
   try {
     return { control, report: await control.get<ServerReport>('/status') }
   } catch (error) {
-    if (error instanceof RefusedError) return { pid, error: error }
+    if (error instanceof RefusedError) return { pid, error }
     if (error instanceof SlowServerError) {
       const message = `the server with pid ${pid} is running but not responding: it is blocked, or the machine is overloaded`
       return { pid, error: new SlowServerError(message) }

@@ -70,8 +70,8 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     if (kind === 'spawn' || kind === 'idle' || (kind === 'gone' && !code && !signal)) return
     events = [...events, event].slice(-maxEvents)
   }
-  const runAction = async ({ path, successMessage: said, isLongRunning }: Action) => {
-    let message = said
+  const runAction = async ({ path, successMessage, isLongRunning }: Action) => {
+    let message = successMessage
     try {
       await control.post(path, isLongRunning)
     } catch (error) {

@@ -18,7 +18,6 @@ import { CrashTracker } from './crashes.js'
 import { EventFeed } from './event-feed.js'
 import { addEventLoopSample, type EventLoopHistory } from './event-loops.js'
 import { isFailing } from './failing.js'
-import { History } from './history.js'
 import { ProcessSampler } from './processes.js'
 import { RequestSampler } from './requests.js'
 import { Samples, takeSample } from './samples.js'
@@ -56,8 +55,8 @@ export class StatusCollector {
 
   /** Whether the server is running, but no kid is up and none can start. */
   get isFailing(): boolean {
-    const { parent, runState: doing } = this.server
-    if (parent === undefined || doing !== 'running') return false
+    const { parent, runState } = this.server
+    if (parent === undefined || runState !== 'running') return false
     return isFailing(parent.state, countWaitingConnections(parent), performance.now())
   }
 
@@ -120,12 +119,12 @@ export class StatusCollector {
 
   /** The reason why the server should get no new connections, or undefined if it is ready. */
   unreadyReason(): string | undefined {
-    const { runState: doing, parent } = this.server
+    const { runState, parent } = this.server
     const state = parent?.state
     if (state?.ending.handedOver) return 'has handed over to another parent'
-    if (state === undefined || doing === 'starting') return 'is starting'
+    if (state === undefined || runState === 'starting') return 'is starting'
     if (state.phase === 'parked') return 'is parked'
-    if (doing !== 'running') return 'is stopping'
+    if (runState !== 'running') return 'is stopping'
     if (this.isFailing) return 'has no kid, and none can start'
     const { unreadyAfter } = this.server.options
     const { began } = state.overload
@@ -140,4 +139,46 @@ function countWaitingConnections(parent: Parent): number {
   return parent
     .depths()
     .reduce((sum, depth) => sum + Math.max(0, depth), queuedInKids(parent.state))
+}
+
+/*
+ * Counts a server's reloads and overloads, and keeps the results of recent reloads. Times are epoch
+ * milliseconds.
+ */
+
+const maxReloads = 20
+
+export class History {
+  readonly startedAt = Date.now()
+  /** When the current generation began to serve. */
+  generationSince = this.startedAt
+  /**
+   * Reload results, newest first, each with the generation that served afterwards and the reason
+   * for a failure.
+   */
+  reloads: readonly { at: number; ok: boolean; generation: number; reason: string }[] = []
+  reloadsDone = 0
+  reloadsFailed = 0
+  /** How many overloads were reported. */
+  overloads = 0
+
+  constructor(server: Preforker) {
+    server.on('reload', ({ generation }) => {
+      this.reloadsDone++
+      this.generationSince = this.#recordReload(true, generation, '')
+    })
+    server.on('reloadFailed', ({ reason }) => {
+      this.reloadsFailed++
+      this.#recordReload(false, server.parent?.state.generations.current ?? 1, reason)
+    })
+    server.on('overload', ({ on }) => {
+      if (on) this.overloads++
+    })
+  }
+
+  #recordReload(ok: boolean, generation: number, reason: string): number {
+    const at = Date.now()
+    this.reloads = [{ at, ok, generation, reason }, ...this.reloads].slice(0, maxReloads)
+    return at
+  }
 }

@@ -11,8 +11,9 @@ const maxStartMs = 10_000
 /** `waiting` is the number of connections in the backlogs. */
 export function isFailing(state: State, waiting: number, now: number): boolean {
   const { phase, pool, settings, generations } = state
-  const isOfUse = (kid: Kid) => kid.stage !== 'up' || canServe(kid) || state.listeners.length === 0
-  const kids = [...state.kids.values()].filter(isOfUse)
+  const isRelevant = (kid: Kid) =>
+    kid.stage !== 'up' || canServe(kid) || state.listeners.length === 0
+  const kids = [...state.kids.values()].filter(isRelevant)
   if (phase !== 'running' || kids.some(({ stage }) => stage === 'up')) return false
   const starting = kids.filter(({ stage }) => stage === 'pending')
   // With `reloadStep: 0`, a reload has no kid for as long as the app takes to start.

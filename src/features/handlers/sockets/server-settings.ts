@@ -45,11 +45,11 @@ function applySettings(server: WithSettings, socket: ConnectionSocket): void {
  */
 const zeroDropsAll = Number.parseInt(process.versions.node, 10) >= 21
 
-/** Whether the server's `blockList` has the client. It does not apply to Unix sockets. */
+/** Whether the client is on the server's `blockList`, which does not apply to Unix sockets. */
 function isBlocked({ blockList }: Server & { blockList?: BlockList }, socket: Socket): boolean {
   if (!blockList || socket.localAddress === undefined) return false
   const { remoteAddress } = socket
-  // A client that has reset its connection has no address any more, but its data can be read.
+  // After a reset the client has no address, but its data can still be read, so block it.
   if (remoteAddress === undefined) return true
   return blockList.check(remoteAddress, remoteAddress.includes(':') ? 'ipv6' : 'ipv4')
 }

@@ -1,6 +1,6 @@
 /**
- * Publishes on the diagnostics channels of `net.Server` what Node.js would, had it opened the
- * listener.
+ * Publishes the diagnostics_channel messages that `net.Server` would publish if Node.js had opened
+ * the listener.
  */
 
 import { channel } from 'node:diagnostics_channel'
@@ -17,9 +17,12 @@ export function publishSocket(socket: Socket): void {
   if (socketChannel.hasSubscribers) socketChannel.publish({ socket })
 }
 
-/** Start and outcome come together: Node.js itself publishes both for what is left to it. */
-export function publishListen(server: Server, asked: ListenRequest, error?: Error): void {
-  const { callback: _, options, ...address } = asked
+/**
+ * Publishes the start and the result together. Node.js publishes both for listeners that it opens
+ * itself.
+ */
+export function publishListen(server: Server, request: ListenRequest, error?: Error): void {
+  const { callback: _, options, ...address } = request
   listenStart.publish({ server, options: options ?? address })
   if (error === undefined) listenEnd.publish({ server })
   else listenError.publish({ server, error })

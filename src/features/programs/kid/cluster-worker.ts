@@ -20,9 +20,9 @@ export function emulateClusterWorker(
   send: (...args: unknown[]) => boolean,
   disconnect: () => void,
 ): void {
-  Object.assign(process, { send, connected: true, disconnect: disconnect })
+  Object.assign(process, { send, connected: true, disconnect })
   const workerFields = { id, process, exitedAfterDisconnect: false }
-  const workerMethods = { kill: disconnect, destroy: disconnect, disconnect: disconnect }
+  const workerMethods = { kill: disconnect, destroy: disconnect, disconnect }
   setRole(isPrimary)
   Reflect.set(cluster, 'worker', Object.assign(new Worker(), workerFields, workerMethods))
   forceExclusiveUdpBind()

@@ -1,6 +1,6 @@
 /**
- * The cluster of node:cluster that a program sees: all kids are in it, and the first is its
- * primary. One for each program.
+ * Emulates node:cluster for a program: all kids are members, and the first is the primary. One
+ * instance per process.
  */
 
 import cluster from 'node:cluster'
@@ -11,117 +11,121 @@ import { summarizeError } from '../../../common/errors.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import { ChannelError } from '../../messages/ipc/errors.js'
 import {
-  dismissType,
-  listensType,
-  type MemberNews,
+  fromKidPrefix,
+  type MemberEvent,
   type MemberRole,
-  memberType,
-  saidBy,
-  saidTo,
+  memberEventType,
+  replaceKidType,
+  subscribeType,
+  toKidPrefix,
 } from '../cluster.js'
 import { emulateClusterWorker } from './cluster-worker.js'
-import { Members, whenHeard } from './members.js'
+import { Members, onMessageListenerAdded } from './members.js'
 
-/** What a kid is in the cluster. */
+/** A kid's identity in the cluster, and its message channel. */
 export interface Role extends Pick<MemberRole, 'id' | 'isPrimary'> {
-  /** To the parent, if that passes on messages. Parents of earlier releases do not. */
+  /**
+   * The channel to the parent. Undefined for parents of earlier releases, which relay no messages.
+   */
   readonly channel?: Channel | undefined
 }
 
-/** Hears what the program tells its cluster. */
+/** Callbacks for the program's calls to the cluster API. */
 export interface ClusterEvents {
-  /** The program is ready, as it says to pm2: `process.send('ready')`. */
+  /** The program has called `process.send('ready')`, as for pm2. */
   ready(): void
-  /** The program wants to leave the cluster. */
+  /** The program has disconnected from the cluster. */
   leave(): void
 }
 
-/** How many messages may wait until the program listens for them. */
-const mostEarly = 1_000
+/** How many messages are buffered until the program adds a listener. */
+const maxBufferedMessages = 1_000
 
 export class ProgramCluster {
   readonly #role: Role
   readonly #events: ClusterEvents
   readonly #members: Members | undefined
-  readonly #heard = new Set<boolean>()
-  /** Messages to which nobody has listened yet. */
-  readonly #unheard: unknown[] = []
+  readonly #subscriptions = new Set<boolean>()
+  /** Messages that arrived before the program added a listener. */
+  readonly #buffered: unknown[] = []
   #hasForked = false
-  #hasComplained = false
+  #hasWarned = false
 
   /** Call it before the program runs. */
   constructor(role: Role, events: ClusterEvents) {
     this.#role = role
     this.#events = events
     const { id, isPrimary, channel } = role
-    emulateClusterWorker(id, isPrimary, (...args) => this.#say(args), events.leave)
+    emulateClusterWorker(id, isPrimary, (...args) => this.#processSend(args), events.leave)
     if (channel === undefined) return
-    channel.onAny((data, type) => this.#hear(type, data))
-    whenHeard(process, () => this.#listen(false))
+    channel.onAny((data, type) => this.#onMessage(type, data))
+    onMessageListenerAdded(process, () => this.#subscribe(false))
     const own = Reflect.get(cluster, 'worker') as EventEmitter
-    whenHeard(own, () => this.#listen(false))
+    onMessageListenerAdded(own, () => this.#subscribe(false))
     if (!isPrimary) return
-    whenHeard(cluster, () => this.#listen(true))
+    onMessageListenerAdded(cluster, () => this.#subscribe(true))
     this.#members = new Members({
-      send: (to, args) => this.#send(`${saidTo}${to}`, args),
-      dismiss: (which) => this.#tell(dismissType, which),
-      listens: () => this.#listen(true),
+      send: (to, args) => this.#send(`${toKidPrefix}${to}`, args),
+      dismiss: (kid) => this.#notifyParent(replaceKidType, kid),
+      listens: () => this.#subscribe(true),
     })
   }
 
-  /** The program forks, so its cluster is the real one from now on. Only `process.send` stays. */
+  /**
+   * Ends the emulation when the program forks and so uses the real cluster. `process.send` stays.
+   */
   dissolve(): void {
     this.#hasForked = true
     this.#members?.clear()
     Reflect.deleteProperty(cluster, 'worker')
   }
 
-  #hear(type: string, data: unknown): void {
+  #onMessage(type: string, data: unknown): void {
     if (this.#hasForked) return
-    if (type === memberType) this.#members?.take(data as MemberNews)
-    else if (type.startsWith(saidTo)) this.#emit(data)
-    else if (type.startsWith(saidBy)) {
-      const from = Number(type.slice(saidBy.length))
+    if (type === memberEventType) this.#members?.take(data as MemberEvent)
+    else if (type.startsWith(toKidPrefix)) this.#emit(data)
+    else if (type.startsWith(fromKidPrefix)) {
+      const from = Number(type.slice(fromKidPrefix.length))
       this.#members?.hear(from, data)
-      // pm2's 'ready' is for the primary's cluster alone.
+      // pm2's 'ready' is emitted only on the primary's `cluster` object.
       if (from !== this.#role.id && data !== 'ready') this.#emit(data)
     }
   }
 
-  /** As in Node.js, a message waits until somebody listens. */
+  /** As in Node.js, a message is buffered until there is a listener. */
   #emit(message: unknown): void {
-    if (!this.#heard.has(false)) {
-      if (this.#unheard.length < mostEarly) this.#unheard.push(message)
+    if (!this.#subscriptions.has(false)) {
+      if (this.#buffered.length < maxBufferedMessages) this.#buffered.push(message)
       return
     }
     process.emit('message', message, undefined)
     ;(Reflect.get(cluster, 'worker') as EventEmitter).emit('message', message, undefined)
   }
 
-  /** `process.send`. */
-  #say(args: readonly unknown[]): boolean {
+  /** Implements `process.send`. */
+  #processSend(args: readonly unknown[]): boolean {
     if (args[0] === 'ready') this.#events.ready()
-    return this.#send(`${saidBy}${this.#role.id}`, args)
+    return this.#send(`${fromKidPrefix}${this.#role.id}`, args)
   }
 
-  /** Sends the first of the arguments. The last may be called when that is done. */
+  /** Sends the first argument. The last one may be a completion callback. */
   #send(type: string, args: readonly unknown[]): boolean {
     const [message, handle] = args
     const last = args.at(-1)
     const done = typeof last === 'function' ? last : undefined
-    const failure = isSocket(handle) ? noSockets : this.#pass(type, message)
+    const failure = isSocket(handle) ? cannotSendSocketMessage : this.#trySend(type, message)
     if (failure === undefined) {
       if (done !== undefined) process.nextTick(done, null)
       return true
     }
     if (done !== undefined) process.nextTick(done, new Error(failure))
-    if (!this.#hasComplained) process.stderr.write(`${failure}\n`)
-    this.#hasComplained = true
+    if (!this.#hasWarned) process.stderr.write(`${failure}\n`)
+    this.#hasWarned = true
     return false
   }
 
-  /** Returns why the message cannot be sent. */
-  #pass(type: string, message: unknown): string | undefined {
+  /** Returns an error text if the message cannot be sent. */
+  #trySend(type: string, message: unknown): string | undefined {
     try {
       this.#role.channel?.sendToAll(type, message)
       return undefined
@@ -131,28 +135,28 @@ export class ProgramCluster {
     }
   }
 
-  /** Tells the parent something to which no answer matters. */
-  #tell(type: string, data: unknown): void {
+  /** Sends a request to the parent, and ignores the reply. */
+  #notifyParent(type: string, data: unknown): void {
     this.#role.channel?.ask(type, data).catch(() => {})
   }
 
-  /** The parent passes on nothing to which nobody listens. */
-  #listen(asPrimary: boolean): void {
-    if (this.#heard.has(asPrimary)) return
-    this.#heard.add(asPrimary)
-    this.#tell(listensType, asPrimary)
-    // The listener is added when this call has ended.
+  /** Subscribes at the parent, which relays messages only to kids that have a listener. */
+  #subscribe(asPrimary: boolean): void {
+    if (this.#subscriptions.has(asPrimary)) return
+    this.#subscriptions.add(asPrimary)
+    this.#notifyParent(subscribeType, asPrimary)
+    // `newListener` fires before the listener is added, so flush the buffer in the next tick.
     if (!asPrimary) {
       process.nextTick(() => {
-        for (const message of this.#unheard.splice(0)) this.#emit(message)
+        for (const message of this.#buffered.splice(0)) this.#emit(message)
       })
     }
   }
 }
 
-const noSockets =
+const cannotSendSocketMessage =
   'no socket can be sent to another kid, as @socket.io/sticky does: leave it out, and let clients use WebSockets alone'
 
-function isSocket(given: unknown): boolean {
-  return [Socket, Server, DatagramSocket].some((kind) => given instanceof kind)
+function isSocket(value: unknown): boolean {
+  return [Socket, Server, DatagramSocket].some((kind) => value instanceof kind)
 }

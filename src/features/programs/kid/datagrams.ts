@@ -7,7 +7,7 @@ interface UdpState {
   reuseAddr: boolean | undefined
 }
 
-/** undefined if this Node.js keeps it elsewhere. */
+/** Returns undefined if this version of Node.js stores the state elsewhere. */
 export function getUdpState(socket: Socket): UdpState | undefined {
   const symbols = Object.getOwnPropertySymbols(socket)
   const key = symbols.find(({ description }) => description === 'state symbol')
@@ -22,7 +22,7 @@ export function getUdpState(socket: Socket): UdpState | undefined {
  */
 export function shareFixedUdpPorts(): void {
   const explicit = new WeakMap<UdpState, boolean | undefined>()
-  // Only recent versions of Node.js have the second.
+  // Only recent versions of Node.js have `bindSync`.
   for (const name of ['bind', 'bindSync']) {
     const bind: unknown = Reflect.get(Socket.prototype, name)
     if (typeof bind !== 'function') continue

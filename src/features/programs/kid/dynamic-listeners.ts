@@ -3,7 +3,7 @@
  * option `listen` is empty.
  */
 
-import type { ListenOptions, Server } from 'node:net'
+import { type ListenOptions, type Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import type { Inheritance } from '../../../kid/runtime/loop/inheritance.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
@@ -16,11 +16,10 @@ import {
 } from '../listen-requests.js'
 import type { ListenRequest } from './listen-arguments.js'
 import type { Claim, ListenerAddress, ListenerClaims } from './listener-claims.js'
-import { PortProbes } from './port-probes.js'
 import { requestSync } from './request-channel.js'
 
 /** Stands in for the reply of a dead parent. The kid is about to exit anyway. */
-const noAnswer: ListenerReply = { type: 'alone' }
+const noReply: ListenerReply = { type: 'alone' }
 
 /** The port for an exported app if `PORT` is not set. */
 const defaultPort = 8_000
@@ -43,7 +42,7 @@ export class DynamicListeners implements ListenerClaims {
   readonly #inherited: readonly InheritedListener[]
   /** Listeners that other kids serve and this program has not claimed yet. */
   readonly #expected: Set<number>
-  /** Only if other kids have opened ports before. */
+  /** Set only if other kids have already opened ports. */
   readonly #probes: PortProbes | undefined
   #isForExport = false
 
@@ -83,13 +82,13 @@ export class DynamicListeners implements ListenerClaims {
     // A bare port means loopback.
     const address =
       this.#isForExport && request.host === undefined ? `${request.port}` : formatAddress(wanted)
-    const answer = this.#sendRequest({ type, address })
-    if (answer.type === 'alone') {
-      if (answer.isFull) process.stderr.write(`${formatUnsharedWarning(address, answer.max)}\n`)
+    const reply = this.#sendRequest({ type, address })
+    if (reply.type === 'alone') {
+      if (reply.isFull) process.stderr.write(`${formatUnsharedWarning(address, reply.max)}\n`)
       return 'alone'
     }
-    if (answer.type === 'failed') return { code: answer.code }
-    return answer.places.map(({ listener, spare }) => {
+    if (reply.type === 'failed') return { code: reply.code }
+    return reply.places.map(({ listener, spare }) => {
       this.#expected.delete(listener)
       const inherited =
         this.#inherited[listener] ?? this.#listenerFromSpare(listener, spare as number)
@@ -120,7 +119,7 @@ export class DynamicListeners implements ListenerClaims {
     }
   }
 
-  /** The ports of the server that the program has not asked for. */
+  /** The inherited ports that the program has not claimed. */
   #unclaimedPorts(): number[] {
     return this.#inherited
       .filter(({ number, address }) => !(number in this.#listeners || address.startsWith('unix:')))
@@ -137,9 +136,9 @@ export class DynamicListeners implements ListenerClaims {
    * Blocks until the parent replies, because `server.address()` must be correct as soon as
    * `listen()` returns.
    */
-  #sendRequest(question: ListenerRequest): ListenerReply {
+  #sendRequest(request: ListenerRequest): ListenerReply {
     return (
-      requestSync<ListenerReply>(this.#settings.pipes, formatListenerRequest(question)) ?? noAnswer
+      requestSync<ListenerReply>(this.#settings.pipes, formatListenerRequest(request)) ?? noReply
     )
   }
 }
@@ -160,4 +159,46 @@ function formatAddress({ path, host, port, fd, options = {} }: ListenRequest): s
   const bindHost = host || '::'
   if (bindHost === '::' && options.ipv6Only) return `[::]:${port}?ipv6only=1`
   return `${bindHost.includes(':') ? `[${bindHost}]` : bindHost}:${port}`
+}
+
+/*
+ * Detects a program that connects to one of the server's own ports to test whether it is in use.
+ */
+
+/** A `listen(0)` this long after a probe is considered unrelated. */
+const maxProbeAgeMs = 2_000
+
+/*
+ * Some programs, such as `serve`, connect to their port first, and listen on port 0 if that
+ * succeeds. It succeeds in every kid but the first, because the parent holds the port for the same
+ * program.
+ */
+export class PortProbes {
+  #last: { readonly port: number; readonly socket: Socket; readonly at: number } | undefined
+
+  /** Wraps `connect()`: Node.js 20 publishes only the sockets of `net.connect()` on a channel. */
+  constructor(unclaimedPorts: () => readonly number[]) {
+    const probes = this
+    function onConnect(this: Socket): void {
+      const { localAddress, remoteAddress = '', remotePort: port } = this
+      const isLocal = remoteAddress === localAddress || /^(::ffff:)?127\./.test(remoteAddress)
+      if (port === undefined || !isLocal || !unclaimedPorts().includes(port)) return
+      probes.#last = { port, socket: this, at: performance.now() }
+    }
+    const { connect } = Socket.prototype
+    Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
+      // Prepended, because the program's own listener may destroy the socket and call `listen()`.
+      this.off('connect', onConnect)
+      if (unclaimedPorts().length > 0) this.prependOnceListener('connect', onConnect)
+      return Reflect.apply(connect, this, args)
+    }
+  }
+
+  /** Returns the port that was just probed, once. A connection that sent data is not a probe. */
+  takePort(): number | undefined {
+    const last = this.#last
+    this.#last = undefined
+    if (last === undefined || last.socket.bytesWritten > 0) return undefined
+    return performance.now() - last.at < maxProbeAgeMs ? last.port : undefined
+  }
 }

@@ -110,9 +110,9 @@ export class StaticListeners implements ListenerClaims {
 
   #isTaken(request: ListenRequest): boolean {
     return [...this.#taken].some(
-      ([places, earlier]) =>
+      ([listeners, earlier]) =>
         matchesAddress(request, earlier) ||
-        places.some((listener) => matchesAddress(request, listener)),
+        listeners.some((listener) => matchesAddress(request, listener)),
     )
   }
 }

@@ -1,110 +1,108 @@
-/**
- * The other kids of a program, as its primary sees them: what node:cluster has for each process of
- * a cluster.
- */
+/** Emulates `cluster.workers` for the primary: one Worker object for each other kid. */
 
 import type { ChildProcess } from 'node:child_process'
 import cluster, { Worker } from 'node:cluster'
 import { EventEmitter } from 'node:events'
-import type { MemberNews } from '../cluster.js'
+import type { MemberEvent } from '../cluster.js'
 
-/** What a primary can do with another kid. */
-export interface MemberDeeds {
-  /** Sends a message to the kid. Returns whether it keeps up. */
+/** The operations that a primary can perform on another kid. */
+export interface MemberActions {
+  /** Sends a message to the kid. Returns false if that failed. */
   send(id: number, args: readonly unknown[]): boolean
-  /** Wants the kid to leave. The pool starts a successor first. */
+  /** Requests the kid's replacement. The pool starts a successor first. */
   dismiss(id: number): void
-  /** Somebody listens for what the kids send. */
+  /** Called when the program adds a `message` listener. */
   listens(): void
 }
 
-/** Another kid. What it does with its `process` is as in Node.js. */
+/** The Worker object for another kid. As in Node.js, its methods delegate to `process`. */
 export class Member extends Worker {
-  readonly #deeds: MemberDeeds
+  readonly #actions: MemberActions
 
-  constructor(id: number, pid: number | undefined, deeds: MemberDeeds) {
+  constructor(id: number, pid: number | undefined, actions: MemberActions) {
     super()
     this.id = id
-    this.#deeds = deeds
-    // What programs use of a child process.
+    this.#actions = actions
+    // The parts of ChildProcess that programs use.
     this.process = Object.assign(new EventEmitter(), {
       pid,
       connected: pid !== undefined,
       exitCode: null,
       signalCode: null,
-      send: (...args: unknown[]) => deeds.send(id, args),
+      send: (...args: unknown[]) => actions.send(id, args),
       kill: (signal?: unknown) => this.#kill(signal),
       disconnect: () => void this.disconnect(),
     }) as unknown as ChildProcess
-    for (const emitter of [this, this.process]) whenHeard(emitter, () => deeds.listens())
+    for (const emitter of [this, this.process])
+      onMessageListenerAdded(emitter, () => actions.listens())
   }
 
   override disconnect(): this {
     this.exitedAfterDisconnect = true
-    this.#deeds.dismiss(this.id)
+    this.#actions.dismiss(this.id)
     return this
   }
 
-  /** Signal 0 only asks whether it lives. Any other ends it, and the pool decides how. */
+  /** Signal 0 only checks whether the kid is alive. Any other signal has the pool replace it. */
   #kill(signal: unknown): boolean {
     if (signal !== 0) this.disconnect()
     return !this.isDead()
   }
 }
 
-/** All other kids. Tells the program what happens to them, by the events of node:cluster. */
+/** Tracks all other kids, and emits node:cluster's events for them. */
 export class Members {
-  readonly #deeds: MemberDeeds
+  readonly #actions: MemberActions
   readonly #byId: Record<number, Member> = {}
 
-  constructor(deeds: MemberDeeds) {
-    this.#deeds = deeds
+  constructor(actions: MemberActions) {
+    this.#actions = actions
     Reflect.set(cluster, 'workers', this.#byId)
   }
 
-  /** Leaves `cluster.workers` to Node.js. */
+  /** Empties `cluster.workers`, so that the real node:cluster can use it. */
   clear(): void {
     for (const id of Object.keys(this.#byId)) delete this.#byId[Number(id)]
   }
 
-  /** A kid has sent this. */
+  /** Emits a message from kid `id`. */
   hear(id: number, message: unknown): void {
-    // It may be this kid itself, or one of the generation before.
-    const member = this.#byId[id] ?? new Member(id, undefined, this.#deeds)
+    // The sender may be this kid itself, or a kid of the previous generation.
+    const member = this.#byId[id] ?? new Member(id, undefined, this.#actions)
     for (const emitter of [member, member.process]) emitter.emit('message', message, undefined)
     cluster.emit('message', member, message, undefined)
   }
 
-  take({ is, id, pid, address, code = null, signal = null, isAsked }: MemberNews): void {
-    const member = this.#byId[id]?.process.pid === pid ? this.#byId[id] : this.#join(id, pid)
+  take({ is, id, pid, address, code = null, signal = null, isAsked }: MemberEvent): void {
+    const member = this.#byId[id]?.process.pid === pid ? this.#byId[id] : this.#add(id, pid)
     if (member === undefined) return
     if (is !== 'exit') {
-      this.#tell(member, is, ...(address === undefined ? [] : [address]))
+      this.#emit(member, is, ...(address === undefined ? [] : [address]))
       return
     }
     Object.assign(member.process, { exitCode: code, signalCode: signal, connected: false })
     member.exitedAfterDisconnect ??= isAsked === true
     delete this.#byId[id]
-    this.#tell(member, 'disconnect')
+    this.#emit(member, 'disconnect')
     member.process.emit('exit', code, signal)
-    this.#tell(member, 'exit', code, signal)
+    this.#emit(member, 'exit', code, signal)
   }
 
-  #join(id: number, pid: number | undefined): Member {
-    const member = new Member(id, pid, this.#deeds)
+  #add(id: number, pid: number | undefined): Member {
+    const member = new Member(id, pid, this.#actions)
     this.#byId[id] = member
     return member
   }
 
-  #tell(member: Member, event: string, ...details: unknown[]): void {
+  #emit(member: Member, event: string, ...details: unknown[]): void {
     member.emit(event, ...details)
     cluster.emit(event, member, ...details)
   }
 }
 
-/** Calls `tell` when somebody begins to listen for messages. */
-export function whenHeard(emitter: NodeJS.EventEmitter, tell: () => void): void {
+/** Calls `callback` whenever a `message` listener is added. */
+export function onMessageListenerAdded(emitter: NodeJS.EventEmitter, callback: () => void): void {
   emitter.on('newListener', (name) => {
-    if (name === 'message') tell()
+    if (name === 'message') callback()
   })
 }

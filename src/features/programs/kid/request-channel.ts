@@ -8,7 +8,7 @@ import {
   write,
 } from '../../../system/descriptors.js'
 
-/** How long one wait for the reply lasts. There is always another, unless the parent is dead. */
+/** The timeout of one poll for the reply. Polling repeats until the parent replies or dies. */
 const pollTimeoutMs = 1_000
 
 /** Sends a line, and blocks until the reply has come. Returns undefined if the parent has died. */

@@ -17,12 +17,12 @@ export async function importProgram(path: string, load: ImportModule): Promise<L
   // Wait until Node.js has started the program; it cannot be imported before that.
   await new Promise(setImmediate)
   const main = Reflect.has(process, Symbol.for(commonJsEntryMark)) ? process.mainModule : undefined
-  // An import would bypass the require hook that has compiled it, or run a failed module again.
+  // An import would bypass the require hook that compiled the module, or rerun a failed module.
   const namespace = main === undefined ? await load(pathToFileURL(path).href) : toNamespace(main)
   return unwrapExports(namespace) as unknown as LoadedModule
 }
 
-/** What an import of a CommonJS module would give, as far as a kid reads it. */
+/** Builds the parts of a CommonJS module's import namespace that a kid reads. */
 function toNamespace({ exports, filename, loaded }: NodeJS.Module): object {
   if (!loaded) throw new KidError(`${filename} has thrown an error while it loaded`)
   // An app may have methods with these names, as those of Feathers do. They are not hooks.

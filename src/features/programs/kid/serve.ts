@@ -51,7 +51,7 @@ const off = Number.POSITIVE_INFINITY
  * runs.
  */
 export class App {
-  /** What the program takes for node:cluster, unless it is a worker of the real one. */
+  /** The emulated node:cluster; undefined in a worker of the real one. */
   readonly #cluster: ProgramCluster | undefined
   readonly #primary: UnitPrimary | undefined
   readonly #worker: UnitWorker | undefined
@@ -119,7 +119,7 @@ export class App {
     if (isWorker) {
       shareFixedUdpPorts()
       this.#worker = new UnitWorker(ownKid, inherited, () => this.#servers.all)
-      // Otherwise such a client would be taken for a server whose answer the program awaits.
+      // Otherwise such a client would look like an outbound connection that awaits a response.
       this.#worker.onSentConnection((port) => this.#ports.add(port))
       return
     }
@@ -143,7 +143,7 @@ export class App {
     for (const { server } of this.#serverByListener.values()) this.#prepare(server)
     let startJob = () => {}
     if (this.#worker !== undefined) {
-      // Its unit waits for ports and for 'ready'.
+      // The unit as a whole waits for the ports and for 'ready'.
       await this.#worker.loaded(() => this.#serverByListener.size > 0)
       this.#events.emit('ready')
     } else if (!this.#hasClients) {
@@ -356,8 +356,8 @@ export class App {
     const member = this.#worker ?? this.#primary
     member?.onServersChanged((listener) => this.#serverFor(listener) !== undefined)
     if (!this.#isInUnit || this.#worker?.mustEnd) return
-    // As under `node`, a process of a unit exits when nothing keeps it alive. The IPC channel keeps
-    // a worker, and a job stays so that it is not run again.
+    // As under `node`, a process of a unit exits when its event loop is empty. The IPC channel
+    // keeps a worker alive. A job is kept alive so that it does not run again.
     const { commands } = this.#kid.loop
     if (this.#hasForked && (this.#serverByListener.size > 0 || !this.#hasClients)) commands.ref()
     else commands.unref()

@@ -53,7 +53,7 @@ export class ServerInterceptor {
   readonly #connectionCounts = new Map<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
   readonly #resolving = new Map<Server, ListenRequest>()
-  /** Whether a server gets only a listener with the very port or path that it asks for. */
+  /** Whether a server gets a listener only if the port or path matches exactly. */
   #isExact = false
 
   /** Patches the prototype for the whole process. Call it before the program runs. */
@@ -115,21 +115,22 @@ export class ServerInterceptor {
   }
 
   /**
-   * From now on, Node.js opens what the option `listen` does not name. Otherwise a private server
-   * of a primary would get the clients of its workers. `reopens`: also what listens already.
+   * From now on, Node.js opens every address that is not in the option `listen`. Otherwise a
+   * primary's private server would get its workers' clients. With `reopens`, this also applies to
+   * servers that already listen.
    */
   claimExactly(reopens: boolean): void {
     this.#isExact = true
     for (const listening of reopens ? [...this.#listening.values()] : []) {
       const { server, request, listeners } = listening
-      if (isExact(request, listeners)) continue
+      if (matchesExactly(request, listeners)) continue
       this.#release(listening, true)
       this.#events.unshared(request.path ?? `port ${request.port}`, server, request)
       listenExclusively(server, request)
     }
   }
 
-  /** The servers that listen at listeners of the kid. */
+  /** The servers that use the kid's shared listeners. */
   get all(): Server[] {
     return [...this.#listening.keys()]
   }
@@ -199,10 +200,10 @@ export class ServerInterceptor {
   }
 
   #claim(request: ListenRequest, server: Server): Claim {
-    // That is how a worker asks for a port of its own.
+    // This is how a cluster worker requests a private port.
     if (request.port === 0 && request.options?.exclusive && this.#isWorker) return 'alone'
     const claim = this.#claims.claim(request, server)
-    if (!this.#isExact || claim === 'alone' || 'code' in claim || isExact(request, claim))
+    if (!this.#isExact || claim === 'alone' || 'code' in claim || matchesExactly(request, claim))
       return claim
     this.#claims.release(claim, true)
     return 'alone'
@@ -229,7 +230,10 @@ export class ServerInterceptor {
   }
 }
 
-function isExact({ path, port }: ListenRequest, listeners: readonly ListenerAddress[]): boolean {
+function matchesExactly(
+  { path, port }: ListenRequest,
+  listeners: readonly ListenerAddress[],
+): boolean {
   return listeners.every((target) =>
     path === undefined ? target.port === port : target.path === path,
   )
@@ -256,10 +260,10 @@ function callOriginalListen(server: Server, args: readonly unknown[]): void {
  */
 function serverAddress(
   { listeners: [first], request }: ListeningServer,
-  isAsAsked: boolean,
+  usesRequestedPath: boolean,
 ): AddressInfo | string {
   // Node.js returns the path as it was given, which may be relative.
-  if (isAsAsked && request.path !== undefined) return request.path
+  if (usesRequestedPath && request.path !== undefined) return request.path
   const { path, host = '::', port = 0 } = first ?? request
   return path ?? { address: host, family: host.includes(':') ? 'IPv6' : 'IPv4', port }
 }

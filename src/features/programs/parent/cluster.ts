@@ -1,6 +1,5 @@
 /**
- * Passes on what the kids of a program send each other, because to the program they are a cluster.
- * One for each server.
+ * Relays messages between the kids of a program, to emulate node:cluster. One instance per server.
  */
 
 import type { Address } from 'node:cluster'
@@ -16,28 +15,28 @@ import type { ServerMessages } from '../../messages/in-parent.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import type { Frame } from '../../messages/ipc/frames.js'
 import {
-  dismissType,
-  listensType,
-  type MemberNews,
+  fromKidPrefix,
+  type MemberEvent,
   type MemberRole,
-  memberName,
-  memberType,
-  saidBy,
-  saidTo,
+  memberEnvName,
+  memberEventType,
+  replaceKidType,
+  subscribeType,
   ticketsType,
+  toKidPrefix,
 } from '../cluster.js'
 import { hasPrimary } from '../options.js'
 import { TicketKeys } from './tickets.js'
 
-/** How much of a message is shown, in characters. */
-const shown = 60
+/** How many characters of a message are logged. */
+const maxLoggedLength = 60
 
 export class Cluster implements Attached {
   readonly #server: Preforker
   readonly #channels: ReadonlyMap<number, Channel>
-  /** Kids whose programs listen for the messages of others, and those that do so as the primary. */
-  readonly #listeners = new Set<number>()
-  readonly #primaries = new Set<number>()
+  /** The kids that have subscribed to broadcasts, and those that have subscribed as the primary. */
+  readonly #subscribers = new Set<number>()
+  readonly #primarySubscribers = new Set<number>()
   readonly #tickets = new TicketKeys()
   readonly #pids = new Map<number, number>()
   #hasWarned = false
@@ -51,7 +50,7 @@ export class Cluster implements Attached {
     messages.relay = (kid, frame) => this.#isProgram(kid) && this.#relay(kid, frame)
   }
 
-  /** A reload may bring a program, or a handler in its place. */
+  /** Checked per generation, because a reload may switch between a program and a handler. */
   #isProgram(kid: number): boolean {
     const record = this.#kid(kid)
     const options = record && this.#server.parent?.optionsOf(record.generation)
@@ -64,98 +63,99 @@ export class Cluster implements Attached {
     const member: MemberRole = { id, isPrimary: isPrimary && hasPrimary(options) }
     return {
       env: () => ({
-        // Programs that ran under pm2 tell their processes apart by this.
+        // Programs written for pm2 use this to distinguish their processes.
         NODE_APP_INSTANCE: String(index),
-        ...(options.messages === 'on' && { [memberName]: JSON.stringify(member) }),
+        ...(options.messages === 'on' && { [memberEnvName]: JSON.stringify(member) }),
       }),
     }
   }
 
-  /** Answers what a kid asks of the cluster. */
+  /** Registers the handlers for a kid's cluster requests. */
   #connect(kid: number, channel: Channel): void {
-    channel.answer(listensType, (asPrimary) => {
-      if (asPrimary !== true) this.#listeners.add(kid)
-      else if (this.#kid(kid)?.isPrimary) this.#primaries.add(kid)
+    channel.answer(subscribeType, (asPrimary) => {
+      if (asPrimary !== true) this.#subscribers.add(kid)
+      else if (this.#kid(kid)?.isPrimary) this.#primarySubscribers.add(kid)
     })
-    channel.answer(ticketsType, (said) => {
-      return this.#tickets.resolveKey(this.#kid(kid)?.generation ?? 0, said)
+    channel.answer(ticketsType, (data) => {
+      return this.#tickets.resolveKey(this.#kid(kid)?.generation ?? 0, data)
     })
-    channel.answer(dismissType, (other) => {
-      // What a primary does to the others while it ends itself does not count: its successor has
-      // them.
-      const { replaceReason: outgoing, stage } = this.#kid(kid) ?? {}
-      const mayDismiss = outgoing === '' && stage === 'up'
-      if (mayDismiss && this.#looksAfter(kid, Number(other))) {
+    channel.answer(replaceKidType, (other) => {
+      // Ignore a primary that is being replaced: the other kids now belong to its successor.
+      const { replaceReason, stage } = this.#kid(kid) ?? {}
+      const mayReplace = replaceReason === '' && stage === 'up'
+      if (mayReplace && this.#isPrimaryOf(kid, Number(other))) {
         this.#server.parent?.dispatch({ type: 'recycle', kid: Number(other) })
       }
     })
   }
 
-  /** Whether the frame was for the cluster. Then it was passed on, or nobody listens. */
+  /** Relays a cluster message to its subscribers, if any. Returns false for any other frame. */
   #relay(kid: number, { type, forwarded, data }: Frame): boolean {
-    const isToOne = type.startsWith(saidTo)
-    if (!isToOne && type !== `${saidBy}${kid}`) return false
-    // A primary that has forked takes `process.send` for a supervisor's, and reports to it in vain.
+    const isDirect = type.startsWith(toKidPrefix)
+    if (!isDirect && type !== `${fromKidPrefix}${kid}`) return false
+    // A primary that has forked assumes that `process.send` reaches a supervisor. Drop the message.
     if (this.#kid(kid)?.unit !== undefined) return true
     const frame = [forwarded as Buffer]
-    const targets = isToOne
-      ? this.#one(kid, Number(type.slice(saidTo.length)))
-      : this.#all(kid, data)
+    const targets = isDirect
+      ? this.#directRecipients(kid, Number(type.slice(toKidPrefix.length)))
+      : this.#broadcastRecipients(kid, data)
     for (const target of targets) this.#channels.get(target)?.sendFrame(frame)
-    if (!isToOne && targets.length === 0 && data !== 'ready') this.#warn(kid, data)
+    if (!isDirect && targets.length === 0 && data !== 'ready') this.#warnUndelivered(kid, data)
     return true
   }
 
   spawned(kid: number, pid: number): void {
     this.#pids.set(kid, pid)
     const record = this.#kid(kid)
-    if (!record?.isPrimary) this.#tell({ is: 'online', id: kid, pid })
+    if (!record?.isPrimary) this.#notifyPrimary({ is: 'online', id: kid, pid })
   }
 
-  onEvent(news: ReportedEffect): void {
-    if (news.type !== 'up') return
-    const { kid } = news
+  onEvent(event: ReportedEffect): void {
+    if (event.type !== 'up') return
+    const { kid } = event
     if (this.#kid(kid)?.isPrimary) {
-      // It has not heard of those that came before it.
+      // A new primary has missed the events of kids that were spawned before it.
       for (const [id, pid] of this.#pids) {
-        if (this.#primaryFor(id)?.number === kid) this.#tell({ is: 'online', id, pid })
+        if (this.#primaryFor(id)?.number === kid) this.#notifyPrimary({ is: 'online', id, pid })
       }
     } else {
       const address = memberAddressOf(this.#server.address)
-      this.#tell({ is: 'listening', id: kid, pid: this.#pids.get(kid), address })
+      this.#notifyPrimary({ is: 'listening', id: kid, pid: this.#pids.get(kid), address })
     }
   }
 
   ended(kid: number, { code, signal, wasRequested: isAsked = false }: KidExit): void {
-    this.#tell({ is: 'exit', id: kid, pid: this.#pids.get(kid), code, signal, isAsked })
+    this.#notifyPrimary({ is: 'exit', id: kid, pid: this.#pids.get(kid), code, signal, isAsked })
     this.#pids.delete(kid)
-    this.#listeners.delete(kid)
-    this.#primaries.delete(kid)
+    this.#subscribers.delete(kid)
+    this.#primarySubscribers.delete(kid)
   }
 
-  /** Tells the primary what happens to one of its kids. */
-  #tell(news: MemberNews): void {
-    const primary = this.#primaryFor(news.id)
-    if (primary === undefined || !this.#isMember(news.id)) return
-    this.#channels.get(primary.number)?.send(memberType, news)
-  }
-
-  /** A message of the primary for one kid. It waits there until the program listens. */
-  #one(kid: number, to: number): number[] {
-    return this.#looksAfter(kid, to) ? [to] : []
+  /** Notifies the primary of an event of one of its kids. */
+  #notifyPrimary(event: MemberEvent): void {
+    const primary = this.#primaryFor(event.id)
+    if (primary === undefined || !this.#isMember(event.id)) return
+    this.#channels.get(primary.number)?.send(memberEventType, event)
   }
 
   /**
-   * A message for the primary. All others get it too, except for pm2's 'ready', which is meant for
-   * the process manager.
+   * The recipient of a primary's message to one kid, which buffers it until the program listens.
    */
-  #all(kid: number, data: unknown): number[] {
+  #directRecipients(kid: number, to: number): number[] {
+    return this.#isPrimaryOf(kid, to) ? [to] : []
+  }
+
+  /**
+   * The recipients of a message to the primary. Other subscribers get it too, except for pm2's
+   * 'ready', which is meant for the process manager.
+   */
+  #broadcastRecipients(kid: number, data: unknown): number[] {
     const primary = this.#primaryFor(kid)
     const isPlain = data !== 'ready'
     return [...this.#channels.keys()].filter(
       (other) =>
-        (other === primary?.number && this.#primaries.has(other)) ||
-        (isPlain && other !== kid && this.#listeners.has(other)),
+        (other === primary?.number && this.#primarySubscribers.has(other)) ||
+        (isPlain && other !== kid && this.#subscribers.has(other)),
     )
   }
 
@@ -165,11 +165,11 @@ export class Cluster implements Attached {
     return parent && primaryOf(parent.state, this.#kid(kid)?.isCanary)
   }
 
-  #looksAfter(primary: number, kid: number): boolean {
+  #isPrimaryOf(primary: number, kid: number): boolean {
     return this.#primaryFor(kid)?.number === primary && this.#isMember(kid)
   }
 
-  /** Whether the present primary looks after this kid: it is another one of the same generation. */
+  /** Whether a kid belongs to the current primary: it is another kid of the same generation. */
   #isMember(kid: number): boolean {
     const primary = this.#primaryFor(kid)
     const record = this.#kid(kid)
@@ -180,11 +180,11 @@ export class Cluster implements Attached {
     return this.#server.parent?.state.kids.get(number)
   }
 
-  #warn(kid: number, data: unknown): void {
+  #warnUndelivered(kid: number, data: unknown): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
     const text = JSON.stringify(data) ?? ''
-    const start = text.length > shown ? `${text.slice(0, shown)}...` : text
+    const start = text.length > maxLoggedLength ? `${text.slice(0, maxLoggedLength)}...` : text
     this.#server.log.warn(`kid ${kid} sends messages by process.send that nobody takes: ${start}`)
   }
 }

@@ -29,9 +29,13 @@ import { openListener } from '../../../system/sockets/open-listener.js'
 import { openListeners } from '../../../system/sockets/open-listeners.js'
 import { addBackupLink, restoreFromBackupLink } from '../../../system/sockets/socket-file.js'
 import { maxSharedListeners, UnboundSockets } from '../../../system/sockets/unbound.js'
-import type { ListenerReply, ListenerRequest } from '../listen-requests.js'
-import { AddressChanges } from './address-changes.js'
-import { openListenPipes } from './listen-pipes.js'
+import {
+  type ListenerReply,
+  type ListenerRequest,
+  maxListenRequestBytes,
+  parseListenerRequest,
+} from '../listen-requests.js'
+import { openRequestPipes } from './request-pipes.js'
 
 export class ProgramListeners {
   readonly sockets = new UnboundSockets()
@@ -43,7 +47,7 @@ export class ProgramListeners {
   readonly #isTrial: boolean
   /** For each listener, the id of the inherited unbound socket that it was made from. */
   readonly #spares = new Map<ListenerNumber, number>()
-  /** Which kid has opened each listener of `listen(0)`. */
+  /** The kid that opened each `listen(0)` listener. */
   readonly #openers = new Map<ListenerNumber, KidNumber>()
   /** Serializes requests, because two kids may ask for the same address at once. */
   #queue: Promise<unknown> = Promise.resolve()
@@ -65,7 +69,8 @@ export class ProgramListeners {
       (request) => this.#enqueue(kid, request),
       (detail) => this.#parent.dispatch({ type: 'broke', kid, detail }),
     )
-    // A worker gets the sockets of its primary, and its unit waits for the usual ports.
+    // A worker inherits the spare sockets from its primary, and the unit waits for the expected
+    // ports.
     const free = workerOf === undefined ? this.sockets.free : []
     const usual = workerOf === undefined ? this.#commonListeners() : []
     const { state } = this.#parent
@@ -125,7 +130,7 @@ export class ProgramListeners {
       const { type, listener } = request
       // The number is untrusted. A kid may free only a listener that its program has claimed.
       const { listensAt, stage } = state.kids.get(kid) ?? {}
-      // The program has looked for a free port, as get-port does. Now that port must be free.
+      // The program has searched for a free port, as get-port does, so release that port at once.
       const wasProbe = stage === 'pending' && this.#openers.get(listener) === kid
       const immediately = (type === 'free' || wasProbe) && listensAt?.has(listener) === true
       if (listener < state.listeners.length) this.#close(kid, listener, immediately)
@@ -168,30 +173,30 @@ export class ProgramListeners {
   }
 
   /**
-   * The first `listen(0)` of each kid shares one listener, which never is one with a fixed port. A
-   * listener's name is the address that was asked for, and survives an upgrade.
+   * The first `listen(0)` calls of all kids share one listener, never one with a fixed port. It is
+   * found by its name, which is the requested address and survives an upgrade.
    */
   async #openAnyPort(kid: KidNumber, address: TcpAddress): Promise<ListenerReply> {
     const { state, listeners, options } = this.#parent
-    const isAlike = ({ name }: SocketAddress) => name === address.name
+    const hasSameName = ({ name }: SocketAddress) => name === address.name
     const own = state.kids.get(kid)
     // A primary and its workers never share such a port.
     const counterparts = [...state.kids.values()].filter(
       ({ number, workerOf }) => workerOf === kid || number === own?.workerOf,
     )
-    const [shared] = this.#findListeners(isAlike).filter((number) =>
+    const [shared] = this.#findListeners(hasSameName).filter((number) =>
       counterparts.every(({ listensAt }) => !listensAt?.has(number)),
     )
     if (shared !== undefined) return this.#replyWith([shared])
-    // If a kid of the same release is up without such a port, the program only looks for a free
-    // one.
+    // If a kid of the same release is up without such a port, the program is only searching for a
+    // free one.
     const isServing = (other: Kid) =>
       other.stage === 'up' && other.generation === own?.generation && !isWorker(own)
     if ([...state.kids.values()].some((other) => other.number !== kid && isServing(other))) {
       return { type: 'alone' }
     }
-    // Otherwise such a search would use up a socket in every reload.
-    for (const number of this.#findListeners(isAlike, false)) {
+    // Reuse a closed listener, or such a search would use up a socket in every reload.
+    for (const number of this.#findListeners(hasSameName, false)) {
       const reopened = reopenOnNewPort(listeners[number] as Listener, options.backlog)
       if (reopened === undefined) continue
       listeners[number] = reopened
@@ -226,7 +231,7 @@ export class ProgramListeners {
     if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'alone' }
     if (address.kind === 'tcp') {
       if (address.port !== 0) return this.#openTcp(kid, address)
-      // A further port is for the program's own use, and its clients must reach this very process.
+      // A further port is private to the program, so its clients must reach this process.
       return isFirst ? this.#openAnyPort(kid, address) : { type: 'alone' }
     }
     const formatted = formatListenAddress(address)
@@ -315,8 +320,8 @@ export function portWaitInReload(
   const up = [...kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
   const newest = generations.canary?.generation ?? generations.current
   // The kid of a promoted canary is replaced like an old one.
-  const isOld = ({ generation, replaceReason: outgoing }: Kid) =>
-    generation !== newest || outgoing === 'reload'
+  const isOld = ({ generation, replaceReason }: Kid) =>
+    generation !== newest || replaceReason === 'reload'
   return up.length > 0 && up.every(isOld) ? waitMs : undefined
 }
 
@@ -334,4 +339,73 @@ function freeAddressLike(address: ListenAddress): ListenAddress {
 function isPrivileged(port: number): boolean {
   const first = readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start')
   return port > 0 && port < Number(first === '' ? 1_024 : first)
+}
+
+/*
+ * Warns when a program requests a different address on a port that is already open, which needs a
+ * restart.
+ */
+
+/*
+ * The kernel does not allow 127.0.0.1:80 next to 0.0.0.0:80, and closing the old socket would reset
+ * its clients. So the program gets the old socket. Many programs first probe their port on several
+ * addresses, so only the requests that a kid still holds when it is up count.
+ */
+export class AddressChanges {
+  /** The addresses that each kid has requested, per listener. */
+  readonly #requested = new Map<KidNumber, Map<ListenerNumber, string[]>>()
+  #warned = { generation: 0, texts: new Set<string>() }
+
+  onListen(kid: KidNumber, listener: ListenerNumber, address: string): void {
+    const byListener = this.#requested.get(kid) ?? new Map<ListenerNumber, string[]>()
+    // Bounded, because a kid can send any number of requests.
+    const addresses = [...(byListener.get(listener) ?? []).slice(0, 3), address]
+    this.#requested.set(kid, byListener.set(listener, addresses))
+  }
+
+  onClose(kid: KidNumber, listener: ListenerNumber): void {
+    this.#requested.get(kid)?.delete(listener)
+  }
+
+  /** Returns the warnings that have not been returned yet in this generation. */
+  takeWarnings({ state, listeners }: Parent): string[] {
+    const warnings: string[] = []
+    for (const [number, byListener] of this.#requested) {
+      const kid = state.kids.get(number)
+      if (kid === undefined) this.#requested.delete(number)
+      if (kid?.stage !== 'up' || kid.generation !== state.generations.current) continue
+      if (this.#warned.generation !== kid.generation) {
+        this.#warned = { generation: kid.generation, texts: new Set() }
+      }
+      for (const [listener, addresses] of byListener) {
+        const openAddress = formatListenAddress((listeners[listener] as Listener).address)
+        if (addresses.includes(openAddress) || this.#warned.texts.has(openAddress)) continue
+        this.#warned.texts.add(openAddress)
+        warnings.push(
+          `the program asks for ${addresses.join(' and ')}, but the server still listens on ${openAddress}: changing the address on the same port requires a restart`,
+        )
+      }
+    }
+    return warnings
+  }
+}
+
+/* The parent's end of the two pipes on which a program's kid requests listeners. */
+
+/**
+ * `handleRequest` resolves with the reply. If the kid sends an invalid request, `onProtocolError`
+ * gets the explanation.
+ */
+export function openListenPipes(
+  open: OpenPipe,
+  handleRequest: (request: ListenerRequest) => Promise<ListenerReply>,
+  onProtocolError: (detail: string) => void,
+) {
+  return openRequestPipes(open, {
+    subject: 'listen request',
+    maxBytes: maxListenRequestBytes,
+    parse: parseListenerRequest,
+    handle: handleRequest,
+    broke: onProtocolError,
+  })
 }

@@ -1,4 +1,6 @@
-/** Two pipes on which a kid sends a request and blocks until the reply has come. A line each. */
+/**
+ * Two pipes on which a kid sends a one-line request, and blocks until the one-line reply arrives.
+ */
 
 import { OutputPipe } from '../../../parent/kids/output-pipe.js'
 import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
@@ -6,19 +8,20 @@ import { type OpenPipe, openPipePair } from '../../../parent/kids/spawn/pipes.js
 import { close, setNonBlocking, write } from '../../../system/descriptors.js'
 
 export interface RequestHandler<Request> {
-  /** What a request is called in the log. */
+  /** The name of such a request in log messages. */
   readonly subject: string
   readonly maxBytes: number
-  /** Returns undefined for a line that is no request. */
+  /** Returns undefined for an invalid line. */
   parse(line: string): Request | undefined
   /** Never rejects. The reply is written as JSON. */
   handle(request: Request): Promise<unknown>
-  /** The kid has sent something else, as `detail` says. */
+  /** Called if the kid sends an invalid request. `detail` is the explanation for the log. */
   broke(detail: string): void
 }
 
 /**
- * Opens them as `openPipePair` does. The kid gets two ends: for its requests, and for the replies.
+ * Opens the pipes with `openPipePair`. The kid gets the write end for requests and the read end for
+ * replies.
  */
 export function openRequestPipes<Request>(open: OpenPipe, handler: RequestHandler<Request>) {
   const { down, up } = openPipePair(open)
@@ -37,8 +40,7 @@ export function openRequestPipes<Request>(open: OpenPipe, handler: RequestHandle
       return
     }
     void handler.handle(request).then((reply) => {
-      // A kid sends one request at a time, so there is room in the pipe. If it has died, nobody
-      // waits.
+      // A kid sends one request at a time, so the pipe has room. A dead kid needs no reply.
       if (!isClosed) write(replyFd, Buffer.from(`${JSON.stringify(reply)}\n`))
     })
   }

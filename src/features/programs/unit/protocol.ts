@@ -1,6 +1,5 @@
 /**
- * The requests that the processes of a unit send their parent, and its replies. A line of JSON
- * each.
+ * The requests from a unit's processes to the parent, and its replies. Each is one line of JSON.
  */
 
 import { constants } from 'node:os'
@@ -21,44 +20,46 @@ export type UnitRequest =
       readonly index: number
       readonly listeners: readonly number[]
     }
-  /** It has forked. */
+  /** The primary has spawned a worker. */
   | { readonly type: 'spawned'; readonly kid: number; readonly pid: number }
-  /** It has reaped a worker, or could not spawn it. */
+  /** The primary has reaped a worker, or could not spawn it. */
   | ({ readonly type: 'exit'; readonly kid: number } & WorkerExit)
   /** The primary or one of its workers has called `process.send('ready')`. */
   | { readonly type: 'ready'; readonly kid: number }
-  /** The sender serves one of the listeners that the option `listen` names, or no longer does. */
+  /** The sender has started or stopped serving a listener from the option `listen`. */
   | { readonly type: 'listens'; readonly listener: number; readonly on: boolean }
 
 export interface WorkerExit {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
-  /** The program has not asked for this end. */
+  /** The program did not request this exit. */
   readonly isCrash: boolean
   /** The program has forked again since the worker disconnected. */
   readonly isReplaced: boolean
 }
 
-/** What makes a new process a kid. */
+/** Everything that a primary needs to start a worker as a kid. */
 export interface WorkerPlan {
   readonly kid: number
   readonly env: Readonly<Record<string, string>>
-  /** The flags of Node.js that open its inspector for the parent, and those that load our code. */
+  /** The Node.js flags that let the parent open the inspector, and those that preload our code. */
   readonly inspectorFlags: readonly string[]
   readonly preloadFlags: readonly string[]
-  /** Where the worker expects each of the parent's connections, in the order of their arrival. */
+  /** The worker's descriptor for each of the parent's connections, in order of arrival. */
   readonly pipes: readonly { readonly fd: number; readonly isNonBlocking: boolean }[]
-  /** Where it expects our code, followed by the addon; undefined if it loads them from disk. */
+  /**
+   * The worker's descriptor for the kid bundle, followed by the addon; undefined to load from disk.
+   */
   readonly programFd: number | undefined
 }
 
-/** Only a `fork` gets more than an empty object. */
+/** Empty for all requests except `fork`. */
 export interface UnitReply {
   readonly plan?: WorkerPlan
   readonly error?: string
 }
 
-/** The abstract name of the socket in a `fork`. The prefix keeps a kid from naming any other. */
+/** The abstract socket name for a `fork`. The prefix keeps a kid from naming any other socket. */
 export function socketNameOf(token: string): string {
   return `\0preforkd-fork-${token}`
 }
@@ -68,7 +69,7 @@ const isCount = (value: unknown) =>
 const isPositive = (value: unknown) => Number.isSafeInteger(value) && Number(value) > 0
 const isBoolean = (value: unknown) => typeof value === 'boolean'
 
-const fieldsOf: Record<UnitRequest['type'], Record<string, (value: unknown) => boolean>> = {
+const fieldValidators: Record<UnitRequest['type'], Record<string, (value: unknown) => boolean>> = {
   fork: {
     socket: (value) => typeof value === 'string' && /^[\w-]{1,64}$/.test(value),
     firstFd: isCount,
@@ -88,7 +89,7 @@ const fieldsOf: Record<UnitRequest['type'], Record<string, (value: unknown) => b
   listens: { listener: isCount, on: isBoolean },
 }
 
-/** Parses a line without its newline. Returns undefined if it is no valid request. */
+/** Parses a line without its newline. Returns undefined if it is invalid. */
 export function parseUnitRequest(line: string): UnitRequest | undefined {
   let request: Record<string, unknown> | null
   try {
@@ -97,8 +98,8 @@ export function parseUnitRequest(line: string): UnitRequest | undefined {
     return undefined
   }
   const type = request?.type
-  if (typeof type !== 'string' || !Object.hasOwn(fieldsOf, type)) return undefined
-  const fields = Object.entries(fieldsOf[type as UnitRequest['type']])
+  if (typeof type !== 'string' || !Object.hasOwn(fieldValidators, type)) return undefined
+  const fields = Object.entries(fieldValidators[type as UnitRequest['type']])
   return fields.every(([name, isValid]) => isValid(request?.[name]))
     ? (request as unknown as UnitRequest)
     : undefined

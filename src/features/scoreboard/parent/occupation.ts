@@ -8,10 +8,10 @@ import type { Entry } from '../entry.js'
 const maxNamedRequests = 3
 
 /** The label is empty if the kid has no requests. */
-export function describeOccupation({ running, culprit: guilty }: Entry): KidActivity {
-  if (guilty !== undefined) {
+export function describeOccupation({ running, culprit }: Entry): KidActivity {
+  if (culprit !== undefined) {
     const others = running.length === 1 ? '' : `, and ${running.length - 1} more`
-    const label = `${escapeInvisible(guilty.text)}, whose connection raised an error${others}`
+    const label = `${escapeInvisible(culprit.text)}, whose connection raised an error${others}`
     return { label, tasks: running }
   }
   const named = running.slice(0, maxNamedRequests).map(({ text }) => escapeInvisible(text))

@@ -9,12 +9,6 @@ import type { ArraySet } from '../handler/array-set.js'
 import type { KidListener } from '../handler/handler.js'
 import { returnSlot } from '../scheduler/scheduler.js'
 import type * as scheduler from '../scheduler/types.js'
-import {
-  killDeadlineShare,
-  maxWorkAfterDisconnectMs,
-  stopGraceMs,
-  workPollIntervalMs,
-} from './app-deadlines.js'
 import type { Inheritance } from './inheritance.js'
 import { isHttpRequest, type Overload } from './overload.js'
 import type { ParkedLimit } from './parked-limit.js'
@@ -433,3 +427,19 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     if (this.fd === undefined || !this.#owner.world.isReadable(this.fd)) this.#expire()
   }
 }
+
+/* How long an app may keep a slot after its client has disconnected. */
+
+/** How long the app may keep working, and how often to check whether it is done. */
+export const maxWorkAfterDisconnectMs = 30_000
+export const workPollIntervalMs = 10
+/**
+ * How long an app gets to stop after `connectionTimeout`. Must be under a second, after which the
+ * parent kills a kid that has not reported the end.
+ */
+export const stopGraceMs = 500
+/**
+ * With one slot, the parent kills the kid right at the timeout. So the slot is released after this
+ * share of it.
+ */
+export const killDeadlineShare = 0.9

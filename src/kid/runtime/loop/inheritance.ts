@@ -15,7 +15,7 @@ import { setCloseOnExec } from '../../../system/descriptors.js'
 import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 
 /** SD_LISTEN_FDS_START: the descriptor of the first inherited listener. */
-const usualFirstListener = 3
+const defaultFirstListenerFd = 3
 
 export type Inheritance = Readonly<ReturnType<typeof takeInheritance>>
 
@@ -34,7 +34,7 @@ export function takeInheritance(env: NodeJS.ProcessEnv) {
   const count = Number(takeVariable(env, names.listenFds))
   const listenerNames = takeVariable(env, names.listenFdNames).split(':')
   const settings = decodeKidSettings(takeVariable(env, kidSettingsEnvName), env)
-  const { firstListenerFd = usualFirstListener } = settings
+  const { firstListenerFd = defaultFirstListenerFd } = settings
   const number = Number(takeVariable(env, names.kid))
   const statusFd = Number(takeVariable(env, names.statusFd))
   // These are only for kids written in other languages.

@@ -5,6 +5,7 @@
 
 import { canRetryAccept } from '../../../core/listeners/accept-errors.js'
 import { type Command, type OrderCommand, parseCommand } from '../../../protocol/commands.js'
+import { processTitlePrefix } from '../../../protocol/kid-settings.js'
 import { LineSplitter } from '../../../protocol/line-splitter.js'
 import { formatStatus } from '../../../protocol/statuses.js'
 import { shouldRetryRead } from '../../../system/descriptors.js'
@@ -18,7 +19,6 @@ import type { Connection } from './connection.js'
 import type { Inheritance } from './inheritance.js'
 import { Overload } from './overload.js'
 import { StatusWriter } from './status-writer.js'
-import { formatKidTitle } from './title.js'
 import type { WatchControl, World } from './world.js'
 
 /**
@@ -391,4 +391,12 @@ export class Loop {
         this.dispatch({ type: 'report' })
     }
   }
+}
+
+/* The kid's process title, which shows its number and how many connections it is serving. */
+
+/** `working` is the number of active connections, or undefined while the kid is starting. */
+export function formatKidTitle({ number, settings }: Inheritance, working?: number): string {
+  const state = working === undefined ? 'pending' : working === 0 ? 'idle' : `busy ${working}`
+  return `${processTitlePrefix(settings.name)}: kid ${number} ${state}`
 }

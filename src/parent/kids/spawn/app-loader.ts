@@ -3,7 +3,7 @@
 import { exitCodes } from '../../../common/errors.js'
 import {
   commonJsEntryMark,
-  primaryPidName,
+  primaryPidEnvName,
   startFailurePrefix,
 } from '../../../protocol/kid-settings.js'
 
@@ -27,7 +27,7 @@ const imports = `
   const entry = process.argv[1] ?? ''
   const flags = [...process.execArgv, ...(process.env.NODE_OPTIONS ?? '').split(/[ "]/)]
   const count = (name) => flags.filter((flag) => name.test(flag.replaceAll('_', '-'))).length
-  const isWorker = process.env.${primaryPidName} === String(process.ppid)
+  const isWorker = process.env.${primaryPidEnvName} === String(process.ppid)
   const isKid = isMainThread && (isWorker || process.env.LISTEN_PID === String(process.pid))`
 
 /** Whether plain `node` would use the ESM loader too. One `--import` is this module. */
@@ -50,13 +50,13 @@ const usesEsmLoader = `
   }`
 
 /**
- * Loads the entry as `node` does, outside of any promise job. Then it never settles, so that
- * Node.js does not import the entry as well. The exception is a file in which Node.js has detected
- * ESM syntax: it unsets `process.mainModule`, and waits for this module.
+ * Loads the entry as `node` does, outside any promise job. The promise never settles, so that
+ * Node.js does not import the entry as well. The exception is a file in which Node.js detects ESM
+ * syntax: Node.js then unsets `process.mainModule`, and waits for this module.
  *
- * Node.js would end with exit code 13 for the unsettled `await` when the event loop is empty. The
- * two `exit` listeners, the first and the last, keep the program's own exit code. They are removed
- * again if the event loop goes on.
+ * When the event loop is empty, Node.js would exit with code 13 because of the unsettled `await`.
+ * The two `exit` listeners, the first and the last, preserve the program's own exit code. They are
+ * removed again if the event loop continues.
  */
 const loadCommonJsEntry = `
   function loadCommonJsEntry() {
@@ -81,10 +81,13 @@ const loadEntry = `
   const isHookedThread = !isMainThread && isAbsolute(entry) && count(/^(-r|--require)(=|$)/) > 0
   if ((isKid || isHookedThread) && !usesEsmLoader()) await loadCommonJsEntry()`
 
-/** The loader for a kid that inherits its program, at this path below /proc/self/fd. */
-export function loaderOfDescriptor(program: string): string {
+/**
+ * The loader for a kid that inherits its bundle as a descriptor. `program` is its /proc/self/fd
+ * path.
+ */
+export function descriptorLoaderUrl(program: string): string {
   const denied = `${startFailurePrefix}a kid must read its own code, which the permission model forbids: add --allow-fs-read=/proc/self/fd\n`
-  return loaderWith(`
+  return buildLoaderUrl(`
     if (process.permission?.has('fs.read', '${program}') === false) {
       process.stderr.write(${JSON.stringify(denied)})
       process.exit(${exitCodes.kidsCannotStart})
@@ -96,13 +99,15 @@ export function loaderOfDescriptor(program: string): string {
     await module.exports.app((url) => import(url))`)
 }
 
-/** The loader for a system on which a kid's program needs a name. */
-export function loaderOfFile(url: string): string {
-  return loaderWith(`await import(${JSON.stringify(url)})`)
+/** The loader for systems on which the kid bundle must be loaded by path. */
+export function fileLoaderUrl(url: string): string {
+  return buildLoaderUrl(`await import(${JSON.stringify(url)})`)
 }
 
-/** Processes that a thread starts have the flag too, but neither the descriptor nor the pid. */
-function loaderWith(startKid: string): string {
+/**
+ * Processes that a worker thread spawns inherit the flag, but are not kids: `isKid` checks the pid.
+ */
+function buildLoaderUrl(startKid: string): string {
   const parts = [imports, usesEsmLoader, loadCommonJsEntry, `if (isKid) {${startKid}}`, loadEntry]
   // Otherwise the whole URL would be a line of the app's stack traces.
   const name = '//# sourceURL=preforkd/dist/app-loader'

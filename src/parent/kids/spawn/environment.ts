@@ -58,7 +58,7 @@ export function buildKidEnvironment(
   return { ...env, ...kidVariables(spec, parts, toKidFd) }
 }
 
-/** The variables that tell a kid who it is, what it has inherited, and its settings. */
+/** The variables for a kid's identity, its inherited descriptors and its settings. */
 export function kidVariables(
   spec: KidSpec,
   parts: readonly KidPart[],

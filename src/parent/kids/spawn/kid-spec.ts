@@ -12,7 +12,7 @@ export interface KidNumbers {
   readonly generation: number
   /** Whether the kid's program should see itself as the node:cluster primary. */
   readonly isPrimary?: boolean
-  /** The kid whose program forks this one. */
+  /** For a cluster worker: the number of its primary. */
   readonly workerOf?: number
 }
 

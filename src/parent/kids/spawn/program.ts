@@ -5,7 +5,7 @@ import { builtFile } from '../../../common/package.js'
 import { type OwnServes, usesOwnKid } from '../../../options/serves.js'
 import { kidFileOffsets, pathOfDescriptor } from '../../../system/processes/kid-files.js'
 import { splitCommand } from '../../../system/processes/launcher.js'
-import { loaderOfDescriptor, loaderOfFile } from './app-loader.js'
+import { descriptorLoaderUrl, fileLoaderUrl } from './app-loader.js'
 import type { KidSpec } from './kid-spec.js'
 import { expandSocketPlaceholders } from './server-command.js'
 
@@ -55,11 +55,11 @@ function entryArguments(
   return fd === undefined ? [path] : ['--preserve-symlinks-main', pathOfDescriptor(fd), path]
 }
 
-/** The flags of Node.js that make the process of an app our kid. `fd` is as in `programOf`. */
+/** The Node.js flags that turn an app's process into a kid. `fd` is as in `buildKidCommand`. */
 export function preloadFlags(fd: number | undefined): readonly string[] {
   const loader =
     fd === undefined
-      ? loaderOfFile(pathToFileURL(builtFile('kid/app.js')).href)
-      : loaderOfDescriptor(pathOfDescriptor(fd))
+      ? fileLoaderUrl(pathToFileURL(builtFile('kid/app.js')).href)
+      : descriptorLoaderUrl(pathOfDescriptor(fd))
   return ['--import', loader]
 }

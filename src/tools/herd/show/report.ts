@@ -94,7 +94,7 @@ function renderTables(cells: readonly Cell[]): string[] {
     const description = shapes.find(({ name }) => name === first.shape)?.description ?? ''
     const kids = `${first.kids} ${first.kids === 1 ? 'kid' : 'kids'}`
     return [
-      element('h3', { id: id }, escapeXml(`${first.shape}, ${kids}`)),
+      element('h3', { id }, escapeXml(`${first.shape}, ${kids}`)),
       paragraph(`${description[0]?.toUpperCase()}${description.slice(1)}.`, { class: 'soft' }),
       renderTable(tableCells),
       renderWarnings(tableCells, `care-${id}`),

@@ -2,8 +2,7 @@
 
 import { PassThrough } from 'node:stream'
 import t from 'tap'
-import { Channel } from '../../../../src/features/messages/ipc/channel.js'
-import { waitForDeliveryTurn } from '../../../../src/features/messages/ipc/delivery.js'
+import { Channel, waitForDeliveryTurn } from '../../../../src/features/messages/ipc/channel.js'
 import { encodeFrame } from '../../../../src/features/messages/ipc/frames.js'
 
 /** A channel, and the raw streams of its other side. */

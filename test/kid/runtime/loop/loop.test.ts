@@ -2,8 +2,7 @@
 
 import t from 'tap'
 import type { Inheritance } from '../../../../src/kid/runtime/loop/inheritance.js'
-import { Loop } from '../../../../src/kid/runtime/loop/loop.js'
-import { formatKidTitle } from '../../../../src/kid/runtime/loop/title.js'
+import { formatKidTitle, Loop } from '../../../../src/kid/runtime/loop/loop.js'
 import { realWorld } from '../../../../src/kid/runtime/loop/world.js'
 import {
   close,

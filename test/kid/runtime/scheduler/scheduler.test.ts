@@ -74,9 +74,9 @@ class ScriptedKid extends World {
     this.now += milliseconds
     for (const { timer, at } of this.timersOf(1)) {
       if (at > this.now) continue
-      const { callback: act } = timer
+      const { callback } = timer
       timer.callback = undefined
-      act?.()
+      callback?.()
     }
     end()
   }

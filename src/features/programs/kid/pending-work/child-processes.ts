@@ -35,7 +35,7 @@ export class ChildProcesses {
   }
 
   #track(child: ChildProcess): void {
-    // The workers of a primary end after it has finished its work.
+    // Skip cluster workers: they exit only after their primary has finished its work.
     const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
     if (child.pid === undefined || isWorker) return
     this.#running.set(child, performance.now())

@@ -1,4 +1,4 @@
-/** What the primary and the workers of a unit have in common. */
+/** The base class of a unit's primary and workers. */
 
 import type { Address } from 'node:cluster'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
@@ -8,17 +8,17 @@ import { requestSync } from '../../kid/request-channel.js'
 import type { UnitReply, UnitRequest } from '../protocol.js'
 
 /**
- * Node.js keeps a message whose `cmd` begins with NODE_ from the program, and emits it as
+ * Node.js hides a message whose `cmd` starts with NODE_ from the program, and emits it as
  * `internalMessage`.
  */
 export const internalCmd = 'NODE_PREFORKD'
 
-/** What passes over the IPC channel between a primary and a worker. */
+/** Our messages on the IPC channel between a primary and a worker. */
 export type InternalMessage =
   | { readonly act: 'listening'; readonly address: Address }
-  /** The worker has finished its requests, and waits to be ended. */
+  /** The worker has finished its requests, and waits for its primary to stop it. */
   | { readonly act: 'drained' }
-  /** The primary has no handler for SIGTERM, so the worker is to end like any kid. */
+  /** The primary has no SIGTERM handler, so the worker should exit like any kid. */
   | { readonly act: 'end' }
 
 export function onInternalMessage(
@@ -34,7 +34,9 @@ export class UnitMember {
   protected readonly kid: KidProcess
   /** The listeners that the kid was started with. */
   protected readonly inherited: readonly InheritedListener[]
-  /** Those that the parent may order it for. Only known here if the option `listen` names them. */
+  /**
+   * The listeners that this kid takes orders for. Tracked here only if the option `listen` is set.
+   */
   protected served: readonly number[] = []
 
   constructor(kid: KidProcess, inherited: readonly InheritedListener[]) {
@@ -50,8 +52,8 @@ export class UnitMember {
   }
 
   /**
-   * Each process of a unit serves only the listeners that it asks for. If the parent has opened
-   * them for the program, it knows which these are. Otherwise it learns that here.
+   * Reports which listeners this process serves, because each process of a unit serves only those
+   * that it has claimed. Not needed if the parent opened them on request.
    */
   protected reportServed(isServed: (listener: InheritedListener) => boolean): void {
     const { listeners, settings } = this.kid.inheritance
@@ -60,7 +62,7 @@ export class UnitMember {
     this.served = this.inherited.filter(isServed).map(({ number }) => number)
     for (const listener of this.inherited) {
       const on = this.served.includes(listener.number)
-      // An order that is already on its way then accepts nothing.
+      // After the removal, an order that is already in flight accepts nothing.
       if (on) listeners[listener.number] = listener
       else delete listeners[listener.number]
       if (on !== before.includes(listener.number)) {

@@ -14,12 +14,12 @@ import { socketNameOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
 import { acceptFrom, duplicate, listenAt } from '../system/rendezvous.js'
 import { type InheritedListener, internalCmd, onInternalMessage, UnitMember } from './member.js'
 import { protectSocketFiles } from './socket-files.js'
-import { type InheritedFds, spawnWorker, stdioOfWorker } from './worker-spawn.js'
+import { type InheritedFds, spawnWorker, workerStdio } from './worker-spawn.js'
 
-/** How often a primary that drains checks its workers. */
+/** How often a draining primary checks its workers. */
 const pollIntervalMs = 20
 
-/** What the primary knows of a worker that it has not reaped yet. */
+/** The state of a worker that has not been reaped yet. */
 interface WorkerState {
   /** Its NODE_APP_INSTANCE. */
   readonly instance: string
@@ -35,7 +35,7 @@ export class UnitPrimary extends UnitMember {
   readonly #shared: Readonly<Record<string, number>>
   #isServed: (listener: KidListener) => boolean = () => false
   #forks = 0
-  #saidReady = false
+  #hasSentReady = false
 
   /** Call it before the program runs, and before other features close their descriptors. */
   constructor(kid: KidProcess, inherited: readonly InheritedListener[], onFirstFork: () => void) {
@@ -59,7 +59,7 @@ export class UnitPrimary extends UnitMember {
 
   /** The program has called `process.send('ready')`. */
   onReady(): void {
-    this.#saidReady = true
+    this.#hasSentReady = true
     if (this.hasForked) this.request({ type: 'ready', kid: this.kid.inheritance.number })
   }
 
@@ -68,7 +68,7 @@ export class UnitPrimary extends UnitMember {
     if (isFirst) this.#begin()
     const index = this.#freeIndex()
     const { plan, pipes } = this.#connectWorker(index)
-    if (isFirst && this.#saidReady) this.onReady()
+    if (isFirst && this.#hasSentReady) this.onReady()
     const variables = { NODE_APP_INSTANCE: String(index), ...env }
     let worker: Worker
     try {
@@ -87,7 +87,7 @@ export class UnitPrimary extends UnitMember {
   #begin(): void {
     this.#onFirstFork()
     this.hasForked = true
-    this.kid.beforeEndSignal = (hasHandler) => this.#endWorkers(hasHandler)
+    this.kid.beforeEndSignal = (hasHandler) => this.#stopWorkers(hasHandler)
     process.on('exit', () => {
       // A worker that is still starting would crash with EPIPE, and hide the real error in the log.
       for (const [worker, { isOnline }] of this.#workers) if (!isOnline) worker.kill('SIGKILL')
@@ -96,7 +96,9 @@ export class UnitPrimary extends UnitMember {
     this.reportServed(this.#isServed)
   }
 
-  /** A long canary begins at its own index, so that it has no instance 0. */
+  /**
+   * The lowest unused worker index. A long canary starts at its own index, so it has no instance 0.
+   */
   #freeIndex(): number {
     // Programs fork a replacement as soon as a worker has disconnected.
     const staying = [...this.#workers].filter(
@@ -111,7 +113,7 @@ export class UnitPrimary extends UnitMember {
   #connectWorker(index: number): { plan: WorkerPlan; pipes: number[] } {
     const socket = randomUUID()
     const listener = listenAt(socketNameOf(socket))
-    const firstFd = stdioOfWorker().length
+    const firstFd = workerStdio().length
     const { plan, error } = this.request({
       type: 'fork',
       socket,
@@ -140,7 +142,7 @@ export class UnitPrimary extends UnitMember {
 
   #inheritedFds(): InheritedFds {
     const shared = this.#shared
-    // A kid that drains has closed its listeners.
+    // A draining kid has closed its listeners.
     if (this.kid.parts.signal.aborted) return { listeners: undefined, spares: {}, shared }
     const spares = this.kid.inheritance.settings.places?.spares ?? {}
     return { listeners: this.inherited, spares, shared }
@@ -168,7 +170,7 @@ export class UnitPrimary extends UnitMember {
       worker.emit('listening', message.address)
       cluster.emit('listening', worker, message.address)
     })
-    // Both come before the listeners of the program, which may fork again or exit.
+    // Both are prepended, because the program's own listeners may fork again or exit.
     let forksAtDisconnect: number | undefined
     child.prependOnceListener('disconnect', () => {
       forksAtDisconnect = this.#forks
@@ -185,19 +187,21 @@ export class UnitPrimary extends UnitMember {
     this.request({ type: 'exit', kid, ...exit })
   }
 
-  /** Waits until the workers have finished their requests. Ends them, unless the program will. */
-  async #endWorkers(hasHandler: boolean): Promise<void> {
+  /**
+   * Waits until the workers have drained. Then stops them, unless the program has its own handler.
+   */
+  async #stopWorkers(hasHandler: boolean): Promise<void> {
     const isServing = ([worker, { hasListened, isDrained }]: [Worker, WorkerState]) =>
       hasListened && !isDrained && worker.isConnected()
     while ([...this.#workers].some(isServing) && performance.now() < this.kid.workDeadline) {
       await sleep(pollIntervalMs)
     }
     if (hasHandler) return
-    // Those that the program forks from now on end with it.
+    // Workers that are forked after this point die with the primary.
     const workers = [...this.#workers.keys()]
     for (const worker of workers) {
       if (worker.isConnected()) worker.send({ cmd: internalCmd, act: 'end' }, () => {})
-      // If it exits meanwhile, the message of `disconnect()` fails with EPIPE.
+      // If the worker exits meanwhile, `disconnect()` fails with EPIPE.
       worker.on('error', () => {})
     }
     cluster.disconnect()
@@ -208,8 +212,8 @@ export class UnitPrimary extends UnitMember {
 const notSpawned: WorkerExit = { code: null, signal: null, isCrash: true, isReplaced: false }
 
 /**
- * Node.js takes the descriptor from a socket that is sent, but never closes it. It would keep its
- * slot.
+ * Destroys sockets after they are sent. Node.js takes their descriptor but never closes them, so
+ * they would keep their slots.
  */
 function releaseSentSockets(child: ChildProcess): void {
   const { send } = child

@@ -1,13 +1,13 @@
-/** Keeps a primary from removing a socket file at which the previous generation still serves. */
+/** Keeps a primary from unlinking a socket file that the previous generation still serves. */
 
 import fs, { type PathLike } from 'node:fs'
 import { resolve } from 'node:path'
 import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 
 /*
- * Primaries remove a stale socket file before they fork. The parent links it back at the fork, but
- * clients that come until then would get ENOENT. So the removal succeeds without doing anything.
- * Nothing is patched unless the kid has inherited a Unix socket.
+ * Primaries often remove a stale socket file before they fork. The parent restores it at the fork,
+ * but until then clients would get ENOENT. So the removal becomes a no-op. Nothing is patched
+ * unless the kid has inherited a Unix socket.
  */
 export function protectSocketFiles(listeners: readonly KidListener[]): void {
   const paths = listeners.flatMap(({ address }) => /^unix:(\/.*)/s.exec(address)?.[1] ?? [])

@@ -1,44 +1,46 @@
-/** Has the real `cluster.fork()` start a process that is also a kid. */
+/** Spawns a worker through the real `cluster.fork()`, with everything that it needs to be a kid. */
 
 import cluster, { type ClusterSettings, type Worker } from 'node:cluster'
 import {
   type KidSettings,
   kidSettingsEnvName,
-  primaryPidName,
+  primaryPidEnvName,
 } from '../../../../protocol/kid-settings.js'
 import { environmentNames as names } from '../../../../protocol/limits.js'
 import { programFd } from '../../../../system/native-files.js'
 import { kidFileOffsets } from '../../../../system/processes/kid-files.js'
 import type { WorkerPlan } from '../protocol.js'
 
-/** Taken before the program or a library can replace it. */
+/** Saved before the program or a library can replace it. */
 const { fork } = cluster
 
 /** The descriptors of the primary that a worker gets, besides its pipes. */
 export interface InheritedFds {
-  /** undefined if the primary has closed them. */
+  /** Undefined if the primary has closed its listeners. */
   readonly listeners: readonly { readonly fd: number; readonly name: string }[] | undefined
   /** Unbound sockets that may become listeners, by their ids. */
   readonly spares: Readonly<Record<string, number>>
-  /** By their names in the settings. */
+  /** Descriptors of features, keyed by their names in the kid settings. */
   readonly shared: Readonly<Record<string, number>>
 }
 
 /** The `stdio` that Node.js would give a worker. Our descriptors follow it. */
-export function stdioOfWorker(): unknown[] {
+export function workerStdio(): unknown[] {
   const { silent, stdio = silent ? 'pipe' : 'inherit' } = cluster.settings
   if (!Array.isArray(stdio)) return [stdio, stdio, stdio, 'ipc']
   return Array.from({ length: Math.max(3, stdio.length) }, (_, fd) => stdio[fd])
 }
 
-/** `pipes` are our ends of those in the plan. `env` is what the program has passed to `fork()`. */
+/**
+ * `pipes` are the worker's ends of the plan's pipes. `env` is the program's argument to `fork()`.
+ */
 export function spawnWorker(
   plan: WorkerPlan,
   pipes: readonly number[],
   inherited: InheritedFds,
   env: object,
 ): Worker {
-  const stdio = [...stdioOfWorker(), ...pipes]
+  const stdio = [...workerStdio(), ...pipes]
   const inherit = (fd: number) => stdio.push(fd) - 1
   const inheritAll = (fds: Readonly<Record<string, number>>) =>
     Object.fromEntries(Object.entries(fds).map(([name, fd]) => [name, inherit(fd)]))
@@ -73,13 +75,13 @@ export function spawnWorker(
     [names.listenFds]: String(listeners.length),
     [names.listenFdNames]: listeners.map(({ name }) => name.replaceAll(':', ';')).join(':'),
     [kidSettingsEnvName]: JSON.stringify(settings),
-    [primaryPidName]: String(process.pid),
+    [primaryPidEnvName]: String(process.pid),
   })
 }
 
 /**
- * When the inspector of a primary opens, node:cluster opens those of all workers. The parent opens
- * it to take a stack, and nobody would close theirs.
+ * When a primary's inspector opens, node:cluster opens those of all workers too. The parent opens
+ * it for stack traces, and nothing would close the workers' inspectors again.
  */
 function keepInspectorsClosed(): void {
   const emitter: NodeJS.EventEmitter = process
@@ -89,17 +91,17 @@ function keepInspectorsClosed(): void {
   }
 }
 
-/** Forks with other settings, which the program never sees. */
+/** Forks with temporary `cluster.settings`, which the program never sees. */
 function forkWith(overrides: ClusterSettings, env: object): Worker {
-  const given = { execArgv: process.execArgv, ...cluster.settings }
-  Reflect.set(cluster, 'settings', { ...given, ...overrides })
+  const original = { execArgv: process.execArgv, ...cluster.settings }
+  Reflect.set(cluster, 'settings', { ...original, ...overrides })
   try {
     return fork.call(cluster, env)
   } finally {
     keepInspectorsClosed()
-    // Node.js has made a copy with its defaults, and will pass that to the event `setup`.
+    // Node.js has copied the settings and will pass the copy to the `setup` event, so restore that.
     for (const name of Object.keys(overrides)) {
-      if (name in given) Reflect.set(cluster.settings, name, Reflect.get(given, name))
+      if (name in original) Reflect.set(cluster.settings, name, Reflect.get(original, name))
       else Reflect.deleteProperty(cluster.settings, name)
     }
   }

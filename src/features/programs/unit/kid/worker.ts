@@ -1,4 +1,4 @@
-/** A worker of the real node:cluster that is also a kid. Its primary decides when it ends. */
+/** A worker of the real node:cluster that is also a kid. Its primary decides when it exits. */
 
 import cluster, { type Address, type Worker } from 'node:cluster'
 import { once } from 'node:events'
@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { waitForEmptyLoop } from '../../../../kid/lifecycle/shutdown-signal.js'
 import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
-import { primaryPidName } from '../../../../protocol/kid-settings.js'
+import { primaryPidEnvName } from '../../../../protocol/kid-settings.js'
 import { clearParentDeathSignal } from '../../../../system/processes/process.js'
 import type { ListenRequest } from '../../kid/listen-arguments.js'
 import {
@@ -19,22 +19,20 @@ import {
 } from './member.js'
 
 const pollIntervalMs = 50
-/** A program has loaded its modules once its event loop has been idle for this long in all. */
+/** A program counts as loaded once its event loop has been idle for this long in total. */
 const loadedAfterIdleMs = 200
-/** Or after this long, because it may never be idle. */
+/** The maximum wait for that, because the event loop may never be idle. */
 const maxLoadMs = 5_000
-/** How long the listeners of `disconnect` may take if the program has none for SIGTERM. */
+/** How long `disconnect` listeners may take if the program has no SIGTERM handler. */
 const disconnectGraceMs = 1_000
 
 export class UnitWorker extends UnitMember {
-  /** Taken before the program can replace it. */
+  /** Saved before the program can replace it. */
   readonly #send = process.send?.bind(process)
-  /** The primary has left it to the worker to end like any kid. */
+  /** The primary has asked the worker to exit like any kid. */
   mustEnd = false
 
-  /**
-   * Call it before the program runs. `servers` returns those that listen at a listener of the kid.
-   */
+  /** Call it before the program runs. `servers` returns the servers that use shared listeners. */
   constructor(
     kid: KidProcess,
     inherited: readonly InheritedListener[],
@@ -43,14 +41,15 @@ export class UnitWorker extends UnitMember {
     super(kid, inherited)
     const { workerExecArgv = [] } = kid.inheritance.settings
     process.execArgv.splice(0, process.execArgv.length, ...workerExecArgv)
-    delete process.env[primaryPidName]
-    kid.beforeEndSignal = (hasHandler) => this.#awaitEnd(hasHandler)
-    // From then on it may outlive its primary, as under `node`. The parent ends it in time.
+    delete process.env[primaryPidEnvName]
+    kid.beforeEndSignal = (hasHandler) => this.#waitForExitRequest(hasHandler)
+    // Once it drains, the worker may outlive its primary, as under `node`. The parent enforces the
+    // deadline.
     kid.parts.signal.addEventListener('abort', clearParentDeathSignal)
     onInternalMessage(process, ({ act }) => {
       if (act !== 'end') return
       this.mustEnd = true
-      // Otherwise it could exit by itself before its handler for SIGTERM has run.
+      // Otherwise the process could exit before its SIGTERM handler has run.
       kid.loop.commands.ref()
     })
     this.#closeOnDisconnect(servers)
@@ -78,7 +77,9 @@ export class UnitWorker extends UnitMember {
     })
   }
 
-  /** Has the primary emit `listening`. Node.js does so only for servers that ask the primary. */
+  /**
+   * Makes the primary emit `listening`. Node.js does that only for servers that listen through it.
+   */
   onListening(server: Server, { host, path, fd, options }: ListenRequest): void {
     if (options?.exclusive) return
     const bound = server.address()
@@ -87,17 +88,17 @@ export class UnitWorker extends UnitMember {
         ? { addressType: -1, address: path, port: -1, fd }
         : { addressType: isIPv6(host ?? '') ? 6 : 4, address: host ?? null, port: bound.port, fd }
     Reflect.set(cluster.worker as Worker, 'state', 'listening')
-    this.#tellPrimary({ act: 'listening', address: address as Address })
+    this.#sendToPrimary({ act: 'listening', address: address as Address })
   }
 
-  #tellPrimary(message: InternalMessage): void {
-    // With a callback, a primary that has just died causes no `error`.
+  #sendToPrimary(message: InternalMessage): void {
+    // The callback prevents an `error` event if the primary has just died.
     if (process.connected) this.#send?.({ cmd: internalCmd, ...message }, () => {})
   }
 
   /**
-   * `worker.disconnect()` closes the servers that have asked the primary, and waits for them. Ours
-   * too.
+   * `worker.disconnect()` closes the servers that listen through the primary, and waits for them.
+   * This makes it do the same for ours.
    */
   #closeOnDisconnect(servers: () => readonly Server[]): void {
     const { disconnect } = process
@@ -108,17 +109,17 @@ export class UnitWorker extends UnitMember {
       const closed = (isGraceful ? servers() : []).map(
         (server) => new Promise((resolve) => server.close(resolve)),
       )
-      // A kid that has drained has only connections left that may never end.
+      // After a drain, the remaining connections may never close, so do not wait for them.
       if (closed.length === 0 || this.kid.parts.signal.aborted) disconnect?.call(process)
       else void Promise.all(closed).then(() => process.connected && disconnect?.call(process))
     }
   }
 
-  /** Settles when the primary has left it to the worker to end, or has ended itself. */
-  async #awaitEnd(hasHandler: boolean): Promise<void> {
-    // The primary may kill it at any time now.
+  /** Settles when the primary has asked the worker to exit, or has exited itself. */
+  async #waitForExitRequest(hasHandler: boolean): Promise<void> {
+    // From now on, the primary may kill this worker at any time.
     await this.kid.sayLastWords()
-    this.#tellPrimary({ act: 'drained' })
+    this.#sendToPrimary({ act: 'drained' })
     if (process.connected) await once(process, 'disconnect')
     const { primaryPid } = this.kid.inheritance.settings
     while (!this.mustEnd && process.ppid === primaryPid) {

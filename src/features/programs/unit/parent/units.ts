@@ -1,6 +1,6 @@
 /**
- * Makes kids of the workers that a program forks, by the requests of its primary. One for each
- * server.
+ * Handles the requests of primaries, and registers the workers that they fork as kids. One instance
+ * per server.
  */
 
 import type { ReportedEffect } from '../../../../core/events.js'
@@ -25,7 +25,7 @@ import { killProcessGroup, type WorkerProcess } from './worker-process.js'
 /** Each worker costs the parent about ten descriptors. */
 const maxWorkers = 1_024
 
-/** The processes of a unit, until the last of them has ended. */
+/** The processes of a unit. Kept until the last one has exited. */
 interface UnitProcesses {
   readonly primaryPid: number
   readonly workers: Map<KidNumber, WorkerProcess>
@@ -33,9 +33,9 @@ interface UnitProcesses {
 
 export class Units implements Attached {
   readonly #server: Preforker
-  /** By the number of the primary. */
+  /** Keyed by the primary's kid number. */
   readonly #units = new Map<KidNumber, UnitProcesses>()
-  /** Set while the core takes a `fork`. */
+  /** Set while the core handles a `fork` event. */
   #launcher: WorkerLauncher | undefined
   #isTrial = false
   #isUpgrade = false
@@ -78,9 +78,9 @@ export class Units implements Attached {
     }
   }
 
-  onEvent(news: ReportedEffect): void {
-    if (news.type === 'up') this.#announce(news.kid)
-    else if (news.type === 'gone') this.#forget(news.kid)
+  onEvent(event: ReportedEffect): void {
+    if (event.type === 'up') this.#announce(event.kid)
+    else if (event.type === 'gone') this.#forget(event.kid)
   }
 
   #handle(sender: KidNumber, request: UnitRequest): UnitReply {
@@ -98,7 +98,7 @@ export class Units implements Attached {
     if (request.type === 'ready' && (worker !== undefined || request.kid === sender)) {
       parent.dispatch({ type: 'programReady', kid: request.kid })
     }
-    // The parent may have given the worker up.
+    // The parent may already have given up on the worker.
     if (unit === undefined || worker === undefined) return {}
     if (request.type === 'spawned' && !worker.attach(request.pid, unit.primaryPid)) {
       parent.dispatch({

@@ -1,4 +1,6 @@
-/** Stands in for the spawn of a worker: opens its pipes, and tells the primary how to start it. */
+/**
+ * Replaces the spawn for a worker: opens its pipes, and gives the primary a plan for starting it.
+ */
 
 import { reasonOf } from '../../../../common/errors.js'
 import type { KidOutput } from '../../../../parent/kids/kid-output.js'
@@ -14,14 +16,14 @@ import { connectTo, openUnixSocket } from '../system/rendezvous.js'
 import { WorkerProcess } from './worker-process.js'
 
 export class WorkerLauncher implements Launcher {
-  /** A worker writes to the stdout and stderr of its primary, or wherever the program wants. */
+  /** The primary's output. A worker inherits it, unless the program redirects its stdio. */
   readonly output: KidOutput
   /** Both are set once the worker is launched. */
   process: WorkerProcess | undefined
   reply: UnitReply = { error: 'the parent has no descriptors left' }
   readonly #request: Extract<UnitRequest, { type: 'fork' }>
   readonly #primaryPid: number
-  /** They stand for the worker's ends of its pipes, which only the primary has. */
+  /** Placeholders for the worker's ends of its pipes, which only the primary holds. */
   readonly #placeholders: number[] = []
 
   constructor(request: Extract<UnitRequest, { type: 'fork' }>, pid: number, output: KidOutput) {
@@ -33,7 +35,7 @@ export class WorkerLauncher implements Launcher {
   readonly open: OpenPipe = (ours) => {
     const placeholder = openUnixSocket()
     try {
-      // As the end of a pipe, until a feature changes that.
+      // Blocking, like a pipe, unless a feature changes that.
       setNonBlocking(placeholder, false)
       const fd = connectTo(socketNameOf(this.#request.socket), this.#primaryPid)
       this.#placeholders.push(placeholder)
@@ -47,14 +49,14 @@ export class WorkerLauncher implements Launcher {
     }
   }
 
-  launch(wanted: KidSpec, parts: readonly KidPart[], on: LaunchEvents): WorkerProcess {
+  launch(spec: KidSpec, parts: readonly KidPart[], on: LaunchEvents): WorkerProcess {
     const { firstFd } = this.#request
     const toKidFd: ToKidFd = (fd) => firstFd + this.#placeholders.indexOf(fd)
-    const programFd = wanted.files.length > 0 ? firstFd + this.#placeholders.length : undefined
+    const programFd = spec.files.length > 0 ? firstFd + this.#placeholders.length : undefined
     const env = Object.assign({}, ...parts.map((part) => part.env?.(toKidFd)))
     const plan = {
-      kid: wanted.numbers.number,
-      env: { ...env, ...kidVariables(wanted, parts, toKidFd) },
+      kid: spec.numbers.number,
+      env: { ...env, ...kidVariables(spec, parts, toKidFd) },
       inspectorFlags: parts.flatMap(({ flags = [] }) => flags),
       preloadFlags: preloadFlags(programFd),
       pipes: this.#placeholders.map((fd) => ({

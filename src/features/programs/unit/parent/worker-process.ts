@@ -11,11 +11,11 @@ import {
 import { ProcessHandle } from '../../../../system/processes/process-handle.js'
 import { readProcessStat } from '../../../../system/processes/stat.js'
 
-/** How long a process may take to die of SIGKILL and be reported, before it is given up. */
+/** How long to wait for the exit report after SIGKILL, before giving up on the process. */
 const killTimeoutMs = 5_000
 
-/** Only the process that reaps an orphan learns its exit code. */
-const orphanEnd: KidExit = { code: null, signal: null, wasRequested: true }
+/** An orphan's exit code is unknown, because only the process that reaps it gets the code. */
+const orphanExit: KidExit = { code: null, signal: null, wasRequested: true }
 
 export class WorkerProcess implements RunningProcess {
   pid: number | undefined
@@ -33,10 +33,10 @@ export class WorkerProcess implements RunningProcess {
     this.#on = on
   }
 
-  /** The primary has spawned it. Returns false if `pid` is no child of the primary. */
+  /** Called after the primary has spawned the worker. Returns false if `pid` is not its child. */
   attach(pid: number, primaryPid: number): boolean {
     if (this.pid !== undefined) return false
-    // The handle comes first, so that the pid cannot be reused after the check.
+    // Open the pidfd first, so that the pid cannot be reused after the check.
     const handle = ProcessHandle.open(pid, () => this.#onDeath())
     if (readProcessStat(pid)?.parent !== primaryPid) {
       handle?.close()
@@ -51,7 +51,7 @@ export class WorkerProcess implements RunningProcess {
   /** The primary is dead, so no exit will be reported any more. */
   orphan(): void {
     this.#isOrphan = true
-    if (this.#isDead || this.#handle === undefined) this.end(orphanEnd)
+    if (this.#isDead || this.#handle === undefined) this.end(orphanExit)
   }
 
   signal(name: NodeJS.Signals | number): boolean {
@@ -80,11 +80,11 @@ export class WorkerProcess implements RunningProcess {
 
   #onDeath(): void {
     this.#isDead = true
-    if (this.#isOrphan) this.end(orphanEnd)
+    if (this.#isOrphan) this.end(orphanExit)
   }
 }
 
-/** Kills what is left in the process group of a primary that has been reaped. */
+/** Kills the remaining processes in the process group of a reaped primary. */
 export function killProcessGroup(primaryPid: number): void {
   // The kernel reuses the number only once the group is empty.
   if (readProcessStat(primaryPid) === undefined) signalByPid(-primaryPid, 'SIGKILL')
@@ -94,7 +94,7 @@ function signalByPid(pid: number, signal: NodeJS.Signals | number): boolean {
   try {
     return process.kill(pid, signal)
   } catch {
-    // ESRCH or EPERM: it has gone, or belongs to another user by now.
+    // ESRCH or EPERM: the process has exited, or now belongs to another user.
     return false
   }
 }

@@ -35,15 +35,16 @@ export function listenAt(name: string): number {
 }
 
 /**
- * Returns a non-blocking connection to the process `pid`, which listens there. @throws SystemError
+ * Returns a non-blocking connection to `name`, on which process `pid` must listen.
+ * @throws SystemError
  */
 export function connectTo(name: string, pid: number): number {
   const fd = openUnixSocket()
   try {
-    // As in `openGuardedPipe`. Linux before 6.16 does not know the option.
+    // As in `openGuardedPipe`. Linux before 6.16 does not have this option.
     binding.setOption(fd, 'SO_PASSRIGHTS', 0)
     orThrow(binding.connectUnix(fd, name), 'connect')
-    if (peerOf(fd) !== pid) throw new SystemError('connect', 'EACCES', 'another process listens')
+    if (peerPid(fd) !== pid) throw new SystemError('connect', 'EACCES', 'another process listens')
     return fd
   } catch (error) {
     close(fd)
@@ -52,12 +53,13 @@ export function connectTo(name: string, pid: number): number {
 }
 
 /**
- * Returns the next waiting connection of the process `pid`. @throws SystemError if there is none
+ * Accepts the next pending connection from process `pid`.
+ * @throws SystemError if there is none
  */
 export function acceptFrom(listener: number, pid: number): number {
   for (;;) {
     const fd = orThrow(binding.accept(listener), 'accept')
-    if (peerOf(fd) === pid) return fd
+    if (peerPid(fd) === pid) return fd
     close(fd)
   }
 }
@@ -67,7 +69,7 @@ export function duplicate(fd: number): number {
   return orThrow(binding.duplicate(fd, 3), 'fcntl', `descriptor ${fd}`)
 }
 
-function peerOf(fd: number): number | undefined {
+function peerPid(fd: number): number | undefined {
   const credentials = binding.getPeerCredentials(fd)
   return typeof credentials === 'number' ? undefined : credentials[0]
 }
