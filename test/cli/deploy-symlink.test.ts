@@ -73,10 +73,10 @@ const servingModes: Readonly<Record<string, ServingMode>> = {
   },
   'a kid that speaks the protocol itself': {
     files: (release) => ({
-      'kid.mjs': `import { behave } from ${JSON.stringify(fixture('speak.js'))}
+      'kid.mjs': `import { runGoodKid } from ${JSON.stringify(fixture('speak.js'))}
         // The fixture answers with its pid and a line break.
         Object.defineProperty(process, 'pid', { value: '${release}' })
-        behave()`,
+        runGoodKid()`,
     }),
     args: () => ['--kid', `${process.execPath} current/kid.mjs`],
   },
