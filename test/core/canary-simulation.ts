@@ -71,8 +71,8 @@ export class CanarySimulation {
     this.behaviors.set(this.state.generations.last + 1, behavior)
     this.#counts = { fresh: noResponses(), old: noResponses() }
     const settings = { ...this.state.settings, ...changes }
-    // If old kids are drained first, the parent uses their earlier responses as the baseline. Do
-    // the same.
+    // If old kids are drained first, the parent uses their earlier responses as the baseline, so
+    // simulate 32 earlier responses.
     if (settings.reloadStep === 0 || settings.reloadStep === 'all') this.#counts.old.requests = 32
     this.dispatch({ type: 'reload', settings, check: { durationMs } })
   }

@@ -1,6 +1,6 @@
 /**
- * Tests servers that call accept() themselves: staggered starts, up after a delay, and never
- * ordered.
+ * Tests servers that call accept() themselves. Their kids start one after another, count as ready
+ * after a delay, and never get an order to accept.
  */
 
 import t from 'tap'

@@ -113,7 +113,7 @@ const clientFactories: Readonly<
       while (answer === undefined) {
         const socket = new WebSocket(`ws://${host}:${port}`)
         const closed = once(socket, 'close')
-        // A failure to open is reported by the next line.
+        // Avoid an unhandled rejection: waiting for 'open' below throws the same error.
         closed.catch(() => {})
         await once(socket, 'open')
         socket.send('served')

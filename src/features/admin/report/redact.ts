@@ -31,7 +31,7 @@ export function redactReport(report: ServerReport): object {
 }
 
 function withoutMessage({ count, last }: CrashReport): CrashReport {
-  // `how` may quote a spawn error, which includes a path.
+  // Omit `last.how`: it may quote a spawn error, which includes a path.
   return { count, last: last && { at: last.at, kid: last.kid } }
 }
 

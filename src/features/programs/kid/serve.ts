@@ -119,7 +119,8 @@ export class App {
     if (isWorker) {
       shareFixedUdpPorts()
       this.#worker = new UnitWorker(ownKid, inherited, () => this.#servers.all)
-      // Otherwise such a client would look like an outbound connection that awaits a response.
+      // Record the local port of each connection that the primary sends, so that it is not mistaken
+      // for an outbound connection that awaits a response.
       this.#worker.onSentConnection((port) => this.#ports.add(port))
       return
     }
