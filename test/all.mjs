@@ -52,7 +52,7 @@ function shortTests() {
 }
 
 /** The slowest files start first, so that the run does not end up waiting for them. */
-const slowTests = /^test\/(user\/user|process\/http|cli\/app-ports)\./
+const slowTests = /^test\/(simulated-users\/user|process\/http|cli\/app-ports)\./
 const countSlow = (files) => files.filter((file) => slowTests.test(file)).length
 
 /** Distributes files round-robin, because adjacent files tend to take similarly long. */

@@ -14,7 +14,7 @@ import ts from 'typescript'
  * a lower rank, so parts of equal rank, such as parent and kid, never import each other. Type
  * imports count too.
  */
-const ranks: Readonly<Record<string, number>> = {
+const rankByPart: Readonly<Record<string, number>> = {
   common: 1,
   options: 2,
   protocol: 3,
@@ -103,7 +103,7 @@ const forbiddenWords = /\b(master|slave|utils|helpers)s?\b/i
 const wholeMessage = /\$\{[^{}]*\.message\}|\bas Error\)\.message\b/
 
 /** The content of each source file, by path relative to src. */
-type Files = ReadonlyMap<string, string>
+type SourceFiles = ReadonlyMap<string, string>
 
 interface Import {
   /** The specifier as written: './round.js', 'zod'. */
@@ -174,7 +174,7 @@ function layerIndex(path: string): number {
 }
 
 /** Returns one sentence for each violation of the rules. */
-function findViolations(files: Files): string[] {
+function findViolations(files: SourceFiles): string[] {
   const imports = new Map<string, Import[]>()
   for (const [path, text] of files) {
     if (path.endsWith('.ts')) imports.set(path, importsOf(path, text))
@@ -193,7 +193,8 @@ function directionViolations(imports: ReadonlyMap<string, Import[]>): string[] {
   const violations: string[] = []
   for (const [path, list] of imports) {
     const from = partOf(path)
-    if (ranks[from] === undefined) violations.push(`${path} is in no part that this test knows`)
+    if (rankByPart[from] === undefined)
+      violations.push(`${path} is in no part that this test knows`)
     for (const { file, module } of list) {
       if (file === undefined) continue
       if (!imports.has(file)) violations.push(`${path} imports ${module}, which is not in src`)
@@ -203,7 +204,7 @@ function directionViolations(imports: ReadonlyMap<string, Import[]>): string[] {
       if (own !== undefined && other !== undefined && own !== other && !mayDependOn(own, other)) {
         violations.push(`${path} imports ${file}: ${own} does not need ${other}`)
       }
-      if (to !== from && !((ranks[to] ?? Infinity) < (ranks[from] ?? -1))) {
+      if (to !== from && !((rankByPart[to] ?? Infinity) < (rankByPart[from] ?? -1))) {
         violations.push(`${path} imports ${file}: ${from} is not above ${to}`)
       }
       if (to === from && layerIndex(file) > layerIndex(path)) {
@@ -263,7 +264,7 @@ function kidViolations(imports: ReadonlyMap<string, Import[]>): string[] {
 /** The code that must be pure: the parent's core and the kid's slot scheduler. */
 const purePaths = /^(core|kid\/runtime\/scheduler)\//
 
-function purityViolations(files: Files, imports: ReadonlyMap<string, Import[]>): string[] {
+function purityViolations(files: SourceFiles, imports: ReadonlyMap<string, Import[]>): string[] {
   const violations: string[] = []
   for (const [path, list] of imports) {
     if (!purePaths.test(path)) continue
@@ -309,7 +310,7 @@ function addonViolations(imports: ReadonlyMap<string, Import[]>): string[] {
   return violations
 }
 
-function textViolations(files: Files): string[] {
+function textViolations(files: SourceFiles): string[] {
   const violations: string[] = []
   for (const [path, text] of files) {
     const opening = /\.[ch]$/.test(path)
@@ -330,7 +331,7 @@ function textViolations(files: Files): string[] {
   return violations
 }
 
-function readSource(): Files {
+function readSource(): SourceFiles {
   const root = fileURLToPath(new URL('../src', import.meta.url))
   const files = new Map<string, string>()
   for (const entry of readdirSync(root, { recursive: true, encoding: 'utf8' }).sort()) {

@@ -31,7 +31,7 @@ import {
   optionNames,
   textOptionNames,
 } from '../src/options/registry.js'
-import { hookRows } from '../src/options/rows/hooks.js'
+import { hookOptionDefinitions } from '../src/options/rows/hooks.js'
 import type { RunState } from '../src/parent/server/lifecycle.js'
 import { formatCommand } from '../src/protocol/commands.js'
 import {
@@ -175,7 +175,7 @@ const actionLabels: Readonly<Record<SignalAction, string>> = {
   nothing: '-',
 }
 const phases: readonly RunState[] = ['starting', 'running', 'parked', 'draining', 'quitting']
-const plain = {
+const defaultSignalContext = {
   upgrading: false,
   isAwaited: false,
   onTerminal: false,
@@ -195,13 +195,15 @@ function signalTables(): string {
   const nameOf = (signal: Signal) => signal.slice('SIG'.length)
   const rows = handledSignals.map((signal) => [
     nameOf(signal),
-    ...phases.map((doing) => actionLabels[actionForSignal(signal, { doing, ...plain })]),
+    ...phases.map(
+      (doing) => actionLabels[actionForSignal(signal, { doing, ...defaultSignalContext })],
+    ),
   ])
   const unless = signalExceptions.flatMap(([words, situation]) =>
     handledSignals.flatMap((signal) => {
       const changed = phases.flatMap((doing) => {
-        const action = actionForSignal(signal, { doing, ...plain, ...situation })
-        return action === actionForSignal(signal, { doing, ...plain })
+        const action = actionForSignal(signal, { doing, ...defaultSignalContext, ...situation })
+        return action === actionForSignal(signal, { doing, ...defaultSignalContext })
           ? []
           : [[doing, action] as const]
       })
@@ -377,7 +379,7 @@ t.test('docs: the README links to every manual page exactly once', async (t) => 
 
 t.test('docs: configuration.md lists every hook', async (t) => {
   const page = readText('docs/configuration.md')
-  for (const name of Object.keys(hookRows)) t.match(page, `\n| \`${name}\` `)
+  for (const name of Object.keys(hookOptionDefinitions)) t.match(page, `\n| \`${name}\` `)
 })
 
 t.test(

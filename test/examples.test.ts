@@ -11,7 +11,7 @@ import { checkOption, parseOptions } from '../src/options/parse.js'
 import { defaultText, type OptionName } from '../src/options/registry.js'
 import { fetchBody, sendRequest } from './clients/http.js'
 import { Client, portOf } from './clients/tcp.js'
-import { get } from './features/http/test-server.js'
+import { rawGet } from './features/http/test-server.js'
 import { request as scgiRequest } from './features/scgi/requests.js'
 import { ScgiTestServer } from './features/scgi/test-server.js'
 import { shortTempDirectory } from './harness/addresses.js'
@@ -182,7 +182,7 @@ t.test(
 /** Opens a WebSocket to the chat, with the sample key from RFC 6455. */
 function connectChatClient(server: CliRun): Client {
   const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n'
-  return server.client({ send: get('/', `Upgrade: websocket\r\nConnection: Upgrade\r\n${key}`) })
+  return server.client({ send: rawGet('/', `Upgrade: websocket\r\nConnection: Upgrade\r\n${key}`) })
 }
 
 t.test(
@@ -308,7 +308,7 @@ t.test('docs/scgi.md: the sample handlers respond', async (t) => {
 })
 
 /** All values of a setting in a systemd unit file, in order. */
-function settings(unit: string, name: string): string[] {
+function unitSettingValues(unit: string, name: string): string[] {
   const text = readFileSync(join(root, 'examples/systemd', unit), 'utf8')
   return [...text.matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, value]) => value as string)
 }
@@ -317,8 +317,8 @@ function settings(unit: string, name: string): string[] {
 const unitFlags = (command: string) => command.split(' ').slice(2)
 
 t.test('examples/systemd: the service unit has valid flags and consistent values', async (t) => {
-  const [start = ''] = settings('preforkd.service', 'ExecStart')
-  const [check = '', reload] = settings('preforkd.service', 'ExecReload')
+  const [start = ''] = unitSettingValues('preforkd.service', 'ExecStart')
+  const [check = '', reload] = unitSettingValues('preforkd.service', 'ExecReload')
   t.match(start, /^\/usr\/bin\/env preforkd /)
   t.equal(
     check.replace(' --check ', ' '),
@@ -331,16 +331,18 @@ t.test('examples/systemd: the service unit has valid flags and consistent values
   if (flags.action !== 'serve') throw new Error(`${start} does not serve`)
   for (const [name, value] of flags.texts) checkOption(name as OptionName, value, name)
   const options = parseOptions(Object.fromEntries(flags.texts))
-  t.ok(Number(settings('preforkd.service', 'TimeoutStopSec')[0]) * 1000 > options.stopTimeout)
-  t.strictSame(settings('preforkd.socket', 'Backlog'), [defaultText('backlog')])
-  t.strictSame(settings('preforkd.socket', 'FileDescriptorName'), ['web'])
-  t.strictSame(settings('preforkd.service', 'KillMode'), ['mixed'])
-  const [directory] = settings('preforkd.service', 'RuntimeDirectory')
+  t.ok(
+    Number(unitSettingValues('preforkd.service', 'TimeoutStopSec')[0]) * 1000 > options.stopTimeout,
+  )
+  t.strictSame(unitSettingValues('preforkd.socket', 'Backlog'), [defaultText('backlog')])
+  t.strictSame(unitSettingValues('preforkd.socket', 'FileDescriptorName'), ['web'])
+  t.strictSame(unitSettingValues('preforkd.service', 'KillMode'), ['mixed'])
+  const [directory] = unitSettingValues('preforkd.service', 'RuntimeDirectory')
   t.equal(flags.texts.get('control'), `/run/${directory}/control`)
 })
 
 t.test('examples/systemd: ExecStop stops the server and waits for its exit', async (t) => {
-  const [stop = ''] = settings('preforkd.service', 'ExecStop')
+  const [stop = ''] = unitSettingValues('preforkd.service', 'ExecStop')
   const script = /^\/bin\/sh -c "(.*)"$/.exec(stop)?.[1] ?? ''
   const server = await startExample(t, handlerFlags('echo'))
   const stopping = new CliRun(t, [script], {
@@ -384,8 +386,8 @@ t.test(
   },
   async (t) => {
     const port = await freePorts()
-    const [name] = settings('preforkd.socket', 'FileDescriptorName')
-    const [start = ''] = settings('preforkd.service', 'ExecStart')
+    const [name] = unitSettingValues('preforkd.socket', 'FileDescriptorName')
+    const [start = ''] = unitSettingValues('preforkd.service', 'ExecStart')
     const flags = unitFlags(start)
     const app = { 'server.mjs': codeSample('README.md', 'server.mjs') }
     flags[flags.indexOf('/srv/preforkd/server.js')] = join(t.testdir(app), 'server.mjs')

@@ -9,14 +9,14 @@ import { subcommands } from './subcommands.js'
 const shells = ['bash', 'zsh', 'fish']
 
 /** All flags with their descriptions. */
-const flags: readonly (readonly [flag: string, meaning: string])[] = [
+const flagDescriptions: readonly (readonly [flag: string, meaning: string])[] = [
   ...textOptionNames.map((name) => [flagName(name), getOptionRow(name).meaning] as const),
   ...commandFlags.map(([flag, meaning]) => [flag.split(' ')[0] as string, meaning] as const),
 ]
 
 /** `commands` lists the subcommand names to complete. */
 export function completionScript(shell: string, commands: readonly string[]): string {
-  const words = [...commands, ...flags.map(([flag]) => flag)].join(' ')
+  const words = [...commands, ...flagDescriptions.map(([flag]) => flag)].join(' ')
   const ctlCommands = subcommands.flatMap((each) => each.words ?? []).join(' ')
   switch (shell) {
     case 'bash':
@@ -32,7 +32,7 @@ complete -o default -F _preforkd preforkd
       return [
         `complete -c preforkd -n __fish_use_subcommand -a '${commands.join(' ')}'`,
         `complete -c preforkd -n '__fish_seen_subcommand_from ctl' -f -a '${ctlCommands}'`,
-        ...flags.map(
+        ...flagDescriptions.map(
           ([flag, meaning]) =>
             `complete -c preforkd -l ${flag.slice(2)} -d ${JSON.stringify(meaning).replaceAll('$', '\\$').replaceAll('`', "'")}`,
         ),

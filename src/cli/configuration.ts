@@ -15,7 +15,7 @@ import {
   type PreforkerOptions,
   textOptionNames,
 } from '../options/registry.js'
-import type { Values } from '../options/row.js'
+import type { OptionValues } from '../options/row.js'
 import { reservedEnvPattern } from '../options/rows/processes.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { findConfigurationFile, loadConfigurationFile, resolvePaths } from './configuration-file.js'
@@ -23,7 +23,7 @@ import { readEnvFiles } from './env-files.js'
 import { flagName, variableName } from './flag-names.js'
 import type { OptionTexts, ServerFlags } from './flags.js'
 
-export type Origin = 'flag' | 'environment' | 'file' | 'default'
+export type OptionOrigin = 'flag' | 'environment' | 'file' | 'default'
 
 /** The configured options and the source of each. */
 export interface Configuration {
@@ -32,7 +32,7 @@ export interface Configuration {
   /** All options, parsed and with defaults applied. */
   readonly options: Options
   /** The source of every option, including those left at their default. */
-  readonly origins: ReadonlyMap<OptionName, Origin>
+  readonly origins: ReadonlyMap<OptionName, OptionOrigin>
   /** The configuration file that was read. */
   readonly file: string | undefined
   /** The environment, including the variables from `--env-file`. */
@@ -71,15 +71,15 @@ export async function readConfiguration(
   }
   const fromFile = file === undefined ? [] : await loadConfigurationFile(file, only)
   const platform = new Map(env.WEB_CONCURRENCY ? [['kids', env.WEB_CONCURRENCY]] : [])
-  const sources: [Origin, Iterable<[OptionName, unknown]>][] = [
+  const sources: [OptionOrigin, Iterable<[OptionName, unknown]>][] = [
     ['flag', fromFlags],
     ['environment', variables],
     ['file', fromFile],
     ['environment', parseOptionTexts(platform, () => 'WEB_CONCURRENCY', cwd)],
   ]
-  const origins = new Map<OptionName, Origin>(optionNames.map((name) => [name, 'default']))
+  const origins = new Map<OptionName, OptionOrigin>(optionNames.map((name) => [name, 'default']))
   const given: Record<string, unknown> = {}
-  let accepted: Values = {}
+  let accepted: OptionValues = {}
   for (const [origin, values] of sources) {
     // Options from the same source may conflict. That is an error, which parseOptions reports
     // later.
@@ -119,7 +119,7 @@ export function withListenAddresses(
  * Whether a source with higher precedence has set an option that excludes this one. An option that
  * selects what to serve (`handler`, `app` ...) can be overridden only by another such option.
  */
-function isOverridden(accepted: Values, name: OptionName, value: unknown): boolean {
+function isOverridden(accepted: OptionValues, name: OptionName, value: unknown): boolean {
   const isServingOption = (each: string) => servingNames.some((serving) => serving === each)
   const all = { ...accepted, [name]: value }
   return Object.keys(accepted).some(

@@ -12,7 +12,7 @@ import { flagName } from './flag-names.js'
 import { subcommands } from './subcommands.js'
 
 /** The parsed command line: text to print, a subcommand to run, or flags for a server. */
-export type Flags =
+export type ParsedCommandLine =
   | { action: 'print'; text: string }
   /** A subcommand, which resolves to the exit code. */
   | { action: 'run'; run: () => Promise<number> }
@@ -49,9 +49,9 @@ export const commandFlags: readonly (readonly [flag: string, meaning: string])[]
 ]
 
 /** Parses `argv`, which excludes the program name. Throws UsageError for an unknown flag. */
-export function parseFlags(argv: readonly string[]): Flags {
+export function parseFlags(argv: readonly string[]): ParsedCommandLine {
   let printed = ''
-  let subcommand: Flags | undefined
+  let subcommand: ParsedCommandLine | undefined
   const program = createProgram().configureOutput({
     writeOut: (text) => {
       printed += text
@@ -107,7 +107,7 @@ function appOptionTexts(
   return args.length === 0 ? appTexts : [...appTexts, ['appArgs', args]]
 }
 
-function toServerFlags(program: Command, envFiles: readonly EnvFile[]): Flags {
+function toServerFlags(program: Command, envFiles: readonly EnvFile[]): ParsedCommandLine {
   const {
     config,
     only,

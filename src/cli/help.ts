@@ -17,7 +17,7 @@ const commonFlags = [
   ['--help all', 'List all options and environment variables.'],
 ] as const
 
-const commands = [
+const commandSummaries = [
   ['status, list, top', 'Inspect running servers.'],
   ['reload, rollback, stop', 'Deploy, roll back or stop, with zero downtime.'],
   ['ctl', 'All commands for a running server.'],
@@ -39,7 +39,7 @@ export function shortHelp(): string {
     ...list(commonFlags),
     '',
     'Commands:',
-    ...list(commands),
+    ...list(commandSummaries),
     '',
   ].join('\n')
 }

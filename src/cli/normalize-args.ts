@@ -33,7 +33,7 @@ const yieldingShortcuts = ['rollback', 'promote']
 /** The common ctl commands, which also work without the `ctl` prefix. */
 export const ctlShortcuts = ['status', 'reload', 'stop', ...yieldingShortcuts]
 /** All subcommand names. */
-export const commands = [...subcommands.flatMap(({ names }) => names), 'completion']
+export const subcommandNames = [...subcommands.flatMap(({ names }) => names), 'completion']
 
 /** Whether Node.js can resolve `name` as a program. It may omit `.js` or be a directory. */
 function isProgram(name: string, cwd: string): boolean {
@@ -63,12 +63,12 @@ export function normalizeArgs(
     const subcommand = subcommands.find(({ words }) => words?.includes(topic))
     if (subcommand !== undefined) return [subcommand.names[0] as string, topic, '--help']
     if (topic === 'completion') return [topic]
-    return commands.includes(topic) ? [topic, '--help'] : ['--help', ...rest]
+    return subcommandNames.includes(topic) ? [topic, '--help'] : ['--help', ...rest]
   }
   if (first === 'start' && rest.length > 0) return asFlags(rest)
   const alias = commandAliases[first]
   if (alias !== undefined) return [...alias, ...rest]
-  if (commands.includes(first) || isProgram(first, cwd)) return [...argv]
+  if (subcommandNames.includes(first) || isProgram(first, cwd)) return [...argv]
   if (yieldingShortcuts.includes(first)) return ['ctl', ...argv]
   if (first === 'logs') {
     throw new UsageError(
@@ -78,7 +78,11 @@ export function normalizeArgs(
   const isPath = /[./\\]/.test(first)
   const suggestion = isPath
     ? undefined
-    : findClosestWord(first, [...commands, ...Object.keys(commandAliases), ...yieldingShortcuts])
+    : findClosestWord(first, [
+        ...subcommandNames,
+        ...Object.keys(commandAliases),
+        ...yieldingShortcuts,
+      ])
   if (suggestion !== undefined) {
     throw new UsageError(`no such file or command: ${first}, did you mean ${suggestion}?`)
   }

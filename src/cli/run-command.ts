@@ -6,7 +6,7 @@ import { exitCodes, UsageError } from '../common/errors.js'
 import { takeBufferedSignals } from '../features/service/signals.js'
 import { MultipleServersError } from './configuration-file.js'
 import { parseFlags } from './flags.js'
-import { commands, ctlShortcuts, normalizeArgs } from './normalize-args.js'
+import { ctlShortcuts, normalizeArgs, subcommandNames } from './normalize-args.js'
 import { runServer } from './run-server.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
@@ -26,7 +26,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
   }
   if (args[0] === 'completion') {
     const { completionScript } = await import('./completion.js')
-    process.stdout.write(completionScript(args[1] ?? '', [...ctlShortcuts, ...commands]))
+    process.stdout.write(completionScript(args[1] ?? '', [...ctlShortcuts, ...subcommandNames]))
     return exitCodes.stopped
   }
   const flags = parseFlags(args)

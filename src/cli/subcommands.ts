@@ -2,15 +2,15 @@
 
 import type { Subcommand } from '../common/subcommand.js'
 import { adminSubcommand } from '../features/admin/ctl/ctl-flags.js'
-import { conform } from '../tools/conform/flags.js'
-import { herd } from '../tools/herd/flags.js'
-import { migrate } from '../tools/migrate/flags.js'
-import { simulate } from '../tools/simulate/flags.js'
+import { conformSubcommand } from '../tools/conform/flags.js'
+import { herdSubcommand } from '../tools/herd/flags.js'
+import { migrateSubcommand } from '../tools/migrate/flags.js'
+import { simulateSubcommand } from '../tools/simulate/flags.js'
 
 export const subcommands: readonly Subcommand[] = [
   adminSubcommand,
-  conform,
-  herd,
-  migrate,
-  simulate,
+  conformSubcommand,
+  herdSubcommand,
+  migrateSubcommand,
+  simulateSubcommand,
 ]

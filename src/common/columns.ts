@@ -20,9 +20,9 @@ export function alignColumns(
   return rows.map((row) => row.map(pad).join('  ').trimEnd())
 }
 
-const bars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
+const sparklineBars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
 
 /** The sparkline character for a fraction from 0 to 1. */
 export function sparklineBar(fraction: number): string {
-  return bars[Math.max(0, Math.ceil(fraction * bars.length) - 1)] as string
+  return sparklineBars[Math.max(0, Math.ceil(fraction * sparklineBars.length) - 1)] as string
 }

@@ -57,7 +57,7 @@ export class KidStopError extends PreforkdError {
 }
 
 /** Advice for the user when the system runs out of a resource, by errno. */
-const remedies: Readonly<Record<string, string>> = {
+const remediesByErrno: Readonly<Record<string, string>> = {
   EMFILE: 'too many open files; raise the limit with ulimit -n, or LimitNOFILE= in systemd',
   ENFILE: 'too many open files on this machine; raise fs.file-max',
   ENOSPC: 'the disk is full',
@@ -70,7 +70,7 @@ export class SystemError extends PreforkdError {
   readonly exitCode = exitCodes.failed
   readonly code: string
 
-  constructor(call: string, code: string, detail: string | undefined = remedies[code]) {
+  constructor(call: string, code: string, detail: string | undefined = remediesByErrno[code]) {
     super(`${call} failed with ${code}${detail === undefined ? '' : ` (${detail})`}`)
     this.code = code
   }

@@ -3,7 +3,7 @@
 import type { Status } from '../protocol/statuses.js'
 import type { CanaryFailure, ReleaseStats, ResponseCounts } from './canary/verdict.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
-import type { Memory } from './pool/memory.js'
+import type { MemoryReading } from './pool/memory.js'
 import type { CoreSettings } from './settings.js'
 import type { StartRules } from './units/unit-record.js'
 
@@ -75,7 +75,7 @@ export type Event =
    */
   | { type: 'workerExit'; kid: KidNumber; isCrash: boolean; isReplaced: boolean }
   /** The latest memory reading; undefined if memory does not limit the pool. */
-  | { type: 'memory'; memory: Memory | undefined }
+  | { type: 'memory'; memory: MemoryReading | undefined }
   /** There is no memory for another kid, while some kids have been draining for a long time. */
   | { type: 'crowded' }
   /** Replace a kid. The default reason is an operator's request. The kid may already be gone. */
@@ -142,13 +142,13 @@ export interface CanaryCheck {
 /** A listener that a kid has tampered with, and the result of the repair. */
 export interface TamperReport {
   readonly listener: ListenerNumber
-  readonly done: readonly Tampering[]
+  readonly done: readonly ListenerTampering[]
   /** The errno of a failed repair. */
   readonly code: string | undefined
 }
 
 /** A way in which a kid can tamper with a listener. */
-export type Tampering =
+export type ListenerTampering =
   | 'shut' // no longer listens, or listens on another address
   | 'blocking' // O_NONBLOCK is off, so accept() may block, also in the parent
   | 'backlog' // the backlog limit was changed
@@ -269,7 +269,7 @@ export type Notification =
   | { type: 'spawnsRest'; rest: number; early: boolean }
   | { type: 'poolFull'; kids: number }
   /** The pool needs more than `kids` kids, but there is not enough memory. Reported once. */
-  | { type: 'memoryShort'; kids: number; memory: Memory }
+  | { type: 'memoryShort'; kids: number; memory: MemoryReading }
   | { type: 'reloaded'; generation: number }
   /** The first kid of the new generation failed, so the generation is abandoned. */
   | { type: 'reloadFailed'; generation: number; kid: KidNumber }

@@ -28,7 +28,7 @@ import { markForReplacement } from './kids/recycling.js'
 import { onStopped } from './kids/stopped.js'
 import { switchOver } from './kids/switchover.js'
 import { killKid, markLeaving, quitOldestDrainingKid, removeDeadKid } from './kids/termination.js'
-import { backOff, beginAttempt, retryLater, unwatch } from './listeners/backoff.js'
+import { backOff, beginAttempt, retryLater, unwatchListener } from './listeners/backoff.js'
 import type { ListenerState } from './listeners/listener-record.js'
 import {
   assignToQueues,
@@ -46,12 +46,12 @@ import { onTampered } from './listeners/tampering.js'
 import { assignConnections } from './orders/choose.js'
 import { cancelOrder, giveOrder, unansweredAtListener } from './orders/orders.js'
 import { giveStandingOrders, standingCountForIdleKid } from './orders/standing-orders.js'
-import { freeze, isFrozen } from './pool/freeze.js'
-import { resize, sizeAndShed } from './pool/sizing.js'
+import { freezePool, isFrozen } from './pool/freeze.js'
+import { resizePoolByOne, sizeAndShed } from './pool/sizing.js'
 import { canRequestReport, getKid, getListener, needsBacklogDepth, type State } from './state.js'
 import { onStatus } from './statuses.js'
 import { census, newStep, type Step, scheduleTurn } from './step.js'
-import { beginStop, continueDrain, finishStopIfDone, handOver, park } from './stopping.js'
+import { beginStop, continueDrain, finishStopIfDone, handOver, parkServer } from './stopping.js'
 import { isWorker } from './units/members.js'
 import { onFork, onProgramReady, onWorkerExit, superviseUnits } from './units/units.js'
 
@@ -97,7 +97,7 @@ export function step(state: State, event: Event, now: number): Effect[] {
 const eventHandlers: {
   readonly [Type in Event['type']]: (step: Step, event: Extract<Event, { type: Type }>) => void
 } = {
-  readable: (step, { listener }) => unwatch(step, getListener(step.state, listener)),
+  readable: (step, { listener }) => unwatchListener(step, getListener(step.state, listener)),
   status: (step, { kid, status }) => receiveStatus(step, getKid(step.state, kid), status),
   broke: (step, { kid, reason, detail }) =>
     killKid(step, getKid(step.state, kid), reason ?? 'protocol', detail),
@@ -164,9 +164,9 @@ const eventHandlers: {
     if (kid !== undefined && canRequestReport(kid)) requestReport(effects, kid)
   },
   hurry: expediteReload,
-  freeze,
-  resize: (step, { by }) => resize(step, by),
-  park,
+  freeze: freezePool,
+  resize: (step, { by }) => resizePoolByOne(step, by),
+  park: parkServer,
   handOver,
   shed: onShed,
   stop: (step, { graceful, depths }) => beginStop(step, graceful, depths),
@@ -250,7 +250,7 @@ function dispatchAll(step: Step, depths: readonly number[]): number[] {
     const number = (state.nextListener + i) % listeners
     const listener = getListener(state, number)
     if (now >= listener.backoffUntil && needsBacklogDepth(state, number, now)) {
-      unserved[number] = dispatch(step, listener, depths[number] ?? 0)
+      unserved[number] = orderKidsForListener(step, listener, depths[number] ?? 0)
     }
     for (const at of [listener.backoffUntil, listener.retryAt]) if (at > now) scheduleTurn(step, at)
   }
@@ -263,7 +263,7 @@ function dispatchAll(step: Step, depths: readonly number[]): number[] {
 }
 
 /** Orders kids for one listener. Returns how many waiting connections no order covers. */
-function dispatch(step: Step, listener: ListenerState, depth: number): number {
+function orderKidsForListener(step: Step, listener: ListenerState, depth: number): number {
   const { state, now } = step
   const { number, findings } = listener
   for (const suspect of findings.gotEinval) {
@@ -282,7 +282,7 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
   const { inFlight, promised, standing } = orders[number] as OpenOrders
   const waiting = Math.min(depth, listener.toServe) - promised
   if (waiting <= 0) {
-    if (depth === 0 && inFlight === 0) watch(step, listener)
+    if (depth === 0 && inFlight === 0) watchListener(step, listener)
     return 0
   }
   if (listener.retryAt <= now) beginAttempt(listener)
@@ -318,7 +318,7 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
   return Math.max(0, unserved)
 }
 
-function watch({ state, effects }: Step, listener: ListenerState): void {
+function watchListener({ state, effects }: Step, listener: ListenerState): void {
   beginAttempt(listener)
   // The backlog is empty, so the arrival samples are obsolete.
   listener.arrivals.length = 0

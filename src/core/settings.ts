@@ -5,10 +5,10 @@
 import type { NamesReadBy, Options } from '../options/registry.js'
 
 /** An option that is off, 'never' or unlimited has the value `Infinity` here. */
-type Limit<Value> = Exclude<Value, undefined | 'never'>
+type OffAsInfinity<Value> = Exclude<Value, undefined | 'never'>
 
 /** The options that the core reads, plus derived values. Durations are in milliseconds. */
-export type CoreSettings = { [Name in NamesReadBy<'core'>]: Limit<Options[Name]> } & {
+export type CoreSettings = { [Name in NamesReadBy<'core'>]: OffAsInfinity<Options[Name]> } & {
   /**
    * Whether a kid that misses `readyTimeout` is sent `leave` before SIGKILL, so that its program
    * can clean up.

@@ -7,7 +7,7 @@ import type { Kid } from './kids/kid-record.js'
 import { newFaultBudget, newRestartBudget } from './kids/restart-budget.js'
 import { type ListenerState, newListenerState } from './listeners/listener-record.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
-import type { Memory } from './pool/memory.js'
+import type { MemoryReading } from './pool/memory.js'
 import { newIdleLowWater, newSpawnRate } from './pool/pool.js'
 import type { CoreSettings } from './settings.js'
 
@@ -63,7 +63,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       /** Whether `poolFull` has been reported. */
       poolFullReported: false,
       /** The latest memory reading; undefined if memory does not limit the pool. */
-      memory: undefined as Memory | undefined,
+      memory: undefined as MemoryReading | undefined,
       /** Whether `memoryShort` has been reported. */
       memoryShortReported: false,
       /** The pool is frozen while a kid with a lower number is up. Owned by freeze.ts. */

@@ -2,7 +2,7 @@
 
 import { cancelReload } from './kids/generations.js'
 import { drainAllKids, markLeaving, quitKid, quitTimeoutMs } from './kids/termination.js'
-import { unwatch } from './listeners/backoff.js'
+import { unwatchListener } from './listeners/backoff.js'
 import { unansweredAtListener } from './orders/orders.js'
 import { census, type Step, scheduleTurn } from './step.js'
 
@@ -65,7 +65,7 @@ export function continueDrain(step: Step, depths: readonly number[]): void {
  * Drains all kids, but keeps the listeners open. New connections wait in the backlog until a
  * reload.
  */
-export function park(step: Step): void {
+export function parkServer(step: Step): void {
   const { state, effects } = step
   if (state.phase !== 'running') return
   state.phase = 'parked'
@@ -109,7 +109,7 @@ function quitAll(step: Step, depths: readonly number[]): void {
 }
 
 function unwatchAll(step: Step): void {
-  for (const listener of step.state.listeners) unwatch(step, listener)
+  for (const listener of step.state.listeners) unwatchListener(step, listener)
 }
 
 function closeListeners(step: Step, depths: readonly number[], handedOver = false): void {

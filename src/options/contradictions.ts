@@ -15,14 +15,14 @@ import {
   optionNames,
   type Pool,
 } from './registry.js'
-import type { Rule, Values } from './row.js'
+import type { CrossOptionRule, OptionValues } from './row.js'
 
 export const servingNames = ['handler', 'app', 'program', 'kid', 'server'] as const
 
 /**
  * An option's default value, which may differ for plain TCP and for programs that call listen().
  */
-export function defaultValueOf(name: OptionName, { protocol = 'tcp', app }: Values): unknown {
+export function defaultValueOf(name: OptionName, { protocol = 'tcp', app }: OptionValues): unknown {
   const { kind, default: defaultValue, plainDefault, appDefault } = getOptionRow(name)
   const protocolDefault = protocol === 'tcp' ? (plainDefault ?? defaultValue) : defaultValue
   const rawDefault = app === undefined ? protocolDefault : (appDefault ?? protocolDefault)
@@ -30,7 +30,7 @@ export function defaultValueOf(name: OptionName, { protocol = 'tcp', app }: Valu
 }
 
 /** Whether an option is set to a non-default value. At its default it conflicts with nothing. */
-function isNonDefault(name: string, given: Values): boolean {
+function isNonDefault(name: string, given: OptionValues): boolean {
   const value = given[name]
   return value !== undefined && !isDeepStrictEqual(value, defaultValueOf(name as OptionName, given))
 }
@@ -39,7 +39,7 @@ function isNonDefault(name: string, given: Values): boolean {
  * Describes an option in an error message. For an option with a keyword default, includes the
  * value.
  */
-function describeOption(name: string, given: Values): string {
+function describeOption(name: string, given: OptionValues): string {
   const { default: defaultValue, plainDefault } = getOptionRow(name as OptionName)
   const hasWord = typeof given[name] === 'string' && typeof defaultValue === 'string'
   return hasWord && plainDefault === undefined ? `${name} ${describeValue(given[name])}` : name
@@ -61,14 +61,14 @@ export function exclusionsOf(name: OptionName): { pair: [string, string]; why: s
 }
 
 /** Whether two options are both set and mutually exclusive. */
-export function areExclusive(one: OptionName, other: OptionName, given: Values): boolean {
+export function areExclusive(one: OptionName, other: OptionName, given: OptionValues): boolean {
   const all = [...exclusionsOf(one), ...exclusionsOf(other)]
   const isPair = all.some(({ pair }) => pair.includes(one) && pair.includes(other))
   return isPair && isNonDefault(one, given) && isNonDefault(other, given)
 }
 
 /** Throws UsageError for the first conflict between options. */
-export function assertNoContradictions(given: Values, pool: Pool): void {
+export function assertNoContradictions(given: OptionValues, pool: Pool): void {
   throwUsageErrorIf(
     servingNames.every((name) => given[name] === undefined),
     'one of these options is required: handler (a module that serves connections), app (a Node.js app that calls listen()), program (a command to run per connection), kid (a command that implements the kid protocol) or server (a command that accepts connections itself)',
@@ -122,7 +122,7 @@ export function describeRequiredOptions(
 }
 
 /** Rules that span several options, and so do not fit in one option's row. */
-const multiOptionRules: readonly Rule[] = [
+const multiOptionRules: readonly CrossOptionRule[] = [
   {
     options: ['startKids', 'minSpare'],
     rule: 'at most `maxKids`: the pool never grows beyond that',

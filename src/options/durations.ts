@@ -6,12 +6,13 @@ import { UsageError } from '../common/errors.js'
 export const MAX_DURATION_MS = 24 * 24 * 3_600_000
 
 const msPerUnit = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
-type Unit = keyof typeof msPerUnit
+type DurationUnit = keyof typeof msPerUnit
 
 /** A number and its unit, in the spellings of systemd, nginx, gunicorn and plain English. */
-const PART = /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|msec|sec|min|(?:milli)?seconds?|minutes?|hours?|days?)/
-const DURATION = new RegExp(`^(${PART.source}\\s*)+$`, 'i')
-const PARTS = new RegExp(PART.source, 'gi')
+const DURATION_PART =
+  /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|msec|sec|min|(?:milli)?seconds?|minutes?|hours?|days?)/
+const DURATION = new RegExp(`^(${DURATION_PART.source}\\s*)+$`, 'i')
+const ALL_DURATION_PARTS = new RegExp(DURATION_PART.source, 'gi')
 
 /** Describes a duration in error messages. */
 export const durationExpected = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
@@ -27,7 +28,7 @@ export function parseDuration(text: string, label = 'a duration'): number {
     )
   }
   let sum = 0
-  for (const [, number, unit = ''] of text.matchAll(PARTS)) {
+  for (const [, number, unit = ''] of text.matchAll(ALL_DURATION_PARTS)) {
     sum += Number(number) * msPerUnit[normalizeUnit(unit.toLowerCase())]
   }
   const ms = Math.round(sum)
@@ -37,9 +38,9 @@ export function parseDuration(text: string, label = 'a duration'): number {
   return ms
 }
 
-function normalizeUnit(word: string): Unit {
+function normalizeUnit(word: string): DurationUnit {
   if (word.startsWith('ms') || word.startsWith('milli')) return 'ms'
-  return word[0] as Unit
+  return word[0] as DurationUnit
 }
 
 /** Formats milliseconds as the shortest string that `parseDuration` accepts. */

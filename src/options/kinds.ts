@@ -79,7 +79,7 @@ function isIntegerInRange(value: unknown, min: number, max: number): value is nu
 }
 
 /** An integer from `min` to `max`. */
-export function integer(min: number, max: number): Kind<number, number> {
+export function integerKind(min: number, max: number): Kind<number, number> {
   return {
     placeholder: 'N',
     read(input, label) {
@@ -100,7 +100,7 @@ export function integerOr<const Word extends string>(
   min: number,
   max: number,
 ): Kind<number | Word, number | Word> {
-  const number = integer(min, max)
+  const number = integerKind(min, max)
   return {
     ...number,
     placeholder: `N|${word}`,
@@ -115,7 +115,7 @@ function normalizeKeyword(input: unknown): unknown {
 }
 
 /** One of several keywords. */
-export function choice<const Word extends string>(
+export function choiceKind<const Word extends string>(
   words: readonly Word[],
   placeholder = words.join('|'),
 ): Kind<Word, Word> {
@@ -131,7 +131,11 @@ export function choice<const Word extends string>(
 }
 
 /** A string that matches a pattern. */
-export function text(placeholder: string, expected: string, pattern: RegExp): Kind<string, string> {
+export function textKind(
+  placeholder: string,
+  expected: string,
+  pattern: RegExp,
+): Kind<string, string> {
   return {
     placeholder,
     read: (input, label) =>
@@ -157,7 +161,7 @@ function readDuration(input: unknown, label: string, word?: string): number {
 }
 
 /** A duration. */
-export const duration: Kind<Duration, number> = {
+export const durationKind: Kind<Duration, number> = {
   placeholder: 'TIME',
   read: readDuration,
   write: formatDuration,
@@ -201,7 +205,7 @@ export const sizeOrOff: Kind<Size | 'off', number | undefined> = {
 }
 
 /** A percentage, as a number or as a string with an optional `%`. The value is a fraction. */
-export const percentage: Kind<number | string, number> = {
+export const percentageKind: Kind<number | string, number> = {
   placeholder: 'N%',
   read(input, label) {
     const isText = typeof input === 'string' && /^\d+(\.\d+)?%?$/.test(input)
@@ -214,7 +218,7 @@ export const percentage: Kind<number | string, number> = {
 }
 
 /** A path, made absolute. `description` names the file in error messages. */
-export function path(placeholder: string, description: string): Kind<string, string> {
+export function pathKind(placeholder: string, description: string): Kind<string, string> {
   return {
     placeholder,
     isPath: true,
@@ -227,8 +231,10 @@ export function path(placeholder: string, description: string): Kind<string, str
 }
 
 /** One or more paths, made absolute. `description` names the files in error messages. */
-export function paths(description: string): Kind<string | readonly string[], readonly string[]> {
-  const { placeholder, read } = path('FILE', description)
+export function pathListKind(
+  description: string,
+): Kind<string | readonly string[], readonly string[]> {
+  const { placeholder, read } = pathKind('FILE', description)
   const expected = `one or more paths of ${description}`
   return {
     placeholder,
@@ -245,7 +251,7 @@ export function paths(description: string): Kind<string | readonly string[], rea
 }
 
 /** A module, given by its path or `file:` URL. The value is an absolute path. */
-export const module: Kind<string | URL, string> = {
+export const moduleKind: Kind<string | URL, string> = {
   placeholder: 'FILE',
   isPath: true,
   read(input, label) {
@@ -265,7 +271,7 @@ export const module: Kind<string | URL, string> = {
 }
 
 /** A shell command line, or an array of a program and its arguments. */
-export const command: Kind<string | readonly string[], string | readonly string[]> = {
+export const commandKind: Kind<string | readonly string[], string | readonly string[]> = {
   placeholder: 'COMMAND',
   read(input, label) {
     const isValid = (word: unknown): word is string =>
@@ -278,7 +284,7 @@ export const command: Kind<string | readonly string[], string | readonly string[
 }
 
 /** A user or group, by name or ID. Its existence is checked only when it is used. */
-export function account(kind: 'user' | 'group'): Kind<string | number, string | number> {
+export function accountKind(kind: 'user' | 'group'): Kind<string | number, string | number> {
   return {
     placeholder: kind.toUpperCase(),
     read(input, label) {

@@ -39,19 +39,19 @@ export type ListenAddress =
 /** The highest file descriptor under Linux's default limit (fs.nr_open). */
 export const MAX_FD = 1_048_575
 
-const NAMED = /^([A-Za-z][A-Za-z0-9_.-]{0,62})=(.*)$/s
-const PORT = /^(?:(.*):)?(\d+)$/s
+const NAMED_ADDRESS = /^([A-Za-z][A-Za-z0-9_.-]{0,62})=(.*)$/s
+const HOST_AND_PORT = /^(?:(.*):)?(\d+)$/s
 /** The `tls` query parameter, alone or among others. */
-const TLS = /(\?|(?<=\?.*)&)tls(?:=1)?(&|$)/s
+const TLS_PARAMETER = /(\?|(?<=\?.*)&)tls(?:=1)?(&|$)/s
 const IPV6_ONLY = /^(\[::\]:\d+)\?ipv6only=1$/
 const HOSTNAME = /^(?!-)[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/
 /** Prefixes that select other kinds of listeners, and so cannot be host names. */
-const KEYWORD = /^(fd|systemd|unix)$/i
-const MODE = /^mode=(0?[0-7]{3})$/
-const OWNER = /^(user|group)=((?!-)[\w.@-]{1,64})$/
-const FD = /^fd:(?:\/\/)?(.*)$/s
+const RESERVED_PREFIX = /^(fd|systemd|unix)$/i
+const MODE_PARAMETER = /^mode=(0?[0-7]{3})$/
+const OWNER_PARAMETER = /^(user|group)=((?!-)[\w.@-]{1,64})$/
+const FD_ADDRESS = /^fd:(?:\/\/)?(.*)$/s
 const FD_NUMBER = /^\d{1,7}$/
-const SYSTEMD = /^systemd(?::(.*))?$/s
+const SYSTEMD_ADDRESS = /^systemd(?::(.*))?$/s
 /** The socket names that systemd allows, and the addresses that Server::Starter uses as names. */
 const SYSTEMD_NAME = /^[ -~]{1,255}$/
 
@@ -65,22 +65,22 @@ export function parseListenAddress(text: string, label = 'a listen address'): Li
     const hint = /\$\{?\w/.test(text) ? ': the variable was not expanded' : ''
     throw new UsageError(`${label} must ${requirement}, not ${JSON.stringify(text)}${hint}`)
   }
-  const plain = text.replace(TLS, (_, before: string, after: string) =>
+  const plain = text.replace(TLS_PARAMETER, (_, before: string, after: string) =>
     after === '' ? '' : before,
   )
   const address = parsePlain(plain, refuse)
   return plain === text ? address : { ...address, tls: true }
 }
 
-function parsePlain(text: string, refuse: Refuse): ListenAddress {
-  const named = NAMED.exec(text)
+function parsePlain(text: string, refuse: RejectAddress): ListenAddress {
+  const named = NAMED_ADDRESS.exec(text)
   const name = named?.[1]
   const address = named?.[2] ?? text
   if (address.startsWith('unix:')) return parseUnix(address.slice('unix:'.length), name, refuse)
-  const fd = FD.exec(address)?.[1]
+  const fd = FD_ADDRESS.exec(address)?.[1]
   if (fd !== undefined) return parseFd(fd, name, refuse)
   if (text === offKeyword) return { kind: 'none', name: offKeyword }
-  const systemd = SYSTEMD.exec(address)
+  const systemd = SYSTEMD_ADDRESS.exec(address)
   if (systemd !== null) return parseSystemd(systemd[1], name, refuse)
   return parseTcp(address, name, refuse)
 }
@@ -95,18 +95,18 @@ export function hasClients({ listen }: { readonly listen: readonly ListenAddress
 
 /** Whether a string is valid as the `NAME` in `NAME=ADDRESS`. */
 export function isListenerName(text: string): boolean {
-  return NAMED.exec(`${text}=`)?.[2] === ''
+  return NAMED_ADDRESS.exec(`${text}=`)?.[2] === ''
 }
 
 const expectedForms = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 
-type Refuse = (requirement: string) => never
+type RejectAddress = (requirement: string) => never
 export type TcpAddress = Extract<ListenAddress, { kind: 'tcp' }>
 export type UnixAddress = Extract<ListenAddress, { kind: 'unix' }>
 
-function parseTcp(address: string, name: string | undefined, refuse: Refuse): ListenAddress {
+function parseTcp(address: string, name: string | undefined, refuse: RejectAddress): ListenAddress {
   const restricted = IPV6_ONLY.exec(address)?.[1]
-  const match = PORT.exec(restricted ?? address)
+  const match = HOST_AND_PORT.exec(restricted ?? address)
   if (match === null) return refuse(expectedForms)
   const port = Number(match[2])
   if (port > 65_535) refuse('have a port from 0 to 65535')
@@ -118,7 +118,7 @@ function parseTcp(address: string, name: string | undefined, refuse: Refuse): Li
 }
 
 /** Validates a host, and returns it without brackets. */
-function checkHost(host: string, refuse: Refuse): string {
+function checkHost(host: string, refuse: RejectAddress): string {
   if (host === '' || host === '*') return '::'
   if (host.startsWith('[') && host.endsWith(']')) {
     const inner = host.slice(1, -1)
@@ -126,11 +126,13 @@ function checkHost(host: string, refuse: Refuse): string {
   }
   if (isIPv6(host)) refuse('have its IPv6 address in brackets, as in [::1]:8000')
   // Digits and dots must form an IPv4 address, so that a typo is not resolved as a host name.
-  const isValid = /^[\d.]+$/.test(host) ? isIPv4(host) : HOSTNAME.test(host) && !KEYWORD.test(host)
+  const isValid = /^[\d.]+$/.test(host)
+    ? isIPv4(host)
+    : HOSTNAME.test(host) && !RESERVED_PREFIX.test(host)
   return isValid ? host : refuse(expectedForms)
 }
 
-function parseUnix(rest: string, name: string | undefined, refuse: Refuse): ListenAddress {
+function parseUnix(rest: string, name: string | undefined, refuse: RejectAddress): ListenAddress {
   const queryStart = rest.indexOf('?')
   const path = queryStart === -1 ? rest : rest.slice(0, queryStart)
   if (!path.startsWith('/') || path.endsWith('/') || path.includes('\0')) {
@@ -139,8 +141,8 @@ function parseUnix(rest: string, name: string | undefined, refuse: Refuse): List
   const address: UnixAddress = { kind: 'unix', name: name ?? `unix:${path}`, path }
   if (queryStart === -1) return address
   for (const setting of rest.slice(queryStart + 1).split('&')) {
-    const mode = MODE.exec(setting)?.[1]
-    const [, key, owner] = OWNER.exec(setting) ?? []
+    const mode = MODE_PARAMETER.exec(setting)?.[1]
+    const [, key, owner] = OWNER_PARAMETER.exec(setting) ?? []
     if (mode !== undefined && address.mode === undefined) address.mode = Number.parseInt(mode, 8)
     else if (key === 'user' && owner && address.user === undefined) address.user = owner
     else if (key === 'group' && owner && address.group === undefined) address.group = owner
@@ -149,7 +151,7 @@ function parseUnix(rest: string, name: string | undefined, refuse: Refuse): List
   return address
 }
 
-function parseFd(text: string, name: string | undefined, refuse: Refuse): ListenAddress {
+function parseFd(text: string, name: string | undefined, refuse: RejectAddress): ListenAddress {
   const fd = FD_NUMBER.test(text) ? Number(text) : MAX_FD + 1
   if (fd > MAX_FD) refuse(`have a file descriptor number after fd:, from 0 to ${MAX_FD}`)
   return { kind: 'fd', name: name ?? `fd:${fd}`, fd }
@@ -158,7 +160,7 @@ function parseFd(text: string, name: string | undefined, refuse: Refuse): Listen
 function parseSystemd(
   wanted: string | undefined,
   name: string | undefined,
-  refuse: Refuse,
+  refuse: RejectAddress,
 ): ListenAddress {
   if (wanted === undefined) return { kind: 'handed', name: name ?? 'systemd', wanted: 'all' }
   if (!SYSTEMD_NAME.test(wanted)) refuse('have the name of a socket after systemd:')

@@ -20,7 +20,7 @@ import {
   type Pool,
   type PreforkerOptions,
 } from './registry.js'
-import type { Values } from './row.js'
+import type { OptionValues } from './row.js'
 import { poolDefaults } from './rows/pool.js'
 import { listenByProgram } from './rows/serving.js'
 import type { Serves } from './serves.js'
@@ -80,7 +80,7 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
 }
 
 /** Validates each explicitly set option on its own. */
-function readExplicitOptions(input: object): Values {
+function readExplicitOptions(input: object): OptionValues {
   const explicit: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(input)) {
     if (!isOption(name)) throw unknownOptionError(name)

@@ -3,46 +3,50 @@
  */
 
 import type { Kind } from './kinds.js'
-import type { Pool, Reader, Row, Rows, Rule } from './row.js'
-import { acceptingRows } from './rows/accepting.js'
-import { clientRows } from './rows/clients.js'
-import { canaryRule, deployRows } from './rows/deploys.js'
-import { hookRows } from './rows/hooks.js'
-import { logRows } from './rows/logs.js'
-import { poolRows } from './rows/pool.js'
-import { processRows } from './rows/processes.js'
-import { servingRows } from './rows/serving.js'
+import type { CrossOptionRule, OptionConsumer, Pool, Row, Rows } from './row.js'
+import { acceptOptionDefinitions } from './rows/accepting.js'
+import { clientOptionDefinitions } from './rows/clients.js'
+import { canaryRule, deployOptionDefinitions } from './rows/deploys.js'
+import { hookOptionDefinitions } from './rows/hooks.js'
+import { logOptionDefinitions } from './rows/logs.js'
+import { poolOptionDefinitions } from './rows/pool.js'
+import { processOptionDefinitions } from './rows/processes.js'
+import { servingOptionDefinitions } from './rows/serving.js'
 import type { Serves } from './serves.js'
 
 /** An intersection, not one object type, so that editors show the doc comments of each part. */
-type OwnRows = typeof servingRows &
-  typeof poolRows &
-  typeof deployRows &
-  typeof acceptingRows &
-  typeof clientRows &
-  typeof processRows &
-  typeof logRows &
-  typeof hookRows
+type OwnRows = typeof servingOptionDefinitions &
+  typeof poolOptionDefinitions &
+  typeof deployOptionDefinitions &
+  typeof acceptOptionDefinitions &
+  typeof clientOptionDefinitions &
+  typeof processOptionDefinitions &
+  typeof logOptionDefinitions &
+  typeof hookOptionDefinitions
 
 /** All option rows. A feature extends this type by declaration merging, and calls `addOptions`. */
 export interface AllRows extends OwnRows {}
 /** An identity type: an interface can extend `typeof constant` only through an alias. */
 export type Of<Added> = Added
 
-const rows: Record<string, Row> = {}
+const optionDefinitions: Record<string, Row> = {}
 /** All option names, in display order. */
 export const optionNames: OptionName[] = []
 /** The options that can be set from a string (a flag or an environment variable). */
 export const textOptionNames: OptionName[] = []
 /** Multi-option rules that features have added. */
-export const addedRules: Rule[] = []
+export const addedRules: CrossOptionRule[] = []
 
 /**
  * Registers options and multi-option rules. The options are listed after `after`, or else at the
  * end.
  */
-export function addOptions(added: Rows, after?: string, rules: readonly Rule[] = []): void {
-  Object.assign(rows, added)
+export function addOptions(
+  added: Rows,
+  after?: string,
+  rules: readonly CrossOptionRule[] = [],
+): void {
+  Object.assign(optionDefinitions, added)
   const at = optionNames.indexOf(after as OptionName) + 1
   optionNames.splice(at === 0 ? optionNames.length : at, 0, ...(Object.keys(added) as OptionName[]))
   const withPlaceholder = optionNames.filter(
@@ -52,11 +56,18 @@ export function addOptions(added: Rows, after?: string, rules: readonly Rule[] =
   addedRules.push(...rules)
 }
 
-for (const own of [servingRows, poolRows, acceptingRows, clientRows, processRows, logRows]) {
-  addOptions(own)
+for (const builtInDefinitions of [
+  servingOptionDefinitions,
+  poolOptionDefinitions,
+  acceptOptionDefinitions,
+  clientOptionDefinitions,
+  processOptionDefinitions,
+  logOptionDefinitions,
+]) {
+  addOptions(builtInDefinitions)
 }
-addOptions(deployRows, 'reloadStep', [canaryRule])
-addOptions(hookRows)
+addOptions(deployOptionDefinitions, 'reloadStep', [canaryRule])
+addOptions(hookOptionDefinitions)
 
 export type { Pool } from './row.js'
 export type OptionName = keyof AllRows
@@ -72,7 +83,9 @@ type ValueOf<OptionRow extends Row> =
  * error is logged and ignored. The server does not wait for them.
  */
 export type Hooks = {
-  [Name in keyof typeof hookRows]?: InputOf<(typeof hookRows)[Name]> | undefined
+  [Name in keyof typeof hookOptionDefinitions]?:
+    | InputOf<(typeof hookOptionDefinitions)[Name]>
+    | undefined
 }
 
 /**
@@ -83,7 +96,7 @@ export type PreforkerOptions = {
   [Name in keyof AllRows]?: InputOf<AllRows[Name]> | undefined
 }
 
-export const hookNames = Object.keys(hookRows) as (keyof Hooks)[]
+export const hookNames = Object.keys(hookOptionDefinitions) as (keyof Hooks)[]
 const mergedInputs = [
   'handler',
   'app',
@@ -129,21 +142,21 @@ export interface Options extends Values, Pool {
 }
 
 /** The names of the options that a reader uses. */
-export type NamesReadBy<By extends Reader> = {
+export type NamesReadBy<By extends OptionConsumer> = {
   [Name in OptionName & keyof Options]: By extends AllRows[Name]['readers'][number] ? Name : never
 }[OptionName & keyof Options]
 
 export function getOptionRow(name: OptionName): Row {
-  return rows[name] as Row
+  return optionDefinitions[name] as Row
 }
 
 /** Whether `name` is a registered option. */
 export function isOption(name: string): name is OptionName {
-  return Object.hasOwn(rows, name)
+  return Object.hasOwn(optionDefinitions, name)
 }
 
 /** Picks the options that a reader uses. */
-export function pickOptionsFor<By extends Reader>(
+export function pickOptionsFor<By extends OptionConsumer>(
   reader: By,
   options: Options,
 ): Pick<Options, NamesReadBy<By>> {

@@ -16,7 +16,9 @@ export const requestLimits = {
 export const minRequestBytesPerSecond = 500
 
 /** The part of a kid's settings that holds these timeouts. */
-type Limits = { readonly [Name in keyof typeof requestLimits]: number | undefined } & {
+type RequestTimeoutSettings = {
+  readonly [Name in keyof typeof requestLimits]: number | undefined
+} & {
   readonly given: readonly string[]
 }
 
@@ -25,7 +27,7 @@ type Limits = { readonly [Name in keyof typeof requestLimits]: number | undefine
  * default depends on the app.
  */
 export function explicitLimit(
-  limits: Limits,
+  limits: RequestTimeoutSettings,
   name: keyof typeof requestLimits,
 ): number | undefined {
   return limits.given.includes(name) ? (limits[name] ?? Number.POSITIVE_INFINITY) : undefined

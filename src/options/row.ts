@@ -6,10 +6,10 @@ import type { Kind } from './kinds.js'
  * A consumer of an option: the parent, its core, preforkd's own kid, or the CLI. The core and the
  * kid receive exactly the options that list them.
  */
-export type Reader = 'parent' | 'core' | 'kid' | 'command'
+export type OptionConsumer = 'parent' | 'core' | 'kid' | 'command'
 
 /** Options that conflict with this one, because one of the two would have no effect. */
-export interface Exclusion {
+export interface OptionConflict {
   readonly options: readonly string[]
   /** The reason, which ends the error message. */
   readonly why: string
@@ -28,12 +28,12 @@ export interface Row {
   readonly defaultDescription?: string
   /** The option's help text, in one sentence. */
   readonly meaning: string
-  readonly readers: readonly Reader[]
+  readonly readers: readonly OptionConsumer[]
   /** What it takes for a change to apply. By default a reload is enough. */
   readonly change?: 'upgrade' | 'restart'
-  readonly excludes?: readonly Exclusion[]
+  readonly excludes?: readonly OptionConflict[]
   /** Like `excludes`, but the other option comes first in the error message. */
-  readonly excludedBy?: readonly Exclusion[]
+  readonly excludedBy?: readonly OptionConflict[]
   /** The options that this one requires, each with its allowed values or `any`. */
   readonly needs?: {
     readonly options: Readonly<Record<string, readonly string[] | 'any'>>
@@ -53,19 +53,19 @@ export interface Row {
 export type Rows = Readonly<Record<string, Row>>
 
 /** Excludes an option unless a handler module or an app serves the connections. */
-export const handlersOnly: Exclusion = {
+export const handlersOnly: OptionConflict = {
   options: ['program', 'kid', 'server'],
   why: 'it applies only to connections served by a handler module or an app',
 }
 
 /** Excludes an accept-round option for `server`, which calls accept() itself. */
-export const notWithServer: Exclusion = {
+export const notWithServer: OptionConflict = {
   options: ['server'],
   why: 'the parent cannot see connections that a server accepts itself',
 }
 
 /** Excludes an option unless the kids are Node.js processes. */
-export const nodeKidsOnly: readonly Exclusion[] = [
+export const nodeKidsOnly: readonly OptionConflict[] = [
   {
     options: ['kid', 'server'],
     why: 'it applies only to kids that preforkd runs with Node.js',
@@ -73,7 +73,7 @@ export const nodeKidsOnly: readonly Exclusion[] = [
 ]
 
 /** The validated options that were set. A value is undefined if the option is off or not set. */
-export type Values = Readonly<Partial<Record<string, unknown>>>
+export type OptionValues = Readonly<Partial<Record<string, unknown>>>
 
 /** The limits of the pool size. */
 export interface Pool {
@@ -87,10 +87,10 @@ export interface Pool {
 }
 
 /** A validation rule that spans several options. */
-export interface Rule {
+export interface CrossOptionRule {
   readonly options: readonly string[]
   /** The rule's description in the docs. */
   readonly rule: string
   /** Returns the error message if the rule is violated. */
-  findViolation(values: Values, pool: Pool): string | undefined
+  findViolation(values: OptionValues, pool: Pool): string | undefined
 }

@@ -67,7 +67,8 @@ export class Alarm {
 
   #onReadable(fd: number): void {
     // If the alarm was set again after it expired, there is nothing to read.
-    if (read(fd, expirations) > 0 && this.#deadline !== Number.POSITIVE_INFINITY) this.#fire()
+    if (read(fd, expirationCountBuffer) > 0 && this.#deadline !== Number.POSITIVE_INFINITY)
+      this.#fire()
   }
 
   #fire(): void {
@@ -80,4 +81,4 @@ export class Alarm {
 const maxDelayMs = 31_536_000_000
 
 /** Receives the timerfd's expiration count, which is unused but must be read. */
-const expirations = Buffer.alloc(8)
+const expirationCountBuffer = Buffer.alloc(8)

@@ -3,7 +3,7 @@
 import { loadAddon } from './addon.js'
 
 /** A value, or a negated errno, such as -11 for EAGAIN. */
-export type Result = number
+export type SyscallResult = number
 
 /** The address of a socket. For a Unix socket, host is '' and port is 0; for others, path is ''. */
 export interface SocketName {
@@ -34,145 +34,148 @@ export interface Binding {
   readonly SOCK_STREAM: number
   readonly SOCK_DGRAM: number
   /** Opens a stream socket, close-on-exec and non-blocking. 4 is IPv4, 6 is IPv6, 1 is Unix. */
-  socket(family: 4 | 6 | 1): Result
+  socket(family: 4 | 6 | 1): SyscallResult
   /** Sets an integer socket option. -ENOPROTOOPT if src/native/options.c or the system lacks it. */
-  setOption(fd: number, name: string, value: number): Result
+  setOption(fd: number, name: string, value: number): SyscallResult
   /** Returns an integer socket option, or -ENOPROTOOPT. */
-  getOption(fd: number, name: string): Result
+  getOption(fd: number, name: string): SyscallResult
   /** Copies a socket option's value into the buffer, and returns its size. */
-  readOption(fd: number, name: string, buffer: Uint8Array): Result
+  readOption(fd: number, name: string, buffer: Uint8Array): SyscallResult
   /** `host` is numeric and has no scope. */
-  bindTcp(fd: number, host: string, port: number): Result
+  bindTcp(fd: number, host: string, port: number): SyscallResult
   /** Usually -EINPROGRESS, because the descriptor is non-blocking. */
-  connectTcp(fd: number, host: string, port: number): Result
+  connectTcp(fd: number, host: string, port: number): SyscallResult
   /** Stops a listening or connected TCP socket. It keeps its port and may listen again. */
-  disconnect(fd: number): Result
+  disconnect(fd: number): SyscallResult
   /** Sets SO_LINGER. A negative value restores the default, in which close never blocks. */
-  setLinger(fd: number, seconds: number): Result
-  bindUnix(fd: number, path: string): Result
+  setLinger(fd: number, seconds: number): SyscallResult
+  bindUnix(fd: number, path: string): SyscallResult
   /** Succeeds immediately if the listener's backlog has room; otherwise -EAGAIN. */
-  connectUnix(fd: number, path: string): Result
+  connectUnix(fd: number, path: string): SyscallResult
   /** Two connected Unix sockets, close-on-exec and blocking. Linux and BSD only. */
-  socketPair(): [number, number] | Result
+  socketPair(): [number, number] | SyscallResult
   /** A Unix datagram socket, close-on-exec and non-blocking. */
-  datagramSocket(): Result
+  datagramSocket(): SyscallResult
   /** Sends one datagram. A path that starts with NUL is a Linux abstract name. */
-  sendTo(fd: number, path: string, buffer: Uint8Array): Result
-  listen(fd: number, backlog: number): Result
-  getSocketName(fd: number): SocketName | Result
-  getPeerName(fd: number): SocketName | Result
+  sendTo(fd: number, path: string, buffer: Uint8Array): SyscallResult
+  listen(fd: number, backlog: number): SyscallResult
+  getSocketName(fd: number): SocketName | SyscallResult
+  getPeerName(fd: number): SocketName | SyscallResult
   /**
    * [pid, uid, gid] of the client of a Unix socket. The pid is 0 if the system does not report it.
    */
-  getPeerCredentials(fd: number): [number, number, number] | Result
+  getPeerCredentials(fd: number): [number, number, number] | SyscallResult
   /**
    * Returns the new descriptor, close-on-exec and non-blocking. -EAGAIN (empty backlog),
    * -ECONNABORTED and -EINTR are normal.
    */
-  accept(fd: number): Result
+  accept(fd: number): SyscallResult
   /** The number of connections in a TCP listener's backlog. Linux only. */
-  queueDepth(fd: number): Result
+  queueDepth(fd: number): SyscallResult
   /** The capacity of a TCP listener's backlog. Linux only. */
-  queueLimit(fd: number): Result
+  queueLimit(fd: number): SyscallResult
   /** shutdown(SHUT_WR). -ENOTCONN if the client has disconnected. */
-  shutdownWrite(fd: number): Result
+  shutdownWrite(fd: number): SyscallResult
   /** A non-blocking read that does not consume the data. */
-  peek(fd: number, buffer: Uint8Array): Result
-  shutdownRead(fd: number): Result
+  peek(fd: number, buffer: Uint8Array): SyscallResult
+  shutdownRead(fd: number): SyscallResult
   /** Stops new clients from connecting to a TCP listener. Linux only. */
-  refuseNew(fd: number): Result
+  refuseNew(fd: number): SyscallResult
   /** 1 if a handshake is in progress on the listener's port, otherwise 0. Linux only. */
-  halfOpen(fd: number): Result
+  halfOpen(fd: number): SyscallResult
   /** Polls for POLLIN and POLLRDHUP without blocking, and returns revents. */
-  pollIn(fd: number): Result
+  pollIn(fd: number): SyscallResult
   /** Returns [readFd, writeFd], close-on-exec and blocking. */
-  pipe(): [number, number] | Result
+  pipe(): [number, number] | SyscallResult
   /** Creates an empty memfd, close-on-exec. Linux only. */
-  memoryFile(): Result
+  memoryFile(): SyscallResult
   /** Makes a memfd immutable for every process that has it open. Linux only. */
-  seal(fd: number): Result
+  seal(fd: number): SyscallResult
   /**
    * Maps a part of a file (MAP_SHARED), and never unmaps it. `offset` is a multiple of the page
    * size.
    */
-  map(fd: number, size: number, offset: number): ArrayBuffer | Result
+  map(fd: number, size: number, offset: number): ArrayBuffer | SyscallResult
   /**
    * Returns the number of bytes, 0 at the end of file. -EAGAIN if a non-blocking descriptor has
    * nothing to read.
    */
-  read(fd: number, buffer: Uint8Array): Result
+  read(fd: number, buffer: Uint8Array): SyscallResult
   /**
    * Writes the buffer, or its first `length` bytes. Returns the number written, which may be fewer.
    */
-  write(fd: number, buffer: Uint8Array, length?: number): Result
+  write(fd: number, buffer: Uint8Array, length?: number): SyscallResult
   /**
    * Writes an ASCII string; -EMSGSIZE above 512 bytes. On a pipe the write is atomic, or fails with
    * -EAGAIN.
    */
-  writeText(fd: number, text: string): Result
-  close(fd: number): Result
+  writeText(fd: number, text: string): SyscallResult
+  close(fd: number): SyscallResult
   /** Takes an exclusive flock, without waiting. */
-  lock(fd: number): Result
+  lock(fd: number): SyscallResult
   /**
    * Locks the whole file for writing (1) or reading (0), without waiting. Closing the descriptor
    * releases the lock.
    */
-  lockRecord(fd: number, forWriting: 0 | 1): Result
-  getStatusFlags(fd: number): Result
-  setStatusFlags(fd: number, flags: number): Result
-  setCloseOnExec(fd: number): Result
-  keepOnExec(fd: number): Result
+  lockRecord(fd: number, forWriting: 0 | 1): SyscallResult
+  getStatusFlags(fd: number): SyscallResult
+  setStatusFlags(fd: number, flags: number): SyscallResult
+  setCloseOnExec(fd: number): SyscallResult
+  keepOnExec(fd: number): SyscallResult
   /** Copies a descriptor, close-on-exec, to the lowest free number that is at least `minFd`. */
-  duplicate(fd: number, minFd: number): Result
+  duplicate(fd: number, minFd: number): SyscallResult
   /** Closes `fd` and makes it a close-on-exec copy of `source`. */
-  replace(fd: number, source: number): Result
+  replace(fd: number, source: number): SyscallResult
   /** Linux only. */
-  parentDeathSignal(signal: number): Result
+  parentDeathSignal(signal: number): SyscallResult
   /** Linux only. */
-  forbidDump(): Result
+  forbidDump(): SyscallResult
   exitAtOnce(code: number): never
   /** Calls execve with NUL-terminated strings. Returns only on failure. */
-  execute(program: Buffer, argv: Buffer, variables: Buffer): Result
+  execute(program: Buffer, argv: Buffer, variables: Buffer): SyscallResult
   /** The soft RLIMIT_NOFILE, which kids inherit; 2^31 - 1 if it is unlimited. */
   descriptorLimit(): number
   /** The memory page size in bytes: nearly always 4 KiB, but 16 or 64 KiB on some ARM systems. */
   pageSize(): number
   /** Changes SCHED_OTHER to SCHED_BATCH for this thread and its future children. Linux only. */
-  scheduleAsBatch(): Result
+  scheduleAsBatch(): SyscallResult
   /** Opens a pidfd, close-on-exec. It becomes readable when the process dies. Linux only. */
-  pidfdOpen(pid: number): Result
-  pidfdSignal(fd: number, signal: number): Result
+  pidfdOpen(pid: number): SyscallResult
+  pidfdSignal(fd: number, signal: number): SyscallResult
   /**
    * A non-blocking waitid for any child (type 0), a pid (1) or a pidfd (3). Reaps only if `reap` is
    * 1. Returns [pid, code, status] from siginfo_t, 0 if no child has exited, or -ECHILD if there is
    * none. Linux only.
    */
-  waitFor(type: 0 | 1 | 3, id: number, reap: 0 | 1): [number, number, number] | Result
+  waitFor(type: 0 | 1 | 3, id: number, reap: 0 | 1): [number, number, number] | SyscallResult
   /**
    * Makes this signal open the Node.js inspector if it comes from the pid `sender`. -ENOENT if
    * Node.js has no SIGUSR1 handler. Linux only.
    */
-  inspectAt(signal: number, sender: number): Result
-  ignoreSignal(signal: number): Result
+  inspectAt(signal: number, sender: number): SyscallResult
+  ignoreSignal(signal: number): SyscallResult
   /** Creates a timerfd, which becomes readable when it expires. -ENOTSUP except on Linux. */
-  timerOpen(): Result
+  timerOpen(): SyscallResult
   /** Arms the timer relative to now, replacing any earlier time. Zero disarms it. */
-  timerSet(fd: number, seconds: number, nanoseconds: number): Result
+  timerSet(fd: number, seconds: number, nanoseconds: number): SyscallResult
   /**
    * Waits until one of at most 8 descriptors is readable. Bit i of the result stands for fds[i], so
    * 0 means a timeout. A negative timeout waits forever. Linux only.
    */
-  poll(fds: Int32Array, microseconds: number): Result
+  poll(fds: Int32Array, microseconds: number): SyscallResult
   /** Waits for the events. Returns revents, or 0 on timeout. */
-  pollFor(fd: number, events: number, milliseconds: number): Result
+  pollFor(fd: number, events: number, milliseconds: number): SyscallResult
   /** Starts writing the record of event-loop.ts into this array. Missing in older addons. */
-  recordEventLoop?(numbers: Float64Array): Result
-  watchOpen(fd: number, callback: (status: number, events: number) => void): WatchHandle | Result
-  watchStart(watch: WatchHandle): Result
-  watchStop(watch: WatchHandle): Result
-  watchRef(watch: WatchHandle): Result
-  watchUnref(watch: WatchHandle): Result
-  watchClose(watch: WatchHandle): Result
+  recordEventLoop?(numbers: Float64Array): SyscallResult
+  watchOpen(
+    fd: number,
+    callback: (status: number, events: number) => void,
+  ): WatchHandle | SyscallResult
+  watchStart(watch: WatchHandle): SyscallResult
+  watchStop(watch: WatchHandle): SyscallResult
+  watchRef(watch: WatchHandle): SyscallResult
+  watchUnref(watch: WatchHandle): SyscallResult
+  watchClose(watch: WatchHandle): SyscallResult
 }
 
 export const binding: Binding = loadAddon('preforkd')

@@ -5,9 +5,9 @@ import { SystemError } from '../common/errors.js'
 
 // If two names share a number, such as EAGAIN and EWOULDBLOCK, keep the first, which is the common
 // one.
-const names = new Map<number, string>()
+const errnoNames = new Map<number, string>()
 for (const [name, number] of Object.entries(constants.errno)) {
-  if (!names.has(number)) names.set(number, name)
+  if (!errnoNames.has(number)) errnoNames.set(number, name)
 }
 
 /**
@@ -15,7 +15,7 @@ for (const [name, number] of Object.entries(constants.errno)) {
  * it.
  */
 export function errnoName(result: number): string {
-  return names.get(-result) ?? `errno ${-result}`
+  return errnoNames.get(-result) ?? `errno ${-result}`
 }
 
 /** The negated errno for a name, so that hot paths can compare numbers. */

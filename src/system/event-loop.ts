@@ -3,10 +3,10 @@
 import { binding } from './binding.js'
 
 /** Offsets in the Float64Array. */
-const index = { busy: 0, busySince: 1, longest: 2 } as const
+const statisticOffsets = { busy: 0, busySince: 1, longest: 2 } as const
 const recordedSeconds = 8
 
-export const eventLoopRecordBytes = 8 * (index.longest + 2 * recordedSeconds)
+export const eventLoopRecordBytes = 8 * (statisticOffsets.longest + 2 * recordedSeconds)
 
 /**
  * A turn is the work between two waits for events. Times are in milliseconds on the monotonic
@@ -28,22 +28,22 @@ export const monotonicOffset = Number(process.hrtime.bigint()) / 1e6 - performan
 
 /** Writes this process's record. There can be only one instance. */
 export class EventLoopRecorder {
-  readonly #numbers: Float64Array
+  readonly #sharedStatistics: Float64Array
   #hasStarted = false
 
   /** `memory` is a mapped file that is never unmapped. */
   constructor(memory: ArrayBuffer, byteOffset: number) {
-    this.#numbers = new Float64Array(memory, byteOffset, eventLoopRecordBytes / 8)
+    this.#sharedStatistics = new Float64Array(memory, byteOffset, eventLoopRecordBytes / 8)
   }
 
   start(): void {
-    this.#hasStarted = binding.recordEventLoop?.(this.#numbers) === 0
+    this.#hasStarted = binding.recordEventLoop?.(this.#sharedStatistics) === 0
   }
 
   /** Call this at the start of a callback that may block, with `performance.now()`. */
   noteBusy(now: number): void {
-    if (this.#hasStarted && this.#numbers[index.busySince] === 0) {
-      this.#numbers[index.busySince] = monotonicOffset + now
+    if (this.#hasStarted && this.#sharedStatistics[statisticOffsets.busySince] === 0) {
+      this.#sharedStatistics[statisticOffsets.busySince] = monotonicOffset + now
     }
   }
 }
@@ -57,12 +57,12 @@ export function readEventLoopRecord(bytes: Buffer): EventLoopRecord | undefined 
     const value = bytes.readDoubleLE(8 * at)
     return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : 0
   }
-  const busy = readNumber(index.busy)
-  const busySince = readNumber(index.busySince)
+  const busy = readNumber(statisticOffsets.busy)
+  const busySince = readNumber(statisticOffsets.busySince)
   if (busy === 0 && busySince === 0) return undefined
   const longest = Array.from({ length: recordedSeconds }, (_, at) => ({
-    second: readNumber(index.longest + 2 * at),
-    turn: readNumber(index.longest + 2 * at + 1),
+    second: readNumber(statisticOffsets.longest + 2 * at),
+    turn: readNumber(statisticOffsets.longest + 2 * at + 1),
   }))
   return { busy, busySince, longest }
 }

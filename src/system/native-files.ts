@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { SystemError, UsageError } from '../common/errors.js'
 import { packageFolder } from '../common/package.js'
 
-const machine = `${process.platform}-${process.arch}`
+const platformAndArch = `${process.platform}-${process.arch}`
 
 /**
  * A kid's script is loaded from a descriptor, and its native files have the next descriptors, in
@@ -38,7 +38,7 @@ export function nativeFile(name: string, folder?: string): string {
   const home = folder ?? packageFolder()
   const built = join(home, 'src/native/build/Release', name)
   if (existsSync(built)) return built
-  const shipped = join(home, 'prebuilds', machine, name)
+  const shipped = join(home, 'prebuilds', platformAndArch, name)
   if (existsSync(shipped)) return shipped
   throw nativeFailure('no build found', undefined, home)
 }
@@ -57,7 +57,7 @@ export function nativeFailure(code: string, cause: unknown, folder = packageFold
     : existsSync(sources)
       ? `build it with \`npx --yes node-gyp rebuild -C ${sources}\`, which needs a C compiler, make and python3`
       : 'preforkd cannot find its files: if it was bundled, mark it as external, as in `esbuild --external:preforkd`'
-  const error = new SystemError(`loading native code for ${machine}`, code, remedy)
+  const error = new SystemError(`loading native code for ${platformAndArch}`, code, remedy)
   error.cause = cause
   return error
 }

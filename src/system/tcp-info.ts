@@ -4,22 +4,22 @@ import { binding } from './binding.js'
 import { negatedErrno } from './errno.js'
 
 /** `struct tcp_info` as 32-bit words. Linux only ever appends fields. */
-const words = new Uint32Array(38)
-const bytes = new Uint8Array(words.buffer)
+const tcpInfoWords = new Uint32Array(38)
+const tcpInfoBytes = new Uint8Array(tcpInfoWords.buffer)
 
 /** Returns a negative number if unavailable: -EOPNOTSUPP for a Unix socket. */
 function tcpInfo(fd: number) {
-  const size = binding.readOption(fd, 'TCP_INFO', bytes)
-  if (size < bytes.length) return Math.min(size, -1)
+  const size = binding.readOption(fd, 'TCP_INFO', tcpInfoBytes)
+  if (size < tcpInfoBytes.length) return Math.min(size, -1)
   return {
     /**
      * Milliseconds since data was last sent, data was last received, and an ACK was last received.
      */
-    sent: words[11] as number,
-    received: words[13] as number,
-    acknowledged: words[14] as number,
+    sent: tcpInfoWords[11] as number,
+    received: tcpInfoWords[13] as number,
+    acknowledged: tcpInfoWords[14] as number,
     /** tcpi_min_rtt, in microseconds. The smoothed RTT would include delayed ACKs. */
-    minRttUs: words[37] as number,
+    minRttUs: tcpInfoWords[37] as number,
   }
 }
 

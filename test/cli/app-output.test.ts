@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { CliRun, startServer } from '../harness/run.js'
-import { noTerminal, preforkd, Terminal } from './pseudo-terminal.js'
+import { noTerminal, preforkdCommand, Terminal } from './pseudo-terminal.js'
 
 const listeningSource = "require('node:net').createServer((socket) => socket.end()).listen(0)"
 /** Prints far more than a pipe holds, and fails in the same tick. */
@@ -69,7 +69,7 @@ test("app output: after stderr's reader has stalled, the log reports how many li
 
 test("app output: a terminal shows the program's colors", { skip: noTerminal }, async (t) => {
   const path = writeProgram(t, `console.log('\\x1b[32mgreen\\x1b[39m\\x1b[2J'); ${listeningSource}`)
-  const terminal = new Terminal(t, `exec ${preforkd} --kids 1 ${path}`)
+  const terminal = new Terminal(t, `exec ${preforkdCommand} --kids 1 ${path}`)
   await terminal.waitForOutput(/ready: /)
   t.match(terminal.shown, 'kid 1 | \x1b[32mgreen\x1b[39m\\x1b[2J')
   terminal.type('\x03')

@@ -7,17 +7,17 @@ import { test } from 'tap'
 import { Connection, fetchBody } from '../clients/http.js'
 import { waitUntil, withTimeout } from '../harness/processes.js'
 import type { CliRun } from '../harness/run.js'
-import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** An app that responds to every request with its release number. */
-const release = (number: number) =>
+const releaseFiles = (number: number) =>
   `export default (req, res) => setTimeout(() => res.end('${number}'), 2)\n`
 
 /**
  * Simulates a browser with two keep-alive connections, which loads a page and then two scripts in
  * parallel.
  */
-function browser(run: CliRun) {
+function simulateBrowser(run: CliRun) {
   const connections: Connection[] = []
   /** Returns the response body, or the kind of failure. */
   const load = async (path: string, i: number) => {
@@ -37,13 +37,13 @@ function browser(run: CliRun) {
 }
 
 test('reloadStep all: clients get only the old release before the switch, and only the new one after', async (t) => {
-  const deploy = new Deploy(t, release(1))
+  const deploy = new DeployDirectory(t, releaseFiles(1))
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '3']
   const server = await ServerUnderLoad.ready(t, [...args, '--reload-step', 'all'])
   let isDone = false
   const seen: { at: number; said: string[] }[] = []
   const browsers = Array.from({ length: 4 }, async () => {
-    const { browse, leave } = browser(server.run)
+    const { browse, leave } = simulateBrowser(server.run)
     while (!isDone) seen.push(await browse())
     await leave()
   })
@@ -51,7 +51,7 @@ test('reloadStep all: clients get only the old release before the switch, and on
     isDone = true
   })
   for (const number of [2, 3]) {
-    deploy.write(release(number))
+    deploy.write(releaseFiles(number))
     server.signal('SIGHUP')
     await server.waitForLog(/^reloaded: /, number - 1)
     const switched = performance.now()
@@ -74,12 +74,12 @@ test('reloadStep all: clients get only the old release before the switch, and on
 })
 
 test('reloadStep all: if one new kid fails to start, all old kids keep serving', async (t) => {
-  const deploy = new Deploy(t, release(1))
+  const deploy = new DeployDirectory(t, releaseFiles(1))
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '2']
   const server = await ServerUnderLoad.ready(t, [...args, '--reload-step', 'all'])
   const old = server.kids
   deploy.write(
-    `export const setup = ({ index }) => { if (index === 1) throw new Error('no') }\n${release(2)}`,
+    `export const setup = ({ index }) => { if (index === 1) throw new Error('no') }\n${releaseFiles(2)}`,
   )
   server.signal('SIGHUP')
   await server.waitForLog(/^reload failed: .*; generation 1 keeps serving$/)

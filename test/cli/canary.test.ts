@@ -8,7 +8,7 @@ import { assertCheckFails, CliRun, freePorts, runForStdout } from '../harness/ru
 import { Site } from './releases.js'
 
 /** A release that responds with its name and instance number. Every `nth` request fails. */
-const release = (name: string, nth = 0) => ({
+const releaseFiles = (name: string, nth = 0) => ({
   'server.js': `let count = 0
     require('node:http').createServer((req, res) => {
       if (++count % ${nth} === 0) res.statusCode = 500
@@ -18,11 +18,11 @@ const release = (name: string, nth = 0) => ({
 
 async function start(t: Test, flags: readonly string[] = []) {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(['--kids', '2', ...flags, 'current/server.js'])
   const control = ['--control', site.path('control')]
   const canary = async (name: string, nth = 0, duration = '10m') => {
-    site.link(name, release(name, nth))
+    site.link(name, releaseFiles(name, nth))
     const command = new CliRun(t, ['reload', '--canary', duration, ...control])
     await waitUntil(async () => Boolean((await site.status()).canary?.since), 'the canary')
     return command
@@ -97,7 +97,7 @@ test('canary: is aborted early at 5 % errors', async (t) => {
 
 test('canary: the option applies to SIGHUP, and the reload completes when its time is up', async (t) => {
   const { site, run, kids } = await start(t, ['--canary', '500ms'])
-  site.link('two', release('two'))
+  site.link('two', releaseFiles('two'))
   run.signal('SIGHUP')
   await run.logged(/^generation 2 has passed its canary/)
   await run.logged(/^reloaded/)
@@ -117,7 +117,7 @@ test('canary: a rollback, a new reload and a stop each abort it immediately', as
   t.same(await kids(), ['1/0', '1/1'])
 
   const three = await canary('three')
-  site.link('hotfix', release('hotfix'))
+  site.link('hotfix', releaseFiles('hotfix'))
   t.match(await site.ctl('reload'), /^reloaded/)
   await assertAborted(three, /because another reload or an upgrade was requested/)
   t.same(await kids(), ['4/0', '4/1'])

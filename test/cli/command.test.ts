@@ -14,11 +14,11 @@ import { CliRun, fixture, type RunOptions, startServer } from '../harness/run.js
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
 import { noOtherUser } from '../process/another-user.js'
 
-const handler = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
+const handlerFlags = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 
 test('CLI: gets ready, serves, ignores irrelevant signals, and finishes connections on SIGTERM', async (t) => {
   const run = await startServer(t, [
-    ...handler('holds'),
+    ...handlerFlags('holds'),
     '--kids',
     '2',
     '--accept-timeout',
@@ -71,7 +71,7 @@ test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIG
     ['SIGTERM', 'SIGINT'],
     ['SIGTERM', 'SIGTERM'],
   ] as const) {
-    const run = await startServer(t, [...handler('holds'), '--stop-timeout', '1h'])
+    const run = await startServer(t, [...handlerFlags('holds'), '--stop-timeout', '1h'])
     const held = run.client()
     await held.answered
     run.signal(first)
@@ -89,7 +89,7 @@ test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIG
 })
 
 test('CLI: SIGTERM does not speed up a graceful stop that a kid requested', async (t) => {
-  const run = await startServer(t, [...handler('shuts-down'), '--kids', '2'])
+  const run = await startServer(t, [...handlerFlags('shuts-down'), '--kids', '2'])
   const held = run.client()
   await held.connected
   await run.client({ send: 'shut down' }).answered
@@ -103,7 +103,13 @@ test('CLI: SIGTERM does not speed up a graceful stop that a kid requested', asyn
 })
 
 test('CLI: SIGTERM during startup leaves no process behind', async (t) => {
-  const run = new CliRun(t, [...handler('setup-hangs'), '--kids', '2', '--listen', '127.0.0.1:0'])
+  const run = new CliRun(t, [
+    ...handlerFlags('setup-hangs'),
+    '--kids',
+    '2',
+    '--listen',
+    '127.0.0.1:0',
+  ])
   await waitUntil(() => run.kids.length === 2, 'kids to be spawned')
   await run.stop(t)
 })
@@ -138,8 +144,8 @@ async function assertKidsDieWithParent(t: Test, cases: readonly Case[]): Promise
 
 test('CLI: when the parent is killed, idle and busy-looping kids exit', (t) =>
   assertKidsDieWithParent(t, [
-    ['idle', handler('says-its-pid')],
-    ['busy', handler('loops-forever')],
+    ['idle', handlerFlags('says-its-pid')],
+    ['busy', handlerFlags('loops-forever')],
   ]))
 
 test('CLI: when the parent is killed, kids exit even if the kernel has cleared PDEATHSIG', {
@@ -152,6 +158,6 @@ test('CLI: when the parent is killed, kids exit even if the kernel has cleared P
   const cases = calls.map((call): Case => [call, [dropsPrivileges, call]])
   const node = privilegedNode(t)
   if (node === undefined) t.comment('not tried with capabilities: needs setcap')
-  else cases.push(['with capabilities', handler('loops-forever'), { node, uid: 65_534 }])
+  else cases.push(['with capabilities', handlerFlags('loops-forever'), { node, uid: 65_534 }])
   await assertKidsDieWithParent(t, cases)
 })

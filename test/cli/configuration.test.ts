@@ -11,9 +11,9 @@ import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
 import { UsageError } from '../../src/common/errors.js'
 
 /** The minimal environment for a valid server. */
-const handler = { PREFORKD_HANDLER: '/h.js' }
+const handlerEnv = { PREFORKD_HANDLER: '/h.js' }
 
-interface Sources {
+interface ConfigSources {
   argv?: readonly string[]
   env?: NodeJS.ProcessEnv
   /** The files in the working directory. */
@@ -22,7 +22,7 @@ interface Sources {
 
 const serverFlags = (argv: readonly string[]) => parseFlags(argv) as ServerFlags
 
-async function configure(t: Test, { argv = [], env = {}, files = {} }: Sources) {
+async function configure(t: Test, { argv = [], env = {}, files = {} }: ConfigSources) {
   const cwd = t.testdir(files)
   const maskCwd = (message: string) => message.replaceAll(cwd, 'CWD')
   try {
@@ -126,7 +126,7 @@ test('configuration: flags override variables, and variables override WEB_CONCUR
     kids: 7,
   })
   const extraOptions = async (argv: string[], variables: NodeJS.ProcessEnv) => {
-    const { options } = await configure(t, { argv, env: { ...handler, ...variables } })
+    const { options } = await configure(t, { argv, env: { ...handlerEnv, ...variables } })
     const { handler: _, ...rest } = options ?? {}
     return rest
   }
@@ -173,13 +173,13 @@ test('configuration: variables override the file, and the file overrides WEB_CON
 })
 
 /** The configuration of an HTTP app. */
-const app = '{"handler": "h.js", "protocol": "http", "maxDetached": 5}'
+const httpAppConfig = '{"handler": "h.js", "protocol": "http", "maxDetached": 5}'
 
 test('configuration: of two exclusive options, the one from the higher-precedence source wins', async (t) => {
   t.strictSame(await optionsOrError(t, ['--kid', 'k'], { PREFORKD_HANDLER: 'h.js' }), { kid: 'k' })
   for (const name of ['program', 'server']) {
-    t.strictSame(await optionsOrError(t, [`--${name}`, 'cat'], handler), { [name]: 'cat' })
-    const sources = { argv: [`--${name}`, 'cat'], files: { 'preforkd.config.json': app } }
+    t.strictSame(await optionsOrError(t, [`--${name}`, 'cat'], handlerEnv), { [name]: 'cat' })
+    const sources = { argv: [`--${name}`, 'cat'], files: { 'preforkd.config.json': httpAppConfig } }
     t.strictSame(
       (await configure(t, sources)).options,
       { [name]: 'cat' },
@@ -191,23 +191,26 @@ test('configuration: of two exclusive options, the one from the higher-precedenc
     'nodeArgs and server cannot be combined: it applies only to kids that preforkd runs with Node.js',
     'a serving option is overridden only by another serving option',
   )
-  const pool = { ...handler, PREFORKD_START_KIDS: '1', PREFORKD_MAX_KIDS: '9' }
+  const pool = { ...handlerEnv, PREFORKD_START_KIDS: '1', PREFORKD_MAX_KIDS: '9' }
   t.strictSame(await optionsOrError(t, ['--kids', '3'], pool), { handler: '/h.js', kids: 3 })
-  t.strictSame(await optionsOrError(t, ['--max-kids', '3'], { ...handler, PREFORKD_KIDS: '9' }), {
-    handler: '/h.js',
-    maxKids: 3,
-  })
+  t.strictSame(
+    await optionsOrError(t, ['--max-kids', '3'], { ...handlerEnv, PREFORKD_KIDS: '9' }),
+    {
+      handler: '/h.js',
+      maxKids: 3,
+    },
+  )
   t.equal(
-    await optionsOrError(t, [], { ...handler, PREFORKD_KIDS: '9', PREFORKD_MAX_KIDS: '3' }),
+    await optionsOrError(t, [], { ...handlerEnv, PREFORKD_KIDS: '9', PREFORKD_MAX_KIDS: '3' }),
     'kids and maxKids cannot be combined: kids sets a fixed pool size, but maxKids is for an autoscaling pool',
     'exclusive options from the same source are an error',
   )
   for (const name of ['KIDS', 'START_KIDS', 'MIN_SPARE', 'MAX_SPARE', 'MAX_KIDS']) {
-    const env = { ...handler, [`PREFORKD_${name}`]: '2', WEB_CONCURRENCY: '7' }
+    const env = { ...handlerEnv, [`PREFORKD_${name}`]: '2', WEB_CONCURRENCY: '7' }
     t.notMatch(await optionsOrError(t, [], env), { kids: 7 })
   }
   const files = { 'preforkd.config.json': '{"kid": "k", "maxKids": 5, "minSpare": 0}' }
-  const { options } = await configure(t, { argv: ['--kids', '3'], env: handler, files })
+  const { options } = await configure(t, { argv: ['--kids', '3'], env: handlerEnv, files })
   t.strictSame(options, { handler: '/h.js', kids: 3 }, 'the file is overridden too')
 })
 
@@ -263,7 +266,7 @@ test('configuration file: is selected by flag or variable, or disabled by --no-c
     'preforkd.config.mjs': 'export default { slots: 4 }',
   }
   const slots = async (argv: string[], env: NodeJS.ProcessEnv = {}) =>
-    (await configure(t, { argv, env: { ...handler, ...env }, files })).options?.slots
+    (await configure(t, { argv, env: { ...handlerEnv, ...env }, files })).options?.slots
   t.equal(await slots([]), 4)
   t.equal(await slots(['--config', 'a.mjs']), 2)
   t.equal(await slots([], { PREFORKD_CONFIG: 'b.json' }), 3)
@@ -342,14 +345,14 @@ test('configuration file: invalid contents get a one-sentence error that names t
     ],
   ] as const) {
     const files = { 'preforkd.config.mjs': text }
-    const { refusal } = await configure(t, { env: handler, files })
+    const { refusal } = await configure(t, { env: handlerEnv, files })
     t.match(refusal?.replaceAll('CWD/preforkd.config.mjs', 'FILE'), message, text)
   }
 })
 
 test('configuration file: a missing file, a directory, two candidates and bad JSON are errors', async (t) => {
-  const refusal = async (sources: Sources) =>
-    (await configure(t, { env: handler, ...sources })).refusal
+  const refusal = async (sources: ConfigSources) =>
+    (await configure(t, { env: handlerEnv, ...sources })).refusal
   t.equal(
     await refusal({ argv: ['--config', 'c.mjs'] }),
     'configuration file CWD/c.mjs does not exist',
@@ -374,14 +377,14 @@ test('configuration file: each load sees its current contents', async (t) => {
   ] as const) {
     for (const slots of [1, 2, 3]) {
       writeFileSync(join(cwd, name), sourceFor(slots))
-      const { options } = await readConfiguration(serverFlags([]), handler, cwd)
+      const { options } = await readConfiguration(serverFlags([]), handlerEnv, cwd)
       t.equal(options.slots, slots, name)
     }
     rmSync(join(cwd, name))
   }
   mkdirSync(join(cwd, 'preforkd.config.mjs'))
   await t.rejects(
-    readConfiguration(serverFlags([]), handler, cwd),
+    readConfiguration(serverFlags([]), handlerEnv, cwd),
     new UsageError(`configuration file ${join(cwd, 'preforkd.config.mjs')} is not a file`),
   )
 })

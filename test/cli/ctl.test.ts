@@ -17,7 +17,7 @@ import { defaultTimeoutMs, isAlive, waitUntil, withTimeout } from '../harness/pr
 import { CliRun, fixture, runForStdout, startServer } from '../harness/run.js'
 import { socketPath } from '../harness/test-server.js'
 import { ctlOutput } from './ctl-output.js'
-import { noTerminal, preforkd, Terminal } from './pseudo-terminal.js'
+import { noTerminal, preforkdCommand, Terminal } from './pseudo-terminal.js'
 
 const withoutKids = ['--kid', 'exit 3', '--min-spare', '0', '--listen', '127.0.0.1:0']
 
@@ -171,7 +171,7 @@ async function runOnTerminal(
   args: string,
   steps: readonly [shown: RegExp, keys: string][],
 ) {
-  const line = `stty cols 100 rows 30; exec ${preforkd} ${args}`
+  const line = `stty cols 100 rows 30; exec ${preforkdCommand} ${args}`
   const user = new Terminal(t, line)
   for (const [pattern, keys] of steps) {
     await user.waitForOutput(pattern)

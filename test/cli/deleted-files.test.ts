@@ -5,11 +5,11 @@
 
 import { rmSync } from 'node:fs'
 import { test } from 'tap'
-import { Deploy, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
 
 test('reload and upgrade: a deleted configuration file is logged, and the server keeps running', async (t) => {
-  const deploy = new Deploy(t)
-  const workDir = new Deploy(t)
+  const deploy = new DeployDirectory(t)
+  const workDir = new DeployDirectory(t)
   const file = workDir.path('preforkd.config.json')
   const configure = () =>
     workDir.write(JSON.stringify({ handler: deploy.handler, kids: 1 }), 'preforkd.config.json')
@@ -38,8 +38,8 @@ test('reload and upgrade: a deleted configuration file is logged, and the server
 })
 
 test('deleted working directory: an upgrade fails, but the server keeps running and reloads', async (t) => {
-  const deploy = new Deploy(t)
-  const workDir = new Deploy(t)
+  const deploy = new DeployDirectory(t)
+  const workDir = new DeployDirectory(t)
   const server = await ServerUnderLoad.ready(
     t,
     ['--handler', deploy.handler, '--kids', '1'],

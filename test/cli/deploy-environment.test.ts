@@ -10,13 +10,15 @@ const loadEnv = `
     const [name, value] = line.split('=')
     if (name) process.env[name] ??= value
   }`
-const options = `{ app: 'server.js', kids: Number(process.env.KIDS) }`
-const server = appSource('[process.env.SECRET, process.env.OLD, process.env.NEW, process.env.OWN]')
+const optionsSource = `{ app: 'server.js', kids: Number(process.env.KIDS) }`
+const serverSource = appSource(
+  '[process.env.SECRET, process.env.OLD, process.env.NEW, process.env.OWN]',
+)
 
 const configurations = {
-  'the file itself': ['cjs', `${loadEnv}\nmodule.exports = ${options}`],
-  'its function': ['cjs', `module.exports = async () => { ${loadEnv}\nreturn ${options} }`],
-  'an import': ['mjs', `import './dotenv.cjs'\nexport default ${options}`],
+  'the file itself': ['cjs', `${loadEnv}\nmodule.exports = ${optionsSource}`],
+  'its function': ['cjs', `module.exports = async () => { ${loadEnv}\nreturn ${optionsSource} }`],
+  'an import': ['mjs', `import './dotenv.cjs'\nexport default ${optionsSource}`],
 } as const
 
 async function start(t: Test, [extension, text]: readonly [string, string]) {
@@ -24,7 +26,7 @@ async function start(t: Test, [extension, text]: readonly [string, string]) {
   site.write('.', {
     '.env': 'KIDS=1\nSECRET=old\nOLD=old\nOWN=file',
     'dotenv.cjs': loadEnv,
-    'server.js': server,
+    'server.js': serverSource,
     [`preforkd.config.${extension}`]: text,
   })
   const run = await site.start([], { cwd: site.root, env: { OWN: 'own' } })
@@ -49,7 +51,7 @@ test('reload: picks up a .env that was empty at startup', async (t) => {
   site.write('.', {
     '.env': '',
     'dotenv.cjs': loadEnv,
-    'server.js': server,
+    'server.js': serverSource,
     'preforkd.config.mjs': `import './dotenv.cjs'\nexport default { app: 'server.js', kids: 1 }`,
   })
   const run = await site.start([])

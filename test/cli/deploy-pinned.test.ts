@@ -8,16 +8,16 @@ import { waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
 import { appSource, Site } from './releases.js'
 
-const release = (name: string) => ({ 'server.js': appSource(`'${name}'`) })
-const broken = { 'server.js': 'this failed to load' }
+const releaseFiles = (name: string) => ({ 'server.js': appSource(`'${name}'`) })
+const brokenRelease = { 'server.js': 'this failed to load' }
 const oneKid = ['--kids', '1', 'current/server.js']
 const onDemand = ['--min-spare', '0', '--idle-timeout', '100ms', 'current/server.js']
 
 test('pinRelease: after a failed reload, replacement kids start from the old release', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(oneKid)
-  site.link('two', broken)
+  site.link('two', brokenRelease)
   t.match(await site.ctl('reload'), /^1: reload failed/)
   t.equal(await site.askReplacement(run), 'one')
   const [current, next] = [site.path('one'), site.path('two')]
@@ -28,7 +28,7 @@ test('pinRelease: after a failed reload, replacement kids start from the old rel
 
 test('pinRelease: SIGHUP logs why it rejects a release that lacks the program', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = new CliRun(t, ['--control', site.path('control'), ...oneKid], { cwd: site.root })
   await run.ready()
   site.link('two', { 'other.js': '' })
@@ -40,9 +40,9 @@ test('pinRelease: SIGHUP logs why it rejects a release that lacks the program', 
 
 test('pinRelease: after a failed upgrade with reloadStep 0, the old release restarts', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(['--reload-step', '0', '--upgrade', 'on', ...oneKid])
-  site.link('two', broken)
+  site.link('two', brokenRelease)
   t.match(await site.ctl('upgrade'), /^1: /)
   await run.logged(/^reloaded: /)
   t.equal(await run.exchange(), 'one')
@@ -51,9 +51,9 @@ test('pinRelease: after a failed upgrade with reloadStep 0, the old release rest
 
 test('pinRelease: a moved symlink is logged once, and followed when the release is deleted', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(oneKid)
-  site.link('two', release('two'))
+  site.link('two', releaseFiles('two'))
   const moved = /current now points to .*two: a reload will deploy it/
   await run.logged(moved)
   t.equal(await site.askReplacement(run), 'one')
@@ -66,25 +66,25 @@ test('pinRelease: a moved symlink is logged once, and followed when the release 
 
 test('pinRelease off: each new kid follows the symlink', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(['--pin-release', 'off', ...oneKid])
-  site.link('two', release('two'))
+  site.link('two', releaseFiles('two'))
   t.equal(await site.askReplacement(run), 'two')
   await run.stop(t)
 })
 
 test('pinRelease: an empty on-demand pool follows the symlink, but not to a rejected release', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(onDemand)
   const askEmptyPool = async () => {
     await waitUntil(() => run.kids.length === 0, 'an empty pool')
     return run.exchange()
   }
   t.equal(await run.exchange(), 'one')
-  site.link('two', release('two'))
+  site.link('two', releaseFiles('two'))
   t.equal(await askEmptyPool(), 'two')
-  site.link('three', broken)
+  site.link('three', brokenRelease)
   t.match(await site.ctl('reload'), /^1: reload failed/)
   t.equal(await askEmptyPool(), 'two')
   await run.stop(t)
@@ -105,9 +105,9 @@ test("pinRelease: in a symlinked directory, argv[1] is the main module's real pa
 
 test('pinRelease: after a failed in-place deploy, the kids are kept until a reload succeeds', async (t) => {
   const site = new Site(t)
-  site.write('shop', release('one'))
+  site.write('shop', releaseFiles('one'))
   const run = await site.start(['--kids', '1', '--max-connections', '3', 'shop/server.js'])
-  site.write('shop', broken)
+  site.write('shop', brokenRelease)
   t.match(await site.ctl('reload'), /^1: reload failed/)
   await run.logged(/^the code in .*shop was rejected/)
   for (let request = 0; request < 10; request++) t.equal(await run.exchange(), 'one')
@@ -118,7 +118,7 @@ test('pinRelease: after a failed in-place deploy, the kids are kept until a relo
   )
   t.match(await site.ctl('recycle 1'), /^1: the code on disk was rejected/)
 
-  site.write('shop', release('two'))
+  site.write('shop', releaseFiles('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
   t.match((await site.status()).release, { rejected: false, frozen: false })
   for (let request = 0; request < 4; request++) t.equal(await run.exchange(), 'two')

@@ -14,13 +14,13 @@ interface ServingMode {
   readonly isHttp?: boolean
 }
 
-const program = (release: string): Files => ({ 'server.js': appSource(`'${release}'`) })
-const inside = (site: Site) => site.inside
-const preloaded = (name: string) => (release: string) => ({
+const programFiles = (release: string): Files => ({ 'server.js': appSource(`'${release}'`) })
+const runOptionsInsideSite = (site: Site) => site.inside
+const filesWithPreload = (name: string) => (release: string) => ({
   'server.js': appSource('globalThis.release'),
   [name]: `globalThis.release = '${release}'`,
 })
-const configured = (name: string, exports: string): ServingMode => ({
+const configFileMode = (name: string, exports: string): ServingMode => ({
   files: (release) => ({
     'server.js': appSource(`process.env.RELEASE === '${release}' ? '${release}' : 'mixed'`),
     [name]: `${exports}{ "app": "./server.js", "env": { "RELEASE": "${release}" } }`,
@@ -29,16 +29,16 @@ const configured = (name: string, exports: string): ServingMode => ({
 })
 
 const servingModes: Readonly<Record<string, ServingMode>> = {
-  'a program': { files: program, args: ({ current }) => [`${current}/server.js`] },
-  'a program without .js': { files: program, args: () => ['current/server'] },
+  'a program': { files: programFiles, args: ({ current }) => [`${current}/server.js`] },
+  'a program without .js': { files: programFiles, args: () => ['current/server'] },
   'a directory as the program': {
     files: (release) => ({ 'index.js': appSource(`'${release}'`) }),
     args: ({ current }) => [current],
   },
   'a program in the working directory': {
-    files: program,
+    files: programFiles,
     args: () => ['server.js'],
-    options: inside,
+    options: runOptionsInsideSite,
   },
   'a working directory without PWD, as under systemd': {
     files: (release) => ({
@@ -80,9 +80,9 @@ const servingModes: Readonly<Record<string, ServingMode>> = {
     }),
     args: () => ['--kid', `${process.execPath} current/kid.mjs`],
   },
-  'an .mjs configuration': configured('c.mjs', 'export default '),
-  'a .cjs configuration': configured('c.cjs', 'module.exports = '),
-  'a .json configuration': configured('c.json', ''),
+  'an .mjs configuration': configFileMode('c.mjs', 'export default '),
+  'a .cjs configuration': configFileMode('c.cjs', 'module.exports = '),
+  'a .json configuration': configFileMode('c.json', ''),
   'a configuration that reads a file of the working directory': {
     files: (release) => ({
       'server.js': appSource('process.env.RELEASE'),
@@ -90,19 +90,19 @@ const servingModes: Readonly<Record<string, ServingMode>> = {
       name: release,
     }),
     args: () => [],
-    options: inside,
+    options: runOptionsInsideSite,
   },
   '-r PACKAGE with chdir': {
-    files: preloaded('node_modules/pre/index.js'),
+    files: filesWithPreload('node_modules/pre/index.js'),
     args: () => ['-r', 'pre', '--chdir', '/', 'server.js'],
-    options: inside,
+    options: runOptionsInsideSite,
   },
   '--import FILE': {
-    files: preloaded('pre.mjs'),
+    files: filesWithPreload('pre.mjs'),
     args: () => ['--import', './current/pre.mjs', 'current/server.js'],
   },
   'a preload in NODE_OPTIONS': {
-    files: preloaded('pre.cjs'),
+    files: filesWithPreload('pre.cjs'),
     args: () => ['current/server.js'],
     options: ({ root, current }) => ({ cwd: root, env: { NODE_OPTIONS: `-r ${current}/pre.cjs` } }),
   },
@@ -146,7 +146,7 @@ for (const [name, mode] of Object.entries(servingModes)) {
 test('deploy by symlink: one of several servers restarts in the current release', async (t) => {
   const site = new Site(t)
   const files = (release: string) => ({
-    ...program(release),
+    ...programFiles(release),
     'preforkd.config.mjs': `export default [{ name: 'a', app: 'server.js', kids: 1, listen: '127.0.0.1:0', control: 'off' }]`,
   })
   site.link('one', files('one'))

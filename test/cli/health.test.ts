@@ -11,7 +11,7 @@ import { defaultTimeoutMs, signal, waitUntil } from '../harness/processes.js'
 import { startServer } from '../harness/run.js'
 import { ctlOutput } from './ctl-output.js'
 
-const app = `const { existsSync } = require('node:fs')
+const appScript = `const { existsSync } = require('node:fs')
 if (existsSync(__dirname + '/down')) throw new Error('no database')
 require('node:http').createServer((request, response) => {
   if (request.url === '/crash') return setTimeout(() => { throw new TypeError('the order has no total') })
@@ -23,7 +23,7 @@ async function start(t: Test, ...flags: string[]) {
   const [program = '', socket = '', down = ''] = ['app.cjs', 'control', 'down'].map((name) =>
     join(directory, name),
   )
-  writeFileSync(program, app)
+  writeFileSync(program, appScript)
   const status = `127.0.0.1:${await freePort()}`
   const run = await startServer(t, ['--control', socket, '--status', status, ...flags, program])
   const [address] = (await run.ready()).addresses

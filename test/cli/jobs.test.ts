@@ -7,10 +7,10 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { isAlive, waitUntil } from '../harness/processes.js'
 import { CliRun, runForStdout } from '../harness/run.js'
-import { Deploy } from '../process/deploy.js'
+import { DeployDirectory } from '../process/deploy.js'
 
 /** A job worker that must be the only instance. On SIGTERM it finishes its current job. */
-const worker = `import { appendFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+const workerSource = `import { appendFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as pass } from 'node:timers/promises'
 
 writeFileSync('lock', '', { flag: 'wx' })
@@ -37,20 +37,20 @@ const recordRunSource = `import { appendFileSync } from 'node:fs'
 appendFileSync('done', 'ran\\n')`
 
 /** Creates a queue directory with `count` jobs. */
-function createJobs(deploy: Deploy, count: number): readonly string[] {
+function createJobs(deploy: DeployDirectory, count: number): readonly string[] {
   mkdirSync(deploy.path('queue'))
   const jobs = Array.from({ length: count }, (_, i) => `${1_000 + i}`)
   for (const job of jobs) writeFileSync(deploy.path(`queue/${job}`), '')
   return jobs
 }
 
-function finishedJobs(deploy: Deploy): string[] {
+function finishedJobs(deploy: DeployDirectory): string[] {
   const path = deploy.path('done')
   return existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n') : []
 }
 
 test('listen off: each job is done exactly once across reloads, recycling and an upgrade', async (t) => {
-  const deploy = new Deploy(t, worker)
+  const deploy = new DeployDirectory(t, workerSource)
   const jobs = createJobs(deploy, 100)
   const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
   await run.logged(/^ready: 1 kid without clients/)
@@ -75,7 +75,7 @@ test('listen off: each job is done exactly once across reloads, recycling and an
 })
 
 test('listen off: --check does not run the program', async (t) => {
-  const deploy = new Deploy(t, worker)
+  const deploy = new DeployDirectory(t, workerSource)
   createJobs(deploy, 1)
   const check = ['--check', '--listen', 'off', deploy.handler]
   t.equal(await runForStdout(t, check, { cwd: deploy.directory }), 'configuration is valid\n')
@@ -87,7 +87,10 @@ for (const [when, work] of [
   ['because its broker is down', "connect('no-broker.sock').on('error', () => {})"],
 ]) {
   test(`listen off: a worker whose event loop is empty ${when} exits and is replaced`, async (t) => {
-    const deploy = new Deploy(t, `import { connect } from 'node:net'\n${recordRunSource}\n${work}`)
+    const deploy = new DeployDirectory(
+      t,
+      `import { connect } from 'node:net'\n${recordRunSource}\n${work}`,
+    )
     const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
     await waitUntil(() => finishedJobs(deploy).length >= 2, 'the worker to run again')
     t.same(run.lines(/has run to its end/), [])
@@ -96,7 +99,7 @@ for (const [when, work] of [
 }
 
 test('listen off: a script that finishes while loading runs once per generation', async (t) => {
-  const deploy = new Deploy(
+  const deploy = new DeployDirectory(
     t,
     `await new Promise((resolve) => setTimeout(resolve, 200))\n${recordRunSource}`,
   )

@@ -2,10 +2,10 @@
 
 import { test } from 'tap'
 import { isAlive, waitUntil } from '../harness/processes.js'
-import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 test("upgrade: the new parent's kids are numbered after the old parent's", async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   deploy.write('export default (socket, kid) => socket.end(String(kid.number))')
   const server = new ServerUnderLoad(t, ['--handler', deploy.handler, '--kids', '1'])
   await server.waitForLog(/^ready: /)

@@ -10,7 +10,7 @@ import type { Target } from '../clients/tcp.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { CliRun, freePorts, runForStdout } from '../harness/run.js'
-import { Deploy } from '../process/deploy.js'
+import { DeployDirectory } from '../process/deploy.js'
 
 /** Sends a request on a new connection. Returns the response body, or the kind of failure. */
 async function fetchBody(target: Target, path = '/'): Promise<string> {
@@ -19,13 +19,13 @@ async function fetchBody(target: Target, path = '/'): Promise<string> {
 }
 
 /** A program in which `open(port, host)` starts a server that responds with its pid. */
-const program = (body: string) => `import { createServer } from 'node:http'
+const programSource = (body: string) => `import { createServer } from 'node:http'
 const open = (port, host = '127.0.0.1') =>
   createServer((request, response) => response.end(String(process.pid))).listen(port, host)
 ${body}`
 
 async function start(t: Test, body: string, ...flags: string[]) {
-  const deploy = new Deploy(t, program(body))
+  const deploy = new DeployDirectory(t, programSource(body))
   const run = new CliRun(t, [...flags, deploy.handler], { cwd: deploy.directory })
   await run.ready()
   return { deploy, run }
@@ -57,7 +57,7 @@ for (const variant of ['by the program', 'by --listen', 'with reloadStep 0']) {
       ...flags,
     )
     const pid = await fetchBody(port + 1)
-    deploy.write(program(`open(${port}); setTimeout(open, 3_000, ${port + 1})`))
+    deploy.write(programSource(`open(${port}); setTimeout(open, 3_000, ${port + 1})`))
     run.signal('SIGHUP')
     t.same(await failuresUntilReplaced(port + 1, pid), [])
     await run.stop(t)
@@ -104,7 +104,7 @@ test('a reload warns that another address on the same port requires a restart', 
   const wildcardSource = `${probe}; open(${port}, '0.0.0.0')`
   const { deploy, run } = await start(t, wildcardSource, '--kids', '2', ...control)
   t.same(run.lines(/requires a restart/), [])
-  deploy.write(program(`open(${port})`))
+  deploy.write(programSource(`open(${port})`))
   const [first, ...others] = (await runForStdout(t, ['reload', ...control])).trimEnd().split('\n')
   const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: changing the address on the same port requires a restart`
   t.match(first, /^reloaded /)

@@ -8,13 +8,13 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { CliRun, fixture, startServer } from '../harness/run.js'
 import { cliPathOf, currentCheckout, install } from '../release/releases.js'
-import { preforkd } from './pseudo-terminal.js'
+import { preforkdCommand } from './pseudo-terminal.js'
 
 const handler = fixture('handlers/logs.js')
 
 /** Runs a shell command line in which `preforkd` is defined as the CLI. */
 async function runInShell(t: Test, line: string, env: Record<string, string> = {}) {
-  const script = `preforkd() { ${preforkd} "$@"; }\n${line}`
+  const script = `preforkd() { ${preforkdCommand} "$@"; }\n${line}`
   const run = new CliRun(t, [script], { node: 'sh', program: '-c', env })
   return { status: await run.end(t), stdout: run.stdout, stderr: run.stderr }
 }

@@ -29,14 +29,14 @@ function createCgroup(limit: number): string | undefined {
   return undefined
 }
 
-const group = createCgroup(700e6)
-const skip = group === undefined && 'makes no control group: that takes root and a writable /sys'
+const cgroup = createCgroup(700e6)
+const skip = cgroup === undefined && 'makes no control group: that takes root and a writable /sys'
 
 test('memory: a pool without maxKids stays within its cgroup limit across reloads, and loses no client', {
   skip,
 }, async (t) => {
   const args = ['--handler', fixture('handlers/is-large.js'), '--listen', '127.0.0.1:0']
-  const enter = `echo $$ >'${group}/cgroup.procs' && exec "$@"`
+  const enter = `echo $$ >'${cgroup}/cgroup.procs' && exec "$@"`
   const run = new CliRun(t, args, { node: 'sh', flags: ['-c', enter, 'sh', process.execPath] })
   await run.ready()
   const results = new Map<string, number>()
@@ -58,7 +58,7 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
   t.equal(run.lines(/^memory allows/).length, 1, 'the limit is logged once')
   t.same(run.lines(/ died/), [])
   // Read this while the server runs, because the system may remove an empty cgroup.
-  const files = ['memory.events', 'memory.oom_control'].map((name) => `${group}/${name}`)
+  const files = ['memory.events', 'memory.oom_control'].map((name) => `${cgroup}/${name}`)
   const events = readFileSync(files.find((file) => existsSync(file)) as string, 'utf8')
   t.match(events, /^oom_kill 0$/m)
   await run.stop(t)
@@ -67,7 +67,7 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
 test("memory: the test's cgroup is removed", { skip }, async () => {
   await waitUntil(() => {
     try {
-      rmdirSync(`${group}`)
+      rmdirSync(`${cgroup}`)
       return true
     } catch {
       return false

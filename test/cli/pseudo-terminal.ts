@@ -6,7 +6,7 @@ import { waitUntil } from '../harness/processes.js'
 import { cliPath } from '../harness/test-process.js'
 
 /** The preforkd command, quoted for a shell. */
-export const preforkd = `'${process.execPath}' '${cliPath}'`
+export const preforkdCommand = `'${process.execPath}' '${cliPath}'`
 
 /** The arguments are those of util-linux's script(1). */
 const scriptCommand = ['script', '-qefc'] as const

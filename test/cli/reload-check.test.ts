@@ -6,11 +6,11 @@ import { waitUntil } from '../harness/processes.js'
 import { CliRun, runForStdout } from '../harness/run.js'
 import { appSource, Site } from './releases.js'
 
-const release = (body: string) => ({
+const releaseFiles = (body: string) => ({
   'server.js': `require('node:http').createServer((req, res) => { ${body} }).listen(0)`,
 })
-const goodRelease = (name: string) => release(`res.end('${name}')`)
-const badRelease = release(
+const goodRelease = (name: string) => releaseFiles(`res.end('${name}')`)
+const badRelease = releaseFiles(
   "console.error(new Error('no DATABASE_URL')); res.statusCode = 500; res.end('bad')",
 )
 
@@ -52,12 +52,12 @@ test('reloadCheck: rejects a release that responds 500, with evidence; --force d
 
 test('reloadCheck: rejects a release that crashes or blocks on requests', async (t) => {
   const { site, traffic, stop } = await start(t, ['--hang-timeout', '1s'])
-  site.link('crashes', release('setImmediate(() => req.user.name)'))
+  site.link('crashes', releaseFiles('setImmediate(() => req.user.name)'))
   t.match(
     await site.ctl('reload'),
     /^1: reload failed: 2 new kids crashed or hung .* at: GET \/cart.*; last error: TypeError/,
   )
-  site.link('hangs', release('for (;;);'))
+  site.link('hangs', releaseFiles('for (;;);'))
   t.match(await site.ctl('reload'), /^1: reload failed: 2 new kids .* had to be killed/)
   t.same(await traffic.next(), ['one'])
   await stop()
@@ -65,10 +65,10 @@ test('reloadCheck: rejects a release that crashes or blocks on requests', async 
 
 test('reloadCheck: accepts a release that responds 503, and one that is slower than the check', async (t) => {
   const { site, traffic, stop } = await start(t, ['--leave-timeout', '1s', '--stop-timeout', '1s'])
-  site.link('closed', release("res.statusCode = 503; res.end('closed')"))
+  site.link('closed', releaseFiles("res.statusCode = 503; res.end('closed')"))
   t.match(await site.ctl('reload'), /^reloaded/)
   t.same(await traffic.next(), ['closed'])
-  site.link('slow', release("setTimeout(() => res.end('slow'), 3500)"))
+  site.link('slow', releaseFiles("setTimeout(() => res.end('slow'), 3500)"))
   t.match(await site.ctl('reload'), /^reloaded/)
   await stop()
 })

@@ -8,7 +8,7 @@ import { CliRun, runForStdout } from '../harness/run.js'
 import { withServer } from '../harness/test-server.js'
 import { appSource, Site } from './releases.js'
 
-const release = (name: string) => ({ 'server.js': appSource(`'${name}'`) })
+const releaseFiles = (name: string) => ({ 'server.js': appSource(`'${name}'`) })
 const oneKid = ['--kids', '1', 'current/server.js']
 
 test('rollback: restores the previous code and settings, and loses no request', async (t) => {
@@ -57,12 +57,12 @@ test('rollback: restores the previous code and settings, and loses no request', 
 
 test('rollback: fails unless a previous release exists in its own directory', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(oneKid)
   t.match(await site.ctl('rollback'), /^1: cannot roll back: this parent has run no other release/)
   await site.ctl('reload')
   t.match(await site.ctl('rollback'), /^1: cannot roll back: .* from the same directory, .*one$/)
-  site.link('two', release('two'))
+  site.link('two', releaseFiles('two'))
   await site.ctl('reload')
   site.prune('one')
   t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one, has been deleted$/)
@@ -72,9 +72,9 @@ test('rollback: fails unless a previous release exists in its own directory', as
 
 test('rollback: during a reload that then fails, does not go back two releases', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(oneKid)
-  site.link('two', release('two'))
+  site.link('two', releaseFiles('two'))
   await site.ctl('reload')
   site.link('three', {
     'server.js': `setInterval(() => require('node:fs').existsSync(__dirname + '/fail') && process.exit(1), 10)`,
@@ -92,9 +92,9 @@ test('rollback: during a reload that then fails, does not go back two releases',
 
 test('rollback: during a canary, aborts it and keeps the current release', async (t) => {
   const site = new Site(t)
-  site.link('one', release('one'))
+  site.link('one', releaseFiles('one'))
   const run = await site.start(oneKid)
-  site.link('two', release('two'))
+  site.link('two', releaseFiles('two'))
   const reload = new CliRun(t, ['reload', '--canary', '10m', '--control', site.path('control')])
   await waitUntil(async () => (await site.status()).states.idle === 2, 'the canary to be up')
   t.match(await site.ctl('rollback'), `ended the canary, and kept ${site.path('one')};`)
@@ -109,7 +109,7 @@ withServer(
   'rollback(): the library restores a release that was given by its own path',
   (t) => {
     site = new Site(t)
-    for (const name of ['one', 'two']) site.write(name, release(name))
+    for (const name of ['one', 'two']) site.write(name, releaseFiles(name))
     return { app: site.path('one', 'server.js'), kids: 1 }
   },
   async (t, served) => {

@@ -15,7 +15,7 @@ import { assertCheckFails, CliRun, fixture } from '../harness/run.js'
 import { socketPath } from '../harness/test-server.js'
 
 const handler = fixture('handlers/says-its-pid.js')
-const server = (name: string, more = {}) => ({
+const serverConfig = (name: string, more = {}) => ({
   name,
   handler,
   listen: '127.0.0.1:0',
@@ -24,7 +24,7 @@ const server = (name: string, more = {}) => ({
 })
 
 /** A configuration file that the test can rewrite. */
-function configuration(t: Test) {
+function createConfigFile(t: Test) {
   const file = join(t.testdir(), 'preforkd.config.json')
   const write = (servers: readonly object[]) => writeFileSync(file, JSON.stringify(servers))
   return { file, write, flags: ['--config', file] }
@@ -47,8 +47,8 @@ function clientOf(run: CliRun, name: string, times = 1): Client {
 }
 
 test('several servers: each runs and restarts independently, and a stop ends them all', async (t) => {
-  const { write, flags } = configuration(t)
-  write([server('web'), server('api'), server('bad', { slots: 0 })])
+  const { write, flags } = createConfigFile(t)
+  write([serverConfig('web'), serverConfig('api'), serverConfig('bad', { slots: 0 })])
   const path = socketPath(t)
   const systemd = fakeServiceManager(path)
   const notifications: string[] = []
@@ -71,7 +71,7 @@ test('several servers: each runs and restarts independently, and a stop ends the
   t.match(await ask(run, 'web', 2), /^\d+\n$/, 'the killed server was restarted')
   t.equal(await ask(run, 'api'), api, 'the other server was not affected')
 
-  write([server('web'), server('bad'), server('new')])
+  write([serverConfig('web'), serverConfig('bad'), serverConfig('new')])
   run.signal('SIGHUP')
   t.match(await ask(run, 'new'), /^\d+\n$/, 'a reload starts a newly added server')
   t.match(await ask(run, 'bad'), /^\d+\n$/, 'a reload starts a server that was fixed')
@@ -113,14 +113,14 @@ test('several servers: each runs and restarts independently, and a stop ends the
 })
 
 test('several servers: SIGTERM to the group drops no client, even of a server that a reload removed', async (t) => {
-  const { write, flags } = configuration(t)
+  const { write, flags } = createConfigFile(t)
   const holds = { handler: fixture('handlers/holds.js') }
-  write([server('stays', holds), server('goes', holds)])
+  write([serverConfig('stays', holds), serverConfig('goes', holds)])
   const run = new CliRun(t, flags)
   await run.logged(/^up: (stays, goes|goes, stays)$/)
   const clients = ['stays', 'goes'].map((name) => clientOf(run, name))
   for (const client of clients) await client.answered
-  write([server('stays', holds)])
+  write([serverConfig('stays', holds)])
   run.signal('SIGHUP')
   await waitUntil(
     () => run.log.some(({ name, msg }) => name === 'goes' && /^stops/.test(msg)),
@@ -141,8 +141,8 @@ test('several servers: SIGTERM to the group drops no client, even of a server th
 })
 
 test('several servers: reload and stop without a name apply to all of them', async (t) => {
-  const { write, flags } = configuration(t)
-  write([server('web'), server('api')])
+  const { write, flags } = createConfigFile(t)
+  write([serverConfig('web'), serverConfig('api')])
   const directory = shortTempDirectory(t)
   chmodSync(directory, 0o777)
   // Root would see other tests' servers too.
@@ -163,8 +163,12 @@ test('several servers: reload and stop without a name apply to all of them', asy
 })
 
 test('several servers: the exit code is that of the first failed server', async (t) => {
-  const { write, flags } = configuration(t)
-  write([server('web'), server('bad', { slots: 0 }), server('gone', { slots: 0 })])
+  const { write, flags } = createConfigFile(t)
+  write([
+    serverConfig('web'),
+    serverConfig('bad', { slots: 0 }),
+    serverConfig('gone', { slots: 0 }),
+  ])
   const run = new CliRun(t, flags)
   await run.logged(/^up: web; not up: bad, gone$/)
   run.signal('SIGTERM')
@@ -172,8 +176,8 @@ test('several servers: the exit code is that of the first failed server', async 
 })
 
 test('several servers: they stop by themselves if their supervisor is killed', async (t) => {
-  const { write, flags } = configuration(t)
-  write([server('a'), server('b')])
+  const { write, flags } = createConfigFile(t)
+  write([serverConfig('a'), serverConfig('b')])
   const run = new CliRun(t, flags)
   await run.logged(/^up: a, b$/)
   run.signal('SIGKILL')
@@ -181,8 +185,8 @@ test('several servers: they stop by themselves if their supervisor is killed', a
 })
 
 test('several servers: --only, --check and --print-config work', async (t) => {
-  const { file, write, flags } = configuration(t)
-  write([server('a'), server('b', { handler: '/nowhere.js' })])
+  const { file, write, flags } = createConfigFile(t)
+  write([serverConfig('a'), serverConfig('b', { handler: '/nowhere.js' })])
   const check = new CliRun(t, [...flags, '--check'])
   t.equal(await check.end(t), 3)
   t.match(check.stdout, /^a:\nconfiguration and handler are valid\n(memory .*\n)?b:\n$/)
@@ -196,7 +200,7 @@ test('several servers: --only, --check and --print-config work', async (t) => {
   const slots = `--slots applies to one server, but ${file} defines several: ${hint}`
   await assertCheckFails(t, [...flags, '--slots', '2'], 2, slots)
   await assertCheckFails(t, [...flags, '--only', 'c'], 2, `${file} has no server "c", only a, b`)
-  write([server('a'), server('a')])
+  write([serverConfig('a'), serverConfig('a')])
   const duplicateError = `configuration file ${file} has two servers named "a"`
   await assertCheckFails(t, flags, 2, duplicateError)
 })

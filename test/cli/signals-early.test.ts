@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs'
 import { test } from 'tap'
 import { waitUntil } from '../harness/processes.js'
-import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** A configuration that keeps loading until the file `go` exists. */
 const slowConfiguration = `import { existsSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ export default async () => {
 }\n`
 
 test('signals: those sent while the configuration loads are handled once the server is up', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   deploy.write(slowConfiguration, 'preforkd.config.mjs')
   const server = new ServerUnderLoad(
     t,
@@ -39,7 +39,7 @@ test('signals: those sent while the configuration loads are handled once the ser
 })
 
 test('signals: SIGTERM ends the CLI while its configuration loads', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   deploy.write(slowConfiguration, 'preforkd.config.mjs')
   const server = new ServerUnderLoad(t, [], undefined, { cwd: deploy.directory })
   await waitUntil(() => existsSync(deploy.path('reading')), 'the configuration to be read')

@@ -7,7 +7,7 @@ import { test } from 'tap'
 import { Client } from '../clients/tcp.js'
 import { letTimePass, readProcStat, waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
-import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** Sends SIGSTOP to the processes and waits until they are stopped. */
 async function pauseProcesses(pids: readonly number[]): Promise<void> {
@@ -16,7 +16,12 @@ async function pauseProcesses(pids: readonly number[]): Promise<void> {
 }
 
 test('signals: SIGTTIN, SIGTTOU and SIGWINCH grow, shrink and park the pool, and no client fails', async (t) => {
-  const server = await ServerUnderLoad.ready(t, ['--handler', new Deploy(t).handler, '--kids', '1'])
+  const server = await ServerUnderLoad.ready(t, [
+    '--handler',
+    new DeployDirectory(t).handler,
+    '--kids',
+    '1',
+  ])
   for (const kids of [2, 3]) {
     server.signal('SIGTTIN')
     await server.waitForKids(kids)
@@ -56,7 +61,7 @@ test('signals: no kid is killed after a long SIGSTOP of the parent, or of the pa
   const timeouts = ['--accept-timeout', '600ms', '--connection-timeout', '600ms']
   const server = await ServerUnderLoad.ready(t, [
     '--handler',
-    new Deploy(t).handler,
+    new DeployDirectory(t).handler,
     '--kids',
     '2',
     ...timeouts,
@@ -81,7 +86,7 @@ test('signals: no kid is killed after a long SIGSTOP of the parent, or of the pa
 })
 
 test('exit code 125 from a starting kid stops the server with exit code 1 and one sentence', async (t) => {
-  const { handler } = new Deploy(t, 'process.exit(125)\n')
+  const { handler } = new DeployDirectory(t, 'process.exit(125)\n')
   const run = new CliRun(t, ['--handler', handler, '--listen', '127.0.0.1:0', '--kids', '2'])
   t.equal(await run.end(t), 1)
   const errorLines = run.stderr.split('\n').filter((line) => line.startsWith('preforkd: '))

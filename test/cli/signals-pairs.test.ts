@@ -16,7 +16,7 @@ import { ServerUnderLoad } from '../process/deploy.js'
 /** How many servers run concurrently. */
 const concurrency = 4
 /** A shell script as the kid, because the test starts hundreds. */
-const kid = `sh ${fixture('kids/counts.sh')}`
+const kidCommand = `sh ${fixture('kids/counts.sh')}`
 
 /** Whether the process has a pending signal. */
 function isPending(pid: number): boolean {
@@ -62,13 +62,20 @@ function documentedOutcome(pair: readonly Signal[]): {
   return { doing, kids, upgraded }
 }
 
-type Pair = readonly [Signal, Signal]
+type SignalPair = readonly [Signal, Signal]
 
-async function runPairs(t: Test, remaining: Pair[]): Promise<void> {
+async function runPairs(t: Test, remaining: SignalPair[]): Promise<void> {
   for (let pair = remaining.shift(); pair !== undefined; pair = remaining.shift()) {
     const [first, second] = pair
     await t.test(`signals: ${first} followed by ${second}`, async (t) => {
-      const server = new ServerUnderLoad(t, ['--kid', kid, '--kids', '2', '--stop-timeout', '20s'])
+      const server = new ServerUnderLoad(t, [
+        '--kid',
+        kidCommand,
+        '--kids',
+        '2',
+        '--stop-timeout',
+        '20s',
+      ])
       await server.waitForLog(/^ready: 2 kids/)
       const old = server.parent
       server.signal(first)
@@ -112,7 +119,7 @@ test('signals: each has its documented effect, whatever the previous signal star
   const remaining = handledSignals.flatMap((first, index) =>
     handledSignals
       .filter((_, other) => isSelected(index, other))
-      .map((second): Pair => [first, second]),
+      .map((second): SignalPair => [first, second]),
   )
   await Promise.all(Array.from({ length: concurrency }, () => runPairs(t, remaining)))
   t.same(remaining, [])

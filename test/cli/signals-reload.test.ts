@@ -4,7 +4,7 @@
  */
 
 import { test } from 'tap'
-import { Deploy, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
 
 const validConfiguration = 'export default { kids: 2, readyTimeout: "4s" }\n'
 
@@ -33,7 +33,7 @@ const brokenDeploys: readonly [name: string, text: string, reason: RegExp][] = [
 ]
 
 test('SIGHUP: serves the new handler, a broken deploy keeps the old kids, and no client fails', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   deploy.write(validConfiguration, 'preforkd.config.mjs')
   const config = ['--config', deploy.path('preforkd.config.mjs')]
   const server = new ServerUnderLoad(t, ['--handler', deploy.handler, ...config])

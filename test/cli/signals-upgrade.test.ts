@@ -9,9 +9,9 @@ import { Client } from '../clients/tcp.js'
 import { isAlive, waitForNewParent, waitUntil } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
 import { socketPath } from '../harness/test-server.js'
-import { Deploy, handlerSource, readPidFile, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, readPidFile, ServerUnderLoad } from '../process/deploy.js'
 
-const flags = (deploy: Deploy) => [
+const flags = (deploy: DeployDirectory) => [
   '--handler',
   deploy.handler,
   '--kids',
@@ -25,7 +25,7 @@ const flags = (deploy: Deploy) => [
 ]
 
 /** Polls the pid file. Returns a function that lists every pid read from it that was not alive. */
-function watchPid(t: Test, deploy: Deploy): () => number[] {
+function watchPid(t: Test, deploy: DeployDirectory): () => number[] {
   const deadPids: number[] = []
   const timer = setInterval(() => {
     const pid = readPidFile(deploy.path('pid'))
@@ -46,7 +46,7 @@ const storeHandler = (name: string) => `export default async (socket, { store })
 }\n`
 
 test('SIGUSR2: a new parent takes over, or the old one continues, and no client fails', async (t) => {
-  const deploy = new Deploy(t, storeHandler('one'))
+  const deploy = new DeployDirectory(t, storeHandler('one'))
   const [socket, pidFile] = [deploy.path('socket'), deploy.path('pid')]
   const server = new ServerUnderLoad(t, flags(deploy), socket)
   await server.waitForLog(/^ready: 2 kids/)
@@ -108,7 +108,7 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
 
 for (const name of ['SIGTERM', 'SIGINT'] as const) {
   test(`upgrade: ${name} in the middle stops both parents`, async (t) => {
-    const deploy = new Deploy(t)
+    const deploy = new DeployDirectory(t)
     const server = new ServerUnderLoad(t, flags(deploy))
     await server.waitForLog(/^ready: 2 kids/)
     server.signal('SIGUSR2')
@@ -134,7 +134,7 @@ export default (socket) => {
 }\n`
 
 test('upgrade: a stop lets a new parent that is not up yet finish its connections', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   const server = new ServerUnderLoad(t, flags(deploy))
   await server.waitForLog(/^ready: 2 kids/)
   deploy.write(halfUpHandler)
@@ -147,7 +147,7 @@ test('upgrade: a stop lets a new parent that is not up yet finish its connection
 })
 
 test('SIGUSR2: under nodemon it stops the server, which nodemon then restarts', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   const socket = socketPath(t)
   const program = fixture('supervisors/nodemon.js')
   const server = new ServerUnderLoad(t, ['--handler', deploy.handler, '--kids', '1'], socket, {

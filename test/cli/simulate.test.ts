@@ -6,12 +6,14 @@ import { test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { assertCliFails, CliRun, runForStdout } from '../harness/run.js'
 
-const load = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--clients', '2000']
+const loadFlags = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--clients', '2000']
 
 test('simulate: --compare prints one row per combination, and --out draws a chart', async (t) => {
   const cwd = shortTempDirectory(t)
   const choices = ['--compare', 'kids=2,4', '--compare', 'slots=1,8', '--out', 'a.svg']
-  const table = await runForStdout(t, ['simulate', ...load, '--cores', '2', ...choices], { cwd })
+  const table = await runForStdout(t, ['simulate', ...loadFlags, '--cores', '2', ...choices], {
+    cwd,
+  })
   const lines = table.trimEnd().split('\n')
   t.notMatch(table, /.{81}/)
   t.match(lines[0], /wait, ms +latency, ms +busy, %/)
@@ -26,12 +28,14 @@ test('simulate: --target finds the smallest pool and its memory', async (t) => {
   const cwd = shortTempDirectory(t)
   writeFileSync(join(cwd, 'c.json'), '{ "handler": "h.js", "slots": 8, "maxAge": "1h" }')
   const target = ['--target', 'p99 wait < 5ms']
-  const found = await runForStdout(t, ['simulate', ...load, ...target, '--memory', '60MB'], { cwd })
+  const found = await runForStdout(t, ['simulate', ...loadFlags, ...target, '--memory', '60MB'], {
+    cwd,
+  })
   const [, kids = ''] = /^(\d+) kids are enough; their memory use is \d+MB$/m.exec(found) ?? []
   t.ok(Number(kids) > 2 && Number(kids) < 9, found)
   const withConfigFile = await runForStdout(
     t,
-    ['simulate', ...load, ...target, '--config', 'c.json'],
+    ['simulate', ...loadFlags, ...target, '--config', 'c.json'],
     { cwd },
   )
   t.match(withConfigFile, /^2 kids are enough; pass --memory to estimate their memory use$/m)
@@ -44,20 +48,23 @@ test('simulate: --target finds the smallest pool and its memory', async (t) => {
 test('simulate: invalid input gets a one-sentence error', async (t) => {
   for (const [argv, message] of [
     [[], "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE"],
-    [[...load, '--from', 'x'], '--from and --rate cannot be combined: the file defines the load'],
     [
-      [...load, '--compare', 'kidz=1'],
+      [...loadFlags, '--from', 'x'],
+      '--from and --rate cannot be combined: the file defines the load',
+    ],
+    [
+      [...loadFlags, '--compare', 'kidz=1'],
       '--compare must look like kids=4,8, but there is no option kidz, did you mean kids?',
     ],
     [
-      [...load, '--compare', 'kids=1', '--kids', '2'],
+      [...loadFlags, '--compare', 'kids=1', '--kids', '2'],
       '--kids and --compare kids=1 cannot be combined',
     ],
     [
-      [...load, '--target', 'p99 wait < 5ms', '--kids', '2'],
+      [...loadFlags, '--target', 'p99 wait < 5ms', '--kids', '2'],
       '--target and --kids cannot be combined: --target determines the number of kids',
     ],
-    [[...load, '--cores', '0'], '--cores must be a whole number from 1 to 1024, not "0"'],
+    [[...loadFlags, '--cores', '0'], '--cores must be a whole number from 1 to 1024, not "0"'],
   ] as const) {
     await assertCliFails(t, ['simulate', ...argv], 2, message)
   }

@@ -5,7 +5,7 @@
 
 import { test } from 'tap'
 import { isAlive, waitUntil } from '../harness/processes.js'
-import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** A handler that starts only if no other process holds its lock file. */
 const lockingHandler = (
@@ -23,10 +23,10 @@ export default (socket) => {
   socket.end('${name} ' + process.pid + '\\n')
 }\n`
 
-const args = (deploy: Deploy) => ['--handler', deploy.handler, '--kids', '1']
+const args = (deploy: DeployDirectory) => ['--handler', deploy.handler, '--kids', '1']
 
 test('reloadStep 0: an app with a lock is replaced repeatedly, and no client fails', async (t) => {
-  const deploy = new Deploy(t, lockingHandler('one'))
+  const deploy = new DeployDirectory(t, lockingHandler('one'))
   const server = await ServerUnderLoad.ready(t, [...args(deploy), '--reload-step', '0'])
   server.clients.begin(4)
   await server.clients.waitForMore(20)
@@ -53,7 +53,7 @@ test('reloadStep 0: an app with a lock is replaced repeatedly, and no client fai
 })
 
 test('single-instance app: a failed reload suggests reloadStep 0', async (t) => {
-  const deploy = new Deploy(t, lockingHandler('one'))
+  const deploy = new DeployDirectory(t, lockingHandler('one'))
   const server = await ServerUnderLoad.ready(t, args(deploy))
   server.signal('SIGHUP')
   t.match(
@@ -64,7 +64,7 @@ test('single-instance app: a failed reload suggests reloadStep 0', async (t) => 
 })
 
 test('reloadStep 0: with broken new code, the outage is logged and clients wait until it is fixed', async (t) => {
-  const deploy = new Deploy(t, lockingHandler('one'))
+  const deploy = new DeployDirectory(t, lockingHandler('one'))
   const server = await ServerUnderLoad.ready(t, [...args(deploy), '--reload-step', '0'])
   deploy.write("throw new Error('I am broken')\n")
   server.signal('SIGHUP')
@@ -93,7 +93,7 @@ export default (socket) => {
 }\n`
 
 test('reloadStep 0: an upgrade that fails after the kids have drained restarts them', async (t) => {
-  const deploy = new Deploy(t, lockingHandler('one'))
+  const deploy = new DeployDirectory(t, lockingHandler('one'))
   const server = await ServerUnderLoad.ready(t, [...args(deploy), '--reload-step', '0'])
   server.clients.begin(2)
   await server.clients.waitForMore(10)

@@ -12,7 +12,7 @@ import { assertCheckFails, assertCliFails, CliRun, fixture, startServer } from '
 import { noOtherUser } from '../process/another-user.js'
 
 /** Mistakes that a user might make, by file name. */
-const files: Readonly<Record<string, string>> = {
+const faultyFiles: Readonly<Record<string, string>> = {
   'good.mjs': 'export default () => {}',
   'syntax.mjs': 'export default function (\n',
   'throws.mjs': "throw new Error('I throw')",
@@ -40,7 +40,7 @@ const files: Readonly<Record<string, string>> = {
 /** Creates a directory with these files. Its name has spaces and a non-ASCII letter. */
 function createTestDirectory(t: Test): string {
   const path = join(shortTempDirectory(t), 'a \u0142 b')
-  for (const [name, text] of Object.entries(files)) {
+  for (const [name, text] of Object.entries(faultyFiles)) {
     mkdirSync(dirname(join(path, name)), { recursive: true })
     writeFileSync(join(path, name), text)
   }
@@ -212,7 +212,7 @@ test('CLI: permission errors of an unprivileged user are reported', {
 }, async (t) => {
   const directory = shortTempDirectory(t)
   const secret = join(directory, 'secret.mjs')
-  writeFileSync(secret, files['good.mjs'] as string)
+  writeFileSync(secret, faultyFiles['good.mjs'] as string)
   chmodSync(secret, 0o600)
   chmodSync(directory, 0o755)
   const denied = `${secret} cannot be read: permission denied\n`

@@ -9,12 +9,12 @@ import { type Test, test } from 'tap'
 import { sendRequest } from '../clients/http.js'
 import { letTimePass, waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
-import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 const app = `export default (request, response) => response.end(String(process.pid))`
 
 async function serve(t: Test, ...extraFlags: string[]) {
-  const deploy = new Deploy(t, app)
+  const deploy = new DeployDirectory(t, app)
   const [status, agent] = [deploy.path('status'), deploy.path('agent')]
   const addressFlags = ['--status', `unix:${status}`, '--agent', `unix:${agent}`]
   const pool = ['--protocol', 'http', '--kids', '2']
@@ -80,7 +80,7 @@ test('stopDelay: afterwards the server stops gracefully, with the full stopTimeo
 })
 
 test('stopDelay: --check prints the grace period that a supervisor must allow', async (t) => {
-  const { handler } = new Deploy(t, app)
+  const { handler } = new DeployDirectory(t, app)
   const timeFlags = ['--stop-delay', '10s', '--stop-timeout', '20s']
   const run = new CliRun(t, ['--handler', handler, '--protocol', 'http', ...timeFlags, '--check'])
   t.equal(await run.end(t), 0)

@@ -11,7 +11,7 @@ import { Client } from '../clients/tcp.js'
 import { childPids, isAlive, readProcStat, waitUntil, withTimeout } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
 import { sessionOf } from '../process/procfs.js'
-import { noTerminal, preforkd, Terminal } from './pseudo-terminal.js'
+import { noTerminal, preforkdCommand, Terminal } from './pseudo-terminal.js'
 
 const controlC = '\x03'
 
@@ -20,22 +20,22 @@ const controlC = '\x03'
  * `{2}` for two servers.
  */
 class TerminalSession {
-  readonly #log: string
+  readonly #logPath: string
   readonly terminal: Terminal
   #port = 0
 
   constructor(t: Test, line: string) {
     const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-    this.#log = join(directory, 'log')
+    this.#logPath = join(directory, 'log')
     const handler = fixture('handlers/holds.js')
-    const options = { handler, listen: '127.0.0.1:0', kids: 1, logFile: this.#log }
+    const options = { handler, listen: '127.0.0.1:0', kids: 1, logFile: this.#logPath }
     const servers = [
       { name: 'one', ...options },
-      { name: 'two', ...options, logFile: `${this.#log}-of-two` },
+      { name: 'two', ...options, logFile: `${this.#logPath}-of-two` },
     ]
     const configured = (name: string, configuration: unknown) => {
       writeFileSync(join(directory, name), JSON.stringify(configuration))
-      return `${preforkd} --config ${name}`
+      return `${preforkdCommand} --config ${name}`
     }
     const run = line
       .replace('{}', configured('one.json', options))
@@ -65,8 +65,8 @@ class TerminalSession {
   }
 
   #findInLog(pattern: RegExp): string | undefined {
-    if (!existsSync(this.#log)) return undefined
-    const [whole, part] = pattern.exec(readFileSync(this.#log, 'utf8')) ?? []
+    if (!existsSync(this.#logPath)) return undefined
+    const [whole, part] = pattern.exec(readFileSync(this.#logPath, 'utf8')) ?? []
     return part ?? whole
   }
 }
@@ -145,7 +145,7 @@ test('Ctrl-C: stops the server, its kids and their child processes; kids have no
   skip: noTerminal,
 }, async (t) => {
   const handler = fixture('handlers/starts-a-program-at-once.js')
-  const line = `exec ${preforkd} --handler '${handler}' --listen 127.0.0.1:0 --kids 1`
+  const line = `exec ${preforkdCommand} --handler '${handler}' --listen 127.0.0.1:0 --kids 1`
   const session = new Terminal(t, line)
   await session.waitForOutput(/ready: 1 kid/)
   const [parent = 0] = childPids(session.process.pid as number)

@@ -10,14 +10,14 @@ import {
   initialView,
   type KeyResult,
   sortKids,
-  type View,
+  type ViewState,
 } from '../../src/features/admin/ctl/top-view.js'
 import type { KidReport, ServerReport } from '../../src/features/admin/report/report.js'
 import { FakeServer } from '../features/admin/fake/reports.js'
 
 const now = 1_797_000_000_000
 
-function kid(number: number, changes: Partial<KidReport> = {}): KidReport {
+function kidReport(number: number, changes: Partial<KidReport> = {}): KidReport {
   return {
     number,
     index: number - 1,
@@ -70,8 +70,8 @@ function screenData(kids: readonly KidReport[]): ScreenData {
 }
 
 t.test('top: the screen fits every terminal size, with and without colour', async (t) => {
-  const many = Array.from({ length: 99 }, (_, i) => kid(i + 1, { label: 'x'.repeat(200) }))
-  for (const kids of [[], [kid(1)], many]) {
+  const many = Array.from({ length: 99 }, (_, i) => kidReport(i + 1, { label: 'x'.repeat(200) }))
+  for (const kids of [[], [kidReport(1)], many]) {
     for (const [columns, rows] of [
       [20, 5],
       [60, 16],
@@ -91,7 +91,7 @@ t.test('top: the screen fits every terminal size, with and without colour', asyn
     }
   }
   const text = renderScreen(
-    screenData([kid(1)]),
+    screenData([kidReport(1)]),
     { ...initialView, chosen: 1 },
     { columns: 90, rows: 30, colour: false },
   )
@@ -104,7 +104,7 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
   const fake = new FakeServer({ scene: 'trouble', kids: 400, requests: true })
   const scene = { report: fake.status(now), samples: fake.samples(now), events: [] }
   for (const columns of [40, 80]) {
-    const text = (view: View, colour: boolean) =>
+    const text = (view: ViewState, colour: boolean) =>
       renderScreen(scene, view, { columns, rows: 24, colour }).join('\n')
     const plain = text(initialView, false)
     t.match(plain, /^preforkd shop {2}overloaded /)
@@ -136,8 +136,8 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
 })
 
 t.test('top: keys select and sort, and actions need a confirmation', async (t) => {
-  const kids = [kid(1), kid(2, { rss: 9e7 }), kid(3)]
-  const afterKeys = (view: View, ...keys: string[]) => {
+  const kids = [kidReport(1), kidReport(2, { rss: 9e7 }), kidReport(3)]
+  const afterKeys = (view: ViewState, ...keys: string[]) => {
     const type = ({ view: { question, ...rest } }: KeyResult, key: string) =>
       handleKey({ ...rest, question: question && { ...question, mayBeAnswered: true } }, key, kids)
     return keys.reduce<KeyResult>(type, { view })
@@ -160,7 +160,10 @@ t.test('top: keys select and sort, and actions need a confirmation', async (t) =
   t.equal(afterKeys(initialView, 'q').quits, true)
   t.equal(afterKeys(initialView, 'h').view.showsHelp, true)
   t.equal(afterKeys(initialView, 'h', 'escape').view.showsHelp, false)
-  const inOrder = sortKids([kid(1), kid(2, { state: 'late' })], { ...initialView, sort: 'state' })
+  const inOrder = sortKids([kidReport(1), kidReport(2, { state: 'late' })], {
+    ...initialView,
+    sort: 'state',
+  })
   t.equal(inOrder[0]?.number, 2, 'by state, those in trouble come first')
   const byMemory = afterKeys(initialView, 's', 's', 's', 's').view
   t.equal(byMemory.sort, 'memory')
@@ -195,7 +198,7 @@ t.test('ctl formatting: ages, sizes, sparklines and tables are compact', async (
 
 t.test('ctl kid: shows how long a kid has been blocked', async (t) => {
   const more = { connections: [], detachedConnections: [], ownMemory: 0, messages: undefined }
-  const text = (changes: Partial<KidReport>) => kidText({ ...kid(1, changes), ...more }, now)
+  const text = (changes: Partial<KidReport>) => kidText({ ...kidReport(1, changes), ...more }, now)
   t.match(text({ state: 'late', blockedSince: now - 12_000 }), /has been blocked for 12s\n$/)
   t.notMatch(text({}), 'event loop')
 })

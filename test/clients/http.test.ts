@@ -75,7 +75,7 @@ test('HTTP test client: can read a response slowly', async (t) => {
   t.ok(parts > 1 && answer.text.length === 65_536)
 })
 
-const head = 'HTTP/1.1 200 OK\r\n'
+const okStatusLine = 'HTTP/1.1 200 OK\r\n'
 for (const [title, server, expected] of [
   [
     'closes without a response',
@@ -84,17 +84,17 @@ for (const [title, server, expected] of [
   ],
   [
     'closes in the middle of the body',
-    () => replyingServer(`${head}Content-Length: 4\r\n\r\nab`),
+    () => replyingServer(`${okStatusLine}Content-Length: 4\r\n\r\nab`),
     { failed: 'closed', text: 'ab' },
   ],
   [
     'closes in the middle of a chunk',
-    () => replyingServer(`${head}Transfer-Encoding: chunked\r\n\r\n4\r\nab`),
+    () => replyingServer(`${okStatusLine}Transfer-Encoding: chunked\r\n\r\n4\r\nab`),
     { failed: 'closed' },
   ],
   [
     'sends a body without Content-Length',
-    () => replyingServer(`${head}\r\nabc`),
+    () => replyingServer(`${okStatusLine}\r\nabc`),
     { failed: undefined, text: 'abc' },
   ],
   ['does not send HTTP', () => replyingServer('hello\r\n'), { failed: 'malformed' }],
@@ -106,7 +106,7 @@ for (const [title, server, expected] of [
   ['silence', () => replyingServer('', () => {}), { failed: 'timeout', status: 0 }],
   [
     'sends 103 Early Hints first',
-    () => replyingServer(`HTTP/1.1 103 Early Hints\r\n\r\n${head}\r\n`),
+    () => replyingServer(`HTTP/1.1 103 Early Hints\r\n\r\n${okStatusLine}\r\n`),
     { status: 200 },
   ],
 ] as const) {

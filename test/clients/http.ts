@@ -124,10 +124,10 @@ interface PendingRequest {
   readonly settle: (failed?: RequestFailure) => void
 }
 
-let connections = 0
+let connectionCount = 0
 
 export class Connection {
-  readonly number = ++connections
+  readonly number = ++connectionCount
   /** The raw socket, for what this client cannot do, such as traffic after an Upgrade. */
   readonly socket: Socket
   /** When the connection was established, from `now()`. */
@@ -136,13 +136,13 @@ export class Connection {
   readonly connected: Promise<void>
   /** Settles when the connection is closed. */
   readonly closed: Promise<void>
-  readonly #pending: PendingRequest[] = []
+  readonly #pendingRequests: PendingRequest[] = []
   #requestCount = 0
   #isKept = true
   /** The failure to report for pending requests when the connection closes. */
   #failure: RequestFailure = 'closed'
   /** Serializes the sending of requests. */
-  #sending = Promise.resolve()
+  #sendQueue = Promise.resolve()
 
   constructor(target: Target) {
     const endpoint = resolveEndpoint(target)
@@ -159,7 +159,7 @@ export class Connection {
     this.connected = Promise.race([established, this.closed])
     socket.on('data', (data) => this.#onData(data))
     socket.on('end', () => {
-      if (this.#pending[0]?.reader.endsAtClose) this.#settleFirst()
+      if (this.#pendingRequests[0]?.reader.endsAtClose) this.#settleFirst()
       this.#isKept = false
     })
     socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => {
@@ -168,7 +168,7 @@ export class Connection {
     })
     socket.on('close', () => {
       this.#isKept = false
-      for (const { settle } of this.#pending.splice(0)) settle(this.#failure)
+      for (const { settle } of this.#pendingRequests.splice(0)) settle(this.#failure)
     })
   }
 
@@ -232,8 +232,8 @@ export class Connection {
         settle(this.#failure)
         return
       }
-      this.#pending.push({ result, reader, settle })
-      this.#sending = this.#sending.then(() => this.#send(request, result))
+      this.#pendingRequests.push({ result, reader, settle })
+      this.#sendQueue = this.#sendQueue.then(() => this.#send(request, result))
     })
   }
 
@@ -287,7 +287,7 @@ export class Connection {
 
   #onData(data: Buffer): void {
     for (let rest: Buffer | undefined = data; rest !== undefined && rest.length > 0; ) {
-      const first = this.#pending[0]
+      const first = this.#pendingRequests[0]
       // After an Upgrade, the test reads the socket itself.
       if (first === undefined) return
       first.result.answeredAt ??= now()
@@ -302,6 +302,6 @@ export class Connection {
   }
 
   #settleFirst(): void {
-    this.#pending.shift()?.settle()
+    this.#pendingRequests.shift()?.settle()
   }
 }

@@ -57,7 +57,7 @@ export interface LedgerTotals {
 
 export class Ledger<Data> {
   entries: Entry<Data>[] = []
-  #forgotten = 0
+  #forgottenCount = 0
 
   send(data: Data, sentAt = now()): Entry<Data> {
     const entry = new Entry(data, sentAt)
@@ -67,14 +67,14 @@ export class Ledger<Data> {
 
   /** How many were sent so far. */
   get sent(): number {
-    return this.entries.length + this.#forgotten
+    return this.entries.length + this.#forgottenCount
   }
 
   /** Drops the answered entries and keeps only their count, because a long run has millions. */
   forgetAnswered(): void {
     const { sent } = this
     this.entries = this.entries.filter(({ outcome }) => outcome !== 'answered')
-    this.#forgotten = sent - this.entries.length
+    this.#forgottenCount = sent - this.entries.length
   }
 
   /** The losses that have no reason yet. */
@@ -98,7 +98,7 @@ export class Ledger<Data> {
     const lost = ended('lost')
     return {
       sent: this.sent,
-      answered: ended('answered').length + this.#forgotten,
+      answered: ended('answered').length + this.#forgottenCount,
       left: ended('left').length,
       explained: countOccurrences(lost.flatMap(({ reason }) => reason ?? [])),
       unexplained: countOccurrences(this.unexplained.map(({ how }) => how)),

@@ -16,13 +16,13 @@ const maxLineBytes = 100_000
 export class ResponseReader {
   /** The body is delimited by the end of the connection. */
   endsAtClose = false
-  readonly #steps
+  readonly #parseSteps
   #nextInput: NextInput | undefined
-  #rest: Buffer = Buffer.alloc(0)
+  #unparsedBytes: Buffer = Buffer.alloc(0)
 
   constructor(method: string, callbacks: ResponseCallbacks) {
-    this.#steps = this.#read(method, callbacks)
-    this.#nextInput = this.#steps.next().value as NextInput
+    this.#parseSteps = this.#read(method, callbacks)
+    this.#nextInput = this.#parseSteps.next().value as NextInput
   }
 
   /**
@@ -30,10 +30,11 @@ export class ResponseReader {
    * then.
    */
   feed(data: Buffer): Buffer | undefined {
-    this.#rest = this.#rest.length === 0 ? data : Buffer.concat([this.#rest, data])
+    this.#unparsedBytes =
+      this.#unparsedBytes.length === 0 ? data : Buffer.concat([this.#unparsedBytes, data])
     for (let piece = this.#takeNextInput(); piece !== undefined; piece = this.#takeNextInput()) {
-      const { value, done } = this.#steps.next(piece)
-      if (done) return this.#rest
+      const { value, done } = this.#parseSteps.next(piece)
+      if (done) return this.#unparsedBytes
       this.#nextInput = value
     }
     return undefined
@@ -41,16 +42,16 @@ export class ResponseReader {
 
   /** Removes the next input from the buffer, if it has arrived. */
   #takeNextInput(): Buffer | undefined {
-    const rest = this.#rest
+    const rest = this.#unparsedBytes
     if (this.#nextInput !== 'line') {
       if (rest.length === 0) return undefined
-      this.#rest = rest.subarray(this.#nextInput)
+      this.#unparsedBytes = rest.subarray(this.#nextInput)
       return rest.subarray(0, this.#nextInput)
     }
     const end = rest.indexOf('\r\n')
     if (end < 0 && rest.length > maxLineBytes) throw new Error('a line has no end')
     if (end < 0) return undefined
-    this.#rest = rest.subarray(end + 2)
+    this.#unparsedBytes = rest.subarray(end + 2)
     return rest.subarray(0, end)
   }
 

@@ -94,8 +94,8 @@ export class Client {
   readonly connected: Promise<void>
   /** Resolves with the first data; rejects if the connection closes without any. */
   readonly answered: Promise<string>
-  #text = ''
-  #waiting: { pattern: RegExp; resolve: () => void }[] = []
+  #receivedText = ''
+  #patternWaiters: { pattern: RegExp; resolve: () => void }[] = []
 
   constructor(target: Target | undefined, options: ClientOptions = {}) {
     const startedAt = performance.now()
@@ -109,7 +109,7 @@ export class Client {
       socket.once('close', () => resolve())
     })
     this.answered = new Promise((resolve, reject) => {
-      socket.once('data', () => resolve(this.#text))
+      socket.once('data', () => resolve(this.#receivedText))
       socket.once('close', () => reject(new Error(`no answer: ${result}`)))
     })
     // Avoid an unhandled rejection if the test does not await this.
@@ -117,9 +117,9 @@ export class Client {
     socket.setEncoding('utf8')
     socket.prependListener('data', (text: string) => {
       answeredAfter ??= performance.now() - startedAt
-      this.#text += text
-      this.#waiting = this.#waiting.filter(({ pattern, resolve }) => {
-        if (!pattern.test(this.#text)) return true
+      this.#receivedText += text
+      this.#patternWaiters = this.#patternWaiters.filter(({ pattern, resolve }) => {
+        if (!pattern.test(this.#receivedText)) return true
         resolve()
         return false
       })
@@ -135,10 +135,10 @@ export class Client {
       socket.once('close', () => {
         cancelTimeout()
         const endedAt = performance.now()
-        if (result === 'closed' && this.#text !== '') result = 'ok'
+        if (result === 'closed' && this.#receivedText !== '') result = 'ok'
         resolve({
           result,
-          text: this.#text,
+          text: this.#receivedText,
           answeredAfter,
           endedAfter: endedAt - startedAt,
           endedAt,
@@ -151,15 +151,15 @@ export class Client {
 
   /** Resolves when the data received so far matches `pattern`. */
   waitFor(pattern: RegExp): Promise<void> {
-    if (pattern.test(this.#text)) return Promise.resolve()
+    if (pattern.test(this.#receivedText)) return Promise.resolve()
     return new Promise((resolve, reject) => {
-      const fail = () => reject(new Error(`never heard ${pattern}: ${this.#text}`))
+      const fail = () => reject(new Error(`never heard ${pattern}: ${this.#receivedText}`))
       if (this.socket.closed) fail()
       const onMatch = () => {
         this.socket.off('close', fail)
         resolve()
       }
-      this.#waiting.push({ pattern, resolve: onMatch })
+      this.#patternWaiters.push({ pattern, resolve: onMatch })
       this.socket.once('close', fail)
     })
   }

@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { ClientProcess } from '../../src/tools/herd/lab/client-process.js'
-import type { LabLoad, LabLoadResult, Requests } from '../../src/tools/herd/lab/lab-load.js'
+import type { LabLoad, LabLoadResult, RequestPayloads } from '../../src/tools/herd/lab/lab-load.js'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { now } from '../clients/http.js'
 import { resolveEndpoint } from '../clients/tcp.js'
@@ -14,7 +14,7 @@ import { LoadClients, type LoadPlan } from '../outside/clients.js'
 import type { Measurements } from './comparison.js'
 import type { ServerSize } from './servers.js'
 
-const run = promisify(execFile)
+const execFileAsync = promisify(execFile)
 
 /** How long wrk or ab may run beyond the measurement time. */
 const extraTimeoutMs = 20_000
@@ -47,7 +47,7 @@ export async function wrk(
   flags: readonly string[] = [],
 ): Promise<Throughput> {
   const args = ['-d', `${seconds}s`, '-t', '1', '-c', `${concurrency}`, ...flags, urlOf(target)]
-  const { stdout } = await run('wrk', args, { timeout: seconds * 1000 + extraTimeoutMs })
+  const { stdout } = await execFileAsync('wrk', args, { timeout: seconds * 1000 + extraTimeoutMs })
   return parseWrkOutput(stdout)
 }
 
@@ -70,7 +70,7 @@ export async function ab(
   // With -r, a connection reset is counted instead of ending the run. The large -n is needed
   // because `-t` alone implies 50,000 requests.
   const args = ['-q', '-r', '-t', `${seconds}`, '-n', '10000000', '-c', `${concurrency}`, ...flags]
-  const { stdout } = await run('ab', [...args, urlOf(target)], {
+  const { stdout } = await execFileAsync('ab', [...args, urlOf(target)], {
     timeout: seconds * 1000 + extraTimeoutMs,
   })
   return parseAbOutput(stdout)
@@ -105,11 +105,12 @@ export function poissonLoad(rate: number, heavyFraction = 0) {
   return { arrivals: { kind: 'poisson', rate }, heavyFraction } as const
 }
 
-const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: compare\r\nConnection: close\r\n\r\n`
+const rawGetRequest = (path: string) =>
+  `GET ${path} HTTP/1.1\r\nHost: compare\r\nConnection: close\r\n\r\n`
 
-const requests: Readonly<Record<ServerSize['protocol'], Requests>> = {
+const requestsByProtocol: Readonly<Record<ServerSize['protocol'], RequestPayloads>> = {
   tcp: { light: 'l', heavy: 'b' },
-  http: { light: get('/fast'), heavy: get('/slow') },
+  http: { light: rawGetRequest('/fast'), heavy: rawGetRequest('/slow') },
 }
 
 /**
@@ -117,11 +118,11 @@ const requests: Readonly<Record<ServerSize['protocol'], Requests>> = {
  * with the server.
  */
 export class NewConnectionClient {
-  readonly #requests: Requests
+  readonly #requests: RequestPayloads
   readonly #client = new ClientProcess()
 
   constructor(protocol: ServerSize['protocol']) {
-    this.#requests = requests[protocol]
+    this.#requests = requestsByProtocol[protocol]
   }
 
   generateLoad(

@@ -16,7 +16,7 @@ import {
 import { type Measurements, runComparison } from './comparison.js'
 import { cpuTimeUs, type RunningServer, standardCandidates } from './servers.js'
 
-const rate = 300
+const requestsPerSecond = 300
 /** The fraction of requests that block their process. */
 const slowFraction = 0.1
 
@@ -30,13 +30,23 @@ export async function benchHttp(options: BenchOptions): Promise<void> {
       warmUp: (server) => client.warmUp(server, warmUpSeconds),
       async measure(server: RunningServer, round) {
         const fresh = latenciesOf(
-          await client.generateLoad(server, poissonLoad(rate, slowFraction), seconds, round),
+          await client.generateLoad(
+            server,
+            poissonLoad(requestsPerSecond, slowFraction),
+            seconds,
+            round,
+          ),
         )
         return {
           ...withPrefix('new', fresh),
           ...withPrefix(
             'kept',
-            await measureKeepAlive(server, { rate, slow: slowFraction, seconds, settle: 1 }),
+            await measureKeepAlive(server, {
+              rate: requestsPerSecond,
+              slow: slowFraction,
+              seconds,
+              settle: 1,
+            }),
           ),
         }
       },

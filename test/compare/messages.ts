@@ -8,7 +8,7 @@ import type { BenchOptions } from './arguments.js'
 import { runComparison } from './comparison.js'
 import { siblingPath } from './servers.js'
 
-const kids = 4
+const kidCount = 4
 
 interface MessageStats {
   readonly perSecond: number
@@ -19,7 +19,7 @@ interface MessageStats {
 
 /** Starts served/messages.mjs and its kids. */
 async function start(kind: string, dist: string) {
-  const program = fork(siblingPath('./served/messages.mjs'), [kind, dist, `${kids}`], {
+  const program = fork(siblingPath('./served/messages.mjs'), [kind, dist, `${kidCount}`], {
     execArgv: [],
   })
   await withTimeout(once(program, 'message'), `${kind} to start`)
@@ -40,7 +40,7 @@ async function start(kind: string, dist: string) {
 export function benchMessages(options: BenchOptions): Promise<void> {
   const kinds = { preforkd: 'preforkd', 'node:cluster, round-robin': 'rr', SCHED_NONE: 'none' }
   return runComparison(options, {
-    title: `messages of ${kids} kids, and questions one after another`,
+    title: `messages of ${kidCount} kids, and questions one after another`,
     candidates: Object.entries(kinds).map(([name, kind]) => ({
       name,
       start: () => start(kind, options.dist),

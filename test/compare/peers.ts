@@ -19,7 +19,7 @@ import {
   startProgram,
 } from './servers.js'
 
-const processes = 4
+const processCount = 4
 
 const wsgiApp = `def application(environ, start_response):
     start_response('200 OK', [('Content-Length', '1'), ('Connection', 'close')])
@@ -29,12 +29,12 @@ const wsgiApp = `def application(environ, start_response):
 export async function benchPeers(options: BenchOptions): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-peers-'))
   const blocking = ['--blocking', 'on', '--handler', siblingPath('./served/blocks.mjs')]
-  const size = ['--listen', '127.0.0.1:0', '--kids', `${processes}`, '--slots', '8']
+  const size = ['--listen', '127.0.0.1:0', '--kids', `${processCount}`, '--slots', '8']
   try {
     await runComparison(options, {
-      title: `requests/s, ${processes} processes`,
+      title: `requests/s, ${processCount} processes`,
       candidates: [
-        ...standardCandidates(options, { protocol: 'http', kids: processes, slots: 8 }),
+        ...standardCandidates(options, { protocol: 'http', kids: processCount, slots: 8 }),
         {
           name: 'preforkd, blocking',
           start: () => startPreforkd(options.dist, [...blocking, ...size, ...options.flags]),
@@ -45,7 +45,7 @@ export async function benchPeers(options: BenchOptions): Promise<void> {
             if (skipIfMissing('cc')) return undefined
             const program = join(folder, 'accepts')
             execFileSync('cc', ['-O2', '-o', program, siblingPath('./served/accepts.c')])
-            return startProgram((port) => [program, `${port}`, `${processes}`])
+            return startProgram((port) => [program, `${port}`, `${processCount}`])
           },
         },
         {
@@ -53,7 +53,7 @@ export async function benchPeers(options: BenchOptions): Promise<void> {
           async start() {
             if (skipIfMissing('gunicorn')) return undefined
             writeFileSync(join(folder, 'app.py'), wsgiApp)
-            const flags = ['-w', `${processes}`, '--chdir', folder, 'app']
+            const flags = ['-w', `${processCount}`, '--chdir', folder, 'app']
             return startProgram((port) => ['gunicorn', '-b', `127.0.0.1:${port}`, ...flags])
           },
         },

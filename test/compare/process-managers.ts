@@ -18,7 +18,7 @@ import {
   startProgram,
 } from './servers.js'
 
-const processes = 4
+const processCount = 4
 
 /** Watt needs Node.js 22. */
 export const packages = {
@@ -68,7 +68,7 @@ export function processManagers(
     stop: server.stop,
   })
   const cluster = (policy: string) => async () =>
-    toRunningApp(await startCluster(policy, processes, program, { NODE_ENV, HOSTNAME }))
+    toRunningApp(await startCluster(policy, processCount, program, { NODE_ENV, HOSTNAME }))
   /** Runs `start` with a temporary folder from which the installed packages resolve. */
   const inFolder = async (start: (runFolder: string) => Promise<RunningApp>) => {
     const runFolder = mkdtempSync(join(folder, 'one-'))
@@ -83,7 +83,7 @@ export function processManagers(
   }
   const pm2 = () =>
     inFolder(async (PM2_HOME) => {
-      const argv = [node, bin('pm2/bin/pm2-runtime'), 'start', program, '-i', `${processes}`]
+      const argv = [node, bin('pm2/bin/pm2-runtime'), 'start', program, '-i', `${processCount}`]
       const server = await startProgram(() => argv, {
         ...noTelemetry,
         NODE_ENV,
@@ -97,14 +97,14 @@ export function processManagers(
   const watt = () =>
     inFolder(async (runFolder) => {
       const server = await startProgram((port) => {
-        writeWattProject(runFolder, program, port, processes)
+        writeWattProject(runFolder, program, port, processCount)
         return [node, bin('wattpm/bin/cli.js'), 'start', runFolder]
       })
       return { ports: [server.port], stop: server.stop }
     })
   return {
     preforkd: async () => {
-      const flags = ['--kids', `${processes}`, ...options.flags, program]
+      const flags = ['--kids', `${processCount}`, ...options.flags, program]
       const PORT = `${await freePort()}`
       return toRunningApp(await startPreforkd(options.dist, flags, { NODE_ENV, HOSTNAME, PORT }))
     },
@@ -114,7 +114,7 @@ export function processManagers(
     ...(existsSync(bin('wattpm')) ? { Watt: watt } : {}),
     'a port for each process': async () => {
       const start = () => startProgram(() => [node, program], { NODE_ENV, HOSTNAME })
-      const all = await Promise.all(Array.from({ length: processes }, start))
+      const all = await Promise.all(Array.from({ length: processCount }, start))
       const stop = async () => void (await Promise.all(all.map((one) => one.stop())))
       return { ports: all.map(({ port }) => port), stop }
     },

@@ -1,6 +1,6 @@
 /** Sends the same probes to two servers and finds the differences between their responses. */
 
-import { type Exception, explain } from './exceptions.js'
+import { explainDifference, type IntentionalDifference } from './exceptions.js'
 import type { Probe } from './probe.js'
 import { type ProbeResponse, sendAll } from './send.js'
 
@@ -9,7 +9,7 @@ export interface Difference {
   readonly plain: ProbeResponse
   readonly ours: ProbeResponse
   /** The known exception that explains the difference, if any. */
-  readonly exception: Exception | undefined
+  readonly exception: IntentionalDifference | undefined
 }
 
 /** Compares preforkd's responses with those of the plain server, which are the reference. */
@@ -25,7 +25,7 @@ export async function compare(
   return probes.flatMap((probe, i) => {
     const [plain, ours] = [plainAnswers[i] as ProbeResponse, ourAnswers[i] as ProbeResponse]
     if (plain.text === ours.text && plain.end === ours.end) return []
-    return [{ probe, plain, ours, exception: explain(probe, plain, ours) }]
+    return [{ probe, plain, ours, exception: explainDifference(probe, plain, ours) }]
   })
 }
 

@@ -1,7 +1,7 @@
 /** Tests which differences between plain Node.js and preforkd count as intentional. */
 
 import t from 'tap'
-import { explain } from './exceptions.js'
+import { explainDifference } from './exceptions.js'
 import type { ProbeResponse } from './send.js'
 
 t.test(
@@ -11,7 +11,7 @@ t.test(
     const refused: ProbeResponse = { text: 'HTTP/1.1 400 Bad Request\r\n\r\n', end: 'closed' }
     const explained = (text: string, ours = refused) => {
       const probe = { source: 'here', name: 'made up', parts: [Buffer.from(text, 'latin1')] }
-      return explain(probe, served, ours)?.name
+      return explainDifference(probe, served, ours)?.name
     }
     t.equal(explained('GET / HTTP/1.1\r\nHost: a\r\nhost: b\r\n\r\n'), 'two Host headers')
     t.equal(explained('GET /\r\n\r\n'), 'HTTP/0.9')

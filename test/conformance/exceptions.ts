@@ -6,7 +6,7 @@
 import { type Probe, probeText } from './probe.js'
 import type { ProbeResponse } from './send.js'
 
-export interface Exception {
+export interface IntentionalDifference {
   readonly name: string
   readonly reason: string
   /** Whether the exception applies to this probe. */
@@ -14,7 +14,7 @@ export interface Exception {
 }
 
 /** In all of these, preforkd rejects the request: see `explain`. */
-export const exceptions: readonly Exception[] = [
+export const intentionalDifferences: readonly IntentionalDifference[] = [
   {
     name: 'two Host headers',
     reason: 'RFC 9112, 3.2, has a server refuse them: a proxy may have believed the other one',
@@ -40,11 +40,11 @@ const badRequestLine = 'HTTP/1.1 400 Bad Request\r\n'
  * rejection can be explained: preforkd must have responded like plain Node.js up to that point, and
  * then closed the connection.
  */
-export function explain(
+export function explainDifference(
   probe: Probe,
   plain: ProbeResponse,
   ours: ProbeResponse,
-): Exception | undefined {
+): IntentionalDifference | undefined {
   const at = ours.text.lastIndexOf(badRequestLine)
   // Node.js sends no 400 while a response is in progress, because the client would read it as part
   // of that response.
@@ -53,7 +53,7 @@ export function explain(
   if (ours.end !== 'closed' || (at === -1 && !isSilent)) return undefined
   if (!plain.text.startsWith(before)) return undefined
   if (ours.text.includes('HTTP/1.', before.length + badRequestLine.length)) return undefined
-  return exceptions.find(({ covers }) => covers(probe))
+  return intentionalDifferences.find(({ covers }) => covers(probe))
 }
 
 /** Splits a probe at empty lines, into pieces that may be request heads. */

@@ -13,11 +13,11 @@ import { shrink } from './shrink.js'
 
 const seedSetting = process.env.SEED ?? '1'
 const seed = seedSetting === 'random' ? Date.now() % 2 ** 31 : Number(seedSetting)
-const count = 1_000
+const probeCount = 1_000
 
 t.test(
-  `HTTP conformance: responses match plain Node.js for ${count} probes from seed ${seed}`,
-  (t) => checkApps(t, generateProbes(seed, count)),
+  `HTTP conformance: responses match plain Node.js for ${probeCount} probes from seed ${seed}`,
+  (t) => checkApps(t, generateProbes(seed, probeCount)),
 )
 
 t.test('generateProbes: a seed always yields the same probe', async (t) => {

@@ -45,7 +45,7 @@ for (const name of apps) {
   }
 }
 const probes = generateProbes(Number(values.seed), Number(values.count))
-let unexplained = 0
+let unexplainedCount = 0
 
 async function reportApp(app: AppName): Promise<void> {
   const startedAt = performance.now()
@@ -58,7 +58,7 @@ async function reportApp(app: AppName): Promise<void> {
   for (const difference of defects) console.log(formatDifference(difference))
   if (shortest !== undefined) console.log(`the first, made shorter: ${formatDifference(shortest)}`)
   console.log(`not explained: ${defects.length}\n`)
-  unexplained += defects.length
+  unexplainedCount += defects.length
 }
 
 if (apps.length > 0) {
@@ -67,5 +67,5 @@ if (apps.length > 0) {
   else probes.push(...readCorpus())
 }
 for (const app of apps) await reportApp(app as AppName)
-unexplained += await runSuites(values.suites, values.by)
-process.exitCode = unexplained > 0 ? 1 : 0
+unexplainedCount += await runSuites(values.suites, values.by)
+process.exitCode = unexplainedCount > 0 ? 1 : 0

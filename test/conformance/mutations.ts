@@ -50,13 +50,32 @@ function numberVariants(digits: string): string[] {
   return [less, `+${digits}`, `0${digits}`, `${digits}0`, `${digits} `, `0x${digits}`, '', '2', '9']
 }
 
-const lengths = ['0', '5', '05', '+5', '-1', '5, 5', '5 5', '0x5', '', '5.0', '9'.repeat(20)]
-const codings = ['chunked', 'identity', 'chunked, identity', 'chunked, chunked', 'xchunked', '']
+const contentLengthValues = [
+  '0',
+  '5',
+  '05',
+  '+5',
+  '-1',
+  '5, 5',
+  '5 5',
+  '0x5',
+  '',
+  '5.0',
+  '9'.repeat(20),
+]
+const transferEncodingValues = [
+  'chunked',
+  'identity',
+  'chunked, identity',
+  'chunked, chunked',
+  'xchunked',
+  '',
+]
 
 /** Extra headers that affect body framing or the connection. */
 const framingHeaders = [
-  ...lengths.map((length) => `Content-Length: ${length}`),
-  ...codings.map((coding) => `Transfer-Encoding: ${coding}`),
+  ...contentLengthValues.map((length) => `Content-Length: ${length}`),
+  ...transferEncodingValues.map((coding) => `Transfer-Encoding: ${coding}`),
   ...['close', 'keep-alive', 'Upgrade', ''].map((option) => `Connection: ${option}`),
   'Expect: 100-continue',
   'Upgrade: own',

@@ -4,7 +4,7 @@
  */
 
 import type { Difference } from './compare.js'
-import { exceptions } from './exceptions.js'
+import { intentionalDifferences } from './exceptions.js'
 import type { Probe } from './probe.js'
 import type { ProbeResponse } from './send.js'
 
@@ -48,7 +48,7 @@ export function formatDifference({ probe, plain, ours }: Difference): string {
 
 /** Lists how often each exception applied. */
 export function formatExceptionCounts(differences: readonly Difference[]): string {
-  return exceptions
+  return intentionalDifferences
     .map(({ name, reason }) => {
       const count = differences.filter(({ exception }) => exception?.name === name).length
       return `on purpose: ${count} of ${name} (${reason})`

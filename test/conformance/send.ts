@@ -83,8 +83,8 @@ class Client {
   /** The number of data and close events so far. */
   eventCount = 0
   readonly #socket: Socket
-  readonly #received: Buffer[] = []
-  #end: ProbeResponse['end'] = 'open'
+  readonly #receivedChunks: Buffer[] = []
+  #endState: ProbeResponse['end'] = 'open'
 
   constructor(port: number) {
     // Half-open, so that the client can keep sending after the server's FIN.
@@ -92,22 +92,22 @@ class Client {
     this.connected = once(this.#socket, 'connect')
     this.#socket.on('data', (data) => {
       this.eventCount++
-      this.#received.push(data)
+      this.#receivedChunks.push(data)
     })
     const closed = () => {
       this.eventCount++
-      this.#end = 'closed'
+      this.#endState = 'closed'
     }
     this.#socket.on('end', closed).on('error', closed)
   }
 
   send(part: Buffer | undefined): void {
-    if (part !== undefined && this.#end === 'open') this.#socket.write(part)
+    if (part !== undefined && this.#endState === 'open') this.#socket.write(part)
   }
 
   get answer(): ProbeResponse {
-    const text = Buffer.concat(this.#received).toString('latin1')
-    return { text: text.replace(/^Date: [^\r\n]*/gim, 'Date: (now)'), end: this.#end }
+    const text = Buffer.concat(this.#receivedChunks).toString('latin1')
+    return { text: text.replace(/^Date: [^\r\n]*/gim, 'Date: (now)'), end: this.#endState }
   }
 
   /** Closes with an RST, so that unread data does not keep the server busy. */

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { canRetryAccept, classifyAcceptError } from '../../src/core/listeners/accept-errors.js'
 
-const classes = {
+const errnosByClass = {
   nothing:
     'EAGAIN EWOULDBLOCK EINTR ECONNABORTED ECONNRESET EPROTO EPERM ENETDOWN ENETUNREACH EHOSTDOWN ' +
     'EHOSTUNREACH ENONET ENOPROTOOPT EOPNOTSUPP ETIMEDOUT',
@@ -12,7 +12,7 @@ const classes = {
   listener: 'EBADF EINVAL ENOTSOCK',
 }
 
-for (const [name, codes] of Object.entries(classes)) {
+for (const [name, codes] of Object.entries(errnosByClass)) {
   t.test(
     `accept errors: the errnos of class "${name}" are classified and retried correctly`,
     async (t) => {

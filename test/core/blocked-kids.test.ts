@@ -5,7 +5,7 @@
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 
 const never = Number.POSITIVE_INFINITY
 const severalSlots = { slots: 4, startKids: 2, minKids: 2, maxKids: 2 }
@@ -25,7 +25,7 @@ function pingedKids(effects: ReturnType<Scenario['turn']>): number[] {
   return ofType(effects, 'ping').map(({ kid }) => kid)
 }
 
-function kills(effects: ReturnType<Scenario['turn']>): string[] {
+function describeKills(effects: ReturnType<Scenario['turn']>): string[] {
   return ofType(effects, 'kill').map(({ kid, reason }) => `${kid}: ${reason}`)
 }
 
@@ -53,7 +53,7 @@ t.test(
     scenario.advance(10)
     scenario.answerOrder(1, 1)
     t.ok(pingedKids(scenario.advanceSeconds(2, 2)).includes(2))
-    t.strictSame(kills(scenario.advanceSeconds(9, 2)), ['2: hangs'])
+    t.strictSame(describeKills(scenario.advanceSeconds(9, 2)), ['2: hangs'])
   },
 )
 
@@ -65,14 +65,14 @@ t.test(
     t.equal(scenario.kidState(1), 'late')
     t.match(scenario.census, { staying: 2, idle: 1, late: 0, lateFreeSlots: 0 })
     t.strictSame(
-      orders(scenario.arriveAndTurn(6)),
+      describeOrders(scenario.arriveAndTurn(6)),
       ['2 x 3'],
       'the other kid is ordered for its free slots',
     )
     scenario.answerOrder(2, 3)
-    t.strictSame(orders(scenario.turn()), [])
+    t.strictSame(describeOrders(scenario.turn()), [])
     const woken = [...scenario.receiveLine(1, 'pong'), ...scenario.turn()]
-    t.strictSame(orders(woken), ['1 x 3'])
+    t.strictSame(describeOrders(woken), ['1 x 3'])
     t.match(scenario.counters, { kills: {}, lost: 0 })
   },
 )
@@ -117,7 +117,7 @@ t.test('hangTimeout: a blocked kid is killed, whether or not clients are waiting
   const scenario = busyPool({ hangTimeout: 5_000 })
   scenario.advanceSeconds(3)
   t.strictSame(pingedKids(scenario.advanceSeconds(1, 2)), [1, 2])
-  t.strictSame(kills(scenario.advanceSeconds(4, 2)), [])
+  t.strictSame(describeKills(scenario.advanceSeconds(4, 2)), [])
   const detail = 'its event loop was blocked for 5000 ms'
   t.match(ofType(scenario.advanceSeconds(1, 2), 'kill'), [{ kid: 2, reason: 'hangs', detail }])
 })
@@ -127,9 +127,9 @@ t.test('hangTimeout: any status line restarts it', async (t) => {
   for (let second = 0; second < 60; second++) {
     if (second % 4 === 0)
       scenario.receiveLine(1, `label ${scenario.kid(1).holds[0]?.seq} at ${second}`)
-    t.strictSame(kills(scenario.advanceSeconds(1, 1)), [])
+    t.strictSame(describeKills(scenario.advanceSeconds(1, 1)), [])
   }
-  t.strictSame(kills(scenario.advanceSeconds(5, 1)), ['1: hangs'])
+  t.strictSame(describeKills(scenario.advanceSeconds(5, 1)), ['1: hangs'])
 })
 
 t.test('hangTimeout: a one-slot kid is logged once per blockage, not killed', async (t) => {
@@ -149,7 +149,7 @@ for (const why of ['starved', 'stopped'] as const) {
     const scenario = busyPool({ hangTimeout: 10_000 })
     for (let second = 0; second < 50; second++) {
       if (scenario.kid(1).ping !== undefined) scenario.dispatch({ type: why, kid: 1, time: 900 })
-      t.strictSame(kills(scenario.advanceSeconds(1, 1)), [])
+      t.strictSame(describeKills(scenario.advanceSeconds(1, 1)), [])
     }
   })
 }
@@ -158,8 +158,8 @@ t.test('hangTimeout: a kid that was suspended with its parent is not killed', as
   const scenario = busyPool({ hangTimeout: 5_000 })
   scenario.advanceSeconds(4, 1)
   scenario.now += 3_600_000
-  t.strictSame(kills(scenario.advanceSeconds(1, 1)), [])
-  t.strictSame(kills(scenario.advanceSeconds(5, 1)), ['1: hangs'])
+  t.strictSame(describeKills(scenario.advanceSeconds(1, 1)), [])
+  t.strictSame(describeKills(scenario.advanceSeconds(5, 1)), ['1: hangs'])
 })
 
 for (const [kind, pool] of Object.entries({ one: oneSlot, several: severalSlots })) {
@@ -171,8 +171,8 @@ for (const [kind, pool] of Object.entries({ one: oneSlot, several: severalSlots 
     scenario.advanceSeconds(15, ...stopped)
     if (clients > 0) scenario.arriveAndTurn(clients)
     return [1, 2, 3].flatMap(() => [
-      ...kills(scenario.advanceSeconds(1, ...stopped)),
-      ...kills(scenario.dispatch({ type: 'stopped', kid: 1, bySignal })),
+      ...describeKills(scenario.advanceSeconds(1, ...stopped)),
+      ...describeKills(scenario.dispatch({ type: 'stopped', kid: 1, bySignal })),
     ])
   }
   t.test(
@@ -191,7 +191,7 @@ t.test('stopped kid: is not killed while another kid takes the clients', async (
   scenario.arriveAndTurn()
   scenario.answerOrder(2, 1)
   scenario.advanceSeconds(3, 1)
-  t.strictSame(kills(scenario.dispatch({ type: 'stopped', kid: 1, bySignal: true })), [])
+  t.strictSame(describeKills(scenario.dispatch({ type: 'stopped', kid: 1, bySignal: true })), [])
 })
 
 t.test(
@@ -201,7 +201,7 @@ t.test(
     scenario.advanceSeconds(4, 1)
     scenario.now += 3_600_000
     scenario.dispatch({ type: 'starved', kid: 1, time: 3_600_000 })
-    t.strictSame(kills(scenario.advanceSeconds(7, 1)), ['1: hangs'])
+    t.strictSame(describeKills(scenario.advanceSeconds(7, 1)), ['1: hangs'])
   },
 )
 
@@ -214,8 +214,8 @@ for (const [slots, hangs] of [
     async (t) => {
       const scenario = Scenario.ready({ slots, startKids: 1, minKids: 1, maxKids: 1 }, ' pings')
       scenario.arriveAndTurn()
-      t.strictSame(kills(scenario.advanceSeconds(29, 1)), [])
-      t.strictSame(kills(scenario.advanceSeconds(9, 1)), hangs)
+      t.strictSame(describeKills(scenario.advanceSeconds(29, 1)), [])
+      t.strictSame(describeKills(scenario.advanceSeconds(9, 1)), hangs)
     },
   )
 }
@@ -223,28 +223,28 @@ for (const [slots, hangs] of [
 t.test('acceptTimeout: a kid that answers pings but not its order is killed', async (t) => {
   const scenario = Scenario.ready(oneSlot, ' pings')
   scenario.arriveAndTurn()
-  t.match(kills(scenario.advanceSeconds(4)), [/accept timeout/])
+  t.match(describeKills(scenario.advanceSeconds(4)), [/accept timeout/])
 })
 
 t.test('acceptTimeout: if it is set explicitly, it also applies to blocked kids', async (t) => {
   const scenario = busyPool({ acceptTimeout: 2_000 })
   scenario.arriveAndTurn()
-  t.strictSame(kills(scenario.advance(1_999)), [])
-  t.match(kills(scenario.advance(1)), [/accept timeout/])
+  t.strictSame(describeKills(scenario.advance(1_999)), [])
+  t.match(describeKills(scenario.advance(1)), [/accept timeout/])
 })
 
 t.test('hangTimeout: does not apply to starting or draining kids', async (t) => {
   const scenario = busyPool({ readyTimeout: never, stopTimeout: 60_000, startKids: 1 })
   scenario.receiveLine(1, 'leaving tired')
-  t.strictSame(kills(scenario.advanceSeconds(59, 1, 2)), [])
-  t.strictSame(kills(scenario.advanceSeconds(1, 1, 2)), ['1: stop timeout'])
+  t.strictSame(describeKills(scenario.advanceSeconds(59, 1, 2)), [])
+  t.strictSame(describeKills(scenario.advanceSeconds(1, 1, 2)), ['1: stop timeout'])
   t.equal(scenario.kidState(2), 'pending')
 })
 
 t.test('ping: an unsolicited pong is a protocol violation', async (t) => {
-  t.match(kills(busyPool().receiveLine(1, 'pong')), ['1: protocol'])
+  t.match(describeKills(busyPool().receiveLine(1, 'pong')), ['1: protocol'])
   const scenario = Scenario.ready(severalSlots)
-  t.match(kills(scenario.receiveLine(1, 'pong')), ['1: protocol'])
+  t.match(describeKills(scenario.receiveLine(1, 'pong')), ['1: protocol'])
 })
 
 /** Two full kids without ping support, and one more connection waiting. */
@@ -269,7 +269,7 @@ t.test('no ping support: the kid is probed with `report` during an overload', as
     'report',
     'reported',
   ])
-  t.strictSame(kills(scenario.advanceSeconds(32, 2)), ['2: hangs'])
+  t.strictSame(describeKills(scenario.advanceSeconds(32, 2)), ['2: hangs'])
 })
 
 t.test('no ping support: a blocked kid is not killed once the overload is over', async (t) => {
@@ -279,7 +279,7 @@ t.test('no ping support: a blocked kid is not killed once the overload is over',
   scenario.turn()
   scenario.answerOrder(2, 1)
   scenario.finishConnection(2)
-  t.strictSame(kills(scenario.advanceSeconds(100, 1, 2)), [])
+  t.strictSame(describeKills(scenario.advanceSeconds(100, 1, 2)), [])
 })
 
 for (const [who, changes, capabilities] of [

@@ -12,27 +12,27 @@ import { busySimulation, type CanarySimulation, type ReleaseBehavior } from './c
 /** A simulated server and its reloads. Like the parent, it runs one reload at a time. */
 class ReloadSequence {
   readonly server: CanarySimulation
-  #started = 0
+  #startedReloads = 0
   /** Reloads that a stop or park ended without a result. */
-  #abandoned = 0
+  #abandonedReloads = 0
 
   constructor(changes: Partial<CoreSettings>) {
     this.server = busySimulation(changes)
   }
 
   get unfinished(): number {
-    return this.#started - this.#abandoned - this.server.results.length
+    return this.#startedReloads - this.#abandonedReloads - this.server.results.length
   }
 
   reload(behavior: ReleaseBehavior, durationMs = 0): void {
     if (this.unfinished > 0) this.server.dispatch({ type: 'hurry' })
     if (this.unfinished > 0 || !['running', 'parked'].includes(this.server.state.phase)) return
-    this.#started++
+    this.#startedReloads++
     this.server.reload(behavior, durationMs)
   }
 
   end(type: 'park' | 'handOver' | 'stop', graceful = true): void {
-    this.#abandoned += this.unfinished
+    this.#abandonedReloads += this.unfinished
     this.server.dispatch(type === 'stop' ? { type, graceful, depths: [0] } : { type })
   }
 }

@@ -24,7 +24,7 @@ export class CanarySimulation {
   startsSlowly = false
   /** If false, the protocol has no status codes. */
   speaksHttp = true
-  #counts = { fresh: noResponses(), old: noResponses() }
+  #responseCounts = { fresh: noResponses(), old: noResponses() }
 
   /** Creates a fixed pool whose kids are up. */
   constructor(changes: Partial<CoreSettings> = {}) {
@@ -63,17 +63,18 @@ export class CanarySimulation {
 
   /** Dispatches an event, and runs all its consequences without advancing time. */
   dispatch(event: Event): void {
-    this.#record(this.scenario.dispatch(event))
+    this.#recordEffects(this.scenario.dispatch(event))
     this.settle()
   }
 
   reload(behavior: ReleaseBehavior, durationMs = 0, changes: Partial<CoreSettings> = {}): void {
     this.behaviors.set(this.state.generations.last + 1, behavior)
-    this.#counts = { fresh: noResponses(), old: noResponses() }
+    this.#responseCounts = { fresh: noResponses(), old: noResponses() }
     const settings = { ...this.state.settings, ...changes }
     // If old kids are drained first, the parent uses their earlier responses as the baseline, so
     // simulate 32 earlier responses.
-    if (settings.reloadStep === 0 || settings.reloadStep === 'all') this.#counts.old.requests = 32
+    if (settings.reloadStep === 0 || settings.reloadStep === 'all')
+      this.#responseCounts.old.requests = 32
     this.dispatch({ type: 'reload', settings, check: { durationMs } })
   }
 
@@ -85,7 +86,7 @@ export class CanarySimulation {
   /** Sends `count` sequential requests, `gapMs` apart. */
   request(count: number, gapMs = 10): void {
     for (let sent = 0; sent < count && this.state.phase === 'running'; sent++) {
-      this.#record(this.scenario.arrive())
+      this.#recordEffects(this.scenario.arrive())
       this.settle()
       this.advance(gapMs)
     }
@@ -98,7 +99,7 @@ export class CanarySimulation {
     while (scenario.now < end) {
       const nextTick = (Math.floor(scenario.now / 1_000) + 1) * 1_000
       scenario.now = Math.max(scenario.now + 1, Math.min(end, nextTick, scenario.nextDeadline()))
-      if (scenario.now === nextTick) this.#record(scenario.dispatch({ type: 'awake' }))
+      if (scenario.now === nextTick) this.#recordEffects(scenario.dispatch({ type: 'awake' }))
       this.settle()
     }
   }
@@ -107,29 +108,29 @@ export class CanarySimulation {
   settle(): void {
     for (let turns = 0; turns < 200; turns++) {
       const effects = this.scenario.turn()
-      this.#record(effects)
-      const acted = [...this.state.kids.values()].filter((kid) => this.#act(kid))
+      this.#recordEffects(effects)
+      const acted = [...this.state.kids.values()].filter((kid) => this.#stepKid(kid))
       if (acted.length === 0 && ofType(effects, 'again').length === 0) return
     }
     throw new Error('the server does not come to rest')
   }
 
   /** Lets a kid take one action. Returns false if it has nothing to do. */
-  #act(kid: Kid): boolean {
+  #stepKid(kid: Kid): boolean {
     const { scenario } = this
     const { number, stage, generation } = kid
     const behavior = this.behaviors.get(generation) ?? 'good'
-    if (stage === 'killed') this.#record(scenario.reap(number))
+    if (stage === 'killed') this.#recordEffects(scenario.reap(number))
     else if (this.blocked.has(number)) return false
-    else if (stage === 'leaving') this.#record(scenario.reap(number))
+    else if (stage === 'leaving') this.#recordEffects(scenario.reap(number))
     else if (stage === 'pending') {
       if (this.startsSlowly || kid.readySlots > 0) return false
-      this.#record(
+      this.#recordEffects(
         behavior === 'broken'
           ? scenario.reap(number)
           : scenario.receiveLine(number, 'idle 4 pings'),
       )
-    } else if (kid.ping !== undefined) this.#record(scenario.receiveLine(number, 'pong'))
+    } else if (kid.ping !== undefined) this.#recordEffects(scenario.receiveLine(number, 'pong'))
     else if (kid.order !== undefined) this.#serve(kid, behavior)
     else return false
     return true
@@ -138,22 +139,28 @@ export class CanarySimulation {
   #serve({ number, generation, order }: Kid, behavior: ReleaseBehavior): void {
     const { scenario } = this
     const count = Math.min(1, scenario.backlogs[order?.listener ?? 0] ?? 0)
-    this.#record(scenario.answerOrder(number, count))
+    this.#recordEffects(scenario.answerOrder(number, count))
     if (count === 0) return
     this.servedBy.push(generation)
-    if (behavior === 'crash') this.#record(scenario.reap(number))
+    if (behavior === 'crash') this.#recordEffects(scenario.reap(number))
     else if (behavior === 'hang') this.blocked.add(number)
-    else this.#record(scenario.finishConnection(number))
+    else this.#recordEffects(scenario.finishConnection(number))
     const { canary } = this.state.generations
     if (canary === undefined || !this.speaksHttp) return
-    const side = this.#counts[generation === canary.generation ? 'fresh' : 'old']
+    const side = this.#responseCounts[generation === canary.generation ? 'fresh' : 'old']
     if (behavior === 'good' || behavior === '500') side.requests++
     if (behavior === '500') side.errors = ++side.status500
-    const counts = { ...structuredClone(this.#counts), failingPath: '', busiestOld: undefined }
-    this.#record(scenario.dispatch({ type: 'responses', generation: canary.generation, ...counts }))
+    const counts = {
+      ...structuredClone(this.#responseCounts),
+      failingPath: '',
+      busiestOld: undefined,
+    }
+    this.#recordEffects(
+      scenario.dispatch({ type: 'responses', generation: canary.generation, ...counts }),
+    )
   }
 
-  #record(effects: readonly Effect[]): void {
+  #recordEffects(effects: readonly Effect[]): void {
     this.effects.push(...effects)
   }
 }

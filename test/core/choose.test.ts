@@ -76,7 +76,7 @@ const unevenlyLoaded: KidSketch[] = [
   { slots: 4, held: 1 },
 ]
 const twoIdleAnd = (sketches: KidSketch): KidSketch[] => [{}, {}, sketches]
-const table: [string, KidSketch[], Partial<CoreSettings>, number, string][] = [
+const assignmentCases: [string, KidSketch[], Partial<CoreSettings>, number, string][] = [
   ['pick warm: a single connection goes to the most recently idle kid', threeIdle, {}, 1, '3x1'],
   [
     'pick fair: a single connection goes to the longest-idle kid',
@@ -174,7 +174,7 @@ const table: [string, KidSketch[], Partial<CoreSettings>, number, string][] = [
     '',
   ],
 ]
-for (const [title, sketches, changes, waiting, expected] of table) {
+for (const [title, sketches, changes, waiting, expected] of assignmentCases) {
   t.test(title, async (t) => {
     t.equal(assignments(stateWith(sketches, changes), waiting), expected)
   })

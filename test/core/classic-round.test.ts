@@ -4,10 +4,11 @@
  */
 
 import t from 'tap'
-import { classic, effectTypes, orders, Scenario } from './scenario.js'
+import { classicRoundSettings, describeOrders, effectTypes, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
-const ready = (changes = {}) => Scenario.ready({ startKids: 3, ...classic, ...changes })
+const readyScenario = (changes = {}) =>
+  Scenario.ready({ startKids: 3, ...classicRoundSettings, ...changes })
 
 t.test(
   'classic round: a kid that breaks the protocol, hangs up or leaves holds its order until reaped',
@@ -18,12 +19,12 @@ t.test(
       ['leaving', (scenario) => scenario.receiveLine(3, 'leaving tired')],
     ]
     for (const [name, fail] of failures) {
-      const scenario = ready()
+      const scenario = readyScenario()
       scenario.arriveAndTurn()
       fail(scenario)
-      t.strictSame(orders(scenario.turn()), [], name)
+      t.strictSame(describeOrders(scenario.turn()), [], name)
       scenario.reap(3)
-      t.strictSame(orders(scenario.turn()), ['2 x 1'], name)
+      t.strictSame(describeOrders(scenario.turn()), ['2 x 1'], name)
     }
   },
 )
@@ -31,7 +32,7 @@ t.test(
 t.test(
   'classic round: the listener is watched again only when the backlog is empty and the order answered',
   async (t) => {
-    const scenario = ready()
+    const scenario = readyScenario()
     scenario.arriveAndTurn()
     scenario.backlogs[0] = 0
     t.strictSame(effectTypes(scenario.turn()), [], 'the kid has accepted but not reported it yet')
@@ -43,47 +44,47 @@ t.test(
 
 testScripts({
   'classic round: only one order is open, however many connections wait': [
-    { startKids: 3, ...classic },
+    { startKids: 3, ...classicRoundSettings },
     `
       come 3: unwatch, order 3 x 1; come 3; 3 accepts 1; turn: order 2 x 1; 2 accepts 1;
       turn: order 1 x 1`,
   ],
   'classic round: an order is never late, so no other kid is ordered before acceptTimeout': [
-    { startKids: 3, ...classic },
+    { startKids: 3, ...classicRoundSettings },
     'come 2: unwatch, order 3 x 1; pass 999; kids: idle, idle, ordered',
   ],
   'classic round: a killed kid holds the listener until it is reaped, then another is ordered': [
-    { startKids: 3, ...classic },
+    { startKids: 3, ...classicRoundSettings },
     `
       come 1: unwatch, order 3 x 1; pass 1000: kill 3 for accept timeout, spawn 4;
       kids: idle, idle, killed, pending; pass 500 (it may have accepted);
       3 dies: lost 0 and 1 of 3, gone 3; count unanswered: 1; turn: order 2 x 1`,
   ],
   'classic round: a draining kid frees the listener by answering': [
-    { startKids: 3, ...classic },
+    { startKids: 3, ...classicRoundSettings },
     `
       come 1: unwatch, order 3 x 1; 3 says leaving tired: leaving 3 tired; 3 accepts 0;
       turn: order 2 x 1, spawn 4`,
   ],
   'classic round: an empty answer moves the order to the next kid, each once per attempt': [
-    { startKids: 3, ...classic },
+    { startKids: 3, ...classicRoundSettings },
     `
       come 1: unwatch, order 3 x 1; kids: idle, idle, ordered; 3 accepts 0; turn: order 2 x 1;
       kids: idle, ordered, idle; 2 accepts 0; turn: order 1 x 1; kids: ordered, idle, idle;
       1 accepts 0; turn; kids: idle, idle, idle (then the listener rests); pass 1: order 3 x 1`,
   ],
   'classic round: with several slots, each order is for one connection and the least loaded kid': [
-    { startKids: 3, ...classic, slots: 4 },
+    { startKids: 3, ...classicRoundSettings, slots: 4 },
     `
       come 4: unwatch, order 3 x 1; 3 accepts 1; turn: order 2 x 1; 2 accepts 1;
       turn: order 1 x 1; 1 accepts 1; turn: order 1 x 1; 1 accepts 1; turn: watch`,
   ],
   'classic round: a pending kid gets the order when it comes up': [
-    { startKids: 1, ...classic },
+    { startKids: 1, ...classicRoundSettings },
     'begin; turn: watch, spawn 1; come 2: unwatch; 1 says idle 1: up 1; turn: order 1 x 1',
   ],
   'classic round: each listener has its own open order': [
-    { startKids: 3, ...classic, depthKnown: [true, true] },
+    { startKids: 3, ...classicRoundSettings, depthKnown: [true, true] },
     `
       arrive 2: unwatch; arrive 2 at 1: unwatch 1; turn: order 3 x 1, order 2 x 1 of 1;
       kids: idle, ordered, ordered`,

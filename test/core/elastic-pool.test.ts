@@ -8,7 +8,7 @@ import { testScripts } from './scripts.js'
 
 const never = Number.POSITIVE_INFINITY
 
-function elastic(changes: Partial<CoreSettings> = {}): Partial<CoreSettings> {
+function elasticSettings(changes: Partial<CoreSettings> = {}): Partial<CoreSettings> {
   return { minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 64, ...changes }
 }
 
@@ -34,7 +34,7 @@ function reapExitingKids(scenario: Scenario): void {
 t.test(
   'minSpare: while spares are missing, the pool grows by 1, 2, 4 ... kids per second',
   async (t) => {
-    const scenario = Scenario.ready(elastic({ startKids: 1, minSpare: 20, maxSpare: 20 }))
+    const scenario = Scenario.ready(elasticSettings({ startKids: 1, minSpare: 20, maxSpare: 20 }))
     // The first spare was spawned right after the initial kid.
     const grown = [startPendingKids(scenario)]
     for (let second = 0; second < 5; second++) {
@@ -50,7 +50,7 @@ t.test(
 )
 
 t.test('minSpare: a spare that is used within an interval is replaced at its end', async (t) => {
-  const scenario = Scenario.ready(elastic({ startKids: 1 }))
+  const scenario = Scenario.ready(elasticSettings({ startKids: 1 }))
   scenario.advance(2_000)
   t.equal(scenario.census.idle, 1)
   // This turn begins an interval in which no spare is missing.
@@ -67,7 +67,7 @@ t.test('minSpare: a spare that is used within an interval is replaced at its end
 })
 
 t.test('maxSpare: surplus kids retire one per second, the longest idle first', async (t) => {
-  const scenario = Scenario.ready(elastic({ startKids: 8, maxSpare: 4 }))
+  const scenario = Scenario.ready(elasticSettings({ startKids: 8, maxSpare: 4 }))
   t.equal(poolSize(scenario), 8)
   const retired: number[] = []
   for (let second = 0; second < 24; second++) {
@@ -80,7 +80,7 @@ t.test('maxSpare: surplus kids retire one per second, the longest idle first', a
 })
 
 t.test('maxSpare: kids that become idle are retired without any further event', async (t) => {
-  const scenario = Scenario.ready(elastic({ startKids: 6, maxSpare: 2 }))
+  const scenario = Scenario.ready(elasticSettings({ startKids: 6, maxSpare: 2 }))
   scenario.arriveAndTurn(6)
   for (let kid = 1; kid <= 6; kid++) scenario.answerOrder(kid, 1)
   for (let i = 0; i < 3; i++) {

@@ -3,7 +3,7 @@
  */
 
 import t from 'tap'
-import { effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 t.test('empty answers: a kid that accepts in between is not killed', async (t) => {
@@ -50,8 +50,8 @@ t.test(
       for (const kid of [1, 2]) scenario.answerOrder(kid, 0)
       reports += ofType(scenario.turn(), 'listenerRests').length
       delays.push(scenario.listener().retryAt - scenario.now)
-      t.strictSame(orders(scenario.turn()), [], 'no busy loop')
-      t.equal(orders(scenario.advance(delays.at(-1) ?? 0)).length, 2)
+      t.strictSame(describeOrders(scenario.turn()), [], 'no busy loop')
+      t.equal(describeOrders(scenario.advance(delays.at(-1) ?? 0)).length, 2)
     }
     t.strictSame(delays, [1, 2, 4, 8, 16, 32, 64, 100, 100])
     t.equal(reports, 1)
@@ -89,7 +89,7 @@ for (const [code, state] of shortages) {
       t.strictSame(scenario.failOrder(2, code), [{ type: 'listenerRests', listener: 0, code }])
       t.equal(scenario.kidState(2), state)
       t.strictSame(effectTypes(scenario.advance(99)), [])
-      t.strictSame(orders(scenario.advance(1)), ['1 x 1'])
+      t.strictSame(describeOrders(scenario.advance(1)), ['1 x 1'])
       t.strictSame(scenario.failOrder(1, code), [], 'reported only once until a kid accepts')
       for (let again = 1; again <= 5; again++) {
         scenario.advance(200)
@@ -115,7 +115,7 @@ t.test(
     scenario.arrive()
     t.strictSame(scenario.dispatch({ type: 'turn', depths: [-22] }), [])
     t.strictSame(scenario.dispatch({ type: 'turn', depths: [1] }), [])
-    t.strictSame(orders(scenario.advance(100)), ['2 x 1'])
+    t.strictSame(describeOrders(scenario.advance(100)), ['2 x 1'])
   },
 )
 

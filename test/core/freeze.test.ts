@@ -5,7 +5,7 @@ import type { Effect } from '../../src/core/events.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { effectTypes, Scenario } from './scenario.js'
 
-function frozen(changes: Partial<CoreSettings> = {}): Scenario {
+function frozenPool(changes: Partial<CoreSettings> = {}): Scenario {
   const scenario = Scenario.ready(changes)
   scenario.dispatch({ type: 'freeze' })
   return scenario
@@ -57,7 +57,7 @@ const causes: [string, Partial<CoreSettings>, (scenario: Scenario) => Effect[]][
 for (const [cause, settings, trigger] of causes) {
   t.test(`freeze: ${cause} changes a normal pool, but not a frozen one`, async (t) => {
     t.notSame(poolChanges(trigger(Scenario.ready(settings))), [])
-    t.same(poolChanges(trigger(frozen(settings))), [])
+    t.same(poolChanges(trigger(frozenPool(settings))), [])
   })
 }
 
@@ -71,13 +71,13 @@ t.test('freeze: a kid near maxConnections keeps serving beyond the limit', async
 })
 
 t.test('freeze: with maxConnections 1, no kid serves a second connection', async (t) => {
-  const scenario = frozen({ maxConnections: 1 })
+  const scenario = frozenPool({ maxConnections: 1 })
   serve(scenario, 2)
   t.same(scenario.kidsInState('leaving'), [1, 2])
 })
 
 t.test('freeze: ends when the last kid dies, and the whole pool starts again', async (t) => {
-  const scenario = frozen()
+  const scenario = frozenPool()
   scenario.reap(1)
   scenario.reap(2)
   scenario.turn()
@@ -87,7 +87,7 @@ t.test('freeze: ends when the last kid dies, and the whole pool starts again', a
 })
 
 t.test('freeze: a reload replaces the frozen kids, and the new kids can be recycled', async (t) => {
-  const scenario = frozen({ startKids: 1 })
+  const scenario = frozenPool({ startKids: 1 })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
   scenario.turn()
   t.ok(effectTypes(scenario.receiveLine(2, 'idle 1')).includes('reloaded'))

@@ -7,7 +7,7 @@ import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 /** A fixed pool whose reloads start all new kids at once, unless `changes` overrides that. */
-function fixed(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
+function fixedPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   const sizes = { startKids: kids, maxKids: kids, minKids: kids }
   return Scenario.ready({ ...sizes, reloadStep: kids, ...changes })
 }
@@ -42,7 +42,7 @@ function settle(scenario: Scenario, seconds = 20): void {
 t.test(
   'reload: is stuck if no further kid comes up, and the next reload replaces both generations',
   async (t) => {
-    const scenario = fixed(3, { reloadStep: 1 })
+    const scenario = fixedPool(3, { reloadStep: 1 })
     reload(scenario)
     runTurns(scenario)
     scenario.receiveLine(4, 'idle 1')
@@ -75,7 +75,7 @@ t.test(
 t.test(
   'reload: if a new kid dies before any is up, the old generation keeps serving',
   async (t) => {
-    const scenario = fixed(3)
+    const scenario = fixedPool(3)
     const before = scenario.state.settings
     reload(scenario, { stopTimeout: 5 })
     runTurns(scenario)
@@ -105,7 +105,7 @@ t.test(
 )
 
 t.test('reload: a new kid that misses readyTimeout fails the reload', async (t) => {
-  const scenario = fixed(1)
+  const scenario = fixedPool(1)
   reload(scenario, { readyTimeout: 1_000 })
   runTurns(scenario)
   t.same(
@@ -116,7 +116,7 @@ t.test('reload: a new kid that misses readyTimeout fails the reload', async (t) 
 })
 
 t.test('reload: a second reload is ignored while the first has no kid up', async (t) => {
-  const scenario = fixed(2)
+  const scenario = fixedPool(2)
   reload(scenario)
   runTurns(scenario)
   reload(scenario, { acceptTimeout: 7 })
@@ -148,7 +148,7 @@ t.test('reload: a busy elastic pool is replaced at its current size', async (t) 
 })
 
 t.test('reload: finishes even if the pool is shrunk meanwhile', async (t) => {
-  const scenario = fixed(3)
+  const scenario = fixedPool(3)
   reload(scenario)
   scenario.turn()
   for (let i = 0; i < 2; i++) scenario.dispatch({ type: 'resize', by: -1 })
@@ -158,7 +158,7 @@ t.test('reload: finishes even if the pool is shrunk meanwhile', async (t) => {
 })
 
 t.test('reload: to a smaller pool retires the surplus old kids one per second', async (t) => {
-  const scenario = fixed(4)
+  const scenario = fixedPool(4)
   reload(scenario, { startKids: 2, maxKids: 2, minKids: 2 })
   settle(scenario)
   t.equal(scenario.state.generations.reload, undefined)
@@ -172,7 +172,7 @@ t.test('reload: to a smaller pool retires the surplus old kids one per second', 
 })
 
 t.test('reload: works normally after the server was parked during the previous one', async (t) => {
-  const scenario = fixed(2)
+  const scenario = fixedPool(2)
   reload(scenario, { stopTimeout: 7 })
   runTurns(scenario)
   scenario.dispatch({ type: 'park' })
@@ -194,7 +194,7 @@ for (const graceful of [true, false]) {
   t.test(
     `reload: ends without a result in a ${graceful ? 'graceful' : 'quick'} stop`,
     async (t) => {
-      const scenario = fixed(2)
+      const scenario = fixedPool(2)
       reload(scenario)
       runTurns(scenario)
       scenario.stop(graceful)

@@ -6,12 +6,12 @@ import { newKid } from '../../src/core/kids/kid-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { Scenario, settingsWith } from './scenario.js'
 
-function fixed(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
+function fixedPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   const pool = { startKids: kids, maxKids: kids, minKids: kids, minSpare: kids, maxSpare: kids }
   return Scenario.ready({ ...pool, ...changes })
 }
 
-function elastic(changes: Partial<CoreSettings> = {}): Scenario {
+function elasticPool(changes: Partial<CoreSettings> = {}): Scenario {
   return Scenario.ready({ minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 64, ...changes })
 }
 
@@ -31,7 +31,7 @@ function settle(scenario: Scenario): void {
 }
 
 /** Maps each kid's number to its index. */
-function indexes(scenario: Scenario): Record<number, number> {
+function indexByKid(scenario: Scenario): Record<number, number> {
   return Object.fromEntries([...scenario.state.kids.values()].map((kid) => [kid.number, kid.index]))
 }
 
@@ -60,97 +60,97 @@ t.test('index: a new kid gets the lowest one that no pool member has', async (t)
 })
 
 t.test('index: the initial kids are numbered from 0', async (t) => {
-  t.strictSame(indexes(fixed(3)), { 1: 0, 2: 1, 3: 2 })
+  t.strictSame(indexByKid(fixedPool(3)), { 1: 0, 2: 1, 3: 2 })
 })
 
 t.test('index: the replacement of a dead kid gets the same one', async (t) => {
-  const scenario = fixed(3)
+  const scenario = fixedPool(3)
   scenario.reap(2)
   runTurns(scenario)
-  t.strictSame(indexes(scenario), { 1: 0, 3: 2, 4: 1 })
+  t.strictSame(indexByKid(scenario), { 1: 0, 3: 2, 4: 1 })
 })
 
 t.test('index: after a reload, the new kids have the same ones as the old', async (t) => {
-  const scenario = fixed(3)
+  const scenario = fixedPool(3)
   scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, reloadStep: 3 } })
   runTurns(scenario)
-  t.strictSame(indexes(scenario), { 1: 0, 2: 1, 3: 2, 4: 0, 5: 1, 6: 2 })
+  t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2, 4: 0, 5: 1, 6: 2 })
   settle(scenario)
-  t.strictSame(indexes(scenario), { 4: 0, 5: 1, 6: 2 })
+  t.strictSame(indexByKid(scenario), { 4: 0, 5: 1, 6: 2 })
 })
 
 t.test('index: after a failed reload, the old kids keep theirs, without duplicates', async (t) => {
-  const scenario = fixed(3)
+  const scenario = fixedPool(3)
   scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, reloadStep: 3 } })
   runTurns(scenario)
   scenario.reap(4)
   for (const kid of [5, 6]) scenario.reap(kid)
   runTurns(scenario)
-  t.strictSame(indexes(scenario), { 1: 0, 2: 1, 3: 2 })
+  t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2 })
   scenario.reap(1)
   runTurns(scenario)
-  t.strictSame(indexes(scenario), { 2: 1, 3: 2, 7: 0 })
+  t.strictSame(indexByKid(scenario), { 2: 1, 3: 2, 7: 0 })
 })
 
 t.test(
   'index: a recycled kid shares it with its successor while it is still serving',
   async (t) => {
-    const scenario = fixed(2)
+    const scenario = fixedPool(2)
     scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
     runTurns(scenario)
-    t.strictSame(indexes(scenario), { 1: 0, 2: 1, 3: 0 })
+    t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 0 })
     settle(scenario)
-    t.strictSame(indexes(scenario), { 2: 1, 3: 0 })
+    t.strictSame(indexByKid(scenario), { 2: 1, 3: 0 })
   },
 )
 
 t.test('index 0: its kid is not retired when the pool shrinks', async (t) => {
-  const scenario = elastic({ startKids: 8, maxSpare: 1 })
+  const scenario = elasticPool({ startKids: 8, maxSpare: 1 })
   settle(scenario)
-  t.strictSame(indexes(scenario), { 1: 0 })
+  t.strictSame(indexByKid(scenario), { 1: 0 })
 })
 
 t.test('index 0: its kid is replaced after a death, even if there are enough spares', async (t) => {
-  const scenario = elastic({ startKids: 3 })
+  const scenario = elasticPool({ startKids: 3 })
   settle(scenario)
   scenario.reap(2)
   settle(scenario)
-  t.strictSame(indexes(scenario), { 1: 0, 3: 2 }, 'a kid with another index is not replaced')
+  t.strictSame(indexByKid(scenario), { 1: 0, 3: 2 }, 'a kid with another index is not replaced')
   scenario.reap(1)
   runTurns(scenario)
-  t.strictSame(indexes(scenario), { 3: 2, 4: 0 })
+  t.strictSame(indexByKid(scenario), { 3: 2, 4: 0 })
 })
 
 t.test(
   'index 0: its kid gets a successor when recycled, even if there are enough spares',
   async (t) => {
-    const scenario = elastic({ startKids: 3 })
+    const scenario = elasticPool({ startKids: 3 })
     settle(scenario)
     scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
     settle(scenario)
-    t.strictSame(indexes(scenario), { 2: 1, 3: 2, 4: 0 })
+    t.strictSame(indexByKid(scenario), { 2: 1, 3: 2, 4: 0 })
   },
 )
 
 t.test(
   'index 0: no kid is spawned for it after a failed reload if an old kid has it',
   async (t) => {
-    const scenario = elastic({ startKids: 3 })
+    const scenario = elasticPool({ startKids: 3 })
     settle(scenario)
     scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
     runTurns(scenario)
     scenario.reap(4)
     settle(scenario)
-    t.strictSame(indexes(scenario), { 1: 0, 2: 1, 3: 2 })
+    t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2 })
   },
 )
 
 t.test('index 0: is restored if its kid dies while the pool is being shrunk', async (t) => {
-  const scenario = fixed(3)
+  const scenario = fixedPool(3)
   scenario.dispatch({ type: 'resize', by: -1 })
   scenario.reap(1)
   settle(scenario)
-  t.strictSame(indexes(scenario), { 3: 2, 4: 0 })
+  t.strictSame(indexByKid(scenario), { 3: 2, 4: 0 })
 })
 
 t.test('index 0: an on-demand pool neither keeps nor spawns a kid for it', async (t) => {
@@ -163,7 +163,7 @@ t.test('index 0: an on-demand pool neither keeps nor spawns a kid for it', async
   })
   scenario.reap(1)
   runTurns(scenario)
-  t.strictSame(indexes(scenario), { 2: 1 })
+  t.strictSame(indexByKid(scenario), { 2: 1 })
   settle(scenario)
-  t.strictSame(indexes(scenario), {})
+  t.strictSame(indexByKid(scenario), {})
 })

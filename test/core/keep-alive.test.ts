@@ -159,18 +159,18 @@ function leavingWithParked(count: number, maxKids: number): Scenario {
   return scenario
 }
 
-const unparked = (effects: Effects) => ofType(effects, 'unpark').map(({ kid }) => kid)
+const unparkedKids = (effects: Effects) => ofType(effects, 'unpark').map(({ kid }) => kid)
 
 t.test('drain grace: up to maxKids draining kids may keep parked connections', async (t) => {
-  t.strictSame(unparked(leavingWithParked(3, 3).advance(1_000)), [])
+  t.strictSame(unparkedKids(leavingWithParked(3, 3).advance(1_000)), [])
 })
 
 t.test(
   'drain grace: beyond maxKids, the oldest draining kids are sent `unpark` once',
   async (t) => {
     const scenario = leavingWithParked(5, 2)
-    t.strictSame(unparked(scenario.turn()), [1, 2, 3])
-    t.strictSame(unparked(scenario.advance(1_000)), [])
+    t.strictSame(unparkedKids(scenario.turn()), [1, 2, 3])
+    t.strictSame(unparkedKids(scenario.advance(1_000)), [])
   },
 )
 
@@ -179,11 +179,11 @@ t.test(
   async (t) => {
     const scenario = leavingWithParked(3, 2)
     scenario.receiveLine(1, 'waiting 1')
-    t.strictSame(unparked(scenario.turn()), [], 'a request is waiting in the kid')
+    t.strictSame(unparkedKids(scenario.turn()), [], 'a request is waiting in the kid')
     scenario.receiveLine(1, 'resume 1 1')
-    t.strictSame(unparked(scenario.turn()), [], 'the request is being served')
+    t.strictSame(unparkedKids(scenario.turn()), [], 'the request is being served')
     scenario.receiveLine(1, 'park 1 1')
-    t.strictSame(unparked(scenario.turn()), [1])
+    t.strictSame(unparkedKids(scenario.turn()), [1])
   },
 )
 

@@ -5,7 +5,7 @@ import {
   expectedKidBytes,
   extraKidsThatFit,
   kidsThatFit,
-  type Memory,
+  type MemoryReading,
   maxKidsForMemory,
   oldSpaceThatFits,
 } from '../../src/core/pool/memory.js'
@@ -15,24 +15,24 @@ import { ofType, Scenario } from './scenario.js'
 /**
  * A memory reading from values in MB: other processes use 100, and each of `kids` uses `perKid`.
  */
-function memory(limit: number, perKid: number, kids = 1): Memory {
+function memoryReading(limit: number, perKid: number, kids = 1): MemoryReading {
   const ofKids = kids * perKid * 1e6
   return { limit: limit * 1e6, used: 100e6 + ofKids, kidsTotal: ofKids, kidAverage: perKid * 1e6 }
 }
 
-const table: [string, Memory, fits: number, more: number][] = [
-  ['each kid is counted with 25% headroom', memory(900, 80), 8, 9],
-  ['the result does not depend on the current number of kids', memory(900, 80, 5), 8, 9],
-  ['room is left for the extra kid that a reload needs', memory(340, 80), 2, 2],
-  ['a small kid is counted at the minimum size', memory(500, 9), 10, 11],
-  ['before any kid is up, a large size is assumed', memory(500, 0), 2, 2],
-  ['no kid fits if other processes use everything', memory(100, 80), 0, 0],
-  ['no kid fits if usage exceeds the limit', memory(50, 80), 0, 0],
+const fitCases: [string, MemoryReading, fits: number, more: number][] = [
+  ['each kid is counted with 25% headroom', memoryReading(900, 80), 8, 9],
+  ['the result does not depend on the current number of kids', memoryReading(900, 80, 5), 8, 9],
+  ['room is left for the extra kid that a reload needs', memoryReading(340, 80), 2, 2],
+  ['a small kid is counted at the minimum size', memoryReading(500, 9), 10, 11],
+  ['before any kid is up, a large size is assumed', memoryReading(500, 0), 2, 2],
+  ['no kid fits if other processes use everything', memoryReading(100, 80), 0, 0],
+  ['no kid fits if usage exceeds the limit', memoryReading(50, 80), 0, 0],
   // The two values are not read at the same moment.
-  ["the kids' total may exceed the reported usage", { ...memory(900, 80), used: 0 }, 9, 10],
+  ["the kids' total may exceed the reported usage", { ...memoryReading(900, 80), used: 0 }, 9, 10],
 ]
 
-for (const [title, reading, fits, more] of table) {
+for (const [title, reading, fits, more] of fitCases) {
   t.test(`memory: ${title}`, async (t) => {
     t.equal(kidsThatFit(reading), fits)
     t.equal(extraKidsThatFit(reading, 1), more)
@@ -45,7 +45,7 @@ t.test(
     const megabytes = fc.integer({ min: 1, max: 100_000 })
     fc.assert(
       fc.property(megabytes, megabytes, fc.nat(50), (limit, perKid, kids) => {
-        const reading = memory(limit, perKid, kids)
+        const reading = memoryReading(limit, perKid, kids)
         const fits = kidsThatFit(reading)
         const free = reading.limit - 100e6
         const hasRoom =
@@ -59,22 +59,22 @@ t.test(
 t.test(
   'memory: the pool always gets minSpare and one kid, and never more than maxKids',
   async (t) => {
-    t.equal(maxKidsForMemory({ maxKids: 16, minSpare: 0 }, memory(50, 80)), 1)
-    t.equal(maxKidsForMemory({ maxKids: 16, minSpare: 3 }, memory(50, 80)), 3)
-    t.equal(maxKidsForMemory({ maxKids: 4, minSpare: 1 }, memory(9_000, 80)), 4)
+    t.equal(maxKidsForMemory({ maxKids: 16, minSpare: 0 }, memoryReading(50, 80)), 1)
+    t.equal(maxKidsForMemory({ maxKids: 16, minSpare: 3 }, memoryReading(50, 80)), 3)
+    t.equal(maxKidsForMemory({ maxKids: 4, minSpare: 1 }, memoryReading(9_000, 80)), 4)
     t.equal(extraKidsThatFit(undefined, 16), Number.POSITIVE_INFINITY)
   },
 )
 
 t.test('memory: heaps that could outgrow the limit get a smaller old space', async (t) => {
   // A container of 1 GB, and one of 8 GB.
-  t.equal(oldSpaceThatFits(memory(1_074, 50), 4, 587e6), 136)
-  t.equal(oldSpaceThatFits(memory(8_590, 50), 4, 4_345e6), 1_928)
-  t.equal(oldSpaceThatFits(memory(8_590, 50), 4, 2_000e6), undefined)
-  t.equal(oldSpaceThatFits(memory(300, 50), 4, 587e6), 0, 'fewer kids would fit')
+  t.equal(oldSpaceThatFits(memoryReading(1_074, 50), 4, 587e6), 136)
+  t.equal(oldSpaceThatFits(memoryReading(8_590, 50), 4, 4_345e6), 1_928)
+  t.equal(oldSpaceThatFits(memoryReading(8_590, 50), 4, 2_000e6), undefined)
+  t.equal(oldSpaceThatFits(memoryReading(300, 50), 4, 587e6), 0, 'fewer kids would fit')
 })
 
-const elastic = { startKids: 2, maxKids: 16, minKids: 0, minSpare: 1, maxSpare: 4 }
+const elasticSettings = { startKids: 2, maxKids: 16, minKids: 0, minSpare: 1, maxSpare: 4 }
 
 /** Runs enough turns for any burst of spawns. */
 function runTurns(scenario: Scenario) {
@@ -96,8 +96,8 @@ function startAllKids(scenario: Scenario) {
 }
 
 t.test('memory: limits the growth of the pool, which is reported once', async (t) => {
-  const scenario = Scenario.ready(elastic)
-  scenario.dispatch({ type: 'memory', memory: memory(640, 80, 2) })
+  const scenario = Scenario.ready(elasticSettings)
+  scenario.dispatch({ type: 'memory', memory: memoryReading(640, 80, 2) })
   scenario.arriveAndTurn(2)
   for (const kid of [1, 2]) scenario.answerOrder(kid, 1)
   const effects = [...scenario.arrive(40), ...runTurns(scenario)]
@@ -112,19 +112,19 @@ t.test('memory: limits the growth of the pool, which is reported once', async (t
 })
 
 t.test('memory: a pool that is already too large keeps its kids', async (t) => {
-  const scenario = Scenario.ready({ ...elastic, startKids: 4 })
-  scenario.dispatch({ type: 'memory', memory: memory(200, 80, 4) })
+  const scenario = Scenario.ready({ ...elasticSettings, startKids: 4 })
+  scenario.dispatch({ type: 'memory', memory: memoryReading(200, 80, 4) })
   t.same(ofType(scenario.advance(30_000), 'leaving'), [])
 })
 
 t.test(
   'memory: one initial kid starts first, and the others once they are known to fit',
   async (t) => {
-    const scenario = new Scenario({ ...elastic, startKids: 4 })
-    scenario.dispatch({ type: 'memory', memory: memory(300, 0) })
+    const scenario = new Scenario({ ...elasticSettings, startKids: 4 })
+    scenario.dispatch({ type: 'memory', memory: memoryReading(300, 0) })
     t.equal(ofType(runTurns(scenario), 'spawn').length, 1)
     scenario.receiveLine(1, 'idle 1')
-    scenario.dispatch({ type: 'memory', memory: memory(300, 40) })
+    scenario.dispatch({ type: 'memory', memory: memoryReading(300, 40) })
     const effects = runTurns(scenario)
     t.equal(ofType(effects, 'spawn').length, 3)
     t.same(ofType(effects, 'memoryShort'), [])
@@ -134,9 +134,9 @@ t.test(
 t.test(
   'memory: a reload without room for a second pool starts kids as old ones exit',
   async (t) => {
-    const scenario = Scenario.ready({ ...elastic, startKids: 4 })
+    const scenario = Scenario.ready({ ...elasticSettings, startKids: 4 })
     // Room for four kids, plus one extra.
-    scenario.dispatch({ type: 'memory', memory: memory(500, 80, 4) })
+    scenario.dispatch({ type: 'memory', memory: memoryReading(500, 80, 4) })
     scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
     let peak = 0
     const effects = scenario.turn()
@@ -151,8 +151,8 @@ t.test(
 )
 
 t.test('memory: a reload without any free memory replaces one kid at a time', async (t) => {
-  const scenario = Scenario.ready(elastic)
-  scenario.dispatch({ type: 'memory', memory: memory(50, 80, 2) })
+  const scenario = Scenario.ready(elasticSettings)
+  scenario.dispatch({ type: 'memory', memory: memoryReading(50, 80, 2) })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
   const effects = startAllKids(scenario)
   t.equal(ofType(effects, 'spawn').length, 1)

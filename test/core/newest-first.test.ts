@@ -5,10 +5,10 @@
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { classic, effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { classicRoundSettings, describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 
 /** Two busy one-slot kids that were sent `lifo` and queue for listener 0. */
-function overloaded(changes: Partial<CoreSettings> = {}): Scenario {
+function overloadedPool(changes: Partial<CoreSettings> = {}): Scenario {
   const scenario = Scenario.ready({ maxKids: 2, ...changes }, ' next pings')
   scenario.arriveAndTurn(2)
   for (const kid of [1, 2]) scenario.answerOrder(kid, 1)
@@ -19,7 +19,7 @@ function overloaded(changes: Partial<CoreSettings> = {}): Scenario {
 }
 
 /** Has a kid accept into its queue, and report that as preforkd's own kids do. */
-function queue(scenario: Scenario, kid: number, count: number): void {
+function acceptIntoQueue(scenario: Scenario, kid: number, count: number): void {
   scenario.receiveLine(kid, `queued ${scenario.kid(kid).queued + count}`)
   scenario.answerOrder(kid, count)
 }
@@ -37,13 +37,17 @@ t.test('newest first: one overloaded kid switches all, until the last has draine
 })
 
 t.test('newest first: ends if the only overloaded kid dies', async (t) => {
-  const scenario = overloaded()
+  const scenario = overloadedPool()
   scenario.reap(1)
   t.match(ofType(scenario.turn(), 'fifo'), [{ kid: 2 }])
 })
 
 t.test('newest first: never begins with fifo, abrupt overload or the classic round', async (t) => {
-  for (const changes of [{ queueOrder: 'fifo' }, { overload: 'abrupt' }, classic] as const) {
+  for (const changes of [
+    { queueOrder: 'fifo' },
+    { overload: 'abrupt' },
+    classicRoundSettings,
+  ] as const) {
     const scenario = Scenario.ready(changes)
     scenario.receiveLine(1, 'overload on')
     t.strictSame(effectTypes(scenario.turn()), [], JSON.stringify(changes))
@@ -51,12 +55,12 @@ t.test('newest first: never begins with fifo, abrupt overload or the classic rou
 })
 
 t.test('newest first: busy kids get orders, and their connections begin parked', async (t) => {
-  const scenario = overloaded()
+  const scenario = overloadedPool()
   scenario.receiveLine(1, 'queued 3')
   const effects = scenario.arriveAndTurn(5)
-  t.strictSame(orders(effects), ['2 x 64'], 'the kid with the shortest queue')
+  t.strictSame(describeOrders(effects), ['2 x 64'], 'the kid with the shortest queue')
   t.match(ofType(effects, 'order'), [{ forQueue: true, standing: false }])
-  queue(scenario, 2, 5)
+  acceptIntoQueue(scenario, 2, 5)
   t.match(scenario.kid(2), { held: 1, parked: 5, queued: 5, stage: 'up' })
   scenario.receiveLine(2, 'skip 0 2')
   scenario.receiveLine(2, 'abandoned 2')
@@ -64,8 +68,8 @@ t.test('newest first: busy kids get orders, and their connections begin parked',
 })
 
 t.test('newest first: a listener without HTTP clients waits for a free slot', async (t) => {
-  const scenario = overloaded({ depthKnown: [true, true] })
-  t.strictSame(orders(scenario.arriveAndTurn(5, 1)), [])
+  const scenario = overloadedPool({ depthKnown: [true, true] })
+  t.strictSame(describeOrders(scenario.arriveAndTurn(5, 1)), [])
   scenario.finishConnection(1)
   t.match(ofType(scenario.turn(), 'order'), [
     { kid: 1, listener: 1, count: 1, forQueue: undefined },
@@ -73,13 +77,21 @@ t.test('newest first: a listener without HTTP clients waits for a free slot', as
 })
 
 t.test('newest first: a kid whose slots are held by long requests gets no more', async (t) => {
-  const scenario = overloaded()
+  const scenario = overloadedPool()
   scenario.finishConnection(2)
-  t.strictSame(orders(scenario.arriveAndTurn(1)), ['2 x 64'], 'a kid with a free slot comes first')
-  queue(scenario, 2, 1)
+  t.strictSame(
+    describeOrders(scenario.arriveAndTurn(1)),
+    ['2 x 64'],
+    'a kid with a free slot comes first',
+  )
+  acceptIntoQueue(scenario, 2, 1)
   scenario.advance(500)
-  t.strictSame(orders(scenario.arriveAndTurn(1)), ['2 x 64'], 'although its queue is longer')
-  t.strictSame(orders(scenario.advance(10)), [], 'even though its order is late')
+  t.strictSame(
+    describeOrders(scenario.arriveAndTurn(1)),
+    ['2 x 64'],
+    'although its queue is longer',
+  )
+  t.strictSame(describeOrders(scenario.advance(10)), [], 'even though its order is late')
 })
 
 t.test('newest first: a kid that ignores lifo is ordered for its free slots', async (t) => {
@@ -94,22 +106,22 @@ t.test('newest first: a kid that ignores lifo is ordered for its free slots', as
 })
 
 t.test('newest first: all queues together stay within backlog', async (t) => {
-  const scenario = overloaded({ backlog: 10 })
-  t.strictSame(orders(scenario.arriveAndTurn(50)), ['1 x 5', '2 x 5'])
-  for (const kid of [1, 2]) queue(scenario, kid, 5)
+  const scenario = overloadedPool({ backlog: 10 })
+  t.strictSame(describeOrders(scenario.arriveAndTurn(50)), ['1 x 5', '2 x 5'])
+  for (const kid of [1, 2]) acceptIntoQueue(scenario, kid, 5)
   const atTheBound = scenario.advance(500)
-  t.strictSame(orders(atTheBound), [])
+  t.strictSame(describeOrders(atTheBound), [])
   t.strictSame(ofType(atTheBound, 'listenerRests'), [], 'the listener does not back off')
   scenario.receiveLine(2, 'queued 4')
   t.strictSame(
-    orders(scenario.turn()),
+    describeOrders(scenario.turn()),
     ['2 x 1'],
     'one connection is accepted when one has left the queue',
   )
 })
 
 t.test('newest first: kids that find nothing are retried with backoff, not killed', async (t) => {
-  const scenario = overloaded()
+  const scenario = overloadedPool()
   scenario.arriveAndTurn(1)
   for (let round = 0; round < 400; round++) {
     for (const kid of [1, 2]) if (scenario.kid(kid).order) scenario.answerOrder(kid, 0)
@@ -123,20 +135,20 @@ t.test('newest first: kids that find nothing are retried with backoff, not kille
 })
 
 t.test('newest first: a kid that blocks with an order for its queue is not killed', async (t) => {
-  const scenario = overloaded({ acceptTimeout: 1_000 })
+  const scenario = overloadedPool({ acceptTimeout: 1_000 })
   scenario.arriveAndTurn(1)
   t.strictSame(ofType(scenario.advanceSeconds(3, 1, 2), 'kill'), [])
 })
 
 t.test('newest first: queued requests are an overload, also with an empty backlog', async (t) => {
-  const scenario = overloaded({ slots: 100 })
+  const scenario = overloadedPool({ slots: 100 })
   scenario.receiveLine(1, 'queued 7')
   scenario.turn()
   t.equal(ofType(scenario.advance(100), 'overloadBegan').length, 1)
 })
 
 t.test('newest first: the pool grows by one kid at a time, while there is CPU', async (t) => {
-  const scenario = overloaded({ slots: 100, maxKids: 8 })
+  const scenario = overloadedPool({ slots: 100, maxKids: 8 })
   scenario.receiveLine(1, 'queued 500')
   t.strictSame(ofType(scenario.advance(3_000), 'spawn'), [])
   scenario.receiveLine(1, 'overload grow')
@@ -146,9 +158,9 @@ t.test('newest first: the pool grows by one kid at a time, while there is CPU', 
 })
 
 t.test('newest first: limits recycle no kid while it is on, but an operator can', async (t) => {
-  const scenario = overloaded({ maxAge: 5_000, maxConnections: 20 })
+  const scenario = overloadedPool({ maxAge: 5_000, maxConnections: 20 })
   scenario.arriveAndTurn(60)
-  queue(scenario, 1, 60)
+  acceptIntoQueue(scenario, 1, 60)
   scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 900 MB' })
   t.strictSame(ofType(scenario.advance(10_000), 'spawn'), [])
   scenario.dispatch({ type: 'recycle', kid: 2 })
@@ -159,9 +171,9 @@ t.test('newest first: limits recycle no kid while it is on, but an operator can'
 })
 
 t.test('newest first: a draining kid gets more time while its queue shrinks', async (t) => {
-  const scenario = overloaded({ stopTimeout: 1_000 })
+  const scenario = overloadedPool({ stopTimeout: 1_000 })
   scenario.arriveAndTurn(5)
-  queue(scenario, 1, 5)
+  acceptIntoQueue(scenario, 1, 5)
   scenario.receiveLine(1, 'leaving recycle')
   for (const left of [4, 3, 2]) {
     t.strictSame(ofType(scenario.advance(900), 'kill'), [])

@@ -5,7 +5,7 @@
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 /** Two kids with two slots each, all taken. */
@@ -23,7 +23,7 @@ t.test('overcommit: is not an overload, but causes a spawn', async (t) => {
   scenario.answerOrder(2, 1)
   t.equal(ofType(scenario.turn(), 'spawn').length, 1)
   scenario.receiveLine(3, 'idle 2 next clients pings more')
-  t.same(orders(scenario.arriveAndTurn(2)), ['3 x 2'])
+  t.same(describeOrders(scenario.arriveAndTurn(2)), ['3 x 2'])
   scenario.answerOrder(3, 2)
   scenario.arriveAndTurn(1)
   scenario.answerOrder(3, 1)

@@ -6,7 +6,7 @@ import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 /** One busy one-slot kid, with `waiting` more connections in the backlog. */
-function saturated(waiting: number, changes = {}): Scenario {
+function saturatedPool(waiting: number, changes = {}): Scenario {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
   scenario.arriveAndTurn()
   scenario.answerOrder(1, 1)
@@ -16,7 +16,7 @@ function saturated(waiting: number, changes = {}): Scenario {
 }
 
 t.test('graceful overload: the listener is not watched, and no kid is ordered', async (t) => {
-  const scenario = saturated(50)
+  const scenario = saturatedPool(50)
   t.notOk(scenario.listener().watched)
   t.strictSame(effectTypes(scenario.turn()), [])
   scenario.advance(50)
@@ -58,7 +58,7 @@ t.test(
 )
 
 t.test('overload: one that recurs within a second is reported as the same', async (t) => {
-  const scenario = saturated(1)
+  const scenario = saturatedPool(1)
   scenario.advance(100)
   scenario.finishConnection(1)
   scenario.turn()

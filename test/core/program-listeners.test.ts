@@ -5,7 +5,7 @@
 
 import t from 'tap'
 import { listenAt } from './listen-at.js'
-import { effectTypes, orders, Scenario } from './scenario.js'
+import { describeOrders, effectTypes, Scenario } from './scenario.js'
 
 /** One kid per argument, each up and listening on the given listeners. */
 function withListeners(...listenersPerKid: number[][]): Scenario {
@@ -25,16 +25,16 @@ function withListeners(...listenersPerKid: number[][]): Scenario {
 
 t.test('program listeners: only kids whose program listens there are ordered', async (t) => {
   const scenario = withListeners([0], [0, 1])
-  t.strictSame(orders(scenario.arriveAndTurn(1, 1)), ['2 x 1'])
-  t.strictSame(orders(scenario.arriveAndTurn(1, 0)), ['1 x 1'])
+  t.strictSame(describeOrders(scenario.arriveAndTurn(1, 1)), ['2 x 1'])
+  t.strictSame(describeOrders(scenario.arriveAndTurn(1, 0)), ['1 x 1'])
   t.strictSame(
-    orders(scenario.arriveAndTurn(1, 1)),
+    describeOrders(scenario.arriveAndTurn(1, 1)),
     [],
     'the other kid is not ordered for this listener',
   )
   scenario.answerOrder(2, 1)
   scenario.finishConnection(2)
-  t.strictSame(orders(scenario.turn()), ['2 x 1'])
+  t.strictSame(describeOrders(scenario.turn()), ['2 x 1'])
 })
 
 t.test(
@@ -51,7 +51,7 @@ t.test(
     scenario.dispatch({ type: 'opened', listener: 1, depthKnown: true })
     listenAt(scenario, 1, [1])
     t.strictSame(
-      orders(scenario.arriveAndTurn(1, 1)),
+      describeOrders(scenario.arriveAndTurn(1, 1)),
       ['1 x 1'],
       'a program may reopen the listener',
     )
@@ -111,7 +111,7 @@ t.test('program listeners: clients wait while a kid is replaced', async (t) => {
   t.ok(scenario.listener().open)
   listenAt(scenario, 2, [0])
   scenario.receiveLine(2, 'idle 1')
-  t.strictSame(orders(scenario.arriveAndTurn()), ['2 x 1'])
+  t.strictSame(describeOrders(scenario.arriveAndTurn()), ['2 x 1'])
 })
 
 t.test(

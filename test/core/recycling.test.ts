@@ -5,10 +5,10 @@
 import t from 'tap'
 import { applyJitter } from '../../src/core/kids/kid-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { ofType, orders, Scenario } from './scenario.js'
+import { describeOrders, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
-function fixed(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
+function fixedPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   return Scenario.ready({ startKids: kids, maxKids: kids, minKids: kids, ...changes })
 }
 
@@ -51,7 +51,7 @@ for (const pick of ['warm', 'fair'] as const) {
       t.test(
         `maxConnections ${maxConnections}: is exact with ${atOnce} at once, ${slots} slots, pick ${pick}`,
         async (t) => {
-          const scenario = fixed(2, { maxConnections, slots, pick })
+          const scenario = fixedPool(2, { maxConnections, slots, pick })
           const taken = serveAll(scenario, 60, atOnce)
           const alive = new Set(scenario.state.kids.keys())
           const gone = [...taken].filter(([kid]) => !alive.has(kid)).map(([, count]) => count)
@@ -69,7 +69,7 @@ for (const pick of ['warm', 'fair'] as const) {
 }
 
 t.test('maxConnections: the successor is spawned at 90% of the limit', async (t) => {
-  const scenario = fixed(1, { maxConnections: 10 })
+  const scenario = fixedPool(1, { maxConnections: 10 })
   for (let i = 1; i <= 8; i++) {
     scenario.arriveAndTurn()
     scenario.answerOrder(1, 1)
@@ -82,7 +82,7 @@ t.test('maxConnections: the successor is spawned at 90% of the limit', async (t)
   t.equal(ofType(scenario.turn(), 'spawn').length, 1)
   scenario.receiveLine(2, 'idle 1')
   t.same(
-    orders(scenario.arriveAndTurn()),
+    describeOrders(scenario.arriveAndTurn()),
     ['1 x 1'],
     'the old kid is preferred for its last connection',
   )
@@ -106,7 +106,7 @@ t.test('jitter: limits stay within the fraction, are well spread, and are never 
 })
 
 t.test('maxConnections: a reload also drains a kid that is near its limit', async (t) => {
-  const scenario = fixed(1, { maxConnections: 10 })
+  const scenario = fixedPool(1, { maxConnections: 10 })
   for (let i = 1; i <= 9; i++) {
     scenario.arriveAndTurn()
     scenario.answerOrder(1, 1)
@@ -125,7 +125,7 @@ t.test('maxConnections: a reload also drains a kid that is near its limit', asyn
 t.test(
   'maxConnections: after a failed reload, a kid near its limit is marked again, and no kid is drained',
   async (t) => {
-    const scenario = fixed(1, { maxConnections: 10 })
+    const scenario = fixedPool(1, { maxConnections: 10 })
     for (let i = 1; i <= 9; i++) {
       scenario.arriveAndTurn()
       scenario.answerOrder(1, 1)

@@ -56,7 +56,7 @@ export function staticPool(minKids: number) {
 }
 
 /** The classic round: one order at a time, always awaited. */
-export const classic = { maxOrders: 1, lateAfter: never } as const
+export const classicRoundSettings = { maxOrders: 1, lateAfter: never } as const
 
 /** Runs one step, and checks every invariant of the step and the resulting state. */
 export function checkedStep(state: State, event: Event, now: number): Effect[] {
@@ -84,7 +84,7 @@ export function effectTypes(effects: readonly Effect[]): string[] {
 }
 
 /** The orders among the effects, formatted as `KID x COUNT`. */
-export function orders(effects: readonly Effect[]): string[] {
+export function describeOrders(effects: readonly Effect[]): string[] {
   return ofType(effects, 'order').map(({ kid, count }) => `${kid} x ${count}`)
 }
 

@@ -12,11 +12,11 @@ const serverSettings = (count: number) => {
   return { startKids: count, maxKids: count, ...staticPool(count), takesOrders: false }
 }
 
-const servers = (count: number, changes = {}) =>
+const serverPool = (count: number, changes = {}) =>
   new Scenario({ ...serverSettings(count), ...changes })
 
 t.test('self-accepting server: the listener is not watched, and no kid is ordered', async (t) => {
-  const scenario = servers(2)
+  const scenario = serverPool(2)
   const effects = [...scenario.turn(), ...scenario.turn(), ...scenario.advance(5_000)]
   scenario.backlogs[0] = 5
   effects.push(...scenario.advance(5_000))
@@ -27,7 +27,7 @@ t.test('self-accepting server: the listener is not watched, and no kid is ordere
 t.test(
   'self-accepting server: warmupDelay separates any two starts, also after a death',
   async (t) => {
-    const scenario = servers(3, { minSpawnIntervalMs: 400 })
+    const scenario = serverPool(3, { minSpawnIntervalMs: 400 })
     const spawned: number[] = []
     const recordSpawn = () => {
       if (ofType(scenario.turn(), 'spawn').length > 0) spawned.push(scenario.now)
@@ -48,7 +48,7 @@ t.test(
 t.test(
   'self-accepting server: a stop drains all kids immediately, whatever is in the backlog',
   async (t) => {
-    const scenario = servers(2)
+    const scenario = serverPool(2)
     scenario.turn()
     scenario.turn()
     scenario.advance(2_000)
@@ -63,7 +63,7 @@ t.test(
 t.test(
   'self-accepting server: a reload drains each old kid once a new one counts as up',
   async (t) => {
-    const scenario = servers(2)
+    const scenario = serverPool(2)
     scenario.turn()
     scenario.turn()
     scenario.advance(2_000)

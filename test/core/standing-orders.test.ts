@@ -5,7 +5,7 @@
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
-import { effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 /** A connection that holds a slot for this long is not quick. */
@@ -27,7 +27,7 @@ function busyKids(changes: Partial<CoreSettings> = {}, taken = 1): Scenario {
 
 /** The standing orders among the effects, formatted as `KID x COUNT`. */
 function standingOrders(effects: ReturnType<Scenario['turn']>): string[] {
-  return orders(effects.filter((effect) => effect.type === 'order' && effect.standing))
+  return describeOrders(effects.filter((effect) => effect.type === 'order' && effect.standing))
 }
 
 t.test(
@@ -38,7 +38,7 @@ t.test(
       scenario.arriveAndTurn()
       scenario.finishConnection(1)
       scenario.answerOrder(1, 0)
-      t.strictSame(orders(scenario.turn()), ['1 x 1'])
+      t.strictSame(describeOrders(scenario.turn()), ['1 x 1'])
       scenario.answerOrder(1, 1)
     }
     t.equal(scenario.kid(1).emptyAnswers[0], 0)
@@ -54,13 +54,13 @@ t.test(
       scenario.finishConnection(2)
       scenario.answerOrder(2, 1)
       scenario.finishConnection(2)
-      t.strictSame(orders(scenario.turn()), ['2 x 1'])
+      t.strictSame(describeOrders(scenario.turn()), ['2 x 1'])
       // The first kid accepts the connection that the second was ordered for.
       scenario.finishConnection(1)
       const answers = [() => scenario.answerOrder(1, 1), () => scenario.answerOrder(2, 0)]
       for (const answer of first === 1 ? answers : answers.reverse()) answer()
       t.strictSame(
-        orders(scenario.arriveAndTurn()),
+        describeOrders(scenario.arriveAndTurn()),
         ['2 x 1'],
         'the kid is ordered immediately for the next client',
       )

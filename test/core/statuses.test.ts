@@ -7,7 +7,7 @@ import { effectTypes, ofType, Scenario } from './scenario.js'
  * A scenario for each state of kid 1. Where possible, it holds connections of order 1 and has order
  * 2 open.
  */
-const setups: Record<string, () => Scenario> = {
+const scenarioByKidState: Record<string, () => Scenario> = {
   pending: () => {
     const scenario = new Scenario()
     scenario.turn()
@@ -60,7 +60,7 @@ function withOpenOrder(): Scenario {
  * The result of each line in each state: the kid's next state, or `!` if the line kills it. In the
  * `leaving` scenario the listeners are closed, so EBADF is not the kid's fault there.
  */
-const grid = `
+const statusByStateGrid = `
                       pending  idle  ordered  late  busy  leaving
 idle 3                idle     !     !        !     !     !
 accepted 2 0          !        !     idle     idle  !     leaving
@@ -114,7 +114,7 @@ accepted 2 65536      !        !     !        !     !     !
 done 1 0              !        !     !        !     !     !
 hello                 !        !     !        !     !     !
 `
-const [head = '', ...rows] = grid.trimEnd().split('\n').slice(1)
+const [head = '', ...rows] = statusByStateGrid.trimEnd().split('\n').slice(1)
 const columns = head.trim().split(/\s+/)
 for (const row of rows) {
   const line = row.slice(0, 22).trim()
@@ -122,7 +122,7 @@ for (const row of rows) {
   t.test(`status "${line}": has the expected result in every kid state`, async (t) => {
     for (const [column, state] of columns.entries()) {
       const expected = cells[column]
-      const scenario = setups[state]?.()
+      const scenario = scenarioByKidState[state]?.()
       if (scenario === undefined || expected === undefined)
         throw new Error(`no ${state} for ${line}`)
       t.equal(scenario.kidState(1), state, 'the scenario starts in the right state')
@@ -135,12 +135,12 @@ for (const row of rows) {
       const reason = line.endsWith('EBADF') && scenario.kid(1).order === undefined
       if (expected === '!' && !reason) t.equal(ofType(effects, 'kill')[0]?.reason, 'protocol')
     }
-    const scenario = setups.killed?.()
+    const scenario = scenarioByKidState.killed?.()
     t.strictSame(scenario?.receiveLine(1, line), [], 'the lines of a killed kid are ignored')
   })
 }
 
-const details: [string, string, string][] = [
+const violationCases: [string, string, string][] = [
   ['pending', 'done 1 1', 'sent done before idle'],
   ['idle', 'idle 3', 'sent idle twice'],
   ['idle', 'accepted 2 1', 'answered order 2, but no order is open'],
@@ -151,16 +151,16 @@ const details: [string, string, string][] = [
   ['idle', 'label 7 x', 'sent a label for order 7, but holds no connection from it'],
   ['idle', 'hello', '"hello" is not a valid protocol line'],
 ]
-for (const [state, line, detail] of details) {
+for (const [state, line, detail] of violationCases) {
   t.test(`status "${line}" from a kid that is ${state}: is logged as: ${detail}`, async (t) => {
-    const effects = setups[state]?.().receiveLine(1, line) ?? []
+    const effects = scenarioByKidState[state]?.().receiveLine(1, line) ?? []
     t.strictSame(effects, [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
   })
 }
 
 // As a double, the third number is indistinguishable from the second.
 for (const seq of ['9007199254740991', '9007199254740992', '9007199254740993', '2e0', '0x2']) {
-  for (const [state, setup] of Object.entries(setups)) {
+  for (const [state, setup] of Object.entries(scenarioByKidState)) {
     if (state === 'killed') continue
     t.test(`status: an answer to order ${seq} kills a kid that is ${state}`, async (t) => {
       const scenario = setup()
@@ -181,7 +181,7 @@ t.test('status leaving: is allowed only once', async (t) => {
 })
 
 t.test('status leaving: is allowed after the kid was sent `leave`', async (t) => {
-  const scenario = setups.leaving?.()
+  const scenario = scenarioByKidState.leaving?.()
   t.strictSame(effectTypes(scenario?.receiveLine(1, 'leaving tired') ?? []), ['leaving'])
 })
 

@@ -11,7 +11,7 @@ function runTurns(scenario: Scenario): void {
 }
 
 /** A pool of `kids` kids whose reload has just begun. */
-function reloading(kids: number): Scenario {
+function reloadingPool(kids: number): Scenario {
   const sizes = { startKids: kids, maxKids: kids, minKids: kids, readyTimeout: 60_000 }
   const scenario = Scenario.ready({ ...sizes, reloadStep: 'all', pressure: true })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
@@ -23,7 +23,7 @@ t.test(
   'reloadStep all: fails if a ready kid dies or drains while others are starting',
   async (t) => {
     for (const end of ['dies', 'leaves']) {
-      const scenario = reloading(2)
+      const scenario = reloadingPool(2)
       scenario.receiveLine(3, 'idle 1')
       if (end === 'leaves') scenario.receiveLine(3, 'leaving tired')
       t.equal(ofType(scenario.reap(3), 'reloadFailed').length, 1, end)
@@ -33,7 +33,7 @@ t.test(
 
 t.test('reloadStep all: a stop or park does not wait for the last new kid', async (t) => {
   for (const end of ['stop', 'park'] as const) {
-    const scenario = reloading(2)
+    const scenario = reloadingPool(2)
     scenario.receiveLine(3, 'idle 1')
     if (end === 'stop') scenario.stop()
     else scenario.dispatch({ type: 'park' })
@@ -43,7 +43,7 @@ t.test('reloadStep all: a stop or park does not wait for the last new kid', asyn
 })
 
 t.test('reloadStep all: a queued reload sets no timeout for kids that are ready', async (t) => {
-  const scenario = reloading(2)
+  const scenario = reloadingPool(2)
   scenario.receiveLine(3, 'idle 1')
   scenario.dispatch({ type: 'hurry' })
   scenario.advance(30_000)

@@ -2,17 +2,22 @@
 
 import t from 'tap'
 import { detectTampering } from '../../src/core/listeners/tampering.js'
-import { effectTypes, ofType, orders, Scenario } from './scenario.js'
+import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 
-const intact = { shut: 0, blocking: 0, backlog: 8, SO_LINGER: -1, TCP_DEFER_ACCEPT: 0 }
+const intactListener = { shut: 0, blocking: 0, backlog: 8, SO_LINGER: -1, TCP_DEFER_ACCEPT: 0 }
 
-const customized = { shut: 0, blocking: 1, backlog: 511, SO_LINGER: 0, TCP_DEFER_ACCEPT: 1 }
+const customizedListener = { shut: 0, blocking: 1, backlog: 511, SO_LINGER: 0, TCP_DEFER_ACCEPT: 1 }
 
 /**
  * Each case has: the changed properties, whether the kids take orders, and the expected findings.
  * The listener-guard tests make each single change to a real listener.
  */
-const cases: [what: string, found: Partial<typeof intact>, commanded: boolean, done: string[]][] = [
+const cases: [
+  what: string,
+  found: Partial<typeof intactListener>,
+  commanded: boolean,
+  done: string[],
+][] = [
   ['an intact listener has no findings', {}, true, []],
   [
     'a listener that is shut down is not also reported for its backlog',
@@ -22,10 +27,10 @@ const cases: [what: string, found: Partial<typeof intact>, commanded: boolean, d
   ],
   ['several changes are all reported', { blocking: 1, backlog: 0 }, true, ['blocking', 'backlog']],
   ['an unreadable backlog limit is not a change', { backlog: -95 }, true, []],
-  ['a self-accepting server may change the socket options', customized, false, []],
+  ['a self-accepting server may change the socket options', customizedListener, false, []],
   [
     'a self-accepting server may not shut the listener down',
-    { ...customized, shut: 1 },
+    { ...customizedListener, shut: 1 },
     false,
     ['shut'],
   ],
@@ -33,7 +38,11 @@ const cases: [what: string, found: Partial<typeof intact>, commanded: boolean, d
 
 t.test('tampering: detects which properties of a listener were changed', async (t) => {
   for (const [title, found, takesOrders, done] of cases) {
-    t.strictSame(detectTampering({ ...intact, ...found }, intact, takesOrders), done, title)
+    t.strictSame(
+      detectTampering({ ...intactListener, ...found }, intactListener, takesOrders),
+      done,
+      title,
+    )
   }
 })
 
@@ -47,7 +56,7 @@ t.test(
       t.strictSame(scenario.turn(), [], 'the listener is backing off')
       const effects = scenario.dispatch({ type: 'meddled', listener: 0, done: ['shut'], code })
       t.match(effects, [{ type: 'meddled', done: ['shut'], code }])
-      if (code === undefined) t.strictSame(orders(scenario.turn()), ['2 x 1'])
+      if (code === undefined) t.strictSame(describeOrders(scenario.turn()), ['2 x 1'])
       else t.strictSame(scenario.turn(), [])
       t.equal(scenario.counters.meddled, 1)
     }
@@ -80,7 +89,7 @@ t.test('accept error EINVAL: the kid is killed if the listener is intact', async
   scenario.failOrder(2, 'EINVAL')
   const effects = scenario.turn()
   t.match(effects, [{ type: 'kill', kid: 2, reason: 'bad listener' }])
-  t.strictSame(orders(effects), ['1 x 1'], 'another kid gets the connection')
+  t.strictSame(describeOrders(effects), ['1 x 1'], 'another kid gets the connection')
   t.strictSame(effectTypes(scenario.reap(2)), ['gone'])
 })
 

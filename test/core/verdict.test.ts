@@ -10,7 +10,7 @@ import {
 import { seededRandom } from '../../src/tools/herd/statistics/random.js'
 import fc from '../fast-check.js'
 
-function choose(n: number, k: number): bigint {
+function binomialCoefficient(n: number, k: number): bigint {
   let result = 1n
   for (let i = 1; i <= k; i++) result = (result * BigInt(n - k + i)) / BigInt(i)
   return result
@@ -26,9 +26,9 @@ test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
     const failed = a.failed + b.failed
     let tail = 0n
     for (let k = a.failed; k <= Math.min(a.total, failed); k++) {
-      tail += choose(a.total, k) * choose(b.total, failed - k)
+      tail += binomialCoefficient(a.total, k) * binomialCoefficient(b.total, failed - k)
     }
-    const exact = Number(tail) / Number(choose(a.total + b.total, failed))
+    const exact = Number(tail) / Number(binomialCoefficient(a.total + b.total, failed))
     return Math.abs(p / exact - 1) < 1e-7
   })
   t.doesNotThrow(() => fc.assert(property))

@@ -55,13 +55,13 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
   [/^kill .*pgrep/, 'signals a server that runs, as test/cli/several.test.ts does'],
 ]
 
-interface Block {
+interface CodeBlock {
   readonly page: string
   readonly text: string
 }
 
 /** The indented code blocks of a page. */
-function blocksOf(page: string): Block[] {
+function blocksOf(page: string): CodeBlock[] {
   const prose = readFileSync(join(root, page), 'utf8').replaceAll(/^```.*?^```$/gms, '')
   const indented = /(?<=^\n)(?: {4}.*\n|\n(?= {4}))+/gm
   return [...prose.matchAll(indented)].map(([block]) => ({
@@ -118,7 +118,7 @@ function createProjectFolder(t: Test, page: string): string {
   return folder
 }
 
-async function runBlock(t: Test, { page, text }: Block): Promise<string> {
+async function runBlock(t: Test, { page, text }: CodeBlock): Promise<string> {
   const folder = createProjectFolder(t, page)
   const srv = join(folder, 'srv')
   // Redirect absolute paths such as /srv into the temporary folder.
@@ -138,7 +138,7 @@ async function runBlock(t: Test, { page, text }: Block): Promise<string> {
 t.test('docs: every shell command block runs as written', async (t) => {
   const blocks = pages.flatMap(blocksOf)
   const used = new Set<RegExp>()
-  const firstLine = ({ text }: Block) => text.split('\n', 1)[0] ?? ''
+  const firstLine = ({ text }: CodeBlock) => text.split('\n', 1)[0] ?? ''
   const remaining = blocks.filter((block) => {
     const row = skippedBlocks.find(([pattern]) => pattern.test(firstLine(block)))
     if (row !== undefined) used.add(row[0])

@@ -25,10 +25,12 @@ export class SourceIndex {
 
   /** The exports of a file in source order, following re-exports. */
   exportsOf(path: string): Declaration[] {
-    return this.#file(path).statements.flatMap((statement) => {
+    return this.#getSourceFile(path).statements.flatMap((statement) => {
       if (!ts.isExportDeclaration(statement) || !statement.exportClause) return []
       if (!ts.isNamedExports(statement.exportClause)) return []
-      return statement.exportClause.elements.map(({ name }) => this.#find(name.text, path))
+      return statement.exportClause.elements.map(({ name }) =>
+        this.#findDeclaration(name.text, path),
+      )
     })
   }
 
@@ -38,7 +40,7 @@ export class SourceIndex {
     return features
       .filter((path) => path.endsWith('offered.ts'))
       .flatMap((path) => {
-        const { statements } = this.#file(`src/features/${path}`)
+        const { statements } = this.#getSourceFile(`src/features/${path}`)
         const interfacesOf = (all: readonly ts.Statement[]) => all.filter(ts.isInterfaceDeclaration)
         return statements
           .flatMap((each) => (ts.isModuleDeclaration(each) ? [each.body as ts.ModuleBlock] : []))
@@ -54,7 +56,7 @@ export class SourceIndex {
       })
   }
 
-  #find(name: string, path: string): Declaration {
+  #findDeclaration(name: string, path: string): Declaration {
     const declared = this.#lookUp(name, path)
     if (declared === undefined) throw new Error(`${path} has no ${name}`)
     return declared
@@ -62,7 +64,7 @@ export class SourceIndex {
 
   /** Finds the declaration of a name in a file, following relative imports and re-exports. */
   #lookUp(name: string, path: string): Declaration | undefined {
-    for (const statement of this.#file(path).statements) {
+    for (const statement of this.#getSourceFile(path).statements) {
       if (nameOf(statement) === name)
         return { name, path, node: statement as ts.DeclarationStatement }
       const isImportOrExport =
@@ -76,7 +78,7 @@ export class SourceIndex {
     return undefined
   }
 
-  #file(path: string): ts.SourceFile {
+  #getSourceFile(path: string): ts.SourceFile {
     const known = this.#files.get(path)
     if (known !== undefined) return known
     const text = readFileSync(join(this.#root, path), 'utf8')

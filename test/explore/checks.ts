@@ -104,23 +104,23 @@ export class Checks {
   readonly faults: string[] = []
   readonly trace: string[] = []
   server: Server | undefined
-  readonly #core: Step
+  readonly #coreStep: Step
   /** How many orders have reached a kid, and how many turns the parent has run. */
-  #orders = 0
-  #turns = 0
+  #orderCount = 0
+  #turnCount = 0
   readonly #isTraced: boolean
   readonly #isThorough: boolean
   readonly #plan: Plan
-  readonly #misbehaving: ReadonlySet<number>
+  readonly #misbehavingKids: ReadonlySet<number>
 
   constructor(
     plan: Plan,
     misbehaving: ReadonlySet<number>,
     { isTraced = false, isThorough = false, core = step }: CheckOptions,
   ) {
-    this.#core = core
+    this.#coreStep = core
     this.#plan = plan
-    this.#misbehaving = misbehaving
+    this.#misbehavingKids = misbehaving
     this.#isTraced = isTraced
     this.#isThorough = isThorough
   }
@@ -128,7 +128,7 @@ export class Checks {
   /** Runs a step of the core, and checks the affected kid or, in thorough mode, everything. */
   readonly step = (state: State, event: Event, now: number): Effect[] => {
     const before = this.#isThorough ? cloneState(state) : undefined
-    const effects = this.#core(state, event, now)
+    const effects = this.#coreStep(state, event, now)
     if (before !== undefined) {
       this.faults.push(
         ...stateViolations(state),
@@ -139,11 +139,11 @@ export class Checks {
       if (kid !== undefined)
         this.faults.push(...kidViolations(kid).map((what) => `kid ${event.kid} ${what}`))
     }
-    if (event.type === 'turn') this.#turns++
-    if (event.type === 'unsent' && event.seq !== undefined) this.#orders--
+    if (event.type === 'turn') this.#turnCount++
+    if (event.type === 'unsent' && event.seq !== undefined) this.#orderCount--
     for (const effect of effects) {
       if (effect.type === 'kill') this.#checkKill(effect, state)
-      if (effect.type === 'order') this.#orders++
+      if (effect.type === 'order') this.#orderCount++
     }
     if (this.#isTraced) this.#addToTrace(event, effects, now)
     return effects
@@ -192,7 +192,7 @@ export class Checks {
     this.#checkOrders()
     this.faults.push(...stateViolations(parent.state))
     for (const kid of kids.values()) {
-      if (kid.isAlive && !this.#misbehaving.has(kid.number))
+      if (kid.isAlive && !this.#misbehavingKids.has(kid.number))
         this.faults.push(...schedulerViolations(kid), ...parentViewViolations(kid, parent.state))
       this.#checkConnectionTimeout(kid)
     }
@@ -213,7 +213,7 @@ export class Checks {
     for (const [kid, { state, isStopped, sleptAt }] of processes) {
       const isIdle = state === 'sleeps' && !isStopped && now - sleptAt >= maxOrderDelayMs
       if (!isIdle || !kid.isUp || !canAccept(kid.book) || kid.isLeaving) continue
-      if (this.#misbehaving.has(kid.number)) continue
+      if (this.#misbehavingKids.has(kid.number)) continue
       const waited = Math.round(now - cameAt)
       this.faults.push(`a client has waited for ${waited} ms while kid ${kid.number} was idle`)
     }
@@ -248,7 +248,7 @@ export class Checks {
       // A CPU-starved kid gets up to ten times as long.
       const limitMs = answerTimeoutMs(settings) + 10 * settings.acceptTimeout
       if (order === undefined || stage === 'killed' || now - order.at <= limitMs) continue
-      if (this.#misbehaving.has(number)) continue
+      if (this.#misbehavingKids.has(number)) continue
       const turned = processes.get(alive.get(number) as Kid)?.previousTurnAt ?? now
       if (own.mayBlock && turned <= order.at) continue
       this.faults.push(`kid ${number} lives and has not answered order ${order.seq}`)
@@ -287,9 +287,9 @@ export class Checks {
     const causes = service.answered + orders + spawns + shed + wakeups
     const rules: Record<string, boolean> = {
       'what was refused is not served': service.servedAfterRefusal === 0,
-      'orders are counted': counters.orders === this.#orders,
+      'orders are counted': counters.orders === this.#orderCount,
       'orders are few': counters.orders <= 3 * (clients + tries) + 100,
-      'the parent sleeps when there is nothing to do': this.#turns <= 3 * (causes + 50),
+      'the parent sleeps when there is nothing to do': this.#turnCount <= 3 * (causes + 50),
       'few orders find nothing': !isFair || counters.empty <= maxEmptyAnswers(counters, settings),
       'every client has one fate': sum(fates) === clients,
       'who was accepted is counted, or unanswered':
@@ -313,7 +313,7 @@ export class Checks {
   #checkKill(effect: Extract<Effect, { type: 'kill' }>, state: State): void {
     const { kids, processes, now } = this.server as Server
     const kid = kids.get(effect.kid)
-    if (kid === undefined || !kid.isAlive || this.#misbehaving.has(kid.number)) return
+    if (kid === undefined || !kid.isAlive || this.#misbehavingKids.has(kid.number)) return
     const process = processes.get(kid) as KidProcess
     const { settings } = state
     const orderedAt = state.kids.get(effect.kid)?.order?.at ?? now

@@ -7,17 +7,17 @@ import t from 'tap'
 import { randomPlan } from './plan.js'
 import { explore } from './search.js'
 import { runSimulation } from './simulation.js'
-import { spaces } from './spaces.js'
+import { stateSpaces } from './spaces.js'
 import { walk } from './walk.js'
 
 /** The number of random walks and simulations. Use RUNS=5000 for an overnight run. */
-const runs = Number(process.env.RUNS ?? 15)
+const runCount = Number(process.env.RUNS ?? 15)
 
 t.test(
   'exhaustive search: no ordering of events violates an invariant or leaves a client unserved',
   async (t) => {
     // The other state spaces are in state-spaces.test.ts.
-    const { settings, scope } = spaces[0]
+    const { settings, scope } = stateSpaces[0]
     const { isCut, faults } = explore(settings, scope, (states) => states > 2_000)
     t.strictSame(faults, [])
     t.notOk(isCut, 'the search was exhaustive')
@@ -25,18 +25,18 @@ t.test(
 )
 
 t.test('random walks: no invariant is violated in larger configurations', async (t) => {
-  for (let seed = 1; seed <= 2 * runs; seed++) t.strictSame(walk(seed, 250), [], `seed ${seed}`)
+  for (let seed = 1; seed <= 2 * runCount; seed++) t.strictSame(walk(seed, 250), [], `seed ${seed}`)
 })
 
 t.test('fault injection: a simulated server keeps its guarantees', async (t) => {
   let clients = 0
-  for (let seed = 1; seed <= runs; seed++) {
+  for (let seed = 1; seed <= runCount; seed++) {
     const plan = randomPlan(seed, 200)
     const { faults, connections } = runSimulation(plan, { isThorough: true })
     clients += connections
     t.strictSame(faults.slice(0, 3), [], `seed ${seed}, with ${plan.faults.join(', ')}`)
   }
-  t.ok(clients > 100 * runs, `${clients} clients came`)
+  t.ok(clients > 100 * runCount, `${clients} clients came`)
 })
 
 t.test('simulation: the same seed gives the same trace', async (t) => {

@@ -3,7 +3,7 @@
 import type { Kid as KidRecord } from '../../src/core/kids/kid-record.js'
 import { PARKED_SEQ } from '../../src/protocol/limits.js'
 import { formatStatus, type Status } from '../../src/protocol/statuses.js'
-import { tick } from '../../src/tools/simulate/clock.js'
+import { tickMs } from '../../src/tools/simulate/clock.js'
 import type { Kid } from '../../src/tools/simulate/kid.js'
 import { fds } from '../../src/tools/simulate/kid-world.js'
 import { asleep, Process } from '../../src/tools/simulate/machine.js'
@@ -11,7 +11,7 @@ import type { Server } from '../../src/tools/simulate/server.js'
 import type { Random } from './random.js'
 
 /** The conditions that faults change temporarily. */
-export interface Conditions {
+export interface FaultConditions {
   /** The errno with which accept() fails, and in what percentage of calls. */
   acceptFails: { code: string; percent: number } | undefined
   /** The CPU time that kids need to start; undefined if they never come up. */
@@ -32,7 +32,7 @@ export interface Conditions {
   readonly misbehaving: Set<number>
 }
 
-export const normalConditions: Omit<Conditions, 'failing' | 'misbehaving'> = {
+export const normalConditions: Omit<FaultConditions, 'failing' | 'misbehaving'> = {
   acceptFails: undefined,
   load: 30,
   impatient: 0,
@@ -55,7 +55,7 @@ export interface Simulation {
   /** No more faults are injected. */
   isOver: boolean
   readonly server: Server
-  readonly conditions: Conditions
+  readonly conditions: FaultConditions
 }
 
 type FaultAction = (simulation: Simulation, random: Random, kid: Kid | undefined) => void
@@ -75,7 +75,7 @@ function pauseProcess(
 function changeConditions(
   { server, conditions }: Simulation,
   milliseconds: number,
-  changes: Partial<Conditions>,
+  changes: Partial<FaultConditions>,
 ): void {
   Object.assign(conditions, changes)
   const names = Object.keys(changes) as (keyof typeof normalConditions)[]
@@ -156,7 +156,7 @@ export const faults = {
       server.processes.get(kid)?.events.push(() => {
         const process = server.processes.get(kid)
         if (process !== undefined) process.blockForMs = random.pick([3, 20, 300, 1_200])
-        return tick
+        return tickMs
       })
       server.wakeKid(kid.number)
     }),

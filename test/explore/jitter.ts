@@ -10,7 +10,7 @@ const maxSkewMs = 2
 
 export class Jitter {
   readonly #random: Random
-  readonly #clocks = new Map<number, number>()
+  readonly #lastReadingByKid = new Map<number, number>()
 
   constructor(random: Random) {
     this.#random = random
@@ -18,10 +18,10 @@ export class Jitter {
 
   /** A kid's clock reading at `time`. It occasionally jumps ahead, but never goes back. */
   clockOf(kid: number, time: number): number {
-    const shown = this.#clocks.get(kid) ?? 0
+    const shown = this.#lastReadingByKid.get(kid) ?? 0
     const next = this.#random.chance(10) ? time + this.#random.upTo(10 * maxSkewMs) / 10 : time
     if (next <= shown) return shown
-    this.#clocks.set(kid, next)
+    this.#lastReadingByKid.set(kid, next)
     return next
   }
 

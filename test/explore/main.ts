@@ -18,7 +18,7 @@ import { randomPlan } from './plan.js'
 import { explore } from './search.js'
 import { shrink } from './shrink.js'
 import { runSimulation } from './simulation.js'
-import { spaces } from './spaces.js'
+import { stateSpaces } from './spaces.js'
 import { walk } from './walk.js'
 
 /** How many lines of a trace are shown, and after how many failing seeds the search stops. */
@@ -48,7 +48,7 @@ if (seed !== undefined && !Number.isSafeInteger(seed))
 
 /** Runs the exhaustive search, with an equal share of the time for each state space. */
 function searchSpaces(): number {
-  const chosen = spaces.filter(({ name }) => name.includes(values.only))
+  const chosen = stateSpaces.filter(({ name }) => name.includes(values.only))
   const total = { states: 0, steps: 0, exhausted: 0, most: 0, wrong: 0 }
   for (const { name, settings, scope } of chosen) {
     const end = performance.now() + (minutes * 60_000) / chosen.length

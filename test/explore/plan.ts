@@ -1,7 +1,7 @@
 /** The plan of a simulation. It determines the whole run, so a failing plan can be shrunk. */
 
 import type { CoreSettings } from '../../src/core/settings.js'
-import { classic, settingsWith } from '../core/scenario.js'
+import { classicRoundSettings, settingsWith } from '../core/scenario.js'
 import { type Fault, faults } from './faults.js'
 import { Random } from './random.js'
 
@@ -63,7 +63,7 @@ export function randomSettings(seed: number): CoreSettings {
     depthKnown: Array.from({ length: random.pick([1, 1, 2, 3]) }, () => isKnown),
     pick: random.pick(['warm', 'fair']),
     standingOrders: random.pick(['on', 'on', 'off']),
-    ...random.pick([{}, {}, {}, classic, { maxOrders: 2 }]),
+    ...random.pick([{}, {}, {}, classicRoundSettings, { maxOrders: 2 }]),
     pressure,
     isSequential: inTurn,
     maxConnections: random.pick([never, never, 1, 3, 50]),

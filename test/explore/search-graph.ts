@@ -27,29 +27,29 @@ class IntList {
 /** The explored states, numbered from 0. */
 export class SearchGraph {
   // Sharded, because a Map holds at most 2^24 entries.
-  readonly #ids: Map<string, number>[] = Array.from({ length: 16 }, () => new Map())
-  readonly #moves = new Map<string, number>()
+  readonly #stateIdShards: Map<string, number>[] = Array.from({ length: 16 }, () => new Map())
+  readonly #moveIdByName = new Map<string, number>()
   readonly #moveNames: string[] = []
   /** For each state: the state from which it was first reached, and by which move. */
-  readonly #parents = new IntList()
+  readonly #parentStates = new IntList()
   readonly #viaMove = new IntList()
   /** The free (non-external) transitions, as pairs of states. */
   readonly #freeEdges = new IntList()
 
   get size(): number {
-    return this.#parents.length
+    return this.#parentStates.length
   }
 
   /** Adds a state that is reached from `parent`. Returns its number, and whether it is new. */
   addState(key: string, parent: number, move: string): { id: number; isNew: boolean } {
     // With 96 bits, a collision among ten million states is practically impossible.
     const digest = createHash('md5').update(key).digest('base64').slice(0, 16)
-    const ids = this.#ids[digest.charCodeAt(0) & 15] as Map<string, number>
+    const ids = this.#stateIdShards[digest.charCodeAt(0) & 15] as Map<string, number>
     const known = ids.get(digest)
     if (known !== undefined) return { id: known, isNew: false }
     const id = this.size
     ids.set(digest, id)
-    this.#parents.push(parent)
+    this.#parentStates.push(parent)
     this.#viaMove.push(this.#moveNumber(move))
     return { id, isNew: true }
   }
@@ -63,7 +63,7 @@ export class SearchGraph {
   /** The moves by which a state was first reached. */
   pathTo(id: number): string {
     const path: string[] = []
-    for (let at = id; at > 0; at = this.#parents.at(at)) {
+    for (let at = id; at > 0; at = this.#parentStates.at(at)) {
       path.unshift(this.#moveNames[this.#viaMove.at(at)] ?? '?')
     }
     return path.join(', ')
@@ -110,10 +110,10 @@ export class SearchGraph {
   }
 
   #moveNumber(move: string): number {
-    let number = this.#moves.get(move)
+    let number = this.#moveIdByName.get(move)
     if (number === undefined) {
       number = this.#moveNames.push(move) - 1
-      this.#moves.set(move, number)
+      this.#moveIdByName.set(move, number)
     }
     return number
   }

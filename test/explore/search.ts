@@ -18,14 +18,14 @@ export interface SearchResult {
   faults: string[]
 }
 
-interface Node {
+interface SearchNode {
   readonly id: number
   readonly budget: MoveBudget
   /**
    * The path to this node. The loops cannot be cloned, so a world is rebuilt by replaying the
    * moves.
    */
-  readonly before: Node | undefined
+  readonly before: SearchNode | undefined
   readonly move: Move | undefined
 }
 
@@ -39,23 +39,23 @@ export function explore(
   isEnough: (states: number) => boolean,
 ): SearchResult {
   const arePinged = scope.looks > 0
-  const worldAt = (node: Node): World => {
+  const worldAt = (node: SearchNode): World => {
     const moves: Move[] = []
-    for (let at: Node | undefined = node; at?.move !== undefined; at = at.before)
+    for (let at: SearchNode | undefined = node; at?.move !== undefined; at = at.before)
       moves.push(at.move)
     const world = new World(settings, arePinged)
     for (let at = moves.length - 1; at >= 0; at--) moves[at]?.apply(world)
     world.isChecked = true
     return world
   }
-  const first: Node = { id: 0, budget: scope, before: undefined, move: undefined }
+  const first: SearchNode = { id: 0, budget: scope, before: undefined, move: undefined }
   const graph = new SearchGraph()
   graph.addState(keyOfNode(scope, worldAt(first)), 0, 'start')
   const result: SearchResult = { states: 1, steps: 0, isCut: false, faults: [] }
   const settled: number[] = []
   let layer = [first]
   while (layer.length > 0 && result.faults.length < maxFaults && !result.isCut) {
-    const next: Node[] = []
+    const next: SearchNode[] = []
     for (const node of layer) {
       let world: World | undefined = worldAt(node)
       if (isSettled(world)) settled.push(node.id)

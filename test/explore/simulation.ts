@@ -2,7 +2,7 @@
 
 import type { CoreSettings } from '../../src/core/settings.js'
 import type { Client, HandlerPhase, Request } from '../../src/tools/simulate/client.js'
-import { tick } from '../../src/tools/simulate/clock.js'
+import { tickMs } from '../../src/tools/simulate/clock.js'
 import type { Parent } from '../../src/tools/simulate/parent.js'
 import { Server } from '../../src/tools/simulate/server.js'
 import { type CheckOptions, Checks, zeroFateCounts } from './checks.js'
@@ -129,9 +129,9 @@ function stopServer(parent: Parent, mode: 'stop' | 'quit' | 'hand over'): void {
 class LoadGenerator {
   isOver = false
   readonly #random: Random
-  #left: number
+  #remainingClients: number
   readonly #isBusy: boolean
-  readonly #gap: number
+  readonly #arrivalGap: number
 
   constructor(
     readonly plan: Plan,
@@ -139,41 +139,41 @@ class LoadGenerator {
     readonly simulation: Simulation,
   ) {
     this.#random = new Random(plan.seed, 'clients')
-    this.#left = plan.clients
+    this.#remainingClients = plan.clients
     this.#isBusy = this.#random.chance(30)
     const totalSlots = Math.max(1, settings.minKids || settings.maxKids) * settings.slots
     // In microseconds. A request occupies a slot for 2 ms on average.
-    this.#gap = Math.ceil(((this.#isBusy ? 1_700 : 4_000) * 1.3) / totalSlots)
+    this.#arrivalGap = Math.ceil(((this.#isBusy ? 1_700 : 4_000) * 1.3) / totalSlots)
   }
 
   begin(): void {
     const { server, conditions } = this.simulation
-    if (this.#left <= 0 || server.now > this.plan.durationMs) {
+    if (this.#remainingClients <= 0 || server.now > this.plan.durationMs) {
       this.isOver = true
       return
     }
     // Occasionally pause the arrivals, so that there is time for more faults.
     const pauseMs = this.#random.chance(5) ? this.#random.upTo(2_000) : 0
-    server.clock.after(pauseMs + this.#random.upTo(2 * this.#gap) * tick, () => {
-      for (let i = 0; i < conditions.burst && this.#left > 0; i++) {
-        this.#left--
+    server.clock.after(pauseMs + this.#random.upTo(2 * this.#arrivalGap) * tickMs, () => {
+      for (let i = 0; i < conditions.burst && this.#remainingClients > 0; i++) {
+        this.#remainingClients--
         const listener = this.#random.upTo(this.settings.depthKnown.length - 1)
         const isImpatient = this.#random.chance(conditions.impatient)
-        const client = server.connect(listener, this.#requests(isImpatient))
-        if (client !== undefined && isImpatient) this.#leave(client)
+        const client = server.connect(listener, this.#randomRequests(isImpatient))
+        if (client !== undefined && isImpatient) this.#scheduleDisconnect(client)
       }
       this.begin()
     })
   }
 
-  #leave(client: Client): void {
+  #scheduleDisconnect(client: Client): void {
     this.simulation.server.clock.after(this.#random.upTo(20), () => {
       client.isGone = true
     })
   }
 
-  #parts(isLong: boolean): HandlerPhase[] {
-    const computes: HandlerPhase = { kind: 'compute', durationMs: this.#random.upTo(200) * tick }
+  #randomHandlerPhases(isLong: boolean): HandlerPhase[] {
+    const computes: HandlerPhase = { kind: 'compute', durationMs: this.#random.upTo(200) * tickMs }
     if (this.#random.chance(this.settings.isSequential ? 50 : 5)) return []
     // A long wait exceeds connectionTimeout, if there is one.
     const wait = isLong ? 5_000 : this.#random.pick([0, 0, 1, 1, 2, 10])
@@ -181,14 +181,14 @@ class LoadGenerator {
   }
 
   /** Impatient clients get long requests far more often. */
-  #requests(isImpatient: boolean): Request[] {
+  #randomRequests(isImpatient: boolean): Request[] {
     const random = this.#random
     const count = this.settings.pressure ? random.pick([1, 1, 2, 5]) : 1
     return Array.from({ length: count }, () => ({
       after: random.chance(this.simulation.conditions.slow)
         ? random.upTo(3_000)
         : random.pick([0, 0, 1, 30]),
-      parts: this.#parts(random.upTo(999) < (isImpatient ? 500 : 3)),
+      parts: this.#randomHandlerPhases(random.upTo(999) < (isImpatient ? 500 : 3)),
       ...(!this.settings.isSequential &&
         random.chance(2) && { detachedFor: random.pick([random.upTo(500), 600_000]) }),
       isSideBySide: this.settings.pressure && random.chance(10),

@@ -4,7 +4,7 @@
  */
 
 import type { CoreSettings } from '../../src/core/settings.js'
-import { classic, settingsWith } from '../core/scenario.js'
+import { classicRoundSettings, settingsWith } from '../core/scenario.js'
 import type { MoveBudget } from './moves.js'
 
 export interface StateSpace {
@@ -16,7 +16,7 @@ export interface StateSpace {
 const emptyBudget: MoveBudget = { connections: 0, requests: 0, faults: 0, looks: 0, reloads: 0 }
 const twoKids = { startKids: 2, maxKids: 2 }
 
-const definitions: readonly (readonly [
+const spaceDefinitions: readonly (readonly [
   name: string,
   Partial<CoreSettings>,
   Partial<MoveBudget>,
@@ -29,7 +29,7 @@ const definitions: readonly (readonly [
   ['a reload', {}, { connections: 1, reloads: 1 }],
   ['a reload in its place', { reloadStep: 0 }, { connections: 1, reloads: 1 }],
   ['a reload of all at once', { reloadStep: 'all' }, { connections: 1, reloads: 1 }],
-  ['the classic round', { ...twoKids, ...classic }, { connections: 2 }],
+  ['the classic round', { ...twoKids, ...classicRoundSettings }, { connections: 2 }],
   ['two kids', twoKids, { connections: 2 }],
   ['two kids, and whatever goes wrong', twoKids, { connections: 1, faults: 1 }],
   ['two slots', { slots: 2 }, { connections: 2 }],
@@ -43,7 +43,7 @@ const definitions: readonly (readonly [
   ['two kids that keep connections', twoKids, { connections: 2, requests: 1, faults: 1 }],
 ]
 
-export const spaces = definitions.map(([name, changes, scope]) => {
+export const stateSpaces = spaceDefinitions.map(([name, changes, scope]) => {
   const settings = settingsWith({ startKids: 1, maxKids: 1, ...changes })
   return { name, settings, scope: { ...emptyBudget, ...scope } }
 }) as [StateSpace, ...StateSpace[]]

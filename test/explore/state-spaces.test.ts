@@ -9,12 +9,12 @@ import { type Plan, randomPlan } from './plan.js'
 import { explore } from './search.js'
 import { shrink } from './shrink.js'
 import { runSimulation } from './simulation.js'
-import { spaces } from './spaces.js'
+import { stateSpaces } from './spaces.js'
 
 /** The search of larger spaces is cut off here. */
 const maxStates = 3_000
 
-for (const { name, settings, scope } of spaces) {
+for (const { name, settings, scope } of stateSpaces) {
   t.test(
     `exhaustive search (${name}): no invariant is violated, and every client is served`,
     async (t) => {

@@ -57,7 +57,7 @@ export class FakeConnection implements ServedConnection {
   /**
    * The pending work, oldest first. Every connection starts with an entry that is not a request.
    */
-  readonly #works: (Work | undefined)[] = [undefined]
+  readonly #pendingWork: (Work | undefined)[] = [undefined]
 
   constructor(kid: Kid, handle: Handle, isBrief: boolean) {
     this.#kid = kid
@@ -84,7 +84,7 @@ export class FakeConnection implements ServedConnection {
 
   /** Ends the oldest work item, whether it is running or waiting. */
   park(): void {
-    if (this.#works.length > 0) this.#slot.end(this.#works.shift())
+    if (this.#pendingWork.length > 0) this.#slot.end(this.#pendingWork.shift())
   }
 
   /** Requests a slot again. `isBrief`: release it as soon as it is granted. */
@@ -96,7 +96,7 @@ export class FakeConnection implements ServedConnection {
       },
       () => false,
     )
-    this.#works.push(work)
+    this.#pendingWork.push(work)
     this.#slot.ask(work)
   }
 

@@ -59,9 +59,9 @@ const selectedRows = rows.filter(
     (!values.quick || ('quick' in row && row.quick === true)),
 )
 const selectedColumns = values.columns.split(',') as Column[]
-const unknown = selectedColumns.filter((column) => !columns.includes(column))
-if (unknown.length > 0) {
-  process.stderr.write(`faults: there is no column ${unknown.join()}\n${usage}`)
+const unknownColumns = selectedColumns.filter((column) => !columns.includes(column))
+if (unknownColumns.length > 0) {
+  process.stderr.write(`faults: there is no column ${unknownColumns.join()}\n${usage}`)
   process.exit(2)
 }
 const tally = new Tally()

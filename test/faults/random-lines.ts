@@ -33,8 +33,27 @@ const invalidNumbers: readonly ((correct: number) => string)[] = [
   ),
 ]
 
-const texts = ['GET /', '__proto__', '{"__proto__":{"held":-1}}', '\x1b[2J', '%s%n', '-', ' x', '']
-const codes = ['EAGAIN', 'EMFILE', 'ENFILE', 'EINVAL', 'EBADF', 'ECONNABORTED', 'E', 'eagain', '']
+const hostileTexts = [
+  'GET /',
+  '__proto__',
+  '{"__proto__":{"held":-1}}',
+  '\x1b[2J',
+  '%s%n',
+  '-',
+  ' x',
+  '',
+]
+const errnoNames = [
+  'EAGAIN',
+  'EMFILE',
+  'ENFILE',
+  'EINVAL',
+  'EBADF',
+  'ECONNABORTED',
+  'E',
+  'eagain',
+  '',
+]
 
 /** Line templates. `SEQ` is a sequence number, `N` a count, and `TEXT` any text. */
 const lineTemplates = [
@@ -72,8 +91,8 @@ export function randomLine(random: Random, seq: number, errorRate = 0.3): string
   return oneOf(random, lineTemplates)
     .replace('SEQ', () => number(seq))
     .replace(/\bN\b/, () => number(randomInt(random, 1, 3)))
-    .replace('TEXT', () => oneOf(random, texts))
-    .replace('CODE', () => oneOf(random, codes))
+    .replace('TEXT', () => oneOf(random, hostileTexts))
+    .replace('CODE', () => oneOf(random, errnoNames))
 }
 
 /** Random bytes as a latin1 string. Short strings are more likely. */

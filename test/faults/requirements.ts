@@ -7,7 +7,7 @@ import { noOtherUser } from '../process/another-user.js'
 import { findProgram } from '../process/peers.js'
 import { canCreateCgroups } from './cgroups.js'
 
-const checks = {
+const requirementChecks = {
   root: () => process.getuid?.() === 0,
   'kids of another user': () => noOtherUser === false,
   strace: () => findProgram('strace') !== undefined && canTrace(),
@@ -31,14 +31,14 @@ const checks = {
   'next pid': () => isWritable('/proc/sys/kernel/ns_last_pid'),
 } satisfies Record<string, () => boolean>
 
-export type Requirement = keyof typeof checks
+export type Requirement = keyof typeof requirementChecks
 
 const cache = new Map<Requirement, boolean>()
 
 /** Returns the requirements that this machine does not meet. */
 export function missingRequirements(needs: readonly Requirement[] = []): string[] {
   return needs.filter((need) => {
-    if (!cache.has(need)) cache.set(need, checks[need]())
+    if (!cache.has(need)) cache.set(need, requirementChecks[need]())
     return cache.get(need) === false
   })
 }

@@ -56,18 +56,21 @@ export interface LaunchOptions {
  * The parent's longest event loop stalls in milliseconds: `largest` in turns without a spawn, and
  * `spawning` in turns with one.
  */
-export interface Stalls {
+export interface EventLoopStalls {
   readonly largest: number
   readonly spawning: number
 }
 
-export type Status = ServerStatus & { readonly descriptors: number; readonly stalls: Stalls }
+export type Status = ServerStatus & {
+  readonly descriptors: number
+  readonly stalls: EventLoopStalls
+}
 
 /** The last message of a library server. `extra` lists the leaked file descriptors. */
 export interface FinalReport {
   readonly status: ServerStatus
   readonly extra: readonly string[]
-  readonly stalls: Stalls
+  readonly stalls: EventLoopStalls
 }
 
 export type RecordedEvent<Name extends keyof PreforkerEvents> = {

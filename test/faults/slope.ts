@@ -38,9 +38,9 @@ const minSigmasPerHalf = 2
  */
 export function estimateSlope(samples: readonly Sample[]): Slope {
   const means = blockMeans(samples)
-  const { perHour, error } = fit(means)
+  const { perHour, error } = fitLine(means)
   const half = Math.floor(means.length / 2)
-  const [first, secondHalf] = [fit(means.slice(0, half)), fit(means.slice(half))]
+  const [first, secondHalf] = [fitLine(means.slice(0, half)), fitLine(means.slice(half))]
   const inBoth = [first, secondHalf].every((each) => each.perHour > minSigmasPerHalf * each.error)
   return { perHour, error, secondHalf, grows: perHour > minSigmas * error && inBoth }
 }
@@ -54,7 +54,7 @@ function blockMeans(samples: readonly Sample[]): Sample[] {
   })
 }
 
-function fit(points: readonly Sample[]): LinearFit {
+function fitLine(points: readonly Sample[]): LinearFit {
   const [at, value] = [mean(points.map((each) => each.at)), mean(points.map((each) => each.value))]
   const spread = sum(points.map((each) => (each.at - at) ** 2))
   const slope = sum(points.map((each) => (each.at - at) * (each.value - value))) / spread

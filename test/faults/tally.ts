@@ -32,9 +32,9 @@ const countMeasurements: ReadonlySet<string> = new Set([
 
 export class Tally {
   /** The client outcomes, summed over all rows. */
-  readonly #connections: Record<string, number> = {}
+  readonly #countByOutcome: Record<string, number> = {}
   /** All values of each measurement. */
-  readonly #values = new Map<string, number[]>()
+  readonly #valuesByMeasurement = new Map<string, number[]>()
   readonly #cells: Cell[] = []
 
   skip(row: Row, column: Column, reason: string): void {
@@ -59,7 +59,7 @@ export class Tally {
     }
     for (const [what, count] of Object.entries(connections)) {
       const name = `connections ${what}`
-      this.#connections[name] = (this.#connections[name] ?? 0) + count
+      this.#countByOutcome[name] = (this.#countByOutcome[name] ?? 0) + count
     }
     // In the other columns, durations include the cost of a reload or of TLS.
     if (column !== 'plain') return
@@ -67,7 +67,7 @@ export class Tally {
       'run' in row && (row.suspendsParent || row.needs?.includes('strace'))
     for (const [name, value] of Object.entries(figures)) {
       if (hasArtificialStalls && name.startsWith('largest stall')) continue
-      this.#values.set(name, [...(this.#values.get(name) ?? []), value])
+      this.#valuesByMeasurement.set(name, [...(this.#valuesByMeasurement.get(name) ?? []), value])
     }
   }
 
@@ -132,8 +132,8 @@ export class Tally {
     for (const [letter, ...cells] of lines) {
       for (const [i, cell] of cells.entries()) figures[`${letter} ${tableHead[i + 1]}`] = cell
     }
-    Object.assign(figures, this.#connections)
-    for (const [name, values] of this.#values) {
+    Object.assign(figures, this.#countByOutcome)
+    for (const [name, values] of this.#valuesByMeasurement) {
       values.sort((a, b) => a - b)
       if (name === 'restarts') figures['kids that died of it, and were replaced'] = sum(values)
       else {

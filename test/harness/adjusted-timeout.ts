@@ -14,14 +14,14 @@ const sampleIntervalMs = 200
 const cpuCount = cpus().length
 let sampledAt = performance.now()
 let elapsedMs = 0
-let speed = 1
+let clockSpeed = 1
 
 /** The load-adjusted time. As with `performance.now()`, only differences are meaningful. */
 export function adjustedNow(): number {
   const since = performance.now() - sampledAt
-  if (since < sampleIntervalMs) return elapsedMs + since * speed
-  speed = Math.max(minSpeed, Math.min(1, cpuCount / runnableThreads()))
-  elapsedMs += since * speed
+  if (since < sampleIntervalMs) return elapsedMs + since * clockSpeed
+  clockSpeed = Math.max(minSpeed, Math.min(1, cpuCount / runnableThreads()))
+  elapsedMs += since * clockSpeed
   sampledAt += since
   return elapsedMs
 }

@@ -1,7 +1,7 @@
 /** Checks that must hold after any server has stopped. Each returns a message per violation. */
 
 import type { ServerStatus, StatusCounters } from 'preforkd'
-import { waitUntil, zombies } from './processes.js'
+import { listZombies, waitUntil } from './processes.js'
 import type { TestProcess } from './test-process.js'
 import { unexpectedWarnings } from './unexpected-warnings.js'
 
@@ -67,7 +67,7 @@ export function checkFinalStatus({ counters, kids, states }: ServerStatus): stri
  * children.
  */
 export function findUnreaped(parent: number, among?: readonly number[], timeoutMs?: number) {
-  return pollUntilEmpty(() => zombies(parent, among), timeoutMs)
+  return pollUntilEmpty(() => listZombies(parent, among), timeoutMs)
 }
 
 /** The processes that outlive a server. */

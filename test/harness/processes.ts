@@ -56,7 +56,7 @@ export function isAlive(pid: number): boolean {
 /**
  * The zombie children of `parent`. `among` limits the search if it has children that do not matter.
  */
-export function zombies(parent = process.pid, among: readonly number[] = allPids()): string[] {
+export function listZombies(parent = process.pid, among: readonly number[] = allPids()): string[] {
   return among.flatMap((pid) => {
     const found = readProcStat(pid)
     return found?.state === 'Z' && found.parent === parent ? `${pid} ${found.name} is a zombie` : []

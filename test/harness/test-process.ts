@@ -51,9 +51,9 @@ export interface ReadyLogLine extends LogLine {
 const readyLine = /^ready: /
 
 /** These are killed when this process exits. The kernel then kills the kids of such a parent. */
-const running = new Set<ChildProcess>()
+const runningProcesses = new Set<ChildProcess>()
 process.once('exit', () => {
-  for (const each of running) each.kill('SIGKILL')
+  for (const each of runningProcesses) each.kill('SIGKILL')
 })
 
 export class TestProcess {
@@ -67,9 +67,9 @@ export class TestProcess {
    */
   readonly ended: Promise<ExitStatus>
   /** A marker in the environment, by which all descendants can be found. */
-  readonly #mark = randomUUID()
+  readonly #envMarker = randomUUID()
   readonly #timeoutMs: number | undefined
-  readonly #parsed = { upTo: 0, lines: [] as LogLine[] }
+  readonly #parsedLog = { upTo: 0, lines: [] as LogLine[] }
   #isOutputClosed = false
 
   /** The first argument is the whole command line. */
@@ -80,16 +80,16 @@ export class TestProcess {
     for (const [childFd, ownFd] of Object.entries(inherits)) stdio[Number(childFd)] = ownFd
     // Gaps in the fd numbers are closed in the child.
     for (let fd = 0; fd < stdio.length; fd++) stdio[fd] ??= 'ignore'
-    const fullEnv = { PATH: process.env.PATH, ...env, PREFORKD_TEST_RUN: this.#mark }
+    const fullEnv = { PATH: process.env.PATH, ...env, PREFORKD_TEST_RUN: this.#envMarker }
     this.process = spawn(first, rest, { stdio, env: fullEnv, cwd, uid, gid: uid })
-    running.add(this.process)
+    runningProcesses.add(this.process)
     for (const name of ['stdout', 'stderr'] as const) {
       this.process[name]?.setEncoding('utf8').on('data', (text) => {
         this[name] += text
       })
     }
     this.process.once('exit', (code, signal) => {
-      running.delete(this.process)
+      runningProcesses.delete(this.process)
       this.exit = signal ?? code
     })
     this.ended = new Promise((resolve, reject) => {
@@ -116,25 +116,29 @@ export class TestProcess {
 
   /** The parsed log so far. Lines that are not JSON are skipped. */
   get log(): LogLine[] {
-    return [...this.#records()]
+    return [...this.#logRecords()]
   }
 
   /** The log messages that match. */
   lines(pattern: RegExp): string[] {
-    return this.#matching(pattern).map(({ msg }) => msg)
+    return this.#matchingLogLines(pattern).map(({ msg }) => msg)
   }
 
   /** Waits until `count` log lines match. Returns the last of them. */
   async logged(pattern: RegExp, count = 1, timeoutMs?: number): Promise<LogLine> {
-    const found = () => this.#matching(pattern)[count - 1]
-    await this.#until(() => found() !== undefined, `${count} log lines like ${pattern}`, timeoutMs)
+    const found = () => this.#matchingLogLines(pattern)[count - 1]
+    await this.#pollUntil(
+      () => found() !== undefined,
+      `${count} log lines like ${pattern}`,
+      timeoutMs,
+    )
     return found() as LogLine
   }
 
   /** For a program without a JSON log: waits until `text` has been printed `count` times. */
   waitForOutput(text: string, count = 1): Promise<void> {
     const condition = () => `${this.stdout}${this.stderr}`.split(text).length > count
-    return this.#until(condition, `${count} times '${text}'`)
+    return this.#pollUntil(condition, `${count} times '${text}'`)
   }
 
   /** Waits for the `ready` log line, when all initial kids are up. */
@@ -145,12 +149,14 @@ export class TestProcess {
   /** For a program that logs no `ready` line: waits until it accepts connections. */
   waitUntilListening(target: Endpoint | number | string): Promise<void> {
     const endpoint = resolveEndpoint(target)
-    return this.#until(() => isListening(endpoint), `a listener at ${JSON.stringify(endpoint)}`)
+    return this.#pollUntil(() => isListening(endpoint), `a listener at ${JSON.stringify(endpoint)}`)
   }
 
   /** A listener's address, from the first `ready` log line. */
   address(listener = 0): Endpoint {
-    const ready = this.#records().find(({ msg }) => readyLine.test(msg)) as ReadyLogLine | undefined
+    const ready = this.#logRecords().find(({ msg }) => readyLine.test(msg)) as
+      | ReadyLogLine
+      | undefined
     return resolveEndpoint(ready?.addresses[listener] ?? '')
   }
 
@@ -169,7 +175,7 @@ export class TestProcess {
    * reparented.
    */
   livePids(): number[] {
-    return pidsWithEnv(`PREFORKD_TEST_RUN=${this.#mark}`)
+    return pidsWithEnv(`PREFORKD_TEST_RUN=${this.#envMarker}`)
   }
 
   /** Kills all those processes, whatever the test's result. */
@@ -186,7 +192,7 @@ export class TestProcess {
    * Polls for a condition, and rejects as soon as the output has closed. The error includes the
    * last output, which explains a timeout best.
    */
-  async #until(
+  async #pollUntil(
     condition: () => boolean | Promise<boolean>,
     what: string,
     timeoutMs = this.#timeoutMs,
@@ -202,17 +208,17 @@ export class TestProcess {
     })
   }
 
-  #matching(pattern: RegExp): LogLine[] {
-    return this.#records().filter(({ msg }) => pattern.test(msg))
+  #matchingLogLines(pattern: RegExp): LogLine[] {
+    return this.#logRecords().filter(({ msg }) => pattern.test(msg))
   }
 
   /** Parses each line only once, because a long run has millions. */
-  #records(): readonly LogLine[] {
+  #logRecords(): readonly LogLine[] {
     const upTo = this.stderr.lastIndexOf('\n') + 1
-    for (const line of this.stderr.slice(this.#parsed.upTo, upTo).split('\n')) {
-      if (line.startsWith('{') && line.endsWith('}')) this.#parsed.lines.push(JSON.parse(line))
+    for (const line of this.stderr.slice(this.#parsedLog.upTo, upTo).split('\n')) {
+      if (line.startsWith('{') && line.endsWith('}')) this.#parsedLog.lines.push(JSON.parse(line))
     }
-    this.#parsed.upTo = upTo
-    return this.#parsed.lines
+    this.#parsedLog.upTo = upTo
+    return this.#parsedLog.lines
   }
 }

@@ -89,7 +89,7 @@ export class TestServer {
   readonly #events: { name: string; at: number; payload: object }[] = []
   readonly #clients: Client[] = []
   readonly #expectations: Expectations
-  readonly #descriptors = listOpenFds()
+  readonly #initialFds = listOpenFds()
   readonly #warnings: Error[] = []
   readonly #onWarning = (warning: Error) => {
     // Another test file in this process may use node:test's mock timers.
@@ -220,10 +220,10 @@ export class TestServer {
     t.strictSame(await findUnreaped(process.pid), [], 'no zombie is left')
     t.equal(this.seen('order').length, counters.orders, 'every order was emitted exactly once')
     // The fds of clients and of kids' output close shortly after they end.
-    const extra = () => listOpenFds().length - this.#descriptors.length
+    const extra = () => listOpenFds().length - this.#initialFds.length
     await waitUntil(() => extra() <= 0, 'descriptors to be closed').catch(() => {})
     // There may be fewer than before, if fds of earlier tests closed only now.
-    if (extra() > 0) t.strictSame(listOpenFds(), this.#descriptors, 'no file descriptor has leaked')
+    if (extra() > 0) t.strictSame(listOpenFds(), this.#initialFds, 'no file descriptor has leaked')
     for (const { address } of listeners) {
       if (address.startsWith('unix:'))
         t.notOk(existsSync(address.slice(5)), 'no socket file is left')

@@ -41,7 +41,7 @@ export function forEveryCopy(work: (copy: string) => Promise<void>): Promise<voi
   return forEachInCopies(copies, work)
 }
 
-let runs = 0
+let runCount = 0
 
 /**
  * Runs a command and returns its first failure: a failed assertion, a hang or a non-zero exit. It
@@ -54,7 +54,7 @@ function runAndGetFailure(
   onLine?: (line: string) => void,
 ): Promise<string | undefined> {
   // Mark the processes through PATH, the only variable that tests pass on to their servers.
-  const mark = `:/nowhere/${process.pid}/${++runs}/`
+  const mark = `:/nowhere/${process.pid}/${++runCount}/`
   const env = { ...process.env, ...extraEnv, PATH: process.env.PATH + mark, TAP_TIMEOUT: '1200' }
   const child = spawn(command, args, { cwd: copy, env, stdio: ['ignore', 'pipe', 'ignore'] })
   const killProcesses = () => killAll(pidsWithEnv(mark))
@@ -97,5 +97,10 @@ export async function runTests(
   const pattern = (title: string) => title.replace(/\\[\\#]|[^\w ]/g, '.')
   const levels = titles.map((level) => `/^(${level.map(pattern).join('|')})$/`)
   const env = { ONE_BY_ONE: '1', ...(levels.length > 0 && { TAP_GREP: levels.join('\n') }) }
-  return runAndGetFailure(copy, commandFor(await compile(`${file}.${++runs}`, [file])), env, onLine)
+  return runAndGetFailure(
+    copy,
+    commandFor(await compile(`${file}.${++runCount}`, [file])),
+    env,
+    onLine,
+  )
 }

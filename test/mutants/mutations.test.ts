@@ -51,14 +51,14 @@ for (const [reason, source, kind] of equivalentMutants) {
   })
 }
 
-const probes: readonly [kind: string, body: string, ...differsAt: number[]][] = [
+const probeCases: readonly [kind: string, body: string, ...differsAt: number[]][] = [
   ['leave out a branch', 'if (n === 1) return 7', 1],
   ['leave out a branch', 'const all = []; if (all.push(n) > 1) return; return all.length', 0, 1, 2],
   ['move a limit by one', 'return n < 2', 2],
   ['leave out a part of a condition', 'return n > 0 && n < 2', 2],
 ]
 
-for (const [kind, body, ...differsAt] of probes) {
+for (const [kind, body, ...differsAt] of probeCases) {
   t.test(
     `mutations: the probe for "${kind}" in { ${body} } keeps the behavior, and fires only where the mutant differs`,
     async (t) => {

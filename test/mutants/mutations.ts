@@ -19,13 +19,13 @@ export interface Mutation extends Edit {
   readonly probe: Edit
 }
 
-const token = ts.SyntaxKind
+const syntaxKind = ts.SyntaxKind
 
 const boundaryOperators = new Map([
-  [token.LessThanToken, '<='],
-  [token.LessThanEqualsToken, '<'],
-  [token.GreaterThanToken, '>='],
-  [token.GreaterThanEqualsToken, '>'],
+  [syntaxKind.LessThanToken, '<='],
+  [syntaxKind.LessThanEqualsToken, '<'],
+  [syntaxKind.GreaterThanToken, '>='],
+  [syntaxKind.GreaterThanEqualsToken, '>'],
 ])
 
 /**
@@ -98,9 +98,9 @@ function mutationsOfNode(node: ts.Node): Change[] {
       return [['move a limit by one', operatorToken, other, edit(node, `$compare(${words})`)]]
     }
     const { kind } = operatorToken
-    if (kind !== token.AmpersandAmpersandToken && kind !== token.BarBarToken) return []
+    if (kind !== syntaxKind.AmpersandAmpersandToken && kind !== syntaxKind.BarBarToken) return []
     return [left, right].map((side) => {
-      const decides = probeWhen(side === left ? right : left, kind === token.BarBarToken)
+      const decides = probeWhen(side === left ? right : left, kind === syntaxKind.BarBarToken)
       return ['leave out a part of a condition', node, side.getText(), decides]
     })
   }
@@ -121,9 +121,9 @@ function mutationsOfNode(node: ts.Node): Change[] {
     const text = second.getText()
     return [['return early', second, `return\n${text}`, edit(second, `$tell();${text}`)]]
   }
-  const isFlag = node.kind === token.TrueKeyword || node.kind === token.FalseKeyword
+  const isFlag = node.kind === syntaxKind.TrueKeyword || node.kind === syntaxKind.FalseKeyword
   if (isFlag && !ts.isLiteralTypeNode(node.parent)) {
-    return [['turn a flag', node, String(node.kind !== token.TrueKeyword), probeWhen(node)]]
+    return [['turn a flag', node, String(node.kind !== syntaxKind.TrueKeyword), probeWhen(node)]]
   }
   return []
 }

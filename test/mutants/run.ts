@@ -53,14 +53,14 @@ const { values } = parseArgs({
     only: { type: 'string', default: 'src/' },
   },
 })
-const chosen = chooseMutations(Number(values.seed), Number(values.count), values.only)
-console.log(`${chosen.length} breaks by seed ${values.seed}`)
+const chosenMutations = chooseMutations(Number(values.seed), Number(values.count), values.only)
+console.log(`${chosenMutations.length} breaks by seed ${values.seed}`)
 
 const abbreviate = (text: string) => text.replace(/\s+/g, ' ').slice(0, 100)
 const survivors: string[] = []
-const coveringTestsByFile = await findCoveringTests(chosen)
+const coveringTestsByFile = await findCoveringTests(chosenMutations)
 
-await forEachInCopies(chosen, async (each, copy) => {
+await forEachInCopies(chosenMutations, async (each, copy) => {
   const { file, line, kind, before, text } = each
   const description = `${file}:${line} ${kind}: ${abbreviate(before)} → ${abbreviate(text)}`
   const reaching = coveringTestsByFile.get(file) ?? []
@@ -74,12 +74,12 @@ await forEachInCopies(chosen, async (each, copy) => {
   console.log(`         ${abbreviate(killedBy === undefined ? reached : `by ${killedBy}`)}`)
 })
 console.log(
-  `${chosen.length - survivors.length} of ${chosen.length} breaks found, seed ${values.seed}`,
+  `${chosenMutations.length - survivors.length} of ${chosenMutations.length} breaks found, seed ${values.seed}`,
 )
 for (const each of survivors) console.log(each)
 writeResult({
   name: 'mutants',
   command: `npm run mutants -- --seed ${values.seed}`,
-  figures: { breaks: chosen.length, found: chosen.length - survivors.length },
+  figures: { breaks: chosenMutations.length, found: chosenMutations.length - survivors.length },
 })
 if (survivors.length > 0) process.exitCode = 1

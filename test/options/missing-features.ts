@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { isOption } from '../../src/options/registry.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const page = readFileSync(`${root}docs/options.md`, 'utf8')
+const optionsPage = readFileSync(`${root}docs/options.md`, 'utf8')
 
 /** Whether every feature that design.md lists is present. */
 export const hasAllFeatures = [
@@ -17,7 +17,9 @@ export const hasAllFeatures = [
 
 /** The options that the manual lists but that are not registered. */
 const missingOptions = new Set(
-  [...page.matchAll(/^\| `(\w+)[:`]/gm)].flatMap(([, name = '']) => (isOption(name) ? [] : [name])),
+  [...optionsPage.matchAll(/^\| `(\w+)[:`]/gm)].flatMap(([, name = '']) =>
+    isOption(name) ? [] : [name],
+  ),
 )
 
 /** Whether these options need a missing feature. */

@@ -44,7 +44,7 @@ const computedDefaults: Partial<Options> = {
   given: ['handler'],
   keepAliveGiven: false,
 }
-const unset: readonly OptionName[] = [
+const optionsWithoutDefault: readonly OptionName[] = [
   ...(['reloadStep', 'maxOrders', 'overloadReply', 'firstByteTimeout', 'headersTimeout'] as const),
   ...([
     'requestTimeout',
@@ -61,7 +61,7 @@ t.test('parseOptions: the defaults match the manual', async (t) => {
   const options: Record<string, unknown> = { ...parseOptions({ handler: 'h.js' }) }
   const documented = optionNames.filter((name) => name in options && !(name in computedDefaults))
   const expected = documented.map((name) => {
-    const text = unset.includes(name) ? '' : defaultText(name)
+    const text = optionsWithoutDefault.includes(name) ? '' : defaultText(name)
     return [name, text === '' ? undefined : getOptionRow(name).kind.read(text, name)]
   })
   // The server has these options even without their features.

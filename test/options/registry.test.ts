@@ -18,13 +18,13 @@ import {
   optionNames,
   textOptionNames,
 } from '../../src/options/registry.js'
-import type { Reader } from '../../src/options/row.js'
+import type { OptionConsumer } from '../../src/options/row.js'
 import { hasAllFeatures } from './missing-features.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The source folders of each reader. */
-const readerFolders: Readonly<Record<Reader, readonly string[]>> = {
+const readerFolders: Readonly<Record<OptionConsumer, readonly string[]>> = {
   parent: ['parent', 'system', 'features'],
   core: ['core'],
   kid: ['kid', 'features'],

@@ -7,12 +7,19 @@ import { checkOption } from '../../src/options/parse.js'
 import { optionNames } from '../../src/options/registry.js'
 import { usageErrorOf } from './usage-error.js'
 
-const values = [Object.create(null), [Object.create(null)], Symbol('x'), [Symbol('x')], 1n, null]
+const wrongTypeValues = [
+  Object.create(null),
+  [Object.create(null)],
+  Symbol('x'),
+  [Symbol('x')],
+  1n,
+  null,
+]
 
 t.test('options: none throws a TypeError for a value of the wrong type', async (t) => {
   for (const name of optionNames) {
     const check = (value: unknown) => usageErrorOf(() => checkOption(name, value, name))
-    t.doesNotThrow(() => values.map(check), name)
+    t.doesNotThrow(() => wrongTypeValues.map(check), name)
   }
 })
 

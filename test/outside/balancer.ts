@@ -22,7 +22,7 @@ const configPath = '/run/balancer/conf'
 
 export class Balancer {
   #program: TestProcess | undefined
-  #loads = 0
+  #configLoadCount = 0
 
   constructor(
     readonly name: BalancerName,
@@ -41,7 +41,7 @@ export class Balancer {
   }
 
   async start(): Promise<void> {
-    this.#loads++
+    this.#configLoadCount++
     if (this.name === 'haproxy') {
       this.#program = startAt('balancer', ['haproxy', '-W', '-db', '-f', configPath])
       await this.#program.waitForOutput('Loading success')
@@ -55,7 +55,7 @@ export class Balancer {
   /** Reloads HAProxy's configuration. */
   async reload(): Promise<void> {
     this.#program?.signal('SIGUSR2')
-    await this.#program?.waitForOutput('Loading success', ++this.#loads)
+    await this.#program?.waitForOutput('Loading success', ++this.#configLoadCount)
   }
 
   /**

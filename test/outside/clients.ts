@@ -49,7 +49,7 @@ export class LoadClients {
   /** The current target addresses. */
   targets: readonly Endpoint[]
   readonly #plan: LoadPlan
-  readonly #idle = new Map<Endpoint, Connection[]>()
+  readonly #idleConnections = new Map<Endpoint, Connection[]>()
   readonly #timer: NodeJS.Timeout
 
   constructor(plan: LoadPlan) {
@@ -79,8 +79,8 @@ export class LoadClients {
   async #send(entry: Entry<RequestInfo>, address: Endpoint): Promise<void> {
     const { data } = entry
     const { keepAlive } = this.#plan
-    const idle = this.#idle.get(address) ?? []
-    this.#idle.set(address, idle)
+    const idle = this.#idleConnections.get(address) ?? []
+    this.#idleConnections.set(address, idle)
     // Reuse connections in FIFO order, so that none is idle long enough for the server to close it.
     let connection = idle.shift()
     while (connection?.isReusable === false) connection = idle.shift()
@@ -138,7 +138,8 @@ export class LoadClients {
     clearInterval(this.#timer)
     const isOpen = () => this.ledger.entries.some(({ outcome }) => outcome === undefined)
     await waitUntil(() => !isOpen(), 'the last answers', 2 * requestTimeoutMs)
-    for (const connection of [...this.#idle.values()].flat()) await connection.disconnect()
-    this.#idle.clear()
+    for (const connection of [...this.#idleConnections.values()].flat())
+      await connection.disconnect()
+    this.#idleConnections.clear()
   }
 }

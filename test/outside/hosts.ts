@@ -35,7 +35,7 @@ async function waitUntilServing(host: Host, { balancer, clients }: TestBed, rele
 /** If each request blocks this long, two kids cannot serve their third of the load. */
 const overloadBlockMs = 80
 
-const definitions: readonly HostScenario[] = [
+const scenarioDefinitions: readonly HostScenario[] = [
   {
     name: 'reload',
     title: 'a rolling deploy to all hosts, by reload',
@@ -213,7 +213,7 @@ function toScenario(
   }
 }
 
-export const hostScenarios: readonly Scenario[] = definitions.flatMap((definition) =>
+export const hostScenarios: readonly Scenario[] = scenarioDefinitions.flatMap((definition) =>
   (definition.alsoBehindNginx ? (['haproxy', 'nginx'] as const) : (['haproxy'] as const)).flatMap(
     (balancer) =>
       (['preforkd', 'cluster'] as const).map((servers) =>

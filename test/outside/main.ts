@@ -19,15 +19,15 @@ const options = {
   help: { type: 'boolean', default: false },
 } as const
 const { values, positionals: words } = parseArgs({ allowPositionals: true, options })
-const selected = scenarios.filter(
+const selectedScenarios = scenarios.filter(
   ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
 )
-if (values.help || selected.length === 0) {
+if (values.help || selectedScenarios.length === 0) {
   process.stderr.write(usage)
   process.exit(2)
 }
 console.log(`${describeMachine()}\n${values.rate} requests a second, every third a POST`)
-for (const scenario of selected) {
+for (const scenario of selectedScenarios) {
   const skipReason = scenarioSkipReason(scenario)
   if (skipReason !== false) {
     console.log(`${scenario.name}: skipped: ${skipReason}`)

@@ -37,11 +37,11 @@ void test('examples/kubernetes: the manifests have consistent values', async (t)
   t.strictSame(manifestOf('ServiceMonitor').spec.selector.matchLabels, matchLabels)
 })
 
-const installed = await modelOf(manifestOf('Deployment')).then(
+const areModelsInstalled = await modelOf(manifestOf('Deployment')).then(
   () => true,
   () => false,
 )
-const skip = !installed && 'kubernetes-models not installed'
+const skip = !areModelsInstalled && 'kubernetes-models not installed'
 
 void test('examples/kubernetes: the manifests match the Kubernetes API schema', {
   skip,

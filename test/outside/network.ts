@@ -14,11 +14,11 @@ const addresses = {
   three: '192.0.2.13',
 } as const
 
-export type Location = keyof typeof addresses
-export type HostName = Exclude<Location, 'balancer'>
+export type NetworkLocation = keyof typeof addresses
+export type HostName = Exclude<NetworkLocation, 'balancer'>
 
 /** The client address for a port at a location. */
-export function addressAt(location: Location, port: number) {
+export function addressAt(location: NetworkLocation, port: number) {
   return { kind: 'tcp', name: location, host: addresses[location], port } as const
 }
 
@@ -41,11 +41,11 @@ export function createNetwork(): void {
 }
 
 /** Connects or disconnects a location's link. Packets are dropped while it is down. */
-export function setLinkUp(location: Location, isUp: boolean): void {
+export function setLinkUp(location: NetworkLocation, isUp: boolean): void {
   ip('link', 'set', location, isUp ? 'up' : 'down')
 }
 
 /** Starts a program in a location's namespace. `ip` execs it, so the pid is the program's. */
-export function startAt(location: Location, args: readonly string[], env = {}): TestProcess {
+export function startAt(location: NetworkLocation, args: readonly string[], env = {}): TestProcess {
   return new TestProcess(['ip', 'netns', 'exec', location, ...args], { env, timeoutMs: 60_000 })
 }

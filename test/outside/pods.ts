@@ -17,13 +17,13 @@ const [{ readinessProbe }] = containers
 const deregistrationDelayMs = 1_000
 
 /** The HTTP status of a pod's readiness probe; 0 if there is no response. */
-async function probe({ name }: Host): Promise<number> {
+async function probeReadiness({ name }: Host): Promise<number> {
   return (await sendRequest(addressAt(name, 8001), { path: readinessProbe.httpGet.path })).status
 }
 
 async function start(pod: Host): Promise<void> {
   await pod.start()
-  const status = await probe(pod)
+  const status = await probeReadiness(pod)
   if (status !== 200) throw new Error(`the probe of a pod that is ready got ${status}`)
 }
 
@@ -38,8 +38,8 @@ async function replace(oldPod: Host, newPod: Host, clients: LoadClients): Promis
   const deregistered = delay(deregistrationDelayMs).then(() => {
     clients.targets = [newPod.address]
   })
-  let status = await probe(oldPod)
-  while (status === 200) status = await probe(oldPod)
+  let status = await probeReadiness(oldPod)
+  while (status === 200) status = await probeReadiness(oldPod)
   if (status !== 503) throw new Error(`the probe of a pod that drains got ${status}`)
   await deregistered
   const code = await ended

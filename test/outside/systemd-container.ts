@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { childPids, readProcStat, waitUntil } from '../harness/processes.js'
 
-const run = promisify(execFile)
+const execFileAsync = promisify(execFile)
 
 const unshareFlags = ['--mount', '--pid', '--uts', '--ipc', '--fork', '--kill-child']
 /** systemd must be alone in the cgroup that it manages, and must not see any other. */
@@ -19,17 +19,17 @@ const enterScript =
 
 export class SystemdContainer {
   readonly name = 'service'
-  readonly #group: string
+  readonly #cgroupPath: string
   readonly #process: ChildProcess
-  #systemd = 0
+  #systemdPid = 0
 
   /** Mounts only under /run, which is private to the scenario. */
   constructor(tree: string) {
     for (const mountPoint of ['/run/boot', '/run/cgroup']) mkdirSync(mountPoint)
     execFileSync('mount', ['-t', 'cgroup2', 'cgroup2', '/run/cgroup'])
-    this.#group = `/run/cgroup/preforkd-systemd-${Date.now()}`
-    mkdirSync(this.#group)
-    const words = [this.#group, tree, '/run/boot', process.cwd(), process.execPath]
+    this.#cgroupPath = `/run/cgroup/preforkd-systemd-${Date.now()}`
+    mkdirSync(this.#cgroupPath)
+    const words = [this.#cgroupPath, tree, '/run/boot', process.cwd(), process.execPath]
     this.#process = spawn('unshare', [...unshareFlags, 'sh', '-c', enterScript, 'sh', ...words], {
       stdio: ['ignore', 'ignore', 'inherit'],
     })
@@ -41,8 +41,8 @@ export class SystemdContainer {
     // systemd.
     const isSystemd = () => {
       if (this.#process.exitCode !== null) throw new Error('the tree does not boot')
-      this.#systemd = first() ?? 0
-      return readProcStat(this.#systemd)?.name === 'systemd'
+      this.#systemdPid = first() ?? 0
+      return readProcStat(this.#systemdPid)?.name === 'systemd'
     }
     await waitUntil(isSystemd, 'systemd to be process 1')
     // The state is "degraded" if some unit of the tree cannot run in namespaces.
@@ -53,8 +53,8 @@ export class SystemdContainer {
 
   /** Runs a command in the container and returns its stdout. Throws if it fails. */
   async exec(...words: string[]): Promise<string> {
-    const target = ['--all', '--target', String(this.#systemd), '--', ...words]
-    return (await run('nsenter', target, { timeout: 100_000 })).stdout.trim()
+    const target = ['--all', '--target', String(this.#systemdPid), '--', ...words]
+    return (await execFileAsync('nsenter', target, { timeout: 100_000 })).stdout.trim()
   }
 
   /** Like `exec`, but also returns the stdout of a command that fails. */
@@ -70,26 +70,26 @@ export class SystemdContainer {
   /** Adds a drop-in file with settings for the service. */
   async addDropIn(name: string, settings: string): Promise<void> {
     const folder = '/etc/systemd/system/preforkd.service.d'
-    mkdirSync(`/proc/${this.#systemd}/root${folder}`, { recursive: true })
+    mkdirSync(`/proc/${this.#systemdPid}/root${folder}`, { recursive: true })
     this.write(join(folder, `${name}.conf`), `[Service]\n${settings}\n`)
     await this.exec('systemctl', 'daemon-reload')
   }
 
   /** Writes a file in the container. */
   write(path: string, text: string): void {
-    writeFileSync(`/proc/${this.#systemd}/root${path}`, text)
+    writeFileSync(`/proc/${this.#systemdPid}/root${path}`, text)
   }
 
   /** The numbers of the requests that the service's handlers have started. */
   startedRequests(): number[] {
-    const path = `/proc/${this.#systemd}/root/var/lib/private/ledger/begun`
+    const path = `/proc/${this.#systemdPid}/root/var/lib/private/ledger/begun`
     return readFileSync(path, 'latin1').split('\n').filter(Boolean).map(Number)
   }
 
   /** The pids of the service's processes, as seen from outside the container. */
   pids(): number[] {
     try {
-      const path = join(this.#group, 'system.slice/preforkd.service/cgroup.procs')
+      const path = join(this.#cgroupPath, 'system.slice/preforkd.service/cgroup.procs')
       return readFileSync(path, 'latin1').split('\n').filter(Boolean).map(Number)
     } catch {
       return []
@@ -102,7 +102,7 @@ export class SystemdContainer {
       this.#process.kill('SIGKILL')
       await exit
     }
-    await waitUntil(() => removeCgroup(this.#group), 'the control groups to be empty')
+    await waitUntil(() => removeCgroup(this.#cgroupPath), 'the control groups to be empty')
   }
 }
 

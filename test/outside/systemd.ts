@@ -109,7 +109,7 @@ function hardeningSettings(): string {
   return lines
 }
 
-const definitions: readonly SystemdScenario[] = [
+const scenarioDefinitions: readonly SystemdScenario[] = [
   {
     name: 'activation',
     title: 'the first clients start the service',
@@ -225,7 +225,7 @@ const definitions: readonly SystemdScenario[] = [
 const loadSettings = `Environment=PREFORKD_KIDS=3 PREFORKD_SLOTS=16 HOST_FOLDER=/var/lib/ledger
 StateDirectory=ledger`
 
-export const systemdScenarios: readonly Scenario[] = definitions.map((definition) => ({
+export const systemdScenarios: readonly Scenario[] = scenarioDefinitions.map((definition) => ({
   name: `systemd/${definition.name}`,
   title: definition.title,
   needs: ['nsenter', 'apt-get', 'dpkg-deb'],

@@ -30,38 +30,40 @@ const tempDir = mkdtempSync(join(tmpdir(), 'preforkd-'))
 t.teardown(() => rmSync(tempDir, { recursive: true }))
 
 // Skip the scripts, which would build the binaries for every platform (npm run prebuilds).
-const pack = ['pack', '--ignore-scripts', '--json', '--pack-destination', tempDir]
-const [packed] = JSON.parse(execFileSync('npm', pack, { cwd: root, encoding: 'utf8' }))
-const files = new Set<string>(packed.files.map((file: { path: string }) => file.path))
+const npmPackArgs = ['pack', '--ignore-scripts', '--json', '--pack-destination', tempDir]
+const [packed] = JSON.parse(execFileSync('npm', npmPackArgs, { cwd: root, encoding: 'utf8' }))
+const packedFiles = new Set<string>(packed.files.map((file: { path: string }) => file.path))
 const tarball = join(tempDir, packed.filename)
 execFileSync('tar', ['-xf', tarball, '-C', tempDir])
-const unpacked = join(tempDir, 'package')
+const unpackedDir = join(tempDir, 'package')
 // The pack script, which was skipped above, would do this.
-removePrivateTypes(unpacked)
+removePrivateTypes(unpackedDir)
 symlinkSync(join(root, 'node_modules'), join(tempDir, 'node_modules'))
 
 t.test('package: runs no scripts on install', async (t) => {
-  const { scripts } = JSON.parse(readFileSync(join(unpacked, 'package.json'), 'utf8'))
+  const { scripts } = JSON.parse(readFileSync(join(unpackedDir, 'package.json'), 'utf8'))
   for (const name of ['preinstall', 'install', 'postinstall']) t.notOk(scripts[name], name)
   // Package managers build a top-level binding.gyp even without an install script.
-  t.notOk(files.has('binding.gyp'))
+  t.notOk(packedFiles.has('binding.gyp'))
 })
 
 t.test('package: contains only the expected files', async (t) => {
   const expectedFiles =
     /^(dist\/(.+\.(js|d\.ts)|(parent|kid|tools)\.cjs|LICENSES\.txt)|prebuilds\/.+|docs\/(page\.png|overload\.svg|(dev\/)?[\w-]+\.md)|examples\/.+|src\/native\/(binding\.gyp|[\w-]+\.[ch])|src\/features\/admin\/page\.html|src\/tools\/herd\/lab\/native\/herd\.c|[A-Z]+(\.md)?|package\.json)$/
-  t.same([...files].filter((file) => !expectedFiles.test(file)).join('\n'), '')
+  t.same([...packedFiles].filter((file) => !expectedFiles.test(file)).join('\n'), '')
 })
 
 t.test('package: all relative links in its docs point to files that it contains', async (t) => {
   const dangling: string[] = []
-  for (const page of files) {
+  for (const page of packedFiles) {
     if (!page.endsWith('.md')) continue
-    for (const [, to = ''] of readFileSync(join(unpacked, page), 'utf8').matchAll(
+    for (const [, to = ''] of readFileSync(join(unpackedDir, page), 'utf8').matchAll(
       /\]\(([^)#\s]+)/g,
     )) {
       const target = posix.join(dirname(page), to).replace(/\/$/, '')
-      const exists = [...files].some((file) => file === target || file.startsWith(`${target}/`))
+      const exists = [...packedFiles].some(
+        (file) => file === target || file.startsWith(`${target}/`),
+      )
       if (!to.includes(':') && !exists) dangling.push(`${page}: ${to}`)
     }
   }
@@ -69,7 +71,7 @@ t.test('package: all relative links in its docs point to files that it contains'
 })
 
 t.test('package: publint and attw report no problems', async (t) => {
-  t.same(await lintPackage(tarball, unpacked), [])
+  t.same(await lintPackage(tarball, unpackedDir), [])
 })
 
 /** Declarations for the names that code samples in the docs use without defining them. */
@@ -84,14 +86,14 @@ declare global {
 `
 
 t.test('package: the code samples in its docs type-check against its declarations', async (t) => {
-  const folder = join(unpacked, 'programs')
+  const folder = join(unpackedDir, 'programs')
   mkdirSync(folder)
   const programs = [join(folder, 'assumed.d.ts')]
   writeFileSync(programs[0] as string, ambientDeclarations)
-  for (const page of files) {
+  for (const page of packedFiles) {
     if (!page.endsWith('.md')) continue
     const code = /```[jt]s\n(.*?)```/gs
-    for (const [, program = ''] of readFileSync(join(unpacked, page), 'utf8').matchAll(code)) {
+    for (const [, program = ''] of readFileSync(join(unpackedDir, page), 'utf8').matchAll(code)) {
       const file = join(folder, `${page.replace(/\W/g, '-')}-${programs.length}.mts`)
       writeFileSync(file, program)
       programs.push(file)
@@ -119,7 +121,7 @@ t.test("package: the README's first example serves a client", async (t) => {
   // Put the binaries where npm run prebuilds would.
   const native = `package/prebuilds/${process.platform}-${process.arch}`
   cpSync(join(root, 'src/native/build/Release'), join(tempDir, native), { recursive: true })
-  const readme = readFileSync(join(unpacked, 'README.md'), 'utf8')
+  const readme = readFileSync(join(unpackedDir, 'README.md'), 'utf8')
   const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
   writeFileSync(join(tempDir, 'h.mjs'), example)
 
@@ -140,7 +142,7 @@ t.test(
   async (t) => {
     const app = join(tempDir, 'app')
     mkdirSync(join(app, 'node_modules'), { recursive: true })
-    symlinkSync(unpacked, join(app, 'node_modules/preforkd'))
+    symlinkSync(unpackedDir, join(app, 'node_modules/preforkd'))
     writeFileSync(join(app, 'package.json'), '{ "name": "app" }')
     const program = join(app, 'bundled.mjs')
     writeFileSync(

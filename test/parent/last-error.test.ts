@@ -16,14 +16,20 @@ function lastErrorIn(lines: readonly (string | number)[]): string | undefined {
 }
 
 const stack = ['    at main (/app/a.js:3:9) {', "  code: 'E_FAILED',", '  [cause]: Error: b', '}']
-const uncaught = ['/app/a.js:3', "throw failed('x')", '^']
-const record = (fields: object): string => `> ${JSON.stringify(fields)}`
+const uncaughtErrorLines = ['/app/a.js:3', "throw failed('x')", '^']
+const jsonLogLine = (fields: object): string => `> ${JSON.stringify(fields)}`
 
 const cases: Record<string, readonly [expected: string | undefined, ...(string | number)[]]> = {
   'a banner is no error': [undefined, '> loaded 7 variables', '> Mapped {/errors, GET} route'],
   'a warning of Node.js is no error': [undefined, '(node:7) Warning: x', '(Use `node --trace'],
-  'an uncaught error': ['TypeError: a', ...uncaught, 'TypeError: a', ...stack, 'Node.js v22.1.0'],
-  'a thrown string': ['boom', ...uncaught, 'boom', 'Node.js v22.1.0'],
+  'an uncaught error': [
+    'TypeError: a',
+    ...uncaughtErrorLines,
+    'TypeError: a',
+    ...stack,
+    'Node.js v22.1.0',
+  ],
+  'a thrown string': ['boom', ...uncaughtErrorLines, 'boom', 'Node.js v22.1.0'],
   'the later of two errors': ['Error: second', 'Error: first', ...stack, 'Error: second', ...stack],
   'an error keyword after an error': ['cannot reach db', 'Error: no cache', 'cannot reach db'],
   'any line on stderr': ['PORT is 0', '> banner', 'PORT is 0', '> bye'],
@@ -31,10 +37,13 @@ const cases: Record<string, readonly [expected: string | undefined, ...(string |
   'a plain line long after an error': ['PORT is 0', 'Error: no cache', 5_000, 'PORT is 0'],
   'an error on stdout': ['[app] ERROR no db', 'starting', '> [app] ERROR no db', '> bye'],
   'an error keyword on stdout': ['could not connect', '> banner', '> could not connect'],
-  pino: ['start: no db', record({ level: 60, msg: 'start', err: { message: 'no db\nmore' } })],
-  winston: ['no db', record({ message: 'no db', level: 'error' })],
-  'a record below error': [undefined, record({ level: 30, msg: 'Error: a', of: { level: 50 } })],
-  'control characters in a record': ['a\\x07', record({ level: 50, msg: '\x1b[31ma\x07' })],
+  pino: ['start: no db', jsonLogLine({ level: 60, msg: 'start', err: { message: 'no db\nmore' } })],
+  winston: ['no db', jsonLogLine({ message: 'no db', level: 'error' })],
+  'a record below error': [
+    undefined,
+    jsonLogLine({ level: 30, msg: 'Error: a', of: { level: 50 } }),
+  ],
+  'control characters in a record': ['a\\x07', jsonLogLine({ level: 50, msg: '\x1b[31ma\x07' })],
   'a native stack': ['FATAL ERROR: heap', 'FATAL ERROR: heap', '10: 0xb8 OnFatalError(char*)'],
   "the report of preforkd's kid": ['why', 'Error: a', 'preforkd kid: why', 'Error: b'],
   'a long line': [`${'x'.repeat(1_000)}...`, 'x'.repeat(5_000)],

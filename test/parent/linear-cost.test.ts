@@ -17,7 +17,7 @@ import { parseStatus } from '../../src/protocol/statuses.js'
 import { openPipe, write } from '../../src/system/descriptors.js'
 
 /** Strings that a kid might repeat to make its parent work hard. */
-const pieces = [
+const hostileFragments = [
   'x',
   '\n',
   ' ',
@@ -41,7 +41,7 @@ const pieces = [
 ]
 
 /** How the parent processes the input of each channel. */
-const channels: Readonly<Record<string, (text: string) => unknown>> = {
+const parserByChannel: Readonly<Record<string, (text: string) => unknown>> = {
   'the status pipe': (text) => {
     for (const line of text.split('\n')) parseStatus(line)
     new LineSplitter(parseStatus, () => {}).feed(Buffer.from(text, 'latin1'))
@@ -98,9 +98,9 @@ const minMeasurableMs = 2
 /** The allowed cost of a full pipe on a slow machine. */
 const maxCostMs = 150
 
-for (const [channel, handle] of Object.entries(channels)) {
+for (const [channel, handle] of Object.entries(parserByChannel)) {
   test(`cost of ${channel}: 8 times the input takes less than 20 times as long, and a full pipe is cheap`, async (t) => {
-    for (const piece of pieces) {
+    for (const piece of hostileFragments) {
       const costs: number[] = []
       for (const length of [1_000, 8_000, 64_000]) {
         const text = piece.repeat(Math.ceil(length / piece.length)).slice(0, length)

@@ -3,16 +3,16 @@
 import { test } from 'tap'
 import { chooseShedReply, maxFirstBytes } from '../../src/parent/loop/shed-reply.js'
 
-const http =
+const httpReply =
   'HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'
-const scgi = 'Status: 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n'
+const scgiReply = 'Status: 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n'
 
 const firstBytes: readonly (readonly [what: string, sent: string, reply: string])[] = [
-  ['GET', 'GET /a?b=c HTTP/1.1\r\n', http],
-  ['HTTP/1.0 with a bare LF', 'HEAD / HTTP/1.0\n', http],
-  ['a method with a hyphen', 'M-SEARCH * HTTP/1.1\r\n', http],
-  ['a long URL', `GET /${'x'.repeat(1_019)}`, http],
-  ['SCGI', '70:CONTENT_LENGTH\0', scgi],
+  ['GET', 'GET /a?b=c HTTP/1.1\r\n', httpReply],
+  ['HTTP/1.0 with a bare LF', 'HEAD / HTTP/1.0\n', httpReply],
+  ['a method with a hyphen', 'M-SEARCH * HTTP/1.1\r\n', httpReply],
+  ['a long URL', `GET /${'x'.repeat(1_019)}`, httpReply],
+  ['SCGI', '70:CONTENT_LENGTH\0', scgiReply],
   ['another netstring', '5:h', ''],
   ['TLS', '\x16', ''],
   ['HTTP/2', 'PRI * HTTP/2.0\r\n', ''],

@@ -6,7 +6,7 @@
 import { connect, constants } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import { Connection, fetchBody } from '../clients/http.js'
-import { get, post } from '../features/http/test-server.js'
+import { rawGet, rawPost } from '../features/http/test-server.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { withTimeout } from '../harness/processes.js'
 import { fixture, withServer } from '../harness/test-server.js'
@@ -56,7 +56,7 @@ withServer(
       'awaited-upload',
     ]) {
       const isUpload = style.endsWith('upload')
-      const send = isUpload ? post(10, 'half').replace('/', `/${style}`) : get(`/${style}`)
+      const send = isUpload ? rawPost(10, 'half').replace('/', `/${style}`) : rawGet(`/${style}`)
       const client = served.client({ send })
       await served.logged(new RegExp(`^begins /${style}$`))
       if (style.startsWith('destroys')) await client.outcome
@@ -94,7 +94,7 @@ for (const slots of [1, 2]) {
     `abandoned request: with ${slots === 1 ? 'one slot' : 'two slots'}, connectionTimeout frees the slot without killing the kid`,
     { ...app, slots, connectionTimeout: 1_000 },
     async (t, served) => {
-      const clients = Array.from({ length: slots }, () => served.client({ send: get('/never') }))
+      const clients = Array.from({ length: slots }, () => served.client({ send: rawGet('/never') }))
       await served.logged(/^begins \/never$/, slots)
       for (const { socket } of clients) socket.resetAndDestroy()
       t.equal(await fetchBody(served), `beside ${slots}`, 'the abandoned requests have timed out')

@@ -15,7 +15,7 @@ import { waitUntil } from '../harness/processes.js'
 import { fixture, handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'
 
-const http = httpApp('sums-bodies')
+const httpOptions = httpApp('sums-bodies')
 
 /** Waits until a file has `count` lines, and returns them. */
 async function waitForLines(path: string, count: number): Promise<string[]> {
@@ -40,7 +40,7 @@ const logPathOf = ({ server }: TestServer) => server.options.accessLog as string
 
 withServer(
   'access log: each request gets a line in Apache format',
-  (t) => withLogFile(t, http),
+  (t) => withLogFile(t, httpOptions),
   async (t, served) => {
     const first =
       'GET /a?b HTTP/1.1\r\nHost: x\r\nReferer: http://r/\r\nUser-Agent: a "b" \\ \xe9\r\n\r\n'
@@ -63,7 +63,7 @@ withServer(
 
 withServer(
   'access log: an exiting kid loses no lines, even if they exceed the pipe buffer',
-  (t) => withLogFile(t, http),
+  (t) => withLogFile(t, httpOptions),
   async (t, served) => {
     const request = (number: number) =>
       `GET /${number}/${'x'.repeat(2_000)} HTTP/1.1\r\nHost: x\r\n`
@@ -80,7 +80,7 @@ withServer(
 
 withServer(
   'access log: a running kid writes to the new file after a rotation',
-  (t) => withLogFile(t, { ...http, accessLogFormat: 'json' }),
+  (t) => withLogFile(t, { ...httpOptions, accessLogFormat: 'json' }),
   async (t, served) => {
     const path = logPathOf(served)
     await fetchBody(served, '/old')
@@ -114,16 +114,16 @@ withServer(
   },
 )
 
-const exclude = { accessLogExclude: ['/healthz', '/readyz'] }
+const excludeOptions = { accessLogExclude: ['/healthz', '/readyz'] }
 /** Health checks, one of which fails, and a request with a similar path. */
-const checks = ['/healthz', '/readyz?verbose', '/healthz?fail', '/healthz/more']
+const healthCheckPaths = ['/healthz', '/readyz?verbose', '/healthz?fail', '/healthz/more']
 const expectedLines = [/ \/healthz\?fail .*" 503 /, / \/healthz\/more .*" 200 /]
 
 withServer(
   'accessLogExclude: omits health checks unless they fail',
-  (t) => withLogFile(t, { ...httpApp('express-health'), ...exclude }),
+  (t) => withLogFile(t, { ...httpApp('express-health'), ...excludeOptions }),
   async (t, served) => {
-    for (const url of checks) await sendRequest(served, url)
+    for (const url of healthCheckPaths) await sendRequest(served, url)
     t.match(await waitForLines(logPathOf(served), 2), expectedLines)
   },
 )

@@ -147,26 +147,30 @@ function testSigtermListener(
   )
 }
 
-const hooks = ['hooks have run', 'teardown']
+const hookOutputLines = ['hooks have run', 'teardown']
 
 testSigtermListener(
   'nestjs',
   'SIGTERM listener, NestJS style: hooks are awaited, and the re-sent signal is absorbed',
-  hooks,
+  hookOutputLines,
 )
 testSigtermListener(
   'signal-exit',
   'SIGTERM listener, signal-exit style: runs although it requires being the only one',
-  hooks,
+  hookOutputLines,
 )
-testSigtermListener('plain', 'SIGTERM listener: is awaited until the event loop is empty', hooks)
+testSigtermListener(
+  'plain',
+  'SIGTERM listener: is awaited until the event loop is empty',
+  hookOutputLines,
+)
 testSigtermListener('exits', 'SIGTERM listener: process.exit() takes effect immediately', [
   'hooks have run',
 ])
 testSigtermListener(
   'throws',
   'SIGTERM listener: an exception is logged, and teardown still runs',
-  hooks,
+  hookOutputLines,
   {
     logs: [/^a listener for SIGTERM failed$/],
   },
@@ -174,14 +178,14 @@ testSigtermListener(
 testSigtermListener(
   'never-finishes',
   'SIGTERM listener: gets half of stopTimeout if it never finishes',
-  hooks,
+  hookOutputLines,
   { stopTimeout: 2_000 },
   [1_000, 1_900],
 )
 testSigtermListener(
   'never-finishes',
   'SIGTERM listener: gets at most 5 s if it never finishes',
-  hooks,
+  hookOutputLines,
   {},
   [5_000, 6_500],
 )

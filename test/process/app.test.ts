@@ -9,7 +9,7 @@ import { existsSync, rmSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { fetchBody, sendRequest } from '../clients/http.js'
 import { resolveEndpoint } from '../clients/tcp.js'
-import { get } from '../features/http/test-server.js'
+import { rawGet } from '../features/http/test-server.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { waitUntil, withTimeout } from '../harness/processes.js'
 import {
@@ -46,7 +46,7 @@ withServer(
       'the program sees its server as under plain node',
     )
 
-    const head = get('/', 'Connection: Upgrade\r\nUpgrade: chat\r\n')
+    const head = rawGet('/', 'Connection: Upgrade\r\nUpgrade: chat\r\n')
     const chats = [served.client({ send: head }, 5), served.client({ send: head }, 5)]
     for (const chat of chats) t.match(await chat.answered, /welcome$/)
     await served.until(
@@ -134,7 +134,7 @@ withServer(
 
 /** Opens two long-lived connections: plain TCP, and an event stream. */
 async function openLongLivedClients(served: TestServer) {
-  const clients = [served.client(), served.client({ send: get() }, 1)]
+  const clients = [served.client(), served.client({ send: rawGet() }, 1)]
   for (const client of clients) await client.waitFor(/welcome/)
   return clients
 }

@@ -21,24 +21,24 @@ interface Row {
 }
 
 /** A program may use so many ports, from `PORT` on. */
-const ports = 6
+const portsPerProgram = 6
 const cwd = fixture('compared')
-const hook = ['-r', join(cwd, 'hook.cjs')]
-const preload = ['--import', join(cwd, 'preload.mjs')]
+const requireHookArgs = ['-r', join(cwd, 'hook.cjs')]
+const importPreloadArgs = ['--import', join(cwd, 'preload.mjs')]
 const detectsSyntax = Reflect.get(process.features, 'require_module') === true
 
 const rows: readonly Row[] = [
   { file: 'module.cjs' },
-  { file: 'module.cjs', flags: hook },
-  { file: 'module.cjs', flags: [...hook, ...preload] },
-  { file: 'module.cjs', env: { NODE_OPTIONS: preload.join('=') } },
+  { file: 'module.cjs', flags: requireHookArgs },
+  { file: 'module.cjs', flags: [...requireHookArgs, ...importPreloadArgs] },
+  { file: 'module.cjs', env: { NODE_OPTIONS: importPreloadArgs.join('=') } },
   { file: 'module.cjs', flags: ['--import=tsx'] },
-  { file: 'module.mjs', flags: hook },
+  { file: 'module.mjs', flags: requireHookArgs },
   { file: 'module.mjs', flags: ['--import=tsx'] },
   { file: 'esm-package' },
   { file: 'typeless/main', skip: !detectsSyntax && 'this Node.js does not detect ESM syntax' },
-  { file: 'hooked.typed', flags: hook },
-  { file: 'hooked.typed', env: { NODE_OPTIONS: hook.join(' ') } },
+  { file: 'hooked.typed', flags: requireHookArgs },
+  { file: 'hooked.typed', env: { NODE_OPTIONS: requireHookArgs.join(' ') } },
   { file: 'process.cjs' },
   { file: 'signals.cjs' },
   { file: 'net.cjs' },
@@ -46,9 +46,9 @@ const rows: readonly Row[] = [
   { file: 'http.cjs' },
   { file: 'dgram.cjs' },
   { file: 'cluster.cjs' },
-  { file: 'cluster.cjs', flags: hook },
+  { file: 'cluster.cjs', flags: requireHookArgs },
   { file: 'threads.cjs' },
-  { file: 'threads.cjs', flags: hook },
+  { file: 'threads.cjs', flags: requireHookArgs },
 ]
 
 /** The code spans in the first column of the table. */
@@ -72,7 +72,7 @@ async function observe(t: Test, row: Row, runner: readonly string[], port: numbe
   return JSON.parse(readFileSync(report, 'utf8')) as Record<string, unknown>
 }
 
-const documented = documentedDifferences()
+const knownDifferences = documentedDifferences()
 /** For each observation, whether it differed in any row. */
 const hasDiffered = new Map<string, boolean>()
 
@@ -81,7 +81,7 @@ for (const row of rows) {
   const words = [...Object.entries(env).map((pair) => pair.join('=')), ...flags, file]
   const title = `as under node: ${words.join(' ').replaceAll(`${cwd}/`, '')}`
   test(title, { skip }, async (t) => {
-    const port = await freePorts(ports)
+    const port = await freePorts(portsPerProgram)
     const plain = await observe(t, row, [], port)
     const toKidFd = await observe(t, row, [cliPath, '--no-config', '--kids', '1'], port)
     t.strictSame(Object.keys(toKidFd), Object.keys(plain), 'the same observations')
@@ -90,12 +90,12 @@ for (const row of rows) {
       t.notMatch(JSON.stringify(expected), /^"throws \w*Error/, `${name} can be observed`)
       const differs = !isDeepStrictEqual(toKidFd[name], expected)
       hasDiffered.set(name, differs || hasDiffered.get(name) === true)
-      if (!documented.has(name)) t.strictSame(toKidFd[name], expected, name)
+      if (!knownDifferences.has(name)) t.strictSame(toKidFd[name], expected, name)
     }
   })
 }
 
 test('docs/apps.md lists no difference from node that is gone', async (t) => {
-  const gone = [...documented].filter((name) => hasDiffered.get(name) === false)
+  const gone = [...knownDifferences].filter((name) => hasDiffered.get(name) === false)
   t.strictSame(gone, [])
 })

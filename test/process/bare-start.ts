@@ -31,7 +31,7 @@ interface StartOptions {
  * Starts the CLI with one kid and exactly this environment, without tap's hooks. Returns the pids
  * of parent and kid.
  */
-export async function start(
+export async function startBareCli(
   t: Test,
   args: readonly string[],
   { env, strays = [], redirections = '', before = ':' }: StartOptions,
@@ -45,7 +45,7 @@ export async function start(
   const parent = new CliRun(t, [...args, ...listen], { node: 'sh', flags, inherits })
   closeSync(devNull)
   const { pid } = parent
-  // The parent lacks the variable by which `Run` finds leftover processes.
+  // The parent lacks the variable by which `LabRun` finds leftover processes.
   t.teardown(() => parent.signal('SIGKILL'))
   // The launcher sets LISTEN_PID last, just before it execs the kid.
   const isLaunched = (kid: number) => {
@@ -65,7 +65,7 @@ export async function start(
 }
 
 /** Kills the parent and waits for its kid to die. */
-export async function end({ pid, kid }: { pid: number; kid: number }): Promise<void> {
+export async function killBareCli({ pid, kid }: { pid: number; kid: number }): Promise<void> {
   await signal(pid, 'SIGKILL')
   await waitUntil(() => !isAlive(kid), 'the kid to end with its parent')
 }

@@ -4,7 +4,7 @@
  */
 
 import { fetchBody } from '../clients/http.js'
-import { get } from '../features/http/test-server.js'
+import { rawGet } from '../features/http/test-server.js'
 import { fixture, withServer } from '../harness/test-server.js'
 
 const app = fixture('listening/patient.js')
@@ -13,7 +13,7 @@ withServer(
   'app: serves more event streams than a kid has slots',
   { app, kids: 1 },
   async (t, served) => {
-    const streams = Array.from({ length: 130 }, () => served.client({ send: get('/events') }))
+    const streams = Array.from({ length: 130 }, () => served.client({ send: rawGet('/events') }))
     for (const stream of streams) t.match(await stream.answered, /^HTTP\/1.1 200 /)
     t.equal(await fetchBody(served), 'here', 'other requests are still served')
     await served.until(() => served.server.status().kids[0]?.held === 130)
@@ -34,7 +34,7 @@ withServer(
   'app: holds more WebSockets than the default maxDetached',
   { app, kids: 1 },
   async (t, served) => {
-    const send = get('/', 'Connection: Upgrade\r\nUpgrade: a\r\n')
+    const send = rawGet('/', 'Connection: Upgrade\r\nUpgrade: a\r\n')
     const sockets = Array.from({ length: 1_010 }, () => served.client({ send }))
     await Promise.all(sockets.map(({ answered }) => answered))
     await served.until(() => served.counters.detached === sockets.length)

@@ -3,11 +3,11 @@
 import { portOf } from '../clients/tcp.js'
 import { handlerOptions, withServer } from '../harness/test-server.js'
 
-const blocking = { ...handlerOptions('blocks-as-told'), blocking: 'on', kids: 1 } as const
+const blockingOptions = { ...handlerOptions('blocks-as-told'), blocking: 'on', kids: 1 } as const
 
 withServer(
   'blocking: a handler reads lines, writes, reports addresses and resets',
-  blocking,
+  blockingOptions,
   async (t, served) => {
     const lines = await served.exchange({ send: 'lines\none\r\ntwo\nthree', halfClose: true })
     t.strictSame([lines.result, lines.text], ['ok', '[one][two][three]'])
@@ -36,7 +36,7 @@ withServer(
 
 withServer(
   'blocking: with several slots, a kid accepts a batch and serves it sequentially',
-  { ...blocking, slots: 8, connectionTimeout: 2_000, standingOrders: 'off' },
+  { ...blockingOptions, slots: 8, connectionTimeout: 2_000, standingOrders: 'off' },
   async (t, served) => {
     const first = served.client({ send: 'lines\n' })
     await served.until(() => served.counters.accepted === 1)
@@ -53,7 +53,7 @@ withServer(
 withServer(
   'blocking: connectionTimeout kills the kid, and counts separately for each connection of a batch',
   {
-    ...blocking,
+    ...blockingOptions,
     slots: 8,
     connectionTimeout: 500,
     logs: [/^killed kid 1: connection timeout/, /^kid 1 died: 1 connection lost, at: hangs$/],
@@ -78,7 +78,7 @@ withServer(
 
 withServer(
   'blocking: the handler sees the PROXY addresses, and never a connection without a header',
-  { ...blocking, proxyProtocol: 'required', trustedProxies: '127.0.0.1' },
+  { ...blockingOptions, proxyProtocol: 'required', trustedProxies: '127.0.0.1' },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
     const { text } = await served.exchange({ send: `${header}addresses\n` })
@@ -103,7 +103,7 @@ withServer(
 
 withServer(
   'blocking: an untrusted proxy gets no response',
-  { ...blocking, proxyProtocol: 'required', trustedProxies: '192.0.2.1' },
+  { ...blockingOptions, proxyProtocol: 'required', trustedProxies: '192.0.2.1' },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
     t.equal((await served.exchange({ send: `${header}addresses\n` })).text, '')

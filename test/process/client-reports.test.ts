@@ -1,7 +1,7 @@
 /** The clients that a real kid lists when the parent requests a report. */
 
 import type { Preforker } from '../../src/parent/server/preforker.js'
-import { get } from '../features/http/test-server.js'
+import { rawGet } from '../features/http/test-server.js'
 import { defaultTimeoutMs } from '../harness/processes.js'
 import { withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'
@@ -10,7 +10,7 @@ withServer(
   'client report: lists the client in a slot, but not an idle connection',
   httpApp('repeats'),
   async (t, served) => {
-    await served.client({ send: get('/') }).waitFor(/\[\]$/)
+    await served.client({ send: rawGet('/') }).waitFor(/\[\]$/)
     const busy = served.client()
     busy.send('POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n')
     await served.logged(/^listens to the socket$/)

@@ -3,13 +3,13 @@
 import { spawnSync } from 'node:child_process'
 import { Connection, sendRequest } from '../clients/http.js'
 import { type ClientOptions, portOf } from '../clients/tcp.js'
-import { get, post } from '../features/http/test-server.js'
+import { rawGet, rawPost } from '../features/http/test-server.js'
 import { handlerOptions, type ServerOptions, withServer } from '../harness/test-server.js'
 import { httpApp, isIdle } from './helpers.js'
 import { findProgram, skipIfMissing } from './peers.js'
 
-const web = httpApp('says-what-it-serves')
-const scgi = { ...handlerOptions('speaks-scgi'), protocol: 'scgi' } as const
+const httpOptions = httpApp('says-what-it-serves')
+const scgiOptions = { ...handlerOptions('speaks-scgi'), protocol: 'scgi' } as const
 
 /** Tests a client that exceeds a 300 ms timeout, and that its slot is freed. */
 function testCut(
@@ -40,31 +40,31 @@ testCut(
 )
 testCut(
   'firstByteTimeout: cuts a silent HTTP client',
-  { ...web, firstByteTimeout: timeoutMs },
+  { ...httpOptions, firstByteTimeout: timeoutMs },
   {},
   /^$/,
 )
 testCut(
   'headersTimeout: cuts an HTTP client with incomplete headers',
-  { ...web, headersTimeout: timeoutMs },
-  { send: get().slice(0, 9) },
+  { ...httpOptions, headersTimeout: timeoutMs },
+  { send: rawGet().slice(0, 9) },
   /^HTTP\/1\.1 408 /,
 )
 testCut(
   'requestTimeout: cuts an HTTP client with an incomplete body',
   { ...httpApp('sums-bodies'), requestTimeout: timeoutMs },
-  { send: post(10, 'half') },
+  { send: rawPost(10, 'half') },
   /^HTTP\/1\.1 408 /,
 )
 testCut(
   'firstByteTimeout: cuts a silent SCGI client',
-  { ...scgi, firstByteTimeout: timeoutMs },
+  { ...scgiOptions, firstByteTimeout: timeoutMs },
   {},
   /^$/,
 )
 testCut(
   'headersTimeout: cuts an SCGI client with an incomplete header',
-  { ...scgi, headersTimeout: timeoutMs },
+  { ...scgiOptions, headersTimeout: timeoutMs },
   { send: '24:CONT' },
   /^Status: 408 /,
 )

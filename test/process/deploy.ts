@@ -22,7 +22,7 @@ export function handlerSource(name: string): string {
 }
 
 /** A deploy directory, removed after the test. */
-export class Deploy {
+export class DeployDirectory {
   readonly directory: string
   readonly handler: string
 

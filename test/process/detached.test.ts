@@ -2,7 +2,7 @@
 
 import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
 
-const setup = { ...handlerOptions('detaches'), kids: 1 }
+const baseOptions = { ...handlerOptions('detaches'), kids: 1 }
 
 /** Opens a connection and has the handler detach it under a name. */
 async function detach(served: TestServer, name: string) {
@@ -17,7 +17,7 @@ async function detach(served: TestServer, name: string) {
 
 withServer(
   'detach: frees the slot, and the connection stays open, counted and listed',
-  setup,
+  baseOptions,
   async (t, served) => {
     const ann = await detach(served, 'ann')
     const bob = await detach(served, 'bob')
@@ -44,7 +44,7 @@ withServer(
 
 withServer(
   'detach: throws with the reason if it is not possible, and the slot is kept',
-  { ...setup, maxDetached: 1 },
+  { ...baseOptions, maxDetached: 1 },
   async (t, served) => {
     const ann = await detach(served, 'ann')
     ann.send('detach ann\n')
@@ -59,7 +59,7 @@ withServer(
 
 withServer(
   'detach: a graceful stop calls terminate with the reason, and waits',
-  setup,
+  baseOptions,
   async (t, served) => {
     const ann = await detach(served, 'ann')
     await served.server.stop()
@@ -70,7 +70,7 @@ withServer(
 
 withServer(
   'detach: errors in status and terminate are logged, and the connection still ends',
-  { ...setup, logs: [/^status of a detached/, /^terminate of a detached/] },
+  { ...baseOptions, logs: [/^status of a detached/, /^terminate of a detached/] },
   async (t, served) => {
     const ann = await detach(served, 'ann')
     ann.send('throws\n')
@@ -81,7 +81,7 @@ withServer(
   },
 )
 
-withServer('detach: a quick stop drops detached connections', setup, async (t, served) => {
+withServer('detach: a quick stop drops detached connections', baseOptions, async (t, served) => {
   const ann = await detach(served, 'ann')
   await served.server.stop({ graceful: false })
   t.ok(['closed', 'ok', 'reset'].includes((await ann.outcome).result))

@@ -71,13 +71,13 @@ test('keep-alive: a local client gets a longer timeout than a remote one', {
 /**
  * Recent kernels deny a socket filter to such a server, so it keeps new clients out in another way.
  */
-const unprivileged = ['setpriv', '--bounding-set=-net_admin,-net_raw', '--inh-caps=-all']
+const unprivilegedPrefix = ['setpriv', '--bounding-set=-net_admin,-net_raw', '--inh-caps=-all']
 
 for (const [host, who, wrapper] of [
   ['0.0.0.0', 'as root', []],
   ['[::]', 'as root', []],
-  ['0.0.0.0', 'without CAP_NET_ADMIN', unprivileged],
-  ['[::]', 'without CAP_NET_ADMIN', unprivileged],
+  ['0.0.0.0', 'without CAP_NET_ADMIN', unprivilegedPrefix],
+  ['[::]', 'without CAP_NET_ADMIN', unprivilegedPrefix],
 ] as const) {
   test(`stop: on ${host} ${who}, no remote client is reset`, { skip }, async (t) => {
     const { near, far, close } = await createNetworks(t, 100)

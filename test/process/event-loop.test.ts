@@ -10,19 +10,19 @@ import { shortTempDirectory } from '../harness/addresses.js'
 import { handlerOptions, socketPath, withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'
 
-let control = ''
+let controlPath = ''
 
 async function waitForEventLoops(matches: (loop: EventLoopReport) => boolean) {
   const allMatch = (kids: { eventLoop?: EventLoopReport }[]) =>
     kids.every(({ eventLoop }) => eventLoop !== undefined && matches(eventLoop))
-  return pollUntil(control, '/status', ({ kids }) => allMatch(kids))
+  return pollUntil(controlPath, '/status', ({ kids }) => allMatch(kids))
 }
 
 withServer(
   'a request that blocks shows as event loop delay in status and /metrics',
   (t) => {
-    control = socketPath(t)
-    return { ...httpApp('does-as-told'), control }
+    controlPath = socketPath(t)
+    return { ...httpApp('does-as-told'), control: controlPath }
   },
   async (t, served) => {
     await waitForEventLoops(() => true)
@@ -32,7 +32,7 @@ withServer(
     t.ok(utilization > 0 && utilization <= 1, `utilization ${utilization}`)
     t.ok(busy < Date.now() - report.kids[0].bornAt, `busy for ${busy} ms`)
     t.match(serverText(report), /^event loop {2}kid 1: utilization \d+%, delay [\d.]+ m?s$/m)
-    const { text } = await askAdmin(control, '/metrics')
+    const { text } = await askAdmin(controlPath, '/metrics')
     for (const name of ['utilization', 'delay_seconds', 'busy_seconds_total']) {
       t.match(text, new RegExp(`^preforkd_kid_event_loop_${name}\\{index="0"\\} [\\d.]*[1-9]`, 'm'))
     }
@@ -42,8 +42,8 @@ withServer(
 withServer(
   'event loop: a kid that blocks in a timer or an I/O callback does not look idle',
   (t) => {
-    control = socketPath(t)
-    return { ...handlerOptions('blocks-its-loop'), kids: 3, control }
+    controlPath = socketPath(t)
+    return { ...handlerOptions('blocks-its-loop'), kids: 3, control: controlPath }
   },
   async (t, served) => {
     await waitForEventLoops(() => true)
@@ -60,8 +60,8 @@ withServer(
 withServer(
   'an idle kid is not woken to sample its event loop',
   (t) => {
-    control = socketPath(t)
-    return { ...handlerOptions('holds'), kids: 1, control }
+    controlPath = socketPath(t)
+    return { ...handlerOptions('holds'), kids: 1, control: controlPath }
   },
   async (t, served) => {
     const wakeUps = () => {
@@ -70,8 +70,8 @@ withServer(
     }
     // Unlike /status, /samples sends no pings.
     const afterSamples = async (count: number) => {
-      const { length } = (await askAdmin(control, '/samples')).json
-      await pollUntil(control, '/samples', (samples) => samples.length >= length + count)
+      const { length } = (await askAdmin(controlPath, '/samples')).json
+      await pollUntil(controlPath, '/samples', (samples) => samples.length >= length + count)
     }
     // An idle kid's ping and V8's garbage collector may each spoil one attempt.
     let woken = 1

@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import { fetchBody } from '../clients/http.js'
 import type { Client } from '../clients/tcp.js'
-import { get } from '../features/http/test-server.js'
+import { rawGet } from '../features/http/test-server.js'
 import { letTimePass, withTimeout } from '../harness/processes.js'
 import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
 import { httpApp, isIdle } from './helpers.js'
@@ -45,8 +45,8 @@ for (const [whom, options, clientOptions, disconnect] of [
     {},
     reset,
   ],
-  ['an app whose client resets during the request', app, { send: get() }, reset],
-  ['an app whose client closes during the request', app, { send: get() }, drop],
+  ['an app whose client resets during the request', app, { send: rawGet() }, reset],
+  ['an app whose client closes during the request', app, { send: rawGet() }, drop],
 ] as const) {
   withServer(`kid.gone: aborts for ${whom}`, { ...options, kids: 1 }, async (t, served) => {
     const client = served.client(clientOptions)
@@ -71,7 +71,7 @@ async function impatientClient(served: TestServer, send: string): Promise<Client
 }
 
 /** A request that lasts until its client sends one more byte. */
-const slowRequest = get('/slow', 'Content-Length: 1\r\n')
+const slowRequest = rawGet('/slow', 'Content-Length: 1\r\n')
 
 withServer(
   'skipGone: HTTP clients that reset or gave up in the backlog are skipped, and the rest are served',
@@ -79,11 +79,11 @@ withServer(
   async (t, served) => {
     const slow = served.client({ send: slowRequest })
     await served.logged(/^serves \/slow$/)
-    const resets = served.client({ send: get('/reset') })
+    const resets = served.client({ send: rawGet('/reset') })
     await resets.connected
     await reset(resets)
-    const ends = served.exchange({ send: get('/ended'), halfClose: true })
-    const givesUp = await impatientClient(served, get('/given-up'))
+    const ends = served.exchange({ send: rawGet('/ended'), halfClose: true })
+    const givesUp = await impatientClient(served, rawGet('/given-up'))
     const waits = fetchBody(served, '/waits')
     slow.send('y')
     await slow.waitFor(/slow$/)

@@ -4,7 +4,7 @@
  */
 
 import { sendRequest } from '../clients/http.js'
-import { get } from '../features/http/test-server.js'
+import { rawGet } from '../features/http/test-server.js'
 import { letTimePass } from '../harness/processes.js'
 import { withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'
@@ -38,7 +38,7 @@ withServer(
       'h2c Upgrade: body in the same packet, followed by a pipelined request',
       async (t) => {
         const { text } = await served.exchange({
-          send: `${head}the body${get('/next', connectionClose)}`,
+          send: `${head}the body${rawGet('/next', connectionClose)}`,
         })
         t.match(text, expectedResponse)
         t.match(text, /GET \/next 1\.1 upgrade undefined \[\]$/)
@@ -55,7 +55,7 @@ withServer(
         await letTimePass(10)
       }
       await client.waitFor(expectedResponse)
-      client.send(get('/again', connectionClose))
+      client.send(rawGet('/again', connectionClose))
       t.match((await client.outcome).text, /GET \/again 1\.1 upgrade undefined \[\]$/)
     })
     await t.test('h2c Upgrade: pipelined request after the last piece of the body', async (t) => {
@@ -65,9 +65,9 @@ withServer(
         'the request to take a slot',
       )
       await letTimePass(10)
-      client.send(` body${get('/lost')}`)
+      client.send(` body${rawGet('/lost')}`)
       await letTimePass(10)
-      client.send(get('/next', connectionClose))
+      client.send(rawGet('/next', connectionClose))
       const { text } = await client.outcome
       t.match(text, expectedResponse)
       // Either every request is answered, or `Connection: close` makes the client resend the rest.
@@ -92,13 +92,13 @@ withServer(
   async (t, served) => {
     const upgradeHeaders = 'Connection: Upgrade\r\nUpgrade: chess\r\n'
     for (const path of ['/now', '/later']) {
-      const client = served.client({ send: get(path, upgradeHeaders) })
+      const client = served.client({ send: rawGet(path, upgradeHeaders) })
       await client.waitFor(new RegExp(`GET ${path} 1\\.1 upgrade undefined \\[\\]$`))
-      client.send(get('/again', connectionClose))
+      client.send(rawGet('/again', connectionClose))
       t.match((await client.outcome).text, /GET \/again /)
     }
     const accepted = served.client({
-      send: `${get('/', 'Connection: Upgrade\r\nUpgrade: echo\r\n')}hi`,
+      send: `${rawGet('/', 'Connection: Upgrade\r\nUpgrade: echo\r\n')}hi`,
     })
     await accepted.waitFor(/^HTTP\/1\.1 101 .*\r\n\r\nhi$/s)
     t.equal((await accepted.end()).result, 'ok')

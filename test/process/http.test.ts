@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { Connection, fetchBody, sendRequest } from '../clients/http.js'
 import { portOf } from '../clients/tcp.js'
-import { countMatches, get } from '../features/http/test-server.js'
+import { countMatches, rawGet } from '../features/http/test-server.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { listOpenFds, waitUntil, withTimeout } from '../harness/processes.js'
@@ -255,7 +255,7 @@ withServer(
   httpApp('detaches'),
   async (t, served) => {
     const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n'
-    const send = get('/chat', `Connection: Upgrade\r\nUpgrade: websocket\r\n${key}`)
+    const send = rawGet('/chat', `Connection: Upgrade\r\nUpgrade: websocket\r\n${key}`)
     const client = served.client({ send })
     await client.waitFor(/^HTTP\/1\.1 101 .*s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/s)
     t.match(await fetchBody(served), /plain$/)
@@ -273,7 +273,7 @@ withServer(
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n'
     const { text } = await served.exchange({
-      send: header + get().repeat(2) + get('/', 'Connection: close\r\n'),
+      send: header + rawGet().repeat(2) + rawGet('/', 'Connection: close\r\n'),
     })
     t.equal(countMatches(text, /192\.0\.2\.1/), 3)
     t.match((await served.exchange({ send: `${header}GET /` })).text, /^HTTP\/1\.1 408 /)

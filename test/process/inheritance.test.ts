@@ -8,7 +8,13 @@ import { test } from 'tap'
 import { idleKidFds, listOpenFds, readProcStat, waitUntil } from '../harness/processes.js'
 import { fixture, handlerOptions, withServer } from '../harness/test-server.js'
 import { noOtherUser, userNobody } from './another-user.js'
-import { end, environmentOf, protocolVariables, start, userVariables } from './bare-start.js'
+import {
+  environmentOf,
+  killBareCli,
+  protocolVariables,
+  startBareCli,
+  userVariables,
+} from './bare-start.js'
 
 /** Variables of the parent that would be meaningless or misleading in a kid. */
 const parentVariables = {
@@ -37,7 +43,7 @@ const rootVariables = {
   SHELL: '/bin/sh',
 }
 
-const serve = ['--handler', fixture('handlers/says-its-pid.js')]
+const handlerFlags = ['--handler', fixture('handlers/says-its-pid.js')]
 
 void test('environment: kids inherit it, except for variables that concern the parent', async (t) => {
   const parentEnv = {
@@ -46,11 +52,11 @@ void test('environment: kids inherit it, except for variables that concern the p
     ...rootVariables,
     ...userVariables,
   }
-  const run = await start(t, serve, { env: parentEnv })
+  const run = await startBareCli(t, handlerFlags, { env: parentEnv })
   const { PREFORKD_KID_SETTINGS: settings = '', ...env } = environmentOf(run.kid)
   t.strictSame(env, { ...rootVariables, ...userVariables, ...protocolVariables(run.kid) })
   t.match(JSON.parse(settings), { parent: run.pid })
-  await end(run)
+  await killBareCli(run)
 })
 
 void test("environment: kids of another user get their own HOME, and none of root's preloads", {
@@ -62,10 +68,10 @@ void test("environment: kids of another user get their own HOME, and none of roo
     ...rootVariables,
     ...userVariables,
   }
-  const run = await start(t, [...serve, '--user', 'nobody'], { env: parentEnv })
+  const run = await startBareCli(t, [...handlerFlags, '--user', 'nobody'], { env: parentEnv })
   const { PREFORKD_KID_SETTINGS: _, ...env } = environmentOf(run.kid)
   t.strictSame(env, { ...userVariables, ...userNobody().env, ...protocolVariables(run.kid) })
-  await end(run)
+  await killBareCli(run)
 })
 
 withServer(
@@ -105,7 +111,7 @@ for (const [title, redirections, user] of [
   const skip = user.length > 0 && noOtherUser
   void test(title, { skip }, async (t) => {
     const strays = [20, 251]
-    const run = await start(t, ['--kid', 'sleep 60', ...user], {
+    const run = await startBareCli(t, ['--kid', 'sleep 60', ...user], {
       env: userVariables,
       strays,
       redirections,
@@ -120,7 +126,7 @@ for (const [title, redirections, user] of [
       t.ok(open.includes(`${stray} -> /dev/null`), `the parent has ${stray}`)
     t.match(listOpenFds(run.kid), idleKidFds)
     t.equal(listOpenFds(run.kid).length, idleKidFds.length)
-    await end(run)
+    await killBareCli(run)
   })
 }
 
@@ -129,13 +135,13 @@ void test('scheduling: parent and kid use SCHED_BATCH unless it is set to normal
     [[], 3],
     [['--scheduling', 'normal'], 0],
   ] as const) {
-    const run = await start(t, [...serve, ...flags], { env: userVariables })
+    const run = await startBareCli(t, [...handlerFlags, ...flags], { env: userVariables })
     // The kid sets its title only after its scheduling policy.
     const title = () => readFileSync(`/proc/${run.kid}/cmdline`, 'latin1')
     await waitUntil(() => title().startsWith('preforkd: kid'), 'the kid to have its title')
     t.equal(readProcStat(run.kid)?.policy, policy)
     t.equal(readProcStat(run.pid)?.policy, policy)
-    await end(run)
+    await killBareCli(run)
   }
 })
 

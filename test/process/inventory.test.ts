@@ -7,7 +7,13 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { test } from 'tap'
 import { idleKidFds, listOpenFds, waitUntil } from '../harness/processes.js'
 import { userNobody } from './another-user.js'
-import { end, environmentOf, protocolVariables, start, userVariables } from './bare-start.js'
+import {
+  environmentOf,
+  killBareCli,
+  protocolVariables,
+  startBareCli,
+  userVariables,
+} from './bare-start.js'
 import { sessionOf } from './procfs.js'
 
 const skipReason =
@@ -36,7 +42,7 @@ const emptyMask = '0'.repeat(16)
 void test('inventory: a kid of another user has only what is listed here', {
   skip: skipReason,
 }, async (t) => {
-  const run = await start(t, ['--kid', 'sleep 60', '--user', 'nobody'], {
+  const run = await startBareCli(t, ['--kid', 'sleep 60', '--user', 'nobody'], {
     env: { ...userVariables, SSH_AUTH_SOCK: '/run/agent' },
     strays: [20],
     before: "trap '' USR1 HUP PIPE; renice -n 3 $$ >/dev/null; ulimit -c 7",
@@ -96,5 +102,5 @@ void test('inventory: a kid of another user has only what is listed here', {
       t.equal(ours, parents, name)
     }
   })
-  await end(run)
+  await killBareCli(run)
 })

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
-import { caseTitles, conform, type Result } from '../../src/tools/conform/run.js'
+import { type CaseResult, caseTitles, runConformanceCases } from '../../src/tools/conform/run.js'
 import { withTimeout } from '../harness/processes.js'
 import { TestServer } from '../harness/test-server.js'
 import { skipIfMissing } from './peers.js'
@@ -83,8 +83,8 @@ const kids: Record<string, Kid> = {
 for (const [name, { needs, command, request, response, only = '' }] of Object.entries(kids)) {
   t.test(`${name} passes conform and serves clients`, { skip: skipIfMissing(needs) }, async (t) => {
     const options = { kid: command(t), kids: 1, chdir: root }
-    const results: Result[] = []
-    for await (const result of conform(parseOptions(options), conformOptions, only)) {
+    const results: CaseResult[] = []
+    for await (const result of runConformanceCases(parseOptions(options), conformOptions, only)) {
       results.push(result)
     }
     t.strictSame(

@@ -72,7 +72,7 @@ withServer(
   },
 )
 
-const malformed: readonly string[] = [
+const malformedRequests: readonly string[] = [
   'open 1\n',
   'close -1\nclose x\nclose 1234567\n',
   'listen\n\n\n',
@@ -88,12 +88,12 @@ withServer(
     mayLog: [/^kid \d+ died: 1 connection lost$/, /^kids misbehave /],
   },
   async (t, served) => {
-    for (const [i, text] of malformed.entries()) {
+    for (const [i, text] of malformedRequests.entries()) {
       await write(served, text)
       await served.event('kill', ({ reason }) => reason === 'protocol', i + 1)
       await served.event('gone', () => true, i + 1)
       await served.event('idle', () => true, options.kids + i + 1)
     }
-    t.equal(served.seen('kill').length, malformed.length, 'one kill per malformed request')
+    t.equal(served.seen('kill').length, malformedRequests.length, 'one kill per malformed request')
   },
 )

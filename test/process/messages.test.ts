@@ -12,7 +12,7 @@ import {
   withServer,
 } from '../harness/test-server.js'
 
-const setup = { ...handlerOptions('talks'), kids: 2, messages: 'on' } as const
+const baseOptions = { ...handlerOptions('talks'), kids: 2, messages: 'on' } as const
 
 /** Collects the messages that the server receives from now on. */
 function collectMessages({ server }: TestServer): KidMessage[] {
@@ -30,7 +30,7 @@ async function callInKid(served: TestServer, method: string, ...args: unknown[])
   return (await client.outcome).text.trim()
 }
 
-withServer('messages: send and ask work in both directions', setup, async (t, served) => {
+withServer('messages: send and ask work in both directions', baseOptions, async (t, served) => {
   const { server } = served
   const received = collectMessages(served)
   t.equal(await callInKid(served, 'send', 'greeting', { a: [1] }), 'true')
@@ -51,7 +51,7 @@ withServer('messages: send and ask work in both directions', setup, async (t, se
 
 withServer(
   'messages: a broadcast reaches all kids, and askAll collects their replies',
-  setup,
+  baseOptions,
   async (t, served) => {
     const { server } = served
     server.broadcast('note', 1)
@@ -75,7 +75,7 @@ withServer(
 
 withServer(
   'messages: those that a kid sends while exiting are delivered',
-  setup,
+  baseOptions,
   async (t, served) => {
     const received = collectMessages(served)
     await served.server.reload()
@@ -84,31 +84,38 @@ withServer(
   },
 )
 
-withServer('store: is shared by all kids and the embedding program', setup, async (t, served) => {
-  const { store } = served.server
-  const sums = await Promise.all(
-    Array.from({ length: 10 }, () =>
-      callInKid(served, 'store', 'increment', 'n', 1, { expires: 60_000 }),
-    ),
-  )
-  t.strictSame(
-    sums.map(Number).sort((a, b) => a - b),
-    [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
-  )
-  t.equal(store.get('n'), 10)
-  t.equal(await callInKid(served, 'store', 'set', 'flags', { dark: true }), 'null')
-  t.strictSame(store.get('flags'), { dark: true })
-  t.equal(await callInKid(served, 'store', 'compareAndSet', 'flags', { dark: false }, 1), 'false')
-  t.equal(
-    await callInKid(served, 'store', 'compareAndSet', 'none', undefined, 1),
-    'false',
-    'null is a value',
-  )
-  t.equal(await callInKid(served, 'store', 'get', 'flags'), '{"dark":true}')
-  t.equal(await callInKid(served, 'store', 'delete', 'flags'), 'true')
-  t.equal(await callInKid(served, 'store', 'get', 'flags'), 'null')
-  t.match(await callInKid(served, 'store', 'set', 'x'.repeat(2_000), 1), /at most 1024 characters/)
-})
+withServer(
+  'store: is shared by all kids and the embedding program',
+  baseOptions,
+  async (t, served) => {
+    const { store } = served.server
+    const sums = await Promise.all(
+      Array.from({ length: 10 }, () =>
+        callInKid(served, 'store', 'increment', 'n', 1, { expires: 60_000 }),
+      ),
+    )
+    t.strictSame(
+      sums.map(Number).sort((a, b) => a - b),
+      [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
+    )
+    t.equal(store.get('n'), 10)
+    t.equal(await callInKid(served, 'store', 'set', 'flags', { dark: true }), 'null')
+    t.strictSame(store.get('flags'), { dark: true })
+    t.equal(await callInKid(served, 'store', 'compareAndSet', 'flags', { dark: false }, 1), 'false')
+    t.equal(
+      await callInKid(served, 'store', 'compareAndSet', 'none', undefined, 1),
+      'false',
+      'null is a value',
+    )
+    t.equal(await callInKid(served, 'store', 'get', 'flags'), '{"dark":true}')
+    t.equal(await callInKid(served, 'store', 'delete', 'flags'), 'true')
+    t.equal(await callInKid(served, 'store', 'get', 'flags'), 'null')
+    t.match(
+      await callInKid(served, 'store', 'set', 'x'.repeat(2_000), 1),
+      /at most 1024 characters/,
+    )
+  },
+)
 
 withServer(
   'messages: without the option, each call names it in its error',
@@ -159,7 +166,7 @@ withServer(
 
 withServer(
   'messages: those sent before a SIGKILL arrive, even with a slow listener',
-  { ...setup, kids: 1, logs: [/^kid 1 ended by SIGKILL/] },
+  { ...baseOptions, kids: 1, logs: [/^kid 1 ended by SIGKILL/] },
   async (_, served) => {
     const received = collectMessages(served)
     served.server.on('message', () => {
@@ -181,7 +188,7 @@ for (const [when, leaves] of [
   withServer(
     `messages: a kid's send queue is bounded, and losses are logged${when}`,
     {
-      ...setup,
+      ...baseOptions,
       kids: 1,
       logs: [
         /^\d+ messages from kids were lost: the kids sent faster than the parent could receive, /,

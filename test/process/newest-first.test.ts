@@ -18,7 +18,7 @@ import { makeCertificate } from './certificates.js'
 /** How long impatient clients wait. One that closes sooner could be a beacon. */
 const timeoutMs = 300
 const mayLog = [/^overload /, /^overload is over/]
-const logs = [/^overload goes on: clients are giving up/]
+const expectedLogs = [/^overload goes on: clients are giving up/]
 
 const program = { app: fixture('listening/queues.js'), slots: 1 }
 const handler = { handler: fixture('apps/queues.js'), protocol: 'http' } as const
@@ -36,7 +36,7 @@ function serverOptions(options: ServerOptions | ((directory: string) => ServerOp
   }
 }
 
-const release = (t: Test) => writeFileSync(releaseFiles.get(t) as string, '')
+const writeReleaseFile = (t: Test) => writeFileSync(releaseFiles.get(t) as string, '')
 
 function waitForQueued(served: TestServer, count: number): Promise<void> {
   const hasCount = () => served.server.status().kids[0]?.waiting === count
@@ -85,7 +85,7 @@ const setups = {
 for (const [way, options] of Object.entries(setups)) {
   withServer(
     `newest first, ${way}: waiting clients run first, then webhooks; an abandoned GET never runs`,
-    (t) => ({ ...serverOptions(options)(t), logs }),
+    (t) => ({ ...serverOptions(options)(t), logs: expectedLogs }),
     async (t, served) => {
       const where = { ...resolveEndpoint(served), secure: way.includes('TLS') }
       const answers = await enterNewestFirst(served, where)
@@ -106,7 +106,7 @@ for (const [way, options] of Object.entries(setups)) {
       await delay(timeoutMs)
       await gone.disconnect()
       await waitForQueued(served, 4)
-      release(t)
+      writeReleaseFile(t)
       const statuses = (await Promise.all(answers)).map(({ status }) => status)
       t.strictSame(statuses, Array(5).fill(200))
       await Promise.all([pipeline.disconnect(), webhook.closed])
@@ -132,7 +132,7 @@ withServer(
     socket.destroy()
     await signal(pid, 'SIGCONT')
     await served.assertCounters(t, { skipped: skipped + 1, gaveUp: gaveUp + 1 })
-    release(t)
+    writeReleaseFile(t)
     await Promise.all(answers)
   },
 )
@@ -143,7 +143,7 @@ withServer(
   async (t, served) => {
     const answers = await causeOverload(served)
     await served.until(() => served.server.status().newestFirst, 'newest first')
-    release(t)
+    writeReleaseFile(t)
     await Promise.all(answers)
     await served.until(() => !served.server.status().newestFirst, 'the queue to have drained')
     t.match(await fetchBody(served, '/started'), /^hold oldest( impatient)+$/)
@@ -161,7 +161,7 @@ for (const options of [{ queueOrder: 'fifo' }, { maxOrders: 1 }] as const) {
       answers.push(sendRequest(served, '/newest'))
       await served.until(() => served.server.status().listeners[0]?.waiting === 1)
       t.equal(served.server.status().newestFirst, false)
-      release(t)
+      writeReleaseFile(t)
       await Promise.all(answers)
     },
   )
@@ -188,7 +188,7 @@ for (const [way, options] of Object.entries(timeouts)) {
       await waitForQueued(served, 3)
       await delay(2 * timeoutMs)
       t.equal(served.server.status().kids[0]?.waiting, 3, 'all still wait')
-      release(t)
+      writeReleaseFile(t)
       const statuses = (await Promise.all(answers)).map(({ status }) => status)
       t.strictSame(statuses, [200, 200, 200])
       t.not((await stalled).status, 200)
@@ -206,7 +206,7 @@ withServer(
     const connection = new Connection(served)
     answers.push(connection.request('/waits'))
     await waitForQueued(served, 2)
-    release(t)
+    writeReleaseFile(t)
     await Promise.all(answers)
     const parts: Buffer[] = []
     connection.socket.on('data', (part) => parts.push(part)).write('GET / HTTP/1.1\r\nA: ')
@@ -228,7 +228,7 @@ withServer(
     await served.server.reload(undefined, { force: true })
     const stopped = served.server.stop()
     await served.until(() => served.server.status().phase === 'leaving')
-    release(t)
+    writeReleaseFile(t)
     t.strictSame(
       (await Promise.all(answers)).map(({ text }) => text),
       ['/hold', '/oldest', '/a', '/b'],
@@ -251,7 +251,7 @@ withServer(
     await first.disconnect('reset')
     await served.until(() => served.server.status().listeners[0]?.waiting === 1)
     await waitForQueued(served, 4)
-    release(t)
+    writeReleaseFile(t)
     t.ok((await Promise.all(answers)).every(({ status }) => status === 200))
   },
 )
@@ -262,7 +262,7 @@ withServer(
   async (t, served) => {
     const answers = await enterNewestFirst(served)
     t.match(await sendRequest(served, '/late'), { status: 503 })
-    release(t)
+    writeReleaseFile(t)
     await Promise.all(answers)
   },
 )
@@ -281,7 +281,7 @@ withServer(
     answers.push(sendRequest(served, '/newest'))
     await waitForQueued(served, 2)
     t.equal(served.server.status().listeners[1]?.accepted, 0, 'it waits for a slot in the kernel')
-    release(t)
+    writeReleaseFile(t)
     t.match(await plain.outcome, { text: 'plain' })
     await Promise.all(answers)
   },
@@ -306,7 +306,7 @@ withServer(
     await waitForQueued(served, 1)
     answers.push(get('/newest'))
     await waitForQueued(served, 2)
-    release(t)
+    writeReleaseFile(t)
     await Promise.all(answers)
     t.equal(await get('/started'), 'hold newest oldest')
     t.equal(served.counters.gaveUp, 10)
@@ -316,7 +316,7 @@ withServer(
 
 withServer(
   'newest first, real spike: patient clients, event streams and self-calls survive it and a reload',
-  { app: fixture('listening/spike.js'), kids: 1, logs, mayLog },
+  { app: fixture('listening/spike.js'), kids: 1, logs: expectedLogs, mayLog },
   async (t, served) => {
     const isOverloaded = () => served.server.status().newestFirst
     const streams: Connection[] = []

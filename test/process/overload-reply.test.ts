@@ -15,7 +15,7 @@ import { httpApp, openHoldingClients } from './helpers.js'
 const mayLog = [/^shed \d+ connections?, /, /^overload /]
 const abruptOptions = { ...handlerOptions('holds'), kids: 1, overload: 'abrupt', mayLog } as const
 const busyResponse = { status: 503, retryAfter: '1' }
-const upload = Buffer.alloc(4_000_000)
+const uploadBody = Buffer.alloc(4_000_000)
 
 /** Sends a request and resolves with its response or its error. */
 async function ask(
@@ -50,7 +50,7 @@ withServer(
     await openHoldingClients(served, 1)
     for (const method of ['GET', 'HEAD'])
       t.strictSame(await ask(served, method), busyResponse, method)
-    const uploads = await Promise.all([1, 2, 3, 4].map(() => ask(served, 'POST', upload)))
+    const uploads = await Promise.all([1, 2, 3, 4].map(() => ask(served, 'POST', uploadBody)))
     t.strictSame(uploads, Array(4).fill(busyResponse), 'POST')
 
     const late = served.client()
@@ -72,7 +72,7 @@ withServer(
     await openHoldingClients(served, 1)
     const socket = halfOpenClient(t, served)
     await served.assertCounters(t, { shed: 1 })
-    await new Promise((resolve) => socket.end(upload, () => resolve(undefined)))
+    await new Promise((resolve) => socket.end(uploadBody, () => resolve(undefined)))
     t.equal(Buffer.concat(await socket.toArray()).toString(), 'busy\n')
   },
 )
@@ -109,7 +109,7 @@ withServer(
     served.client({ send: 'GET /wait HTTP/1.1\r\nHost: a\r\n\r\n' })
     // Not `held`: a connection whose request has not been read yet may lose its slot to the upload.
     await served.until(() => served.server.status().kids[0]?.label === 'GET /wait')
-    t.strictSame(await ask(served, 'POST', upload, agent), busyResponse)
+    t.strictSame(await ask(served, 'POST', uploadBody, agent), busyResponse)
     agent.destroy()
   },
 )

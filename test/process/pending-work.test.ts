@@ -22,21 +22,21 @@ import {
 /** Long enough that all ACKs and TLS messages arrive before the response. */
 const slowDelayMs = 500
 /** A backend that answers `slow` after a delay, and keeps its connections open. */
-const sockets = new Set<Socket>()
+const backendSockets = new Set<Socket>()
 const serveBackend = (socket: Socket) => {
-  sockets.add(socket.on('error', () => {}))
+  backendSockets.add(socket.on('error', () => {}))
   socket.on('data', (request) => {
     if (String(request) === 'quick') socket.write('done')
     else if (String(request) === 'slow') setTimeout(() => socket.write('done'), slowDelayMs).unref()
   })
 }
-const service = createServer(serveBackend).listen(0, '127.0.0.1')
+const backendServer = createServer(serveBackend).listen(0, '127.0.0.1')
 const certificate = fixture('listening/localhost.pem')
 const pem = readFileSync(certificate)
 const secureService = createSecureServer({ key: pem, cert: pem }, (_request, response) => {
   setTimeout(() => response.end('done'), slowDelayMs).unref()
 }).listen(0, '127.0.0.1')
-await Promise.all([service, secureService].map((each) => once(each.unref(), 'listening')))
+await Promise.all([backendServer, secureService].map((each) => once(each.unref(), 'listening')))
 
 /**
  * Runs a test against a program that logs its finished work to a file. `done` stops the server and
@@ -47,7 +47,9 @@ function withBackgroundWork(
   options: ServerOptions,
   body: (t: Test, served: TestServer, done: () => Promise<string[]>) => Promise<void>,
 ): void {
-  const ports = [service, secureService].map((each) => String((each.address() as AddressInfo).port))
+  const ports = [backendServer, secureService].map((each) =>
+    String((each.address() as AddressInfo).port),
+  )
   let file = ''
   let unixService: Server | undefined
   const serverOptions = (t: Test) => {
@@ -70,22 +72,22 @@ function withBackgroundWork(
       await withTimeout(served.server.stop(), 'the server to stop', 20_000)
       return readFileSync(file, 'utf8').split('\n').filter(Boolean).sort()
     })
-    for (const socket of sockets) socket.destroy()
+    for (const socket of backendSockets) socket.destroy()
     unixService?.close()
   })
 }
 
 /** The backend that each kind of work calls. */
 const backendByWork: Record<string, Server> = {
-  socket: service,
-  'next question': service,
-  'unread answer': service,
+  socket: backendServer,
+  'next question': backendServer,
+  'unread answer': backendServer,
   https: secureService,
   fetch: secureService,
 }
-const timers = ['timer', 'callback', 'promisified', 'scheduler', 'steps']
-const others = ['file', 'computes', 'child process', 'unix socket']
-for (const what of [...timers, ...others, ...Object.keys(backendByWork)]) {
+const timerWorkKinds = ['timer', 'callback', 'promisified', 'scheduler', 'steps']
+const otherWorkKinds = ['file', 'computes', 'child process', 'unix socket']
+for (const what of [...timerWorkKinds, ...otherWorkKinds, ...Object.keys(backendByWork)]) {
   withBackgroundWork(
     `drain: waits for work after the response: ${what}`,
     {},
@@ -157,9 +159,9 @@ withBackgroundWork(
   // Leaves the kid time to check, log and exit, even on a loaded machine.
   { stopTimeout: 8_000, logs: [/^the program must end although .*: a response from 127/] },
   async (t, served, done) => {
-    service.removeAllListeners('connection')
-    service.on('connection', (socket) => sockets.add(socket.on('error', () => {})))
-    const backendCalled = once(service, 'connection')
+    backendServer.removeAllListeners('connection')
+    backendServer.on('connection', (socket) => backendSockets.add(socket.on('error', () => {})))
+    const backendCalled = once(backendServer, 'connection')
     await fetchBody(served, '/socket')
     await withTimeout(backendCalled, 'the program to call the backend')
     t.same(await done(), [])

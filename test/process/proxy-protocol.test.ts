@@ -39,12 +39,12 @@ async function startHaproxy(t: Test, served: TestServer, modes: readonly string[
   return { ports, stop: () => haproxy.signalAndWait('SIGKILL') }
 }
 
-const required = { proxyProtocol: 'required', kids: 1, slots: 8 } as const
+const proxyRequiredOptions = { proxyProtocol: 'required', kids: 1, slots: 8 } as const
 
 withServerUnless(
   skipIfMissing('haproxy'),
   'PROXY protocol: a handler behind HAProxy sees the original client address',
-  { ...handlerOptions('tells-its-client'), ...required },
+  { ...handlerOptions('tells-its-client'), ...proxyRequiredOptions },
   async (t, served) => {
     const { ports, stop } = await startHaproxy(t, served, ['send-proxy', 'send-proxy-v2'])
     for (const port of ports) {
@@ -61,7 +61,11 @@ withServerUnless(
 
 withServer(
   'PROXY protocol: a peer outside trustedProxies is rejected',
-  { ...handlerOptions('tells-its-client'), ...required, trustedProxies: '10.0.0.0/8 unix' },
+  {
+    ...handlerOptions('tells-its-client'),
+    ...proxyRequiredOptions,
+    trustedProxies: '10.0.0.0/8 unix',
+  },
   async (t, served) => {
     const send = 'PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\nhello'
     t.match(await served.exchange({ send }), { text: '', result: /^(closed|reset)$/ })

@@ -6,13 +6,13 @@ import { waitUntil } from '../harness/processes.js'
 import { fixture } from '../harness/test-server.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
 import { noOtherUser } from './another-user.js'
-import { Deploy, ServerUnderLoad } from './deploy.js'
+import { DeployDirectory, ServerUnderLoad } from './deploy.js'
 import { skipIfMissing } from './peers.js'
 
 test('upgrade: fails cleanly on EMFILE, and the old parent keeps serving', {
   skip: skipIfMissing('prlimit'),
 }, async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   const server = await ServerUnderLoad.ready(t, [
     '--handler',
     deploy.handler,

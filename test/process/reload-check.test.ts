@@ -6,7 +6,7 @@ import { Site } from '../cli/releases.js'
 import { Traffic } from '../clients/traffic.js'
 import { withServer } from '../harness/test-server.js'
 
-const release = (body: string) => ({
+const releaseFiles = (body: string) => ({
   'server.js': `require('node:http').createServer((req, res) => { ${body} }).listen(0)`,
 })
 
@@ -15,7 +15,7 @@ withServer(
   'reload() rejects a release that responds with 500, and promote() completes a canary',
   (t) => {
     site = new Site(t)
-    site.link('one', release("res.end('one')"))
+    site.link('one', releaseFiles("res.end('one')"))
     return {
       app: site.path('current', 'server.js'),
       kids: 1,
@@ -29,7 +29,7 @@ withServer(
     const traffic = new Traffic(served, { keepAlive: true })
     try {
       await traffic.next()
-      site.link('bad', release("res.statusCode = 500; res.end('bad')"))
+      site.link('bad', releaseFiles("res.statusCode = 500; res.end('bad')"))
       const error = await server.reload().catch((error: Error) => error)
       t.type(error, KidError)
       t.match(
@@ -41,7 +41,7 @@ withServer(
       await t.rejects(server.promote(), UsageError)
       await t.rejects(server.reload(undefined, { canary: 'soon' }), /canary must be/)
 
-      site.link('two', release("res.end('two')"))
+      site.link('two', releaseFiles("res.end('two')"))
       const reload = server.reload(undefined, { canary: '10m' })
       t.match(await once(server, 'canary'), [{ generation: 3, durationMs: 600_000 }])
       await served.until(() => (server.status().canary?.new.requests ?? 0) > 20)

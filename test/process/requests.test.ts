@@ -12,22 +12,22 @@ import { httpApp } from './helpers.js'
 
 const app = { ...httpApp('does-as-told'), slots: 4 }
 
-let control = ''
+let controlPath = ''
 
 withServer(
   'request counts survive the exit of their kid',
   (t) => {
-    control = socketPath(t)
-    return { ...app, control, status: '127.0.0.1:0' }
+    controlPath = socketPath(t)
+    return { ...app, control: controlPath, status: '127.0.0.1:0' }
   },
   async (t, served) => {
     for (const status of [200, 204, 404, 500, 503]) {
       await sendRequest(served, `/status/${status}?token=secret`)
     }
-    const first = await pollUntil(control, '/status', ({ requests }) => requests?.total === 5)
+    const first = await pollUntil(controlPath, '/status', ({ requests }) => requests?.total === 5)
     t.match(first.requests, { errors5xx: 2, p50: Number, p99: Number })
     t.match(first.kids[0].requests, { total: 5 })
-    const { failed } = (await askAdmin(control, '/requests')).json
+    const { failed } = (await askAdmin(controlPath, '/requests')).json
     const record = { path: 'GET /status/*', count: 1, kid: first.kids[0].number, lasted: Number }
     t.match(failed, [
       { ...record, status: 503, text: 'GET /status/503' },
@@ -42,10 +42,10 @@ withServer(
     await served.server.reload()
     await served.event('gone')
     await sendRequest(served, '/status/200')
-    const second = await pollUntil(control, '/status', ({ requests }) => requests.total === 6)
+    const second = await pollUntil(controlPath, '/status', ({ requests }) => requests.total === 6)
     t.match(second.kids[0].requests, { total: 1 })
     t.equal(second.requests.failed.length, 2)
-    const { text } = await askAdmin(control, '/metrics')
+    const { text } = await askAdmin(controlPath, '/metrics')
     t.match(text, 'preforkd_http_requests_total{code="2xx"} 3\n')
     t.match(text, 'preforkd_http_requests_total{code="5xx"} 2\n')
     t.match(text, 'preforkd_http_request_duration_seconds_count 6\n')

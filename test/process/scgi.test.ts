@@ -15,7 +15,7 @@ import { nginxConfig, skipIfMissing, startPeer } from './peers.js'
 const options = { ...handlerOptions('speaks-scgi'), protocol: 'scgi', kids: 1 } as const
 
 /** Both kinds of handler must respond identically. */
-const kinds = [
+const handlerKinds = [
   ['async SCGI', options],
   ['blocking SCGI', { ...options, ...handlerOptions('speaks-scgi-and-blocks'), blocking: 'on' }],
 ] as const
@@ -31,7 +31,7 @@ async function send(served: TestServer, bytes: Buffer, end = false): Promise<str
 
 const pidRequest = request('', { REQUEST_URI: '/pid' })
 
-for (const [how, options] of kinds) {
+for (const [how, options] of handlerKinds) {
   const failing = { ...options, logs: [/^the SCGI handler failed$/] }
   withServer(`${how}: the kid survives every bad request`, failing, assertSurvivesBadRequests)
 }
@@ -71,7 +71,7 @@ async function assertSurvivesBadRequests(t: Test, served: TestServer): Promise<v
 
 const refusalPattern = /^(an SCGI request was refused|the connection has ended: )/
 
-for (const [how, options] of kinds) {
+for (const [how, options] of handlerKinds) {
   withServer(
     `${how}: headersTimeout applies to the SCGI header`,
     { ...options, headersTimeout: 500 },
@@ -200,8 +200,10 @@ async function testThroughWebServer(
   t.equal(await pidOfKid(), pid, 'a client that disconnects while reading')
 }
 
-const fronts = [nginx, lighttpd].flatMap((server) => kinds.map((kind) => ({ server, kind })))
-for (const { server, kind } of fronts) {
+const webServerCases = [nginx, lighttpd].flatMap((server) =>
+  handlerKinds.map((kind) => ({ server, kind })),
+)
+for (const { server, kind } of webServerCases) {
   const [how, options] = kind
   withServerUnless(
     skipIfMissing(server.name),

@@ -25,7 +25,7 @@ interface Observation {
   readonly closedAfter: number
 }
 
-type Open = (port: number) => Socket
+type OpenSocket = (port: number) => Socket
 
 /** Sends each request after the previous response, and waits for the server to close. */
 async function exchange(socket: Socket, ...requests: string[]): Promise<Observation> {
@@ -44,10 +44,10 @@ async function exchange(socket: Socket, ...requests: string[]): Promise<Observat
   return { text: text.replace(/Date: .*\r\n/g, ''), closedAfter: performance.now() - receivedAt }
 }
 
-const get = (headers = '', path = '/') => `GET ${path} HTTP/1.1\r\nHost: a\r\n${headers}\r\n`
+const rawGet = (headers = '', path = '/') => `GET ${path} HTTP/1.1\r\nHost: a\r\n${headers}\r\n`
 const connectionClose = 'Connection: close\r\n'
 
-type Probe = (port: number, open: Open) => Promise<Observation>
+type Probe = (port: number, open: OpenSocket) => Promise<Observation>
 
 interface Row {
   readonly settings: object
@@ -73,25 +73,25 @@ const commonRow: Row = {
     properties: { maxHeadersCount: 20, maxRequestsPerSocket: 3 },
   },
   asks: {
-    'keepAliveTimeout and keepAliveTimeoutBuffer': (port, open) => exchange(open(port), get()),
+    'keepAliveTimeout and keepAliveTimeoutBuffer': (port, open) => exchange(open(port), rawGet()),
     headersTimeout: (port, open) => exchange(open(port), 'GET / HTTP/1.1\r\n'),
     requestTimeout: (port, open) =>
       exchange(open(port), 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nhalf'),
     'maxRequestsPerSocket and highWaterMark': (port, open) =>
-      exchange(open(port), get(), get(), get()),
+      exchange(open(port), rawGet(), rawGet(), rawGet()),
     'maxHeaderSize and maxHeadersCount': (port, open) =>
-      exchange(open(port), get(`a: ${'b'.repeat(5_000)}\r\n`)),
+      exchange(open(port), rawGet(`a: ${'b'.repeat(5_000)}\r\n`)),
     'requireHostHeader and joinDuplicateHeaders': (port, open) =>
       exchange(open(port), `GET / HTTP/1.1\r\ntwice: 1\r\ntwice: 2\r\n${connectionClose}\r\n`),
     insecureHTTPParser: (port, open) =>
       exchange(
         open(port),
-        `${get(`${connectionClose}Content-Length: 0\r\nTransfer-Encoding: chunked\r\n`)}0\r\n\r\n`,
+        `${rawGet(`${connectionClose}Content-Length: 0\r\nTransfer-Encoding: chunked\r\n`)}0\r\n\r\n`,
       ),
     'keepAlive and keepAliveInitialDelay': async (port, open) => {
       const socket = open(port)
       await once(socket, 'connect')
-      const seen = exchange(socket, get())
+      const seen = exchange(socket, rawGet())
       await once(socket, 'data')
       const timer = () => timerOf(port, socket.localPort as number)
       // Until the client acknowledges the response, the active timer is the retransmission timer.
@@ -113,7 +113,7 @@ const rows: Record<string, Row> = {
   https: { ...commonRow, settings: { kind: 'https', ...commonRow.settings } },
   'http with settings made late': {
     settings: { options: { keepAliveTimeout: 100 }, late: { keepAliveTimeout: 3_000 } },
-    asks: { keepAliveTimeout: (port, open) => exchange(open(port), get()) },
+    asks: { keepAliveTimeout: (port, open) => exchange(open(port), rawGet()) },
   },
   'http with few connections': {
     settings: { properties: { timeout: 1_500, maxConnections: 1 } },
@@ -121,8 +121,8 @@ const rows: Record<string, Row> = {
       'timeout and maxConnections': async (port, open) => {
         const first = open(port)
         await once(first, 'connect')
-        const seen = exchange(first, get('', '/never'))
-        const second = await exchange(open(port), get())
+        const seen = exchange(first, rawGet('', '/never'))
+        const second = await exchange(open(port), rawGet())
         return { ...(await seen), text: `second: ${second.text}` }
       },
     },

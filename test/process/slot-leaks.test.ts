@@ -1,7 +1,7 @@
 /** Clients that close in every possible way are all served, and leave no slot occupied. */
 
 import { test } from 'tap'
-import { get } from '../features/http/test-server.js'
+import { rawGet } from '../features/http/test-server.js'
 import { request } from '../features/scgi/requests.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { withTimeout } from '../harness/processes.js'
@@ -109,7 +109,7 @@ testNoSlotLeak(
   },
 )
 
-const upgradeRequest = get(
+const upgradeRequest = rawGet(
   '/',
   'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n',
 )

@@ -39,7 +39,7 @@ async function blockUntilKilled(served: TestServer, path: string) {
   return { kid, line, stack: (line.stack ?? []) as string[] }
 }
 
-const logs = [/^killed kid \d: hangs/, /^kid \d died/]
+const expectedLogs = [/^killed kid \d: hangs/, /^kid \d died/]
 
 const cases = [
   ['an endless loop', 'loop', 'spin', lineOf('function spin') + 1],
@@ -51,7 +51,7 @@ const cases = [
 for (const [what, path, name, line] of cases) {
   withServer(
     `hangTimeout: the log has the source line of a kid that is blocked in ${what}`,
-    { ...app, kids: 1, logs },
+    { ...app, kids: 1, logs: expectedLogs },
     async (t, served) => {
       const found = await blockUntilKilled(served, path)
       const location = `${name} (${file}:${line}:`
@@ -66,7 +66,7 @@ for (const [what, path, name, line] of cases) {
 
 withServer(
   'hangTimeout: the log names the child process that a blocked kid is waiting for',
-  { ...app, kids: 1, logs },
+  { ...app, kids: 1, logs: expectedLogs },
   async (t, served) => {
     const { line } = await blockUntilKilled(served, 'child')
     t.match(line.msg, /it was asleep, possibly waiting for sleep \(pid \d+\)$/)
@@ -134,7 +134,13 @@ export default function serve(): void {
 
 withServer(
   'hangTimeout: the stack of a TypeScript app follows its source map',
-  (t) => ({ handler: compileHandler(t), kids: 1, slots: 2, hangTimeout: 5_000, logs }),
+  (t) => ({
+    handler: compileHandler(t),
+    kids: 1,
+    slots: 2,
+    hangTimeout: 5_000,
+    logs: expectedLogs,
+  }),
   async (t, served) => {
     const { stack } = await blockUntilKilled(served, '')
     t.match(stack[0], /^serve \(.*\/src\/serve\.ts:7:\d+\)$/)

@@ -1,6 +1,6 @@
 /** Connection timeouts, and that a stalled parent does not blame its kids for the delay. */
 
-import { get } from '../features/http/test-server.js'
+import { rawGet } from '../features/http/test-server.js'
 import { blockEventLoop, signal, withTimeout } from '../harness/processes.js'
 import { fixture, handlerOptions, withServer } from '../harness/test-server.js'
 
@@ -36,8 +36,8 @@ for (const [protocol, served, loop, other] of [
   [
     'http',
     fixture('apps/loops-when-told.js'),
-    get('/loop'),
-    get('/other', 'Connection: close\r\n'),
+    rawGet('/loop'),
+    rawGet('/other', 'Connection: close\r\n'),
   ],
   ['tcp', fixture('handlers/loops-when-told.js'), 'loop', '/other'],
 ] as const) {

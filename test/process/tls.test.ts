@@ -26,25 +26,27 @@ import { type CertificateOptions, type CertificatePair, makeCertificate } from '
 import { httpApp, withServerUnless } from './helpers.js'
 import { skipIfMissing } from './peers.js'
 
-const http = { ...httpApp('tells-of-tls'), slots: 1 }
+const httpOptions = { ...httpApp('tells-of-tls'), slots: 1 }
 
 const noOpenssl = skipIfMissing('openssl')
 
 /** One per requested certificate. */
-type Pairs = [CertificatePair, CertificatePair, ...CertificatePair[]]
+type CertificatePairs = [CertificatePair, CertificatePair, ...CertificatePair[]]
 
 /** Runs a test against a server with these certificates. */
 function withTls(
   title: string,
   certificates: readonly CertificateOptions[],
-  options: ServerOptions | ((...pairs: Pairs) => ServerOptions),
-  body: (t: Test, served: TestServer, ...pairs: Pairs) => Promise<void>,
+  options: ServerOptions | ((...pairs: CertificatePairs) => ServerOptions),
+  body: (t: Test, served: TestServer, ...pairs: CertificatePairs) => Promise<void>,
   skip: string | false = false,
 ): void {
-  let pairs: Pairs
+  let pairs: CertificatePairs
   const make = (t: Test) => {
     const directory = shortTempDirectory(t)
-    pairs = certificates.map((certificate) => makeCertificate(directory, certificate)) as Pairs
+    pairs = certificates.map((certificate) =>
+      makeCertificate(directory, certificate),
+    ) as CertificatePairs
     const files = { tlsCert: pairs.map(({ cert }) => cert), tlsKey: pairs.map(({ key }) => key) }
     const others = typeof options === 'function' ? options(...pairs) : options
     return { listen: '127.0.0.1:0?tls', ...files, ...others }
@@ -111,7 +113,7 @@ function fingerprint({ pem }: CertificatePair): string {
 withTls(
   'TLS: a node:http2 app serves both HTTP/2 and HTTP/1.1',
   [{}],
-  { ...http, handler: fixture('apps/speaks-http2.js') },
+  { ...httpOptions, handler: fixture('apps/speaks-http2.js') },
   async (t, served, { pem }) => {
     for (let i = 0; i < 2; i++) {
       t.equal(await askByHttp2(served, pem), 'HTTP/2.0, encrypted')
@@ -124,7 +126,7 @@ withTls(
 withTls(
   'TLS: an HTTP app sees the same socket properties as with its own HTTPS server',
   [{}],
-  http,
+  httpOptions,
   async (t, served, { pem }) => {
     t.match(await ask(served, { ca: pem, ALPNProtocols: ['h2', 'http/1.1'] }), {
       encrypted: true,
@@ -143,7 +145,7 @@ withTls(
 withTls(
   'TLS: a client gets the certificate for its SNI name, or else the first',
   [{ names: ['a.test'] }, { names: ['b.test', '*.c.test'] }],
-  http,
+  httpOptions,
   async (t, served, first, second) => {
     const expectedByName = {
       'a.test': first,
@@ -166,7 +168,7 @@ const sigalgsByKeyType = {
 } as const
 
 const [a, b] = [['a.test', 'www.a.test'], ['b.test']]
-const kinds = ['ec', 'rsa'] as const
+const keyTypes = ['ec', 'rsa'] as const
 
 withTls(
   'TLS: with two key types for each of two names, a client gets the matching certificate',
@@ -178,12 +180,12 @@ withTls(
     // A duplicate of the same names and key type is never used.
     { names: b, kind: 'ec' },
   ],
-  http,
+  httpOptions,
   async (t, served, aEc, aRsa, bRsa, bEc) => {
     const expectedPairs = { 'a.test': { ec: aEc, rsa: aRsa }, 'B.test': { ec: bEc, rsa: bRsa } }
     for (const [servername, pairs] of Object.entries(expectedPairs)) {
       for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
-        for (const kind of kinds) {
+        for (const kind of keyTypes) {
           const options = { servername, maxVersion, sigalgs: sigalgsByKeyType[kind] }
           const title = `${servername} ${maxVersion} ${kind}`
           t.equal(
@@ -197,14 +199,14 @@ withTls(
   },
 )
 
-for (const [first, second] of [kinds, [...kinds].reverse()] as const) {
+for (const [first, second] of [keyTypes, [...keyTypes].reverse()] as const) {
   withTls(
     `TLS: the SNI name decides for a client that supports all key types: ${first}, then ${second}`,
     [
       { names: a, kind: first },
       { names: b, kind: second },
     ],
-    http,
+    httpOptions,
     async (t, served, ofA, ofB) => {
       for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
         const certificateForName = (servername: string) =>
@@ -246,7 +248,7 @@ withAndWithoutSni(
 withTls(
   'TLS: a session resumes at any kid, and after a reload',
   [{}],
-  { ...http, kids: 2, pick: 'fair' },
+  { ...httpOptions, kids: 2, pick: 'fair' },
   async (t, served) => {
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
       const trust = { rejectUnauthorized: false, servername: 'localhost' }
@@ -274,7 +276,7 @@ const nonTlsInputs = {
 
 withAndWithoutSni(
   'TLS: non-TLS and silent clients are logged and affect no others',
-  { ...http, handshakeTimeout: 2_000 },
+  { ...httpOptions, handshakeTimeout: 2_000 },
   async (t, served) => {
     for (const [send, expectedMessage] of Object.entries(nonTlsInputs)) {
       const { text } = await served.exchange({ send })
@@ -306,7 +308,7 @@ withAndWithoutSni(
 withTls(
   'TLS: firstByteTimeout closes a client that is silent after the handshake',
   [{}],
-  { ...http, firstByteTimeout: 300 },
+  { ...httpOptions, firstByteTimeout: 300 },
   async (_, served) => {
     const socket = await connectWithHandshake(served)
     await withTimeout(once(socket, 'close'), 'the end of the connection')
@@ -317,7 +319,7 @@ withTls(
 withTls(
   'TLS: the PROXY header is read before the handshake',
   [{}],
-  { ...http, proxyProtocol: 'required' },
+  { ...httpOptions, proxyProtocol: 'required' },
   async (t, served) => {
     const plain = connectPlain({ port: portOf(served), host: '127.0.0.1' })
     plain.write('PROXY TCP4 192.0.2.1 192.0.2.2 1000 443\r\n')
@@ -332,7 +334,7 @@ for (const [tlsClients, none, stranger] of [
   withTls(
     `tlsClients ${tlsClients}: distinguishes valid, unknown and missing client certificates`,
     [{}],
-    ({ cert }) => ({ ...http, tlsClients, tlsCa: cert }),
+    ({ cert }) => ({ ...httpOptions, tlsClients, tlsCa: cert }),
     async (t, served, by) => {
       const tryConnect = (options = {}) => ask(served, options).catch(() => ({ isRefused: true }))
       const connectAs = (certificates: CertificateOptions) => {
@@ -359,7 +361,7 @@ const encryptedKey = generateKeyPairSync('ec', {
 withTls(
   'TLS: a reload picks up a renewed certificate, and rejects every kind of bad one',
   [{}, { names: ['other'] }],
-  http,
+  httpOptions,
   async (t, served, before, other) => {
     const { server } = served
     const [cert = '', key = ''] = [server.options.tlsCert?.[0], server.options.tlsKey?.[0]]
@@ -395,7 +397,7 @@ withTls(
   [{ hasExpired: true }],
   ({ cert, key }) => {
     appendFileSync(cert, readFileSync(key))
-    return { ...http, tlsKey: undefined, logs: [/^the certificate \S+ has expired: /] }
+    return { ...httpOptions, tlsKey: undefined, logs: [/^the certificate \S+ has expired: /] }
   },
   async (t, served) => {
     t.match(await ask(served), { encrypted: true })
@@ -405,7 +407,7 @@ withTls(
 withTls(
   'TLS: kids of another user can use a root-only key, and have it only in memory',
   [{}],
-  { ...http, user: 'nobody' },
+  { ...httpOptions, user: 'nobody' },
   async (t, served, { key }) => {
     t.match(await ask(served), { encrypted: true })
     const [pid] = served.livePids

@@ -7,10 +7,10 @@ import { Client } from '../clients/tcp.js'
 import { isAlive, readProcStat, waitUntil } from '../harness/processes.js'
 import { freePorts } from '../harness/run.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
-import { ForkingServer, type Identity } from './units.js'
+import { ForkingServer, type ResponderIdentity } from './units.js'
 
 const anyPort = ['--listen', '127.0.0.1:0']
-const ofRelease = (name: string) => (identity: Identity) => identity.release === name
+const ofRelease = (name: string) => (identity: ResponderIdentity) => identity.release === name
 const parentOf = (pid: number) => readProcStat(pid)?.parent as number
 const untilGone = (...pids: number[]) => waitUntil(() => !pids.some(isAlive), `${pids} to end`)
 
@@ -141,7 +141,7 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
     return new Client(server.run.address(), { send: `${header}GET ${path} HTTP/1.0\r\n\r\n` })
   }
   const { text } = await get('/first').outcome
-  const { pid, from }: Identity = JSON.parse(text.slice(text.indexOf('{')))
+  const { pid, from }: ResponderIdentity = JSON.parse(text.slice(text.indexOf('{')))
   t.equal(from, '192.0.2.7')
   const accessLog = () => readFileSync(server.deploy.path('access.log'), 'utf8')
   await waitUntil(() => /^192\.0\.2\.7 .*GET \/first/.test(accessLog()), 'the access log')
@@ -196,7 +196,7 @@ test('a late first fork drains the other kids, and the primary keeps its port', 
   const port = await freePorts()
   const plan = { port, primaryPort: port, forksAtSignal: true, workers: ['job'] } as const
   const server = await ForkingServer.ready(t, plan, ['--kids', '2'])
-  const [primary, other] = (await server.meet(2)) as [Identity, Identity]
+  const [primary, other] = (await server.meet(2)) as [ResponderIdentity, ResponderIdentity]
   await server.startTraffic()
   process.kill(primary.pid, 'SIGUSR2')
   await server.run.logged(/^kid 2 leaves: the program forks/)

@@ -6,9 +6,9 @@ import { fetchJson } from '../clients/http.js'
 import { Traffic } from '../clients/traffic.js'
 import { waitUntil } from '../harness/processes.js'
 import { CliRun, fixture, type RunOptions, runForStdout } from '../harness/run.js'
-import { Deploy } from './deploy.js'
+import { DeployDirectory } from './deploy.js'
 
-export interface Plan {
+export interface ForkPlan {
   readonly release?: string
   /** The role of each worker. With none, the program does not fork. */
   readonly workers?: readonly ('web' | 'asks' | 'job' | 'broken' | 'warms')[]
@@ -23,7 +23,7 @@ export interface Plan {
 }
 
 /** Who has answered. */
-export interface Identity {
+export interface ResponderIdentity {
   readonly release: string
   readonly pid: number
   readonly id?: number
@@ -32,16 +32,16 @@ export interface Identity {
 }
 
 export class ForkingServer {
-  readonly deploy: Deploy
+  readonly deploy: DeployDirectory
   readonly run: CliRun
   readonly #t: Test
-  readonly #plan: Plan
+  readonly #plan: ForkPlan
   readonly #traffic: Traffic[] = []
 
-  constructor(t: Test, plan: Plan, flags: readonly string[] = [], options: RunOptions = {}) {
+  constructor(t: Test, plan: ForkPlan, flags: readonly string[] = [], options: RunOptions = {}) {
     this.#t = t
     this.#plan = plan
-    this.deploy = new Deploy(t)
+    this.deploy = new DeployDirectory(t)
     copyFileSync(fixture('listening/unit.cjs'), this.deploy.path('server.cjs'))
     this.release({})
     const args = [
@@ -62,17 +62,17 @@ export class ForkingServer {
     return server
   }
 
-  get #where() {
+  get #target() {
     return this.#plan.port ?? this.run.address()
   }
 
   /** Puts the first plan with these changes on disk. */
-  release(changes: Plan): void {
+  release(changes: ForkPlan): void {
     this.deploy.write(JSON.stringify({ ...this.#plan, ...changes }), 'plan.json')
   }
 
   /** Settles with the line that says how the reload has ended. */
-  async reload(changes: Plan): Promise<string> {
+  async reload(changes: ForkPlan): Promise<string> {
     const outcome = /^reload(ed:| failed)/
     const count = this.run.lines(outcome).length
     this.release(changes)
@@ -80,13 +80,16 @@ export class ForkingServer {
     return (await this.run.logged(outcome, count + 1, 60_000)).msg
   }
 
-  ask(path = '/'): Promise<Identity> {
-    return fetchJson<Identity>(this.#where, path)
+  ask(path = '/'): Promise<ResponderIdentity> {
+    return fetchJson<ResponderIdentity>(this.#target, path)
   }
 
   /** Asks until so many processes have answered that `matches`. Sorted by their instance. */
-  async meet(count: number, matches = (_: Identity) => true): Promise<Identity[]> {
-    const met = new Map<number, Identity>()
+  async meet(
+    count: number,
+    matches = (_: ResponderIdentity) => true,
+  ): Promise<ResponderIdentity[]> {
+    const met = new Map<number, ResponderIdentity>()
     await waitUntil(async () => {
       const identity = await this.ask()
       if (matches(identity)) met.set(identity.pid, identity)
@@ -100,7 +103,7 @@ export class ForkingServer {
   }
 
   /** Starts two clients: one with a new connection for each request, and one that keeps its own. */
-  async startTraffic(where = this.#where): Promise<void> {
+  async startTraffic(where = this.#target): Promise<void> {
     const clients = [new Traffic(where), new Traffic(where, { keepAlive: true })]
     this.#traffic.push(...clients)
     await Promise.all(clients.map((each) => each.next()))

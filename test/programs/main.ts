@@ -6,7 +6,7 @@
 import { parseArgs } from 'node:util'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { runSeed } from '../faults/run-row.js'
-import { runAndReport } from '../user/report.js'
+import { runAndReport } from '../simulated-users/report.js'
 import { installedVersion, prepareFolder } from './folder.js'
 import { type Program, programs } from './programs.js'
 import { testProgram } from './run-program.js'
@@ -36,10 +36,10 @@ if (values.help || values.list) {
   process.stdout.write(values.help ? usage : `${names.join('\n')}\n`)
   process.exit(0)
 }
-const only = values.only?.split(',')
-const unknown = only?.find((name) => !names.includes(name))
-if (unknown !== undefined) {
-  process.stderr.write(`programs: there is no program ${unknown}\n${usage}`)
+const selectedNames = values.only?.split(',')
+const unknownName = selectedNames?.find((name) => !names.includes(name))
+if (unknownName !== undefined) {
+  process.stderr.write(`programs: there is no program ${unknownName}\n${usage}`)
   process.exit(2)
 }
 
@@ -55,12 +55,12 @@ if (!(Number.isInteger(seconds) && seconds > 0)) {
   process.exit(2)
 }
 
-if (only?.includes(usersRunName) !== false && !(await runAndReport(seconds, runSeed())))
+if (selectedNames?.includes(usersRunName) !== false && !(await runAndReport(seconds, runSeed())))
   process.exitCode = 1
-if (only?.every((name) => name === usersRunName)) process.exit()
+if (selectedNames?.every((name) => name === usersRunName)) process.exit()
 
 const folder = prepareFolder()
-const rows: string[] = []
+const tableRows: string[] = []
 
 /** Lists a program's packages with their versions; undefined if one is missing. */
 function describeVersions({ packages }: Program): string | undefined {
@@ -71,11 +71,11 @@ function describeVersions({ packages }: Program): string | undefined {
 
 for (const program of programs) {
   const { name, warning } = program
-  if (only?.includes(name) === false) continue
+  if (selectedNames?.includes(name) === false) continue
   const versions = describeVersions(program)
   if (versions === undefined) {
     console.log(`skipped ${name}: its packages could not be installed`)
-    rows.push(`| ${name} | | skipped | |`)
+    tableRows.push(`| ${name} | | skipped | |`)
     continue
   }
   const { sent, latenciesMs, problems } = await testProgram(
@@ -88,10 +88,12 @@ for (const program of programs) {
   const wait = [0.5, 0.99, 1].map((part) => Math.round(percentile(latenciesMs, part))).join(' / ')
   console.log(`${problems.length === 0 ? 'ok     ' : 'FAILED '} ${name}: ${result}`)
   for (const problem of new Set(problems)) console.log(`        ${problem}`)
-  rows.push(`| ${name} | ${versions} | ${problems.length === 0 ? result : 'FAILED'} | ${wait} |`)
+  tableRows.push(
+    `| ${name} | ${versions} | ${problems.length === 0 ? result : 'FAILED'} | ${wait} |`,
+  )
   if (problems.length > 0) process.exitCode = 1
 }
 console.log(
   `\nNode.js ${process.version}\n\n| program | packages | result | ms: median, p99, most |\n| --- | --- | --- | --- |`,
 )
-console.log(rows.join('\n'))
+console.log(tableRows.join('\n'))

@@ -70,7 +70,7 @@ function packageCli(
 }
 
 /** A program of `tried` that calls `cluster.fork()`. */
-function forking(
+function forkingProgram(
   name: string,
   file: string,
   packages: string[],
@@ -79,7 +79,7 @@ function forking(
   return { ...localProgram(file, packages, { forks: true, ...overrides }), name }
 }
 
-const jobRan = { pattern: /job ran under primary \d+/g }
+const expectedJobOutput = { pattern: /job ran under primary \d+/g }
 
 export const programs: readonly Program[] = [
   localProgram('express.cjs', ['express'], { posts: true }),
@@ -149,22 +149,22 @@ export const programs: readonly Program[] = [
   localProgram('two-ports.cjs', [], { ports: 2, posts: true }),
   localProgram('two-hosts.cjs'),
   localProgram('cluster.cjs', [], { posts: true, forks: true }),
-  forking('egg', 'egg/start.js', ['egg'], { prints: jobRan }),
-  forking('total', 'total/index.js', ['total4'], {
+  forkingProgram('egg', 'egg/start.js', ['egg'], { prints: expectedJobOutput }),
+  forkingProgram('total', 'total/index.js', ['total4'], {
     // Its primary may call `process.send` before it forks, and answers SIGTERM with exit code 1.
     expected: [/ by process\.send .*total:init/, /^kid \d+ ended with exit code 1$/],
   }),
-  forking('poolifier', 'poolifier.cjs', ['poolifier']),
-  forking('cfork', 'cfork/primary.cjs', ['cfork'], {
+  forkingProgram('poolifier', 'poolifier.cjs', ['poolifier']),
+  forkingProgram('cfork', 'cfork/primary.cjs', ['cfork'], {
     posts: true,
-    prints: jobRan,
+    prints: expectedJobOutput,
     // cfork reports each disconnect, exit and fork on stderr.
     expected: [/\[cfork:master:\d+\] (new )?worker:/],
   }),
-  forking('graceful-cluster', 'graceful-cluster.cjs', ['graceful-cluster'], { posts: true }),
-  forking('throng', 'throng.cjs', ['throng'], { posts: true }),
-  forking('prom-client', 'prom-client.cjs', ['prom-client'], { ports: 2 }),
-  forking('rate-limiter', 'rate-limiter.cjs', ['rate-limiter-flexible']),
+  forkingProgram('graceful-cluster', 'graceful-cluster.cjs', ['graceful-cluster'], { posts: true }),
+  forkingProgram('throng', 'throng.cjs', ['throng'], { posts: true }),
+  forkingProgram('prom-client', 'prom-client.cjs', ['prom-client'], { ports: 2 }),
+  forkingProgram('rate-limiter', 'rate-limiter.cjs', ['rate-limiter-flexible']),
   packageCli(
     'moleculer',
     'moleculer/bin/moleculer-runner.js',
@@ -175,7 +175,7 @@ export const programs: readonly Program[] = [
       forks: true,
     },
   ),
-  forking(
+  forkingProgram(
     'sticky',
     'sticky.cjs',
     ['@socket.io/sticky', '@socket.io/cluster-adapter', 'socket.io', 'socket.io-client'],

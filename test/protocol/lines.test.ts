@@ -10,71 +10,84 @@ import fc from '../fast-check.js'
 
 const withoutNewline = (line: string): string => line.slice(0, -1)
 
-const seq = fc.oneof(fc.nat({ max: 100_000 }), fc.maxSafeNat(), fc.constantFrom(0, MAX_SEQ))
+const arbitrarySeq = fc.oneof(
+  fc.nat({ max: 100_000 }),
+  fc.maxSafeNat(),
+  fc.constantFrom(0, MAX_SEQ),
+)
 /** For lines in which order 0 is not allowed. */
-const orderSeq = seq.map((number) => Math.max(1, number))
+const orderSeq = arbitrarySeq.map((number) => Math.max(1, number))
 const countFromZero = fc.oneof(fc.nat({ max: 10 }), fc.nat({ max: MAX_COUNT }))
 const countFromOne = fc.oneof(
   fc.integer({ min: 1, max: 10 }),
   fc.integer({ min: 1, max: MAX_COUNT }),
 )
-const yes = fc.constant(true)
-const code = fc.stringMatching(/^E[A-Z0-9]{1,15}$/)
+const arbitraryTrue = fc.constant(true)
+const arbitraryErrno = fc.stringMatching(/^E[A-Z0-9]{1,15}$/)
 /** Printable text that fits after any prefix. */
-const text = fc.stringMatching(/^[!-~][ -~]{0,36}$/)
+const arbitraryText = fc.stringMatching(/^[!-~][ -~]{0,36}$/)
 
 /** Generates plain objects, like those that the parsers return. */
-const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
+const arbitraryRecord = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>
 
-const status: fc.Arbitrary<Status> = fc.oneof(
+const arbitraryStatus: fc.Arbitrary<Status> = fc.oneof(
   fc.record(
     {
       type: fc.constant('idle'),
       slots: countFromOne,
-      next: yes,
-      clients: yes,
-      pings: yes,
-      more: yes,
+      next: arbitraryTrue,
+      clients: arbitraryTrue,
+      pings: arbitraryTrue,
+      more: arbitraryTrue,
     },
     { requiredKeys: ['type', 'slots'], noNullPrototype: true },
   ),
-  record({ type: fc.constant('pong') }),
-  record({ type: fc.constant('accepted'), seq, count: countFromZero }),
-  record({ type: fc.constant('failed'), seq, count: countFromZero, code }),
-  record({ type: fc.constantFrom('done', 'cut'), seq, count: countFromOne }),
-  record({ type: fc.constantFrom('park', 'resume', 'skip'), seq: orderSeq, count: countFromOne }),
-  record({ type: fc.constant('waiting'), count: countFromZero }),
-  record({ type: fc.constant('leaving'), reason: text }),
-  record({ type: fc.constant('shutdown'), graceful: fc.boolean() }),
-  record({ type: fc.constant('label'), seq, text }),
-  record({ type: fc.constant('detach'), seq, count: countFromOne }),
-  record({ type: fc.constant('ended'), count: countFromOne }),
-  record({ type: fc.constant('detached'), id: seq, text }),
-  record({ type: fc.constant('client'), seq, text }),
-  record({ type: fc.constant('reported'), count: countFromZero }),
+  arbitraryRecord({ type: fc.constant('pong') }),
+  arbitraryRecord({ type: fc.constant('accepted'), seq: arbitrarySeq, count: countFromZero }),
+  arbitraryRecord({
+    type: fc.constant('failed'),
+    seq: arbitrarySeq,
+    count: countFromZero,
+    code: arbitraryErrno,
+  }),
+  arbitraryRecord({ type: fc.constantFrom('done', 'cut'), seq: arbitrarySeq, count: countFromOne }),
+  arbitraryRecord({
+    type: fc.constantFrom('park', 'resume', 'skip'),
+    seq: orderSeq,
+    count: countFromOne,
+  }),
+  arbitraryRecord({ type: fc.constant('waiting'), count: countFromZero }),
+  arbitraryRecord({ type: fc.constant('leaving'), reason: arbitraryText }),
+  arbitraryRecord({ type: fc.constant('shutdown'), graceful: fc.boolean() }),
+  arbitraryRecord({ type: fc.constant('label'), seq: arbitrarySeq, text: arbitraryText }),
+  arbitraryRecord({ type: fc.constant('detach'), seq: arbitrarySeq, count: countFromOne }),
+  arbitraryRecord({ type: fc.constant('ended'), count: countFromOne }),
+  arbitraryRecord({ type: fc.constant('detached'), id: arbitrarySeq, text: arbitraryText }),
+  arbitraryRecord({ type: fc.constant('client'), seq: arbitrarySeq, text: arbitraryText }),
+  arbitraryRecord({ type: fc.constant('reported'), count: countFromZero }),
 ) as fc.Arbitrary<Status>
 
 /** The commands without arguments. */
-const words = [
+const bareCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room'] as const),
   ...(['unpark', 'interrupt', 'closing', 'hurry', 'rebalance'] as const),
 ]
 
-const command = fc.oneof(
-  record({
+const arbitraryCommand = fc.oneof(
+  arbitraryRecord({
     type: fc.constantFrom('accept' as const, 'next' as const),
-    seq,
+    seq: arbitrarySeq,
     listener: countFromZero,
     count: countFromOne,
   }),
-  ...words.map((type) => record({ type: fc.constant(type) })),
+  ...bareCommands.map((type) => arbitraryRecord({ type: fc.constant(type) })),
 )
 
 /**
  * A valid line with some characters replaced, inserted or dropped, as a buggy kid might write it.
  */
-function mutated(line: fc.Arbitrary<string>): fc.Arbitrary<string> {
+function arbitraryMutatedLine(line: fc.Arbitrary<string>): fc.Arbitrary<string> {
   const char = fc.constantFrom(...' 0123456789-+.eE_\0\t\r\nxé')
   const edit = fc.record({
     at: fc.nat({ max: MAX_LINE_BYTES }),
@@ -125,12 +138,12 @@ t.test('formatCommand: writes every command as documented', async (t) => {
   const order = { seq: 17, listener: 0, count: 3 }
   t.equal(formatCommand({ type: 'accept', ...order }), 'accept 17 0 3\n')
   t.equal(formatCommand({ type: 'next', ...order }), 'next 17 0 3\n')
-  for (const type of words) t.equal(formatCommand({ type }), `${type}\n`)
+  for (const type of bareCommands) t.equal(formatCommand({ type }), `${type}\n`)
 })
 
 t.test('protocol lines: round-trip, and stay within the maximum length', async () => {
   fc.assert(
-    fc.property(status, command, (sentStatus, sentCommand) => {
+    fc.property(arbitraryStatus, arbitraryCommand, (sentStatus, sentCommand) => {
       const [up, down] = [formatStatus(sentStatus), formatCommand(sentCommand)]
       assert.ok(up.length <= MAX_LINE_BYTES && down.length <= MAX_LINE_BYTES)
       assert.deepEqual(
@@ -142,8 +155,8 @@ t.test('protocol lines: round-trip, and stay within the maximum length', async (
   )
 })
 
-const label = 'is not "label SEQ TEXT" in printable ASCII'
-const leaving = 'is not "leaving REASON" in printable ASCII'
+const invalidLabelMessage = 'is not "label SEQ TEXT" in printable ASCII'
+const invalidLeavingMessage = 'is not "leaving REASON" in printable ASCII'
 
 /** Each error message, with the invalid statuses that cause it. */
 const invalidStatuses: Readonly<Record<string, readonly string[]>> = {
@@ -221,16 +234,19 @@ const invalidStatuses: Readonly<Record<string, readonly string[]>> = {
     'failed 1 x EMFILE',
     'failed x 0 EMFILE',
   ],
-  [leaving]: ['leaving ', 'leaving  x'],
-  [label]: ['label 1', 'label 1 ', 'label 1  x', 'label x y'],
+  [invalidLeavingMessage]: ['leaving ', 'leaving  x'],
+  [invalidLabelMessage]: ['label 1', 'label 1 ', 'label 1  x', 'label x y'],
 }
 
 t.test('parseStatus: rejects an invalid line with a message that is safe to log', async (t) => {
   for (const [why, lines] of Object.entries(invalidStatuses)) {
     for (const line of lines) t.equal(parseStatus(line), `"${line}" ${why}`)
   }
-  t.equal(parseStatus('leaving \x1b[2J\x7f\xe9'), `"leaving \\x1b[2J\\x7f\\xe9" ${leaving}`)
-  t.equal(parseStatus('label 1 "\\\u2028'), `"label 1 \\"\\\\\\u2028" ${label}`)
+  t.equal(
+    parseStatus('leaving \x1b[2J\x7f\xe9'),
+    `"leaving \\x1b[2J\\x7f\\xe9" ${invalidLeavingMessage}`,
+  )
+  t.equal(parseStatus('label 1 "\\\u2028'), `"label 1 \\"\\\\\\u2028" ${invalidLabelMessage}`)
   t.equal(
     parseStatus(`leaving ${'x'.repeat(MAX_LINE_BYTES - 8)}`),
     `"leaving ${'x'.repeat(MAX_LINE_BYTES - 12)}..." is not a line of at most 64 bytes`,
@@ -274,19 +290,25 @@ t.test('parseCommand: returns `unknown` for an unknown or malformed command', as
 t.test('protocol lines: a mutated line is either rejected or canonical', async (t) => {
   let accepted = 0
   fc.assert(
-    fc.property(mutated(status.map((sent) => withoutNewline(formatStatus(sent)))), (line) => {
-      const read = parseStatus(line)
-      if (typeof read === 'string') return /^[ -~]{1,400}$/.test(read)
-      accepted++
-      return withoutNewline(formatStatus(read)) === line
-    }),
+    fc.property(
+      arbitraryMutatedLine(arbitraryStatus.map((sent) => withoutNewline(formatStatus(sent)))),
+      (line) => {
+        const read = parseStatus(line)
+        if (typeof read === 'string') return /^[ -~]{1,400}$/.test(read)
+        accepted++
+        return withoutNewline(formatStatus(read)) === line
+      },
+    ),
     { numRuns: 5_000 },
   )
   fc.assert(
-    fc.property(mutated(command.map((sent) => withoutNewline(formatCommand(sent)))), (line) => {
-      const read = parseCommand(line)
-      return read.type === 'unknown' || withoutNewline(formatCommand(read)) === line
-    }),
+    fc.property(
+      arbitraryMutatedLine(arbitraryCommand.map((sent) => withoutNewline(formatCommand(sent)))),
+      (line) => {
+        const read = parseCommand(line)
+        return read.type === 'unknown' || withoutNewline(formatCommand(read)) === line
+      },
+    ),
     { numRuns: 5_000 },
   )
   t.ok(accepted > 500, 'enough mutated lines were valid')
@@ -302,7 +324,7 @@ t.test('formatStatus: makes any reason or label fit into a line', async (t) => {
   )
   t.equal(formatStatus({ type: 'label', seq: 1, text: ' \n ' }), 'label 1 -\n')
   fc.assert(
-    fc.property(seq, fc.string({ unit: 'binary', maxLength: 100 }), (seq, free) => {
+    fc.property(arbitrarySeq, fc.string({ unit: 'binary', maxLength: 100 }), (seq, free) => {
       for (const line of [
         formatStatus({ type: 'label', seq, text: free }),
         formatStatus({ type: 'leaving', reason: free }),

@@ -61,13 +61,13 @@ test('kid settings: those of the first release get a value for every current key
   t.same(missing, [])
 })
 
-const limits = ['headersTimeout', 'requestTimeout', 'sendTimeout']
+const timeoutNames = ['headersTimeout', 'requestTimeout', 'sendTimeout']
 
 test('kid settings: without `given`, all request limits count as explicitly set', async (t) => {
   const given = (settings: object) =>
     decodeKidSettings(JSON.stringify({ serves: { kind: 'handler' }, ...settings })).given
-  t.strictSame(given({ keepAliveGiven: false }), limits)
-  t.strictSame(given({ keepAliveGiven: true }), [...limits, 'keepAliveTimeout'])
+  t.strictSame(given({ keepAliveGiven: false }), timeoutNames)
+  t.strictSame(given({ keepAliveGiven: true }), [...timeoutNames, 'keepAliveTimeout'])
 })
 
 test('kid settings: the format of November 2026 is converted', async (t) => {
@@ -82,7 +82,7 @@ test('kid settings: the format of November 2026 is converted', async (t) => {
     proxyProtocol: 'off',
     sharesGroup: true,
     // That format did not record which limits were set, so all of them count.
-    given: limits.concat('keepAliveTimeout'),
+    given: timeoutNames.concat('keepAliveTimeout'),
     keepAliveGiven: true,
     renews: false,
   })

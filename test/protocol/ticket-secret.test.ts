@@ -10,12 +10,12 @@ import {
   ticketKeyLifetimeMs,
 } from '../../src/features/tls/ticket-secret.js'
 
-const first = { hour: 10, secret: Buffer.alloc(32, 7).toString('base64') }
-const at = (hours: number) => hours * ticketKeyLifetimeMs
+const firstSecret = { hour: 10, secret: Buffer.alloc(32, 7).toString('base64') }
+const hoursToMs = (hours: number) => hours * ticketKeyLifetimeMs
 
 t.test('session tickets: kids that start at different hours derive the same key', async (t) => {
-  const early = advanceSecret(advanceSecret(first, at(11)), at(14.5))
-  const late = advanceSecret(first, at(14))
+  const early = advanceSecret(advanceSecret(firstSecret, hoursToMs(11)), hoursToMs(14.5))
+  const late = advanceSecret(firstSecret, hoursToMs(14))
   t.strictSame(early, late)
   t.equal(late.hour, 14)
   t.strictSame(deriveTicketKey(early, 'a'), deriveTicketKey(late, 'a'))
@@ -24,11 +24,11 @@ t.test('session tickets: kids that start at different hours derive the same key'
 
 t.test('session tickets: each hour and each purpose has its own key', async (t) => {
   const keys = [10, 11, 12].map((hour) =>
-    deriveTicketKey(advanceSecret(first, at(hour)), 'a').toString('hex'),
+    deriveTicketKey(advanceSecret(firstSecret, hoursToMs(hour)), 'a').toString('hex'),
   )
-  t.equal(new Set([...keys, deriveTicketKey(first, 'b').toString('hex')]).size, 4)
+  t.equal(new Set([...keys, deriveTicketKey(firstSecret, 'b').toString('hex')]).size, 4)
 })
 
 t.test('session tickets: setting the clock back does not change the secret', async (t) => {
-  t.strictSame(advanceSecret(first, at(3)), first)
+  t.strictSame(advanceSecret(firstSecret, hoursToMs(3)), firstSecret)
 })

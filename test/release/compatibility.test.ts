@@ -37,7 +37,7 @@ const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {
     'option of much more: trustedProxies "10.0.0.0/8" is ["10.0.0.0/8"]',
   ],
 }
-const removed = new Set(Object.values(intentionalRemovals).flat())
+const removedNames = new Set(Object.values(intentionalRemovals).flat())
 
 test('compatibility: the public surface of every release still exists, except for intentional removals', {
   skip: skipWithoutHistory,
@@ -51,9 +51,9 @@ test('compatibility: the public surface of every release still exists, except fo
     const folder = buildRelease(commit)
     const offers = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
     t.ok(offers.length > 2_000, `${commit} offers ${offers.length} things`)
-    const missing = offers.filter((line) => !current.has(line) && !removed.has(line))
+    const missing = offers.filter((line) => !current.has(line) && !removedNames.has(line))
     t.same(missing, [], `nothing from the surface of ${commit} is missing`)
   }
-  const reappeared = [...removed].filter((line) => current.has(line))
+  const reappeared = [...removedNames].filter((line) => current.has(line))
   t.same(reappeared, [], 'every intentional removal is still removed')
 })

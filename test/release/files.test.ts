@@ -8,7 +8,7 @@ import { test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
-import { Deploy, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
 import {
   buildRelease,
   cliPathOf,
@@ -27,7 +27,7 @@ async function killKids(server: ServerUnderLoad): Promise<void> {
 }
 
 /** Deploys another handler, and reloads the server. */
-async function reload(server: ServerUnderLoad, deploy: Deploy): Promise<void> {
+async function reload(server: ServerUnderLoad, deploy: DeployDirectory): Promise<void> {
   deploy.write(handlerSource('two'))
   server.signal('SIGHUP')
   await server.waitForLog(/^reloaded: /)
@@ -41,7 +41,7 @@ function fetchPage(socketPath: string, path: string): Promise<string> {
 }
 
 test('removed installation: the server keeps serving and answers ctl, even without its Node.js binary', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   install(currentCheckout, deploy.path('release'))
   const node = deploy.path('node')
   try {
@@ -83,7 +83,7 @@ for (const commit of releases) {
       [old, currentCheckout],
       [currentCheckout, old],
     ] as const) {
-      const deploy = new Deploy(t)
+      const deploy = new DeployDirectory(t)
       const folder = deploy.path('release')
       install(running, folder)
       const args = ['--handler', deploy.handler, '--kids', '2']
@@ -103,7 +103,7 @@ test('removed installation: a 0.1.0 server keeps serving when ctl, list or anoth
   skip: skipWithoutHistory,
 }, async (t) => {
   const old = buildRelease('ed51a5a')
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   const env = { XDG_RUNTIME_DIR: deploy.path('.') }
   for (const [at, control] of ['on', deploy.path('control')].entries()) {
     const folder = deploy.path(`release${at}`)
@@ -145,7 +145,7 @@ test('removed installation: a 0.1.0 server keeps serving when ctl, list or anoth
 })
 
 test("removed installation: a kid's socket is not mistaken for such a server's control socket", async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   const folder = deploy.path('release')
   install(currentCheckout, folder)
   const [control, served] = [join(shortTempDirectory(t), 's'), join(shortTempDirectory(t), 's')]
@@ -162,7 +162,7 @@ test("removed installation: a kid's socket is not mistaken for such a server's c
 })
 
 test('symlinked directory: a reload and an upgrade follow the symlink', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   const current = deploy.path('current')
   const use = (name: string) => {
     install(currentCheckout, join(deploy.path(name), 'node_modules/preforkd'))

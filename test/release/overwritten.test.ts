@@ -5,11 +5,11 @@
 
 import { writeFileSync } from 'node:fs'
 import { test } from 'tap'
-import { Deploy, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
 import { cliPathOf, currentCheckout, install } from './releases.js'
 
 test('overwritten installation: kids still start after their bundle was overwritten in place', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   install(currentCheckout, deploy.path('release'))
   const args = ['--handler', deploy.handler, '--kids', '1']
   const server = new ServerUnderLoad(t, args, undefined, {

@@ -3,13 +3,13 @@
 import { test } from 'tap'
 import { isAlive, waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
-import { Deploy } from '../process/deploy.js'
+import { DeployDirectory } from '../process/deploy.js'
 
 const appPrelude = `import { createServer } from 'node:http'
 const listen = () => createServer((request, response) => response.end('ok')).listen(8000)\n`
 
 test('upgrade: the new parent takes over with its first kid if the others start slowly', async (t) => {
-  const deploy = new Deploy(t, `${appPrelude}listen()`)
+  const deploy = new DeployDirectory(t, `${appPrelude}listen()`)
   const flags = ['--kids', '2', '--listen', '127.0.0.1:0', '--upgrade', 'on']
   const run = new CliRun(t, [...flags, deploy.handler], { cwd: deploy.directory })
   await run.ready()

@@ -10,7 +10,7 @@ import { request } from '../features/scgi/requests.js'
 import { isAlive, waitUntil } from '../harness/processes.js'
 import { type CliRun, runForStdout, startServer } from '../harness/run.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
-import { Deploy, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 import {
   buildRelease,
   cliPathOf,
@@ -24,7 +24,7 @@ import {
 const rounds = Number(process.env.ROUNDS ?? 1)
 
 /** A directory whose `current` symlink points to one of several releases. */
-class ReleaseDirectory extends Deploy {
+class ReleaseDirectory extends DeployDirectory {
   constructor(t: Test, releases: Readonly<Record<string, string>>, text?: string) {
     super(t, text)
     for (const [name, from] of Object.entries(releases)) install(from, this.path(name))
@@ -129,7 +129,7 @@ for (const commit of releases) {
         [currentCheckout, buildRelease(commit)],
         [buildRelease(commit), currentCheckout],
       ] as const) {
-        const deploy = new Deploy(t, text)
+        const deploy = new DeployDirectory(t, text)
         install(app, deploy.path('node_modules/preforkd'))
         const control = ['--control', deploy.path('control')]
         const args = ['--handler', deploy.handler, ...flags, ...control]

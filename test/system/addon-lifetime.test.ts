@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { soon } from './observe.js'
+import { withDefaultTimeout } from './observe.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -24,7 +24,7 @@ function run(program: string): Promise<object> {
   const args = ['--expose-gc', '-e', preamble + program]
   const started = spawn(process.execPath, args, { cwd: root })
   const ended = Promise.all([once(started, 'close'), text(started.stdout), text(started.stderr)])
-  return soon(ended)
+  return withDefaultTimeout(ended)
     .then(([[code, signal], out, err]) => ({ code, signal, out, err }))
     .finally(() => started.kill('SIGKILL'))
 }

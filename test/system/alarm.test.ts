@@ -7,7 +7,7 @@ import { createDescriptorLeakCheck, until, waitSomeTurns } from './observe.js'
 
 const assertNoLeak = createDescriptorLeakCheck()
 const never = Number.POSITIVE_INFINITY
-const after = (milliseconds: number) => performance.now() + milliseconds
+const deadlineAfter = (milliseconds: number) => performance.now() + milliseconds
 
 function createAlarm(t: Test) {
   const firedAt: number[] = []
@@ -32,10 +32,10 @@ t.test('Alarm: fires once, for the last deadline that was set, and not early', a
   ]) {
     const [start, last] = [performance.now(), times.at(-1) as number]
     const shouldFire = last < 60_000
-    for (const time of times) alarm.set(after(time))
+    for (const time of times) alarm.set(deadlineAfter(time))
     if (shouldFire) await until(() => firedAt.length > 0)
     else {
-      later.alarm.set(after(20))
+      later.alarm.set(deadlineAfter(20))
       await until(() => later.firedAt.pop() !== undefined)
     }
     const inTime = firedAt.splice(0).map((at) => at - start >= last - 1)
@@ -45,13 +45,13 @@ t.test('Alarm: fires once, for the last deadline that was set, and not early', a
 
 t.test('Alarm: one that is stopped after it expired does not fire', async (t) => {
   const { firedAt, alarm } = createAlarm(t)
-  alarm.set(after(0))
+  alarm.set(deadlineAfter(0))
   blockEventLoop(5)
   alarm.set(never)
   await waitSomeTurns()
   t.strictSame(firedAt, [])
   // Closing twice is allowed: the teardown closes it again.
-  alarm.set(after(60_000))
+  alarm.set(deadlineAfter(60_000))
   alarm.close()
 })
 

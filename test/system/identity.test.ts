@@ -1,7 +1,7 @@
 /** Resolving the kids' user against a fake user database: names, ids, groups and every error. */
 
 import { test } from 'tap'
-import type { Accounts } from '../../src/system/processes/accounts.js'
+import type { UserDatabase } from '../../src/system/processes/accounts.js'
 import {
   type IdentityOptions,
   identityOf,
@@ -39,7 +39,7 @@ const toolOutput: Record<string, string> = {
   'getent group farers': 'farers:*:5002:far\n',
 }
 
-function fakeAccounts(uid = 0, gid = uid): Accounts {
+function fakeAccounts(uid = 0, gid = uid): UserDatabase {
   return {
     uid,
     gid,
@@ -51,7 +51,7 @@ function fakeAccounts(uid = 0, gid = uid): Accounts {
 const lookUp = (options: IdentityOptions, uid?: number, gid?: number) =>
   lookUpIdentity(options, fakeAccounts(uid, gid))
 
-const www = {
+const wwwIdentity = {
   uid: 33,
   gid: 33,
   groups: [33, 4, 103],
@@ -61,7 +61,7 @@ const www = {
   changes: true,
 }
 
-const far = {
+const farIdentity = {
   uid: 5000,
   gid: 5001,
   groups: [5001, 5002, 33],
@@ -72,14 +72,22 @@ const far = {
 }
 
 test('identity: a user is found by name or uid, with its primary group first', async (t) => {
-  t.strictSame(lookUp({ user: 'www' }), www)
-  t.strictSame(lookUp({ user: 33 }), www)
+  t.strictSame(lookUp({ user: 'www' }), wwwIdentity)
+  t.strictSame(lookUp({ user: 33 }), wwwIdentity)
 })
 
 test('identity: group replaces the primary group and keeps the supplementary ones', async (t) => {
-  t.strictSame(lookUp({ user: 'www', group: 'web' }), { ...www, gid: 200, groups: [200, 4, 103] })
-  t.strictSame(lookUp({ user: 'www', group: 4 }), { ...www, gid: 4, groups: [4, 103] })
-  t.strictSame(lookUp({ user: 'www', group: 777 }), { ...www, gid: 777, groups: [777, 4, 103] })
+  t.strictSame(lookUp({ user: 'www', group: 'web' }), {
+    ...wwwIdentity,
+    gid: 200,
+    groups: [200, 4, 103],
+  })
+  t.strictSame(lookUp({ user: 'www', group: 4 }), { ...wwwIdentity, gid: 4, groups: [4, 103] })
+  t.strictSame(lookUp({ user: 'www', group: 777 }), {
+    ...wwwIdentity,
+    gid: 777,
+    groups: [777, 4, 103],
+  })
 })
 
 test('identity: an account without home or shell gets / and no shell', async (t) => {
@@ -87,9 +95,9 @@ test('identity: an account without home or shell gets / and no shell', async (t)
 })
 
 test('identity: accounts outside /etc are found with getent and id', async (t) => {
-  t.strictSame(lookUp({ user: 'far' }), far)
-  t.strictSame(lookUp({ user: 5000 }), far)
-  const farers = { ...far, gid: 5002, groups: [5002, 33] }
+  t.strictSame(lookUp({ user: 'far' }), farIdentity)
+  t.strictSame(lookUp({ user: 5000 }), farIdentity)
+  const farers = { ...farIdentity, gid: 5002, groups: [5002, 33] }
   t.strictSame(lookUp({ user: 'far', group: 'farers' }), farers)
   t.strictSame(lookUp({ user: 'www', group: 'farers' })?.groups, [5002, 4, 103])
 })

@@ -3,11 +3,11 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 
-const modules = new URL('../../.tap/src/system/processes/inspector-signal.js', import.meta.url)
+const moduleUrl = new URL('../../.tap/src/system/processes/inspector-signal.js', import.meta.url)
 
 t.test('inspector signal: is ignored once the process is exiting', async (t) => {
   const code = `
-    import { expectsInspectorSignal, installInspectorSignal } from ${JSON.stringify(modules.href)}
+    import { expectsInspectorSignal, installInspectorSignal } from ${JSON.stringify(moduleUrl.href)}
     const tell = () => console.log(expectsInspectorSignal(process.pid))
     installInspectorSignal()
     tell()

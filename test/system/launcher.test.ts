@@ -12,8 +12,8 @@ import { canRun, isLinux, launch, launcher, skipUnlessRoot, unknownUser } from '
  * Prints a shell's descriptors. `test -e` drops that of the directory listing, which is closed by
  * then.
  */
-const script = 'for fd in /dev/fd/*; do test -e "$fd" && basename "$fd"; done'
-const listDescriptors = ['sh', '-c', script]
+const listFdsScript = 'for fd in /dev/fd/*; do test -e "$fd" && basename "$fd"; done'
+const listDescriptors = ['sh', '-c', listFdsScript]
 
 test('launcher: passes arguments, output and exit code through unchanged', async (t) => {
   const args = ['-n', '--', '', 'a b', '$HOME', "it's"]
@@ -23,14 +23,14 @@ test('launcher: passes arguments, output and exit code through unchanged', async
 })
 
 /** Stray descriptors that a careless parent has left open. */
-const strays = Array.from({ length: 1001 }, (_, fd): 'ignore' | 'pipe' | number => {
+const strayFds = Array.from({ length: 1001 }, (_, fd): 'ignore' | 'pipe' | number => {
   if ([3, 4, 5, 20, 251, 1000].includes(fd)) return 0
   // Entries set to 'ignore' are closed in the new process.
   return fd === 1 || fd === 2 ? 'pipe' : 'ignore'
 })
 
 test('launcher: closes all descriptors beyond the requested ones', async (t) => {
-  const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strays })
+  const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strayFds })
   t.equal(out, '0\n1\n2\n3\n4\n')
 })
 
@@ -40,7 +40,7 @@ oldKernel.push('-e', 'inject=close_range:error=ENOSYS', '--')
 test('launcher: closes descriptors on a kernel without close_range', {
   skip: !isLinux ? 'needs Linux' : canRun(...oldKernel, 'true') ? false : 'needs strace',
 }, async (t) => {
-  const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strays, by: oldKernel })
+  const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strayFds, by: oldKernel })
   t.equal(out, '0\n1\n2\n3\n4\n')
 })
 

@@ -4,12 +4,12 @@ import { type SpawnSyncOptions, spawnSync } from 'node:child_process'
 import type { Identity } from '../../src/system/processes/identity.js'
 import {
   findLauncher,
-  type Launch,
+  type LaunchSpec,
   launchArguments,
   launchEnvironment,
 } from '../../src/system/processes/launcher.js'
 
-const defaultLaunch: Launch = {
+const defaultLaunch: LaunchSpec = {
   descriptors: 3,
   umask: undefined,
   chdir: undefined,
@@ -34,7 +34,7 @@ export const skipUnlessRoot = process.geteuid?.() === 0 ? false : 'needs root'
 
 /** Runs a program through the launcher. `wrapper` is an optional command that runs the launcher. */
 export function launch(
-  overrides: Partial<Launch>,
+  overrides: Partial<LaunchSpec>,
   program: readonly string[],
   { by = [], ...options }: SpawnSyncOptions & { by?: readonly string[] } = {},
 ) {

@@ -26,7 +26,13 @@ import { openListener } from '../../src/system/sockets/open-listener.js'
 import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { listOpenFds } from '../harness/processes.js'
-import { connectClient, createDescriptorLeakCheck, hangUp, soon, until } from './observe.js'
+import {
+  connectClient,
+  createDescriptorLeakCheck,
+  hangUp,
+  until,
+  withDefaultTimeout,
+} from './observe.js'
 import { connectQueued, openTestListener } from './sockets.js'
 
 const assertNoLeak = createDescriptorLeakCheck()
@@ -235,7 +241,7 @@ t.test(
       createStaleSocket(path)
       // Leave room in the backlog for the losers' probe connections.
       const tries = Array.from({ length: 20 }, () => openListener(unixAddress(path), 64))
-      const results = await soon(Promise.allSettled(tries))
+      const results = await withDefaultTimeout(Promise.allSettled(tries))
       const won = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
       t.equal(won.length, 1)
       for (const listener of won) {

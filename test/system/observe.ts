@@ -61,13 +61,13 @@ export async function waitSomeTurns(): Promise<void> {
 }
 
 /** Adds a timeout to a promise. */
-export function soon<T>(promise: Promise<T>): Promise<T> {
+export function withDefaultTimeout<T>(promise: Promise<T>): Promise<T> {
   return withTimeout(promise, 'it')
 }
 
 /** Connects a client. */
 export function connectClient(options: NetConnectOpts): Promise<Socket> {
-  return soon(
+  return withDefaultTimeout(
     new Promise((resolve, reject) => {
       const socket = connect(options)
       socket.once('error', reject)
@@ -83,7 +83,7 @@ export function connectClient(options: NetConnectOpts): Promise<Socket> {
 
 /** Destroys clients and waits until their descriptors are closed. */
 export async function hangUp(...sockets: Socket[]): Promise<void> {
-  await soon(
+  await withDefaultTimeout(
     Promise.all(
       sockets.map((socket) => {
         const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))

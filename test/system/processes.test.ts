@@ -29,12 +29,12 @@ t.test(
   },
 )
 
-const modules = new URL('../../.tap/src/system/processes/process.js', import.meta.url)
+const moduleUrl = new URL('../../.tap/src/system/processes/process.js', import.meta.url)
 const skip = skipUnlessLinux || (missingRequirements(['strace']).length > 0 && 'needs strace')
 
 t.test('prctl: a denied call throws, but an unsupported one does not', { skip }, async (t) => {
   const code = `
-    import { forbidDump, setParentDeathSignal } from ${JSON.stringify(modules.href)}
+    import { forbidDump, setParentDeathSignal } from ${JSON.stringify(moduleUrl.href)}
     for (const call of [forbidDump, () => setParentDeathSignal('SIGKILL')]) {
       try { call(); console.log('passes') } catch (error) { console.log(error.code) }
     }`

@@ -35,7 +35,7 @@ function build(t: Test): string {
   return program
 }
 
-const denied = {
+const deniedCalls = {
   ptrace: 'EPERM',
   'clone CLONE_PARENT': 'EPERM',
   // libc falls back to clone only after this errno.
@@ -63,7 +63,7 @@ const denied = {
   'getpid of 32-bit programs': 'ENOSYS',
 }
 
-const allowed = {
+const allowedCalls = {
   'a thread': 'done',
   'a program': 'done',
   SO_KEEPALIVE: 'done',
@@ -74,7 +74,7 @@ const allowed = {
 test('seccomp: denies the listed calls and allows ordinary ones', { skip }, async (t) => {
   const program = build(t)
   const { out } = launch({ identity, seccomp: true }, [program])
-  t.strictSame(parseResults(out), { ...denied, ...allowed })
+  t.strictSame(parseResults(out), { ...deniedCalls, ...allowedCalls })
   const { signal } = launch({ identity, seccomp: true }, [program, 'traceme'])
   t.equal(signal, 'SIGSYS', 'PTRACE_TRACEME kills the process')
 })
@@ -97,7 +97,7 @@ test('seccomp off: none of these calls is denied', {
   skip: skip || (isFiltered && 'needs an environment without a seccomp filter'),
 }, async (t) => {
   const found = parseResults(launch({ identity, seccomp: false }, [build(t)]).out)
-  t.match(found, allowed)
+  t.match(found, allowedCalls)
   t.notOk(Object.values(found).includes('EPERM'), 'every denial above comes from our filter', {
     found,
   })

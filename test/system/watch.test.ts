@@ -10,13 +10,13 @@ import {
   collectGarbage,
   countPollHandles,
   createDescriptorLeakCheck,
-  soon,
   until,
   waitSomeTurns,
+  withDefaultTimeout,
 } from './observe.js'
 import { openTestPipe } from './sockets.js'
 
-const before = listOpenFds()
+const initialFds = listOpenFds()
 const assertNoLeak = createDescriptorLeakCheck()
 const handlesBefore = countPollHandles()
 const buffer = Buffer.alloc(64)
@@ -103,11 +103,13 @@ t.test('Watch: throws for a descriptor that cannot be watched, and leaks no hand
   await until(() => countPollHandles() === handlesBefore)
   t.throws(() => new Watch(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
-  await soon(new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)))
-  const listening = listOpenFds().filter((line) => !before.includes(line) && /socket/.test(line))
+  await withDefaultTimeout(new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)))
+  const listening = listOpenFds().filter(
+    (line) => !initialFds.includes(line) && /socket/.test(line),
+  )
   t.equal(listening.length, 1)
   t.throws(() => new Watch(Number.parseInt(listening[0] ?? '', 10), () => {}), { code: 'EEXIST' })
-  await soon(new Promise((resolve) => server.close(resolve)))
+  await withDefaultTimeout(new Promise((resolve) => server.close(resolve)))
   t.equal(countPollHandles(), handlesBefore)
 })
 

@@ -15,7 +15,7 @@ import { type Step, scheduleTurn } from '../step.js'
 import { isForking, isWorker } from '../units/members.js'
 import { canaryKids } from './canary-kids.js'
 import { type Canary, newCanary } from './canary-record.js'
-import { isServing, rebalance, updateTrafficShare } from './traffic-share.js'
+import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
 import { checkDurationMs, judgeRelease, minCrashes, type VerdictInput } from './verdict.js'
 
 /*
@@ -154,7 +154,7 @@ export function onResponses(step: Step, event: Event & { type: 'responses' }): v
   Object.assign(canary.fresh, event.fresh)
   Object.assign(canary.old, event.old)
   canary.failingPath = event.failingPath
-  rebalance(step, canary, event.busiestOld)
+  rebalanceKeepAliveClients(step, canary, event.busiestOld)
 }
 
 /** Computes the verdict and acts on it. Call this in every turn of a running server. */

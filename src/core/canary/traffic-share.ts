@@ -51,7 +51,11 @@ export function canaryRank(canary: Canary, { generation }: Kid): number {
  * Asks the release that is ahead of its share to close some keep-alive connections. `busiestOld` is
  * the old kid with the most recent responses.
  */
-export function rebalance(step: Step, canary: Canary, busiestOld: KidNumber | undefined): void {
+export function rebalanceKeepAliveClients(
+  step: Step,
+  canary: Canary,
+  busiestOld: KidNumber | undefined,
+): void {
   const { state, effects } = step
   const fresh = canaryKids(state, canary).find(isServing)
   if (fresh === undefined || countOldKids(state, canary) === 0) return

@@ -72,7 +72,7 @@ export function judgeRelease(input: VerdictInput): Verdict {
 
 function crashesMoreOften(fresh: ReleaseStats, old: ReleaseStats): boolean {
   if (fresh.crashes < minCrashes) return false
-  const trials = ({ crashes, requests }: ReleaseStats): Trials => ({
+  const trials = ({ crashes, requests }: ReleaseStats): TrialCounts => ({
     failed: crashes,
     total: requests + crashes,
   })
@@ -104,7 +104,7 @@ function pValueFor(
 /* Fisher's exact test, one-sided: does one group fail more often than another? */
 
 /** The number of trials in a group, and how many of them failed. */
-export interface Trials {
+export interface TrialCounts {
   readonly failed: number
   readonly total: number
 }
@@ -116,7 +116,7 @@ const maxTerms = 10_000
  * The p-value: the probability that `suspect` gets at least its number of failures by chance, if
  * both groups really fail equally often. It is 1 if `suspect` does not fail more often.
  */
-export function fisherExact(suspect: Trials, baseline: Trials): number {
+export function fisherExact(suspect: TrialCounts, baseline: TrialCounts): number {
   if (suspect.failed * baseline.total <= baseline.failed * suspect.total) return 1
   const failed = suspect.failed + baseline.failed
   // The upper tail of the hypergeometric distribution. Each term follows from the one before.

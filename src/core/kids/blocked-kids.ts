@@ -7,7 +7,7 @@ import type { State } from '../state.js'
 import type { Step } from '../step.js'
 import { canServe, leaderOf } from '../units/members.js'
 import { postponeDeadlines } from './deadline-clock.js'
-import type { Kid, Ping } from './kid-record.js'
+import type { Kid, PendingPing } from './kid-record.js'
 import { markForReplacement } from './recycling.js'
 import { killKid } from './termination.js'
 
@@ -65,7 +65,12 @@ export function ping({ now, effects }: Step, kid: Kid): void {
 /**
  * Handles a status line while a ping is outstanding. Any line but the answer restarts the timeout.
  */
-export function updatePingOnStatus(kid: Kid, ping: Ping, { type }: Status, now: number): void {
+export function updatePingOnStatus(
+  kid: Kid,
+  ping: PendingPing,
+  { type }: Status,
+  now: number,
+): void {
   if (type === (kid.supportsPing ? 'pong' : 'reported')) {
     kid.answeredPing = ping.sentAt
     kid.ping = undefined

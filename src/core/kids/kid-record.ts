@@ -39,7 +39,7 @@ export interface Order {
 }
 
 /** An outstanding ping. A kid answers it in its next event loop turn: see blocked-kids.ts. */
-export interface Ping {
+export interface PendingPing {
   readonly sentAt: number
   /** The start of the timeout. It is moved forward while the kid is stopped or waits for a CPU. */
   since: number
@@ -50,7 +50,7 @@ export interface Ping {
 }
 
 /** The connections of one order that currently occupy slots. */
-export interface Hold {
+export interface ActiveConnectionBatch {
   seq: number
   count: number
   since: number
@@ -123,7 +123,7 @@ export function newKid(
     timeouts: kidTimeouts(settings, 0, false),
     /** The number of connections in slots: the sum over `holds`. */
     held: 0,
-    holds: [] as Hold[],
+    holds: [] as ActiveConnectionBatch[],
     /**
      * Idle keep-alive connections, which have no slot, and requests on them that wait for a slot.
      */
@@ -159,7 +159,7 @@ export function newKid(
      * sent.
      */
     supportsPing: false,
-    ping: undefined as Ping | undefined,
+    ping: undefined as PendingPing | undefined,
     answeredPing: -never,
     /** When the current inspection of the kid began; undefined if there is none. */
     inspectedAt: undefined as number | undefined,

@@ -5,7 +5,7 @@ import { excuseEmptyAnswer } from '../orders/orders.js'
 import { QUICK_CONNECTION_MS } from '../orders/standing-orders.js'
 import type { Step } from '../step.js'
 import { startAnswerTimeout } from './deadline-clock.js'
-import { canHold, type Hold, isFull, type Kid } from './kid-record.js'
+import { type ActiveConnectionBatch, canHold, isFull, type Kid } from './kid-record.js'
 
 /*
  * A connection is either in a slot (recorded under the order that accepted it), parked (only
@@ -45,7 +45,7 @@ export function occupySlots({ state, now }: Step, kid: Kid, seq: number, count: 
 }
 
 /** Past participles of status words, for error messages. */
-const participles: Readonly<Record<string, string>> = { park: 'parked', detach: 'detached' }
+const statusParticiples: Readonly<Record<string, string>> = { park: 'parked', detach: 'detached' }
 
 /**
  * Frees the slots of connections that have ended, parked or detached, oldest first. If the kid
@@ -60,14 +60,14 @@ export function freeSlots(
   let held = 0
   for (const hold of holds) if (hold.seq === seq) held += hold.count
   if (count > held) {
-    const verb = participles[type] ?? type
+    const verb = statusParticiples[type] ?? type
     return held === 0
       ? `reported ${verb} for order ${seq}, but holds no connection from it`
       : `reported ${count} ${verb} for order ${seq}, but holds only ${held}`
   }
   let left = count
   for (let at = 0; left > 0; ) {
-    const hold = holds[at] as Hold
+    const hold = holds[at] as ActiveConnectionBatch
     if (hold.seq !== seq) {
       at++
       continue

@@ -14,7 +14,7 @@ export type AcceptErrorClass = 'nothing' | 'kid' | 'system' | 'listener'
  * them like EAGAIN. EPERM comes from a firewall rule. Other systems report ECONNABORTED if the
  * client has disconnected.
  */
-const classes: Record<string, AcceptErrorClass> = {
+const errorClassesByErrno: Record<string, AcceptErrorClass> = {
   EAGAIN: 'nothing',
   EWOULDBLOCK: 'nothing',
   EINTR: 'nothing',
@@ -46,7 +46,7 @@ const classes: Record<string, AcceptErrorClass> = {
  * is logged, but no kid is killed.
  */
 export function classifyAcceptError(code: string): AcceptErrorClass {
-  return classes[code] ?? 'system'
+  return errorClassesByErrno[code] ?? 'system'
 }
 
 /** Whether the errno means that the backlog is empty. */
@@ -56,5 +56,5 @@ export function meansEmptyBacklog(code: string): boolean {
 
 /** Whether accept() can be retried immediately, because the error affected only one connection. */
 export function canRetryAccept(code: string): boolean {
-  return classes[code] === 'nothing' && !meansEmptyBacklog(code)
+  return errorClassesByErrno[code] === 'nothing' && !meansEmptyBacklog(code)
 }

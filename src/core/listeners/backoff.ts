@@ -10,7 +10,7 @@ import type { ListenerState } from './listener-record.js'
 const maxBackoffMs = 100
 
 /** Stops polling the listener for new connections. */
-export function unwatch({ effects }: Step, listener: ListenerState): void {
+export function unwatchListener({ effects }: Step, listener: ListenerState): void {
   if (listener.watched) effects.push({ type: 'unwatch', listener: listener.number })
   listener.watched = false
 }

@@ -8,7 +8,7 @@ import { canaryRank } from '../canary/traffic-share.js'
 import { isFull, type Kid, listensAt } from '../kids/kid-record.js'
 import { isBlocked, isIdle } from '../kids/kid-states.js'
 import type { ListenerNumber } from '../numbers.js'
-import type { Assignment } from '../orders/choose.js'
+import type { ConnectionAssignment } from '../orders/choose.js'
 import { unansweredByKid } from '../orders/orders.js'
 import { getListener, type State } from '../state.js'
 import type { Step } from '../step.js'
@@ -132,7 +132,7 @@ export function assignToQueues(
   waiting: number,
   minKids: number,
   maxKids: number,
-): Assignment[] {
+): ConnectionAssignment[] {
   const all = [...state.kids.values()]
   const queueing = all.filter((kid) => queuesForListener(kid, number))
   let room = state.settings.backlog - queuedInKids(state)
@@ -150,7 +150,7 @@ export function assignToQueues(
   const loadOf = (kid: Kid) => kid.queued + Number(isFull(kid))
   const compare = (a: Kid, b: Kid) =>
     (canary && canaryRank(canary, a) - canaryRank(canary, b)) || loadOf(a) - loadOf(b)
-  const shares: Assignment[] = []
+  const shares: ConnectionAssignment[] = []
   let left = waiting
   for (const kid of all.filter(isEligible).sort(compare)) {
     if (shares.length >= maxKids || (left <= 0 && shares.length >= minKids)) break

@@ -7,7 +7,7 @@ import type { ListenerNumber } from '../numbers.js'
 import { getKid, getListener, hasClosedListeners } from '../state.js'
 import { census, type Step, scheduleTurn } from '../step.js'
 import { isWorker, leaderOf } from '../units/members.js'
-import { unwatch } from './backoff.js'
+import { unwatchListener } from './backoff.js'
 import { type ListenerState, newListenerState } from './listener-record.js'
 
 /** Handles a listener that a program has opened or reopened. */
@@ -98,7 +98,7 @@ function shutListener(step: Step, listener: ListenerState): void {
   const { number, open } = listener
   if (!open) return
   listener.open = false
-  unwatch(step, listener)
+  unwatchListener(step, listener)
   step.effects.push(
     { type: 'shutListener', listener: number },
     { type: 'unserved', listener: number },

@@ -1,6 +1,6 @@
 /** Whether the options allow serving the newest request first. Shared by the parent and kids. */
 
-interface Settings {
+interface QueueOrderSettings {
   /** Undefined in a kid whose parent is from an earlier release. */
   readonly queueOrder?: 'adaptive' | 'fifo'
   readonly overload: 'graceful' | 'abrupt'
@@ -8,6 +8,6 @@ interface Settings {
 }
 
 /** The classic round (`maxOrders: 1`, one order at a time) is never reordered. */
-export function canReorderQueue({ queueOrder, overload, maxOrders }: Settings): boolean {
+export function canReorderQueue({ queueOrder, overload, maxOrders }: QueueOrderSettings): boolean {
   return queueOrder === 'adaptive' && overload === 'graceful' && maxOrders !== 1
 }

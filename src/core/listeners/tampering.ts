@@ -2,7 +2,7 @@
  * Detects and handles a kid's changes to a listener that all kids share. Checked once per second.
  */
 
-import type { Tampering, TamperReport } from '../events.js'
+import type { ListenerTampering, TamperReport } from '../events.js'
 import { getListener } from '../state.js'
 import type { Step } from '../step.js'
 import { beginAttempt } from './backoff.js'
@@ -17,7 +17,7 @@ import { beginAttempt } from './backoff.js'
  * A listener's state, with one number per property that a kid can change. A negative number means
  * that the system does not report it.
  */
-export type ListenerSnapshot = Readonly<Record<Tampering, number>>
+export type ListenerSnapshot = Readonly<Record<ListenerTampering, number>>
 
 /**
  * Lists the properties in which a listener differs from the expected state, in the order of
@@ -27,8 +27,8 @@ export function detectTampering(
   found: ListenerSnapshot,
   expected: ListenerSnapshot,
   commanded: boolean,
-): Tampering[] {
-  return (Object.keys(found) as Tampering[]).filter((property) => {
+): ListenerTampering[] {
+  return (Object.keys(found) as ListenerTampering[]).filter((property) => {
     if (found[property] === expected[property]) return false
     // A server that calls accept() itself may change the other settings: no other process accepts.
     if (!commanded) return property === 'shut'

@@ -11,7 +11,7 @@ import type { State } from '../state.js'
 import { census, type Step } from '../step.js'
 
 /** The waiting connections assigned to one kid. */
-export interface Assignment {
+export interface ConnectionAssignment {
   kid: Kid
   count: number
   /** The connections need no slots: see newest-first.ts. */
@@ -39,7 +39,7 @@ export function assignConnections(
   waiting: number,
   minKids: number,
   maxKids: number,
-): Assignment[] {
+): ConnectionAssignment[] {
   const { kids } = step.state
   const { number, attempt } = listener
   const wanted = Math.min(maxKids, Math.max(waiting, minKids))
@@ -96,8 +96,8 @@ function isSuspected(kid: Kid, listener: ListenerNumber): boolean {
 /**
  * Gives the remaining connections to the least loaded kids, level by level, while slots are free.
  */
-function distributeRemaining(shares: Assignment[], remaining: number): void {
-  const level = ({ kid, count }: Assignment) => kid.held + count
+function distributeRemaining(shares: ConnectionAssignment[], remaining: number): void {
+  const level = ({ kid, count }: ConnectionAssignment) => kid.held + count
   const top = Math.max(...shares.map(({ kid }) => kid.slots))
   for (let at = Math.min(...shares.map(level)); remaining > 0 && at < top; at++) {
     for (const share of shares) {

@@ -14,7 +14,7 @@ const never = Number.POSITIVE_INFINITY
  * Removes the recycling limits of the current kids, because a successor would load the rejected
  * code. The limits need no restoring: the freeze ends when these kids are reloaded or die.
  */
-export function freeze({ state }: Step): void {
+export function freezePool({ state }: Step): void {
   state.pool.frozenBefore = state.numbers.nextKid
   for (const kid of state.kids.values()) {
     kid.expiresAt = never

@@ -3,7 +3,7 @@
 import type { PoolLimits } from './pool.js'
 
 /** A memory reading, in bytes. */
-export interface Memory {
+export interface MemoryReading {
   /** The tightest memory limit, and the usage that counts against it, including that of kids. */
   readonly limit: number
   readonly used: number
@@ -24,27 +24,27 @@ const assumedKidBytes = 128e6
 /** Kids grow over time through caches and uncollected garbage, so the pool leaves 25% headroom. */
 const growthFactor = 1.25
 
-function currentKidBytes({ kidAverage }: Memory): number {
+function currentKidBytes({ kidAverage }: MemoryReading): number {
   return kidAverage === 0 ? assumedKidBytes : Math.max(kidAverage, minKidBytes)
 }
 
 /** The memory that a kid is expected to need in the long run. */
-export function expectedKidBytes(memory: Memory): number {
+export function expectedKidBytes(memory: MemoryReading): number {
   return currentKidBytes(memory) * growthFactor
 }
 
 /** The memory used by everything except the kids, in bytes. */
-export function usedByOthers({ used, kidsTotal }: Memory): number {
+export function usedByOthers({ used, kidsTotal }: MemoryReading): number {
   return Math.max(0, used - kidsTotal)
 }
 
 /** How many kids fit at their current size. */
-function kidsAtCurrentSize(memory: Memory): number {
+function kidsAtCurrentSize(memory: MemoryReading): number {
   return (memory.limit - usedByOthers(memory)) / currentKidBytes(memory)
 }
 
 /** How many kids fit in the long run. Always leaves room for the extra kid that a reload needs. */
-export function kidsThatFit(memory: Memory): number {
+export function kidsThatFit(memory: MemoryReading): number {
   const kids = kidsAtCurrentSize(memory)
   return Math.max(0, Math.floor(Math.min(kids / growthFactor, kids - 1)))
 }
@@ -57,7 +57,7 @@ const nonOldSpaceBytes = 100e6
  * Undefined if the heaps fit even at `heapLimit`.
  */
 export function oldSpaceThatFits(
-  memory: Memory,
+  memory: MemoryReading,
   kids: number,
   heapLimit: number,
 ): number | undefined {
@@ -70,7 +70,7 @@ export function oldSpaceThatFits(
  * How many more kids fit temporarily, as during a reload, next to the `kids` existing processes
  * (draining ones included). Infinity if memory is unknown or does not limit the pool.
  */
-export function extraKidsThatFit(memory: Memory | undefined, kids: number): number {
+export function extraKidsThatFit(memory: MemoryReading | undefined, kids: number): number {
   if (memory === undefined) return Number.POSITIVE_INFINITY
   return Math.max(0, Math.floor(kidsAtCurrentSize(memory)) - kids)
 }
@@ -78,7 +78,7 @@ export function extraKidsThatFit(memory: Memory | undefined, kids: number): numb
 /** The maximum pool size that memory allows, but never less than `minSpare` or one kid. */
 export function maxKidsForMemory(
   { maxKids, minSpare }: Pick<PoolLimits, 'maxKids' | 'minSpare'>,
-  memory: Memory,
+  memory: MemoryReading,
 ): number {
   return Math.min(maxKids, Math.max(1, minSpare, kidsThatFit(memory)))
 }

@@ -24,7 +24,7 @@ export interface PoolCounts {
 }
 
 /** The current demand for more kids. */
-export interface Demand {
+export interface GrowthDemand {
   /** Waiting connections that no idle or ordered kid is expected to take. */
   readonly unserved: number
   /** Initial kids of a start or reload that have not been spawned yet. */
@@ -108,7 +108,7 @@ export function keepsIndexZero({ minSpare, minKids }: PoolLimits): boolean {
 export function getPoolNeed(
   limits: PoolLimits,
   { staying, pending, idle, hasIndexZero }: PoolCounts,
-  { unserved, initial }: Demand,
+  { unserved, initial }: GrowthDemand,
   spawnRate: SpawnRate,
   maxSize = limits.maxKids,
 ): 'kid' | 'look' | 'nothing' {

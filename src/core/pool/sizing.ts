@@ -307,7 +307,7 @@ function pickKidToRetire({ kids, settings }: State): Kid | undefined {
  * Adds or removes one kid (SIGTTIN, SIGTTOU). Changes the size of a fixed pool, or the maximum of
  * an elastic one.
  */
-export function resize({ state, effects }: Step, by: 1 | -1): void {
+export function resizePoolByOne({ state, effects }: Step, by: 1 | -1): void {
   const { canary } = state.generations
   state.settings = resizeSettings(state.settings, by)
   if (canary !== undefined) canary.settings = resizeSettings(canary.settings, by)

@@ -1,6 +1,6 @@
 /** Options for the access log. */
 
-import { choice, type Kind, path, rejectValue } from '../../options/kinds.js'
+import { choiceKind, type Kind, pathKind, rejectValue } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 import { stdoutPaths } from '../logs/options.js'
@@ -13,7 +13,9 @@ const accessLogTarget: Kind<string, string | undefined> = {
   words: ['-', 'off'],
   read(input, label) {
     if (input === 'off') return undefined
-    return stdoutPaths.includes(input) ? '-' : path('FILE', 'a file, - or off').read(input, label)
+    return stdoutPaths.includes(input)
+      ? '-'
+      : pathKind('FILE', 'a file, - or off').read(input, label)
   },
   write: (value) => (value === '-' ? value : JSON.stringify(value)),
 }
@@ -33,7 +35,7 @@ const requestPaths: Kind<string | readonly string[], readonly string[]> = {
   write: (value) => (value.length === 0 ? 'none' : value.join(', ')),
 }
 
-export const accessRows = {
+export const accessLogOptionDefinitions = {
   accessLog: {
     kind: accessLogTarget,
     default: 'off',
@@ -51,7 +53,7 @@ export const accessRows = {
     isIgnoredByCheck: true,
   },
   accessLogFormat: {
-    kind: choice(['combined', 'json']),
+    kind: choiceKind(['combined', 'json']),
     default: 'combined',
     meaning:
       'Access log format: Apache combined, followed by duration, kid and request number, or JSON.',
@@ -71,10 +73,10 @@ export const accessRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof accessRows> {}
+  interface AllRows extends Of<typeof accessLogOptionDefinitions> {}
 }
 
-addOptions(accessRows, 'logFile', [
+addOptions(accessLogOptionDefinitions, 'logFile', [
   {
     options: ['accessLog'],
     rule: 'with `handler`, only for `protocol` "http" or "scgi": plain connections have no requests',

@@ -6,7 +6,7 @@
 import { isIdle } from '../../core/kids/kid-states.js'
 import type { KidNumber } from '../../core/numbers.js'
 import { attachToServers } from '../../parent/server/preforker.js'
-import { readProcessStat, type Stat } from '../../system/processes/stat.js'
+import { type ProcessStat, readProcessStat } from '../../system/processes/stat.js'
 
 /** How long a kid may stay in one non-idle state before it is sampled. */
 const stuckAfterMs = 100
@@ -16,7 +16,7 @@ const minSampleGapMs = 100
 const maxSampleGapMs = 3_000
 
 /** A reading of /proc/PID/stat. Linux only. */
-interface ProcessSample extends Stat {
+interface ProcessSample extends ProcessStat {
   readonly at: number
 }
 

@@ -5,15 +5,15 @@
 
 import type { Socket } from 'node:net'
 
-const body = `${JSON.stringify({
+const responseBody = `${JSON.stringify({
   error:
     'a different preforkd version was installed over the one this server runs: upgrade it (USR2), or restart it',
 })}\n`
 
-const head = [
+const responseHead = [
   'HTTP/1.1 503 Service Unavailable',
   'Content-Type: application/json',
-  `Content-Length: ${body.length}`,
+  `Content-Length: ${responseBody.length}`,
   'Connection: close',
 ]
 
@@ -24,7 +24,7 @@ const head = [
 export class Desk {
   serve({ socket }: { socket: Socket }): void {
     // Wait for a request, because a client may only be probing whether the socket is alive.
-    socket.once('data', () => socket.end(`${head.join('\r\n')}\r\n\r\n${body}`))
+    socket.once('data', () => socket.end(`${responseHead.join('\r\n')}\r\n\r\n${responseBody}`))
   }
 
   end(): void {}

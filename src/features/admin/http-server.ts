@@ -28,7 +28,7 @@ interface AdminConnection {
 type RoutesByMethod = Readonly<Record<'GET' | 'POST', Routes>>
 
 export class AdminHttpServer {
-  readonly #http: Server
+  readonly #httpServer: Server
   readonly #server: Preforker
   readonly #routes: RoutesByMethod
   readonly #clients = new WeakMap<object, AdminConnection>()
@@ -37,8 +37,8 @@ export class AdminHttpServer {
   constructor(server: Preforker, routes: RoutesByMethod) {
     this.#server = server
     this.#routes = routes
-    this.#http = createServer({ maxHeaderSize: maxHeaderBytes, keepAliveTimeout: 10_000 })
-    this.#http.on('request', (request, response) => this.#onRequest(request, response))
+    this.#httpServer = createServer({ maxHeaderSize: maxHeaderBytes, keepAliveTimeout: 10_000 })
+    this.#httpServer.on('request', (request, response) => this.#onRequest(request, response))
   }
 
   /**
@@ -47,7 +47,7 @@ export class AdminHttpServer {
    */
   serve(client: AdminClient, status: ListenAddress | undefined): void {
     this.#clients.set(client.socket, { client, status })
-    this.#http.emit('connection', client.socket)
+    this.#httpServer.emit('connection', client.socket)
   }
 
   /** Called when the server stops: each connection closes after its next response. */

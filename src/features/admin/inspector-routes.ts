@@ -6,7 +6,7 @@
 import type { ServerResponse } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Preforker } from '../../parent/server/preforker.js'
-import { Stacks } from '../stacks/in-parent.js'
+import { StackCapturer } from '../stacks/in-parent.js'
 import type { Inspection } from '../stacks/inspection.js'
 import {
   type AdminRequest,
@@ -75,7 +75,7 @@ export async function openInspector(
 
 async function acquireInspection(server: Preforker, number: number): Promise<Inspection> {
   requireKid(server, number)
-  const inspection = server.part(Stacks)?.inspections.get(number)
+  const inspection = server.part(StackCapturer)?.inspections.get(number)
   if (inspection === undefined) {
     throw new HttpError(
       409,

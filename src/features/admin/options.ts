@@ -3,7 +3,7 @@
 import { absolutePath } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
 import {
-  choice,
+  choiceKind,
   describeValue,
   durationOrOff,
   type Kind,
@@ -78,7 +78,7 @@ const hostNamesKind: Kind<string | readonly string[], readonly string[]> = {
   write: (value) => (value.length === 0 ? 'none' : value.join(', ')),
 }
 
-export const adminRows = {
+export const adminOptionDefinitions = {
   control: {
     kind: controlSocketKind,
     defaultDescription: 'on for the command, off in the library',
@@ -98,7 +98,7 @@ export const adminRows = {
     isIgnoredByCheck: true,
   },
   statusFull: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'off',
     meaning:
       'Whether `status` also shows request paths, labels, options, pids and reasons, which may contain secrets.',
@@ -129,7 +129,7 @@ export const adminRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof adminRows> {}
+  interface AllRows extends Of<typeof adminOptionDefinitions> {}
 }
 
-addOptions(adminRows, 'log')
+addOptions(adminOptionDefinitions, 'log')

@@ -42,8 +42,8 @@ export class BlockingConnection {
   timeout: number = defaultTimeoutMs
   readonly #fd: number
   /** Bytes read from the socket that the handler has not consumed yet. */
-  #buffered: Buffer = emptyBuffer
-  #ends: ConnectionEnds | 'gone' | undefined
+  #unreadBytes: Buffer = emptyBuffer
+  #cachedEndpoints: ConnectionEnds | 'gone' | undefined
   #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
   #clientHasEnded = false
 
@@ -55,16 +55,16 @@ export class BlockingConnection {
    * Returns up to `most` bytes, and blocks only if none are available. An empty Buffer means EOF.
    */
   read(most: number = chunkSize): Buffer {
-    if (this.#buffered.length === 0) this.#buffered = this.#receive(this.#deadline)
-    return this.#take(Math.max(1, most))
+    if (this.#unreadBytes.length === 0) this.#unreadBytes = this.#receive(this.#deadline)
+    return this.#takeBytes(Math.max(1, most))
   }
 
   /** Reads exactly `count` bytes. Throws ConnectionError `ENDED` on an early EOF. */
   readExactly(count: number): Buffer {
     const deadline = this.#deadline
     const result = Buffer.allocUnsafe(count)
-    let filled = this.#buffered.copy(result)
-    this.#buffered = this.#buffered.subarray(filled)
+    let filled = this.#unreadBytes.copy(result)
+    this.#unreadBytes = this.#unreadBytes.subarray(filled)
     while (filled < count) {
       const chunk = this.#receive(deadline)
       if (chunk.length === 0) {
@@ -75,7 +75,7 @@ export class BlockingConnection {
       }
       const copied = chunk.copy(result, filled)
       filled += copied
-      this.#buffered = chunk.subarray(copied)
+      this.#unreadBytes = chunk.subarray(copied)
     }
     return result
   }
@@ -88,18 +88,19 @@ export class BlockingConnection {
   readLine({ most = defaultMaxLineBytes }: { most?: number } = {}): string | undefined {
     const deadline = this.#deadline
     for (let searched = 0; ; ) {
-      const end = this.#buffered.indexOf(newline, searched)
-      if (end > most || (end === -1 && this.#buffered.length > most)) {
+      const end = this.#unreadBytes.indexOf(newline, searched)
+      if (end > most || (end === -1 && this.#unreadBytes.length > most)) {
         throw new ConnectionError('TOO_LONG', `the client sent a line longer than ${most} bytes`)
       }
       if (end !== -1) {
-        const line = this.#take(end + 1)
+        const line = this.#takeBytes(end + 1)
         return line.toString('utf8', 0, line[end - 1] === 0x0d ? end - 1 : end)
       }
-      searched = this.#buffered.length
+      searched = this.#unreadBytes.length
       const chunk = this.#receive(deadline)
-      if (chunk.length === 0) return searched === 0 ? undefined : this.#take(searched).toString()
-      this.#buffered = searched === 0 ? chunk : Buffer.concat([this.#buffered, chunk])
+      if (chunk.length === 0)
+        return searched === 0 ? undefined : this.#takeBytes(searched).toString()
+      this.#unreadBytes = searched === 0 ? chunk : Buffer.concat([this.#unreadBytes, chunk])
     }
   }
 
@@ -132,7 +133,7 @@ export class BlockingConnection {
     this.#state = 'reset'
     // This fails only if the client has already disconnected.
     resetOnClose(this.#fd)
-    this.#buffered = emptyBuffer
+    this.#unreadBytes = emptyBuffer
   }
 
   /** The client's IP address; undefined for a Unix socket or after a disconnect. */
@@ -173,7 +174,7 @@ export class BlockingConnection {
 
   /** Puts back the client's bytes that were read along with the PROXY header. Called by the kid. */
   unshift(bytes: Buffer): void {
-    this.#buffered = bytes
+    this.#unreadBytes = bytes
   }
 
   /**
@@ -181,7 +182,7 @@ export class BlockingConnection {
    * may still be sending, in which case the socket must be drained before it is closed.
    */
   complete(): boolean {
-    const { length } = this.#buffered
+    const { length } = this.#unreadBytes
     const mayStillSend = this.#state !== 'reset' && !this.#clientHasEnded
     this.#state = 'closed'
     // Closing a socket with unread bytes resets the connection. Usually there are none.
@@ -190,17 +191,17 @@ export class BlockingConnection {
 
   get #addresses(): ConnectionEnds | undefined {
     this.#assertNotClosed()
-    this.#ends ??= connectionEnds(this.#fd)
-    return this.#ends === 'gone' ? undefined : this.#ends
+    this.#cachedEndpoints ??= connectionEnds(this.#fd)
+    return this.#cachedEndpoints === 'gone' ? undefined : this.#cachedEndpoints
   }
 
   get #deadline(): number {
     return performance.now() + this.timeout
   }
 
-  #take(maxBytes: number): Buffer {
-    const taken = this.#buffered.subarray(0, maxBytes)
-    this.#buffered = this.#buffered.subarray(maxBytes)
+  #takeBytes(maxBytes: number): Buffer {
+    const taken = this.#unreadBytes.subarray(0, maxBytes)
+    this.#unreadBytes = this.#unreadBytes.subarray(maxBytes)
     return taken
   }
 

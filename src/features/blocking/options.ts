@@ -1,12 +1,12 @@
 /** Defines the option `blocking`. */
 
-import { choice } from '../../options/kinds.js'
+import { choiceKind } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-export const blockingRows = {
+export const blockingOptionDefinitions = {
   blocking: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'off',
     meaning:
       'Whether the handler uses blocking I/O: it gets a BlockingConnection, and serves one connection at a time.',
@@ -33,7 +33,7 @@ export const blockingRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof blockingRows> {}
+  interface AllRows extends Of<typeof blockingOptionDefinitions> {}
 }
 
-addOptions(blockingRows, 'protocol')
+addOptions(blockingOptionDefinitions, 'protocol')

@@ -40,7 +40,7 @@ export class RequestInput {
   readonly #limits: ScgiLimits
   /** The start of `requestTimeout`, moved forward as body bytes arrive. */
   #startedAt: number
-  #buffered: Buffer
+  #unreadBytes: Buffer
   #remainingBytes: number
 
   /** `initialBytes` is the part of the body that was read along with the header. */
@@ -52,8 +52,8 @@ export class RequestInput {
     limits: ScgiLimits,
   ) {
     this.#connection = connection
-    this.#buffered = initialBytes.subarray(0, size)
-    this.#remainingBytes = size - this.#buffered.length
+    this.#unreadBytes = initialBytes.subarray(0, size)
+    this.#remainingBytes = size - this.#unreadBytes.length
     this.#startedAt = startedAt
     this.#limits = limits
   }
@@ -63,8 +63,8 @@ export class RequestInput {
    * then an empty Buffer. Throws ConnectionError on an early EOF or a timeout.
    */
   read(size = Number.POSITIVE_INFINITY): Buffer {
-    const chunks = [this.#buffered]
-    let length = this.#buffered.length
+    const chunks = [this.#unreadBytes]
+    let length = this.#unreadBytes.length
     while (length < size && this.#remainingBytes > 0) {
       const { requestTimeout, leastRate } = this.#limits
       setDeadline(this.#connection, this.#startedAt + requestTimeout)
@@ -82,8 +82,8 @@ export class RequestInput {
       length += chunk.length
       chunks.push(chunk)
     }
-    const joined = chunks.length === 1 ? this.#buffered : Buffer.concat(chunks)
-    this.#buffered = joined.subarray(Math.min(size, length))
+    const joined = chunks.length === 1 ? this.#unreadBytes : Buffer.concat(chunks)
+    this.#unreadBytes = joined.subarray(Math.min(size, length))
     return joined.subarray(0, Math.min(size, length))
   }
 }

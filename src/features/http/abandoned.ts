@@ -89,7 +89,7 @@ export class AbandonedRequest {
   constructor(response: ServerResponse, isNotified: boolean, onDone = () => {}) {
     this.#response = response
     this.#onDone = onDone
-    const promise = this.#promise
+    const promise = this.#appPromise
     this.#isNotified = promise === undefined && (isNotified || listensForClose(response))
     this.#timer = setTimeout(this.#afterGrace, stopGraceMs).unref()
     promise?.then(this.#end, this.#end)
@@ -112,12 +112,12 @@ export class AbandonedRequest {
     if (!this.isDone) this.#timer = setTimeout(this.#end, stopGraceMs).unref()
   }
 
-  get #promise(): PromiseLike<unknown> | undefined {
+  get #appPromise(): PromiseLike<unknown> | undefined {
     return this.#response[appPromise]
   }
 
   readonly #afterGrace = (): void => {
-    const mayLeak = this.#promise === undefined
+    const mayLeak = this.#appPromise === undefined
     if (this.#isNotified || (mayLeak && appLeaksResponses) || isWaitingForClient(this.#response)) {
       this.#end()
       return

@@ -76,7 +76,7 @@ export class HttpConnection extends ClientProgress implements Work {
   timer: NodeJS.Timeout | undefined
   /** Set if the latest requests are waiting, or had to wait, for a slot. */
   wait: RequestWait | undefined
-  readonly #shared: SharedServerState
+  readonly #serverState: SharedServerState
   readonly #context = currentConnectionContext()
   readonly #slot: Slot | undefined
   /** Callbacks that dispatch a request or an Upgrade, queued until a slot is free. */
@@ -93,18 +93,18 @@ export class HttpConnection extends ClientProgress implements Work {
    */
   #openResponses: Set<ServerResponse> | undefined
   /** Set once the client has disconnected. */
-  #abandoned: AbandonedRequest[] | undefined
+  #abandonedRequests: AbandonedRequest[] | undefined
   /**
    * A request after which pipelined requests may be lost, and the value of `bytesRead` at its end.
    */
-  #isolated: { readonly request: IncomingMessage; readonly end: number } | undefined
+  #isolatedRequest: { readonly request: IncomingMessage; readonly end: number } | undefined
   /** True until the first request is dispatched. */
   #isFirstRequest = true
   /**
    * The time of the latest request, cached during its synchronous handling. Reading the clock costs
    * 0.1 us.
    */
-  #now: number | undefined
+  #cachedRequestTime: number | undefined
   #sendTimeout: SendTimeout | undefined
   /** The status to log for requests that get no response. */
   #fallbackStatus = clientClosedStatus
@@ -112,7 +112,7 @@ export class HttpConnection extends ClientProgress implements Work {
   constructor(socket: Socket, kid: Kid, shared: SharedServerState) {
     super(socket, shared.limits)
     this.kid = kid
-    this.#shared = shared
+    this.#serverState = shared
     this.#slot = slotOf(kid)
     if (this.#slot === undefined) return
     this.#slot.isAtWork = this.#isAppWorking
@@ -146,7 +146,7 @@ export class HttpConnection extends ClientProgress implements Work {
   isolate(request: IncomingMessage, length: number): boolean {
     const end = this.requestEndOffset(length)
     if (this.socket.bytesRead >= end) return false
-    this.#isolated ??= { request, end }
+    this.#isolatedRequest ??= { request, end }
     return true
   }
 
@@ -160,7 +160,7 @@ export class HttpConnection extends ClientProgress implements Work {
 
   /** Handles the close of the socket. Call it before the app's listeners run. */
   onClose(): void {
-    this.#shared.proxies.delete(this)
+    this.#serverState.proxies.delete(this)
     if (this.state === 'waits') return
     const { clientHasEnded = true } = this.socket
     if (clientHasEnded && this.#hasClientGivenUp) this.#slot?.countAbandoned?.(this)
@@ -168,7 +168,7 @@ export class HttpConnection extends ClientProgress implements Work {
     const unfinished = [...(this.#openResponses ?? [])].filter(
       ({ writableEnded }) => !writableEnded,
     )
-    this.#abandoned = unfinished.map(
+    this.#abandonedRequests = unfinished.map(
       (each) => new AbandonedRequest(each, isNotified || each.destroyed),
     )
   }
@@ -192,16 +192,16 @@ export class HttpConnection extends ClientProgress implements Work {
       return
     }
     if (this.isClosing) return
-    if (this.#isolated !== undefined) {
-      if (this.#isolated.request !== request) return
+    if (this.#isolatedRequest !== undefined) {
+      if (this.#isolatedRequest.request !== request) return
       // Not earlier, because Node.js reads the headers until this point.
       removeUpgradeHeaders(request)
-      this.#closeIfDataWasDropped(response, this.#isolated.end)
+      this.#closeIfDataWasDropped(response, this.#isolatedRequest.end)
     }
     const now = performance.now()
-    this.#now = now
+    this.#cachedRequestTime = now
     if (this.#context !== undefined) this.#context.requestStartedAt = now
-    const record = this.#shared.notes.begin(request, now, this.kid)
+    const record = this.#serverState.notes.begin(request, now, this.kid)
     const error = validateRequestHead(request)
     if (error !== undefined) {
       onResponseClose(response, () => this.#finishRecord(record, response))
@@ -213,8 +213,8 @@ export class HttpConnection extends ClientProgress implements Work {
     this.#slot?.checkClient?.(this, now)
     if (this.isLocalProxy === undefined && response.shouldKeepAlive) {
       const isLocal = this.#slot?.isNear === true
-      this.isLocalProxy = isLocal && this.#shared.limits.isDefaultKeepAlive
-      if (isLocal) this.#shared.proxies.add(this)
+      this.isLocalProxy = isLocal && this.#serverState.limits.isDefaultKeepAlive
+      if (isLocal) this.#serverState.proxies.add(this)
     }
     // Let Node.js write the `Keep-Alive` header. If we set it, the app would see it among its own
     // headers.
@@ -233,9 +233,9 @@ export class HttpConnection extends ClientProgress implements Work {
       }
     })
     // Fast path: most requests are answered synchronously.
-    if (this.phase === 'idle') this.#finishRecord(record, response, this.#now)
+    if (this.phase === 'idle') this.#finishRecord(record, response, this.#cachedRequestTime)
     else this.#trackResponse(response, record)
-    this.#now = undefined
+    this.#cachedRequestTime = undefined
   }
 
   /** Runs a callback now, or when a slot is free. */
@@ -270,7 +270,7 @@ export class HttpConnection extends ClientProgress implements Work {
     )
       dispatch()
     const now = performance.now()
-    if (this.#now !== undefined) this.#now = now
+    if (this.#cachedRequestTime !== undefined) this.#cachedRequestTime = now
     this.#releaseSlotIfFlushed(now)
   }
 
@@ -312,12 +312,12 @@ export class HttpConnection extends ClientProgress implements Work {
   }
 
   #shouldClose(): boolean {
-    const { limits, proxies } = this.#shared
+    const { limits, proxies } = this.#serverState
     // While the kid drains, every response closes its connection.
     if (this.kid.signal.aborted || limits.keepAliveTimeout === 0) return true
     if (this.#slot === undefined) return false
     if (this.#slot.takeRebalance?.()) return true
-    const now = this.#now ?? performance.now()
+    const now = this.#cachedRequestTime ?? performance.now()
     return (
       this.#slot.shouldEnd || proxies.shouldReconnect(this, this.#slot, this.#isFirstRequest, now)
     )
@@ -355,7 +355,7 @@ export class HttpConnection extends ClientProgress implements Work {
     const { writeHead } = response
     const writeHeadWithCheck = (...args: Parameters<typeof writeHead>) => {
       if (end !== this.socket.bytesRead) response.shouldKeepAlive = false
-      this.#isolated = undefined
+      this.#isolatedRequest = undefined
       return Reflect.apply(writeHead, response, args)
     }
     response.writeHead = writeHeadWithCheck as typeof writeHead
@@ -364,8 +364,8 @@ export class HttpConnection extends ClientProgress implements Work {
   /** Whether the app is still working on a response, even if the client has disconnected. */
   readonly #isAppWorking = (): boolean => {
     if (this.state === 'waits') return false
-    if (this.#abandoned !== undefined)
-      return this.#abandoned.some(({ isDone: isClosing }) => !isClosing)
+    if (this.#abandonedRequests !== undefined)
+      return this.#abandonedRequests.some(({ isDone: isClosing }) => !isClosing)
     return [...(this.#openResponses ?? [])].some((response) => !response.writableEnded)
   }
 
@@ -400,7 +400,8 @@ export class HttpConnection extends ClientProgress implements Work {
     response: ServerResponse,
     now = performance.now(),
   ): void {
-    if (record !== undefined) this.#shared.notes.end(record, response, this.#fallbackStatus, now)
+    if (record !== undefined)
+      this.#serverState.notes.end(record, response, this.#fallbackStatus, now)
   }
 
   /**
@@ -450,7 +451,7 @@ export class HttpConnection extends ClientProgress implements Work {
     }
     if (this.phase !== 'else') {
       if (this.socket.writableLength > 0) {
-        const { sendTimeout } = this.#shared.limits
+        const { sendTimeout } = this.#serverState.limits
         this.#sendTimeout ??= new SendTimeout(this.socket, sendTimeout, () => this.drop())
       }
       this.#sendTimeout?.onTick()

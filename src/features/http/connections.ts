@@ -46,7 +46,7 @@ export class HttpConnections implements SharedServerState {
   kid: Kid | undefined
   readonly proxies = new ProxyConnections()
   readonly #server: Server
-  readonly #open = new ArraySet<Connection>()
+  readonly #openConnections = new ArraySet<Connection>()
   #timer: NodeJS.Timeout | undefined
   #drainTimer: NodeJS.Timeout | undefined
 
@@ -58,7 +58,7 @@ export class HttpConnections implements SharedServerState {
 
   /** The number of open connections. */
   get count(): number {
-    return this.#open.size
+    return this.#openConnections.size
   }
 
   /** Passes an admitted connection, plain or TLS, to the server. */
@@ -79,7 +79,7 @@ export class HttpConnections implements SharedServerState {
     const tagged = socket as TaggedSocket
     tagged[connectionOfSocket] = connection
     tagged[kidOfSocket] = kid
-    this.#open.add(connection)
+    this.#openConnections.add(connection)
     socket.once('close', () => {
       connection.onClose()
       this.#forget(connection)
@@ -105,7 +105,7 @@ export class HttpConnections implements SharedServerState {
     const { socket, kid } = previous
     ;(socket as TaggedSocket)[connectionOfSocket] = undefined
     const connection = new Http2Connection(session, socket, kid, this.limits)
-    this.#open.add(connection)
+    this.#openConnections.add(connection)
     socket.once('close', () => this.#forget(connection))
     this.#forget(previous)
     return connection
@@ -118,7 +118,7 @@ export class HttpConnections implements SharedServerState {
     if (connection.socket.destroyed && tagged[connectionOfSocket] === connection) {
       tagged[connectionOfSocket] = undefined
     }
-    if (this.#open.delete(connection) && this.#open.size === 0) this.onEmpty()
+    if (this.#openConnections.delete(connection) && this.#openConnections.size === 0) this.onEmpty()
   }
 
   /**
@@ -132,7 +132,7 @@ export class HttpConnections implements SharedServerState {
     if (this.kid !== undefined) return
     this.kid = kid
     const begin = () => {
-      for (const connection of this.#open) connection.onDrain()
+      for (const connection of this.#openConnections) connection.onDrain()
       // During the grace period, each client's next response can carry `Connection: close`, so that
       // no request is lost. The timer is unref'd: without connections there is nothing to wait for.
       this.#drainTimer = setTimeout(this.#endIdle, this.limits.drainGrace).unref()
@@ -147,8 +147,9 @@ export class HttpConnections implements SharedServerState {
    */
   readonly #endIdle = (): void => {
     clearTimeout(this.#drainTimer)
-    for (const connection of this.#open) connection.endIfIdle()
-    if (this.#open.size > 0) this.#drainTimer = setTimeout(this.#endIdle, silentAfterMs).unref()
+    for (const connection of this.#openConnections) connection.endIfIdle()
+    if (this.#openConnections.size > 0)
+      this.#drainTimer = setTimeout(this.#endIdle, silentAfterMs).unref()
   }
 
   /**
@@ -157,11 +158,11 @@ export class HttpConnections implements SharedServerState {
    */
   readonly #closeExcess = (excess: number): void => {
     const now = performance.now()
-    const silent = [...this.#open].filter((connection) => connection.isSilentAt(now))
+    const silent = [...this.#openConnections].filter((connection) => connection.isSilentAt(now))
     for (const connection of silent.slice(0, excess)) connection.drop()
     const remaining = excess - silent.length
     if (remaining <= 0) return
-    const idle = [...this.#open].filter(({ idleSince }) => idleSince !== undefined)
+    const idle = [...this.#openConnections].filter(({ idleSince }) => idleSince !== undefined)
     idle.sort((a, b) => (a.idleSince ?? 0) - (b.idleSince ?? 0))
     for (const connection of idle.slice(0, remaining)) connection.endIfIdle()
   }
@@ -177,7 +178,7 @@ export class HttpConnections implements SharedServerState {
     this.#timer = undefined
     const now = performance.now()
     const blockedMs = now - dueAt
-    for (const connection of this.#open) {
+    for (const connection of this.#openConnections) {
       // The app may have removed all of the socket's listeners, including ours.
       if (connection.socket.destroyed) this.#forget(connection)
       // The event loop was blocked. Data that clients sent meanwhile has not been read yet.
@@ -185,6 +186,6 @@ export class HttpConnections implements SharedServerState {
       else connection.onTick(now, tickMs)
     }
     // No timer runs without connections, so an idle kid can sleep.
-    if (this.#open.size > 0) this.#scheduleTick()
+    if (this.#openConnections.size > 0) this.#scheduleTick()
   }
 }

@@ -19,7 +19,7 @@ import { kidOf } from './requests.js'
 /** INTERNAL_ERROR, for a stream that is cut off in mid-response (RFC 9113, 7). */
 const internalError = 2
 /** CANCEL: the client no longer needs the response. */
-const cancel = 8
+const cancelErrorCode = 8
 
 /** The gRPC health stream. It never ends, and its clients must learn of a shutdown at once. */
 const grpcHealthWatchPath = '/grpc.health.v1.Health/Watch'
@@ -58,14 +58,14 @@ export class Http2Request implements Work {
   readonly #onDone: () => void
   readonly #limits: HttpLimits
   /** Passes the request to the app; undefined once that has happened. */
-  #dispatch: (() => void) | undefined
+  #dispatchToApp: (() => void) | undefined
   #sendTimeout: SendTimeout | undefined
   /** The start of `requestTimeout`, moved forward as body bytes arrive. */
   #startedAt = performance.now()
   /** Body bytes received since the last tick. */
   #newBytes = 0
   #hasExpired = false
-  #abandoned: AbandonedRequest | undefined
+  #abandonedRequest: AbandonedRequest | undefined
 
   /** `onDone` is called when the request has released its slot. */
   constructor(
@@ -100,18 +100,18 @@ export class Http2Request implements Work {
 
   /** Calls `dispatch` now, or when a slot is free. */
   dispatchWithSlot(dispatch: () => void): void {
-    this.#dispatch = dispatch
+    this.#dispatchToApp = dispatch
     if (this.#slot === undefined) this.begin()
     else this.#slot.ask(this)
     // The callback will run when another request ends, and must not inherit that request's
     // AsyncLocalStorage context.
-    if (this.state === 'waits') this.#dispatch = AsyncResource.bind(dispatch)
+    if (this.state === 'waits') this.#dispatchToApp = AsyncResource.bind(dispatch)
   }
 
   /** Called when a slot has been assigned. */
   begin(): void {
-    const dispatch = this.#dispatch
-    this.#dispatch = undefined
+    const dispatch = this.#dispatchToApp
+    this.#dispatchToApp = undefined
     // The client may have disconnected during the wait.
     if (this.#stream.writable) dispatch?.()
   }
@@ -126,19 +126,23 @@ export class Http2Request implements Work {
   }
 
   onClose(): void {
-    if (this.#abandoned === undefined || this.#abandoned.isDone) this.#end()
+    if (this.#abandonedRequest === undefined || this.#abandonedRequest.isDone) this.#end()
   }
 
   /** The stream was aborted before the response ended. Runs before the app's listeners. */
   readonly #onAborted = (): void => {
     const stream = this.#stream
-    const isByClient = stream.rstCode === cancel || stream.session?.destroyed !== false
+    const isByClient = stream.rstCode === cancelErrorCode || stream.session?.destroyed !== false
     if (isByClient && !stream.headersSent) this.#slot?.countAbandoned?.(this)
     const response = this.#stream[responseOfStream]
     // The request was never dispatched, or the app uses the stream API directly.
     if (response === undefined) return
-    this.#abandoned = new AbandonedRequest(response, this.#slot?.tellsOfEnd === true, this.#end)
-    if (this.#hasExpired) this.#abandoned.expire()
+    this.#abandonedRequest = new AbandonedRequest(
+      response,
+      this.#slot?.tellsOfEnd === true,
+      this.#end,
+    )
+    if (this.#hasExpired) this.#abandonedRequest.expire()
   }
 
   /** Releases the slot once the stream has closed and the app has stopped working on it. */
@@ -150,7 +154,7 @@ export class Http2Request implements Work {
   /** Sends a 503, because the request waited too long for a slot or held it for too long. */
   refuse(hasSlot: boolean): boolean {
     this.#hasExpired = hasSlot
-    this.#abandoned?.expire()
+    this.#abandonedRequest?.expire()
     this.#respond(503)
     return true
   }

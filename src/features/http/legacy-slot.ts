@@ -24,7 +24,7 @@ export function attach({ inheritance }: KidProcess): KidFeature {
 }
 
 /** An HTTP/2 request, as the older copy represents it. */
-interface Request {
+interface LegacyHttp2Request {
   begin(): void
   expire(): void
 }
@@ -34,9 +34,13 @@ interface Request {
  * HTTP/2. `patience` is its name for how long a request may wait, in milliseconds.
  */
 export function createVersion1Slot(slot: Slot, patience: number | undefined) {
-  const workByRequest = new Map<Request | undefined, Work>()
+  const workByRequest = new Map<LegacyHttp2Request | undefined, Work>()
   /** The older copy starts work itself if it need not wait, and times out waiting work itself. */
-  const requestSlot = (request: Request | undefined, begin: () => void, expire: () => boolean) => {
+  const requestSlot = (
+    request: LegacyHttp2Request | undefined,
+    begin: () => void,
+    expire: () => boolean,
+  ) => {
     let isQueued = false
     const existing = workByRequest.get(request)
     if (existing?.state === 'runs') return true
@@ -57,14 +61,14 @@ export function createVersion1Slot(slot: Slot, patience: number | undefined) {
     resume: (begin: () => void) => requestSlot(undefined, begin, () => adapter.refuse?.() === true),
     park,
     giveUp: park,
-    beginRequest(request: Request) {
+    beginRequest(request: LegacyHttp2Request) {
       const expire = () => {
         request.expire()
         return true
       }
       return requestSlot(request, () => request.begin(), expire)
     },
-    endRequest(request: Request) {
+    endRequest(request: LegacyHttp2Request) {
       const work = workByRequest.get(request)
       workByRequest.delete(request)
       if (work !== undefined) slot.end(work)

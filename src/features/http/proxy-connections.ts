@@ -10,7 +10,7 @@ import type { ClientProgress } from './limits/client-progress.js'
 export class ProxyConnections {
   /** Plain connections only, because reopening a TLS connection is expensive. */
   readonly #connections = new Set<ClientProgress>()
-  readonly #policy = createKeepAlivePolicy(performance.now())
+  readonly #keepAlivePolicy = createKeepAlivePolicy(performance.now())
 
   add(connection: ClientProgress): void {
     if (!('encrypted' in connection.socket)) this.#connections.add(connection)
@@ -30,7 +30,7 @@ export class ProxyConnections {
     if (waitedMs >= longWaitMs) return true
     if (!this.#connections.has(connection)) return false
     const { mostKids: kids = 1 } = slot
-    return shouldCloseAfterResponse(this.#policy, {
+    return shouldCloseAfterResponse(this.#keepAlivePolicy, {
       now,
       hasWaited: waitedMs > 0,
       idle: this.#countIdle,

@@ -20,7 +20,7 @@ export interface WaitingRequest {
 export class RequestWait {
   readonly #socket: Socket & Partial<Pick<ConnectionSocket, 'holdsEnd'>>
   readonly #request: WaitingRequest
-  readonly #since = performance.now()
+  readonly #waitStartedAt = performance.now()
   /** Undefined while the request is still waiting. */
   #waitedMs: number | undefined
   /** Delivers the withheld EOF, on which Node.js aborts the request and drops its body. */
@@ -42,7 +42,7 @@ export class RequestWait {
   end(): void {
     if (this.#waitedMs !== undefined) return
     const socket = this.#socket
-    this.#waitedMs = performance.now() - this.#since
+    this.#waitedMs = performance.now() - this.#waitStartedAt
     socket.holdsEnd = undefined
     // Restart `server.timeout`.
     if (socket.timeout) socket.setTimeout(socket.timeout)

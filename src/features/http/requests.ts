@@ -60,17 +60,17 @@ export function catchRejections(server: Server): void {
   Object.assign(server, { [EventEmitter.captureRejectionSymbol]: onRejection })
 }
 
-type Listener = (...args: [IncomingMessage, ServerResponse]) => unknown
+type AppRequestListener = (...args: [IncomingMessage, ServerResponse]) => unknown
 
 /**
  * Wraps the app's existing `request` listeners to record their promises, which are the best sign
  * that a request is done.
  */
 export function trackListenerPromises(server: Server): void {
-  const listeners = server.rawListeners('request') as Listener[]
+  const listeners = server.rawListeners('request') as AppRequestListener[]
   server.removeAllListeners('request')
   for (const listener of listeners) {
-    const wrapper = function (this: Server, ...args: Parameters<Listener>) {
+    const wrapper = function (this: Server, ...args: Parameters<AppRequestListener>) {
       const [request, response] = args
       // Programs may emit server events themselves, with their own objects.
       if (!isPreforkdRequest(request)) return Reflect.apply(listener, this, args)

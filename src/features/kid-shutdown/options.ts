@@ -1,12 +1,12 @@
 /** The `kidShutdown` option: whether kids may stop the server. */
 
-import { choice } from '../../options/kinds.js'
+import { choiceKind } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-export const shutdownRows = {
+export const kidShutdownOptionDefinitions = {
   kidShutdown: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     defaultDescription: 'on, but off if kids run as another user',
     meaning: 'Whether a kid may stop the whole server.',
     readers: ['parent'],
@@ -14,7 +14,7 @@ export const shutdownRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof shutdownRows> {}
+  interface AllRows extends Of<typeof kidShutdownOptionDefinitions> {}
 }
 
-addOptions(shutdownRows, 'scheduling')
+addOptions(kidShutdownOptionDefinitions, 'scheduling')

@@ -27,7 +27,7 @@ export class ListenerGuard {
    * Indexed by listener number. A listener that could not be repaired is removed, so that it is
    * reported only once.
    */
-  readonly #guarded: GuardedListener[] = []
+  readonly #guardedListeners: GuardedListener[] = []
 
   /** Create this before any kid has the listeners. */
   constructor(listeners: readonly Listener[], settings: GuardSettings) {
@@ -41,7 +41,7 @@ export class ListenerGuard {
       ...readListenerState(listener),
       backlog: effectiveBacklog(listener, this.#settings.backlog),
     }
-    this.#guarded[number] = { listener, expected }
+    this.#guardedListeners[number] = { listener, expected }
   }
 
   /**
@@ -50,7 +50,7 @@ export class ListenerGuard {
    */
   checkAndRepair(isOpen: (listener: number) => boolean): TamperReport[] {
     const { commanded } = this.#settings
-    return this.#guarded.flatMap((guarded, number) => {
+    return this.#guardedListeners.flatMap((guarded, number) => {
       if (!isOpen(number)) return []
       const { listener, expected } = guarded
       const actual = readListenerState(listener)
@@ -64,7 +64,7 @@ export class ListenerGuard {
       }
       const codes = done.map((change) => repairListener(listener, change, expected))
       const code = codes.find((each) => each !== undefined)
-      if (code !== undefined) delete this.#guarded[number]
+      if (code !== undefined) delete this.#guardedListeners[number]
       // The system limit may have dropped since startup. Accept the new value, or it would be
       // reported every second.
       guarded.expected = { ...expected, backlog: effectiveBacklog(listener, expected.backlog) }

@@ -3,7 +3,7 @@
  */
 
 import { SystemError } from '../../common/errors.js'
-import type { Tampering, TamperReport } from '../../core/events.js'
+import type { ListenerTampering, TamperReport } from '../../core/events.js'
 import { formatListenAddress } from '../../options/listen-address.js'
 import { kidTraits } from '../../options/serves.js'
 import type { LogLine } from '../../parent/reporting/log-lines.js'
@@ -50,7 +50,7 @@ function tamperingLogLine({ done, code }: TamperReport, address: string): LogLin
 }
 
 /** Descriptions that follow "it". All other kinds of tampering are changed socket options. */
-const tamperingDescriptions: { readonly [done in Tampering]?: string } = {
+const tamperingDescriptions: { readonly [done in ListenerTampering]?: string } = {
   shut: 'was shut down, and waiting clients were reset',
   blocking: 'was set to blocking mode',
 }

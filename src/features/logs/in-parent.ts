@@ -19,13 +19,13 @@ import { type LogFile, openLogFile } from './log-file.js'
 import { prettyPrint } from './pretty-print.js'
 
 /** The log goes to stderr unless `logFile` is set. */
-const stderr = 2
+const stderrFd = 2
 
 /** @throws UsageError if the file cannot be opened safely */
 export function openLog(options: LogOptions): Log {
   const lines = options.logSeverity === 'on' ? namedLevelOptions : {}
   if (options.logFile !== undefined) return openFileLog(options.logFile, options, lines)
-  if (!isatty(stderr)) return openOnStderr(options, { lines })
+  if (!isatty(stderrFd)) return openOnStderr(options, { lines })
   const hasColors = !process.env.NO_COLOR
   return {
     ...openOnStderr(options, {
@@ -36,7 +36,7 @@ export function openLog(options: LogOptions): Log {
 }
 
 /** Google Cloud's severity names, which other collectors understand too. */
-const severities: Readonly<Record<number, string>> = {
+const severityNames: Readonly<Record<number, string>> = {
   10: 'DEBUG',
   20: 'DEBUG',
   30: 'INFO',
@@ -51,7 +51,7 @@ const severities: Readonly<Record<number, string>> = {
  */
 const namedLevelOptions: LoggerOptions = {
   formatters: { level: (label) => ({ level: label }) },
-  mixin: (_, level) => ({ severity: severities[level] }),
+  mixin: (_, level) => ({ severity: severityNames[level] }),
 }
 
 function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): Log {

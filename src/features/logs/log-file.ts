@@ -9,7 +9,7 @@ import { openSafely } from '../../system/files/safe-files.js'
 
 const openFlags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT
 
-const stdout = 1
+const stdoutFd = 1
 
 /** The option that sets the file's path, for error messages. */
 type LogFileOption = 'logFile' | 'accessLog'
@@ -39,6 +39,6 @@ export class LogFile extends LineWriter {
  * @throws UsageError with one sentence that names the file and the reason
  */
 export function openLogFile(path: string, onLoss?: OnLoss, option?: LogFileOption): LogFile {
-  const fd = path === '-' ? stdout : openSafely(path, openFlags, `${option ?? 'logFile'} ${path}`)
+  const fd = path === '-' ? stdoutFd : openSafely(path, openFlags, `${option ?? 'logFile'} ${path}`)
   return new LogFile(path, fd, onLoss, option)
 }

@@ -1,6 +1,6 @@
 /** Options for the log's file and line format. */
 
-import { choice, type Kind, path } from '../../options/kinds.js'
+import { choiceKind, type Kind, pathKind } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
@@ -14,14 +14,14 @@ const logTarget: Kind<string, string | undefined> = {
   words: ['-'],
   read(input, label) {
     if (input === '/dev/stderr') return undefined
-    return stdoutPaths.includes(input) ? '-' : path('FILE', 'a file, or -').read(input, label)
+    return stdoutPaths.includes(input) ? '-' : pathKind('FILE', 'a file, or -').read(input, label)
   },
   write: (value) => (value === '-' ? value : JSON.stringify(value)),
 }
 
-export const fileRows = {
+export const logFileOptionDefinitions = {
   logSeverity: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'off',
     meaning:
       'Whether each log line has its level as a word, as Google Cloud, Datadog and Loki expect.',
@@ -42,7 +42,7 @@ export const fileRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof fileRows> {}
+  interface AllRows extends Of<typeof logFileOptionDefinitions> {}
 }
 
-addOptions(fileRows, 'logLevel')
+addOptions(logFileOptionDefinitions, 'logLevel')

@@ -15,7 +15,7 @@ const levelStyles: readonly (readonly [level: number, colour: number, word: stri
 ]
 
 /** Matches the listen addresses in the `ready:` line. */
-const ADDRESS = /(?<= on |, )(\[[\da-f:]+\]|[\d.]+):(\d+)/g
+const LISTEN_ADDRESS_PATTERN = /(?<= on |, )(\[[\da-f:]+\]|[\d.]+):(\d+)/g
 const wildcardHosts = new Set(['0.0.0.0', '[::]'])
 
 /** Formats one line, including its newline. `line` is pino's JSON record. */
@@ -33,7 +33,7 @@ export function prettyPrint(line: Record<string, unknown>, hasColours: boolean):
 
 /** Wraps addresses in OSC 8 hyperlinks, which terminals make clickable. */
 function linkAddresses(text: string): string {
-  return text.replace(ADDRESS, (address, host: string, port: string) => {
+  return text.replace(LISTEN_ADDRESS_PATTERN, (address, host: string, port: string) => {
     const url = `http://${wildcardHosts.has(host) ? 'localhost' : host}:${port}`
     return `\x1b]8;;${url}\x1b\\${address}\x1b]8;;\x1b\\`
   })

@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process'
 import {
   expectedKidBytes,
   kidsThatFit,
-  type Memory,
+  type MemoryReading,
   oldSpaceThatFits,
   usedByOthers,
 } from '../../core/pool/memory.js'
@@ -46,7 +46,11 @@ export function memoryAdvice(pid: number, options: Options): string {
 /**
  * A warning if V8 would let the heaps of `kids` kids grow beyond the memory limit; otherwise empty.
  */
-export function heapWarning(memory: Memory, kids: number, heapLimit: number | undefined): string {
+export function heapWarning(
+  memory: MemoryReading,
+  kids: number,
+  heapLimit: number | undefined,
+): string {
   const fits = heapLimit === undefined ? undefined : oldSpaceThatFits(memory, kids, heapLimit)
   if (heapLimit === undefined || fits === undefined) return ''
   const [heap, all] = [heapLimit, memory.limit].map((bytes) => `${Math.round(bytes / 1e6)} MB`)
@@ -56,7 +60,7 @@ export function heapWarning(memory: Memory, kids: number, heapLimit: number | un
 }
 
 /** Describes the figures that determine how many kids fit. */
-function describeMemory(memory: Memory): string {
+function describeMemory(memory: MemoryReading): string {
   const sizes = [memory.limit, usedByOthers(memory), expectedKidBytes(memory)]
   const [all, others, each] = sizes.map((bytes) => `${Math.round(bytes / 1e6)} MB`)
   return `other processes use ${others} of ${all}, and each kid may need ${each}`

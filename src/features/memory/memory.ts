@@ -1,6 +1,6 @@
 /** Measures the memory available to kids, once per second, for pools whose size depends on it. */
 
-import { extraKidsThatFit, type Memory } from '../../core/pool/memory.js'
+import { extraKidsThatFit, type MemoryReading } from '../../core/pool/memory.js'
 import type { Options } from '../../options/registry.js'
 import type { Parent } from '../../parent/loop/parent.js'
 import { anonymousBytes } from './kid-memory.js'
@@ -20,7 +20,7 @@ export interface KidProcess {
 export function measureMemory(
   kids: readonly KidProcess[],
   lastBytesPerKid = 0,
-): Memory | undefined {
+): MemoryReading | undefined {
   const nearest = tightestMemoryLimit()
   if (nearest === undefined) return undefined
   let ofKids = 0
@@ -45,7 +45,9 @@ type ParentView = Pick<Parent, 'state' | 'pidOf'>
  * The memory figures for a server's kids; undefined if unavailable or if memory does not limit the
  * pool.
  */
-export function memoryForKids(parent: ParentView & Pick<Parent, 'options'>): Memory | undefined {
+export function memoryForKids(
+  parent: ParentView & Pick<Parent, 'options'>,
+): MemoryReading | undefined {
   return isLimitedByMemory(parent.options) ? measurePoolMemory(parent) : undefined
 }
 
@@ -54,7 +56,7 @@ export function roomForKids(parent: ParentView): number {
   return extraKidsThatFit(measurePoolMemory(parent), parent.state.kids.size)
 }
 
-function measurePoolMemory(parent: ParentView): Memory | undefined {
+function measurePoolMemory(parent: ParentView): MemoryReading | undefined {
   const { kids, pool } = parent.state
   const processes = [...kids.values()].flatMap(({ number, stage }) => {
     const pid = parent.pidOf(number)

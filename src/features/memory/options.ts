@@ -4,7 +4,7 @@ import { sizeOrOff } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-export const memoryRows = {
+export const memoryOptionDefinitions = {
   maxRss: {
     kind: sizeOrOff,
     default: 'off',
@@ -14,7 +14,7 @@ export const memoryRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof memoryRows> {}
+  interface AllRows extends Of<typeof memoryOptionDefinitions> {}
 }
 
-addOptions(memoryRows, 'maxAge')
+addOptions(memoryOptionDefinitions, 'maxAge')

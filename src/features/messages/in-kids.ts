@@ -35,7 +35,7 @@ function requireChannel(kid: KidHandle): Channel {
   throw new Error('messages are disabled: start the server with messages on')
 }
 
-const members: KidMessagingApi & ThisType<KidHandle> = {
+const kidMessagingMembers: KidMessagingApi & ThisType<KidHandle> = {
   send(type, data) {
     return requireChannel(this).send(type, data)
   },
@@ -58,4 +58,4 @@ const members: KidMessagingApi & ThisType<KidHandle> = {
     return createStoreClient((question) => this.ask(storeQuestionType, question))
   },
 }
-Object.defineProperties(KidHandle.prototype, Object.getOwnPropertyDescriptors(members))
+Object.defineProperties(KidHandle.prototype, Object.getOwnPropertyDescriptors(kidMessagingMembers))

@@ -1,12 +1,12 @@
 /** The `messages` option, for messages between a server and its kids. */
 
-import { choice } from '../../options/kinds.js'
+import { choiceKind } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-export const messageRows = {
+export const messageOptionDefinitions = {
   messages: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'off',
     appDefault: 'on',
     meaning: 'Whether the parent and its kids can exchange messages (IPC).',
@@ -21,10 +21,10 @@ export const messageRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof messageRows> {}
+  interface AllRows extends Of<typeof messageOptionDefinitions> {}
 }
 
-addOptions(messageRows, 'chdir')
+addOptions(messageOptionDefinitions, 'chdir')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {

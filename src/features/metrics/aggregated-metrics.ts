@@ -109,7 +109,7 @@ export class AggregatedMetrics {
       if (kid < known.kid) return undefined
       this.#remove(known)
     }
-    if (!this.#reserve(1 + bounds.length)) return undefined
+    if (!this.#reserveValues(1 + bounds.length)) return undefined
     // Copy only the known fields, because a kid may have sent more.
     const head = { name, help, type, aggregator, bounds }
     const metric: Metric = { head, kid, totals: new Map() }
@@ -144,14 +144,14 @@ export class AggregatedMetrics {
    */
   #createTotal({ head, totals }: Metric, labels: string): number[] | undefined {
     const size = valuesPerSeries(head)
-    if (!areValidLabels(labels) || !this.#reserve(size)) return undefined
+    if (!areValidLabels(labels) || !this.#reserveValues(size)) return undefined
     const total = new Array<number>(size).fill(0)
     totals.set(labels, total)
     return total
   }
 
   /** Reserves room for `numbers` values. Returns false if that exceeds the limit. */
-  #reserve(numbers: number): boolean {
+  #reserveValues(numbers: number): boolean {
     const isOverLimit = this.#valueCount + numbers > maxValues
     if (isOverLimit) this.#isFull = true
     else this.#valueCount += numbers

@@ -12,22 +12,22 @@ const reportTimeoutMs = 100
 
 export class KidMetrics {
   readonly #messages: ServerMessages
-  readonly #aggregated = new AggregatedMetrics()
+  readonly #aggregatedMetrics = new AggregatedMetrics()
   /** The kids from which a fresh report is pending, each with its resolve function. */
-  readonly #pending = new Map<number, () => void>()
-  #cached: Promise<string> | undefined
+  readonly #pendingReports = new Map<number, () => void>()
+  #cachedText: Promise<string> | undefined
   #cachedAt = 0
 
   constructor(messages: ServerMessages) {
     this.#messages = messages
     messages.answer(metricsMessageType, ({ kid, data }) => {
-      this.#aggregated.merge(kid, data)
-      this.#settle(kid)
+      this.#aggregatedMetrics.merge(kid, data)
+      this.#resolvePendingReport(kid)
     })
     messages.onConnected.push((kid, channel) => {
       const forget = () => {
-        this.#aggregated.forget(kid)
-        this.#settle(kid)
+        this.#aggregatedMetrics.forget(kid)
+        this.#resolvePendingReport(kid)
       }
       channel.closed.then(forget, forget)
     })
@@ -40,34 +40,34 @@ export class KidMetrics {
    */
   text(): Promise<string> {
     const now = performance.now()
-    if (this.#cached === undefined || now - this.#cachedAt >= reportTimeoutMs) {
-      this.#cached = this.#collect()
+    if (this.#cachedText === undefined || now - this.#cachedAt >= reportTimeoutMs) {
+      this.#cachedText = this.#collect()
       this.#cachedAt = now
     }
-    return this.#cached
+    return this.#cachedText
   }
 
   async #collect(): Promise<string> {
-    const reports = this.#aggregated.kids.map((kid) => {
+    const reports = this.#aggregatedMetrics.kids.map((kid) => {
       this.#messages.channels.get(kid)?.send(metricsMessageType)
-      return new Promise<void>((resolve) => this.#pending.set(kid, resolve))
+      return new Promise<void>((resolve) => this.#pendingReports.set(kid, resolve))
     })
     await pTimeout(Promise.all(reports), { milliseconds: reportTimeoutMs, fallback: () => {} })
-    const text = this.#aggregated.text()
+    const text = this.#aggregatedMetrics.text()
     if (text === '') return ''
     const ownMetric = (type: 'gauge' | 'counter', name: string, help: string, number: number) =>
       formatMetric({ type, name: `preforkd_metrics_${name}`, help }, [['', [number]]])
     // biome-ignore format: one per line
     return [
-      ownMetric('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#pending.size),
-      ownMetric('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#aggregated.refused),
+      ownMetric('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#pendingReports.size),
+      ownMetric('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#aggregatedMetrics.refused),
       text,
     ].join('')
   }
 
-  #settle(kid: number): void {
-    this.#pending.get(kid)?.()
-    this.#pending.delete(kid)
+  #resolvePendingReport(kid: number): void {
+    this.#pendingReports.get(kid)?.()
+    this.#pendingReports.delete(kid)
   }
 }
 

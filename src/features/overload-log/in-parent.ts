@@ -19,11 +19,11 @@ export class OverloadLog implements Attached {
   readonly #server: Preforker
   #episode: OverloadEpisode | undefined
   /** The counters at the start of the episode. */
-  #baseline = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
+  #baselineCounters = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
   /** Whether this episode has already logged that clients are giving up. */
   #hasLoggedGivingUp = false
   /** The oldest held connections, as of the last time that connections were waiting. */
-  #oldest: readonly HeldConnection[] = []
+  #oldestHeldConnections: readonly HeldConnection[] = []
   /** How often each request name was sampled in the kids while connections were waiting. */
   readonly #activityCounts = new Map<string, number>()
 
@@ -50,21 +50,25 @@ export class OverloadLog implements Attached {
     const previous = this.#episode
     if (previous === undefined) {
       if (since === undefined) return
-      this.#baseline = { shed: counters.shed, gaveUp: counters.gaveUp, waits: this.#allWaits() }
+      this.#baselineCounters = {
+        shed: counters.shed,
+        gaveUp: counters.gaveUp,
+        waits: this.#allWaits(),
+      }
       this.#hasLoggedGivingUp = false
       this.#activityCounts.clear()
     }
     const isWaiting = overload.began !== undefined
     if (isWaiting) {
-      this.#oldest = withActivityLabels(parent, oldestConnections(state, now))
+      this.#oldestHeldConnections = withActivityLabels(parent, oldestConnections(state, now))
       this.#sampleActivity(parent)
     }
     const last = isWaiting && state.phase === 'running' ? now : overload.lastSeen
     const reported = since === undefined ? undefined : { since, last }
-    const sheds = counters.shed > this.#baseline.shed || state.isNewestFirst
+    const sheds = counters.shed > this.#baselineCounters.shed || state.isNewestFirst
     this.#episode = advanceEpisode(previous, { reported, sheds }, now)
     if (this.#episode?.isLogged && !previous?.isLogged) {
-      this.#server.reporter.write(overloadStartLine(this.#oldest))
+      this.#server.reporter.write(overloadStartLine(this.#oldestHeldConnections))
     }
     if (this.#episode !== undefined && state.isNewestFirst && !this.#hasLoggedGivingUp) {
       this.#hasLoggedGivingUp = true
@@ -103,9 +107,9 @@ export class OverloadLog implements Attached {
 
   #logSummary({ since, last }: OverloadEpisode): void {
     const waits = this.#allWaits().map(
-      (count, bucket) => count - (this.#baseline.waits[bucket] ?? 0),
+      (count, bucket) => count - (this.#baselineCounters.waits[bucket] ?? 0),
     )
-    const gaveUp = (this.#server.parent?.state.counters.gaveUp ?? 0) - this.#baseline.gaveUp
+    const gaveUp = (this.#server.parent?.state.counters.gaveUp ?? 0) - this.#baselineCounters.gaveUp
     this.#server.reporter.write(
       overloadEndLine({ lasted: last - since, waits, seen: this.#activityCounts, gaveUp }),
     )

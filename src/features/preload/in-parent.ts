@@ -5,11 +5,11 @@
 
 import { attachToServers } from '../../parent/server/preforker.js'
 
-const warning =
+const preloadNoLongerForksWarning =
   'kids are not copies of one process any more: each kid loads the handler itself, even with preload'
 
 attachToServers(({ log, options }) => ({
   ready: () => {
-    if (options.preload !== 'off') log.warn(warning)
+    if (options.preload !== 'off') log.warn(preloadNoLongerForksWarning)
   },
 }))

@@ -11,7 +11,7 @@ import type { Inheritance } from '../../kid/runtime/loop/inheritance.js'
 import { addressOfDescriptor } from '../../system/sockets/socket-name.js'
 import { channel } from '../messages/in-kids.js'
 import { type MemberRole, memberEnvName } from './cluster.js'
-import type { Role } from './kid/cluster.js'
+import type { ClusterRole } from './kid/cluster.js'
 import { DynamicListeners } from './kid/dynamic-listeners.js'
 import { type ListenerClaims, noClaims, StaticListeners } from './kid/listener-claims.js'
 import { App } from './kid/serve.js'
@@ -62,7 +62,7 @@ function createListenerClaims({ listeners, settings }: Inheritance): ListenerCla
  * Reads and removes the cluster role that the parent put in the environment. Older parents set
  * none, so the id falls back to the index.
  */
-function takeRole(env: NodeJS.ProcessEnv, { index, settings }: Inheritance): Role {
+function takeRole(env: NodeJS.ProcessEnv, { index, settings }: Inheritance): ClusterRole {
   const text = env[memberEnvName]
   delete env[memberEnvName]
   if (text === undefined) return { id: index + 1, isPrimary: false }

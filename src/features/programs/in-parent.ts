@@ -7,18 +7,18 @@ import { KidError } from '../../common/errors.js'
 import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { ServerMessages } from '../messages/in-parent.js'
-import { Cluster } from './parent/cluster.js'
+import { ClusterRelay } from './parent/cluster.js'
 import { ProgramListeners, portWaitInReload } from './parent/program-listeners.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
 import { checkProgramFile } from './program-file.js'
-import { Units } from './unit/parent/units.js'
+import { UnitRegistry } from './unit/parent/units.js'
 
 attachToServers((server) => {
   const messages = server.part(ServerMessages)
-  return messages && new Cluster(server, messages)
+  return messages && new ClusterRelay(server, messages)
 })
 
-attachToServers((server) => new Units(server))
+attachToServers((server) => new UnitRegistry(server))
 
 attachToServers(warnAboutSlowStarts)
 

@@ -1,6 +1,6 @@
 /** Options for programs that call `listen()` themselves. */
 
-import { choice, type Kind, rejectValue } from '../../options/kinds.js'
+import { choiceKind, type Kind, rejectValue } from '../../options/kinds.js'
 import { addOptions, type Of, type Options } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
@@ -15,7 +15,7 @@ const argumentList: Kind<readonly string[], readonly string[]> = {
   write: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
 }
 
-export const programRows = {
+export const programOptionDefinitions = {
   appArgs: {
     kind: argumentList,
     default: [],
@@ -24,7 +24,7 @@ export const programRows = {
     needs: { options: { app: 'any' }, why: 'only app takes arguments' },
   },
   waitReady: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'off',
     meaning:
       "Whether a kid counts as up only after app has called process.send('ready'), as with pm2.",
@@ -32,7 +32,7 @@ export const programRows = {
     needs: { options: { app: 'any' }, why: 'a handler module uses setup instead' },
   },
   waitForWork: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'on',
     meaning:
       'Whether a draining kid waits for the I/O, child processes and timers that app still has pending after its responses.',
@@ -40,7 +40,7 @@ export const programRows = {
     needs: { options: { app: 'any' }, why: 'a handler module uses teardown instead' },
   },
   clusterPrimary: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'on',
     meaning:
       "Whether the first kid of the program given as app is the primary of node:cluster, and may fork. With off every kid is a cluster worker, as with pm2, and the pool is preforkd's own.",
@@ -55,10 +55,10 @@ export function hasPrimary({ serves, clusterPrimary, messages }: Options): boole
 }
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof programRows> {}
+  interface AllRows extends Of<typeof programOptionDefinitions> {}
 }
 
-addOptions(programRows, 'app')
+addOptions(programOptionDefinitions, 'app')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {

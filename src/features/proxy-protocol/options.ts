@@ -1,6 +1,6 @@
 /** Options for clients that connect through a proxy. */
 
-import { choice, type Kind, rejectValue } from '../../options/kinds.js'
+import { choiceKind, type Kind, rejectValue } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 import { parseTrustedProxies } from './trusted-networks.js'
@@ -20,9 +20,9 @@ const networkList: Kind<string | readonly string[], readonly string[]> = {
   write: (value) => JSON.stringify(value),
 }
 
-export const proxyRows = {
+export const proxyOptionDefinitions = {
   proxyProtocol: {
-    kind: choice(['off', 'required']),
+    kind: choiceKind(['off', 'required']),
     default: 'off',
     meaning: 'Whether each connection starts with a PROXY protocol header, version 1 or 2.',
     readers: ['kid'],
@@ -43,7 +43,7 @@ export const proxyRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof proxyRows> {}
+  interface AllRows extends Of<typeof proxyOptionDefinitions> {}
 }
 
-addOptions(proxyRows, 'tcpKeepAlive')
+addOptions(proxyOptionDefinitions, 'tcpKeepAlive')

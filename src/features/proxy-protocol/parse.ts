@@ -53,7 +53,7 @@ export type ParseResult =
 /** The limit in the specification, including the CRLF. */
 const maxLineBytes = 107
 
-const prefixes = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
+const v1Prefixes = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
 
 /**
  * Parses version 1, a line of text. Returns undefined if `bytes` cannot be the start of `PROXY `.
@@ -61,7 +61,7 @@ const prefixes = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
 export function parseVersion1(bytes: Buffer): ParseResult | undefined {
   const text = bytes.toString('latin1', 0, maxLineBytes)
   if (!'PROXY '.startsWith(text.slice(0, 6))) return undefined
-  const prefix = prefixes.find((each) => each.startsWith(text.slice(0, each.length)))
+  const prefix = v1Prefixes.find((each) => each.startsWith(text.slice(0, each.length)))
   if (prefix === undefined) return { error: 'a protocol other than TCP4, TCP6 and UNKNOWN' }
   if (text.length < prefix.length) return 'more'
   const end = text.indexOf('\r\n')
@@ -103,7 +103,7 @@ function parseEndpoint(address: string, port: string, family: 'IPv4' | 'IPv6'): 
   return { address: new SocketAddress({ address, family: 'ipv6' }).address, port: Number(port) }
 }
 
-const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1')
+const v2Signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1')
 
 /**
  * The fixed part: signature, version and command, family and transport, and the length of the rest.
@@ -133,9 +133,9 @@ const crcType = 0x03
  * Parses version 2, which is binary. Returns undefined if `header` does not match the signature.
  */
 export function parseVersion2(header: Buffer): ParseResult | undefined {
-  const prefix = header.subarray(0, signature.length)
-  if (!signature.subarray(0, prefix.length).equals(prefix)) return undefined
-  const [versionAndCommand, familyAndTransport] = header.subarray(signature.length)
+  const prefix = header.subarray(0, v2Signature.length)
+  if (!v2Signature.subarray(0, prefix.length).equals(prefix)) return undefined
+  const [versionAndCommand, familyAndTransport] = header.subarray(v2Signature.length)
   if (versionAndCommand === undefined) return 'more'
   if (versionAndCommand >> 4 !== 2) return { error: `version ${versionAndCommand >> 4}, not 2` }
   const command = versionAndCommand & 15
@@ -223,18 +223,18 @@ function checksumMatches(header: Buffer, offset: number): boolean {
 /**
  * The polynomial 0x1EDC6F41 in reversed bit order, because bytes are processed from the lowest bit.
  */
-const polynomial = 0x82f6_3b78
+const crc32cPolynomial = 0x82f6_3b78
 
 /** The lookup table, indexed by byte. */
-const table = Uint32Array.from({ length: 256 }, (_, byte) => {
+const crc32cTable = Uint32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte
-  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1
+  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ crc32cPolynomial : crc >>> 1
   return crc
 })
 
 /** Returns the checksum as an unsigned 32-bit integer. */
 export function crc32c(bytes: Uint8Array): number {
   let crc = 0xffff_ffff
-  for (const byte of bytes) crc = (crc >>> 8) ^ (table[(crc ^ byte) & 0xff] as number)
+  for (const byte of bytes) crc = (crc >>> 8) ^ (crc32cTable[(crc ^ byte) & 0xff] as number)
   return ~crc >>> 0
 }

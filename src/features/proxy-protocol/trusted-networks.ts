@@ -11,7 +11,7 @@ export interface TrustedProxies {
 }
 
 /** The valid entries, for error messages. */
-const expected = 'addresses, networks such as 10.0.0.0/8, loopback or unix'
+const expectedEntriesDescription = 'addresses, networks such as 10.0.0.0/8, loopback or unix'
 
 /**
  * Parses a list of addresses (`10.0.0.1`, `::1`), networks (`10.0.0.0/8`), `unix` (peers of Unix
@@ -50,12 +50,12 @@ function addNetwork(addresses: BlockList, entry: string, optionName: string): vo
 
 function throwInvalidEntry(entry: string, optionName: string): never {
   throw new UsageError(
-    `${optionName} must contain only ${expected}, not ${JSON.stringify(entry.slice(0, 100))}`,
+    `${optionName} must contain only ${expectedEntriesDescription}, not ${JSON.stringify(entry.slice(0, 100))}`,
   )
 }
 
 /** The real addresses of a connection, as on a `net.Socket`. */
-interface Addresses {
+interface ConnectionAddresses {
   readonly remoteAddress?: string | undefined
   readonly localAddress?: string | undefined
 }
@@ -63,7 +63,7 @@ interface Addresses {
 /** Whether the connection's real peer is trusted. */
 export function isTrusted(
   trusted: TrustedProxies,
-  { remoteAddress, localAddress }: Addresses,
+  { remoteAddress, localAddress }: ConnectionAddresses,
 ): boolean {
   if (remoteAddress !== undefined) {
     return trusted.addresses.check(remoteAddress, isIPv4(remoteAddress) ? 'ipv4' : 'ipv6')

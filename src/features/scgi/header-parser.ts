@@ -31,7 +31,7 @@ const NINE = 0x39
 const COLON = 0x3a
 const COMMA = 0x2c
 
-const incomplete: HeaderResult = { type: 'incomplete' }
+const incompleteResult: HeaderResult = { type: 'incomplete' }
 
 /**
  * Parses a netstring (`LENGTH:`, that many bytes, a comma) of NUL-terminated names and values.
@@ -40,11 +40,11 @@ const incomplete: HeaderResult = { type: 'incomplete' }
  */
 export class HeaderParser {
   readonly #limits: HeaderLimits
-  #digits = 0
-  #length = 0
+  #lengthDigitCount = 0
+  #headerLength = 0
   /** The netstring's payload; undefined until its length is known. */
   #header: Buffer | undefined
-  #filled = 0
+  #filledBytes = 0
 
   constructor(limits: HeaderLimits) {
     this.#limits = limits
@@ -55,14 +55,14 @@ export class HeaderParser {
     let offset = 0
     while (this.#header === undefined) {
       const byte = chunk[offset++]
-      if (byte === undefined) return incomplete
+      if (byte === undefined) return incompleteResult
       const reason = this.#parseLengthByte(byte)
       if (reason !== undefined) return { type: 'malformed', reason }
     }
-    const copied = chunk.copy(this.#header, this.#filled, offset)
-    this.#filled += copied
+    const copied = chunk.copy(this.#header, this.#filledBytes, offset)
+    this.#filledBytes += copied
     offset += copied
-    if (this.#filled < this.#length || offset === chunk.length) return incomplete
+    if (this.#filledBytes < this.#headerLength || offset === chunk.length) return incompleteResult
     if (chunk[offset] !== COMMA)
       return { type: 'malformed', reason: 'the header does not end with a comma' }
     const fields = parseFields(this.#header, this.#limits.maxHeaders)
@@ -72,16 +72,17 @@ export class HeaderParser {
 
   /** Consumes one digit of the length, or the colon. Returns an error message or undefined. */
   #parseLengthByte(byte: number): string | undefined {
-    if (byte === COLON && this.#digits > 0) {
-      this.#header = Buffer.allocUnsafe(this.#length)
+    if (byte === COLON && this.#lengthDigitCount > 0) {
+      this.#header = Buffer.allocUnsafe(this.#headerLength)
       return undefined
     }
     if (byte < ZERO || byte > NINE) return 'it does not begin with a length and a colon'
-    if (this.#digits === 1 && this.#length === 0) return 'the length has a leading zero'
-    this.#digits++
-    this.#length = this.#length * 10 + (byte - ZERO)
+    if (this.#lengthDigitCount === 1 && this.#headerLength === 0)
+      return 'the length has a leading zero'
+    this.#lengthDigitCount++
+    this.#headerLength = this.#headerLength * 10 + (byte - ZERO)
     // Checked at each digit, so that a client cannot send digits forever.
-    if (this.#length > this.#limits.maxHeaderBytes) {
+    if (this.#headerLength > this.#limits.maxHeaderBytes) {
       return `the header is longer than ${this.#limits.maxHeaderBytes} bytes`
     }
     return undefined

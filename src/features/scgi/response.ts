@@ -14,7 +14,7 @@ type Callback = (error?: Error | null) => void
 const maxHeaderScanBytes = 4_096
 
 /** Resets the connection, because in SCGI a normal close means that the response is complete. */
-function abort(socket: Socket): void {
+function resetConnection(socket: Socket): void {
   // Neither a Unix socket nor a disconnected one can be reset.
   if (socket.destroyed || socket.remoteAddress === undefined) socket.destroy()
   else socket.resetAndDestroy()
@@ -81,7 +81,7 @@ export class Response extends Writable {
   }
 
   override _destroy(error: Error | null, callback: Callback): void {
-    if (!this.writableFinished) abort(this.#socket)
+    if (!this.writableFinished) resetConnection(this.#socket)
     callback(error)
   }
 

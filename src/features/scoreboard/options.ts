@@ -4,7 +4,7 @@ import { durationOrOff } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-export const slowRows = {
+export const slowRequestOptionDefinitions = {
   slowAfter: {
     kind: durationOrOff,
     default: 'off',
@@ -15,10 +15,10 @@ export const slowRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof slowRows> {}
+  interface AllRows extends Of<typeof slowRequestOptionDefinitions> {}
 }
 
-addOptions(slowRows, 'logFile')
+addOptions(slowRequestOptionDefinitions, 'logFile')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {

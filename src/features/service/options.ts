@@ -1,12 +1,12 @@
 /** Options for a server that runs as a service. */
 
-import { choice, path } from '../../options/kinds.js'
+import { choiceKind, pathKind } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-export const serviceRows = {
+export const serviceOptionDefinitions = {
   pidFile: {
-    kind: path('FILE', 'a file'),
+    kind: pathKind('FILE', 'a file'),
     defaultDescription: 'none',
     meaning: 'File that holds the pid of the parent while it runs.',
     readers: ['command'],
@@ -15,7 +15,7 @@ export const serviceRows = {
     isIgnoredByCheck: true,
   },
   upgrade: {
-    kind: choice(['auto', 'on', 'off'], '[auto|on|off]'),
+    kind: choiceKind(['auto', 'on', 'off'], '[auto|on|off]'),
     default: 'auto',
     meaning:
       'Whether USR2 may replace the parent; auto allows it unless a known supervisor would start a second server.',
@@ -24,7 +24,7 @@ export const serviceRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof serviceRows> {}
+  interface AllRows extends Of<typeof serviceOptionDefinitions> {}
 }
 
-addOptions(serviceRows, 'chdir')
+addOptions(serviceOptionDefinitions, 'chdir')

@@ -87,26 +87,26 @@ export async function createServiceFromOptions(
 export class Service {
   /** The underlying server, with its events, status and log. */
   readonly server: Preforker
-  readonly #read: ReadOptions
+  readonly #readOptions: ReadOptions
   readonly #source: SourceInfo
   /** Undefined if there is no service manager to notify. */
-  readonly #notify: ServiceNotifier | undefined
+  readonly #notifier: ServiceNotifier | undefined
   readonly #upgrade: Upgrade
   #pidFile: PidFile | undefined
   /** The number of reloads and rollbacks that have not settled yet. */
-  #reloading = 0
+  #pendingReloadCount = 0
 
   /** Use `createService`. */
   constructor(server: Preforker, read: ReadOptions, source: SourceInfo, env: NodeJS.ProcessEnv) {
     this.server = server
     server.service = this
-    this.#read = read
+    this.#readOptions = read
     this.#source = source
     const { NOTIFY_SOCKET, WATCHDOG_USEC } = process.env
-    this.#notify = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
+    this.#notifier = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
       server.log.warn(text),
     )
-    this.#upgrade = new Upgrade(server, this.#notify, { NOTIFY_SOCKET, WATCHDOG_USEC, ...env })
+    this.#upgrade = new Upgrade(server, this.#notifier, { NOTIFY_SOCKET, WATCHDOG_USEC, ...env })
     // Report ready during a long canary, because systemd would time out a reload that takes
     // minutes.
     server.on('canary', ({ durationMs }) => {
@@ -137,11 +137,11 @@ export class Service {
       await server.start()
       this.#logStartupWarnings()
       this.#notifyReady()
-      this.#notify?.startStatusUpdates(() => statusSummary(server))
+      this.#notifier?.startStatusUpdates(() => statusSummary(server))
       await server.closed
     } finally {
       stopReaping()
-      this.#notify?.close()
+      this.#notifier?.close()
       await this.#upgrade.close()
       this.#pidFile?.remove()
       removeSignalHandlers()
@@ -150,7 +150,7 @@ export class Service {
 
   /** Like `Preforker.stop`. If an upgrade is in progress, its new parent stops too. */
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
-    this.#notify?.stopping()
+    this.#notifier?.stopping()
     // Also stop the new parent of an upgrade in progress.
     void this.#upgrade.end(graceful)
     return this.server.stop({ graceful })
@@ -187,11 +187,11 @@ export class Service {
 
   /** Reports RELOADING to the service manager until `change` has settled. */
   #whileReloading<T>(change: () => Promise<T>): Promise<T> {
-    this.#notify?.reloading()
-    this.#reloading++
+    this.#notifier?.reloading()
+    this.#pendingReloadCount++
     const done = change()
     const onSettled = () => {
-      if (--this.#reloading === 0) this.#notifyReady()
+      if (--this.#pendingReloadCount === 0) this.#notifyReady()
     }
     done.then(onSettled, onSettled)
     return done
@@ -247,7 +247,7 @@ export class Service {
     const { server } = this
     const before = server.options
     try {
-      const options = await this.#read()
+      const options = await this.#readOptions()
       // The server may have been parked or stopped while the options were being read.
       if (signal.aborted) return
       if (server.isStopping) throw new UsageError('the server is stopping')
@@ -275,8 +275,8 @@ export class Service {
   /** Sends READY=1 to the service manager. */
   #notifyReady(): void {
     const { server } = this
-    if (server.isStopping || this.#notify?.ready(statusSummary(server)) !== false) return
-    server.log.warn(`the service manager was not told: ${this.#notify.lastFailure}`)
+    if (server.isStopping || this.#notifier?.ready(statusSummary(server)) !== false) return
+    server.log.warn(`the service manager was not told: ${this.#notifier.lastFailure}`)
   }
 
   /**
@@ -290,7 +290,7 @@ export class Service {
     const warning = writablePathsWarning(options, paths)
     if (warning !== undefined) log.warn(warning)
     const { SYSTEMD_EXEC_PID: mainPid = process.pid } = process.env
-    if (this.#notify === undefined || Number(mainPid) === process.pid) return
+    if (this.#notifier === undefined || Number(mainPid) === process.pid) return
     log.warn(
       `systemd listens to process ${mainPid} only, which has started this one: set NotifyAccess=all, or have ExecStart= start preforkd itself`,
     )

@@ -38,7 +38,7 @@ const exitingSupervisors = [
  * Wrappers that exit with their child, so their own parent matters. A shell is one only if it runs
  * a script.
  */
-const wrappers = ['npm', 'npx', 'pnpm', 'pnpx', 'yarn']
+const wrapperCommands = ['npm', 'npx', 'pnpm', 'pnpx', 'yarn']
 const shells = ['ash', 'bash', 'busybox', 'dash', 'ksh', 'sh', 'zsh']
 /** For these programs, the script's name is the more informative one. */
 const interpreterPattern = /^(node|perl|python[\d.]*|ruby)$/
@@ -104,7 +104,7 @@ function findSupervisor(
     const name = programName(ancestor.words)
     if (restartingSupervisors.includes(name) || exitingSupervisors.includes(name)) return name
     const runsScript = ancestor.words.slice(1).some((arg) => /^(-\w*c|[^-].*)$/.test(arg))
-    if (!wrappers.includes(name) && !(shells.includes(name) && runsScript)) return undefined
+    if (!wrapperCommands.includes(name) && !(shells.includes(name) && runsScript)) return undefined
     ancestor = readProcess(ancestor.parent)
   }
   return undefined

@@ -30,7 +30,7 @@ const reservedKidNumbers = 100
  */
 export class Upgrade {
   readonly #server: Preforker
-  readonly #notify: ServiceNotifier | undefined
+  readonly #notifier: ServiceNotifier | undefined
   readonly #env: NodeJS.ProcessEnv
   /** The pid of the process that started this one; undefined if that was an upgrade. */
   readonly #startedBy = process.env.PREFORKD_BEQUEST === undefined ? process.ppid : undefined
@@ -42,7 +42,7 @@ export class Upgrade {
   /** `env` is this parent's original environment. */
   constructor(server: Preforker, notify: ServiceNotifier | undefined, env: NodeJS.ProcessEnv) {
     this.#server = server
-    this.#notify = notify
+    this.#notifier = notify
     this.#env = env
   }
 
@@ -128,7 +128,7 @@ export class Upgrade {
       throw new Error('this server was stopped in the meantime')
     }
     server.log.info({ heir: newParent.pid }, `upgrade: the new parent is up, pid ${newParent.pid}`)
-    this.#notify?.mainPid(newParent.pid)
+    this.#notifier?.mainPid(newParent.pid)
     void server.handOver().catch(() => {})
   }
 

@@ -27,7 +27,7 @@ const firstSocketFd = 3
 /** The name that systemd gives to an unnamed socket. */
 const unknownName = 'unknown'
 
-const PID = /^\d{1,10}$/
+const PID_PATTERN = /^\d{1,10}$/
 /** The socket names that systemd allows. An empty name means unnamed. */
 const FD_NAME = /^[ -9;-~]{0,255}$/
 /**
@@ -106,7 +106,7 @@ export function parseInheritedSockets(env: Environment, pid: number): InheritedS
 function fromSystemd(env: Environment, pid: number): InheritedSocket[] {
   const listenPid = readVariable(env, 'LISTEN_PID')
   if (listenPid === undefined) return []
-  if (!PID.test(listenPid)) throwInvalid('LISTEN_PID', 'be a process ID', listenPid)
+  if (!PID_PATTERN.test(listenPid)) throwInvalid('LISTEN_PID', 'be a process ID', listenPid)
   if (Number(listenPid) !== pid) return []
   const text = readVariable(env, 'LISTEN_FDS')
   if (text === undefined) return []

@@ -19,7 +19,7 @@ import { describeBlockingFrame } from './stack-frames.js'
 /** How often the parent checks for blocked kids. */
 const checkIntervalMs = 1_000
 
-export class Stacks implements Attached {
+export class StackCapturer implements Attached {
   readonly #server: Preforker
   /** One for each built-in kid, except those that a person is debugging. */
   readonly inspections = new Map<KidNumber, Inspection>()
@@ -104,7 +104,7 @@ export class Stacks implements Attached {
   }
 }
 
-attachToServers((server) => new Stacks(server))
+attachToServers((server) => new StackCapturer(server))
 
 /* The addresses and flags of the kids' debuggers, for the `inspectKids` option. */
 

@@ -75,14 +75,14 @@ export class Inspection {
    */
   examine(): Promise<void> {
     if (this.examining === undefined && !this.isBusy) {
-      this.examining = this.#examine().finally(() => {
+      this.examining = this.#inspectKid().finally(() => {
         this.examining = undefined
       })
     }
     return this.examining ?? Promise.resolve()
   }
 
-  async #examine(): Promise<void> {
+  async #inspectKid(): Promise<void> {
     const at = performance.now()
     // Let the current turn finish checking all kids. Loading the client takes 15 ms the first time.
     await nextTurn()
@@ -105,7 +105,7 @@ export class Inspection {
   ): Promise<Result | undefined> {
     this.isBusy = true
     try {
-      const open = () => this.notices.takeTurn(() => this.#open())
+      const open = () => this.notices.takeTurn(() => this.#openInspector())
       const client =
         (await this.#connect(timeoutMs)) ?? ((await open()) && (await this.#connect(timeoutMs)))
       if (!client) return undefined
@@ -119,7 +119,7 @@ export class Inspection {
    * Opens the inspector. Returns false if the kid cannot do that now; if it opens later, it is
    * closed again.
    */
-  async #open(): Promise<boolean> {
+  async #openInspector(): Promise<boolean> {
     this.#isRefused = !this.#kid.openInspector()
     if (this.#isRefused) return false
     const opened = new Promise<true>((resolve) =>

@@ -18,7 +18,7 @@ const waitingNotice = /Waiting for the debugger to disconnect\.\.\./
  * line, so nothing else is accepted, and the owner of the port is checked before connecting: see
  * inspection.ts.
  */
-const address =
+const addressNoticePattern =
   /Debugger listening on (ws:\/\/127\.0\.0\.1:\d{4,5}\/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})\r?\n/
 /** Matches the messages of an inspector that the app or a person has opened. */
 const foreignNotice = /Debugger (listening|ending) on ws:\/\/([\w.:[\]]+)/
@@ -30,12 +30,12 @@ export class InspectorNotices {
    * How many more times each message is expected. Any others come from a person's debugging
    * session.
    */
-  readonly #expected = new Map<RegExp, number>()
+  readonly #expectedNoticeCounts = new Map<RegExp, number>()
   /** The callback for each message that is being waited for. */
   readonly #callbacks = new Map<RegExp, (found: string) => void>()
   /** The callbacks that wait for an address, keyed by process, oldest first. */
-  readonly #opening = new Map<object, (address: string) => void>()
-  #tail = ''
+  readonly #addressCallbacks = new Map<object, (address: string) => void>()
+  #stderrTail = ''
   #lastOpening: Promise<unknown> = Promise.resolve()
   /** The address at which someone else has opened the inspector; undefined if nobody has. */
   foreignAddress: string | undefined
@@ -55,10 +55,10 @@ export class InspectorNotices {
    * address.
    */
   expect(found: (address: string) => void, process: object = this): void {
-    this.#hide(...readyNotices, closedNotice)
-    this.#opening.delete(process)
-    this.#opening.set(process, found)
-    this.#callbacks.set(address, this.#onAddress)
+    this.#hideNotices(...readyNotices, closedNotice)
+    this.#addressCallbacks.delete(process)
+    this.#addressCallbacks.set(process, found)
+    this.#callbacks.set(addressNoticePattern, this.#onAddress)
   }
 
   /**
@@ -66,9 +66,9 @@ export class InspectorNotices {
    * to close it.
    */
   readonly #onAddress = (at: string): void => {
-    const [process, found] = [...this.#opening].at(-1) ?? []
-    if (process !== undefined) this.#opening.delete(process)
-    if (this.#opening.size > 0) this.#callbacks.set(address, this.#onAddress)
+    const [process, found] = [...this.#addressCallbacks].at(-1) ?? []
+    if (process !== undefined) this.#addressCallbacks.delete(process)
+    if (this.#addressCallbacks.size > 0) this.#callbacks.set(addressNoticePattern, this.#onAddress)
     found?.(at)
   }
 
@@ -77,7 +77,7 @@ export class InspectorNotices {
    * `onKidWaiting` is called if the kid waits for the client to disconnect.
    */
   expectClient(onKidWaiting?: () => void): void {
-    this.#hide(attachedNotice, ...readyNotices, waitingNotice, closedNotice)
+    this.#hideNotices(attachedNotice, ...readyNotices, waitingNotice, closedNotice)
     if (onKidWaiting !== undefined) this.#callbacks.set(waitingNotice, onKidWaiting)
   }
 
@@ -92,13 +92,13 @@ export class InspectorNotices {
    */
   scan(chunk: Buffer): void {
     if (this.#callbacks.size === 0) return
-    const text = this.#tail + chunk.toString('latin1')
-    this.#tail = text.slice(-maxNoticeLength)
+    const text = this.#stderrTail + chunk.toString('latin1')
+    this.#stderrTail = text.slice(-maxNoticeLength)
     for (const [notice, callback] of [...this.#callbacks]) {
       const found = notice.exec(text)
       if (found === null) continue
       this.#callbacks.delete(notice)
-      this.#tail = ''
+      this.#stderrTail = ''
       callback(found[1] ?? '')
     }
   }
@@ -109,21 +109,21 @@ export class InspectorNotices {
    */
   strip(line: string): string {
     let rest = line
-    for (const [notice, count] of this.#expected) {
+    for (const [notice, count] of this.#expectedNoticeCounts) {
       const stripped = rest.replace(notice, '')
       if (stripped === rest) continue
       rest = stripped
-      if (count === 1) this.#expected.delete(notice)
-      else this.#expected.set(notice, count - 1)
+      if (count === 1) this.#expectedNoticeCounts.delete(notice)
+      else this.#expectedNoticeCounts.set(notice, count - 1)
     }
     const [, verb, hostAndPort] = foreignNotice.exec(rest) ?? []
     if (verb !== undefined) this.foreignAddress = verb === 'listening' ? hostAndPort : undefined
     return rest
   }
 
-  #hide(...notices: readonly RegExp[]): void {
+  #hideNotices(...notices: readonly RegExp[]): void {
     for (const notice of notices) {
-      this.#expected.set(notice, (this.#expected.get(notice) ?? 0) + 1)
+      this.#expectedNoticeCounts.set(notice, (this.#expectedNoticeCounts.get(notice) ?? 0) + 1)
     }
   }
 }

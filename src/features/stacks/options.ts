@@ -31,7 +31,7 @@ const debuggerAddressKind: Kind<'on' | 'off' | number | string, DebuggerAddress 
   write: ({ host, port }) => `${host}:${port}`,
 }
 
-export const debuggerRows = {
+export const debuggerOptionDefinitions = {
   inspectKids: {
     kind: debuggerAddressKind,
     default: 'off',
@@ -44,10 +44,10 @@ export const debuggerRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof debuggerRows> {}
+  interface AllRows extends Of<typeof debuggerOptionDefinitions> {}
 }
 
-addOptions(debuggerRows, 'nodeArgs', [
+addOptions(debuggerOptionDefinitions, 'nodeArgs', [
   {
     options: ['inspectKids'],
     rule: 'must leave a port for each of `maxKids`: 65535 is the last',

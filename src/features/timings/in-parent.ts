@@ -26,8 +26,8 @@ export class Timings implements Attached {
   /** The time that requests on keep-alive connections waited in their kid for a slot. */
   readonly #requestWaits = new Histogram()
   /** Each kid's waiting requests, and how many have started since its queue was last empty. */
-  readonly #requests = new WeakMap<Kid, { readonly queue: QueueTimes; begun: number }>()
-  readonly #queues: QueueTimes[] = []
+  readonly #requestQueueByKid = new WeakMap<Kid, { readonly queue: QueueTimes; begun: number }>()
+  readonly #listenerQueues: QueueTimes[] = []
 
   /** The combined histogram of the waiting times of connections and requests. */
   allWaits(): number[] {
@@ -47,7 +47,7 @@ export class Timings implements Attached {
       return
     }
     // A reopened listener counts from zero again.
-    if (event.type === 'opened') delete this.#queues[event.listener]
+    if (event.type === 'opened') delete this.#listenerQueues[event.listener]
     if (event.type !== 'status') return
     const { status } = event
     const kid = state.kids.get(event.kid)
@@ -69,20 +69,20 @@ export class Timings implements Attached {
       }
       case 'waiting': {
         if (status.count === 0) {
-          this.#requests.delete(kid)
+          this.#requestQueueByKid.delete(kid)
           return
         }
-        const waiting = this.#requests.get(kid) ?? {
+        const waiting = this.#requestQueueByKid.get(kid) ?? {
           queue: new QueueTimes(this.#requestWaits),
           begun: 0,
         }
-        this.#requests.set(kid, waiting)
+        this.#requestQueueByKid.set(kid, waiting)
         waiting.queue.sample(waiting.begun + status.count, now)
         return
       }
       case 'resume': {
         // Most requests find a free slot.
-        const waiting = kid.waiting > 0 ? this.#requests.get(kid) : undefined
+        const waiting = kid.waiting > 0 ? this.#requestQueueByKid.get(kid) : undefined
         if (waiting === undefined || status.count > kid.parked) return
         waiting.queue.accepted(status.count, waiting.begun, now)
         waiting.begun += status.count
@@ -101,8 +101,8 @@ export class Timings implements Attached {
 
   /** Returns undefined if the backlog's length is unknown. */
   #queueTimesFor({ number, depthKnown }: ListenerState): QueueTimes | undefined {
-    if (depthKnown) this.#queues[number] ??= new QueueTimes(this.waits)
-    return this.#queues[number]
+    if (depthKnown) this.#listenerQueues[number] ??= new QueueTimes(this.waits)
+    return this.#listenerQueues[number]
   }
 }
 
@@ -122,28 +122,28 @@ const maxSamples = 256
  * estimate is slightly too low.
  */
 export class QueueTimes {
-  readonly #waits: Histogram
+  readonly #waitHistogram: Histogram
   /** The time of each sample, and how many connections had arrived by then. */
-  readonly #samples: { readonly at: number; readonly arrived: number }[] = []
+  readonly #arrivalSamples: { readonly at: number; readonly arrived: number }[] = []
 
   constructor(waits: Histogram) {
-    this.#waits = waits
+    this.#waitHistogram = waits
   }
 
   /**
    * Records that `arrived` connections have arrived in total, whether accepted or still waiting.
    */
   sample(arrived: number, now: number): void {
-    if (arrived <= (this.#samples.at(-1)?.arrived ?? 0)) return
-    if (this.#samples.length === maxSamples) this.#samples.pop()
-    this.#samples.push({ at: now, arrived })
+    if (arrived <= (this.#arrivalSamples.at(-1)?.arrived ?? 0)) return
+    if (this.#arrivalSamples.length === maxSamples) this.#arrivalSamples.pop()
+    this.#arrivalSamples.push({ at: now, arrived })
   }
 
   /** Records the waits of `count` connections that were accepted after `taken` earlier ones. */
   accepted(count: number, taken: number, now: number): void {
     for (let number = taken + 1; number <= taken + count; number++) {
-      while ((this.#samples[0]?.arrived ?? number) < number) this.#samples.shift()
-      this.#waits.add(now - (this.#samples[0]?.at ?? now))
+      while ((this.#arrivalSamples[0]?.arrived ?? number) < number) this.#arrivalSamples.shift()
+      this.#waitHistogram.add(now - (this.#arrivalSamples[0]?.at ?? now))
     }
   }
 }

@@ -1,6 +1,12 @@
 /** Options for TLS, which applies to the addresses with `?tls` in `listen`. */
 
-import { choice, describeValue, duration, path, paths } from '../../options/kinds.js'
+import {
+  choiceKind,
+  describeValue,
+  durationKind,
+  pathKind,
+  pathListKind,
+} from '../../options/kinds.js'
 import { formatAddressWithTls } from '../../options/listen-address.js'
 import { addOptions, type Of, type Options } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
@@ -10,9 +16,9 @@ const needsCertificate = {
   why: 'TLS needs a certificate',
 } as const
 
-export const tlsRows = {
+export const tlsOptionDefinitions = {
   tlsCert: {
-    kind: paths('a certificate'),
+    kind: pathListKind('a certificate'),
     meaning: 'Certificate chain file (PEM). If you give several, SNI selects one for each client.',
     readers: ['parent'],
     excludes: [
@@ -28,14 +34,14 @@ export const tlsRows = {
     ],
   },
   tlsKey: {
-    kind: paths('a private key'),
+    kind: pathListKind('a private key'),
     defaultDescription: 'the tlsCert file',
     meaning: 'Private key file (PEM); one for each tlsCert, in the same order.',
     readers: ['parent'],
     needs: needsCertificate,
   },
   tlsClients: {
-    kind: choice(['off', 'ask', 'require']),
+    kind: choiceKind(['off', 'ask', 'require']),
     default: 'off',
     meaning:
       'Whether to request a client certificate (mTLS): require rejects clients without a valid one, ask does not.',
@@ -46,7 +52,7 @@ export const tlsRows = {
     },
   },
   tlsCa: {
-    kind: path('FILE', 'CA certificates'),
+    kind: pathKind('FILE', 'CA certificates'),
     meaning: 'File with the CA certificates that verify client certificates (PEM).',
     readers: ['parent'],
     needs: {
@@ -55,7 +61,7 @@ export const tlsRows = {
     },
   },
   handshakeTimeout: {
-    kind: duration,
+    kind: durationKind,
     default: '10s',
     meaning: 'Timeout for the TLS handshake.',
     readers: ['kid'],
@@ -64,10 +70,10 @@ export const tlsRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof tlsRows> {}
+  interface AllRows extends Of<typeof tlsOptionDefinitions> {}
 }
 
-addOptions(tlsRows, 'trustedProxies', [
+addOptions(tlsOptionDefinitions, 'trustedProxies', [
   {
     options: ['tlsCert'],
     rule: 'requires an address with `?tls` in `listen`, and vice versa',

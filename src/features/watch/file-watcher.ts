@@ -37,9 +37,9 @@ export class FileWatcher {
   #targets: WatchTargets = { directories: [], files: [], except: [] }
   #files: ReadonlySet<string> = new Set()
   /** The files passed to `add`. */
-  readonly #loaded = new Set<string>()
+  readonly #loadedFiles = new Set<string>()
   /** Missing directories of loaded files, until their creation has been reported. */
-  #missing = new Set<string>()
+  #missingDirectories = new Set<string>()
   #watchers = new Map<string, { pollNow?(): void; close(): void }>()
   #timer: NodeJS.Timeout | undefined
   #firstChangedPath = ''
@@ -62,12 +62,12 @@ export class FileWatcher {
    * during the switch.
    */
   begin(targets: WatchTargets, loaded: Iterable<Iterable<string>> = []): void {
-    const [oldWatchers, missed] = [this.#watchers, this.#missing]
+    const [oldWatchers, missed] = [this.#watchers, this.#missingDirectories]
     this.#watchers = new Map()
-    this.#missing = new Set()
+    this.#missingDirectories = new Set()
     this.#targets = targets
     this.#files = new Set(targets.files.flatMap(symlinkChain))
-    this.#loaded.clear()
+    this.#loadedFiles.clear()
     for (const file of this.#files) this.#watch(dirname(file))
     for (const directory of targets.directories) this.#watchTree(directory)
     for (const files of loaded) this.add(files)
@@ -85,7 +85,7 @@ export class FileWatcher {
    */
   add(files: Iterable<string>): void {
     for (const file of files) {
-      this.#loaded.add(file)
+      this.#loadedFiles.add(file)
       let directory = dirname(file)
       let first: string | undefined
       for (let missing = 0; missing < maxMissingAncestors && !existsSync(directory); missing++) {
@@ -94,7 +94,7 @@ export class FileWatcher {
       }
       this.#watch(directory)
       if (first === undefined) continue
-      this.#missing.add(first)
+      this.#missingDirectories.add(first)
       this.#reportIfCreated(first)
     }
   }
@@ -160,7 +160,7 @@ export class FileWatcher {
 
   #onEvent(directory: string, name: string | null): void {
     const path = name === null ? directory : join(directory, name)
-    if (this.#missing.has(path)) this.#reportIfCreated(path)
+    if (this.#missingDirectories.has(path)) this.#reportIfCreated(path)
     if (!this.#isRelevant(path)) return
     // The path may be a new directory.
     if (this.#isInWatchedTree(path)) this.#watchTree(path)
@@ -169,13 +169,13 @@ export class FileWatcher {
 
   #reportIfCreated(directory: string): void {
     if (!existsSync(directory)) return
-    this.#missing.delete(directory)
+    this.#missingDirectories.delete(directory)
     this.reportChange(directory)
   }
 
   #isRelevant(path: string): boolean {
     if (this.#files.has(path)) return true
-    if (this.#loaded.has(path)) return existsSync(path)
+    if (this.#loadedFiles.has(path)) return existsSync(path)
     return this.#isInWatchedTree(path) && !this.#targets.except.includes(path)
   }
 

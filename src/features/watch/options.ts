@@ -1,6 +1,6 @@
 /** The `watch` option, which reloads when a file changes. */
 
-import { type Kind, path } from '../../options/kinds.js'
+import { type Kind, pathKind } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
@@ -16,12 +16,12 @@ const watchPathsKind: Kind<boolean | string | readonly string[], readonly string
     if (all.length === 1 && (all[0] === false || all[0] === 'off')) return undefined
     return all
       .filter((each) => each !== true && each !== 'on')
-      .map((each) => path('PATH', 'a file or a folder; or on or off').read(each, label))
+      .map((each) => pathKind('PATH', 'a file or a folder; or on or off').read(each, label))
   },
   write: (value) => (value.length === 0 ? 'on' : JSON.stringify(value)),
 }
 
-export const watchRows = {
+export const watchOptionDefinitions = {
   watch: {
     kind: watchPathsKind,
     default: 'off',
@@ -32,10 +32,10 @@ export const watchRows = {
 } satisfies Rows
 
 declare module '../../options/registry.js' {
-  interface AllRows extends Of<typeof watchRows> {}
+  interface AllRows extends Of<typeof watchOptionDefinitions> {}
 }
 
-addOptions(watchRows, 'log')
+addOptions(watchOptionDefinitions, 'log')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {

@@ -47,7 +47,7 @@ export interface ProtocolHandler {
 }
 
 /** The optional exports of a handler module. */
-type Hooks = {
+type HandlerModuleHooks = {
   readonly [Name in Exclude<keyof HandlerModule, 'default'>]?: HandlerModule[Name] | undefined
 }
 
@@ -60,7 +60,7 @@ export interface KidService {
   /** Whether a listener carries HTTP. Only HTTP requests are reordered in an overload. */
   readonly httpKindAt?: (listener: KidListener) => HttpKind
   /** The module's optional exports. */
-  readonly hooks?: Hooks
+  readonly hooks?: HandlerModuleHooks
   /** The kid is up. */
   readonly up?: () => void
   /** Settles when the app's pending work is done, or at the drain deadline. */

@@ -68,8 +68,8 @@ export class KidProcess {
   isStopping = false
   /** When a draining kid signals its program even if work is pending, to leave it time to exit. */
   workDeadline = Number.POSITIVE_INFINITY
-  readonly #detached: DetachedConnections
-  readonly #drain = new AbortController()
+  readonly #detachedConnections: DetachedConnections
+  readonly #drainController = new AbortController()
   #isQuickStop = false
   #isInterrupted = false
   #gotSigterm = false
@@ -92,7 +92,7 @@ export class KidProcess {
       pressure: () => {
         for (const listener of [...this.parts.pressureListeners]) listener()
       },
-      report: () => this.#detached.report(this.connections.reportClients()),
+      report: () => this.#detachedConnections.report(this.connections.reportClients()),
       room: () => this.connections.delays.onRoom(),
       unpark: () => {
         for (const listener of [...this.connections.crowd.unparkListeners]) listener()
@@ -105,13 +105,13 @@ export class KidProcess {
       hurry: () => {
         this.isStopping = true
         this.#drainTimeoutMs = settings.stopTimeout
-        if (this.#drain.signal.aborted) this.#applyDrainTimeout('drain')
+        if (this.#drainController.signal.aborted) this.#applyDrainTimeout('drain')
       },
     })
     this.parts = {
       inheritance,
       shutdown: (graceful) => this.sendStatus({ type: 'shutdown', graceful }),
-      signal: this.#drain.signal,
+      signal: this.#drainController.signal,
       recycle: () => this.#reportAndDrain('recycle'),
       waiting: () => !canAccept(this.loop.scheduler) && this.loop.isBacklogReadable,
       pressureListeners: new Set(),
@@ -124,19 +124,20 @@ export class KidProcess {
         ? Number.POSITIVE_INFINITY
         : settings.maxDetached
     const onEmpty = () => this.#endIfDone()
-    this.#detached = new DetachedConnections(
+    this.#detachedConnections = new DetachedConnections(
       realWorld,
       (status) => this.sendStatus(status),
       maxDetached,
       onEmpty,
       (err, message) => this.handle.log.error({ err }, message),
     )
-    this.connections = new Connections(this.parts, this.loop, this.#detached, onEmpty)
+    this.connections = new Connections(this.parts, this.loop, this.#detachedConnections, onEmpty)
   }
 
   /** Starts handling the parent's commands and signals. */
   start(): void {
-    if (!this.#isWorker) process.on('SIGTERM', this.#onTerm).on('SIGQUIT', () => this.#quit())
+    if (!this.#isWorker)
+      process.on('SIGTERM', this.#onTerm).on('SIGQUIT', () => this.#startQuickStop())
     // Report on any exit, or the parent would count finished connections as lost.
     process.on('exit', () => {
       this.loop.stopAccepting()
@@ -172,9 +173,9 @@ export class KidProcess {
    * nothing more.
    */
   #startDrain(reason: string): void {
-    if (this.#drain.signal.aborted) return
+    if (this.#drainController.signal.aborted) return
     this.loop.stopAccepting()
-    this.#drain.abort()
+    this.#drainController.abort()
     this.#applyDrainTimeout(reason)
     this.#endIfDone()
     if (this.runsProgram) this.#signalAppWhenIdle()
@@ -186,11 +187,11 @@ export class KidProcess {
       this.workDeadline,
       performance.now() + timeoutMs - listenerTimeoutMs(timeoutMs),
     )
-    this.#detached.terminateAll(reason, timeoutMs * detachedDrainShare)
+    this.#detachedConnections.terminateAll(reason, timeoutMs * detachedDrainShare)
   }
 
   #reportAndDrain(reason: string, reportedReason = reason): void {
-    if (this.#drain.signal.aborted) return
+    if (this.#drainController.signal.aborted) return
     // Before its first `idle` the kid has offered no slots, so there is nothing to report.
     if (this.isUp) this.sendStatus({ type: 'leaving', reason: reportedReason })
     this.#startDrain(reason)
@@ -201,28 +202,28 @@ export class KidProcess {
     this.#reportAndDrain('SIGTERM')
   }
 
-  #quit(): void {
+  #startQuickStop(): void {
     this.#isQuickStop = true
     // Ctrl-C does not reach the handler's child processes, because each kid has its own session. So
     // the kid forwards SIGINT to its process group, and ignores it itself.
     if (!this.inheritance.settings.sharesGroup) process.kill(0, 'SIGINT')
     this.#startDrain('quit')
     // Some detached connections may not have been asked to close yet.
-    this.#detached.terminateAll('quit', 0)
+    this.#detachedConnections.terminateAll('quit', 0)
     this.connections.destroyAll()
-    this.#detached.destroyAll()
+    this.#detachedConnections.destroyAll()
     setTimeout(() => process.exit(exitCodes.stopped), quickTeardownMs)
-    void this.#end()
+    void this.#shutDown()
   }
 
   #endIfDone(): void {
-    if (!this.#drain.signal.aborted || this.connections.sockets.size > 0) return
-    if (this.#detached.count > 0) {
+    if (!this.#drainController.signal.aborted || this.connections.sockets.size > 0) return
+    if (this.#detachedConnections.count > 0) {
       if (this.runsProgram) this.#endDetached()
       return
     }
     // Deferred, so that other listeners still get the event that closed the last connection.
-    queueMicrotask(() => void this.#end())
+    queueMicrotask(() => void this.#shutDown())
   }
 
   /**
@@ -230,8 +231,9 @@ export class KidProcess {
    * closes them itself. Without one, plain Node.js would drop them too.
    */
   #endDetached(): void {
-    if (this.#programClosesConnections) this.#detached.endAllWithJitter(() => this.#signalApp())
-    else this.#detached.dropAll()
+    if (this.#programClosesConnections)
+      this.#detachedConnections.endAllWithJitter(() => this.#signalApp())
+    else this.#detachedConnections.dropAll()
   }
 
   /**
@@ -327,7 +329,7 @@ export class KidProcess {
     }
   }
 
-  async #end(): Promise<void> {
+  async #shutDown(): Promise<void> {
     if (this.hasEnded) return
     this.hasEnded = true
     const { loop, features, inheritance } = this

@@ -28,7 +28,7 @@ export interface NodeInternal {
 // biome-ignore format: one row a line
 export const nodeInternals: readonly NodeInternal[] = [
   // The process
-  { kind: 'private', name: 'Module._load(), process.mainModule', purpose: 'loading a CommonJS entry with its require hooks', probe: () => hasFunction(builtin('module'), '_load') },
+  { kind: 'private', name: 'Module._load(), process.mainModule', purpose: 'loading a CommonJS entry with its require hooks', probe: () => hasFunction(loadBuiltinModule('module'), '_load') },
   { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath', purpose: 'hiding our own flags from the program and its child processes' },
   { kind: 'patch', name: 'the getters of process.stdout and process.stderr', purpose: 'blocking writes, so that no output is lost at exit', probe: hasStdioGetters },
   { kind: 'patch', name: 'process.setuid(), seteuid(), setgid(), setegid()', purpose: 'keeping the signal that kills a kid when its parent dies' },
@@ -42,19 +42,19 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'the options of net.createServer() as properties of the server', purpose: 'applying them to accepted connections', probe: keepsServerOptions },
   { kind: 'private', name: 'the list of options of net.createServer()', purpose: 'applying every option to accepted connections', probe: hasNoNewServerOption },
   { kind: 'private', name: 'pauseOnCreate and emitClose of net.Socket', purpose: 'pauseOnConnect, and the close event of connections', probe: readsSocketOptions },
-  { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(builtin('net').Socket.prototype, '_read') },
+  { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(loadBuiltinModule('net').Socket.prototype, '_read') },
   { kind: 'patch', name: 'the addresses and bytesRead of an accepted socket', purpose: 'the PROXY protocol' },
   { kind: 'patch', name: 'connect(), ref() and unref() of net.Socket; _write() and _writev() of Unix sockets; ref() and unref() of child processes', purpose: 'waiting for pending work, and noticing a probe of our own port' },
   { kind: 'patch', name: 'bind() and bindSync() of dgram.Socket', purpose: 'binding without a cluster primary' },
   { kind: 'private', name: 'reuseAddr in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid', probe: hasUdpState },
 
   // node:cluster
-  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, cluster.worker and cluster.workers', purpose: 'messages between the kids of a program that does not fork', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'isPrimary')?.writable === true },
-  { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of a program a kid', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'settings')?.writable === true },
+  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, cluster.worker and cluster.workers', purpose: 'messages between the kids of a program that does not fork', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'isPrimary')?.writable === true },
+  { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of a program a kid', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'settings')?.writable === true },
   { kind: 'patch', name: 'process.disconnect() of a worker, and send() of its child process', purpose: "closing a worker's servers, and freeing the slot of a socket that was sent" },
   { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the program does not see' },
-  { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(Reflect.get(builtin('cluster'), 'setupPrimary') ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
-  { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (builtin('cluster').Worker)(), 'state') === 'none' },
+  { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(Reflect.get(loadBuiltinModule('cluster'), 'setupPrimary') ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
+  { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (loadBuiltinModule('cluster').Worker)(), 'state') === 'none' },
   { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
 
   // node:http
@@ -101,7 +101,7 @@ function hasChanged({ probe }: NodeInternal): boolean {
   }
 }
 
-interface Builtins {
+interface BuiltinModules {
   cluster: typeof import('node:cluster')
   dgram: typeof import('node:dgram')
   fs: typeof import('node:fs')
@@ -113,7 +113,7 @@ interface Builtins {
 }
 
 /** Loaded only for a probe: most kids need neither node:tls nor node:dgram. */
-function builtin<Name extends keyof Builtins>(name: Name): Builtins[Name] {
+function loadBuiltinModule<Name extends keyof BuiltinModules>(name: Name): BuiltinModules[Name] {
   return createRequire('/')(`node:${name}`)
 }
 
@@ -143,24 +143,27 @@ const serverOptions = {
 }
 
 function keepsServerOptions(): boolean {
-  const server = new (builtin('net').Server)({ ...serverOptions, keepAliveInitialDelay: 7_000 })
+  const server = new (loadBuiltinModule('net').Server)({
+    ...serverOptions,
+    keepAliveInitialDelay: 7_000,
+  })
   return hasAll(server, { ...serverOptions, keepAliveInitialDelay: 7 })
 }
 
 /** Only the source of the constructor shows an option that we do not know. */
 function hasNoNewServerOption(): boolean {
   const known = [...Object.keys(serverOptions), 'keepAliveInitialDelay', 'blockList']
-  const used = [...`${builtin('net').Server}`.matchAll(/\boptions\??\.(\w+)/g)]
+  const used = [...`${loadBuiltinModule('net').Server}`.matchAll(/\boptions\??\.(\w+)/g)]
   return used.every(([, name]) => known.includes(`${name}`))
 }
 
 function readsSocketOptions(): boolean {
-  const source = `${builtin('net').Socket}`
+  const source = `${loadBuiltinModule('net').Socket}`
   return source.includes('.pauseOnCreate') && /emitClose( =|:) false/.test(source)
 }
 
 function hasUdpState(): boolean {
-  const socket = builtin('dgram').createSocket({ type: 'udp4', reuseAddr: true })
+  const socket = loadBuiltinModule('dgram').createSocket({ type: 'udp4', reuseAddr: true })
   const symbols = Object.getOwnPropertySymbols(socket)
   const key = symbols.find(({ description }) => description === 'state symbol')
   const hasState = key !== undefined && Reflect.get(socket, key).reuseAddr === true
@@ -169,8 +172,8 @@ function hasUdpState(): boolean {
 }
 
 function keepsSocketAtTimeout(): boolean {
-  const socket = new (builtin('net').Socket)()
-  const server = new (builtin('http').Server)().on('timeout', noop)
+  const socket = new (loadBuiltinModule('net').Socket)()
+  const server = new (loadBuiltinModule('http').Server)().on('timeout', noop)
   server.emit('connection', socket)
   const isKept = socket.emit('timeout') && !socket.destroyed
   socket.destroy()
@@ -179,8 +182,8 @@ function keepsSocketAtTimeout(): boolean {
 
 /** Creates a response with these fields, and makes it build its header. */
 function writeHead(fields: object): { _header: string; _last: boolean } {
-  const { IncomingMessage, ServerResponse } = builtin('http')
-  const request = new IncomingMessage(new (builtin('net').Socket)())
+  const { IncomingMessage, ServerResponse } = loadBuiltinModule('http')
+  const request = new IncomingMessage(new (loadBuiltinModule('net').Socket)())
   Object.assign(request, { httpVersionMajor: 1, httpVersionMinor: 1 })
   return Object.assign(new ServerResponse(request), fields).writeHead(200) as never
 }
@@ -202,8 +205,8 @@ function unwrapsListeners(): boolean {
 }
 
 function hasTlsParent(): boolean {
-  const { createSecureContext, TLSSocket } = builtin('tls')
-  const socket = new (builtin('net').Socket)()
+  const { createSecureContext, TLSSocket } = loadBuiltinModule('tls')
+  const socket = new (loadBuiltinModule('net').Socket)()
   // Without `ca`, Node.js would load its root certificates.
   const secureContext = createSecureContext({ ca: [] })
   const secure = new TLSSocket(socket, { isServer: true, secureContext })
@@ -214,18 +217,18 @@ function hasTlsParent(): boolean {
 
 /** Our methods call those of `net.Socket`, and would skip an override in `TLSSocket`. */
 function inheritsSocketMethods(): boolean {
-  const { prototype } = builtin('tls').TLSSocket
+  const { prototype } = loadBuiltinModule('tls').TLSSocket
   const methods = ['destroy', 'destroySoon', 'emit', 'end', 'push', 'resetAndDestroy']
   return methods.every((name) => !Object.hasOwn(prototype, name))
 }
 
 function keepsTlsOptions(): boolean {
   const options = { requestCert: true, rejectUnauthorized: false, ca: [] }
-  return hasAll(new (builtin('tls').Server)(options), options)
+  return hasAll(new (loadBuiltinModule('tls').Server)(options), options)
 }
 
 function hasTimerLists(): boolean {
-  const { setTimeout, clearTimeout } = builtin('timers')
+  const { setTimeout, clearTimeout } = loadBuiltinModule('timers')
   // No other timer has this delay, so it is alone in its list.
   const delayMs = 987_654_321
   const timer = setTimeout(noop, delayMs)
@@ -240,6 +243,6 @@ function hasTimerLists(): boolean {
 }
 
 function namesFileRequests(): boolean {
-  builtin('fs').access('/', noop)
+  loadBuiltinModule('fs').access('/', noop)
   return process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'))
 }

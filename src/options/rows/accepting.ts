@@ -2,11 +2,11 @@
 
 import { UsageError } from '../../common/errors.js'
 import {
-  choice,
-  duration,
+  choiceKind,
+  durationKind,
   durationOrNever,
   durationOrOff,
-  integer,
+  integerKind,
   type Kind,
   rejectValue,
 } from '../kinds.js'
@@ -38,9 +38,9 @@ export function decodeEscapes(text: string): string {
   return text.replace(/\\([rnt\\])/g, (_, letter: string) => escapes[letter] as string)
 }
 
-export const acceptingRows = {
+export const acceptOptionDefinitions = {
   slots: {
-    kind: integer(1, 10_000),
+    kind: integerKind(1, 10_000),
     default: 1,
     // Such programs are written for a single process that handles many requests concurrently.
     appDefault: 100,
@@ -50,14 +50,14 @@ export const acceptingRows = {
     excludedBy: [notWithServer],
   },
   pick: {
-    kind: choice(['warm', 'fair']),
+    kind: choiceKind(['warm', 'fair']),
     default: 'warm',
     meaning:
       'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair).',
     readers: ['core'],
   },
   maxOrders: {
-    kind: integer(1, 10_000),
+    kind: integerKind(1, 10_000),
     defaultDescription: 'no limit',
     meaning: 'Maximum number of unanswered accept orders per listener; 1 gives the classic round.',
     readers: ['core', 'kid'],
@@ -76,7 +76,7 @@ export const acceptingRows = {
     },
   },
   standingOrders: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'on',
     meaning:
       'When all kids are busy and connections are waiting, send kids their next accept orders in advance.',
@@ -84,14 +84,14 @@ export const acceptingRows = {
     excludedBy: [notWithServer],
   },
   overload: {
-    kind: choice(['graceful', 'abrupt']),
+    kind: choiceKind(['graceful', 'abrupt']),
     default: 'graceful',
     meaning: 'When all slots are in use, let connections wait (graceful) or close them (abrupt).',
     readers: ['core', 'kid'],
     excludedBy: [notWithServer],
   },
   queueOrder: {
-    kind: choice(['adaptive', 'fifo']),
+    kind: choiceKind(['adaptive', 'fifo']),
     default: 'adaptive',
     meaning:
       'In graceful overload, serve the newest HTTP request first while clients are giving up (adaptive), or always the oldest (fifo).',
@@ -118,7 +118,7 @@ export const acceptingRows = {
     excludedBy: [notWithServer],
   },
   acceptTimeout: {
-    kind: duration,
+    kind: durationKind,
     // As in the essay that describes the classic round.
     default: '1s',
     defaultDescription: '1s, but hangTimeout for blocked kids',
@@ -126,7 +126,7 @@ export const acceptingRows = {
     readers: ['core'],
   },
   readyTimeout: {
-    kind: duration,
+    kind: durationKind,
     // For comparison: pm2 uses 3 s, and puma 60 s.
     default: '10s',
     meaning:
@@ -151,14 +151,14 @@ export const acceptingRows = {
     excludedBy: [notWithServer],
   },
   stopTimeout: {
-    kind: duration,
+    kind: durationKind,
     // Same as gunicorn and puma.
     default: '30s',
     meaning: 'Timeout for a graceful shutdown; after it, the remaining kids are killed.',
     readers: ['core', 'kid'],
   },
   leaveTimeout: {
-    kind: duration,
+    kind: durationKind,
     default: '30s',
     defaultDescription: 'same as stopTimeout',
     meaning:

@@ -1,6 +1,6 @@
 /** Options for client connections: timeouts, keep-alive and limits. */
 
-import { choice, durationOrOff, integer } from '../kinds.js'
+import { choiceKind, durationOrOff, integerKind } from '../kinds.js'
 import { requestLimits } from '../request-limits.js'
 import { handlersOnly, type Rows } from '../row.js'
 
@@ -14,7 +14,7 @@ const needsHttp = {
   why: 'only HTTP has keep-alive connections',
 } as const
 
-export const clientRows = {
+export const clientOptionDefinitions = {
   firstByteTimeout: {
     kind: durationOrOff,
     default: '30s',
@@ -69,7 +69,7 @@ export const clientRows = {
     shorterThan: { option: 'stopTimeout', why: 'the grace period is part of that time' },
   },
   maxParked: {
-    kind: integer(1, 100_000),
+    kind: integerKind(1, 100_000),
     default: 10_000,
     meaning:
       'Maximum number of idle keep-alive connections per kid, if it has enough file descriptors (http).',
@@ -77,7 +77,7 @@ export const clientRows = {
     needs: needsHttp,
   },
   maxDetached: {
-    kind: integer(0, 100_000),
+    kind: integerKind(0, 100_000),
     default: 1_000,
     meaning:
       'Maximum number of detached connections per kid. For app, it is a limit only if you set it.',
@@ -85,7 +85,7 @@ export const clientRows = {
     excludes: [handlersOnly],
   },
   skipGone: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     // nginx does the same (status 499), and so does unicorn with check_client_connection.
     default: 'on',
     plainDefault: 'off',
@@ -95,7 +95,7 @@ export const clientRows = {
     excludes: [handlersOnly],
   },
   allowHalfOpen: {
-    kind: choice(['auto', 'on', 'off']),
+    kind: choiceKind(['auto', 'on', 'off']),
     default: 'auto',
     meaning:
       "When the client closes its side, keep the socket open while the handler's promise is pending (auto), until the handler closes it (on), or not at all (off).",

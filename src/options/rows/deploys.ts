@@ -1,12 +1,12 @@
 /** Options for how a reload tests its release. */
 
-import { choice, durationOrOff } from '../kinds.js'
+import { choiceKind, durationOrOff } from '../kinds.js'
 import { hasClients, type ListenAddress } from '../listen-address.js'
-import type { Rows, Rule } from '../row.js'
+import type { CrossOptionRule, Rows } from '../row.js'
 
-export const deployRows = {
+export const deployOptionDefinitions = {
   reloadCheck: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'on',
     meaning:
       'A reload first tries one new kid on real traffic for up to 3 s. It fails if that kid crashes, hangs or mostly responds with 500.',
@@ -41,7 +41,7 @@ export function canaryUnavailableReason({
   return undefined
 }
 
-export const canaryRule: Rule = {
+export const canaryRule: CrossOptionRule = {
   options: ['canary'],
   rule: 'not with `reloadStep` 0 or "all", `listen` "off" or `server`: two releases must share the traffic',
   findViolation({ canary, reloadStep, listen = [], server }) {

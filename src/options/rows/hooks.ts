@@ -3,7 +3,7 @@
 import { codeOnly } from '../kinds.js'
 import type { Rows } from '../row.js'
 
-function hook<Args extends unknown[]>(meaning: string) {
+function defineHookOption<Args extends unknown[]>(meaning: string) {
   const isHook = (input: unknown) => typeof input === 'function'
   const kind = codeOnly<(...args: Args) => unknown>('a function', isHook)
   return { kind, meaning, readers: ['parent' as const] }
@@ -26,18 +26,20 @@ export interface Killed {
   stack: readonly string[]
 }
 
-export const hookRows = {
-  onReady: hook<[]>('The first kids are up.'),
-  onSpawn: hook<[told: { kid: number; pid: number }]>('A kid was spawned.'),
-  onIdle: hook<[told: { kid: number }]>('A kid is up.'),
-  onKill: hook<[told: Killed]>(
+export const hookOptionDefinitions = {
+  onReady: defineHookOption<[]>('The first kids are up.'),
+  onSpawn: defineHookOption<[told: { kid: number; pid: number }]>('A kid was spawned.'),
+  onIdle: defineHookOption<[told: { kid: number }]>('A kid is up.'),
+  onKill: defineHookOption<[told: Killed]>(
     'The parent is killing a kid; if the kid is blocked, `stack` shows where.',
   ),
-  onGone: hook<[told: Gone]>('A kid was reaped.'),
-  onRound: hook<[]>(
+  onGone: defineHookOption<[told: Gone]>('A kid was reaped.'),
+  onRound: defineHookOption<[]>(
     'The parent has finished an event loop iteration in which something happened. This is called often, so keep it short.',
   ),
-  onOverload: hook<[told: { on: boolean }]>('An overload has begun (on) or ended.'),
-  onReload: hook<[told: { generation: number }]>('A new generation of kids has taken over.'),
-  onStop: hook<[]>('The server has stopped, and all kids have exited.'),
+  onOverload: defineHookOption<[told: { on: boolean }]>('An overload has begun (on) or ended.'),
+  onReload: defineHookOption<[told: { generation: number }]>(
+    'A new generation of kids has taken over.',
+  ),
+  onStop: defineHookOption<[]>('The server has stopped, and all kids have exited.'),
 } satisfies Rows

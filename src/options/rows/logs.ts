@@ -1,7 +1,7 @@
 /** Options for the server's log. */
 
 import type { Logger } from 'pino'
-import { choice, codeOnly } from '../kinds.js'
+import { choiceKind, codeOnly } from '../kinds.js'
 import type { Rows } from '../row.js'
 
 function isLogger(value: unknown): boolean {
@@ -14,9 +14,9 @@ function isLogger(value: unknown): boolean {
 
 const levels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
 
-export const logRows = {
+export const logOptionDefinitions = {
   logLevel: {
-    kind: choice(levels, 'LEVEL'),
+    kind: choiceKind(levels, 'LEVEL'),
     default: 'info',
     meaning: 'The lowest level that is logged: trace, debug, info, warn, error, fatal or silent.',
     readers: ['parent', 'kid'],

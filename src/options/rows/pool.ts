@@ -1,13 +1,13 @@
 /** Options for the pool size, and for recycling and replacing kids. */
 
-import { durationOrOff, integer, integerOr, percentage } from '../kinds.js'
-import { type Exclusion, notWithServer, type Rows } from '../row.js'
+import { durationOrOff, integerKind, integerOr, percentageKind } from '../kinds.js'
+import { notWithServer, type OptionConflict, type Rows } from '../row.js'
 
 /** The defaults of an elastic pool. Two kids per CPU leave headroom for some that block. */
 export const poolDefaults = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCpu: 2 } as const
 
 /** Excludes an elastic-pool option for fixed pools and for `server`. */
-function elasticPoolOnly(name: string): readonly Exclusion[] {
+function elasticPoolOnly(name: string): readonly OptionConflict[] {
   return [
     {
       options: ['kids'],
@@ -20,28 +20,28 @@ function elasticPoolOnly(name: string): readonly Exclusion[] {
   ]
 }
 
-export const poolRows = {
+export const poolOptionDefinitions = {
   kids: {
-    kind: integer(1, 10_000),
+    kind: integerKind(1, 10_000),
     meaning: 'Run a fixed pool of exactly this many kids (worker processes).',
     readers: ['core'],
   },
   startKids: {
-    kind: integer(0, 10_000),
+    kind: integerKind(0, 10_000),
     defaultDescription: 'one per core, at most maxSpare; 0 on demand',
     meaning: 'Number of kids to spawn at startup.',
     readers: ['core'],
     excludedBy: elasticPoolOnly('startKids'),
   },
   minSpare: {
-    kind: integer(0, 10_000),
+    kind: integerKind(0, 10_000),
     defaultDescription: `${poolDefaults.minSpare}`,
     meaning: 'Minimum number of idle kids; with 0, the first connection starts a kid (on demand).',
     readers: ['core'],
     excludedBy: elasticPoolOnly('minSpare'),
   },
   maxSpare: {
-    kind: integer(1, 10_000),
+    kind: integerKind(1, 10_000),
     defaultDescription: `${poolDefaults.maxSpare}, at least minSpare`,
     meaning:
       'Maximum number of idle kids. After 10 s above it, one surplus kid is retired per second.',
@@ -49,7 +49,7 @@ export const poolRows = {
     excludedBy: elasticPoolOnly('maxSpare'),
   },
   maxKids: {
-    kind: integer(1, 10_000),
+    kind: integerKind(1, 10_000),
     defaultDescription: `two per core, at least ${poolDefaults.maxKids}`,
     meaning:
       'Maximum number of kids. If it is not set, available memory may lower the default (Linux).',
@@ -63,14 +63,14 @@ export const poolRows = {
     readers: ['core'],
   },
   maxConnections: {
-    kind: integer(0, 1_000_000_000),
+    kind: integerKind(0, 1_000_000_000),
     default: 0,
     meaning: 'A kid is replaced after this many connections; 0 means never.',
     readers: ['core'],
     excludedBy: [notWithServer],
   },
   maxConnectionsJitter: {
-    kind: percentage,
+    kind: percentageKind,
     default: '10%',
     meaning:
       'Random variation of maxConnections per kid, so that kids are not all replaced at once.',

@@ -1,7 +1,15 @@
 /** Options for the kid processes: user, environment and Node.js flags. */
 
 import { UsageError } from '../../common/errors.js'
-import { account, choice, type Kind, labelForPart, path, rejectValue, text } from '../kinds.js'
+import {
+  accountKind,
+  choiceKind,
+  type Kind,
+  labelForPart,
+  pathKind,
+  rejectValue,
+  textKind,
+} from '../kinds.js'
 import { validateNodeFlags } from '../node-flags.js'
 import { nodeKidsOnly, type Rows } from '../row.js'
 
@@ -34,13 +42,13 @@ const umaskKind: Kind<string | number, number> = {
   write: (value) => value.toString(8).padStart(3, '0'),
 }
 
-type Variables = Readonly<Record<string, string>>
+type EnvironmentVariables = Readonly<Record<string, string>>
 
 /** Environment variables that the parent sets for each kid, or reads itself. */
 export const reservedEnvPattern = /^(PREFORKD_|LISTEN_(FDS|FDNAMES|PID)$)/
 
 /** Environment variables for kids. Reserved names are rejected. */
-const envKind: Kind<Variables, Variables> = {
+const envKind: Kind<EnvironmentVariables, EnvironmentVariables> = {
   placeholder: undefined,
   read(input, label) {
     if (typeof input !== 'object' || input === null || Array.isArray(input)) {
@@ -64,28 +72,28 @@ const envKind: Kind<Variables, Variables> = {
   write: (value) => JSON.stringify(Object.keys(value)),
 }
 
-export const processRows = {
+export const processOptionDefinitions = {
   user: {
-    kind: account('user'),
+    kind: accountKind('user'),
     defaultDescription: "the parent's",
     meaning: 'The user that kids run as: a name or a uid.',
     readers: ['parent'],
   },
   group: {
-    kind: account('group'),
+    kind: accountKind('group'),
     defaultDescription: 'the primary group of user',
     meaning: 'The group that kids run as: a name or a gid.',
     readers: ['parent'],
   },
   seccomp: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'on',
     meaning: 'Whether to block system calls that kids do not need, if user is set (Linux).',
     readers: ['parent'],
   },
   name: {
     // The name appears in process titles, which have one line and may be cut.
-    kind: text(
+    kind: textKind(
       'NAME',
       '1 to 32 printable characters, with no leading or trailing space',
       /^(?! )[ -~\p{L}\p{M}\p{N}]{1,32}(?<! )$/u,
@@ -103,7 +111,7 @@ export const processRows = {
     excludes: nodeKidsOnly,
   },
   preload: {
-    kind: choice(['off', 'on', 'required'], '[off|on|required]'),
+    kind: choiceKind(['off', 'on', 'required'], '[off|on|required]'),
     default: 'off',
     meaning:
       "Whether each kid runs its handler's warm and warmRequests before it is up; required is the same as on.",
@@ -116,7 +124,7 @@ export const processRows = {
     ],
   },
   scheduling: {
-    kind: choice(['batch', 'normal']),
+    kind: choiceKind(['batch', 'normal']),
     default: 'batch',
     meaning:
       'CPU scheduling policy. With batch, parent and kids do not preempt running processes when they wake up (Linux).',
@@ -131,13 +139,13 @@ export const processRows = {
     readers: ['parent'],
   },
   chdir: {
-    kind: path('DIRECTORY', 'a directory'),
+    kind: pathKind('DIRECTORY', 'a directory'),
     defaultDescription: "the parent's",
     meaning: 'Working directory of kids.',
     readers: ['parent'],
   },
   pinRelease: {
-    kind: choice(['on', 'off']),
+    kind: choiceKind(['on', 'off']),
     default: 'on',
     meaning:
       'Whether to resolve symlinks once per generation, so that all its kids run the same release; with off, each new kid resolves them again.',

@@ -2,12 +2,12 @@
 
 import { UsageError } from '../../common/errors.js'
 import {
-  choice,
-  command,
+  choiceKind,
+  commandKind,
   describeValue,
-  integer,
+  integerKind,
   type Kind,
-  module,
+  moduleKind,
   rejectValue,
 } from '../kinds.js'
 import {
@@ -74,42 +74,42 @@ function assertNoDuplicates(listen: readonly ListenAddress[], label: string): vo
 
 const servingConflict = 'only one of them can serve the connections'
 
-export const servingRows = {
+export const servingOptionDefinitions = {
   handler: {
-    kind: module,
+    kind: moduleKind,
     meaning:
       'Module that exports the connection handler. One of handler, app, program, kid and server is required.',
     readers: ['parent', 'kid'],
     excludes: [{ options: ['program', 'kid', 'server'], why: servingConflict }],
   },
   app: {
-    kind: module,
+    kind: moduleKind,
     meaning:
       "Node.js app that calls listen(). It runs unchanged, and gets its connections from the server's listeners.",
     readers: ['parent', 'kid'],
     excludes: [{ options: ['handler', 'program', 'kid', 'server'], why: servingConflict }],
   },
   program: {
-    kind: command,
+    kind: commandKind,
     meaning:
       'Shell command run for each connection, with the socket as its standard input and output.',
     readers: ['parent', 'kid'],
     excludes: [{ options: ['kid', 'server'], why: servingConflict }],
   },
   kid: {
-    kind: command,
+    kind: commandKind,
     meaning: 'Shell command that runs a custom kid, which implements the kid protocol.',
     readers: ['parent'],
     excludes: [{ options: ['server'], why: servingConflict }],
   },
   server: {
-    kind: command,
+    kind: commandKind,
     meaning:
       'Shell command that accepts connections on the inherited listeners itself; $(preforkd.sockets.NAME) expands to a file descriptor number.',
     readers: ['parent'],
   },
   protocol: {
-    kind: choice(['tcp', 'http', 'scgi']),
+    kind: choiceKind(['tcp', 'http', 'scgi']),
     default: 'tcp',
     meaning: 'The protocol of the handler module.',
     readers: ['kid'],
@@ -127,7 +127,7 @@ export const servingRows = {
     change: 'upgrade',
   },
   backlog: {
-    kind: integer(1, 65_535),
+    kind: integerKind(1, 65_535),
     // Same as gunicorn.
     default: 2048,
     meaning: 'Length of the listen queue; the kernel caps it at somaxconn.',

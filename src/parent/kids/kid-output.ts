@@ -68,7 +68,7 @@ class PartialLine {
   }
 }
 
-interface Stream {
+interface OutputStream {
   readonly name: OutputLine['stream']
   readonly pipe: OutputPipe
   readonly partial: PartialLine
@@ -80,19 +80,19 @@ interface Stream {
  */
 export class KidOutput implements KidPart, OutputSummary {
   /** Filters that see stderr before it is forwarded. */
-  readonly #filters: readonly KidPart[]
+  readonly #stderrFilters: readonly KidPart[]
   readonly #onLine: (line: OutputLine) => void
-  readonly #streams: Stream[] = []
-  readonly #errors = new LastErrorFinder()
-  readonly #recent: string[] = []
+  readonly #streams: OutputStream[] = []
+  readonly #lastErrorFinder = new LastErrorFinder()
+  readonly #recentLines: string[] = []
   /**
    * When preforkd's own kid cannot start, it writes a marked line and a stack trace. They are held
    * until `release`, so that a failed start prints them once instead of once per kid.
    */
-  readonly #held: OutputLine[] = []
+  readonly #heldLines: OutputLine[] = []
   #isReleased = false
   /** How many kids write to these pipes. A primary shares them with its workers. */
-  #writers = 1
+  #writerCount = 1
 
   /** Opens the pipes. @throws SystemError if the parent is out of file descriptors */
   constructor(
@@ -100,10 +100,10 @@ export class KidOutput implements KidPart, OutputSummary {
     openPipe: OpenPipe,
     filters: readonly KidPart[] = [],
   ) {
-    this.#filters = filters
+    this.#stderrFilters = filters
     this.#onLine = onLine
     try {
-      for (const name of ['stdout', 'stderr'] as const) this.#open(name, openPipe)
+      for (const name of ['stdout', 'stderr'] as const) this.#openStream(name, openPipe)
     } catch (error) {
       this.abandon()
       throw error
@@ -116,15 +116,15 @@ export class KidOutput implements KidPart, OutputSummary {
   }
 
   get lastError(): AppError | undefined {
-    return this.#errors.error
+    return this.#lastErrorFinder.error
   }
 
   get recentLines(): readonly string[] {
-    return this.#recent
+    return this.#recentLines
   }
 
   get heldLines(): readonly string[] {
-    return this.#held.map(({ text }) => text)
+    return this.#heldLines.map(({ text }) => text)
   }
 
   /**
@@ -148,7 +148,7 @@ export class KidOutput implements KidPart, OutputSummary {
     return {
       start: () => {
         isCounted = true
-        this.#writers++
+        this.#writerCount++
       },
       end: async () => (isCounted ? this.end() : undefined),
     }
@@ -159,7 +159,7 @@ export class KidOutput implements KidPart, OutputSummary {
    */
   release(): void {
     this.#isReleased = true
-    for (const line of this.#held.splice(0)) this.#onLine(line)
+    for (const line of this.#heldLines.splice(0)) this.#onLine(line)
   }
 
   /**
@@ -167,19 +167,19 @@ export class KidOutput implements KidPart, OutputSummary {
    * another process keeps the pipe open. Never rejects.
    */
   async end(): Promise<void> {
-    if (--this.#writers > 0) return sleep(lastLinesMs)
+    if (--this.#writerCount > 0) return sleep(lastLinesMs)
     await Promise.all(this.#streams.map(({ pipe }) => pipe.end()))
     for (const stream of this.#streams) if (stream.partial.bytes > 0) this.#endLine(stream)
   }
 
-  #open(name: OutputLine['stream'], openPipe: OpenPipe): void {
-    const pipe = new OutputPipe({ bytes: (chunk) => this.#feed(stream, chunk) }, openPipe)
-    const stream: Stream = { name, pipe, partial: new PartialLine() }
+  #openStream(name: OutputLine['stream'], openPipe: OpenPipe): void {
+    const pipe = new OutputPipe({ bytes: (chunk) => this.#processChunk(stream, chunk) }, openPipe)
+    const stream: OutputStream = { name, pipe, partial: new PartialLine() }
     this.#streams.push(stream)
   }
 
-  #feed(stream: Stream, chunk: Buffer): void {
-    if (stream.name === 'stderr') for (const filter of this.#filters) filter.scan?.(chunk)
+  #processChunk(stream: OutputStream, chunk: Buffer): void {
+    if (stream.name === 'stderr') for (const filter of this.#stderrFilters) filter.scan?.(chunk)
     let from = 0
     for (let at = chunk.indexOf(newline); at !== -1; at = chunk.indexOf(newline, from)) {
       if (at > from) stream.partial.append(chunk.subarray(from, at))
@@ -189,26 +189,26 @@ export class KidOutput implements KidPart, OutputSummary {
     stream.partial.append(chunk.subarray(from))
   }
 
-  #endLine({ name: stream, partial }: Stream): void {
+  #endLine({ name: stream, partial }: OutputStream): void {
     const excess = partial.bytes - maxLineBytes
     const written = partial.take().replace(/\r$/, '')
     const strip = (rest: string, filter: KidPart) => filter.strip?.(rest) ?? rest
-    const raw = stream === 'stderr' ? this.#filters.reduce(strip, written) : written
+    const raw = stream === 'stderr' ? this.#stderrFilters.reduce(strip, written) : written
     const cut = excess > 0 ? ` (truncated: ${excess} more bytes)` : ''
     const text = sanitizeLine(raw, 'strip') + cut
     if (text === '') return
     const colored = raw.includes('\x1b[') ? sanitizeLine(raw, 'keep') + cut : text
-    this.#forward(colored === text ? { stream, text } : { stream, text, colored })
+    this.#forwardLine(colored === text ? { stream, text } : { stream, text, colored })
   }
 
-  #forward(line: OutputLine): void {
-    this.#errors.add(line, performance.now())
-    this.#recent.push(line.text.slice(0, maxRecentLineLength))
-    if (this.#recent.length > maxRecentLines) this.#recent.shift()
+  #forwardLine(line: OutputLine): void {
+    this.#lastErrorFinder.add(line, performance.now())
+    this.#recentLines.push(line.text.slice(0, maxRecentLineLength))
+    if (this.#recentLines.length > maxRecentLines) this.#recentLines.shift()
     const isReport =
       line.stream === 'stderr' &&
-      (this.#held.length > 0 || line.text.startsWith(startFailurePrefix))
+      (this.#heldLines.length > 0 || line.text.startsWith(startFailurePrefix))
     if (this.#isReleased || !isReport) this.#onLine(line)
-    else if (this.#held.push(line) > maxRecentLines) this.release()
+    else if (this.#heldLines.push(line) > maxRecentLines) this.release()
   }
 }

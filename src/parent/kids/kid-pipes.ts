@@ -53,12 +53,12 @@ export class KidPipes implements KidPart {
    * them.
    */
   readonly unnamedFds: readonly [command: number, status: number]
-  readonly #on: PipeEvents
+  readonly #callbacks: PipeEvents
   readonly #descriptors: DescriptorOps
   readonly #commandFd: number
   readonly #statusFd: number
   readonly #watch: ReturnType<DescriptorOps['watch']>
-  readonly #lines: LineSplitter
+  readonly #lineSplitter: LineSplitter
   #commandsEnded = false
   /** Nothing more is read, because the kid is dead or about to be killed. */
   #isIgnored = false
@@ -66,14 +66,16 @@ export class KidPipes implements KidPart {
 
   /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
   constructor(on: PipeEvents, open: OpenPipe, descriptors: DescriptorOps = realDescriptorOps) {
-    this.#on = on
+    this.#callbacks = on
     this.#descriptors = descriptors
     const { down: command, up: status } = openPipePair(open)
     this.#commandFd = command.writeFd
     this.#statusFd = status.readFd
     this.unnamedFds = [command.readFd, status.writeFd]
     descriptors.setNonBlocking(this.#commandFd, true)
-    this.#lines = new LineSplitter(this.#onLine, () => on.broke('a line is longer than 64 bytes'))
+    this.#lineSplitter = new LineSplitter(this.#onLine, () =>
+      on.broke('a line is longer than 64 bytes'),
+    )
     this.#watch = descriptors.watch(this.#statusFd, () => this.#read(perTurnBuffer))
   }
 
@@ -117,18 +119,18 @@ export class KidPipes implements KidPart {
     if (this.#isIgnored) return
     const bytes = this.#descriptors.read(this.#statusFd, target)
     if (bytes > 0) {
-      this.#lines.feed(buffer, bytes)
+      this.#lineSplitter.feed(buffer, bytes)
       return
     }
     if (shouldRetryRead(bytes)) return
     this.#watch.stop()
-    this.#on.hangup()
+    this.#callbacks.hangup()
   }
 
   /** Stops reading from the kid. */
   ignore(): void {
     this.#isIgnored = true
-    this.#lines.stop()
+    this.#lineSplitter.stop()
     this.#watch.close()
   }
 
@@ -154,7 +156,7 @@ export class KidPipes implements KidPart {
 
   readonly #onLine = (line: string): void => {
     const status = parseStatus(line)
-    if (typeof status === 'string') this.#on.broke(status)
-    else this.#on.status(status)
+    if (typeof status === 'string') this.#callbacks.broke(status)
+    else this.#callbacks.status(status)
   }
 }

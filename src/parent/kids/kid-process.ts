@@ -69,7 +69,7 @@ export class KidProcess {
   readonly starvation = new CpuStarvation(() => this.pid, this.spawnedAt)
   /** The command and status pipes; undefined for a server that takes no commands. */
   readonly pipes: KidPipes | undefined
-  readonly #on: KidEvents
+  readonly #callbacks: KidEvents
   readonly #process: RunningProcess | undefined
   /** The output, the pipes, and the parts that features add. */
   readonly #parts: KidPart[] = []
@@ -87,7 +87,7 @@ export class KidProcess {
     launcher?: Launcher,
   ) {
     const { options } = spec
-    this.#on = on
+    this.#callbacks = on
     // A kid that runs as another user must not be able to block the parent.
     const openPipe =
       launcher?.open ?? (identityOf(options)?.changes ? openGuardedPipe : openPlainPipe)
@@ -107,14 +107,15 @@ export class KidProcess {
     try {
       const events = {
         spawned: (pid: number) => on.spawned?.(pid),
-        ended: (end: KidExit) => this.#end({ wasRequested: this.#isRequestedExit(end), ...end }),
+        ended: (end: KidExit) =>
+          this.#reportExit({ wasRequested: this.#isRequestedExit(end), ...end }),
         broke: (detail: string) => on.broke(detail),
       }
       this.#process =
         launcher?.launch(spec, this.#parts, events) ??
         launchKid(spec, this.output.kidFds, this.#parts, events)
     } catch (error) {
-      setImmediate(() => this.#end({ code: null, signal: null, spawnError: error as Error }))
+      setImmediate(() => this.#reportExit({ code: null, signal: null, spawnError: error as Error }))
     }
     const next = this.#process === undefined ? 'abandon' : 'start'
     for (const part of this.#parts) part[next]?.()
@@ -172,8 +173,8 @@ export class KidProcess {
     )
   }
 
-  #end(end: KidExit): void {
+  #reportExit(end: KidExit): void {
     for (const part of this.#parts) part.reaped?.()
-    this.#on.end(end)
+    this.#callbacks.end(end)
   }
 }

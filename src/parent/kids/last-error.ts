@@ -34,7 +34,7 @@ const followUpMs = 1_000
 const detailPattern =
   /^(\s|[\]})]+[,;]?$|\d+: 0x|Node\.js v\d|\(node:\d+\) |\(Use `node |Debugger |For help, see: )/
 /** Node.js underlines the source line of an uncaught exception, and prints the error next. */
-const underline = /^\s*\^+$/
+const caretUnderlinePattern = /^\s*\^+$/
 /** The name of an error class with its message, or the level of a text logger. */
 const errorLabel =
   /(Error|Exception)( \[\w+\])?:|\b(ERROR|FATAL)\b|(^|[\s[])([Ee]rror|[Ff]atal|panic)[:\]]|^Uncaught /
@@ -51,7 +51,7 @@ export class LastErrorFinder {
 
   add(line: Line, now: number): void {
     if (this.error?.kind === 'reported') return
-    const found = this.#classify(line)
+    const found = this.#parseErrorLine(line)
     if (found === undefined) return
     const isFollowUp =
       found.kind === 'guess' && this.error?.kind === 'error' && now - this.error.at < followUpMs
@@ -59,7 +59,7 @@ export class LastErrorFinder {
     this.error = { kind: found.kind, message: truncate(found.message), at: now }
   }
 
-  #classify({ stream, text }: Line): Omit<AppError, 'at'> | undefined {
+  #parseErrorLine({ stream, text }: Line): Omit<AppError, 'at'> | undefined {
     const isStderr = stream === 'stderr'
     if (isStderr && text.startsWith(startFailurePrefix)) {
       return { kind: 'reported', message: text.slice(startFailurePrefix.length) }
@@ -70,8 +70,8 @@ export class LastErrorFinder {
     }
     const start = text.slice(0, maxMessageLength)
     const isUncaught = isStderr && this.#followsUnderline
-    if (isStderr) this.#followsUnderline = underline.test(text)
-    if (detailPattern.test(start) || underline.test(start)) return undefined
+    if (isStderr) this.#followsUnderline = caretUnderlinePattern.test(text)
+    if (detailPattern.test(start) || caretUnderlinePattern.test(start)) return undefined
     if (isUncaught || errorLabel.test(start)) return { kind: 'error', message: text }
     if (errorKeywords.test(start)) return { kind: isStderr ? 'error' : 'guess', message: text }
     return isStderr ? { kind: 'guess', message: text } : undefined

@@ -56,7 +56,7 @@ export class OutputPipe {
   /** Settles when the pipe is closed. */
   readonly #ended = new Deferred()
   readonly #fd: number
-  readonly #on: OutputEvents
+  readonly #callbacks: OutputEvents
   readonly #watch: Watch
   #timer: NodeJS.Timeout | undefined
   #closed = false
@@ -64,7 +64,7 @@ export class OutputPipe {
 
   /** Opens the pipe. @throws SystemError if the parent is out of file descriptors */
   constructor(on: OutputEvents, open: OpenPipe) {
-    this.#on = on
+    this.#callbacks = on
     const { readFd, writeFd } = open('readFd')
     this.#fd = readFd
     this.kidFd = writeFd
@@ -106,11 +106,11 @@ export class OutputPipe {
     if (!hasTurnBudget()) return
     const began = performance.now()
     do {
-      const buffer = this.#on.isBulk?.() ? bulkBuffer : smallBuffer
+      const buffer = this.#callbacks.isBulk?.() ? bulkBuffer : smallBuffer
       const bytes = this.#readChunk(buffer)
       if (bytes <= 0 || this.#closed) return
-      if (this.#on.isBulk?.()) {
-        this.#pause(this.#on.pauseMsAfter?.(bytes) ?? throttlePauseMs)
+      if (this.#callbacks.isBulk?.()) {
+        this.#pause(this.#callbacks.pauseMsAfter?.(bytes) ?? throttlePauseMs)
         return
       }
       if (bytes < buffer.length) return
@@ -123,7 +123,7 @@ export class OutputPipe {
   /** Returns the result of read(2). */
   #readChunk(buffer: Buffer): number {
     const bytes = read(this.#fd, buffer)
-    if (bytes > 0) this.#on.bytes(buffer.subarray(0, bytes))
+    if (bytes > 0) this.#callbacks.bytes(buffer.subarray(0, bytes))
     // EOF: the last writer has closed the pipe. A read error is treated the same way.
     else if (!shouldRetryRead(bytes)) this.close()
     return bytes

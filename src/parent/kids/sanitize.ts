@@ -1,18 +1,21 @@
 /** Makes text from a kid or a client safe to show on a terminal and in the log. */
 
 /** An ANSI SGR sequence: it sets colors and styles, and cannot move the cursor. */
-const color = String.raw`\x1b\[[\d;:]{0,64}m`
+const colorSequencePattern = String.raw`\x1b\[[\d;:]{0,64}m`
 /** The flags of England, Scotland and Wales are spelled with otherwise invisible tag characters. */
 const flagEmoji = String.raw`\u{1f3f4}[\u{e0061}-\u{e007a}]{4,6}\u{e007f}`
 /**
  * Format characters that ordinary text and emoji need: tab, soft hyphen, joiners, variation
  * selectors, the direction marks that `Intl` writes, and Arabic and Syriac number signs.
  */
-const printable = String.raw`[\t\xad\u034f\u200c-\u200f\u061c\u0600-\u0605\u06dd\u070f\u08e2\p{VS}]`
-const invisible = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]`
+const allowedFormatCharacters = String.raw`[\t\xad\u034f\u200c-\u200f\u061c\u0600-\u0605\u06dd\u070f\u08e2\p{VS}]`
+const invisibleCharacters = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]`
 
-const invisiblePattern = new RegExp(`(${flagEmoji})|(?!${printable})${invisible}`, 'gu')
-const colorOrInvisible = new RegExp(`(${color})|${invisiblePattern.source}`, 'gu')
+const invisiblePattern = new RegExp(
+  `(${flagEmoji})|(?!${allowedFormatCharacters})${invisibleCharacters}`,
+  'gu',
+)
+const colorOrInvisible = new RegExp(`(${colorSequencePattern})|${invisiblePattern.source}`, 'gu')
 
 /**
  * Escaping costs the parent 0.2 us per character. Only binary data needs more escapes in one line.

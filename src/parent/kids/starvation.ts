@@ -9,7 +9,7 @@ import { tracerOf } from '../../system/processes/process.js'
 import { hasRunnableThread, readProcessStat } from '../../system/processes/stat.js'
 
 export class CpuStarvation {
-  readonly #pid: () => number | undefined
+  readonly #getPid: () => number | undefined
   #sampledAt: number
   #ranMs = 0
   #waitedMs = 0
@@ -17,7 +17,7 @@ export class CpuStarvation {
   #cpuMs = 0
 
   constructor(pid: () => number | undefined, bornAt: number) {
-    this.#pid = pid
+    this.#getPid = pid
     this.#sampledAt = bornAt
   }
 
@@ -25,7 +25,7 @@ export class CpuStarvation {
    * The milliseconds for which the process was runnable but had no CPU, since the previous call.
    */
   takeStarvedMs(): number {
-    const pid = this.#pid()
+    const pid = this.#getPid()
     const stat = pid === undefined ? undefined : readProcessStat(pid)
     if (pid === undefined || stat === undefined) return 0
     const { ran, waited } = cpuTimesOf(pid) ?? { ran: stat.cpu, waited: 0 }
@@ -50,14 +50,14 @@ export class CpuStarvation {
    * Whether the process is stopped by a signal or a debugger, or has a debugger that may stop it.
    */
   get isStopped(): boolean {
-    const pid = this.#pid()
+    const pid = this.#getPid()
     if (pid === undefined) return false
     return /^t$/i.test(readProcessStat(pid)?.state ?? '') || this.isTraced
   }
 
   /** Whether a tracer such as gdb or strace is attached. */
   get isTraced(): boolean {
-    const pid = this.#pid()
+    const pid = this.#getPid()
     return pid !== undefined && tracerOf(pid) !== undefined
   }
 }

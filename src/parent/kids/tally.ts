@@ -5,7 +5,7 @@
 
 const flushIntervalMs = 1_000
 
-export class Tally {
+export class ThrottledCounter {
   readonly #report: (count: number) => void
   #count = 0
   #timer: NodeJS.Timeout | undefined

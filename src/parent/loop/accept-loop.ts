@@ -16,8 +16,8 @@ import type { World } from './world.js'
 
 /*
  * In each event loop iteration, timers and poll callbacks dispatch events, and the first event
- * schedules a setImmediate. There `#turn` runs once, after all events, so the round has seen every
- * received status (see core/round.ts).
+ * schedules a setImmediate. There `#runTurn` runs once, after all events, so the round has seen
+ * every received status (see core/round.ts).
  *
  * Each event is one step of the core. All effects of a step are performed and reported before the
  * next step. Events that occur in the meantime, such as a closed pipe or a call to stop(), are
@@ -28,10 +28,10 @@ export abstract class AcceptLoop extends ActionsHost {
   readonly listeners: Listener[]
   protected readonly world: World
   readonly actions: Actions
-  readonly #on: ParentEvents
-  readonly #depths: number[]
+  readonly #callbacks: ParentEvents
+  readonly #backlogDepths: number[]
   /** Whether effects are being performed, and the events that were queued in the meantime. */
-  #performing = false
+  #isPerformingEffects = false
   readonly #queuedEvents: Event[] = []
   /** Whether a turn is already scheduled for this event loop iteration. */
   #isTurnScheduled = false
@@ -54,9 +54,9 @@ export abstract class AcceptLoop extends ActionsHost {
     super()
     this.world = world
     this.listeners = [...listeners]
-    this.#on = on
+    this.#callbacks = on
     this.state = newState(settings, firstKid)
-    this.#depths = listeners.map(() => 0)
+    this.#backlogDepths = listeners.map(() => 0)
     this.actions = new Actions(this, on, world)
     this.#alarm = world.alarm(() => this.requestTurn())
   }
@@ -78,7 +78,7 @@ export abstract class AcceptLoop extends ActionsHost {
    */
   dispatch(event: Event): void {
     this.requestTurn()
-    if (this.#performing) this.#queuedEvents.push(event)
+    if (this.#isPerformingEffects) this.#queuedEvents.push(event)
     else this.#runSteps(event, this.world.now())
   }
 
@@ -110,7 +110,7 @@ export abstract class AcceptLoop extends ActionsHost {
   requestTurn(): void {
     if (this.#hasEnded || this.#isTurnScheduled) return
     this.#isTurnScheduled = true
-    this.world.setImmediate(this.#turn)
+    this.world.setImmediate(this.#runTurn)
   }
 
   /** Runs the periodic checks. Call this about once per second. */
@@ -119,7 +119,7 @@ export abstract class AcceptLoop extends ActionsHost {
     this.#runSteps({ type: 'awake' }, this.world.now())
   }
 
-  readonly #turn = (): void => {
+  readonly #runTurn = (): void => {
     if (this.#hasEnded) return
     const { state, world } = this
     const now = world.now()
@@ -129,19 +129,21 @@ export abstract class AcceptLoop extends ActionsHost {
     this.prepareTurn(now)
     this.#isTurnScheduled = false
     for (const [number, listener] of this.listeners.entries()) {
-      this.#depths[number] = needsBacklogDepth(state, number, now) ? world.waiting(listener) : 0
+      this.#backlogDepths[number] = needsBacklogDepth(state, number, now)
+        ? world.waiting(listener)
+        : 0
     }
-    this.#runSteps({ type: 'turn', depths: this.#depths }, now)
+    this.#runSteps({ type: 'turn', depths: this.#backlogDepths }, now)
     // Wake up for the next deadline.
     if (!this.#hasEnded) this.#alarm.set(state.due)
-    this.#on.round()
+    this.#callbacks.round()
   }
 
   /**
    * Runs a step for the event and for any that are queued meanwhile, and performs their effects.
    */
   #runSteps(event: Event, now: number): void {
-    this.#performing = true
+    this.#isPerformingEffects = true
     try {
       this.beforeStep(event, now)
       for (const effect of this.step(this.state, event, now)) this.actions.perform(effect)
@@ -155,7 +157,7 @@ export abstract class AcceptLoop extends ActionsHost {
         for (const effect of this.step(this.state, next, later)) this.actions.perform(effect)
       }
     } finally {
-      this.#performing = false
+      this.#isPerformingEffects = false
     }
     if (this.state.phase === 'stopped' && !this.#hasEnded) this.end()
   }

@@ -41,7 +41,7 @@ type ActionHandlers = {
 
 export class Actions {
   readonly #parent: ActionsHost
-  readonly #on: ParentEvents
+  readonly #callbacks: ParentEvents
   readonly #world: World
   readonly #watches: ReturnType<World['watch']>[] = []
   /** The processes of live kids, and of dead kids whose output may still explain a failed start. */
@@ -56,7 +56,7 @@ export class Actions {
 
   constructor(parent: ActionsHost, on: ParentEvents, world: World) {
     this.#parent = parent
-    this.#on = on
+    this.#callbacks = on
     this.#world = world
     for (const number of parent.listeners.keys()) this.addListener(number)
   }
@@ -88,7 +88,7 @@ export class Actions {
     const handler = (this.#handlers as Partial<Record<string, (effect: Effect) => void>>)[
       effect.type
     ]
-    if (handler === undefined) this.#on.onEffect(effect as ReportedEffect)
+    if (handler === undefined) this.#callbacks.onEffect(effect as ReportedEffect)
     else handler(effect)
   }
 
@@ -97,7 +97,7 @@ export class Actions {
     order: (order) => {
       const { kid, seq, listener, count, standing, forQueue } = order
       const type = standing ? 'next' : forQueue ? 'queue' : 'accept'
-      if (this.#send(kid, { type, seq, listener, count })) this.#on.onEffect(order)
+      if (this.#sendCommand(kid, { type, seq, listener, count })) this.#callbacks.onEffect(order)
     },
     watch: ({ listener }) => this.#watches[listener]?.start(),
     unwatch: ({ listener }) => this.#watches[listener]?.stop(),
@@ -105,14 +105,14 @@ export class Actions {
     leave: ({ kid }) => this.#reportIfUnsent(kid, this.#processes.get(kid)?.leave()),
     ping: (command) => this.#sendRequest(command.kid, command),
     report: (command) => this.#sendRequest(command.kid, command),
-    pressure: (command) => void this.#send(command.kid, command),
-    lifo: (command) => void this.#send(command.kid, command),
-    fifo: (command) => void this.#send(command.kid, command),
-    room: (command) => void this.#send(command.kid, command),
-    rebalance: (command) => void this.#send(command.kid, command),
-    closing: (command) => void this.#send(command.kid, command),
+    pressure: (command) => void this.#sendCommand(command.kid, command),
+    lifo: (command) => void this.#sendCommand(command.kid, command),
+    fifo: (command) => void this.#sendCommand(command.kid, command),
+    room: (command) => void this.#sendCommand(command.kid, command),
+    rebalance: (command) => void this.#sendCommand(command.kid, command),
+    closing: (command) => void this.#sendCommand(command.kid, command),
     unpark: (command) => {
-      if (this.#send(command.kid, command)) this.#on.onEffect(command)
+      if (this.#sendCommand(command.kid, command)) this.#callbacks.onEffect(command)
     },
     quit: ({ kid }) => this.#processes.get(kid)?.signal('SIGQUIT'),
     kill: (kill) => {
@@ -149,7 +149,7 @@ export class Actions {
         process.output.release()
         this.#processes.delete(number)
       }
-      this.#on.onEffect(up)
+      this.#callbacks.onEffect(up)
     },
   }
 
@@ -172,7 +172,7 @@ export class Actions {
     this.#killsThisTurn++
     this.#parent.beforeKill(effect.kid)
     this.#processes.get(effect.kid)?.signal('SIGKILL')
-    this.#on.onEffect(effect)
+    this.#callbacks.onEffect(effect)
   }
 
   /** Performs the next batch of deferred kills. */
@@ -185,11 +185,11 @@ export class Actions {
   /** Sends a command that needs an answer. Starvation is measured first, to set its baseline. */
   #sendRequest(kid: KidNumber, command: Command): void {
     this.reportStarvation(kid)
-    this.#send(kid, command)
+    this.#sendCommand(kid, command)
   }
 
   /** Sends a command, and returns whether that succeeded. A failure is dispatched to the core. */
-  #send(kid: KidNumber, command: Command): boolean {
+  #sendCommand(kid: KidNumber, command: Command): boolean {
     const sent = this.#processes.get(kid)?.pipes?.send(formatCommand(command))
     if (sent === 'sent') return true
     this.#reportIfUnsent(kid, sent, 'seq' in command ? command.seq : undefined)
@@ -212,8 +212,8 @@ export class Actions {
       broke: (detail) => parent.dispatch({ type: 'broke', kid: number, detail }),
       hangup: () => parent.dispatch({ type: 'hangup', kid: number }),
       end: (end) => this.#reap(number, end),
-      output: (line) => this.#on.output(number, line),
-      spawned: (pid) => this.#on.spawned(number, pid),
+      output: (line) => this.#callbacks.output(number, line),
+      spawned: (pid) => this.#callbacks.spawned(number, pid),
     }
     let process: KidProcess
     try {
@@ -226,16 +226,17 @@ export class Actions {
       return
     }
     this.#processes.set(number, process)
-    if (process.pid !== undefined) this.#on.spawned(number, process.pid)
+    if (process.pid !== undefined) this.#callbacks.spawned(number, process.pid)
   }
 
   #reap(number: KidNumber, end: KidExit): void {
     // If its kill was still deferred, report that first, so that `kill` always precedes the exit.
     const at = this.#pendingKills.findIndex(({ kid }) => kid === number)
-    for (const effect of at < 0 ? [] : this.#pendingKills.splice(at, 1)) this.#on.onEffect(effect)
+    for (const effect of at < 0 ? [] : this.#pendingKills.splice(at, 1))
+      this.#callbacks.onEffect(effect)
     const { everUp } = this.#parent.state.pool
     const process = this.#processes.get(number)
-    this.#on.ended(number, process?.pid, end)
+    this.#callbacks.ended(number, process?.pid, end)
     if (process !== undefined) {
       // Until a kid has been up, keep the output of dead kids: it explains a failed start.
       if (everUp) process.output.release()

@@ -6,7 +6,7 @@
 import type { Duplex } from 'node:stream'
 import type { Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
-import type { Memory } from '../../core/pool/memory.js'
+import type { MemoryReading } from '../../core/pool/memory.js'
 import type { State } from '../../core/state.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
@@ -135,7 +135,7 @@ export interface Attached extends KidPartFactory {
    */
   wasOutOfMemory?(pid: number): boolean
   /** The memory available to kids; undefined if memory does not limit the pool. */
-  memory?(): Memory | undefined
+  memory?(): MemoryReading | undefined
   /** Runs before a reload or an upgrade, which waits for the returned promise. */
   prepare?(change: 'reload' | 'upgrade', options: Options): Promise<void> | undefined
   /** Called when a reload has finished or was abandoned. */

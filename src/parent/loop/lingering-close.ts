@@ -20,7 +20,7 @@ const maxLingering = 512
 /** Leave most of the parent's file descriptors for its kids. */
 const maxShareOfDescriptors = 1 / 8
 
-const discarded = Buffer.allocUnsafe(65_536)
+const discardBuffer = Buffer.allocUnsafe(65_536)
 
 interface Connection {
   readonly fd: number
@@ -56,7 +56,7 @@ export class LingeringClose {
       return
     }
     this.#connections.add(connection)
-    this.#timer ??= setTimeout(() => this.#expire(), lingerTimeoutMs).unref()
+    this.#timer ??= setTimeout(() => this.#closeExpiredConnections(), lingerTimeoutMs).unref()
     const limit = Math.min(maxLingering, maxShareOfDescriptors * descriptorLimit())
     const [oldest] = this.#connections
     if (oldest !== undefined && this.#connections.size > limit) this.#closeEarly(oldest)
@@ -82,12 +82,15 @@ export class LingeringClose {
     }
   }
 
-  #expire(): void {
+  #closeExpiredConnections(): void {
     this.#timer = undefined
     const now = performance.now()
     for (const connection of this.#connections) {
       if (connection.deadline > now) {
-        this.#timer = setTimeout(() => this.#expire(), connection.deadline - now).unref()
+        this.#timer = setTimeout(
+          () => this.#closeExpiredConnections(),
+          connection.deadline - now,
+        ).unref()
         return
       }
       this.#closeEarly(connection)
@@ -110,11 +113,12 @@ export class LingeringClose {
 /** Reads once, and sends the reply if it is due. Returns whether to wait for more. Never blocks. */
 function readAndReply(connection: Connection): boolean {
   const { fd, overloadReply, firstBytes } = connection
-  const result = read(fd, discarded)
+  const result = read(fd, discardBuffer)
   const length = Math.max(0, result)
   connection.bytesRead += length
   if (firstBytes !== undefined) {
-    const received = firstBytes + discarded.toString('latin1', 0, Math.min(length, maxFirstBytes))
+    const received =
+      firstBytes + discardBuffer.toString('latin1', 0, Math.min(length, maxFirstBytes))
     const reply = chooseShedReply(overloadReply, received)
     connection.firstBytes = reply === undefined ? received : undefined
     if (reply !== undefined) {

@@ -32,9 +32,9 @@ export class Parent extends AcceptLoop {
    * exits.
    */
   readonly releases: Releases
-  readonly #on: ParentEvents
+  readonly #callbacks: ParentEvents
   readonly #attached: readonly Attached[]
-  readonly #observers: readonly NonNullable<Attached['beforeStep']>[]
+  readonly #beforeStepHooks: readonly NonNullable<Attached['beforeStep']>[]
   readonly #detectPause = createPauseDetector(tickIntervalMs)
   #nextMemoryCheckAt = Number.NEGATIVE_INFINITY
   #tickTimer: NodeJS.Timeout | undefined
@@ -58,10 +58,10 @@ export class Parent extends AcceptLoop {
       on,
       firstKid,
     )
-    this.#on = on
+    this.#callbacks = on
     this.releases = releases
     this.#attached = attached
-    this.#observers = attached.flatMap((each) => each.beforeStep?.bind(each) ?? [])
+    this.#beforeStepHooks = attached.flatMap((each) => each.beforeStep?.bind(each) ?? [])
   }
 
   /** Starts the loop. The first turn spawns the first kid. */
@@ -203,7 +203,7 @@ export class Parent extends AcceptLoop {
   }
 
   protected override beforeStep(event: Event, now: number): void {
-    for (const observer of this.#observers) observer(this.state, event, now)
+    for (const observer of this.#beforeStepHooks) observer(this.state, event, now)
   }
 
   protected override prepareTurn(now: number): void {
@@ -224,7 +224,7 @@ export class Parent extends AcceptLoop {
     this.releases.logMovedLink(this.state)
     for (const each of this.#attached) each.onTick?.()
     const pause = this.#detectPause()
-    if (pause !== undefined) this.#on.paused(pause)
+    if (pause !== undefined) this.#callbacks.paused(pause)
   }
 
   protected override end(): void {

@@ -43,7 +43,7 @@ interface Generation {
 export class Releases {
   readonly #generations = new Map<number, Generation>()
   /** Releases that no rollback may restore. */
-  readonly #failed = new WeakSet<Release>()
+  readonly #failedReleases = new WeakSet<Release>()
   readonly #log: (message: string) => void
 
   constructor(options: Options, log: (message: string) => void) {
@@ -57,13 +57,13 @@ export class Releases {
 
   /** The release of a generation. */
   of(generation: number): Release {
-    return this.#get(generation).release
+    return this.#getGeneration(generation).release
   }
 
   /** Stores the release for the generation that the next reload will begin. */
   add({ generations }: State, release: Release): void {
-    const { release: serving, previous } = this.#get(generations.current)
-    const isGood = generations.reload === undefined && !this.#failed.has(serving)
+    const { release: serving, previous } = this.#getGeneration(generations.current)
+    const isGood = generations.reload === undefined && !this.#failedReleases.has(serving)
     this.#generations.set(generations.last + 1, {
       release,
       previous: isGood ? serving : (previous ?? serving),
@@ -86,7 +86,7 @@ export class Releases {
    * The release for a new kid. If the generation must follow its symlink, it is re-pinned first.
    */
   forKid(state: State, { number, generation }: KidNumbers): Release {
-    const entry = this.#get(generation)
+    const entry = this.#getGeneration(generation)
     const { release } = entry
     const why = unpinnedReason(release) ?? emptyPoolFollowReason(state, entry, number)
     if (why !== undefined && release.paths.hasMovedLink()) {
@@ -101,7 +101,7 @@ export class Releases {
 
   /** Logs once that the symlink points to a release that no reload has tried yet. */
   logMovedLink({ generations }: State): void {
-    const entry = this.#get(generations.current)
+    const entry = this.#getGeneration(generations.current)
     const { release, logged, rejected, rolledBack } = entry
     if (generations.reload !== undefined || release.options.pinRelease === 'off') return
     const next = nextDirectory(release)
@@ -118,7 +118,7 @@ export class Releases {
    * code anyway, as after an in-place deploy.
    */
   reject({ generations, kids }: State, directory: string): boolean {
-    const entry = this.#get(generations.current)
+    const entry = this.#getGeneration(generations.current)
     const { release } = entry
     entry.rejected = directory
     const followed = unpinnedReason(release) && nextDirectory(release)
@@ -134,18 +134,18 @@ export class Releases {
   /** Marks a generation's release as failed, so that no rollback returns to it. */
   markFailed({ generations }: State, generation: number): void {
     const failed = this.of(generation)
-    const { previous } = this.#get(generations.current)
+    const { previous } = this.#getGeneration(generations.current)
     // A rollback that failed to start may be retried: its database may just have been down.
     if (failed === previous) return
-    this.#failed.add(failed)
-    if (previous?.directory === failed.directory) this.#failed.add(previous)
+    this.#failedReleases.add(failed)
+    if (previous?.directory === failed.directory) this.#failedReleases.add(previous)
   }
 
   /**
    * The release that a rollback from this generation restores. @throws UsageError if there is none
    */
   rollbackTarget(generation: number): Release {
-    const { release, previous } = this.#get(generation)
+    const { release, previous } = this.#getGeneration(generation)
     if (previous === undefined) {
       throw rollbackError('this parent has run no other release since it started')
     }
@@ -155,7 +155,7 @@ export class Releases {
         `the previous generation ran from the same directory, ${release.directory}`,
       )
     }
-    if (this.#failed.has(previous)) {
+    if (this.#failedReleases.has(previous)) {
       throw rollbackError(`the previous release, ${previous.directory}, was rejected`)
     }
     assertRestorable(previous)
@@ -163,10 +163,10 @@ export class Releases {
   }
 
   status(state: State): ReleaseStatus {
-    const { release, previous, rejected } = this.#get(state.generations.current)
+    const { release, previous, rejected } = this.#getGeneration(state.generations.current)
     const next = nextDirectory(release)
     const hasPrevious =
-      previous !== undefined && previous !== release && !this.#failed.has(previous)
+      previous !== undefined && previous !== release && !this.#failedReleases.has(previous)
     return {
       current: release.directory,
       previous: hasPrevious ? previous.directory : undefined,
@@ -176,7 +176,7 @@ export class Releases {
     }
   }
 
-  #get(generation: number): Generation {
+  #getGeneration(generation: number): Generation {
     const entry = this.#generations.get(generation)
     if (entry === undefined) throw new InternalError(`no release for generation ${generation}`)
     return entry

@@ -7,7 +7,7 @@ export const maxWaitingBytes = 8 * 1_048_576
 /** After EAGAIN from a full non-blocking pipe, the retry delay doubles from 1 ms up to this. */
 const maxRetryMs = 100
 
-const stderr = 2
+const stderrFd = 2
 const newline = 0x0a
 
 /** Called when writing works again, after `lines` lines were dropped because of `cause`. */
@@ -24,7 +24,7 @@ export class LineWriter {
   /** The file to switch to as soon as no write to the old one is in flight. */
   #nextFd: number | undefined
   readonly #onLoss: OnLoss | undefined
-  #waiting: string[] = []
+  #pendingLines: string[] = []
   #waitingBytes = 0
   #isWriting = false
   /** A failed write may have left a partial line, so the next write must start with a newline. */
@@ -32,7 +32,7 @@ export class LineWriter {
   #reportedLosses = 0
   #isReporting = false
   #lossCause = ''
-  #closed: Promise<void> | undefined
+  #closePromise: Promise<void> | undefined
   #onIdle: (() => void) | undefined
 
   /** @param fd is closed at the end, unless it is stdout or stderr */
@@ -45,11 +45,11 @@ export class LineWriter {
   write(text: string): void {
     const bytes = Buffer.byteLength(text)
     const isFull = this.#waitingBytes + bytes > maxWaitingBytes && !this.#isReporting
-    if (this.#closed !== undefined || isFull) {
+    if (this.#closePromise !== undefined || isFull) {
       this.#drop(text, 'too many lines at once')
       return
     }
-    this.#waiting.push(text)
+    this.#pendingLines.push(text)
     this.#waitingBytes += bytes
     if (!this.#isWriting) this.#writeWaiting()
   }
@@ -68,7 +68,7 @@ export class LineWriter {
    */
   flushAtExit(): void {
     try {
-      if (this.#waiting.length > 0) writeSync(this.#fd, this.#takeWaiting())
+      if (this.#pendingLines.length > 0) writeSync(this.#fd, this.#takeWaiting())
     } catch {
       // There is nowhere else to report the error.
     }
@@ -76,24 +76,24 @@ export class LineWriter {
 
   /** Flushes the buffered lines, then closes. Never rejects, but stays pending if a write hangs. */
   close(): Promise<void> {
-    if (this.#closed !== undefined) return this.#closed
+    if (this.#closePromise !== undefined) return this.#closePromise
     this.#reportLosses()
-    this.#closed = new Promise<void>((resolve) => {
+    this.#closePromise = new Promise<void>((resolve) => {
       if (this.#isWriting) this.#onIdle = resolve
       else resolve()
     }).then(() => closeFile(this.#fd))
-    return this.#closed
+    return this.#closePromise
   }
 
   #takeWaiting(): Buffer {
-    const bytes = Buffer.from((this.#endsInHalfLine ? '\n' : '') + this.#waiting.join(''))
-    this.#waiting = []
+    const bytes = Buffer.from((this.#endsInHalfLine ? '\n' : '') + this.#pendingLines.join(''))
+    this.#pendingLines = []
     this.#waitingBytes = 0
     return bytes
   }
 
   #writeWaiting(): void {
-    this.#isWriting = this.#waiting.length > 0
+    this.#isWriting = this.#pendingLines.length > 0
     if (this.#isWriting) this.#writeBytes(this.#takeWaiting())
     else this.#onIdle?.()
   }
@@ -128,7 +128,7 @@ export class LineWriter {
    */
   #reportLosses(): void {
     const lost = this.dropped - this.#reportedLosses
-    if (lost === 0 || this.#closed !== undefined) return
+    if (lost === 0 || this.#closePromise !== undefined) return
     this.#reportedLosses = this.dropped
     this.#isReporting = true
     this.#onLoss?.(lost, this.#lossCause)
@@ -147,5 +147,5 @@ export class LineWriter {
 function closeFile(fd: number): void {
   // The standard streams belong to the whole process. close() may report a delayed error (EIO), but
   // it is too late to know which lines were lost.
-  if (fd > stderr) close(fd, () => {})
+  if (fd > stderrFd) close(fd, () => {})
 }

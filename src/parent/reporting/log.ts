@@ -6,7 +6,7 @@ import type { Options } from '../../options/registry.js'
 import { exitAtOnce } from '../../system/processes/process.js'
 import { LineWriter } from './line-writer.js'
 
-const stderr = 2
+const stderrFd = 2
 /** How long to wait for the last lines when the log is closed. */
 const flushTimeoutMs = 1_000
 
@@ -49,7 +49,7 @@ export function openOnStderr(
   { logLevel, name }: LogOptions,
   { lines, through }: LogFormat = {},
 ): Log {
-  const writer = new LineWriter(stderr, (lost, cause) => logDroppedLines(logger, lost, cause))
+  const writer = new LineWriter(stderrFd, (lost, cause) => logDroppedLines(logger, lost, cause))
   const logger = createLogger(through?.(writer) ?? writer, { logLevel, name }, lines)
   if (openWriters.size === 0) process.on('exit', flushOpenWriters)
   openWriters.add(writer)

@@ -26,11 +26,11 @@ interface ChangeRequest {
 
 /** The queue of a server's reloads, rollbacks and upgrades. */
 export class ChangeQueue {
-  #current: ChangeRequest | undefined
+  #currentRequest: ChangeRequest | undefined
   /** Whether the current change is a reload whose options are not in effect yet. */
   #isLoadingOptions = false
   /** The queued requests by kind, in order of first request. */
-  readonly #waiting = new Map<ChangeKind, ChangeRequest>()
+  readonly #queuedRequests = new Map<ChangeKind, ChangeRequest>()
   /** Callbacks to run once the options of every requested reload are in effect. */
   #afterReloadCallbacks: (() => void)[] = []
 
@@ -43,13 +43,13 @@ export class ChangeQueue {
 
   /** Whether a change of this kind is running or queued. */
   isPending(kind: 'reload' | 'upgrade'): boolean {
-    const all = [this.#current, ...this.#waiting.values()]
+    const all = [this.#currentRequest, ...this.#queuedRequests.values()]
     return all.some((request) => (kind === 'reload' ? isReload(request) : request?.kind === kind))
   }
 
   /** Whether a change is queued behind the current one. */
   get hasWaiting(): boolean {
-    return this.#waiting.size > 0
+    return this.#queuedRequests.size > 0
   }
 
   /**
@@ -57,20 +57,23 @@ export class ChangeQueue {
    * kind, only the last is performed, and all callers get its result.
    */
   enqueue(kind: ChangeKind, change: Change): Promise<void> {
-    const waiting = this.#waiting.get(kind)
+    const waiting = this.#queuedRequests.get(kind)
     if (waiting !== undefined) {
       waiting.change = change
       // Of a reload and a rollback, the one requested last must run last.
-      if (isReload(waiting) && this.#waiting.has(kind === 'reload' ? 'rollback' : 'reload')) {
-        this.#waiting.delete(kind)
-        this.#waiting.set(kind, waiting)
+      if (
+        isReload(waiting) &&
+        this.#queuedRequests.has(kind === 'reload' ? 'rollback' : 'reload')
+      ) {
+        this.#queuedRequests.delete(kind)
+        this.#queuedRequests.set(kind, waiting)
       }
       return waiting.done.promise
     }
     const request = { change, kind, done: new Deferred(), controller: new AbortController() }
-    this.#waiting.set(kind, request)
-    this.#next()
-    if (this.#waiting.has(kind) && isReload(this.#current)) this.#onReloadAwaited()
+    this.#queuedRequests.set(kind, request)
+    this.#startNextRequest()
+    if (this.#queuedRequests.has(kind) && isReload(this.#currentRequest)) this.#onReloadAwaited()
     return request.done.promise
   }
 
@@ -80,7 +83,7 @@ export class ChangeQueue {
    */
   afterReloads(action: () => void): void {
     this.#afterReloadCallbacks.push(action)
-    this.#flush()
+    this.#runAfterReloadCallbacks()
   }
 
   /**
@@ -88,43 +91,43 @@ export class ChangeQueue {
    */
   markOptionsApplied(): void {
     this.#isLoadingOptions = false
-    this.#flush()
+    this.#runAfterReloadCallbacks()
   }
 
   /** Cancels all reloads, including the current one. Their promises reject with `reason`. */
   cancelReloads(reason: Error): void {
-    const waiting = [...this.#waiting.values()].filter(isReload)
-    for (const { kind } of waiting) this.#waiting.delete(kind)
+    const waiting = [...this.#queuedRequests.values()].filter(isReload)
+    for (const { kind } of waiting) this.#queuedRequests.delete(kind)
     this.#afterReloadCallbacks = []
-    if (this.#current !== undefined && isReload(this.#current)) {
-      this.#current.controller.abort(reason)
-      this.#end(this.#current, reason)
+    if (this.#currentRequest !== undefined && isReload(this.#currentRequest)) {
+      this.#currentRequest.controller.abort(reason)
+      this.#settleRequest(this.#currentRequest, reason)
     }
     for (const { done } of waiting) done.settle(reason)
   }
 
-  #next(): void {
-    const [next] = this.#waiting.values()
-    if (this.#current !== undefined || next === undefined) return
-    this.#waiting.delete(next.kind)
-    this.#current = next
+  #startNextRequest(): void {
+    const [next] = this.#queuedRequests.values()
+    if (this.#currentRequest !== undefined || next === undefined) return
+    this.#queuedRequests.delete(next.kind)
+    this.#currentRequest = next
     this.#isLoadingOptions = isReload(next)
     next.change(next.controller.signal).then(
-      () => this.#end(next),
-      (error: Error) => this.#end(next, error),
+      () => this.#settleRequest(next),
+      (error: Error) => this.#settleRequest(next, error),
     )
   }
 
-  #end(request: ChangeRequest, error?: Error): void {
+  #settleRequest(request: ChangeRequest, error?: Error): void {
     request.done.settle(error)
-    if (this.#current !== request) return
-    this.#current = undefined
+    if (this.#currentRequest !== request) return
+    this.#currentRequest = undefined
     this.markOptionsApplied()
-    this.#next()
+    this.#startNextRequest()
   }
 
-  #flush(): void {
-    if (this.#isLoadingOptions || [...this.#waiting.values()].some(isReload)) return
+  #runAfterReloadCallbacks(): void {
+    if (this.#isLoadingOptions || [...this.#queuedRequests.values()].some(isReload)) return
     for (const action of this.#afterReloadCallbacks.splice(0)) action()
   }
 }

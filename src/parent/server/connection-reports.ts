@@ -32,7 +32,7 @@ interface PendingReport {
 /** @internal */
 export class ConnectionReports {
   /** The pending reports, by kid number. */
-  readonly #pending = new Map<number, PendingReport>()
+  readonly #pendingReports = new Map<number, PendingReport>()
 
   /**
    * Requests a report from each matching kid that has something to report. Settles when all have
@@ -48,28 +48,29 @@ export class ConnectionReports {
       (kid) => filter(kid) && canRequestReport(kid),
     )
     const requests = kids.map(
-      ({ number }) => this.#pending.get(number) ?? this.#begin(parent, number),
+      ({ number }) => this.#pendingReports.get(number) ?? this.#requestReport(parent, number),
     )
     const all = Promise.all(requests.map(({ done }) => done.promise))
     await pTimeout(all, { milliseconds: timeoutMs, fallback: () => {} })
-    for (const each of requests) if (this.#pending.get(each.kid) === each) this.finish(each.kid)
+    for (const each of requests)
+      if (this.#pendingReports.get(each.kid) === each) this.finish(each.kid)
     return requests.map(({ report }) => report)
   }
 
   /** A kid's partial report, to which new entries are added. Undefined if none is pending. */
   pendingReportOf(kid: number): ConnectionReport | undefined {
-    return this.#pending.get(kid)?.report
+    return this.#pendingReports.get(kid)?.report
   }
 
   /** Completes a kid's report, because the kid has finished it, or is dead or being killed. */
   finish(kid: number): void {
-    this.#pending.get(kid)?.done.settle()
-    this.#pending.delete(kid)
+    this.#pendingReports.get(kid)?.done.settle()
+    this.#pendingReports.delete(kid)
   }
 
-  #begin(parent: Parent, kid: number): PendingReport {
+  #requestReport(parent: Parent, kid: number): PendingReport {
     const pending = { kid, report: { detached: [], clients: [] }, done: new Deferred() }
-    this.#pending.set(kid, pending)
+    this.#pendingReports.set(kid, pending)
     parent.dispatch({ type: 'ask', kid })
     return pending
   }

@@ -19,18 +19,18 @@ const noKid: DeadKid = { kid: 0, pid: undefined, end: { code: null, signal: null
 export class EarlyDeaths {
   /** The exits from before the first kid was up. */
   readonly #heldExits: DeadKid[] = []
-  #last = noKid
+  #lastEarlyDeath = noKid
   #anyUp = false
   /** The worker whose crash failed its unit's startup, and its exit. */
-  #blamed: number | undefined
-  #culprit: DeadKid | undefined
+  #blamedWorkerNumber: number | undefined
+  #blamedWorkerDeath: DeadKid | undefined
   /** Kids that missed `readyTimeout`. */
   readonly #timedOutKids = new Set<number>()
 
   /** Records a kid's exit. Returns the exits to log now: none until the first kid has been up. */
   record(dead: DeadKid, wasUp: boolean): ExitedKid[] {
-    if (!wasUp && !dead.isWorker) this.#last = dead
-    if (dead.kid === this.#blamed) this.#culprit = dead
+    if (!wasUp && !dead.isWorker) this.#lastEarlyDeath = dead
+    if (dead.kid === this.#blamedWorkerNumber) this.#blamedWorkerDeath = dead
     if (this.#anyUp) return [dead]
     this.#heldExits.push(dead)
     return []
@@ -47,7 +47,7 @@ export class EarlyDeaths {
    * primary, which exits next.
    */
   blame(worker: number | undefined): void {
-    this.#blamed = worker
+    this.#blamedWorkerNumber = worker
   }
 
   /** Records that a kid missed `readyTimeout`. */
@@ -60,13 +60,13 @@ export class EarlyDeaths {
    * ran.
    */
   get wasNotSpawned(): boolean {
-    return this.#last.end.spawnError !== undefined
+    return this.#lastEarlyDeath.end.spawnError !== undefined
   }
 
   /** Discards the stored output when a reload begins, because it cannot explain that reload. */
   beginReload(): void {
-    this.#last = { ...this.#last, output: undefined }
-    this.#culprit = undefined
+    this.#lastEarlyDeath = { ...this.#lastEarlyDeath, output: undefined }
+    this.#blamedWorkerDeath = undefined
   }
 
   /**
@@ -74,7 +74,8 @@ export class EarlyDeaths {
    * those that have not been logged.
    */
   createStartError(options: Options, isOutputShown = false): KidError {
-    const dead = this.#culprit ?? this.#heldExits.find(({ isWorker }) => !isWorker) ?? noKid
+    const dead =
+      this.#blamedWorkerDeath ?? this.#heldExits.find(({ isWorker }) => !isWorker) ?? noKid
     const timeoutText = this.#timedOutKids.size > 0 ? describeReadyTimeout(options) : undefined
     const sentence = describeStartFailure(dead, timeoutText)
     const lines = (isOutputShown ? dead.output?.heldLines : dead.output?.recentLines) ?? []
@@ -89,13 +90,15 @@ export class EarlyDeaths {
    */
   createReloadError(kid: number, serving: string, options: Options): KidError {
     const timeoutText = this.#timedOutKids.has(kid) ? describeReadyTimeout(options) : undefined
-    const isLocked = this.#last.output?.recentLines.some((text) => lockErrorPattern.test(text))
+    const isLocked = this.#lastEarlyDeath.output?.recentLines.some((text) =>
+      lockErrorPattern.test(text),
+    )
     const hint =
       isLocked && options.reloadStep !== 0
         ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
         : ''
     return new KidError(
-      `reload failed: ${describeStartFailure(this.#culprit ?? this.#last, timeoutText)}${hint}; ${serving}`,
+      `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? this.#lastEarlyDeath, timeoutText)}${hint}; ${serving}`,
     )
   }
 }

@@ -58,7 +58,9 @@ export async function openListeners(
     handover?.claim(formatListenAddress(address), address.name)[0] ?? openListener(address, backlog)
   const activatedRequest = requests.find(({ addresses }) => addresses === activated)
   const adopted =
-    activatedRequest?.listeners.length === 0 ? adopt(activated, activation) : undefined
+    activatedRequest?.listeners.length === 0
+      ? adoptActivatedListeners(activated, activation)
+      : undefined
   activatedRequest?.listeners.push(...(adopted?.listeners ?? []))
   try {
     const unopened = requests.filter(({ listeners }) => listeners.length === 0)
@@ -88,7 +90,7 @@ export async function openListeners(
 }
 
 /** @throws ListenError, UsageError */
-function adopt(
+function adoptActivatedListeners(
   addresses: readonly ActivatedAddress[],
   activation: Attached | undefined,
 ): AdoptedListeners {

@@ -39,14 +39,14 @@ export interface ServerService {
 /** Creates a feature's hooks for a new server; undefined if the feature is not used. */
 export type Attach = (server: Preforker) => Attached | undefined
 
-const attachers: Attach[] = []
+const featureAttachers: Attach[] = []
 
 /**
  * Registers a function that is called for each new server before it starts. Features call this when
  * they are loaded.
  */
 export function attachToServers(attach: Attach): void {
-  attachers.push(attach)
+  featureAttachers.push(attach)
 }
 
 /**
@@ -72,7 +72,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   readonly lifecycle: ServerLifecycle
   /** Writes log lines and emits events, for features. @internal */
   readonly reporter: Reporter
-  readonly #reports = new ConnectionReports()
+  readonly #connectionReports = new ConnectionReports()
 
   /** Use `createPreforker` instead of this constructor. */
   constructor(options: Options) {
@@ -84,7 +84,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     this.reloads = new Reloads(this.lifecycle)
     this.closed = this.lifecycle.closed.promise
     try {
-      for (const attach of attachers) {
+      for (const attach of featureAttachers) {
         const part = attach(this)
         if (part !== undefined) this.lifecycle.attached.push(part)
       }
@@ -134,7 +134,9 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * if no kid came up; no process or file is then left behind.
    */
   start(): Promise<void> {
-    return this.lifecycle.start(createParentEvents(this.lifecycle, this.reloads, this.#reports))
+    return this.lifecycle.start(
+      createParentEvents(this.lifecycle, this.reloads, this.#connectionReports),
+    )
   }
 
   /**
@@ -310,7 +312,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     const { parent } = this.lifecycle
     if (parent === undefined) return []
     const { acceptTimeout } = this.options
-    const reports = await this.#reports.collect(
+    const reports = await this.#connectionReports.collect(
       parent,
       ({ detached }) => detached > 0,
       acceptTimeout,
@@ -325,7 +327,8 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   async connectionsOf(kid: number, timeoutMs: number): Promise<ConnectionReport | undefined> {
     const { parent } = this.lifecycle
     const reports =
-      parent && (await this.#reports.collect(parent, ({ number }) => number === kid, timeoutMs))
+      parent &&
+      (await this.#connectionReports.collect(parent, ({ number }) => number === kid, timeoutMs))
     return reports?.[0]
   }
 

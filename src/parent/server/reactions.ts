@@ -2,7 +2,7 @@
 
 import type { ReportedEffect } from '../../core/events.js'
 import { formatListenAddress } from '../../options/listen-address.js'
-import { Tally } from '../kids/tally.js'
+import { ThrottledCounter } from '../kids/tally.js'
 import type { ParentEvents } from '../loop/parent-events.js'
 import type { PublicEvent } from '../reporting/events.js'
 import {
@@ -28,8 +28,8 @@ interface ServerComponents {
   readonly reloads: Reloads
   readonly reports: ConnectionReports
   /** These connections are logged only as totals. */
-  readonly shed: Tally
-  readonly cut: Tally
+  readonly shed: ThrottledCounter
+  readonly cut: ThrottledCounter
 }
 
 /** The reaction to one type of notification. The members are applied in this order. */
@@ -188,14 +188,14 @@ export function createParentEvents(
   reports: ConnectionReports,
 ): ParentEvents {
   const { reporter, deaths, attached } = lifecycle
-  const shed = new Tally((shed) =>
+  const shed = new ThrottledCounter((shed) =>
     reporter.write([
       'warn',
       { shed },
       `shed ${formatConnections(shed)}, because every slot was taken`,
     ]),
   )
-  const cut = new Tally((cut) =>
+  const cut = new ThrottledCounter((cut) =>
     reporter.write(['info', { cut }, `limits have ended ${formatConnections(cut)}`]),
   )
   const components = { lifecycle, reloads, reports, shed, cut }

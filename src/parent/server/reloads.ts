@@ -38,9 +38,9 @@ export class Reloads {
   readonly changes = new ChangeQueue(() => this.#lifecycle.parent?.dispatch({ type: 'hurry' }))
   readonly #lifecycle: ServerLifecycle
   /** The result of the current or last reload. */
-  #result = new Deferred()
+  #reloadResult = new Deferred()
   /** The abort signal of that reload. */
-  #signal = new AbortController().signal
+  #reloadAbortSignal = new AbortController().signal
   /** The last kid of the release under test that has died. */
   #deadCanary: DeadKid | undefined
 
@@ -54,7 +54,8 @@ export class Reloads {
    */
   request(options: Options | undefined, mode: ReloadMode = {}): Promise<void> {
     validateReloadMode(mode)
-    const parent = options === undefined ? this.#runningParent() : this.#validate(options)
+    const parent =
+      options === undefined ? this.#runningParent() : this.#validateReloadOptions(options)
     return this.changes.enqueue('reload', async (signal) => {
       // Read the options only now, because an earlier reload may have changed them. Always copy
       // them: data that is loaded from files for these options must not replace that of the old
@@ -62,7 +63,7 @@ export class Reloads {
       if (options === undefined)
         await this.reloadNow(Object.freeze({ ...parent.options }), signal, mode)
       else
-        await this.#begin(
+        await this.#beginReload(
           parent,
           pinRelease(options),
           signal,
@@ -76,8 +77,8 @@ export class Reloads {
    * read at that point. Settles and throws like `request`.
    */
   reloadNow(options: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<void> {
-    const parent = this.#validate(options)
-    return this.#begin(
+    const parent = this.#validateReloadOptions(options)
+    return this.#beginReload(
       parent,
       pinRelease(options),
       signal,
@@ -91,7 +92,7 @@ export class Reloads {
     if (parent?.state.generations.canary === undefined) {
       throw new UsageError('nothing to promote: no canary is running')
     }
-    const result = this.#result
+    const result = this.#reloadResult
     parent.dispatch({ type: 'promote' })
     await result.promise
   }
@@ -129,7 +130,7 @@ export class Reloads {
   /** Reloads an earlier release unchanged, within the queued change that owns `signal`. */
   async restore(release: Release, signal: AbortSignal): Promise<void> {
     assertRestorable(release)
-    await this.#begin(this.#runningParent(), release, signal)
+    await this.#beginReload(this.#runningParent(), release, signal)
   }
 
   /** Reports a reload whose options are unreadable or invalid. */
@@ -142,7 +143,7 @@ export class Reloads {
   onReloaded(generation: number): void {
     this.#lifecycle.reporter.logger.info(`reloaded: generation ${generation} is serving`)
     this.#lifecycle.notifyReloadEnded(true)
-    this.#result.settle()
+    this.#reloadResult.settle()
   }
 
   /**
@@ -151,13 +152,13 @@ export class Reloads {
    */
   async onFailed(kid: number): Promise<void> {
     const { parent, options } = this.#lifecycle
-    const result = this.#result
+    const result = this.#reloadResult
     this.#lifecycle.notifyReloadEnded(false)
     const serving = describeServing(parent)
     // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
     if (!this.#lifecycle.deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last)
     await parent?.actions.outputFlushed
-    this.#fail(result, this.#lifecycle.deaths.createReloadError(kid, serving, options))
+    this.#failReload(result, this.#lifecycle.deaths.createReloadError(kid, serving, options))
   }
 
   /** Remembers a crashed canary kid. Call this while the kid's record still exists. */
@@ -174,8 +175,8 @@ export class Reloads {
    */
   async onCanaryFailed(failure: ReportedEffectOf<'canaryFailed'>): Promise<void> {
     const parent = this.#lifecycle.parent as Parent
-    const result = this.#result
-    const signal = this.#signal
+    const result = this.#reloadResult
+    const signal = this.#reloadAbortSignal
     const dead = this.#deadCanary
     const living = [...parent.state.kids.values()].find(
       ({ generation, slots }) => generation === failure.generation && slots > 0,
@@ -190,7 +191,7 @@ export class Reloads {
     const serving = failure.isSideBySide
       ? describeServing(parent)
       : await this.#undoSwitch(parent, signal)
-    this.#fail(result, new KidError(`reload failed: ${evidence}; ${serving}`))
+    this.#failReload(result, new KidError(`reload failed: ${evidence}; ${serving}`))
   }
 
   /**
@@ -221,10 +222,10 @@ export class Reloads {
     this.#lifecycle.notifyReloadEnded(parent?.state.generations.current === generation)
     reporter.logger.info({ generation }, reason)
     if (runState === 'running') reporter.emit('reloadFailed', { reason })
-    this.#result.settle(new CanaryAbortedError(reason))
+    this.#reloadResult.settle(new CanaryAbortedError(reason))
   }
 
-  #fail(result: Deferred, error: KidError): void {
+  #failReload(result: Deferred, error: KidError): void {
     this.#lifecycle.reporter.logger.error(error.message)
     this.#lifecycle.reporter.emit('reloadFailed', { reason: error.message })
     result.settle(error)
@@ -235,7 +236,7 @@ export class Reloads {
     const reason = new UsageError(why)
     this.#lifecycle.notifyReloadEnded(false)
     this.changes.cancelReloads(reason)
-    this.#result.settle(reason)
+    this.#reloadResult.settle(reason)
   }
 
   #runningParent(): Parent {
@@ -246,7 +247,7 @@ export class Reloads {
     return parent
   }
 
-  #validate(options: Options): Parent {
+  #validateReloadOptions(options: Options): Parent {
     const parent = this.#runningParent()
     for (const { name, from, to } of findUnreloadableChanges(
       'upgrade',
@@ -272,7 +273,7 @@ export class Reloads {
     return parent
   }
 
-  async #begin(
+  async #beginReload(
     parent: Parent,
     release: Release,
     signal: AbortSignal,
@@ -291,8 +292,8 @@ export class Reloads {
     this.#lifecycle.deaths.beginReload()
     // Set up the result first, because the reload may finish synchronously.
     const result = new Deferred()
-    this.#result = result
-    this.#signal = signal
+    this.#reloadResult = result
+    this.#reloadAbortSignal = signal
     this.#deadCanary = undefined
     parent.reload(release, check)
     // A change that was queued while the options were being read must not wait for a canary.

@@ -8,7 +8,11 @@ import { getKidState, type KidState } from '../../core/kids/kid-states.js'
 import { timeOverloaded } from '../../core/listeners/overload.js'
 import type { Phase } from '../../core/state.js'
 import { formatListenAddress } from '../../options/listen-address.js'
-import { type Backlog, type Listener, readBacklogStats } from '../../system/sockets/listeners.js'
+import {
+  type BacklogStats,
+  type Listener,
+  readBacklogStats,
+} from '../../system/sockets/listeners.js'
 import type { Parent } from '../loop/parent.js'
 import type { ReleaseStatus } from '../loop/releases.js'
 import type { KidLogInfo } from '../reporting/log-lines.js'
@@ -213,7 +217,7 @@ export function withActivityLabels(
 }
 
 /** Used for a closed listener, whose fd may already refer to another file. */
-const unknownBacklog: Backlog = { limit: undefined, overflows: undefined }
+const unknownBacklog: BacklogStats = { limit: undefined, overflows: undefined }
 
 const zeroStates = { pending: 0, idle: 0, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
 

@@ -27,7 +27,7 @@ export function openSafely(path: string, flags: number, description: string): nu
   const stats = fstatSync(fd)
   if (stats.isFile() && stats.nlink <= 1) return fd
   closeSync(fd)
-  const reason = stats.isFile() ? `it has ${stats.nlink} hard links` : reasons.ENXIO
+  const reason = stats.isFile() ? `it has ${stats.nlink} hard links` : messagesByErrno.ENXIO
   throw new UsageError(`${description} cannot be used: ${reason}`)
 }
 
@@ -48,7 +48,7 @@ export function checkSafely(path: string, description: string): void {
 }
 
 /** Messages for the most common errnos. */
-const reasons: Readonly<Record<string, string>> = {
+const messagesByErrno: Readonly<Record<string, string>> = {
   ELOOP: 'it is a symbolic link',
   // FreeBSD's errno for O_NOFOLLOW.
   EMLINK: 'it is a symbolic link',
@@ -65,5 +65,5 @@ const reasons: Readonly<Record<string, string>> = {
 /** Creates the error for a file that cannot be opened. */
 function cannotUseError(description: string, error: unknown): UsageError {
   const { code = 'unknown reason' } = error as NodeJS.ErrnoException
-  return new UsageError(`${description} cannot be used: ${reasons[code] ?? code}`)
+  return new UsageError(`${description} cannot be used: ${messagesByErrno[code] ?? code}`)
 }

@@ -5,7 +5,7 @@ import { accessSync, constants, statSync } from 'node:fs'
 export const isDirectoryMessage = 'is a directory'
 
 /** Messages for the most common errnos, phrased to follow the file name. */
-const reasons: Readonly<Record<string, string>> = {
+const messagesByErrno: Readonly<Record<string, string>> = {
   ENOENT: 'does not exist',
   ENOTDIR: 'does not exist',
   EACCES: 'cannot be read: permission denied',
@@ -15,7 +15,7 @@ const reasons: Readonly<Record<string, string>> = {
 
 /** The message for an errno, phrased to follow the file name. */
 export function describeReadError(code: string): string {
-  return reasons[code] ?? `cannot be read: ${code}`
+  return messagesByErrno[code] ?? `cannot be read: ${code}`
 }
 
 /**

@@ -9,7 +9,7 @@ const lookupTimeoutMs = 5_000
 const systemPath = '/usr/bin:/bin:/usr/sbin:/sbin:/run/current-system/sw/bin'
 
 /** Access to the system's user database. Tests substitute a fake. */
-export interface Accounts {
+export interface UserDatabase {
   /** The effective user and group of this process. */
   readonly uid: number
   readonly gid: number
@@ -26,7 +26,7 @@ export interface Accounts {
 export type Account = NonNullable<ReturnType<typeof parseAccount>>
 
 /** Finds a user by name or uid; undefined if there is none. */
-export function findUser(user: string | number, accounts: Accounts): Account | undefined {
+export function findUser(user: string | number, accounts: UserDatabase): Account | undefined {
   const local = parseAccount(findEntry(accounts.file('passwd'), user), true)
   if (local !== undefined || !isSafeLookupKey(user)) return local
   const key = String(user)
@@ -39,7 +39,7 @@ export function findUser(user: string | number, accounts: Accounts): Account | u
 }
 
 /** Finds a gid by group name; undefined if there is none. */
-export function findGroup(name: string, accounts: Accounts): number | undefined {
+export function findGroup(name: string, accounts: UserDatabase): number | undefined {
   const local = parseId(findEntry(accounts.file('group'), name)?.[2])
   if (local !== undefined || !isSafeLookupKey(name)) return local
   return parseId(accounts.ask('getent', 'group', name).trim().split(':')[2])
@@ -48,7 +48,7 @@ export function findGroup(name: string, accounts: Accounts): number | undefined 
 /** A user's supplementary groups. */
 export function supplementaryGroupsOf(
   { name, gid, isLocal }: Account,
-  accounts: Accounts,
+  accounts: UserDatabase,
 ): number[] {
   if (isLocal) {
     return parseEntries(accounts.file('group'))
@@ -77,7 +77,7 @@ export function parseId(text: string | undefined): number | undefined {
 }
 
 /** The real user database. */
-export function systemAccounts(): Accounts {
+export function systemAccounts(): UserDatabase {
   return {
     uid: process.geteuid?.() ?? -1,
     gid: process.getegid?.() ?? -1,

@@ -14,7 +14,7 @@ const schedstatPath = '/proc/self/schedstat'
 
 export class CpuWait {
   #fd: number | undefined
-  readonly #text = Buffer.alloc(64)
+  readonly #readBuffer = Buffer.alloc(64)
 
   /**
    * Total milliseconds that the main thread has spent in the run queue. Always 0 if unknown. Never
@@ -27,8 +27,8 @@ export class CpuWait {
     try {
       // The app may have closed the descriptor, and a connection may have its number now. A
       // positional read fails on a socket instead of consuming data.
-      const size = readSync(this.#fd, this.#text, 0, this.#text.length, 0)
-      const nanoseconds = Number(this.#text.toString('latin1', 0, size).split(' ')[1])
+      const size = readSync(this.#fd, this.#readBuffer, 0, this.#readBuffer.length, 0)
+      const nanoseconds = Number(this.#readBuffer.toString('latin1', 0, size).split(' ')[1])
       if (nanoseconds >= 0) return nanoseconds / 1e6
     } catch {
       // Fall through and stop using the file.

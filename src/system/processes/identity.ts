@@ -3,11 +3,11 @@
 import { throwUsageErrorIf, UsageError } from '../../common/errors.js'
 import type { Options } from '../../options/registry.js'
 import {
-  type Accounts,
   findGroup,
   findUser,
   supplementaryGroupsOf,
   systemAccounts,
+  type UserDatabase,
 } from './accounts.js'
 
 /** The user that kids run as. */
@@ -56,7 +56,7 @@ export function identityWarning(
 /** Like `identityOf`, but uncached and against the given database. */
 export function lookUpIdentity(
   { user, group }: IdentityOptions,
-  accounts: Accounts,
+  accounts: UserDatabase,
 ): Identity | undefined {
   const isRoot = accounts.uid === 0
   if (user === undefined) {
@@ -93,7 +93,7 @@ export function lookUpIdentity(
   return { ...userFields, gid, groups: [...new Set([gid, ...supplementary])], changes: true }
 }
 
-function refuseOtherGroup(group: string | number, accounts: Accounts): void {
+function refuseOtherGroup(group: string | number, accounts: UserDatabase): void {
   throwUsageErrorIf(
     resolveGid(group, accounts) !== accounts.gid,
     `group ${quote(group)} is not the group that preforkd runs as (gid ${accounts.gid}): only root can start kids in another group`,
@@ -104,7 +104,7 @@ function quote(value: string | number): string {
   return typeof value === 'number' ? String(value) : JSON.stringify(value)
 }
 
-function resolveGid(group: string | number, accounts: Accounts): number {
+function resolveGid(group: string | number, accounts: UserDatabase): number {
   const gid = typeof group === 'number' ? group : findGroup(group, accounts)
   if (gid !== undefined) return gid
   throw new UsageError(

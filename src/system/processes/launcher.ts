@@ -9,7 +9,7 @@ import { nativeFile } from '../native-files.js'
 import type { Identity } from './identity.js'
 
 /** How to start a program, apart from its environment. */
-export interface Launch {
+export interface LaunchSpec {
   /** How many descriptors the program keeps, counted from 0. All others are closed. */
   readonly descriptors: number
   /** Whether the next descriptor is the executable. */
@@ -87,7 +87,7 @@ export function launchEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 /** The launcher's arguments for a program, as src/native/launch.c parses them. */
 export function launchArguments(
-  { descriptors, isOpen, umask, chdir, reads, identity, seccomp }: Launch,
+  { descriptors, isOpen, umask, chdir, reads, identity, seccomp }: LaunchSpec,
   program: string,
   args: readonly string[],
 ): string[] {

@@ -9,7 +9,7 @@ const tickMs = 10
 /** Node.js starts its own dozen threads first. A kid with thousands must not stall the parent. */
 const maxThreads = 32
 
-export type Stat = NonNullable<ReturnType<typeof readProcessStat>>
+export type ProcessStat = NonNullable<ReturnType<typeof readProcessStat>>
 
 /** Converts the memory pages in which /proc counts to bytes. */
 export function pagesToBytes(pages: number): number {

@@ -141,14 +141,14 @@ export function backlogLength(listener: Listener): number {
 
 /** SO_MEMINFO is nine 32-bit values, of which the last is SK_MEMINFO_DROPS. */
 const memInfo = new Uint32Array(9)
-const bytes = new Uint8Array(memInfo.buffer)
+const memInfoBytes = new Uint8Array(memInfo.buffer)
 
-export type Backlog = ReturnType<typeof readBacklogStats>
+export type BacklogStats = ReturnType<typeof readBacklogStats>
 
 /** A listener's backlog capacity and overflow count, for the status. Linux only. Never throws. */
 export function readBacklogStats({ fd, depthKnown }: Listener) {
   const limit = depthKnown ? binding.queueLimit(fd) : -1
-  const length = depthKnown ? binding.readOption(fd, 'SO_MEMINFO', bytes) : -1
+  const length = depthKnown ? binding.readOption(fd, 'SO_MEMINFO', memInfoBytes) : -1
   return {
     /** The backlog's capacity; undefined if unknown. */
     limit: limit < 0 ? undefined : limit,
@@ -156,6 +156,6 @@ export function readBacklogStats({ fd, depthKnown }: Listener) {
      * Connection attempts that the kernel dropped because the backlog was full or memory was short.
      * A client retries after a second, and may be counted again. Undefined if unknown.
      */
-    overflows: length === bytes.length ? memInfo[8] : undefined,
+    overflows: length === memInfoBytes.length ? memInfo[8] : undefined,
   }
 }

@@ -122,7 +122,7 @@ function bindWithMode(fd: number, { path, mode }: UnixAddress): number {
 type Owner = NonNullable<ReturnType<typeof resolveOwner>>
 
 /** Tells chown to keep the owner or group. */
-const unchanged = -1
+const keepOwnerId = -1
 
 /** The owner given in the address, or undefined. Resolved before anything is opened. */
 function resolveOwner(address: UnixAddress) {
@@ -130,8 +130,8 @@ function resolveOwner(address: UnixAddress) {
   if (user === undefined && group === undefined) return undefined
   const accounts = systemAccounts()
   // A numeric id need not exist in the user database.
-  const uid = user === undefined ? unchanged : (parseId(user) ?? findUser(user, accounts)?.uid)
-  const gid = group === undefined ? unchanged : (parseId(group) ?? findGroup(group, accounts))
+  const uid = user === undefined ? keepOwnerId : (parseId(user) ?? findUser(user, accounts)?.uid)
+  const gid = group === undefined ? keepOwnerId : (parseId(group) ?? findGroup(group, accounts))
   const throwUnknown = (kind: string, name: string | undefined) => {
     const formatted = formatListenAddress(address)
     throw new UsageError(

@@ -55,7 +55,7 @@ export async function openListeners(
 }
 
 /** Whether a listener already receives the connections to a loopback address. */
-function covers({ address }: Listener, { host, port }: TcpAddress): boolean {
+function coversLoopbackAddress({ address }: Listener, { host, port }: TcpAddress): boolean {
   if (address.kind !== 'tcp' || address.port !== port) return false
   if (address.host === '::') return host === '::1' || !isIPv6Only(address)
   return address.host === host || (address.host === '0.0.0.0' && host === '127.0.0.1')
@@ -74,7 +74,7 @@ async function openLoopback(
   const listeners: Listener[] = []
   let { port } = address
   for (const loopback of expandLoopback(address)) {
-    if (others.some((other) => covers(other, loopback))) continue
+    if (others.some((other) => coversLoopbackAddress(other, loopback))) continue
     try {
       const listener = await open({ ...loopback, port }, backlog)
       port = (listener.address as TcpAddress).port

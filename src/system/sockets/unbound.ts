@@ -39,25 +39,27 @@ export function maxSharedListeners(family: Family, limit = descriptorLimit()): n
 }
 
 export class UnboundSockets implements SocketSource {
-  #free: readonly UnboundSocket[]
+  #freeSockets: readonly UnboundSocket[]
 
   /** Sockets that cannot be opened are left out. */
   constructor() {
     const families = ([6, 4, 1] as const).flatMap((family) =>
       new Array<Family>(maxSharedListeners(family)).fill(family),
     )
-    this.#free = families
+    this.#freeSockets = families
       .map((family, id) => ({ id, family, fd: binding.socket(family) }))
       .filter(({ fd }) => fd >= 0)
   }
 
   /** The sockets that a new kid inherits. */
   get free(): readonly UnboundSocket[] {
-    return this.#free
+    return this.#freeSockets
   }
 
   open(family: Family): number {
-    return this.#free.find((socket) => socket.family === family)?.fd ?? negatedErrno('ENOBUFS')
+    return (
+      this.#freeSockets.find((socket) => socket.family === family)?.fd ?? negatedErrno('ENOBUFS')
+    )
   }
 
   drop(fd: number): void {
@@ -74,13 +76,13 @@ export class UnboundSockets implements SocketSource {
    * pool.
    */
   take(fd: number): number | undefined {
-    const taken = this.#free.find((socket) => socket.fd === fd)
-    this.#free = this.#free.filter((socket) => socket !== taken)
+    const taken = this.#freeSockets.find((socket) => socket.fd === fd)
+    this.#freeSockets = this.#freeSockets.filter((socket) => socket !== taken)
     return taken?.id
   }
 
   close(): void {
-    for (const { fd } of this.#free) close(fd)
-    this.#free = []
+    for (const { fd } of this.#freeSockets) close(fd)
+    this.#freeSockets = []
   }
 }

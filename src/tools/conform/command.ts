@@ -13,12 +13,12 @@ import { checkOption, parseOptions } from '../../options/parse.js'
 import type { Options } from '../../options/registry.js'
 import { decodeEscapes } from '../../options/rows/accepting.js'
 import { conformDefaults } from './flags.js'
-import { caseTitles, conform, type Limits, type Result } from './run.js'
+import { type CaseResult, caseTitles, type HarnessSettings, runConformanceCases } from './run.js'
 
 /** The parsed command line: which cases to run, and how. */
 interface ConformSettings {
   readonly options: Options
-  readonly limits: Limits
+  readonly limits: HarnessSettings
   /** Only cases whose title contains this text are run. Empty to run all cases. */
   readonly only: string
 }
@@ -29,7 +29,7 @@ export async function runConform(flagValues: OptionTexts): Promise<number> {
   const counts = { ok: 0, FAIL: 0, skip: 0 }
   // EPIPE: the reader has closed the pipe, as `head` does. The kids exit with this process.
   process.stdout.once('error', () => process.exit(exitCodes.failed))
-  for await (const result of conform(options, limits, only)) {
+  for await (const result of runConformanceCases(options, limits, only)) {
     counts[result.outcome]++
     process.stdout.write(formatResult(result))
   }
@@ -41,7 +41,7 @@ export async function runConform(flagValues: OptionTexts): Promise<number> {
 }
 
 /** Formats the result of one case, followed by the kid's output if the case failed. */
-function formatResult({ title, outcome, remark, output }: Result): string {
+function formatResult({ title, outcome, remark, output }: CaseResult): string {
   const first = `${outcome.padEnd(4)} ${title}`
   const suffix = remark === undefined ? '' : outcome === 'ok' ? ` (${remark})` : `: ${remark}`
   return [first + suffix, ...output.map((line) => `     the kid wrote: ${line}`), ''].join('\n')

@@ -11,8 +11,8 @@ import type { Status } from '../../protocol/statuses.js'
  * counted together, and each order may claim as many of them as it has parked.
  */
 export class EndedConnections {
-  readonly #ended = new Map<number, number>()
-  readonly #parked = new Map<number, number>()
+  readonly #endedCountByOrder = new Map<number, number>()
+  readonly #parkedCountByOrder = new Map<number, number>()
   #endedParked = 0
 
   /** Updates the counts from a status line. */
@@ -22,13 +22,13 @@ export class EndedConnections {
       case 'cut':
       case 'skip':
         if (status.seq === PARKED_SEQ) this.#endedParked += status.count
-        else addCount(this.#ended, status.seq, status.count)
+        else addCount(this.#endedCountByOrder, status.seq, status.count)
         return
       case 'park':
-        addCount(this.#parked, status.seq, status.count)
+        addCount(this.#parkedCountByOrder, status.seq, status.count)
         return
       case 'resume':
-        addCount(this.#parked, status.seq, -status.count)
+        addCount(this.#parkedCountByOrder, status.seq, -status.count)
         return
       default:
         // biome-ignore format: none of these ends a connection
@@ -42,12 +42,12 @@ export class EndedConnections {
    * ended while parked, so that no other order counts them.
    */
   haveAllEnded(seq: number, count: number): boolean {
-    const missing = count - (this.#ended.get(seq) ?? 0)
-    const fromParked = Math.min(this.#endedParked, this.#parked.get(seq) ?? 0)
+    const missing = count - (this.#endedCountByOrder.get(seq) ?? 0)
+    const fromParked = Math.min(this.#endedParked, this.#parkedCountByOrder.get(seq) ?? 0)
     if (missing > fromParked || missing < 0) return false
     this.#endedParked -= missing
-    addCount(this.#parked, seq, -missing)
-    addCount(this.#ended, seq, missing)
+    addCount(this.#parkedCountByOrder, seq, -missing)
+    addCount(this.#endedCountByOrder, seq, missing)
     return true
   }
 }

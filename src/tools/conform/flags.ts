@@ -14,7 +14,7 @@ export const conformDefaults = {
   doneTimeout: '5s',
 } as const
 
-export const conform: Subcommand = {
+export const conformSubcommand: Subcommand = {
   names: ['conform'],
   create: (run) => [
     conformCommand((flagValues) => {

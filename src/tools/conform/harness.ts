@@ -13,7 +13,7 @@ import { Client } from './client.js'
 import { ConformanceFailure, describeExit, KidUnderTest } from './kid-under-test.js'
 
 /** The timeout of each step in milliseconds, and the request that clients send. */
-export interface Limits {
+export interface HarnessSettings {
   readonly ready: number
   readonly accept: number
   /** From a client's last byte until its connection ends, or from `leave` until the kid exits. */
@@ -42,7 +42,7 @@ interface ListenerQueue {
 
 export class Harness {
   readonly kid: KidUnderTest
-  readonly limits: Limits
+  readonly limits: HarnessSettings
   readonly #queues: readonly ListenerQueue[]
   readonly #clients: Client[] = []
   /** Whether this process still has its own copies of the listeners open. */
@@ -53,7 +53,7 @@ export class Harness {
    * Opens listeners on loopback and spawns a kid with this number. Throws ListenError or
    * SystemError.
    */
-  static async begin(options: Options, number: number, limits: Limits): Promise<Harness> {
+  static async begin(options: Options, number: number, limits: HarnessSettings): Promise<Harness> {
     const listeners: Listener[] = []
     try {
       for (let i = 0; i < listenerCount; i++) {
@@ -67,7 +67,7 @@ export class Harness {
     }
   }
 
-  private constructor(kid: KidUnderTest, listeners: readonly Listener[], limits: Limits) {
+  private constructor(kid: KidUnderTest, listeners: readonly Listener[], limits: HarnessSettings) {
     this.kid = kid
     this.limits = limits
     this.#queues = listeners.map((listener) => ({ listener, queue: [] }))

@@ -40,10 +40,10 @@ export class KidUnderTest {
   readonly ended = new EndedConnections()
   readonly #process: KidProcess
   readonly #checker: ProtocolChecker
-  readonly #output: string[] = []
+  readonly #recentOutputLines: string[] = []
   readonly #watchers = new Set<() => void>()
   #statusLines: string[] = []
-  #violation: string | undefined
+  #protocolViolation: string | undefined
   /** Set when a write to the command pipe fails: the kid has closed it or let it fill up. */
   #commandPipeProblem: string | undefined
   #statusPipeClosed = false
@@ -73,8 +73,8 @@ export class KidUnderTest {
           this.notifyWatchers()
         },
         output: ({ text }) => {
-          this.#output.push(text)
-          if (this.#output.length > maxLinesShown) this.#output.shift()
+          this.#recentOutputLines.push(text)
+          if (this.#recentOutputLines.length > maxLinesShown) this.#recentOutputLines.shift()
         },
       },
     )
@@ -114,7 +114,7 @@ export class KidUnderTest {
 
   /** The last lines of the kid's stdout and stderr. Complete only after `dispose`. */
   get output(): readonly string[] {
-    return this.#output
+    return this.#recentOutputLines
   }
 
   /**
@@ -192,7 +192,7 @@ export class KidUnderTest {
     { mayEnd = false, hint = '' } = {},
   ): Promise<T> {
     const find = () => {
-      if (this.#violation !== undefined) throw this.#createFailure(expected)
+      if (this.#protocolViolation !== undefined) throw this.#createFailure(expected)
       const found = poll()
       if (found === undefined && this.end !== undefined && !mayEnd)
         throw this.#createFailure(expected)
@@ -234,7 +234,10 @@ export class KidUnderTest {
    */
   assertHealthy(): void {
     this.drainStatusPipe()
-    if (this.#violation !== undefined || (this.end !== undefined && !this.announcedLeaving)) {
+    if (
+      this.#protocolViolation !== undefined ||
+      (this.end !== undefined && !this.announcedLeaving)
+    ) {
       throw this.#createFailure('it to keep running')
     }
   }
@@ -269,7 +272,7 @@ export class KidUnderTest {
   }
 
   #onViolation(detail: string): void {
-    this.#violation ??= detail
+    this.#protocolViolation ??= detail
     this.notifyWatchers()
   }
 
@@ -277,7 +280,9 @@ export class KidUnderTest {
     const lines = this.#statusLines.slice(-maxLinesShown).map((line) => `"${line}"`)
     if (lines.length < this.#statusLines.length) lines.unshift('...')
     const violation =
-      this.#violation === undefined ? '' : `violated the protocol: ${this.#violation}`
+      this.#protocolViolation === undefined
+        ? ''
+        : `violated the protocol: ${this.#protocolViolation}`
     const received =
       lines.length > 0 ? `sent ${lines.join(', ')}` : violation === '' && 'sent nothing'
     const ended =

@@ -26,7 +26,7 @@ export class ProtocolChecker {
 
   constructor(settings: CoreSettings) {
     this.state = newState(settings)
-    this.#kid = addKid(this.#step())
+    this.#kid = addKid(this.#createStep())
   }
 
   /** The number of connections that the kid can serve at once; 0 until it is up. */
@@ -60,7 +60,7 @@ export class ProtocolChecker {
   /** Records a normal or standing order. The test case chooses its sequence number. */
   recordOrder(seq: number, listener: ListenerNumber, count: number, standing = false): void {
     this.state.numbers.nextSeq = seq
-    giveOrder(this.#step(), this.#kid, listener, count, standing ? 'standing' : 'plain')
+    giveOrder(this.#createStep(), this.#kid, listener, count, standing ? 'standing' : 'plain')
   }
 
   /** Records that the kid was asked for a report on its detached connections. */
@@ -77,22 +77,22 @@ export class ProtocolChecker {
   }
 
   recordPing(): void {
-    ping(this.#step(), this.#kid)
+    ping(this.#createStep(), this.#kid)
   }
 
   /** Records that the kid was sent `leave`. */
   recordLeave(): void {
-    drainKid(this.#step(), this.#kid)
+    drainKid(this.#createStep(), this.#kid)
   }
 
   /** Applies a status line. Returns a description of the protocol violation, if there is one. */
   checkStatus(status: Status): string | undefined {
-    const violation = onStatus(this.#step(), this.#kid, status)
+    const violation = onStatus(this.#createStep(), this.#kid, status)
     if (status.type === 'pong') this.#kid.ping = undefined
     return violation
   }
 
-  #step(): Step {
+  #createStep(): Step {
     return newStep(this.state, now)
   }
 }

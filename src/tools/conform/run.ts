@@ -7,13 +7,13 @@ import type { Options } from '../../options/registry.js'
 import { environmentNames } from '../../protocol/limits.js'
 import type { Case } from './case.js'
 import { cases } from './cases.js'
-import { Harness, type Limits } from './harness.js'
+import { Harness, type HarnessSettings } from './harness.js'
 import { ConformanceFailure } from './kid-under-test.js'
 
-export type { Limits } from './harness.js'
+export type { HarnessSettings } from './harness.js'
 
 /** The result of a case. */
-export interface Result {
+export interface CaseResult {
   readonly title: string
   readonly outcome: 'ok' | 'FAIL' | 'skip'
   /** For a failure, the expected and the actual behavior. Otherwise an optional remark. */
@@ -34,11 +34,11 @@ export const caseTitles: readonly string[] = cases.map(({ title }) => title)
  *
  * Throws ListenError or SystemError for failures of the system, as opposed to the kid.
  */
-export async function* conform(
+export async function* runConformanceCases(
   options: Options,
-  limits: Limits,
+  limits: HarnessSettings,
   only = '',
-): AsyncGenerator<Result> {
+): AsyncGenerator<CaseResult> {
   let harness: Harness | undefined
   let number = 0
   try {
@@ -74,7 +74,7 @@ export async function* conform(
 async function runCase(
   testCase: Case,
   harness: Harness,
-): Promise<Pick<Result, 'outcome' | 'remark'>> {
+): Promise<Pick<CaseResult, 'outcome' | 'remark'>> {
   try {
     if (testCase.start === undefined) {
       await harness.ready()

@@ -98,14 +98,14 @@ function appendLine(file: string, line: ResultLine): void {
 /** Shows progress on stderr: one updating line on a TTY, otherwise a new line periodically. */
 class ProgressLine {
   #lastShownAt = Number.NEGATIVE_INFINITY
-  #written = false
+  #hasWrittenProgress = false
 
   show({ unit, done, total, remainingMs }: Progress): void {
     const { strategy, kids, round } = unit
     const text = `${done} of ${total} done, ${formatTimeLeft(remainingMs)} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
     if (process.stderr.isTTY) {
       process.stderr.write(`\r\x1b[K${text}`)
-      this.#written = true
+      this.#hasWrittenProgress = true
     } else if (performance.now() - this.#lastShownAt > progressIntervalMs) {
       this.#lastShownAt = performance.now()
       process.stderr.write(`${text}\n`)
@@ -113,7 +113,7 @@ class ProgressLine {
   }
 
   end(): void {
-    if (this.#written) process.stderr.write('\r\x1b[K')
+    if (this.#hasWrittenProgress) process.stderr.write('\r\x1b[K')
   }
 }
 

@@ -7,7 +7,7 @@ import { readOrEmpty } from '../../system/processes/proc.js'
 import { threadIds } from './lab/processes.js'
 
 /** Scheduling cost of processes, either cumulative or between two readings. */
-export interface Cost {
+export interface SchedulingCost {
   /**
    * Voluntary context switches. They include wakeups after which the process went back to sleep
    * without leaving the kernel.
@@ -21,17 +21,17 @@ export interface Cost {
   readonly delayNs: number | null
 }
 
-export const zeroCost: Cost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
+export const zeroCost: SchedulingCost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
 
 /** Sums the cost of the main threads, or all threads, of processes. Exited processes count as 0. */
-export function totalCost(pids: readonly number[], threads: 'main' | 'all'): Cost {
+export function totalCost(pids: readonly number[], threads: 'main' | 'all'): SchedulingCost {
   const paths = pids.flatMap((pid) => (threads === 'main' ? [`/proc/${pid}`] : taskPaths(pid)))
-  return paths.map(costOfTask).reduce((sum, cost) => combine(sum, cost, 1), zeroCost)
+  return paths.map(costOfTask).reduce((sum, cost) => addOrSubtractCosts(sum, cost, 1), zeroCost)
 }
 
 /** The cost between two readings. */
-export function costBetween(before: Cost, after: Cost): Cost {
-  return combine(after, before, -1)
+export function costBetween(before: SchedulingCost, after: SchedulingCost): SchedulingCost {
+  return addOrSubtractCosts(after, before, -1)
 }
 
 /** The number of voluntary context switches of a process's main thread. */
@@ -63,7 +63,7 @@ export function busySeconds(): number {
   return ticks.reduce<number>((sum, value) => sum + (value ?? 0), 0) / 100
 }
 
-function costOfTask(path: string): Cost {
+function costOfTask(path: string): SchedulingCost {
   const status = readOrEmpty(`${path}/status`)
   const [cpu, delay] = readOrEmpty(`${path}/schedstat`).split(' ')
   const known = delay !== undefined || status === ''
@@ -75,7 +75,7 @@ function costOfTask(path: string): Cost {
   }
 }
 
-function combine(a: Cost, b: Cost, sign: 1 | -1): Cost {
+function addOrSubtractCosts(a: SchedulingCost, b: SchedulingCost, sign: 1 | -1): SchedulingCost {
   const combineNullable = (x: number | null, y: number | null) =>
     x === null || y === null ? null : x + sign * y
   return {

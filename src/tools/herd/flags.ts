@@ -15,7 +15,7 @@ import { createViewCommands } from './view-flags.js'
 /** The raw flag values from the command line. */
 export type HerdFlags = LabFlags & { readonly out?: string }
 
-export const herd: Subcommand = {
+export const herdSubcommand: Subcommand = {
   names: ['herd'],
   create: (run) => {
     const herd = herdCommand((request) =>

@@ -56,31 +56,31 @@ export async function startHerd(
 
 class HerdBuilder {
   readonly #strategy: StrategyName
-  readonly #kids: number
-  readonly #memory = createCounters()
+  readonly #kidCount: number
+  readonly #sharedCounters = createCounters()
   readonly #processes: LabProcess[] = []
-  readonly #listeners: number[] = []
+  readonly #listenerFds: number[] = []
   /** File descriptors that are passed to the children and closed here once they are spawned. */
   readonly #childFds: number[] = []
   #parent: LabProcess | undefined
   #port = 0
-  #stopped: Promise<void> | undefined
+  #stopPromise: Promise<void> | undefined
 
   constructor(strategy: StrategyName, kids: number) {
     this.#strategy = strategy
-    this.#kids = kids
+    this.#kidCount = kids
   }
 
   start(): void {
     switch (this.#strategy) {
       case 'accept':
       case 'flock':
-        this.#startKids(() => [this.#listen({ blocking: true })])
+        this.#startKids(() => [this.#getSharedListener({ blocking: true })])
         break
       case 'poll':
       case 'epoll':
       case 'epollexclusive':
-        this.#startKids(() => [this.#listen({ blocking: false })])
+        this.#startKids(() => [this.#getSharedListener({ blocking: false })])
         break
       case 'reuseport':
         this.#startKids(() => [this.#listenWithReusePort()])
@@ -96,8 +96,8 @@ class HerdBuilder {
       case 'cluster-none':
         this.#parent = this.#launch(
           'herd/lab-cluster.js',
-          [this.#strategy, `${this.#kids}`],
-          [this.#listen({ blocking: false })],
+          [this.#strategy, `${this.#kidCount}`],
+          [this.#getSharedListener({ blocking: false })],
         )
         break
       case 'cluster-reuseport':
@@ -108,17 +108,17 @@ class HerdBuilder {
   }
 
   #launch(file: string, args: readonly string[], fds: readonly number[]): LabProcess {
-    const launched = new LabProcess(file, args, fds, { HERD_MEMORY: this.#memory.path })
+    const launched = new LabProcess(file, args, fds, { HERD_MEMORY: this.#sharedCounters.path })
     this.#processes.push(launched)
     return launched
   }
 
   /** Returns the listener that all kids share, and opens it on first use. */
-  #listen({ blocking }: { blocking: boolean }): number {
-    const [first] = this.#listeners
+  #getSharedListener({ blocking }: { blocking: boolean }): number {
+    const [first] = this.#listenerFds
     if (first !== undefined) return first
     const { fd, port } = listenOnLoopback(0, backlog, { reusePort: false })
-    this.#listeners.push(fd)
+    this.#listenerFds.push(fd)
     this.#port = port
     setNonBlocking(fd, !blocking)
     return fd
@@ -127,31 +127,31 @@ class HerdBuilder {
   /** Opens another SO_REUSEPORT listener on the same port. */
   #listenWithReusePort(): number {
     const { fd, port } = listenOnLoopback(this.#port, backlog, { reusePort: true })
-    this.#listeners.push(fd)
+    this.#listenerFds.push(fd)
     this.#port = port
     setNonBlocking(fd, false)
     return fd
   }
 
   #startKids(descriptors: (kid: number) => number[]): void {
-    for (let kid = 0; kid < this.#kids; kid++) {
+    for (let kid = 0; kid < this.#kidCount; kid++) {
       this.#launch(
         'herd/lab-kid.js',
-        [this.#strategy, this.#memory.path, `${kid}`],
+        [this.#strategy, this.#sharedCounters.path, `${kid}`],
         descriptors(kid),
       )
     }
   }
 
   #startWithLabParent(): void {
-    const listener = this.#listen({ blocking: false })
+    const listener = this.#getSharedListener({ blocking: false })
     const openChildPipe = () => {
       const pipe = openPipe()
       this.#childFds.push(pipe.readFd, pipe.writeFd)
       return pipe
     }
     const statuses = openChildPipe()
-    const commands = Array.from({ length: this.#kids }, openChildPipe)
+    const commands = Array.from({ length: this.#kidCount }, openChildPipe)
     this.#startKids((kid) => [listener, commands[kid]?.readFd as number, statuses.writeFd])
     this.#parent = this.#launch(
       'herd/lab-parent.js',
@@ -163,8 +163,8 @@ class HerdBuilder {
   #startPreforkd(): void {
     const handler = builtFile('herd/lab-handler.js')
     const flags = ['--no-config', '--handler', handler, '--listen', 'fd:3', '--log-level', 'warn']
-    const args = [...flags, '--kids', `${this.#kids}`]
-    this.#parent = this.#launch('cli/main.js', args, [this.#listen({ blocking: false })])
+    const args = [...flags, '--kids', `${this.#kidCount}`]
+    this.#parent = this.#launch('cli/main.js', args, [this.#getSharedListener({ blocking: false })])
   }
 
   #startClusterWithPort(): void {
@@ -173,19 +173,19 @@ class HerdBuilder {
     this.#port = port
     this.#parent = this.#launch(
       'herd/lab-cluster.js',
-      [this.#strategy, `${this.#kids}`, `${port}`],
+      [this.#strategy, `${this.#kidCount}`, `${port}`],
       [fd],
     )
   }
 
   async ready(signal: AbortSignal): Promise<void> {
     const deadline = performance.now() + herdTimeoutMs
-    const { counts } = this.#memory
-    while (counts.countReady(this.#kids) < this.#kids) {
+    const { counts } = this.#sharedCounters
+    while (counts.countReady(this.#kidCount) < this.#kidCount) {
       signal.throwIfAborted()
-      this.#check()
+      this.#checkProcesses()
       if (performance.now() > deadline) {
-        const message = `only ${counts.countReady(this.#kids)} of ${this.#kids} kids of ${this.#strategy} were ready after ${herdTimeoutMs / 1000} s`
+        const message = `only ${counts.countReady(this.#kidCount)} of ${this.#kidCount} kids of ${this.#strategy} were ready after ${herdTimeoutMs / 1000} s`
         throw new KidError(message)
       }
       await pause(pollIntervalMs)
@@ -194,34 +194,34 @@ class HerdBuilder {
 
   /** The pids of all kids that have started. */
   #pids(): number[] {
-    const { counts } = this.#memory
-    const all = Array.from({ length: this.#kids }, (_, kid) => counts.get(kid, 'pid'))
+    const { counts } = this.#sharedCounters
+    const all = Array.from({ length: this.#kidCount }, (_, kid) => counts.get(kid, 'pid'))
     return all.filter((pid) => pid !== 0)
   }
 
-  #check(): void {
+  #checkProcesses(): void {
     for (const child of this.#processes) child.check()
   }
 
   herd(): Herd {
     return {
       port: this.#port,
-      counts: this.#memory.counts,
+      counts: this.#sharedCounters.counts,
       kidPids: this.#pids(),
       parentPid: this.#parent?.pid,
       depth: () =>
-        this.#listeners.length === 0
+        this.#listenerFds.length === 0
           ? undefined
-          : this.#listeners.reduce((sum, fd) => sum + Math.max(0, queueDepth(fd)), 0),
-      check: () => this.#check(),
+          : this.#listenerFds.reduce((sum, fd) => sum + Math.max(0, queueDepth(fd)), 0),
+      check: () => this.#checkProcesses(),
       stop: () => this.stop(),
     }
   }
 
   /** Stops every process and resolves when the last has exited. Idempotent. */
   stop(): Promise<void> {
-    this.#stopped ??= this.#stop()
-    return this.#stopped
+    this.#stopPromise ??= this.#stop()
+    return this.#stopPromise
   }
 
   async #stop(): Promise<void> {
@@ -238,8 +238,8 @@ class HerdBuilder {
     // channel closes.
     const deadline = performance.now() + herdTimeoutMs
     while (this.#pids().some(isRunning) && performance.now() < deadline) await pause(pollIntervalMs)
-    for (const fd of [...this.#childFds.splice(0), ...this.#listeners.splice(0)]) close(fd)
-    this.#memory.close()
+    for (const fd of [...this.#childFds.splice(0), ...this.#listenerFds.splice(0)]) close(fd)
+    this.#sharedCounters.close()
   }
 }
 

@@ -5,7 +5,7 @@ import { startHerd } from './herd-processes.js'
 import { ClientProcess, LoadClientError } from './lab/client-process.js'
 import { describeRun, whyUnavailable } from './machine.js'
 import { measure, warmUpServer } from './measure.js'
-import { estimateRemainingMs, planUnits, type Unit } from './plan.js'
+import { estimateRemainingMs, type MeasurementUnit, planUnits } from './plan.js'
 import type { ResultLine, RunLine } from './results.js'
 import { type StrategyName, strategyByName } from './strategies.js'
 import { recordTimeline } from './timeline.js'
@@ -15,7 +15,7 @@ const quickRunLimitMs = 52_000
 
 /** The progress of a run. */
 export interface Progress {
-  readonly unit: Unit
+  readonly unit: MeasurementUnit
   readonly done: number
   readonly total: number
   /** The estimated remaining time. */
@@ -50,7 +50,7 @@ export async function runLab(
     callbacks.line({ type: 'unavailable', strategy, reason })
   const client = new ClientProcess()
   try {
-    await new Run({ ...options, strategies }, callbacks, client, signal).measureAll()
+    await new LabRun({ ...options, strategies }, callbacks, client, signal).measureAll()
   } catch (error) {
     if (!signal.aborted) throw error
   } finally {
@@ -58,15 +58,15 @@ export async function runLab(
   }
 }
 
-class Run {
+class LabRun {
   readonly #options: RunLine['options']
   readonly #callbacks: LabCallbacks
   readonly #client: ClientProcess
   readonly #signal: AbortSignal
   readonly #timelinesRecorded = new Set<StrategyName>()
-  readonly #failed = new Set<StrategyName>()
+  readonly #failedStrategies = new Set<StrategyName>()
   readonly #startedAt = performance.now()
-  #order = 0
+  #measurementNumber = 0
 
   constructor(
     options: RunLine['options'],
@@ -84,9 +84,9 @@ class Run {
     const units = planUnits(this.#options)
     const { seconds, quick } = this.#options
     for (const [i, unit] of units.entries()) {
-      if (this.#failed.has(unit.strategy)) continue
+      if (this.#failedStrategies.has(unit.strategy)) continue
       const elapsed = performance.now() - this.#startedAt
-      const estimateMs = (remaining: readonly Unit[]) =>
+      const estimateMs = (remaining: readonly MeasurementUnit[]) =>
         estimateRemainingMs(units.slice(0, i), remaining, seconds, elapsed)
       if (quick && elapsed + estimateMs([unit]) > quickRunLimitMs) return
       const remainingMs = estimateMs(units.slice(i))
@@ -95,7 +95,7 @@ class Run {
     }
   }
 
-  async #measure(unit: Unit): Promise<void> {
+  async #measure(unit: MeasurementUnit): Promise<void> {
     try {
       await this.#measureOrThrow(unit)
     } catch (error) {
@@ -106,27 +106,27 @@ class Run {
       )
         throw error
       const { strategy } = unit
-      this.#failed.add(strategy)
+      this.#failedStrategies.add(strategy)
       const cause = typeof error.cause === 'string' ? error.cause : ''
       const reason = cause === '' ? reasonOf(error) : `${reasonOf(error)}: ${cause}`
       this.#callbacks.line({ type: 'unavailable', strategy, reason })
     }
   }
 
-  async #measureOrThrow({ strategy, kids, round, shapes }: Unit): Promise<void> {
+  async #measureOrThrow({ strategy, kids, round, shapes }: MeasurementUnit): Promise<void> {
     const { seconds, clients, rate, seed } = this.#options
     const herd = await startHerd(strategy, kids, this.#signal)
     try {
       if (strategyByName(strategy).kind === 'server')
         await warmUpServer(herd, this.#client, this.#options, this.#signal)
       for (const shape of shapes) {
-        this.#order++
+        this.#measurementNumber++
         const measurement = {
           strategy,
           shape,
           kids,
           round,
-          order: this.#order,
+          order: this.#measurementNumber,
           seconds,
           clients,
           rate,

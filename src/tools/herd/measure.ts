@@ -6,9 +6,9 @@ import { availableParallelism } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   busySeconds,
-  type Cost,
   costBetween,
   readListenDrops,
+  type SchedulingCost,
   totalCost,
   zeroCost,
 } from './counters.js'
@@ -52,9 +52,9 @@ const queueSampleIntervalMs = 10
 const clientSaturationThreshold = 0.9
 
 /** A snapshot of all counters, taken before and after a load. */
-interface Snapshot {
-  readonly kids: Cost
-  readonly parent: Cost
+interface CounterSnapshot {
+  readonly kids: SchedulingCost
+  readonly parent: SchedulingCost
   readonly accepted: readonly number[]
   readonly empty: number
   readonly waits: number
@@ -153,15 +153,15 @@ export async function warmUpServer(
   )
 }
 
-function takeSnapshot(herd: Herd, threads: 'main' | 'all'): Snapshot {
+function takeSnapshot(herd: Herd, threads: 'main' | 'all'): CounterSnapshot {
   const { kidPids, parentPid, counts } = herd
   const kids = kidPids.length
   return {
     kids: totalCost(kidPids, threads),
     parent: parentPid === undefined ? zeroCost : totalCost([parentPid], threads),
     accepted: Array.from({ length: kids }, (_, kid) => counts.get(kid, 'accepted')),
-    empty: sum(counts, kids, 'empty'),
-    waits: sum(counts, kids, 'waits'),
+    empty: sumCounterOverKids(counts, kids, 'empty'),
+    waits: sumCounterOverKids(counts, kids, 'waits'),
     ...readListenDrops(),
     busy: busySeconds(),
     ownCpuSeconds: process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6,
@@ -170,8 +170,12 @@ function takeSnapshot(herd: Herd, threads: 'main' | 'all'): Snapshot {
 }
 
 /** The fraction of all CPUs that was used by processes unrelated to the lab. */
-function otherProcessesCpuShare(before: Snapshot, after: Snapshot, clientSeconds: number): number {
-  const delta = (select: (snapshot: Snapshot) => number | null) =>
+function otherProcessesCpuShare(
+  before: CounterSnapshot,
+  after: CounterSnapshot,
+  clientSeconds: number,
+): number {
+  const delta = (select: (snapshot: CounterSnapshot) => number | null) =>
     Number(select(after)) - Number(select(before))
   const herd = (delta(({ kids }) => kids.cpuNs) + delta(({ parent }) => parent.cpuNs)) / 1e9
   const others =
@@ -179,15 +183,19 @@ function otherProcessesCpuShare(before: Snapshot, after: Snapshot, clientSeconds
   return others / (delta(({ at }) => at) * availableParallelism())
 }
 
-function sum(counts: SharedCounters, kids: number, counter: 'empty' | 'waits'): number {
+function sumCounterOverKids(
+  counts: SharedCounters,
+  kids: number,
+  counter: 'empty' | 'waits',
+): number {
   let total = 0
   for (let kid = 0; kid < kids; kid++) total += counts.get(kid, counter)
   return total
 }
 
 function perConnection(
-  before: Snapshot,
-  after: Snapshot,
+  before: CounterSnapshot,
+  after: CounterSnapshot,
   connections: number,
   hasKidCounters: boolean,
 ): PerConnection {

@@ -3,42 +3,42 @@
 import type { RunLine } from './results.js'
 import { type ShapeName, sweepKidCounts } from './shapes.js'
 import { seededRandom, shuffle } from './statistics/random.js'
-import { baseline, type StrategyName } from './strategies.js'
+import { baselineStrategy, type StrategyName } from './strategies.js'
 
 /** A unit of work: one herd that is started once and then measured under each of the shapes. */
-export interface Unit {
+export interface MeasurementUnit {
   readonly round: number
   readonly strategy: StrategyName
   readonly kids: number
   readonly shapes: readonly ShapeName[]
 }
 
-type Options = Pick<
+type PlanOptions = Pick<
   RunLine['options'],
   'kids' | 'rounds' | 'seconds' | 'shapes' | 'strategies' | 'seed' | 'quick'
 >
 
 /** A quick run may end before every strategy has run, but a comparison needs these two. */
-const essentialStrategies: readonly StrategyName[] = [baseline, 'preforkd']
+const essentialStrategies: readonly StrategyName[] = [baselineStrategy, 'preforkd']
 
 /**
  * Lists all units, round by round. Within a round and kid count, the strategies are shuffled, so
  * that drift in machine speed affects them equally. A quick run starts with the essential
  * strategies.
  */
-export function planUnits(options: Options): Unit[] {
+export function planUnits(options: PlanOptions): MeasurementUnit[] {
   const random = seededRandom(options.seed)
   const sizes = shapesByKids(options)
   return Array.from({ length: options.rounds }, (_, i) => i + 1).flatMap((round) =>
     sizes.flatMap(([kids, shapes]) =>
-      prioritize(shuffle(options.strategies, random), options.quick && round === 1).map(
+      prioritizeStrategies(shuffle(options.strategies, random), options.quick && round === 1).map(
         (strategy) => ({ round, strategy, kids, shapes }),
       ),
     ),
   )
 }
 
-function prioritize(strategies: readonly StrategyName[], essentialFirst: boolean) {
+function prioritizeStrategies(strategies: readonly StrategyName[], essentialFirst: boolean) {
   if (!essentialFirst) return strategies
   const [first, others] = [true, false].map((isEssential) =>
     strategies.filter((name) => essentialStrategies.includes(name) === isEssential),
@@ -46,7 +46,7 @@ function prioritize(strategies: readonly StrategyName[], essentialFirst: boolean
   return [...(first ?? []), ...(others ?? [])]
 }
 
-function shapesByKids({ kids, shapes }: Options): [number, ShapeName[]][] {
+function shapesByKids({ kids, shapes }: PlanOptions): [number, ShapeName[]][] {
   const sizes = new Map<number, ShapeName[]>()
   const add = (count: number, shape: ShapeName) => {
     sizes.set(count, [...(sizes.get(count) ?? []), shape])
@@ -62,18 +62,18 @@ const msPerKid = 60
 const measurementOverheadMs = 350
 
 /** Estimates how long a unit takes. */
-export function estimateDurationMs({ kids, shapes }: Unit, seconds: number): number {
+export function estimateDurationMs({ kids, shapes }: MeasurementUnit, seconds: number): number {
   return 200 + kids * msPerKid + shapes.length * (seconds * 1000 + measurementOverheadMs)
 }
 
 /** Estimates the remaining time, scaled by how long the finished units actually took. */
 export function estimateRemainingMs(
-  done: readonly Unit[],
-  remaining: readonly Unit[],
+  done: readonly MeasurementUnit[],
+  remaining: readonly MeasurementUnit[],
   seconds: number,
   elapsedMs: number,
 ): number {
-  const estimate = (units: readonly Unit[]) =>
+  const estimate = (units: readonly MeasurementUnit[]) =>
     units.reduce((sum, unit) => sum + estimateDurationMs(unit, seconds), 0)
   return done.length === 0
     ? estimate(remaining)

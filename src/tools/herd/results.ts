@@ -90,7 +90,7 @@ export interface MeasurementLine {
   /** The number of kids that got no connection. */
   readonly neverUsed: number
   /** null unless the shape is `burst`. */
-  readonly drain: Drain | null
+  readonly drain: BurstDrainStats | null
   /**
    * The total backlog of all listeners over time: at most 200 samples, each the peak of its
    * interval. Empty if the server opens its own listener.
@@ -155,7 +155,7 @@ export interface PerConnection {
 }
 
 /** How quickly bursts were served. */
-export interface Drain {
+export interface BurstDrainStats {
   readonly bursts: number
   /** Time from the first connect of a burst to its last reply, as percentiles over all bursts. */
   readonly lastReplyMs: { readonly p50: number; readonly p90: number; readonly max: number }

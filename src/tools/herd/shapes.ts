@@ -1,6 +1,6 @@
 /** The load shapes (traffic patterns) of the lab, and what each one shows. */
 
-export interface Shape {
+export interface LoadShape {
   readonly name: string
   /** A short description for tables and plots. */
   readonly description: string
@@ -14,7 +14,7 @@ export const shapes = [
   { name: 'burst', description: 'one simultaneous connection per kid, 1 ms of work each: time to the last reply' },
   { name: 'stall', description: 'Poisson arrivals, 1 % of them hold a kid for 50 ms: latency of the others' },
   { name: 'sweep', description: 'trickle with 1, 2, 4 ... 64 kids' },
-] as const satisfies readonly Shape[]
+] as const satisfies readonly LoadShape[]
 
 export type ShapeName = (typeof shapes)[number]['name']
 

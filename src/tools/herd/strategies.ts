@@ -34,7 +34,7 @@ export type StrategyName = (typeof strategies)[number]['name']
 export const strategyNames: readonly StrategyName[] = strategies.map(({ name }) => name)
 
 /** The strategy that the others are compared with. */
-export const baseline: StrategyName = 'accept'
+export const baselineStrategy: StrategyName = 'accept'
 
 export function strategyByName(name: StrategyName): Strategy {
   return strategies.find((strategy) => strategy.name === name) as Strategy

@@ -7,9 +7,9 @@ import { alignColumns, sparklineBar } from '../../common/columns.js'
 import type { ResultLine, RunLine } from './results.js'
 import { shapes } from './shapes.js'
 import {
-  type Cell,
   findBaseline,
   groupIntoCells,
+  type MeasurementGroup,
   type Metric,
   metrics,
   ratioToBaseline,
@@ -22,19 +22,19 @@ import type { Summary } from './statistics/statistics.js'
 
 interface Column {
   readonly title: string
-  readonly text: (cell: Cell) => string
+  readonly text: (cell: MeasurementGroup) => string
 }
 
 /** The main metric of a shape, shown with its range and as a ratio to the baseline. */
-interface Headline {
+interface HeadlineMetric {
   readonly title: string
   readonly metric: Metric
 }
 
-const switchesHeadline: Headline = { title: 'all switches (range)', metric: metrics.switches }
-const p99Headline: Headline = { title: 'p99 us (range)', metric: metrics.p99 }
+const switchesHeadline: HeadlineMetric = { title: 'all switches (range)', metric: metrics.switches }
+const p99Headline: HeadlineMetric = { title: 'p99 us (range)', metric: metrics.p99 }
 
-const headlines: Readonly<Record<Cell['shape'], Headline>> = {
+const headlinesByShape: Readonly<Record<MeasurementGroup['shape'], HeadlineMetric>> = {
   trickle: switchesHeadline,
   sweep: switchesHeadline,
   saturate: { title: 'conn/s (range)', metric: ({ perSecond }) => perSecond },
@@ -47,7 +47,7 @@ const headlines: Readonly<Record<Cell['shape'], Headline>> = {
 export function formatTables(lines: readonly ResultLine[]): string {
   const run = lines.find((line) => line.type === 'run')
   const cells = groupIntoCells(lines)
-  const groups = new Map<string, Cell[]>()
+  const groups = new Map<string, MeasurementGroup[]>()
   for (const cell of cells) {
     // The sweep gets a single table, to show how the metric grows with the number of kids.
     const key = cell.shape === 'sweep' ? 'sweep' : `${cell.shape} ${cell.kids}`
@@ -84,8 +84,11 @@ export function formatRun({ machine, kernel, node, commit, version, options }: R
   ].join('\n')
 }
 
-function formatGroup(group: readonly Cell[], cells: readonly Cell[]): string {
-  const [{ shape, kids }] = group as [Cell]
+function formatGroup(
+  group: readonly MeasurementGroup[],
+  cells: readonly MeasurementGroup[],
+): string {
+  const [{ shape, kids }] = group as [MeasurementGroup]
   const shapeDescription = shapes.find(({ name }) => name === shape)?.description
   const kinds = [
     group.filter(({ kind }) => kind === 'lab'),
@@ -101,9 +104,12 @@ function formatGroup(group: readonly Cell[], cells: readonly Cell[]): string {
   ].join('\n')
 }
 
-function buildColumns(group: readonly Cell[], cells: readonly Cell[]): Column[] {
-  const [{ shape, kind }] = group as [Cell]
-  const headline = headlines[shape]
+function buildColumns(
+  group: readonly MeasurementGroup[],
+  cells: readonly MeasurementGroup[],
+): Column[] {
+  const [{ shape, kind }] = group as [MeasurementGroup]
+  const headline = headlinesByShape[shape]
   const base = group.map((cell) => findBaseline(cell, cells)).find((found) => found !== undefined)
   const lab = kind === 'lab'
   return [
@@ -132,7 +138,7 @@ function buildColumns(group: readonly Cell[], cells: readonly Cell[]): Column[] 
       : [
           {
             title: `x ${base.strategy}`,
-            text: (cell: Cell) => formatRatio(cell, base, headline.metric),
+            text: (cell: MeasurementGroup) => formatRatio(cell, base, headline.metric),
           },
         ]),
     { title: 'each kid', text: sparkline },
@@ -140,7 +146,7 @@ function buildColumns(group: readonly Cell[], cells: readonly Cell[]): Column[] 
 }
 
 /** Formats the sweep with one row per strategy and one column per kid count. */
-function formatSweep(group: readonly Cell[]): string {
+function formatSweep(group: readonly MeasurementGroup[]): string {
   const sizes = [...new Set(group.map(({ kids }) => kids))].sort((a, b) => a - b)
   const rows = [...new Set(group.map(({ strategy }) => strategy))]
   const at = (strategy: string, kids: number) =>
@@ -149,7 +155,7 @@ function formatSweep(group: readonly Cell[]): string {
     { title: 'kids', text: ({ strategy }) => strategy },
     ...sizes.map((kids) => ({
       title: `${kids}`,
-      text: ({ strategy }: Cell) => {
+      text: ({ strategy }: MeasurementGroup) => {
         const cell = at(strategy, kids)
         return cell === undefined
           ? ''
@@ -157,11 +163,13 @@ function formatSweep(group: readonly Cell[]): string {
       },
     })),
   ]
-  const first = rows.map((strategy) => group.find((cell) => cell.strategy === strategy) as Cell)
+  const first = rows.map(
+    (strategy) => group.find((cell) => cell.strategy === strategy) as MeasurementGroup,
+  )
   return `sweep: switches per connection, kids and parent together, one connection at a time\n${formatTable(columns, first)}`
 }
 
-function formatTable(columns: readonly Column[], cells: readonly Cell[]): string {
+function formatTable(columns: readonly Column[], cells: readonly MeasurementGroup[]): string {
   const rows = [
     columns.map(({ title }) => title),
     ...cells.map((cell) => columns.map(({ text }) => text(cell))),
@@ -186,7 +194,7 @@ function kidsAndParentText(
     )
 }
 
-function formatCpu(cell: Cell): string {
+function formatCpu(cell: MeasurementGroup): string {
   const median = (metric: Metric) => summarizeMetric(cell, metric)?.median
   return withParent(
     median((line) => line.perConnection.kidCpuUs),
@@ -200,13 +208,13 @@ function withParent(kids: number | undefined, parent: number | undefined): strin
     : `${formatValue(kids)} (${formatValue(parent)})`
 }
 
-function formatJainIndex(cell: Cell): string {
+function formatJainIndex(cell: MeasurementGroup): string {
   const found = summarizeMetric(cell, (line) => line.jain)?.median ?? 1
   const expected = summarizeMetric(cell, (line) => line.jainExpected)?.median ?? 1
   return `${found.toFixed(2)} (${expected.toFixed(2)})`
 }
 
-function formatRatio(cell: Cell, base: Cell, metric: Metric): string {
+function formatRatio(cell: MeasurementGroup, base: MeasurementGroup, metric: Metric): string {
   const ratio = cell === base ? null : ratioToBaseline(cell, base, metric)
   if (ratio === null) return ''
   return ratio.isSignificant ? formatRange(ratio) : 'not resolved'
@@ -235,7 +243,7 @@ function formatValue(value: number | undefined): string {
  * One bar per kid, summed over all rounds and scaled to the busiest kid. A space if the kid got no
  * connection.
  */
-export function sparkline({ rounds }: Cell): string {
+export function sparkline({ rounds }: MeasurementGroup): string {
   const sums = (rounds[0]?.kidsAccepted ?? []).map((_, kid) =>
     rounds.reduce((sum, line) => sum + (line.kidsAccepted[kid] ?? 0), 0),
   )

@@ -30,7 +30,7 @@ const evalTimeoutMs = 1_000
 export async function readEcosystem(path: string): Promise<Ecosystem> {
   const file = resolve(path)
   const envVarsRead = new Set<string>()
-  const exported = await load(file, envVarsRead)
+  const exported = await loadEcosystemModule(file, envVarsRead)
   const { apps, pm2, deploy } = exported as Pm2App
   const found = [apps ?? pm2 ?? exported].flat()
   if (found.length === 0 || !found.every(isApp)) {
@@ -44,7 +44,7 @@ function isApp(app: unknown): app is Pm2App {
   return 'script' in app || 'exec' in app
 }
 
-async function load(file: string, envVarsRead: Set<string>): Promise<object> {
+async function loadEcosystemModule(file: string, envVarsRead: Set<string>): Promise<object> {
   const type = extname(file)
   if (type === '.yml' || type === '.yaml') {
     throw new UsageError(

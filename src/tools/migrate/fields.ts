@@ -5,17 +5,17 @@ import { formatDuration } from '../../options/durations.js'
 import type { OptionName } from '../../options/registry.js'
 
 /** An option and its value. `code` is source text to emit instead of the literal value. */
-export interface Setting {
+export interface OptionSetting {
   readonly option: OptionName
   readonly value: unknown
   readonly code?: string
 }
 
 /** The translation of a pm2 field: an option, or the text of a note. */
-export type Translation = Setting | string
+export type Translation = OptionSetting | string
 
 /** Maps pm2's alternative field names to the canonical ones. */
-const aliases: Readonly<Record<string, string>> = {
+const pm2FieldAliases: Readonly<Record<string, string>> = {
   exec: 'script',
   exec_interpreter: 'interpreter',
   interpreterArgs: 'node_args',
@@ -40,7 +40,7 @@ export function normalizeFields(app: Readonly<Record<string, unknown>>): Map<str
     ([name, value]) =>
       ![undefined, null, '', false].includes(value as null) || name === 'autorestart',
   )
-  return new Map(enabled.map(([name, value]) => [aliases[name] ?? name, value]))
+  return new Map(enabled.map(([name, value]) => [pm2FieldAliases[name] ?? name, value]))
 }
 
 /** The environment variable that holds the instance number, in preforkd and by default in pm2. */
@@ -51,7 +51,7 @@ const logFormatNote = 'the log is JSON, with a timestamp in each line'
 const notNeededNote = 'not needed here'
 
 /** Notes for the pm2 fields that have no equivalent option. */
-const notes: Readonly<Record<string, string>> = {
+const unsupportedFieldNotes: Readonly<Record<string, string>> = {
   autorestart: restartNote,
   max_restarts: restartNote,
   min_uptime: restartNote,
@@ -99,14 +99,14 @@ const optionTranslators: Readonly<Record<string, (value: unknown) => Translation
 
 /** Translates one field. An empty string means that it needs neither an option nor a note. */
 export function translateField(field: string, value: unknown): Translation {
-  return optionTranslators[field]?.(value) ?? notes[field] ?? 'no equivalent'
+  return optionTranslators[field]?.(value) ?? unsupportedFieldNotes[field] ?? 'no equivalent'
 }
 
 /**
  * Translates `instances`, which pm2 counts from the number of CPUs: `max` or 0 is one per CPU, and
  * -1 leaves one CPU free.
  */
-function translateInstances(input: unknown): Setting {
+function translateInstances(input: unknown): OptionSetting {
   const number = input === 'max' ? 0 : Number(input)
   const cpuCount = availableParallelism()
   const option = 'kids'

@@ -11,7 +11,7 @@ export interface MigrateRequest extends MigrateFlags {
   readonly file: string
 }
 
-export const migrate: Subcommand = {
+export const migrateSubcommand: Subcommand = {
   names: ['migrate'],
   create: (run) => [
     migrateCommand((request) => run(async () => (await import('../all.js')).runMigrate(request))),

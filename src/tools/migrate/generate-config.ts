@@ -1,7 +1,7 @@
 /** Generates the source of a preforkd configuration file from migrated pm2 apps. */
 
 import { basename } from 'node:path'
-import type { Setting } from './fields.js'
+import type { OptionSetting } from './fields.js'
 import type { MigratedApp } from './translate.js'
 
 /** Arrays and objects that would make a line longer than this are split over several lines. */
@@ -49,7 +49,7 @@ function serverLines({ settings, notes }: MigratedApp, indent: string): string[]
   ]
 }
 
-function formatSetting({ option, value, code }: Setting, indent: string): string {
+function formatSetting({ option, value, code }: OptionSetting, indent: string): string {
   if (code !== undefined) return code
   const short = formatLiteral(value, ' ', '')
   if (indent.length + option.length + short.length + 3 <= maxLineLength) return short

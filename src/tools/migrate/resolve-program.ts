@@ -16,7 +16,7 @@ export interface NodeProgram {
 }
 
 /** Wrappers that only register a transpiler, and the equivalent Node.js flags. */
-const loaders: Readonly<Record<string, readonly string[]>> = {
+const nodeFlagsByWrapper: Readonly<Record<string, readonly string[]>> = {
   tsx: ['--import', 'tsx'],
   'ts-node': ['--require', 'ts-node/register'],
   'babel-node': ['--require', '@babel/register'],
@@ -62,7 +62,7 @@ export function resolveProgram(
       : { ...program, env: { [variable]: value, ...program.env } }
   }
   if (/^node(js)?$/.test(name)) return parseNodeCommand(rest, cwd)
-  const loader = loaders[name]
+  const loader = nodeFlagsByWrapper[name]
   if (loader !== undefined) return parseNodeCommand([...loader, ...rest], cwd)
   if (name === 'npx') return recurse(rest)
   if (/^(npm|pnpm|yarn)$/.test(name)) {

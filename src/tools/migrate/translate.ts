@@ -14,7 +14,7 @@ import {
   expandHome,
   instanceEnvName,
   normalizeFields,
-  type Setting,
+  type OptionSetting,
   type Translation,
   translateField,
 } from './fields.js'
@@ -23,7 +23,7 @@ import { type NodeProgram, resolveProgram, splitArgs } from './resolve-program.j
 /** The settings of a migrated app, or the reason why preforkd cannot run it. */
 export interface MigratedApp {
   readonly name: string
-  readonly settings: readonly Setting[]
+  readonly settings: readonly OptionSetting[]
   /** Maps the text of each note to the pm2 fields that it applies to. */
   readonly notes: ReadonlyMap<string, readonly string[]>
   readonly skipReason?: string
@@ -62,7 +62,7 @@ const workerNames = ['worker', 'queue', 'consumer', 'cron', 'scheduler', 'bot', 
 const workerNamePattern = new RegExp(`(^|[^a-z])(${workerNames.join('|')})s?([^a-z]|$)`, 'i')
 
 /** An app's fields under their canonical names. */
-type Fields = ReadonlyMap<string, unknown>
+type Pm2Fields = ReadonlyMap<string, unknown>
 
 export function translateApp(app: Pm2App, context: MigrationContext): MigratedApp {
   const fields = normalizeFields(app)
@@ -101,14 +101,14 @@ export function translateApp(app: Pm2App, context: MigrationContext): MigratedAp
 }
 
 /** Without `exec_mode`, pm2 chooses its cluster mode if `instances` is given. */
-function isInClusterMode(fields: Fields): boolean {
+function isInClusterMode(fields: Pm2Fields): boolean {
   const mode = fields.get('exec_mode')
   return mode === undefined ? fields.has('instances') : /cluster/.test(String(mode))
 }
 
 function addNodeArgs(
   builder: ConfigBuilder,
-  fields: Fields,
+  fields: Pm2Fields,
   program: NodeProgram,
   resolvePath: (path: string) => string,
 ): void {
@@ -131,7 +131,7 @@ function addNodeArgs(
 /** pm2 writes up to three log files, but preforkd only one. */
 function addLog(
   builder: ConfigBuilder,
-  fields: Fields,
+  fields: Pm2Fields,
   cwd: string,
   context: MigrationContext,
 ): void {
@@ -151,7 +151,7 @@ function addLog(
 
 function addVariables(
   builder: ConfigBuilder,
-  fields: Fields,
+  fields: Pm2Fields,
   program: NodeProgram,
   context: MigrationContext,
 ): void {
@@ -173,14 +173,14 @@ function addVariables(
  * Like pm2, defaults to the name of the script. preforkd's names are ASCII and at most 32
  * characters long.
  */
-function appName(fields: Fields): string {
+function appName(fields: Pm2Fields): string {
   const script = String(fields.get('script'))
   const name = String(fields.get('name') ?? basename(script, extname(script)))
   return name.replaceAll(/[^!-~]+/g, '-').slice(0, 32)
 }
 
 /** Returns the app's Node.js program, or the reason why preforkd cannot run it. */
-function findProgram(fields: Fields, cwd: string): NodeProgram | string {
+function findProgram(fields: Pm2Fields, cwd: string): NodeProgram | string {
   if (fields.get('autorestart') === false && fields.has('cron_restart')) {
     return `it is a scheduled job, so add it to your crontab: ${fields.get('cron_restart')}`
   }
@@ -215,7 +215,7 @@ function toConfigPath(path: string, { directory }: MigrationContext): string {
  * environment. Those are not written, because they may be secrets.
  */
 function collectVariables(
-  fields: Fields,
+  fields: Pm2Fields,
   program: NodeProgram,
   { environment, envVarsRead }: MigrationContext,
 ): { env: Record<string, string>; inherited: string[] } {
@@ -253,7 +253,7 @@ function toObject(input: unknown): object {
 
 export class ConfigBuilder {
   readonly name: string
-  readonly settings: Setting[] = []
+  readonly settings: OptionSetting[] = []
   /** Maps the text of each note to the pm2 fields that it applies to. */
   readonly notes = new Map<string, string[]>()
 

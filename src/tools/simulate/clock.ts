@@ -3,7 +3,7 @@
  * The same schedule runs in the same order on every machine.
  */
 
-interface Entry {
+interface ScheduledCallback {
   readonly at: number
   /**
    * A sequence number, so that entries that are due at the same time run in the order they were
@@ -17,11 +17,11 @@ interface Entry {
  * The resolution of the clock in milliseconds, about one microsecond. All times are multiples of
  * this power of two, so floating-point sums are exact and independent of their order.
  */
-export const tick = 1 / 1_024
+export const tickMs = 1 / 1_024
 
 /** Rounds a time up to a multiple of `tick`. */
 export function roundUpToTick(milliseconds: number): number {
-  return Math.ceil(milliseconds / tick) * tick
+  return Math.ceil(milliseconds / tickMs) * tickMs
 }
 
 export class Clock {
@@ -30,11 +30,11 @@ export class Clock {
   executedCount = 0
   #nextNumber = 0
   /** A binary min-heap, ordered by due time. */
-  readonly #entries: Entry[] = []
+  readonly #callbackHeap: ScheduledCallback[] = []
 
   /** When the next entry is due; Infinity if there is none. */
   get next(): number {
-    return this.#entries[0]?.at ?? Number.POSITIVE_INFINITY
+    return this.#callbackHeap[0]?.at ?? Number.POSITIVE_INFINITY
   }
 
   /** Schedules a callback after a delay. A delay of Infinity means never. */
@@ -45,11 +45,11 @@ export class Clock {
       number: this.#nextNumber++,
       callback,
     }
-    const entries = this.#entries
+    const entries = this.#callbackHeap
     let index = entries.length
     while (index > 0) {
       const parentIndex = (index - 1) >> 1
-      const other = entries[parentIndex] as Entry
+      const other = entries[parentIndex] as ScheduledCallback
       if (isBefore(other, entry)) break
       entries[index] = other
       index = parentIndex
@@ -59,7 +59,7 @@ export class Clock {
 
   /** Advances to the next entry and runs it. Returns false if there is none. */
   runNext(): boolean {
-    const entries = this.#entries
+    const entries = this.#callbackHeap
     const [first] = entries
     const last = entries.pop()
     if (first === undefined || last === undefined) return false
@@ -76,11 +76,11 @@ export class Clock {
   }
 
   /** Puts an entry at the root of the heap and sifts it down. */
-  #siftDown(entry: Entry): void {
-    const entries = this.#entries
+  #siftDown(entry: ScheduledCallback): void {
+    const entries = this.#callbackHeap
     let index = 0
     for (let childIndex = 1; childIndex < entries.length; childIndex = 2 * index + 1) {
-      const [left, right] = [entries[childIndex] as Entry, entries[childIndex + 1]]
+      const [left, right] = [entries[childIndex] as ScheduledCallback, entries[childIndex + 1]]
       const next = right !== undefined && isBefore(right, left) ? right : left
       if (isBefore(entry, next)) break
       entries[index] = next
@@ -90,6 +90,6 @@ export class Clock {
   }
 }
 
-function isBefore(a: Entry, b: Entry): boolean {
+function isBefore(a: ScheduledCallback, b: ScheduledCallback): boolean {
   return a.at < b.at || (a.at === b.at && a.number < b.number)
 }

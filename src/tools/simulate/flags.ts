@@ -31,7 +31,7 @@ export const simulatedOptions: readonly OptionName[] = textOptionNames.filter((n
 })
 
 // biome-ignore format: one flag per line
-const flags: readonly (readonly [flag: string, meaning: string])[] = [
+const flagDescriptions: readonly (readonly [flag: string, meaning: string])[] = [
   ['--rate <N/s>', 'Request rate, such as 300/s. Arrivals are random and independent (Poisson).'],
   ['--service <PARTS>', "Time that a request takes in its kid, such as '3ms cpu + 20ms wait'."],
   ['--block <PART:TIME>', 'Share of requests that block their kid, and for how long, such as 10%:50ms.'],
@@ -50,7 +50,7 @@ const flags: readonly (readonly [flag: string, meaning: string])[] = [
   ['--only <NAME>', 'The server to simulate, if the file defines several.'],
 ]
 
-export const simulate: Subcommand = {
+export const simulateSubcommand: Subcommand = {
   names: ['simulate'],
   create: (run) => [
     simulateCommand((request) => run(async () => (await import('../all.js')).runSimulate(request))),
@@ -63,7 +63,7 @@ function simulateCommand(onRequest: (simulation: SimulateRequest) => void): Comm
     .description('Estimate how many kids and slots a load needs, without running a server.')
     .usage("--rate N/s --service '3ms cpu + 20ms wait' [options]")
     .helpOption('--help', 'Print this help.')
-  for (const [flag, description] of flags) command.option(flag, description)
+  for (const [flag, description] of flagDescriptions) command.option(flag, description)
   command.option(
     '--compare <NAME=VALUES>',
     'Simulate each of these values, such as kids=4,8. Works for any flag, and can be repeated.',

@@ -67,11 +67,11 @@ export class KidWorld implements World {
   /** Milliseconds spent blocking in the current call, which `now` adds to the clock. */
   blockedMs = 0
   hasExited = false
-  readonly #number: number
+  readonly #kidNumber: number
   readonly #kernel: Kernel
 
   constructor(number: number, kernel: Kernel) {
-    this.#number = number
+    this.#kidNumber = number
     this.#kernel = kernel
   }
 
@@ -82,7 +82,7 @@ export class KidWorld implements World {
   setTimeout(callback: () => void, milliseconds: number): Timer {
     const timer = new Timer(callback)
     // Node.js also truncates fractional delays.
-    this.#kernel.scheduleTimer(this.#number, timer, Math.max(1, Math.trunc(milliseconds)))
+    this.#kernel.scheduleTimer(this.#kidNumber, timer, Math.max(1, Math.trunc(milliseconds)))
     return timer
   }
 
@@ -90,7 +90,7 @@ export class KidWorld implements World {
   fireTimer(timer: Timer): void {
     if (timer.callback === undefined || this.hasExited) return
     this.due.push(timer)
-    this.#kernel.wakeKid(this.#number)
+    this.#kernel.wakeKid(this.#kidNumber)
   }
 
   clearTimeout(timer: object | undefined): void {
@@ -105,7 +105,7 @@ export class KidWorld implements World {
     const onCommandsReadable = () => onReadable(0)
     const start = () => {
       this.onCommandsReadable = onCommandsReadable
-      this.#kernel.wakeKid(this.#number)
+      this.#kernel.wakeKid(this.#kidNumber)
     }
     const stop = () => {
       this.onCommandsReadable = undefined
@@ -114,7 +114,7 @@ export class KidWorld implements World {
   }
 
   accept(fd: number): number {
-    const found = this.#kernel.accept(this.#number, fd - fds.listeners)
+    const found = this.#kernel.accept(this.#kidNumber, fd - fds.listeners)
     if (found === undefined) return wouldBlock
     if (typeof found === 'string') return negatedErrno(found as Parameters<typeof negatedErrno>[0])
     const accepted = fds.connections + found.number
@@ -133,7 +133,7 @@ export class KidWorld implements World {
   writeText(_fd: number, text: string): number {
     if (this.statuses.isClosed) return negatedErrno('EPIPE')
     this.statuses.text += text
-    this.#kernel.onKidWrote(this.#number)
+    this.#kernel.onKidWrote(this.#kidNumber)
     return text.length
   }
 
@@ -179,7 +179,7 @@ export class KidWorld implements World {
   }
 
   idleTime(): number {
-    return this.#kernel.idleTime(this.#number)
+    return this.#kernel.idleTime(this.#kidNumber)
   }
 
   tcpAgesOf(fd: number): TcpAges {
@@ -192,7 +192,7 @@ export class KidWorld implements World {
   }
 
   cpuWaitMs(): number {
-    return this.#kernel.cpuWaitMs(this.#number)
+    return this.#kernel.cpuWaitMs(this.#kidNumber)
   }
 
   descriptorLimit(): number {

@@ -90,9 +90,9 @@ export class Kid {
   /** The kid has no work left, and exits as soon as the current call returns. */
   isDone = false
   readonly #kernel: Kernel
-  readonly #core: CoreSettings
-  readonly #drain = new AbortController()
-  readonly #detached: DetachedConnections
+  readonly #coreSettings: CoreSettings
+  readonly #drainController = new AbortController()
+  readonly #detachedConnections: DetachedConnections
   readonly #protocol: Protocol
 
   constructor(
@@ -106,7 +106,7 @@ export class Kid {
     this.#kernel = kernel
     const world = new KidWorld(number, kernel)
     this.world = world
-    this.#core = core
+    this.#coreSettings = core
     this.#protocol = protocol
     const inheritance = {
       number,
@@ -124,7 +124,7 @@ export class Kid {
     this.loop = new ObservedLoop(world, inheritance, {
       leave: () => this.leave(),
       pressure: () => {},
-      report: () => this.#detached.report(this.runtime.reportClients()),
+      report: () => this.#detachedConnections.report(this.runtime.reportClients()),
       room: () => this.runtime.delays.onRoom(),
       unpark: () => {
         for (const listener of [...this.runtime.crowd.unparkListeners]) listener()
@@ -139,13 +139,13 @@ export class Kid {
     const fail = (error: unknown) => {
       throw error
     }
-    this.#detached = new DetachedConnections(world, sendStatus, never, end, fail)
+    this.#detachedConnections = new DetachedConnections(world, sendStatus, never, end, fail)
     const parts: Partial<HandleParts> = {
       inheritance,
-      signal: this.#drain.signal,
+      signal: this.#drainController.signal,
       detach: (socket, how) => this.runtime.detach(socket, how),
     }
-    this.runtime = new Connections(parts as HandleParts, this.loop, this.#detached, end)
+    this.runtime = new Connections(parts as HandleParts, this.loop, this.#detachedConnections, end)
     this.runtime.serve = (fd, handle) => protocol.serve(this, fd, handle)
     if (core.pressure && !core.isSequential) this.loop.overload.httpKindAt = () => 'plain'
     this.loop.commands.start()
@@ -165,14 +165,14 @@ export class Kid {
   }
 
   get isLeaving(): boolean {
-    return this.#drain.signal.aborted
+    return this.#drainController.signal.aborted
   }
 
   /** Reports the kid as up, as if it had loaded its handler. */
   comeUp(): void {
     if (this.isLeaving) return
     this.isUp = true
-    const { slots } = this.#core
+    const { slots } = this.#coreSettings
     const status = { type: 'idle', slots, next: true, clients: true, pings: true } as const
     this.loop.dispatch({ type: 'tell', status })
   }
@@ -181,8 +181,11 @@ export class Kid {
   leave(): void {
     if (this.isLeaving) return
     this.loop.stopAccepting()
-    this.#drain.abort()
-    this.#detached.terminateAll('drain', this.#core.leaveTimeout * detachedTimeoutFraction)
+    this.#drainController.abort()
+    this.#detachedConnections.terminateAll(
+      'drain',
+      this.#coreSettings.leaveTimeout * detachedTimeoutFraction,
+    )
     this.#protocol.drain(this)
     this.#endIfDone()
   }
@@ -190,9 +193,9 @@ export class Kid {
   /** Exits immediately, as on SIGQUIT. */
   quit(): void {
     this.leave()
-    this.#detached.terminateAll('quit', 0)
+    this.#detachedConnections.terminateAll('quit', 0)
     this.runtime.destroyAll()
-    this.#detached.destroyAll()
+    this.#detachedConnections.destroyAll()
     this.isDone = true
   }
 
@@ -212,6 +215,7 @@ export class Kid {
   }
 
   #endIfDone(): void {
-    if (this.isLeaving && this.connections.size + this.#detached.count === 0) this.isDone = true
+    if (this.isLeaving && this.connections.size + this.#detachedConnections.count === 0)
+      this.isDone = true
   }
 }

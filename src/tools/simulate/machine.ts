@@ -1,11 +1,11 @@
 /** Simulates the CPUs of a machine and the scheduler that shares them among processes. */
 
-import { type Clock, tick } from './clock.js'
+import { type Clock, tickMs } from './clock.js'
 
 /** How long a process may keep a CPU while others are waiting. */
 const timeSliceMs = 4
 /** The cost of a context switch. */
-const contextSwitchMs = 10 * tick
+const contextSwitchMs = 10 * tickMs
 /**
  * The extra latency of a Node.js process that wakes with cold caches, by how long it slept.
  * Measured values, see docs/performance.md. Values in between are interpolated linearly.
@@ -117,7 +117,7 @@ export class Machine {
         if (process.hasPriority) this.#runQueue.unshift(process)
         else this.#runQueue.push(process)
       }
-      this.#release(process)
+      this.#releaseCpu(process)
       return
     }
     if (process.remainingCpuMs === 0) {
@@ -129,7 +129,7 @@ export class Machine {
       if (cpuMs < 0) {
         if (process.state === 'runs') process.state = 'sleeps'
         process.sleptAt = this.#clock.now
-        this.#release(process)
+        this.#releaseCpu(process)
         return
       }
       process.remainingCpuMs = cpuMs
@@ -142,7 +142,7 @@ export class Machine {
   }
 
   /** Takes the CPU away from a process and gives it to the next. */
-  #release(process: Process): void {
+  #releaseCpu(process: Process): void {
     process.hasCpu = false
     this.#freeCpus++
     this.#schedule()
@@ -152,7 +152,7 @@ export class Machine {
     this.#clock.after(process.blockForMs, process.resume)
     process.blockForMs = 0
     process.state = 'stands'
-    this.#release(process)
+    this.#releaseCpu(process)
   }
 }
 

@@ -219,13 +219,13 @@ class FakeKidProcess {
   readonly pipes: KidPipes
   readonly output = { release: () => {} }
   readonly starvation: Pick<KidProcess['starvation'], 'takeStarvedMs' | 'isStopped' | 'isTraced'>
-  readonly #on: KidEvents
+  readonly #callbacks: KidEvents
   readonly #kernel: Kernel
 
   constructor(kid: KidNumber, on: KidEvents, world: ParentWorld, kernel: Kernel) {
     this.pid = kid
     this.spawnedAt = kernel.now
-    this.#on = on
+    this.#callbacks = on
     this.#kernel = kernel
     const ends = { writeFd: firstPipeFd + 2 * kid, readFd: firstPipeFd + 2 * kid + 1 }
     const open = (parentEnd: keyof typeof ends) => ({
@@ -261,6 +261,6 @@ class FakeKidProcess {
   end(): void {
     this.pipes.reaped()
     this.#kernel.reaped(this.pid)
-    this.#on.end({ code: 0, signal: null })
+    this.#callbacks.end({ code: 0, signal: null })
   }
 }

@@ -3,7 +3,7 @@
  * CPU cost.
  */
 
-import { tick } from './clock.js'
+import { tickMs } from './clock.js'
 import type { Kid } from './kid.js'
 import { asleep, type Machine, Process } from './machine.js'
 import type { Parent } from './parent.js'
@@ -12,7 +12,7 @@ import type { Parent } from './parent.js'
  * The CPU cost in milliseconds of an event loop turn, of reading or writing a line, and of
  * accepting a connection and creating its socket.
  */
-const costs = { turn: 10 * tick, line: 4 * tick, accept: 50 * tick }
+const cpuCostsMs = { turn: 10 * tickMs, line: 4 * tickMs, accept: 50 * tickMs }
 
 export class ParentProcess extends Process {
   /** Kids that have exited and are not reaped yet. */
@@ -40,7 +40,7 @@ export class ParentProcess extends Process {
       this.#hasPolled = false
       const { orders } = state.counters
       this.#parent.runImmediates()
-      return tick + costs.line * (state.counters.orders - orders)
+      return tickMs + cpuCostsMs.line * (state.counters.orders - orders)
     }
     const isDue = this.isTickDue
     this.isTickDue = false
@@ -52,7 +52,7 @@ export class ParentProcess extends Process {
     this.dead.clear()
     this.#hasPolled = simulatedWorld.immediates.length > 0
     if (!this.#hasPolled && !isDue && !hasInput && !hasDead) return asleep
-    return costs.turn + costs.line * lines
+    return cpuCostsMs.turn + cpuCostsMs.line * lines
   }
 }
 
@@ -64,8 +64,8 @@ export class KidProcess extends Process {
   readonly calls: (() => number)[] = []
   readonly #kid: Kid
   /** How many timers and events are left in this turn. */
-  #timers = 0
-  #events = 0
+  #timersLeftInTurn = 0
+  #eventsLeftInTurn = 0
   #hasCommands = false
   #isInTurn = false
   /** When the latest turn started. `previousTurnAt` is the start of the one before. */
@@ -98,13 +98,13 @@ export class KidProcess extends Process {
     const { world } = kid
     if (kid.isDone) kid.exit()
     if (!kid.isAlive || world.isBlockedOnWrite) return asleep
-    if (this.#timers > 0) {
-      this.#timers--
+    if (this.#timersLeftInTurn > 0) {
+      this.#timersLeftInTurn--
       world.due.shift()?.callback?.()
-      return tick
+      return tickMs
     }
-    if (this.#events > 0) {
-      this.#events--
+    if (this.#eventsLeftInTurn > 0) {
+      this.#eventsLeftInTurn--
       return (this.events.shift() as () => number)()
     }
     if (this.#hasCommands) {
@@ -117,7 +117,7 @@ export class KidProcess extends Process {
         const callbacks = world.immediates
         world.immediates = []
         for (const act of callbacks) act()
-        return tick
+        return tickMs
       }
     }
     return this.#beginTurn()
@@ -130,19 +130,25 @@ export class KidProcess extends Process {
     world.onCommandsReadable?.()
     const { blockedMs } = world
     world.blockedMs = 0
-    return blockedMs + costs.line * lines + costs.accept * Math.max(0, connections.size - before)
+    return (
+      blockedMs +
+      cpuCostsMs.line * lines +
+      cpuCostsMs.accept * Math.max(0, connections.size - before)
+    )
   }
 
   #beginTurn(): number {
     const { world } = this.#kid
     this.previousTurnAt = this.turnStartedAt
     this.turnStartedAt = world.now()
-    this.#timers = world.due.length
-    this.#events = this.events.length
+    this.#timersLeftInTurn = world.due.length
+    this.#eventsLeftInTurn = this.events.length
     this.#hasCommands = world.hasPendingCommands
-    const isIdle = this.#timers + this.#events + world.immediates.length === 0 && !this.#hasCommands
+    const isIdle =
+      this.#timersLeftInTurn + this.#eventsLeftInTurn + world.immediates.length === 0 &&
+      !this.#hasCommands
     if (isIdle) return asleep
     this.#isInTurn = true
-    return costs.turn
+    return cpuCostsMs.turn
   }
 }

@@ -27,7 +27,7 @@ export interface Variant {
 }
 
 const loadNames = ['rate', 'service', 'block'] as const
-const comparable = [
+const comparableOptionNames = [
   ...loadNames,
   'from',
   'timeout',
@@ -46,8 +46,8 @@ export function expandVariants({ flagValues, compare }: SimulateRequest): Varian
   for (const text of compare) {
     const [rawName = '', values = ''] = text.split(/=(.*)/s)
     const name = rawName.trim().replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
-    if (!comparable.includes(name)) {
-      const suggestion = findClosestWord(name, comparable)
+    if (!comparableOptionNames.includes(name)) {
+      const suggestion = findClosestWord(name, comparableOptionNames)
       const hint = suggestion === undefined ? '' : `, did you mean ${suggestion}?`
       throw new UsageError(
         `--compare must look like kids=4,8, but there is no option ${rawName}${hint}`,

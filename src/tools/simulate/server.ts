@@ -7,7 +7,7 @@ import { step } from '../../core/round.js'
 import type { CoreSettings } from '../../core/settings.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import type { Client, ConnectionOutcome, Request } from './client.js'
-import { Clock, tick } from './clock.js'
+import { Clock, tickMs } from './clock.js'
 import { Kid } from './kid.js'
 import type { Kernel as KidKernel, KidWorld, Timer } from './kid-world.js'
 import { Machine } from './machine.js'
@@ -133,7 +133,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     if (visit === undefined) return
     this.scheduleEvent(visit.kid as Kid, 0, () => {
       visit.onClientEnd()
-      return tick
+      return tickMs
     })
   }
 
@@ -175,7 +175,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     this.#wakesAt = at
     if (at >= this.#alarmAt) return
     this.#alarmAt = at
-    this.clock.after(Math.max(tick, at - this.now), () => {
+    this.clock.after(Math.max(tickMs, at - this.now), () => {
       if (this.#alarmAt !== at) return
       this.#alarmAt = never
       if (this.#wakesAt > this.now) this.wakeParentAt(this.#wakesAt)
@@ -202,7 +202,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     this.scheduleEvent(kid, 0, () => {
       process.calls.push(() => {
         kid.comeUp()
-        return tick
+        return tickMs
       })
       return load
     })
@@ -226,7 +226,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     else {
       this.scheduleEvent(kid, 0, () => {
         kid.quit()
-        return tick
+        return tickMs
       })
     }
   }

@@ -15,7 +15,7 @@ import {
 } from '../../kid/runtime/contract.js'
 import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
 import type { Client, Request } from './client.js'
-import { tick } from './clock.js'
+import { tickMs } from './clock.js'
 import type { Kid } from './kid.js'
 
 /** As in the HTTP feature, a client that has sent nothing for this long counts as idle. */
@@ -70,7 +70,7 @@ export class Service {
     if (kid.connections.size === 0) return
     this.host.scheduleEvent(kid, idleAfterMs, () => {
       this.drain(kid)
-      return tick
+      return tickMs
     })
   }
 
@@ -207,22 +207,22 @@ export class SimulatedConnection implements ServedConnection {
     this.peer.lastSentAt = host.now + request.after
     const work: Work = new Work(
       () => this.#serve(request, work),
-      (hasSlot) => this.#refuse(request, hasSlot),
+      (hasSlot) => this.#refuseAsOverloaded(request, hasSlot),
     )
     // All simulated requests are GET requests.
     Object.assign(work, { isSafe: true, hasResponse: false })
     host.scheduleEvent(this.kid, request.after, () => {
       this.bytesRead++
-      if (this.destroyed) return tick
+      if (this.destroyed) return tickMs
       this.#work = work
       this.#slot.checkClient?.(work, host.now)
       this.#slot.ask(work)
-      return tick
+      return tickMs
     })
   }
 
   /** Responds with an overload error and closes the connection. */
-  #refuse(request: Request, hasSlot: boolean): boolean {
+  #refuseAsOverloaded(request: Request, hasSlot: boolean): boolean {
     const service = this.#service
     this.#pendingRequests.delete(request)
     service.answered++
@@ -231,7 +231,7 @@ export class SimulatedConnection implements ServedConnection {
       // Allow a moment for the response to be flushed.
       service.host.scheduleEvent(this.kid, 1, () => {
         this.destroy()
-        return tick
+        return tickMs
       })
     }
     return true
@@ -283,18 +283,18 @@ export class SimulatedConnection implements ServedConnection {
     const isBlocking = settings.isSequential || phase?.kind !== 'wait'
     if (phase === undefined) {
       this.#respond(request, work)
-      return tick
+      return tickMs
     }
     if (!isBlocking) {
       const durationMs = Math.max(phase.durationMs, host.environment.backendDelayMs())
       host.scheduleEvent(this.kid, durationMs, () => this.#runPhase(request, work, at + 1))
-      return tick
+      return tickMs
     }
     // A blocking handler stalls its whole kid while it waits.
     host.queueContinuation(this.kid, () => this.#runPhase(request, work, at + 1), true)
     if (phase.kind === 'compute') return phase.durationMs
     host.blockFor(this.kid, phase.durationMs)
-    return tick
+    return tickMs
   }
 
   #respond(request?: Request, work?: Work): void {
@@ -326,7 +326,7 @@ export class SimulatedConnection implements ServedConnection {
     const remainingMs = this.kid.isLeaving ? 0 : (request.detachedFor ?? 0)
     this.#service.host.scheduleEvent(this.kid, remainingMs, () => {
       this.destroy()
-      return tick
+      return tickMs
     })
   }
 }

@@ -19,7 +19,13 @@ import {
 import { offerLoad, saturationRate } from './load.js'
 import { plot } from './plot.js'
 import { installPackages, skipReason, startTarget, type Target } from './servers.js'
-import { type Cell, computeStats, formatCell, formatTables, generateArrivals } from './stats.js'
+import {
+  computeStats,
+  formatCell,
+  formatTables,
+  generateArrivals,
+  type SpikeResult,
+} from './stats.js'
 
 const capacitySeconds = 6
 /**
@@ -29,13 +35,13 @@ const capacitySeconds = 6
 const cooldownMs = 1_200
 
 /** The conditions under which a group of servers is measured. */
-interface Setup {
+interface BenchConditions {
   readonly options: OverloadArguments
   readonly folder: string
   readonly page: Page
   readonly route: Route
   readonly capacity: number
-  readonly record: (cell: Cell) => void
+  readonly record: (cell: SpikeResult) => void
 }
 
 export async function benchOverload(args: readonly string[]): Promise<void> {
@@ -52,7 +58,7 @@ export async function benchOverload(args: readonly string[]): Promise<void> {
   const latest = new Map(
     all.map((cell) => [[cell.server, cell.page, cell.route, cell.load].join(), cell]),
   )
-  const isChosen = ({ server, page, route, load }: Cell) =>
+  const isChosen = ({ server, page, route, load }: SpikeResult) =>
     [
       lists.servers?.includes(server),
       lists.pages?.includes(page),
@@ -69,7 +75,7 @@ export async function benchOverload(args: readonly string[]): Promise<void> {
 /**
  * Reads a results file. It has one JSON line per cell, so that an interrupted run loses nothing.
  */
-function readResults(file: string): Cell[] {
+function readResults(file: string): SpikeResult[] {
   const lines = readFileSync(file, 'utf8').split('\n').filter(Boolean)
   try {
     return lines.map((line) => JSON.parse(line))
@@ -79,13 +85,13 @@ function readResults(file: string): Cell[] {
 }
 
 /** Appends new cells to `all`. If `all` already has a capacity for a page, that is reused. */
-async function measure(options: OverloadArguments, all: Cell[]): Promise<void> {
+async function measure(options: OverloadArguments, all: SpikeResult[]): Promise<void> {
   const { lists, results, baseline } = options
   console.log(describeMachine())
   process.env.NEXT_TELEMETRY_DISABLED = '1'
   const folder = installPackages()
   if (results !== undefined) mkdirSync(dirname(results), { recursive: true })
-  const record = (cell: Cell) => {
+  const record = (cell: SpikeResult) => {
     all.push(cell)
     if (results !== undefined) appendFileSync(results, `${JSON.stringify(cell)}\n`)
     const label = `${pageNames[cell.page]}, ${routeNames[cell.route]}, ${cell.load}x`
@@ -127,7 +133,7 @@ async function measureCapacity(
 }
 
 /** Offers each load in turn. A server that has not recovered from one load is restarted. */
-async function measureTogether(setup: Setup, servers: readonly Server[]): Promise<void> {
+async function measureTogether(setup: BenchConditions, servers: readonly Server[]): Promise<void> {
   const { options, folder, page, route, capacity, record } = setup
   const targets = new Map<Server, Target>()
   try {
@@ -143,7 +149,7 @@ async function measureTogether(setup: Setup, servers: readonly Server[]): Promis
       // clients' CPU use.
       const arrivals = generateArrivals(spike, seededRandom(1))
       const cells = await Promise.all(
-        [...targets].map(async ([server, { port }], at): Promise<Cell> => {
+        [...targets].map(async ([server, { port }], at): Promise<SpikeResult> => {
           await sleep(37 * at)
           return {
             server,

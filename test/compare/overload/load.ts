@@ -5,7 +5,7 @@
 
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Outcome } from './stats.js'
+import type { RequestOutcome } from './stats.js'
 
 /** Clients hang up after this long. */
 export const clientTimeoutMs = 2_000
@@ -46,10 +46,13 @@ function get(address: Address): Promise<string | undefined> {
  * Sends a request at each of these times (ms from now), regardless of earlier responses: an open
  * loop.
  */
-export async function offerLoad(port: number, arrivals: readonly number[]): Promise<Outcome[]> {
+export async function offerLoad(
+  port: number,
+  arrivals: readonly number[],
+): Promise<RequestOutcome[]> {
   const start = performance.now()
   const elapsed = () => performance.now() - start
-  const outcomes: Promise<Outcome>[] = []
+  const outcomes: Promise<RequestOutcome>[] = []
   for (const dueAt of arrivals) {
     if (dueAt - elapsed() >= 1) await sleep(dueAt - elapsed())
     const sentAt = elapsed()

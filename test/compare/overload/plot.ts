@@ -1,7 +1,7 @@
 /** Plots goodput against offered load as SVG, with a panel for each page and route. Pure. */
 
 import { type Server, serverNames } from './arguments.js'
-import { type Cell, distinctLoads, groupIntoPanels, presentKeys } from './stats.js'
+import { distinctLoads, groupIntoPanels, presentKeys, type SpikeResult } from './stats.js'
 
 /*
  * The theme of a web page can differ from the system's, so a media query cannot determine the
@@ -24,7 +24,7 @@ const legend = { width: 250, lineHeight: 22 }
 const margin = 26
 const maxGoodput = 1.1
 
-export function plot(cells: readonly Cell[]): string {
+export function plot(cells: readonly SpikeResult[]): string {
   const rows = groupIntoPanels(cells)
   const servers = presentKeys(
     serverNames,
@@ -38,19 +38,19 @@ export function plot(cells: readonly Cell[]): string {
   const keys = [
     ...servers.map(
       (server) =>
-        series(
+        svgSeries(
           server,
           [
             [0, 0],
             [26, 0],
           ],
           [[13, 0]],
-        ) + text(34, 4, serverNames[server]),
+        ) + svgText(34, 4, serverNames[server]),
     ),
     idealLine([
       [0, 0],
       [26, 0],
-    ]) + text(34, 4, 'ideal'),
+    ]) + svgText(34, 4, 'ideal'),
   ].map((key, at) =>
     translate(
       margin + legend.width * (at % perLine),
@@ -75,8 +75,13 @@ export function plot(cells: readonly Cell[]): string {
     '<title>Goodput against offered load</title>',
     ...keys,
     ...panels,
-    text((width + margin) / 2, height - 8, 'offered load, as a multiple of the capacity', middle),
-    text(
+    svgText(
+      (width + margin) / 2,
+      height - 8,
+      'offered load, as a multiple of the capacity',
+      middle,
+    ),
+    svgText(
       -(top + height - margin) / 2,
       14,
       'goodput, share of the capacity',
@@ -90,7 +95,7 @@ type Point = readonly [x: number, y: number]
 
 function drawPanel(
   title: string,
-  cells: readonly Cell[],
+  cells: readonly SpikeResult[],
   loads: readonly number[],
   servers: readonly Server[],
 ): string {
@@ -107,21 +112,21 @@ function drawPanel(
       .filter((cell) => cell.server === server)
       .sort((a, b) => a.load - b.load)
       .map(({ load, goodput }): Point => [x(load) + dodge, y(goodput)])
-    return series(server, points, points)
+    return svgSeries(server, points, points)
   })
   return [
-    text(panel.left, 22, title, 'font-weight="600" font-size="14"'),
+    svgText(panel.left, 22, title, 'font-weight="600" font-size="14"'),
     ...[0, 0.25, 0.5, 0.75, 1].map(
       (share) =>
-        line(
+        svgLine(
           [
             [x(0), y(share)],
             [right, y(share)],
           ],
           `stroke="${textColor}" stroke-opacity="0.25"`,
-        ) + text(panel.left - 8, y(share) + 4, `${100 * share}%`, 'text-anchor="end"'),
+        ) + svgText(panel.left - 8, y(share) + 4, `${100 * share}%`, 'text-anchor="end"'),
     ),
-    ...loads.map((load) => text(x(load), bottom + 20, `${load}x`, 'text-anchor="middle"')),
+    ...loads.map((load) => svgText(x(load), bottom + 20, `${load}x`, 'text-anchor="middle"')),
     idealLine([
       [x(0), y(0)],
       [x(1), y(1)],
@@ -132,23 +137,23 @@ function drawPanel(
   ].join('\n')
 }
 
-function series(server: Server, points: readonly Point[], markers: readonly Point[]): string {
+function svgSeries(server: Server, points: readonly Point[], markers: readonly Point[]): string {
   const { color, marker } = styles[server]
   const drawn = markers.map(([x, y]) => translate(x, y, `<path d="${marker}" fill="${color}"/>`))
   const strokeWidth = server === 'preforkd' ? 3 : 1.5
-  return line(points, `stroke="${color}" stroke-width="${strokeWidth}"`) + drawn.join('')
+  return svgLine(points, `stroke="${color}" stroke-width="${strokeWidth}"`) + drawn.join('')
 }
 
 function idealLine(points: readonly Point[]): string {
-  return line(points, `stroke="${textColor}" stroke-dasharray="4 4"`)
+  return svgLine(points, `stroke="${textColor}" stroke-dasharray="4 4"`)
 }
 
-function line(points: readonly Point[], attributes: string): string {
+function svgLine(points: readonly Point[], attributes: string): string {
   const list = points.map(([x, y]) => `${round(x)},${round(y)}`).join(' ')
   return `<polyline points="${list}" fill="none" stroke-linejoin="round" ${attributes}/>`
 }
 
-function text(x: number, y: number, content: string, attributes = ''): string {
+function svgText(x: number, y: number, content: string, attributes = ''): string {
   return `<text x="${round(x)}" y="${round(y)}" ${attributes}>${content}</text>`
 }
 

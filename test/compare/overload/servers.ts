@@ -13,7 +13,7 @@ import { type RunningServer, siblingPath, startCommand } from '../servers.js'
 import type { OverloadArguments, Page, Route, Server } from './arguments.js'
 import { type Address, warmUp } from './load.js'
 
-const workers = 2
+const workerCount = 2
 
 /** A warmed-up server, behind nginx if the route requires it. */
 export interface Target {
@@ -80,7 +80,7 @@ export async function startTarget(
     })
     running.push(app)
     // Bypass nginx, whose keep-alive connections could all end up in one worker.
-    await warmUp(address, workers, page === 'next' ? 30 : 5)
+    await warmUp(address, workerCount, page === 'next' ? 30 : 5)
     const front = route === 'direct' ? app : await startProxy('nginx', [address])
     if (front !== app) running.push(front)
     return { port: front.port, kill }
@@ -100,9 +100,13 @@ function buildCommand(
     join(built, 'cli/main.js'),
     '--no-config',
     '--kids',
-    `${workers}`,
+    `${workerCount}`,
   ]
-  const cluster = (policy: string) => [siblingPath('./served/cluster.mjs'), policy, `${workers}`]
+  const cluster = (policy: string) => [
+    siblingPath('./served/cluster.mjs'),
+    policy,
+    `${workerCount}`,
+  ]
   switch (server) {
     case 'preforkd':
       return [...preforkd(dist), ...flags, program]
@@ -120,10 +124,10 @@ function buildCommand(
         'start',
         program,
         '-i',
-        `${workers}`,
+        `${workerCount}`,
       ]
     case 'watt':
-      writeWattProject(runFolder, program, Number(address), workers)
+      writeWattProject(runFolder, program, Number(address), workerCount)
       return [join(folder, 'node_modules/wattpm/bin/cli.js'), 'start', runFolder]
   }
 }

@@ -15,7 +15,7 @@ import {
 } from './arguments.js'
 
 /** The timestamps of one request, in milliseconds since the start of the spike. */
-export interface Outcome {
+export interface RequestOutcome {
   readonly dueAt: number
   readonly sentAt: number
   /** undefined unless a complete 200 response arrived before the client timed out. */
@@ -35,7 +35,7 @@ export interface Spike {
 type SpikeStats = ReturnType<typeof computeStats>
 
 /** The result of one server under one load, as stored in the results file. */
-export interface Cell extends Spike, SpikeStats {
+export interface SpikeResult extends Spike, SpikeStats {
   readonly server: Server
   readonly page: Page
   readonly route: Route
@@ -55,7 +55,7 @@ export function generateArrivals(spike: Spike, random: () => number): number[] {
   return arrivals.sort((a, b) => a - b)
 }
 
-export function computeStats(spike: Spike, outcomes: readonly Outcome[]) {
+export function computeStats(spike: Spike, outcomes: readonly RequestOutcome[]) {
   const from = 1_000 * settleSeconds
   const end = 1_000 * spike.seconds
   const latencies = outcomes.flatMap(({ sentAt, servedAt }) =>
@@ -93,7 +93,13 @@ function percentile(values: number[], share: number): number | null {
 /** More lag than this means that the clients were short of CPU, and probably the servers too. */
 const maxLagMs = 50
 
-export function formatCell({ goodput, p50Ms, recoveryMs, recoverySeconds, lagMs }: Cell): string {
+export function formatCell({
+  goodput,
+  p50Ms,
+  recoveryMs,
+  recoverySeconds,
+  lagMs,
+}: SpikeResult): string {
   const p50 = p50Ms === null ? '-' : p50Ms.toFixed(0)
   const recovered =
     recoveryMs === null ? `>${recoverySeconds - 1}` : (recoveryMs / 1_000).toFixed(1)
@@ -110,7 +116,7 @@ export function presentKeys<Key extends string>(
 }
 
 /** Groups the cells by page and route. */
-export function groupIntoPanels(cells: readonly Cell[]) {
+export function groupIntoPanels(cells: readonly SpikeResult[]) {
   const routes = presentKeys(
     routeNames,
     cells.map(({ route }) => route),
@@ -126,11 +132,11 @@ export function groupIntoPanels(cells: readonly Cell[]) {
   )
 }
 
-export function distinctLoads(cells: readonly Cell[]): number[] {
+export function distinctLoads(cells: readonly SpikeResult[]): number[] {
   return [...new Set(cells.map(({ load }) => load))].sort((a, b) => a - b)
 }
 
-export function formatTables(all: readonly Cell[]): string {
+export function formatTables(all: readonly SpikeResult[]): string {
   const panels = groupIntoPanels(all)
     .flat()
     .filter(({ cells }) => cells.length > 0)

@@ -5,7 +5,7 @@
 
 import type { Suite } from './suites.js'
 
-interface Exception {
+interface IntentionalDifference {
   readonly reason: string
   /** The file names, without the `test-` prefix and the extension. */
   readonly tests: readonly string[]
@@ -13,7 +13,7 @@ interface Exception {
   readonly by?: Suite['by']
 }
 
-const exceptions: readonly Exception[] = [
+const intentionalDifferences: readonly IntentionalDifference[] = [
   {
     reason: 'counts the listeners of a socket: a kid has two of its own for its end',
     tests: ['http-connect'],
@@ -100,6 +100,7 @@ const exceptions: readonly Exception[] = [
 export function exceptionReason({ name, by: servedBy }: Suite, test: string): string | undefined {
   const file = /\/test-([^/]+)\.m?js(:|$)/.exec(test)?.[1] ?? ''
   if (name !== 'node') return undefined
-  return exceptions.find(({ tests, by = servedBy }) => by === servedBy && tests.includes(file))
-    ?.reason
+  return intentionalDifferences.find(
+    ({ tests, by = servedBy }) => by === servedBy && tests.includes(file),
+  )?.reason
 }

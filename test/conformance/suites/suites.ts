@@ -34,7 +34,7 @@ const fileTimeoutMs = minuteMs / 2
 /** The timeout for the whole suite of a framework. */
 const suiteTimeoutMs = 10 * minuteMs
 /** How many files run concurrently. Most of them spend their time waiting. */
-const jobs = 4
+const maxConcurrentFiles = 4
 
 export const suites: readonly Suite[] = [
   {
@@ -105,7 +105,7 @@ async function runNodeCoreTests(
       results.set(file, code === 0)
     }
   }
-  await Promise.all(Array.from({ length: jobs }, runOneByOne))
+  await Promise.all(Array.from({ length: maxConcurrentFiles }, runOneByOne))
   return results
 }
 
@@ -140,7 +140,7 @@ function runNodeTest(
       [
         '--test',
         '--test-force-exit',
-        `--test-concurrency=${jobs}`,
+        `--test-concurrency=${maxConcurrentFiles}`,
         `--test-reporter=${nodeReporter}`,
         `--test-reporter-destination=${output}`,
         ...files,

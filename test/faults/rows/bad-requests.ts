@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
-import { chunked, malformed } from '../../features/http/malformed.js'
+import { chunkedPost, malformedRequests } from '../../features/http/malformed.js'
 import { badRequests, request } from '../../features/scgi/requests.js'
 import { fixture } from '../../harness/test-process.js'
 import { corruptBytes } from '../corrupt.js'
@@ -115,13 +115,13 @@ export const badRequestRows: readonly Row[] = [
     group: 'E',
     part: 'known cases',
     fault: 'malformed HTTP requests and request smuggling',
-    inject: `${Object.keys(malformed).length} requests: two lengths, bare line feeds, endless chunks and headers`,
+    inject: `${Object.keys(malformedRequests).length} requests: two lengths, bare line feeds, endless chunks and headers`,
     quick: true,
     skipColumns: skipReload,
     async run(testBed) {
       const server = await serve(testBed, httpOptions)
       const { kids } = server
-      for (const [name, [status, bytes]] of Object.entries(malformed)) {
+      for (const [name, [status, bytes]] of Object.entries(malformedRequests)) {
         const { text, result } = await exchange(server.address(), bytes, { half: false })
         assert.notEqual(result, 'timeout', `${name}: the connection is closed`)
         const statuses = [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, code]) => Number(code))
@@ -147,8 +147,8 @@ export const badRequestRows: readonly Row[] = [
         headersTimeout: '5s',
         requestTimeout: '5s',
       })
-      const bad = Object.values(malformed).map(([, bytes]) => bytes)
-      const good = [goodHttp, chunked('4\r\nfour\r\n0\r\n\r\n'), ...bad]
+      const bad = Object.values(malformedRequests).map(([, bytes]) => bytes)
+      const good = [goodHttp, chunkedPost('4\r\nfour\r\n0\r\n\r\n'), ...bad]
       await sendFuzzedRequests(testBed, server, {
         good: good.filter((text) => text.length < 1_000).map((text) => Buffer.from(text, 'latin1')),
         specialBytes: '\r\n :;,0123456789abcfxCT\0',

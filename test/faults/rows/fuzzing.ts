@@ -122,7 +122,7 @@ function corrupt(text: string, random: Random): string {
  * hit the right sequence number could report 0 before an accept, which the parent cannot detect or
  * count. The `answer` command uses the real number.
  */
-const forbidden = /shutdown|^(accepted|failed) \d{1,8} /
+const forbiddenLinePattern = /shutdown|^(accepted|failed) \d{1,8} /
 
 /**
  * What a script does with an accepted connection. The parent trusts `done`, so a script never sends
@@ -146,7 +146,7 @@ const afterAcceptScripts: readonly string[] = [
 
 function randomCommand(random: Random): string {
   const text = randomLine(random, 1_000_000_000)
-  const safeLine = forbidden.test(text) ? 'leaving x\n' : `${text}\n`
+  const safeLine = forbiddenLinePattern.test(text) ? 'leaving x\n' : `${text}\n`
   const off = oneOf(random, [-1, 0, 0, 1, 1_000])
   const count = oneOf(random, [0, 0, 1, 2, 65_535, 65_536])
   return oneOf(random, [

@@ -27,7 +27,7 @@ const processCount = 3
 const handlerSource = readFileSync(new URL('../handler.js', import.meta.url), 'utf8')
 
 /** Starts a server with its own copy of the handler and a pid file. */
-async function deploy(testBed: TestBed, ...args: string[]): Promise<Server> {
+async function startDeployedServer(testBed: TestBed, ...args: string[]): Promise<Server> {
   writeFileSync(testBed.path('h.mjs'), handlerSource)
   const files = ['--handler', testBed.path('h.mjs'), '--pid-file', testBed.path('pid')]
   // On a busy machine, starting a server under load is slow.
@@ -65,7 +65,7 @@ export const restartRows: readonly Row[] = [
       repeats: 2,
       skipColumns: skipReloadAndUpgrade,
       async run(testBed) {
-        const server = await deploy(testBed, '--slots', '8')
+        const server = await startDeployedServer(testBed, '--slots', '8')
         const traffic = startLoad(server, 64)
         const { signal, successLog } = concurrentChanges[change]
         for (let time = 1; time <= changeCount; time++) {
@@ -86,7 +86,7 @@ export const restartRows: readonly Row[] = [
       inject: 'HUP or USR2 with a handler that throws when it is loaded, under load',
       skipColumns: skipReloadAndUpgrade,
       async run(testBed) {
-        const server = await deploy(testBed)
+        const server = await startDeployedServer(testBed)
         const traffic = startLoad(server, 8)
         const oldPid = server.pid
         writeFileSync(testBed.path('h.mjs'), "throw new Error('I am broken')\n")
@@ -106,7 +106,7 @@ export const restartRows: readonly Row[] = [
     inject: 'USR2, and SIGSTOP to the new parent',
     skipColumns: skipReloadAndUpgrade,
     async run(testBed) {
-      const server = await deploy(testBed, '--ready-timeout', '2s')
+      const server = await startDeployedServer(testBed, '--ready-timeout', '2s')
       const oldPid = server.pid
       server.signal('SIGUSR2')
       await signal(await waitForNewParent(oldPid), 'SIGSTOP')
@@ -121,7 +121,7 @@ export const restartRows: readonly Row[] = [
     inject: 'SIGKILL to the new parent at a random moment',
     skipColumns: skipReloadAndUpgrade,
     async run(testBed) {
-      const server = await deploy(testBed)
+      const server = await startDeployedServer(testBed)
       const oldPid = server.pid
       server.signal('SIGUSR2')
       const newParent = await waitForNewParent(oldPid)

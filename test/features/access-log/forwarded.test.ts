@@ -6,7 +6,7 @@
 import { test } from 'tap'
 import { ForwardedHeaders } from '../../../src/features/access-log/kid/forwarded.js'
 
-const forwarded = new ForwardedHeaders(['loopback', '10.0.0.0/8'])
+const forwardedHeaders = new ForwardedHeaders(['loopback', '10.0.0.0/8'])
 
 test('X-Forwarded-For: the client is the last address that is not a trusted proxy', async (t) => {
   for (const [peer, header, client] of [
@@ -29,7 +29,7 @@ test('X-Forwarded-For: the client is the last address that is not a trusted prox
     ['127.0.0.1', '192.0.2.7:http', '127.0.0.1'],
   ] as const) {
     t.equal(
-      forwarded.clientAddress(peer, { 'x-forwarded-for': header }),
+      forwardedHeaders.clientAddress(peer, { 'x-forwarded-for': header }),
       client,
       `${peer}: ${header}`,
     )
@@ -40,7 +40,7 @@ test('X-Request-Start: may be in seconds, milliseconds or microseconds', async (
   const receivedAt = Date.now() - 2_000
   const inUnit = (factor: number) => receivedAt * factor
   const waited = (peer: string, header: string) =>
-    forwarded.queueTimeMs(peer, { 'x-request-start': header })
+    forwardedHeaders.queueTimeMs(peer, { 'x-request-start': header })
   for (const header of [`t=${inUnit(0.001)}`, `${inUnit(1)}`, `t=${inUnit(1_000)}`]) {
     const time = waited('127.0.0.1', header) ?? 0
     t.ok(time >= 1_999 && time <= Date.now() - receivedAt + 1, `${header}: ${time} ms`)

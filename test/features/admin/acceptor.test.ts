@@ -12,14 +12,14 @@ import { createAcceptor } from '../../../src/features/admin/acceptor.js'
 import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 
-const nobody = 65_534
+const nobodyId = 65_534
 /** A script that prints what it receives from the socket. */
-const client = "require('node:net').connect(process.argv[1]).pipe(process.stdout)"
+const clientScript = "require('node:net').connect(process.argv[1]).pipe(process.stdout)"
 
 for (const [server, user, isAdmitted] of [
-  [0, nobody, false],
-  [nobody, nobody, true],
-  [nobody, 0, true],
+  [0, nobodyId, false],
+  [nobodyId, nobodyId, true],
+  [nobodyId, 0, true],
 ] as const) {
   const title = `control socket: user ${user} ${isAdmitted ? 'may' : 'may not'} administer a server of user ${server}`
   t.test(title, { skip: process.geteuid?.() !== 0 && 'needs root' }, async (t) => {
@@ -35,7 +35,7 @@ for (const [server, user, isAdmitted] of [
       if (geteuid !== undefined) process.geteuid = geteuid
       acceptor.close()
     })
-    const { stdout } = spawn(process.execPath, ['-e', client, path], { uid: user, gid: user })
+    const { stdout } = spawn(process.execPath, ['-e', clientScript, path], { uid: user, gid: user })
     t.match(await text(stdout), isAdmitted ? /^in$/ : /^HTTP\/1\.1 403 /)
     t.equal(counts.refused, isAdmitted ? 0 : 1)
   })

@@ -69,7 +69,7 @@ export class Subscription {
   /** The Content-Type, once the headers have arrived. */
   type: string | undefined
   readonly #connection: Connection
-  #text = ''
+  #receivedText = ''
 
   constructor(target: Target, path = '/events', options: RequestOptions = {}) {
     this.#connection = new Connection(target)
@@ -97,8 +97,8 @@ export class Subscription {
   }
 
   #onData(chunk: string): void {
-    const messages = (this.#text + chunk).split('\n\n')
-    this.#text = messages.pop() ?? ''
+    const messages = (this.#receivedText + chunk).split('\n\n')
+    this.#receivedText = messages.pop() ?? ''
     for (const message of messages) {
       const data = /^data: (.*)$/m.exec(message)?.[1]
       if (data !== undefined) this.received.push(JSON.parse(data))

@@ -22,16 +22,16 @@ async function readAgentCheck(served: TestServer): Promise<string> {
   return (await new Client(await adminPort(served, 'agent')).outcome).text
 }
 
-let control = ''
-let metrics = ''
+let controlPath = ''
+let metricsText = ''
 
 withServer(
   "admin: reports the server's state and runs its commands",
   (t) => {
-    control = `${socketPath(t)}.control`
+    controlPath = `${socketPath(t)}.control`
     return {
       ...handlerOptions('holds'),
-      control,
+      control: controlPath,
       status: '127.0.0.1:0',
       agent: '127.0.0.1:0',
       statusHosts: 'known.example',
@@ -46,8 +46,8 @@ withServer(
     const client = served.client()
     const pid = Number(await client.answered)
 
-    t.equal(statSync(control).mode & 0o777, 0o600, "only the server's user may connect")
-    const { json: fullStatus } = await ask(control, '/status')
+    t.equal(statSync(controlPath).mode & 0o777, 0o600, "only the server's user may connect")
+    const { json: fullStatus } = await ask(controlPath, '/status')
     t.match(fullStatus, {
       name: 'shown',
       pid: process.pid,
@@ -67,16 +67,16 @@ withServer(
       holder.oldest > fullStatus.startedAt && holder.oldest <= fullStatus.now,
       'the age of its oldest connection is reported',
     )
-    const { json: kid } = await ask(control, `/kids/${holder.number}`)
+    const { json: kid } = await ask(controlPath, `/kids/${holder.number}`)
     t.match(kid.connections, [{ count: 1, label: holder.label, since: Number }])
     t.match(kid.connections[0].clients, [/^127\.0\.0\.1:\d+$/], "the client's address is reported")
-    const samples = await pollUntil(control, '/samples', (json) => json.length > 0)
+    const samples = await pollUntil(controlPath, '/samples', (json) => json.length > 0)
     t.match(samples[0], { accepted: Number, waiting: Number, states: { idle: Number } })
 
     t.comment('Prometheus, PHP-FPM and Apache formats')
-    const { text: page, headers: metricsHeaders } = await ask(control, '/metrics')
+    const { text: page, headers: metricsHeaders } = await ask(controlPath, '/metrics')
     t.match(metricsHeaders['content-type'], /^text\/plain; version=0\.0\.4/)
-    metrics = page
+    metricsText = page
     const metric = (name: string) =>
       Number(
         page
@@ -91,14 +91,14 @@ withServer(
     t.equal(metric('preforkd_order_answer_seconds_count'), counters.orders)
     t.equal(metric('preforkd_kid_start_seconds_count'), 2)
     t.equal(metric('preforkd_kids{state="idle"}'), 2)
-    const { json: fpm, text: fpmText } = await ask(control, '/fpm?json&full')
+    const { json: fpm, text: fpmText } = await ask(controlPath, '/fpm?json&full')
     t.match(fpmText, /"last request cpu":\d+\.\d\d,/)
     t.match(fpm, { pool: 'shown', 'process manager': 'static', 'accepted conn': 1 })
     t.equal(fpm['idle processes'] + fpm['active processes'], fpm['total processes'])
     t.match(fpm.processes, [{ state: 'Idle', 'request uri': String }, { pid: Number }])
     t.match((await ask(status, '/fpm')).text, /^pool: {17}shown\n.*\naccepted conn: {8}1\n/s)
     t.match(
-      (await ask(control, '/fpm?full')).text,
+      (await ask(controlPath, '/fpm?full')).text,
       /\nstate: {16}Idle\n.*\nrequest URI: {10}\S.*\nlast request cpu: {5}\d+\.\d\d\n/s,
     )
     t.match((await ask(status, '/server-status?auto')).text, /\nIdleWorkers: 2\nScoreboard: __\n$/)
@@ -142,14 +142,19 @@ withServer(
       ['/shed?listener=9', 'POST', 404, /no listener 9/],
       ['/events?kind=nonsense', 'GET', 400, /unknown event kind nonsense/],
     ] as const) {
-      const { status: got, json } = await ask(control, path, { method })
+      const { status: got, json } = await ask(controlPath, path, { method })
       t.match([got, json.error], [code, error], path)
     }
     const origin = { method: 'POST', headers: { origin: 'http://evil.example' } } as const
-    t.equal((await ask(control, '/stop', origin)).status, 403, 'a cross-origin request is rejected')
+    t.equal(
+      (await ask(controlPath, '/stop', origin)).status,
+      403,
+      'a cross-origin request is rejected',
+    )
     const body = 'x'.repeat(1_000_000)
     t.equal(
-      (await ask(control, '/park', { method: 'POST', body }).catch(() => ({ status: 413 }))).status,
+      (await ask(controlPath, '/park', { method: 'POST', body }).catch(() => ({ status: 413 })))
+        .status,
       413,
     )
 
@@ -157,10 +162,10 @@ withServer(
     // The client's connection dies with its kid.
     const killed = holder.number
     const recycled = 3 - killed
-    const events = new Subscription(control)
-    const filtered = new Subscription(control, `/events?kind=done,gone&kid=${killed}`)
+    const events = new Subscription(controlPath)
+    const filtered = new Subscription(controlPath, `/events?kind=done,gone&kid=${killed}`)
     await withTimeout(new Promise((resolve) => setImmediate(resolve)), 'a turn')
-    t.equal((await ask(control, `/kids/${killed}/kill`, { method: 'POST' })).status, 200)
+    t.equal((await ask(controlPath, `/kids/${killed}/kill`, { method: 'POST' })).status, 200)
     t.match(await events.event('kill'), { kid: killed, reason: 'asked' })
     const { id } = await events.event('gone')
     t.equal(events.type, 'text/event-stream', 'browsers require this content type')
@@ -169,7 +174,7 @@ withServer(
     t.ok(filtered.received.every(({ kid, kind }) => kid === killed && kind === 'gone'))
     await events.close()
     await filtered.close()
-    const resumed = new Subscription(control, '/events', {
+    const resumed = new Subscription(controlPath, '/events', {
       headers: { 'last-event-id': String(id) },
     })
     t.match(await resumed.event('idle'), { kid: 3 }, 'a client that reconnects misses nothing')
@@ -180,21 +185,21 @@ withServer(
     t.ok(await served.logged(/^steered: \/kids\/\d\/kill, by process \d+ of user \d+$/))
 
     t.comment('control routes')
-    t.match((await ask(control, '/resize?by=+1', { method: 'POST' })).json, { maxKids: 3 })
+    t.match((await ask(controlPath, '/resize?by=+1', { method: 'POST' })).json, { maxKids: 3 })
     await served.until(() => served.server.status().kids.length === 3, 'a third kid')
-    t.equal((await ask(control, `/kids/${recycled}/recycle`, { method: 'POST' })).status, 200)
+    t.equal((await ask(controlPath, `/kids/${recycled}/recycle`, { method: 'POST' })).status, 200)
     await served.event('gone', ({ kid }) => kid === recycled)
-    t.equal((await ask(control, '/reload', { method: 'POST' })).status, 200)
-    t.match((await ask(control, '/status')).json, { generation: 2, reloads: [{ ok: true }] })
-    t.equal((await ask(control, '/park', { method: 'POST' })).status, 200)
-    t.equal((await ask(control, '/status')).json.phase, 'parked')
+    t.equal((await ask(controlPath, '/reload', { method: 'POST' })).status, 200)
+    t.match((await ask(controlPath, '/status')).json, { generation: 2, reloads: [{ ok: true }] })
+    t.equal((await ask(controlPath, '/park', { method: 'POST' })).status, 200)
+    t.equal((await ask(controlPath, '/status')).json.phase, 'parked')
     t.match(await ask(status, '/readyz'), { status: 503, text: 'the server is parked\n' })
     t.equal(await readAgentCheck(served), 'maint\n')
-    t.equal((await ask(control, '/resume', { method: 'POST' })).status, 200)
-    t.equal((await ask(control, '/log-level?level=debug', { method: 'POST' })).status, 200)
+    t.equal((await ask(controlPath, '/resume', { method: 'POST' })).status, 200)
+    t.equal((await ask(controlPath, '/log-level?level=debug', { method: 'POST' })).status, 200)
     const inode = readFileSync('/proc/net/unix', 'utf8')
       .split('\n')
-      .find((line) => line.endsWith(` ${control}`))
+      .find((line) => line.endsWith(` ${controlPath}`))
       ?.split(/ +/)[6]
     const hasControlSocket = (pid: number | 'self') =>
       listOpenFds(pid).some((each) => each.endsWith(`socket:[${inode}]`))
@@ -202,26 +207,30 @@ withServer(
     t.strictSame(served.livePids.filter(hasControlSocket), [], 'no kid has the control socket')
 
     t.comment('many clients, and bad ones')
-    const responses = Array.from({ length: 100 }, () => ask(control, '/kids').catch(String))
+    const responses = Array.from({ length: 100 }, () => ask(controlPath, '/kids').catch(String))
     const unanswered = (await Promise.all(responses)).filter((each) => typeof each === 'string')
     t.strictSame(unanswered, [], 'all of 100 concurrent requests get a response')
-    const idle = Array.from({ length: 100 }, () => connect(control).on('error', () => {}))
-    t.equal((await ask(control, '/kids')).status, 200, 'a request succeeds among 100 idle clients')
-    const garbage = connect(control).on('error', () => {})
+    const idle = Array.from({ length: 100 }, () => connect(controlPath).on('error', () => {}))
+    t.equal(
+      (await ask(controlPath, '/kids')).status,
+      200,
+      'a request succeeds among 100 idle clients',
+    )
+    const garbage = connect(controlPath).on('error', () => {})
     garbage.end('\0\xff garbage\n'.repeat(1_000))
     await withTimeout(new Promise((resolve) => garbage.resume().once('close', resolve)), 'an end')
-    t.equal((await ask(control, '/kids')).status, 200, 'after garbage')
-    const { clients } = await pollUntil(control, '/status', (json) => json.clients.dropped > 0)
+    t.equal((await ask(controlPath, '/kids')).status, 200, 'after garbage')
+    const { clients } = await pollUntil(controlPath, '/status', (json) => json.clients.dropped > 0)
     t.ok(clients.dropped >= 84, 'idle clients were dropped to make room')
     for (const socket of idle) socket.destroy()
 
     t.comment('/stop responds before the server exits')
-    const { status: stopped, headers: last } = await ask(control, '/stop', { method: 'POST' })
+    const { status: stopped, headers: last } = await ask(controlPath, '/stop', { method: 'POST' })
     t.match([stopped, last.connection], [200, 'close'])
     await resumed.ended
     t.match(resumed.received.at(-1), { kind: 'stop' })
     await served.server.closed
-    t.notOk(existsSync(control), 'the control socket is removed')
+    t.notOk(existsSync(controlPath), 'the control socket is removed')
   },
 )
 
@@ -239,6 +248,6 @@ withServer(
 void test('admin: promtool accepts /metrics', {
   skip: hasPromtool ? false : 'needs promtool',
 }, async (t) => {
-  t.equal(promtoolProblems(metrics), '')
-  t.match(promtoolProblems(metrics.replaceAll('preforkd_orders_total', 'Orders')), /Orders/)
+  t.equal(promtoolProblems(metricsText), '')
+  t.match(promtoolProblems(metricsText.replaceAll('preforkd_orders_total', 'Orders')), /Orders/)
 })

@@ -31,12 +31,12 @@ function reportAfter(seconds: readonly SampleInput[]) {
   return history?.report
 }
 
-const longest = [{ second: 99, turn: 40 }]
+const longestTurns = [{ second: 99, turn: 40 }]
 // biome-ignore format: one per line
 const rows: readonly (readonly [string, SampleInput[], utilization: number, delay: number])[] = [
   ['an idle kid', [{ busy: 5, cpuTime: 9 }, { busy: 5, cpuTime: 9 }], 0, 0],
-  ['a kid that is busy for a quarter of the time', [{ busy: 5 }, { busy: 255, longest }], 0.25, 40],
-  ['work that is older than the window', [{ busy: 5 }, ...Array(6).fill({ busy: 900, longest })], 0, 0],
+  ['a kid that is busy for a quarter of the time', [{ busy: 5 }, { busy: 255, longest: longestTurns }], 0.25, 40],
+  ['work that is older than the window', [{ busy: 5 }, ...Array(6).fill({ busy: 900, longest: longestTurns })], 0, 0],
   ['a turn that has just begun', [{ busy: 5 }, { busy: 5, busySince: 100_800 }], 0.2, 200],
   ["a blocking timer after a long idle time", [...Array(5).fill({ busy: 5 }), { busy: 5, busySince: 103_500 }], 1, 1_500],
   ["an I/O callback that computes", [{ busy: 5, cpuTime: 10 }, { busy: 5 }, { busy: 5, cpuTime: 2_010 }], 1, 2_000],

@@ -11,15 +11,15 @@ import { handlerOptions, socketPath, withServer } from '../../harness/test-serve
 import { skipIfMissing } from '../../process/peers.js'
 import { ask } from './admin-client.js'
 
-const home = fileURLToPath(new URL('../../..', import.meta.url))
-const root = `${home}examples/`
+const projectRoot = fileURLToPath(new URL('../../..', import.meta.url))
+const examplesDir = `${projectRoot}examples/`
 
 /** The labels that Prometheus adds itself, and the histogram label. */
 const builtInLabels = ['instance', 'job', 'le']
 
 /** The queries of the alerts and the dashboard, each with its legend. */
 function readQueries(): string[] {
-  const read = (file: string) => readFileSync(`${root}prometheus/${file}`, 'utf8')
+  const read = (file: string) => readFileSync(`${examplesDir}prometheus/${file}`, 'utf8')
   const { panels } = JSON.parse(read('dashboard.json')) as {
     panels: { targets: { expr: string; legendFormat: string }[] }[]
   }
@@ -44,7 +44,7 @@ withServer(
       [...text.matchAll(/^(?:# TYPE )?(preforkd_\w+)/gm)].map(([, name]) => name),
     )
     for (const file of ['alerts.yml', 'dashboard.json']) {
-      const contents = readFileSync(`${root}prometheus/${file}`, 'utf8')
+      const contents = readFileSync(`${examplesDir}prometheus/${file}`, 'utf8')
       const names = new Set([...contents.matchAll(/\b(preforkd_\w+)/g)].map(([, name]) => name))
       t.ok(names.size > 3, file)
       t.strictSame(
@@ -64,8 +64,8 @@ withServer(
 )
 
 for (const [program, ...args] of [
-  ['promtool', 'check', 'config', `${root}prometheus/prometheus.yml`],
-  ['haproxy', '-c', '-f', `${root}haproxy/haproxy.cfg`],
+  ['promtool', 'check', 'config', `${examplesDir}prometheus/prometheus.yml`],
+  ['haproxy', '-c', '-f', `${examplesDir}haproxy/haproxy.cfg`],
 ] as const) {
   void test(`examples: ${program} accepts its configuration`, {
     skip: skipIfMissing(program),
@@ -76,9 +76,9 @@ for (const [program, ...args] of [
 }
 
 void test('docs/steering.md lists every admin route', async (t) => {
-  const page = readFileSync(`${home}docs/steering.md`, 'utf8')
+  const page = readFileSync(`${projectRoot}docs/steering.md`, 'utf8')
   const rows = ['read-routes', 'control-routes'].flatMap((name) => {
-    const text = readFileSync(`${home}src/features/admin/${name}.ts`, 'utf8')
+    const text = readFileSync(`${projectRoot}src/features/admin/${name}.ts`, 'utf8')
     // Skip the inspector route, which is internal to `preforkd ctl profile`, `heap` and `record`.
     return [...text.matchAll(/^ +'(\/(?!kids\/N\/inspector)[^']*)':/gm)].map(
       ([, path = '']) => path,

@@ -9,7 +9,7 @@ import { Scenario } from '../../core/scenario.js'
 
 const oneKid = { startKids: 1, maxKids: 1, minKids: 1, readyTimeout: Number.POSITIVE_INFINITY }
 
-function fails({ state, now }: Scenario, waiting = 0): boolean {
+function isScenarioFailing({ state, now }: Scenario, waiting = 0): boolean {
   return isFailing(state, waiting, now)
 }
 
@@ -22,35 +22,35 @@ function crash(scene: Scenario, kid: number): void {
 test('isFailing: is true from the first failed start until a kid is up', async (t) => {
   const scene = Scenario.ready(oneKid)
   crash(scene, 1)
-  t.notOk(fails(scene), 'the replacement of a crashed kid is starting')
+  t.notOk(isScenarioFailing(scene), 'the replacement of a crashed kid is starting')
   crash(scene, 2)
-  t.ok(fails(scene))
+  t.ok(isScenarioFailing(scene))
   scene.receiveLine(3, 'idle 1')
-  t.notOk(fails(scene))
+  t.notOk(isScenarioFailing(scene))
 })
 
 test('isFailing: a start that never finishes counts, except during an in-place reload', async (t) => {
   const crashed = Scenario.ready(oneKid)
   crash(crashed, 1)
   crashed.advanceSeconds(11)
-  t.ok(fails(crashed))
+  t.ok(isScenarioFailing(crashed))
   const reloaded = Scenario.ready({ ...oneKid, reloadStep: 0 })
   reloaded.dispatch({ type: 'reload', settings: reloaded.state.settings })
   reloaded.turn()
   crash(reloaded, 1)
   reloaded.advanceSeconds(11)
   t.strictSame(reloaded.states(), ['pending'])
-  t.notOk(fails(reloaded))
+  t.notOk(isScenarioFailing(reloaded))
 })
 
 test('isFailing: an empty on-demand pool fails only while a client is waiting', async (t) => {
   const scene = Scenario.ready({ startKids: 0, minKids: 0, minSpare: 0, maxKids: 1 })
-  t.notOk(fails(scene))
+  t.notOk(isScenarioFailing(scene))
   scene.arriveAndTurn()
-  t.notOk(fails(scene, 1))
+  t.notOk(isScenarioFailing(scene, 1))
   scene.reap(1)
-  t.ok(fails(scene, 1))
-  t.notOk(fails(scene, 0), 'otherwise no client would ever trigger a retry')
+  t.ok(isScenarioFailing(scene, 1))
+  t.notOk(isScenarioFailing(scene, 0), 'otherwise no client would ever trigger a retry')
 })
 
 test('CrashTracker: counts unrequested exits, and quotes only an error that explains one', async (t) => {

@@ -17,7 +17,7 @@ const machine: MachineReport = {
 }
 const now = 1_000_000
 
-function requests(shareOf5xx: number, failed?: RequestRecord[]): DiagnosisInput['requests'] {
+function requestsInput(shareOf5xx: number, failed?: RequestRecord[]): DiagnosisInput['requests'] {
   return {
     total: 9,
     perSecond: 1,
@@ -29,7 +29,7 @@ function requests(shareOf5xx: number, failed?: RequestRecord[]): DiagnosisInput[
   }
 }
 
-const record = (path: string, count: number, until = now): RequestRecord => ({
+const requestRecord = (path: string, count: number, until = now): RequestRecord => ({
   path,
   status: 502,
   count,
@@ -41,38 +41,44 @@ const record = (path: string, count: number, until = now): RequestRecord => ({
   text: path,
 })
 
-const titles = (facts: Partial<DiagnosisInput>) =>
+const findingTitles = (facts: Partial<DiagnosisInput>) =>
   diagnose({ now, machine, requests: undefined, ...facts }).map(({ kind, title }) => [kind, title])
 
 t.test(
   'diagnose: distinguishes a busy machine from a server that uses all CPUs itself',
   async (t) => {
-    t.strictSame(titles({}), [])
-    t.strictSame(titles({ machine: { ...machine, missed: 0.1 } }), [])
-    t.strictSame(titles({ machine: { ...machine, missed: 0.9 } }), [
+    t.strictSame(findingTitles({}), [])
+    t.strictSame(findingTitles({ machine: { ...machine, missed: 0.1 } }), [])
+    t.strictSame(findingTitles({ machine: { ...machine, missed: 0.9 } }), [
       ['bad', 'The machine is too busy'],
     ])
     const own = { ...machine, missed: 4, used: 3.9 }
-    t.strictSame(titles({ machine: own }), [['warn', '']])
+    t.strictSame(findingTitles({ machine: own }), [['warn', '']])
     t.match(diagnose({ now, machine: own, requests: undefined })[0]?.text, 'by itself')
   },
 )
 
 t.test('diagnose: reports memory that is running out', async (t) => {
   const machineUsing = (used: number) => ({ ...machine, memory: { limit: 2e9, used } })
-  t.strictSame(titles({ machine: machineUsing(1.8e9) }), [])
-  t.strictSame(titles({ machine: machineUsing(1.95e9) }), [['bad', 'Low on memory']])
-  t.strictSame(titles({ machine: machineUsing(3e9) }), [['bad', 'Low on memory']])
+  t.strictSame(findingTitles({ machine: machineUsing(1.8e9) }), [])
+  t.strictSame(findingTitles({ machine: machineUsing(1.95e9) }), [['bad', 'Low on memory']])
+  t.strictSame(findingTitles({ machine: machineUsing(3e9) }), [['bad', 'Low on memory']])
 })
 
 t.test('diagnose: names the path that currently fails most', async (t) => {
-  t.strictSame(titles({ requests: requests(0.009) }), [])
-  t.strictSame(titles({ requests: requests(0.02, [record('GET /a', 1)]) }), [['warn', '']])
-  const failed = [record('GET /once', 1), record('GET /old', 99, now - 20_000), record('GET /a', 5)]
-  const [finding] = diagnose({ now, machine, requests: requests(0.14, failed) })
+  t.strictSame(findingTitles({ requests: requestsInput(0.009) }), [])
+  t.strictSame(findingTitles({ requests: requestsInput(0.02, [requestRecord('GET /a', 1)]) }), [
+    ['warn', ''],
+  ])
+  const failed = [
+    requestRecord('GET /once', 1),
+    requestRecord('GET /old', 99, now - 20_000),
+    requestRecord('GET /a', 5),
+  ]
+  const [finding] = diagnose({ now, machine, requests: requestsInput(0.14, failed) })
   t.equal(finding?.title, 'Requests are failing: GET /a')
   t.match(finding?.text, /^14 % of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
-  const [hidden] = diagnose({ now, machine, requests: requests(0.14) })
+  const [hidden] = diagnose({ now, machine, requests: requestsInput(0.14) })
   t.match(
     hidden,
     { title: 'Requests are failing', text: /preforkd ctl requests/ },

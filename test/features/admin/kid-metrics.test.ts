@@ -11,7 +11,7 @@ import { fixture, socketPath, withServer } from '../../harness/test-server.js'
 import { ask } from './admin-client.js'
 import { hasPromtool, promtoolProblems } from './promtool.js'
 
-let page = ''
+let metricsText = ''
 const handler = fileURLToPath(new URL('../../../examples/metrics/handler.js', import.meta.url))
 
 withServer(
@@ -30,9 +30,9 @@ withServer(
     /** Waits until /metrics shows these numbers of requests and late kids. */
     const waitForMetrics = (requests: number, late: number) => {
       const matches = async () => {
-        page = (await ask(server.options.control as string, '/metrics')).text
+        metricsText = (await ask(server.options.control as string, '/metrics')).text
         const metricValue = (name: string) =>
-          Number(new RegExp(`^${name} (.*)$`, 'm').exec(page)?.[1])
+          Number(new RegExp(`^${name} (.*)$`, 'm').exec(metricsText)?.[1])
         const now = metricValue('shop_requests_total{method="GET"}')
         if (now < last) t.fail(`${now} requests, after ${last}`)
         last = now
@@ -42,7 +42,7 @@ withServer(
     }
     for (let i = 0; i < 3; i++) await fetchBody(served)
     await waitForMetrics(3, 0)
-    t.match(page, /^preforkd_messages_total{way="from kids"} [1-9]/m)
+    t.match(metricsText, /^preforkd_messages_total{way="from kids"} [1-9]/m)
 
     t.comment('a kid that does not respond counts with its last values')
     for (const pid of served.livePids) await signal(pid, 'SIGSTOP')
@@ -97,6 +97,6 @@ void t.test(
     skip: hasPromtool ? false : 'needs promtool',
   },
   async (t) => {
-    t.equal(promtoolProblems(page), '')
+    t.equal(promtoolProblems(metricsText), '')
   },
 )

@@ -29,12 +29,12 @@ interface BrowserPage {
 }
 
 // Imported through a variable, so that type checking works without this large package.
-const library = 'playwright-core' as string
-const playwright = await import(library).catch(() => undefined)
+const playwrightPackage = 'playwright-core' as string
+const playwright = await import(playwrightPackage).catch(() => undefined)
 const skip = skipIfMissing('chromium') || (playwright === undefined && 'needs playwright-core')
 
 const title = 'status page: a browser shows changes in the server as they happen'
-const markup = '<img src=x onerror=alert(1)>'
+const hostileMarkup = '<img src=x onerror=alert(1)>'
 
 const options: ServerOptions = {
   ...handlerOptions('labels'),
@@ -98,11 +98,11 @@ else {
       await waitForText('options', 'statusFull')
 
       t.comment('an overload begins and ends')
-      const holders = [1, 2].map(() => served.client({ send: markup, timeout: timeoutMs }))
+      const holders = [1, 2].map(() => served.client({ send: hostileMarkup, timeout: timeoutMs }))
       await Promise.all(holders.map(({ answered }) => answered))
-      await waitForText('held', markup)
-      await waitForText('kids', markup)
-      const late = served.client({ send: markup, timeout: timeoutMs })
+      await waitForText('held', hostileMarkup)
+      await waitForText('kids', hostileMarkup)
+      const late = served.client({ send: hostileMarkup, timeout: timeoutMs })
       await waitForText('phase', 'Overloaded')
       await waitForText('troubles', 'no slot is free')
       await waitForText('events', 'Overload began')
@@ -114,7 +114,7 @@ else {
       await late.answered
       const holder = served.server.status().kids.find(({ held }) => held === 1)
       await signal(holder?.pid as number, 'SIGKILL')
-      await waitForText('events', `Kid ${holder?.number} died with 1 connection: ${markup}`)
+      await waitForText('events', `Kid ${holder?.number} died with 1 connection: ${hostileMarkup}`)
       await waitForText('events', `Kid ${holder?.number} exited on SIGKILL`)
       await waitForText('troubles', '1 lost connection, at ')
       await waitForText('lifecycle', 'came up. The last was kid 3')

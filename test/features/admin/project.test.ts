@@ -5,7 +5,7 @@ import { test } from 'tap'
 import { findProject, isOtherProject, type Project } from '../../../src/features/admin/project.js'
 
 /** Parses `PATH`, optionally followed by `->REAL_PATH`, `name=PACKAGE` and `config`. */
-function project(text: string): Project {
+function parseProject(text: string): Project {
   const [path = '', ...words] = text.split(' ')
   const valueAfter = (prefix: string) =>
     words.find((word) => word.startsWith(prefix))?.slice(prefix.length)
@@ -64,10 +64,14 @@ test('isOtherProject: releases of one app are one project, and other apps are no
     [true, otherProjectPairs],
   ] as const) {
     for (const [own, server] of pairs) {
-      t.equal(isOtherProject(project(own), [project(server)]), expected, `${own} | ${server}`)
+      t.equal(
+        isOtherProject(parseProject(own), [parseProject(server)]),
+        expected,
+        `${own} | ${server}`,
+      )
     }
   }
-  t.notOk(isOtherProject(project('/srv/blog'), []), 'an older server that reports no projects')
+  t.notOk(isOtherProject(parseProject('/srv/blog'), []), 'an older server that reports no projects')
 })
 
 test('findProject: finds the nearest package.json or configuration file', async (t) => {

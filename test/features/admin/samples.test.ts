@@ -1,7 +1,7 @@
 /** The per-minute samples: each keeps its minute's peaks, and at most a day is retained. */
 
 import t from 'tap'
-import { type Sample, Samples } from '../../../src/features/admin/report/samples.js'
+import { type Sample, SampleHistory } from '../../../src/features/admin/report/samples.js'
 
 const states = { pending: 0, idle: 1, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
 
@@ -26,7 +26,7 @@ function sampleAt(second: number): Sample {
 }
 
 t.test('Samples: sixty seconds aggregate into one minute sample', async (t) => {
-  const samples = new Samples()
+  const samples = new SampleHistory()
   const figures = { total: 1, perSecond: 1, p50: 1, p99: 1, errors5xx: 0, shareOf5xx: 0 }
   const requestedWindows: number[] = []
   for (let second = 1; second <= 119; second++) {
@@ -43,7 +43,7 @@ t.test('Samples: sixty seconds aggregate into one minute sample', async (t) => {
 })
 
 t.test('Samples: at most one day of minutes is retained', async (t) => {
-  const samples = new Samples()
+  const samples = new SampleHistory()
   for (let second = 1; second <= 60 * 1_500; second++) {
     samples.add(sampleAt(second), () => undefined)
   }

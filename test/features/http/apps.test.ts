@@ -11,7 +11,7 @@ import { http, prepareHttp } from '../../../src/features/http/server/http-servic
 import { fetchBody, sendRequest } from '../../clients/http.js'
 import { waitUntil, withTimeout } from '../../harness/processes.js'
 import { fixture } from '../../harness/test-server.js'
-import { get, HttpTestServer, serve } from './test-server.js'
+import { HttpTestServer, rawGet, serve } from './test-server.js'
 
 const path = fixture('apps/none.js')
 type Module = Parameters<typeof prepareHttp>[0]
@@ -172,7 +172,7 @@ t.test('http: an exception in the app fails its request, not the kid', async (t)
     const serving = await serve(t, failing)
     const failure = { status: 500, size: 22, text: 'Internal Server Error\n', failed: undefined }
     t.match(await sendRequest(serving.port), failure)
-    const begun = await serving.ask(get('/begun'))
+    const begun = await serving.ask(rawGet('/begun'))
     t.not(begun.result, 'timeout', 'a response that has begun is cut off')
     t.match(begun.text, /^(HTTP\/1\.1 200 .*be)?$/s)
     t.match(serving.log, [

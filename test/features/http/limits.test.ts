@@ -9,7 +9,7 @@ import { parseOptions } from '../../../src/options/parse.js'
 import { minRequestBytesPerSecond, requestLimits } from '../../../src/options/request-limits.js'
 import { fetchBody } from '../../clients/http.js'
 import { letTimePass, waitUntil, withTimeout } from '../../harness/processes.js'
-import { get, post, serve } from './test-server.js'
+import { rawGet, rawPost, serve } from './test-server.js'
 
 /** Responds once the whole request has arrived. */
 function respondWhenComplete(request: IncomingMessage, response: ServerResponse) {
@@ -21,7 +21,7 @@ const timedOut = /^HTTP\/1\.1 408 Request Timeout\r\nConnection: close\r\n/
 t.test('headersTimeout: late headers get a 408, also on a later request', async (t) => {
   const serving = await serve(t, respondWhenComplete, { headersTimeout: 100 })
   const first = serving.ask('GET / HTTP/1.1\r\nHost:')
-  const later = serving.client(get())
+  const later = serving.client(rawGet())
   await later.waitFor(/done/)
   later.send('GET / ')
   t.match((await first).text, timedOut)
@@ -32,11 +32,11 @@ t.test(
   'requestTimeout: a late body gets a 408, or is cut off if the app has already responded',
   async (t) => {
     const serving = await serve(t, respondWhenComplete, { requestTimeout: 100 })
-    t.match((await serving.ask(post(10, 'four'))).text, timedOut)
+    t.match((await serving.ask(rawPost(10, 'four'))).text, timedOut)
     const earlyResponder = await serve(t, (_: unknown, res: ServerResponse) => res.end('hasty'), {
       requestTimeout: 100,
     })
-    const { result, text } = await earlyResponder.ask(post(10, 'four'))
+    const { result, text } = await earlyResponder.ask(rawPost(10, 'four'))
     t.equal(result, 'ok')
     t.match(text, /^HTTP\/1\.1 200 .*hasty$/s)
   },
@@ -57,7 +57,7 @@ t.test('HTTP timeouts: a slow app is not mistaken for a slow client', async (t) 
   const limits = { headersTimeout: 1_000, requestTimeout: 1_000, sendTimeout: 1_000 }
   const serving = await serve(t, app, limits)
   const whole = fetchBody(serving.port)
-  const half = serving.client(post(8, 'four'))
+  const half = serving.client(rawPost(8, 'four'))
   await reading
   // Longer than one check interval, so that the connection is checked, but shorter than the
   // timeout.
@@ -75,7 +75,7 @@ t.test(
     const serving = await serve(t, (_: unknown, res: ServerResponse) => res.end(largeBody), {
       sendTimeout: 400,
     })
-    const stuck = serving.client(get())
+    const stuck = serving.client(rawGet())
     await stuck.answered
     stuck.socket.pause()
     let bytesRead = 0
@@ -94,7 +94,7 @@ t.test(
     })
     t.teardown(() => slow.destroy())
     const closed = once(slow, 'close')
-    slow.write(get('/', 'Connection: close\r\n'))
+    slow.write(rawGet('/', 'Connection: close\r\n'))
     const resumeTimer = setInterval(() => slow.resume(), 50)
     await waitUntil(() => serving.open === 2, 'both connections to be open')
     await waitUntil(() => serving.open === 1, 'the stuck connection to be closed')

@@ -3,7 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import t from 'tap'
 import { fetchBody } from '../../clients/http.js'
-import { chunked, malformed } from './malformed.js'
+import { chunkedPost, malformedRequests } from './malformed.js'
 import { serve } from './test-server.js'
 
 for (const [when, app] of Object.entries({
@@ -13,7 +13,7 @@ for (const [when, app] of Object.entries({
 })) {
   t.test(`malformed HTTP: is rejected with an app that responds ${when}`, async (t) => {
     const serving = await serve(t, app)
-    for (const [name, [status, bytes]] of Object.entries(malformed)) {
+    for (const [name, [status, bytes]] of Object.entries(malformedRequests)) {
       const { result, text } = await serving.ask(bytes)
       t.notMatch(result, 'timeout', `${name}: the connection is closed`)
       const statuses = [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, code]) => Number(code))
@@ -35,7 +35,7 @@ t.test('malformed HTTP: half a request followed by EOF gets a 400', async (t) =>
 })
 
 t.test('HTTP: a client that disconnects at any point is not logged', async (t) => {
-  const request = chunked('4\r\nfour\r\n0\r\n\r\n')
+  const request = chunkedPost('4\r\nfour\r\n0\r\n\r\n')
   const serving = await serve(t, (req: IncomingMessage, res: ServerResponse) => {
     res.write('begun')
     req.resume().on('end', () => setImmediate(() => res.end('done')))

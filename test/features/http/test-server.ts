@@ -38,7 +38,7 @@ export class HttpTestServer {
   gone = 0
   readonly book: Scheduler
   readonly #slotTimeoutMs: number | undefined
-  #accepting: TestAcceptor | undefined
+  #acceptor: TestAcceptor | undefined
   readonly #unparkListeners = new Set<() => void>()
   readonly #crowdListeners = new Set<(excess: number) => void>()
   readonly #clients: Client[] = []
@@ -98,7 +98,7 @@ export class HttpTestServer {
       }
     }
     const address = { kind: 'tcp', name: 'web', host: '127.0.0.1', port: 0 } as const
-    this.#accepting = await startAccepting(t, address, {
+    this.#acceptor = await startAccepting(t, address, {
       kid,
       handler,
       halfOpen: 'auto',
@@ -187,7 +187,7 @@ export class HttpTestServer {
   }
 
   get port(): number {
-    return this.#accepting?.address.port as number
+    return this.#acceptor?.address.port as number
   }
 
   /** Simulates the parent's `unpark` command. */
@@ -226,12 +226,12 @@ export function serve(
 /**
  * A raw request without a body, for tests that inspect bytes. Other tests use `clients/http.ts`.
  */
-export function get(path = '/', headers = ''): string {
+export function rawGet(path = '/', headers = ''): string {
   return `GET ${path} HTTP/1.1\r\nHost: a\r\n${headers}\r\n`
 }
 
 /** A raw POST with all or part of its body. */
-export function post(length: number, body: string): string {
+export function rawPost(length: number, body: string): string {
   return `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${length}\r\n\r\n${body}`
 }
 

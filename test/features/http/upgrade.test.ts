@@ -10,9 +10,9 @@ import { prepareHttp } from '../../../src/features/http/server/http-service.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { sendRequest } from '../../clients/http.js'
 import { letTimePass } from '../../harness/processes.js'
-import { get, HttpTestServer, serve } from './test-server.js'
+import { HttpTestServer, rawGet, serve } from './test-server.js'
 
-const upgradeRequest = get(
+const upgradeRequest = rawGet(
   '/',
   'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n',
 )
@@ -68,7 +68,7 @@ t.test(
     await client.waitFor(/still here$/)
     t.strictSame(kids, [7])
     t.equal((await client.end()).result, 'ok')
-    const late = await serving.ask(get())
+    const late = await serving.ask(rawGet())
     t.match(late.text, /plain$/, 'other requests are served as usual')
   },
 )

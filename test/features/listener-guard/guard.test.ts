@@ -55,7 +55,7 @@ interface Tampering {
   readonly code?: string
 }
 
-const changes: readonly Tampering[] = [
+const tamperings: readonly Tampering[] = [
   { title: 'made blocking', tamper: ({ fd }) => setNonBlocking(fd, false), done: ['blocking'] },
   {
     title: 'with its backlog set to 0',
@@ -114,7 +114,7 @@ const changes: readonly Tampering[] = [
   },
 ]
 
-for (const { title, tamper, done, code } of changes) {
+for (const { title, tamper, done, code } of tamperings) {
   t.test(`ListenerGuard: detects a listener ${title}`, { skip }, async (t) => {
     const listener = await openTestListener(t)
     const expected = readListenerState(listener)

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 
-const module = new URL('../../../.tap/src/features/logs/in-parent.js', import.meta.url).href
+const logModuleUrl = new URL('../../../.tap/src/features/logs/in-parent.js', import.meta.url).href
 
 /**
  * Runs a process that logs a line, closes the log, and logs another. Returns its exit code and
@@ -13,7 +13,7 @@ const module = new URL('../../../.tap/src/features/logs/in-parent.js', import.me
  */
 function logAfterClose(file?: string) {
   const program = `
-    import { openLog } from '${module}'
+    import { openLog } from '${logModuleUrl}'
     const log = openLog({ logLevel: 'info', logFile: ${JSON.stringify(file)} })
     log.logger.info('before')
     await log.close()

@@ -18,14 +18,14 @@ function fakeRoot(t: Test, files: Record<string, string>): string {
   return root
 }
 
-const machine = { limit: 8_192_000_000, used: 2_048_000_000 }
+const machineMemory = { limit: 8_192_000_000, used: 2_048_000_000 }
 
 t.test('cgroup limits: without /proc and /sys there is no limit', async (t) => {
   t.equal(tightestMemoryLimit(t.testdir()), undefined)
   t.equal(usableCpus(t.testdir()), availableParallelism())
   t.same(
     tightestMemoryLimit(fakeRoot(t, {})),
-    machine,
+    machineMemory,
     "without cgroups, the machine's memory is the limit",
   )
 })
@@ -86,7 +86,7 @@ t.test('cgroup v1: the huge limit of an unlimited group is ignored', async (t) =
     'sys/fs/cgroup/memory/memory.usage_in_bytes': '7000000000',
     'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '-1',
   })
-  t.same(tightestMemoryLimit(root), machine)
+  t.same(tightestMemoryLimit(root), machineMemory)
   t.equal(usableCpus(root), availableParallelism())
 })
 

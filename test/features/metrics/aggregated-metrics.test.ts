@@ -42,18 +42,21 @@ function createRegistry(observations: readonly (readonly [string, number])[]) {
   return registers[0]
 }
 
-const text = fc.oneof(
+const arbitraryText = fc.oneof(
   fc.constantFrom('', 'x', '"', '\\', '\n', 'a="b",c', '__proto__'),
   fc.string(),
 )
-const kids = fc.array(fc.array(fc.tuple(text, fc.integer({ min: 0, max: 9 })), { maxLength: 8 }), {
-  minLength: 1,
-  maxLength: 4,
-})
+const arbitraryKidMetrics = fc.array(
+  fc.array(fc.tuple(arbitraryText, fc.integer({ min: 0, max: 9 })), { maxLength: 8 }),
+  {
+    minLength: 1,
+    maxLength: 4,
+  },
+)
 
 t.test("AggregatedMetrics: matches prom-client's aggregation for node:cluster", async (t) => {
   await fc.assert(
-    fc.asyncProperty(kids, async (all) => {
+    fc.asyncProperty(arbitraryKidMetrics, async (all) => {
       const reports = await Promise.all(all.map((each) => createRegistry(each).getMetricsAsJSON()))
       const expected = await prom.AggregatorRegistry.aggregate(structuredClone(reports)).metrics()
       const aggregated = new AggregatedMetrics()

@@ -7,16 +7,16 @@ import t from 'tap'
 import { commonEnvironment, connectionEnvironment } from '../../../src/features/commands/program.js'
 import { describeClient } from '../../../src/system/sockets/client-name.js'
 
-const tcp = (family: 'tcp4' | 'tcp6', host: string, port: number) => ({
+const tcpAddress = (family: 'tcp4' | 'tcp6', host: string, port: number) => ({
   family,
   host,
   port,
   path: '',
 })
-const unix = (path: string) => ({ family: 'unix' as const, host: '', port: 0, path })
+const unixAddress = (path: string) => ({ family: 'unix' as const, host: '', port: 0, path })
 
 t.test('connectionEnvironment: TCP has the addresses and ports of both ends', async (t) => {
-  const [local, remote] = [tcp('tcp4', '10.0.0.1', 80), tcp('tcp4', '10.0.0.2', 5000)]
+  const [local, remote] = [tcpAddress('tcp4', '10.0.0.1', 80), tcpAddress('tcp4', '10.0.0.2', 5000)]
   const ipv4 = { local, remote, credentials: undefined }
   t.strictSame(connectionEnvironment(ipv4), {
     PROTO: 'TCP',
@@ -26,7 +26,11 @@ t.test('connectionEnvironment: TCP has the addresses and ports of both ends', as
     TCPREMOTEPORT: '5000',
   })
   t.equal(describeClient(ipv4), '10.0.0.2:5000')
-  const ipv6 = { ...ipv4, remote: tcp('tcp6', '2001:db8::1', 1), local: tcp('tcp6', '::1', 2) }
+  const ipv6 = {
+    ...ipv4,
+    remote: tcpAddress('tcp6', '2001:db8::1', 1),
+    local: tcpAddress('tcp6', '::1', 2),
+  }
   t.match(connectionEnvironment(ipv6), { TCPREMOTEIP: '2001:db8::1', TCPLOCALIP: '::1' })
   t.equal(describeClient(ipv6), '[2001:db8::1]:1')
 })
@@ -34,7 +38,10 @@ t.test('connectionEnvironment: TCP has the addresses and ports of both ends', as
 t.test(
   'connectionEnvironment: an IPv4 client of a dual-stack listener gets IPv4 addresses',
   async (t) => {
-    const [local, remote] = [tcp('tcp6', '::ffff:10.0.0.1', 80), tcp('tcp6', '::ffff:10.0.0.2', 5)]
+    const [local, remote] = [
+      tcpAddress('tcp6', '::ffff:10.0.0.1', 80),
+      tcpAddress('tcp6', '::ffff:10.0.0.2', 5),
+    ]
     const ends = { local, remote, credentials: undefined }
     t.match(connectionEnvironment(ends), { TCPREMOTEIP: '10.0.0.2', TCPLOCALIP: '10.0.0.1' })
     t.equal(describeClient(ends), '10.0.0.2:5')
@@ -44,12 +51,12 @@ t.test(
 t.test(
   "connectionEnvironment: a Unix socket has its path and the client's credentials",
   async (t) => {
-    const bare = { local: unix('/s'), remote: unix(''), credentials: undefined }
+    const bare = { local: unixAddress('/s'), remote: unixAddress(''), credentials: undefined }
     t.strictSame(connectionEnvironment(bare), { PROTO: 'UNIX', UNIXLOCALPATH: '/s' })
     t.equal(describeClient(bare), 'a client of /s')
     const known = {
-      local: unix('\0abstract\0name'),
-      remote: unix('/of/the/client'),
+      local: unixAddress('\0abstract\0name'),
+      remote: unixAddress('/of/the/client'),
       credentials: { pid: 0, uid: 7, gid: 8 },
     }
     t.strictSame(connectionEnvironment(known), {

@@ -5,17 +5,20 @@
 
 import { crc32c, type ProxiedAddresses } from '../../../src/features/proxy-protocol/parse.js'
 
-const unknown: ProxiedAddresses = { kind: 'unknown' }
-const unix: ProxiedAddresses = { kind: 'unix' }
+const unknownAddresses: ProxiedAddresses = { kind: 'unknown' }
+const unixAddresses: ProxiedAddresses = { kind: 'unix' }
 
-function tcp(family: 'IPv4' | 'IPv6', ...ends: [string, number, string, number]): ProxiedAddresses {
+function tcpAddresses(
+  family: 'IPv4' | 'IPv6',
+  ...ends: [string, number, string, number]
+): ProxiedAddresses {
   const [address, port, other, otherPort] = ends
   const destination = { address: other, port: otherPort }
   return { kind: 'tcp', family, source: { address, port }, destination }
 }
 
-const ipv4 = tcp('IPv4', '192.168.0.1', 56324, '192.168.0.11', 443)
-const ipv6 = tcp('IPv6', '2001:db8::1', 1, '::2', 65535)
+const ipv4 = tcpAddresses('IPv4', '192.168.0.1', 56324, '192.168.0.11', 443)
+const ipv6 = tcpAddresses('IPv6', '2001:db8::1', 1, '::2', 65535)
 
 /** The source and destination of `ipv4`, encoded for version 2. */
 export const ipv4Bytes = [192, 168, 0, 1, 192, 168, 0, 11, 0xdc, 0x04, 0x01, 0xbb]
@@ -26,7 +29,7 @@ export function zeros(count: number): number[] {
 }
 
 /** Builds a version 2 header. `length` overrides its length field. */
-export function version2(
+export function version2Header(
   command: number,
   family: number,
   rest: readonly number[] = [],
@@ -47,7 +50,7 @@ export function tlv(type: number, value: readonly number[], length = value.lengt
  */
 export function withChecksum(flip?: number): Buffer {
   const before = [...ipv4Bytes, ...tlv(0x04, [1, 2, 3])]
-  const bytes = version2(0x21, 0x11, [...before, ...tlv(0x03, zeros(4)), ...tlv(0xe0, [])])
+  const bytes = version2Header(0x21, 0x11, [...before, ...tlv(0x03, zeros(4)), ...tlv(0xe0, [])])
   const checksumOffset = 16 + before.length + 3
   bytes.writeUInt32BE(crc32c(bytes), checksumOffset)
   if (flip !== undefined) bytes[flip] = (bytes[flip] as number) ^ 1
@@ -63,12 +66,12 @@ export const validHeaders: readonly (readonly [string, Buffer, ProxiedAddresses]
   [
     'the longest of TCP4',
     latin1('PROXY TCP4 255.255.255.255 255.255.255.255 65535 65535\r\n'),
-    tcp('IPv4', '255.255.255.255', 65535, '255.255.255.255', 65535),
+    tcpAddresses('IPv4', '255.255.255.255', 65535, '255.255.255.255', 65535),
   ],
   [
     'all zero',
     latin1('PROXY TCP4 0.0.0.0 0.0.0.0 0 0\r\n'),
-    tcp('IPv4', '0.0.0.0', 0, '0.0.0.0', 0),
+    tcpAddresses('IPv4', '0.0.0.0', 0, '0.0.0.0', 0),
   ],
   ['TCP6', latin1('PROXY TCP6 2001:db8::1 ::2 1 65535\r\n'), ipv6],
   [
@@ -79,30 +82,34 @@ export const validHeaders: readonly (readonly [string, Buffer, ProxiedAddresses]
   [
     'TCP6 with IPv4 in it',
     latin1('PROXY TCP6 ::ffff:1.2.3.4 ::FFFF:0102:0305 1 2\r\n'),
-    tcp('IPv6', '::ffff:1.2.3.4', 1, '::ffff:1.2.3.5', 2),
+    tcpAddresses('IPv6', '::ffff:1.2.3.4', 1, '::ffff:1.2.3.5', 2),
   ],
-  ['UNKNOWN', latin1('PROXY UNKNOWN\r\n'), unknown],
+  ['UNKNOWN', latin1('PROXY UNKNOWN\r\n'), unknownAddresses],
   [
     'UNKNOWN with ignored trailing text',
     latin1('PROXY UNKNOWN any \r thing \n \0 at\xff all\r\n'),
-    unknown,
+    unknownAddresses,
   ],
-  ['the longest version 1 line', latin1(`PROXY UNKNOWN ${'x'.repeat(91)}\r\n`), unknown],
-  ['version 2 of TCP over IPv4', version2(0x21, 0x11, ipv4Bytes), ipv4],
-  ['version 2 of TCP over IPv6', version2(0x21, 0x21, ipv6Bytes), ipv6],
-  ['version 2 of a Unix socket', version2(0x21, 0x31, zeros(216)), unix],
-  ['version 2 of UDP over IPv4', version2(0x21, 0x12, ipv4Bytes), unknown],
-  ['version 2 of UDP over IPv6', version2(0x21, 0x22, ipv6Bytes), unknown],
-  ['version 2 of Unix datagrams', version2(0x21, 0x32, zeros(216)), unknown],
-  ['version 2 without a transport', version2(0x21, 0x10, ipv4Bytes), unknown],
-  ['version 2 without a family', version2(0x21, 0x00), unknown],
-  ['version 2 without a family, with a payload', version2(0x21, 0x00, [1, 2]), unknown],
-  ['LOCAL', version2(0x20, 0x00), unknown],
-  ['LOCAL with addresses', version2(0x20, 0x11, ipv4Bytes), unknown],
-  ['LOCAL with an unknown family', version2(0x20, 0xff, [1]), unknown],
-  ['a TLV', version2(0x21, 0x11, [...ipv4Bytes, ...tlv(0x02, [97, 98])]), ipv4],
-  ['empty TLVs', version2(0x21, 0x11, [...ipv4Bytes, ...tlv(4, []), ...tlv(4, [])]), ipv4],
-  ['the longest of version 2', version2(0x21, 0x11, longestPayload()), ipv4],
+  ['the longest version 1 line', latin1(`PROXY UNKNOWN ${'x'.repeat(91)}\r\n`), unknownAddresses],
+  ['version 2 of TCP over IPv4', version2Header(0x21, 0x11, ipv4Bytes), ipv4],
+  ['version 2 of TCP over IPv6', version2Header(0x21, 0x21, ipv6Bytes), ipv6],
+  ['version 2 of a Unix socket', version2Header(0x21, 0x31, zeros(216)), unixAddresses],
+  ['version 2 of UDP over IPv4', version2Header(0x21, 0x12, ipv4Bytes), unknownAddresses],
+  ['version 2 of UDP over IPv6', version2Header(0x21, 0x22, ipv6Bytes), unknownAddresses],
+  ['version 2 of Unix datagrams', version2Header(0x21, 0x32, zeros(216)), unknownAddresses],
+  ['version 2 without a transport', version2Header(0x21, 0x10, ipv4Bytes), unknownAddresses],
+  ['version 2 without a family', version2Header(0x21, 0x00), unknownAddresses],
+  [
+    'version 2 without a family, with a payload',
+    version2Header(0x21, 0x00, [1, 2]),
+    unknownAddresses,
+  ],
+  ['LOCAL', version2Header(0x20, 0x00), unknownAddresses],
+  ['LOCAL with addresses', version2Header(0x20, 0x11, ipv4Bytes), unknownAddresses],
+  ['LOCAL with an unknown family', version2Header(0x20, 0xff, [1]), unknownAddresses],
+  ['a TLV', version2Header(0x21, 0x11, [...ipv4Bytes, ...tlv(0x02, [97, 98])]), ipv4],
+  ['empty TLVs', version2Header(0x21, 0x11, [...ipv4Bytes, ...tlv(4, []), ...tlv(4, [])]), ipv4],
+  ['the longest of version 2', version2Header(0x21, 0x11, longestPayload()), ipv4],
   ['a checksum', withChecksum(), ipv4],
 ]
 
@@ -190,34 +197,38 @@ export const invalidHeaders: readonly (readonly [string, Buffer, RegExp])[] = [
   ['hexadecimal', latin1('PROXY TCP4 1.1.1.1 2.2.2.2 a 2\r\n'), /^an invalid port for the source/],
   ['a byte too long', latin1(`PROXY UNKNOWN ${'x'.repeat(92)}\r\n`), /^a line of more than 107/],
   ['no end', latin1(`PROXY TCP4 ${'1'.repeat(200)}`), /^a line of more than 107/],
-  ['version 1 in binary', version2(0x11, 0x11, ipv4Bytes), /^version 1, not 2/],
-  ['version 3', version2(0x31, 0x11, ipv4Bytes), /^version 3, not 2/],
-  ['command 2', version2(0x22, 0x11, ipv4Bytes), /^unknown command 2/],
-  ['family 4', version2(0x21, 0x41, ipv4Bytes), /^unknown address family 4/],
-  ['transport 3', version2(0x21, 0x13, ipv4Bytes), /^unknown transport protocol 3/],
-  ['a byte too few', version2(0x21, 0x11, ipv4Bytes, 11), /^too short for its addresses/],
-  ['no addresses', version2(0x21, 0x21), /^too short for its addresses/],
-  ['half a Unix address', version2(0x21, 0x31, zeros(215)), /^too short for its addresses/],
+  ['version 1 in binary', version2Header(0x11, 0x11, ipv4Bytes), /^version 1, not 2/],
+  ['version 3', version2Header(0x31, 0x11, ipv4Bytes), /^version 3, not 2/],
+  ['command 2', version2Header(0x22, 0x11, ipv4Bytes), /^unknown command 2/],
+  ['family 4', version2Header(0x21, 0x41, ipv4Bytes), /^unknown address family 4/],
+  ['transport 3', version2Header(0x21, 0x13, ipv4Bytes), /^unknown transport protocol 3/],
+  ['a byte too few', version2Header(0x21, 0x11, ipv4Bytes, 11), /^too short for its addresses/],
+  ['no addresses', version2Header(0x21, 0x21), /^too short for its addresses/],
+  ['half a Unix address', version2Header(0x21, 0x31, zeros(215)), /^too short for its addresses/],
   [
     'a header above the size limit',
-    version2(0x21, 0x11, ipv4Bytes, 4081),
+    version2Header(0x21, 0x11, ipv4Bytes, 4081),
     /^4097 bytes, more than 4096/,
   ],
-  ['LOCAL above the size limit', version2(0x20, 0x00, [], 65535), /^65551 bytes, more than 4096/],
-  ['two stray bytes', version2(0x21, 0x11, [...ipv4Bytes, 4, 0]), /^a truncated TLV/],
+  [
+    'LOCAL above the size limit',
+    version2Header(0x20, 0x00, [], 65535),
+    /^65551 bytes, more than 4096/,
+  ],
+  ['two stray bytes', version2Header(0x21, 0x11, [...ipv4Bytes, 4, 0]), /^a truncated TLV/],
   [
     'a TLV that is too long',
-    version2(0x21, 0x11, [...ipv4Bytes, ...tlv(4, [1], 2)]),
+    version2Header(0x21, 0x11, [...ipv4Bytes, ...tlv(4, [1], 2)]),
     /^a TLV longer than the header/,
   ],
   [
     'a checksum of three bytes',
-    version2(0x21, 0x11, [...ipv4Bytes, ...tlv(3, zeros(3))]),
+    version2Header(0x21, 0x11, [...ipv4Bytes, ...tlv(3, zeros(3))]),
     /^a checksum of 3 bytes/,
   ],
   [
     'two checksums',
-    version2(0x21, 0x11, [...ipv4Bytes, ...tlv(3, zeros(4)), ...tlv(3, zeros(4))]),
+    version2Header(0x21, 0x11, [...ipv4Bytes, ...tlv(3, zeros(4)), ...tlv(3, zeros(4))]),
     /^two checksums/,
   ],
   ['an address that does not match the checksum', withChecksum(16), /^a wrong checksum/],

@@ -12,7 +12,7 @@ import { receiveProxyHeader } from '../../../src/features/proxy-protocol/receive
 import { parseTrustedProxies } from '../../../src/features/proxy-protocol/trusted-networks.js'
 import { waitUntil, withTimeout } from '../../harness/processes.js'
 import { socketPath } from '../../harness/test-server.js'
-import { ipv4Bytes, version2, withChecksum } from './headers.js'
+import { ipv4Bytes, version2Header, withChecksum } from './headers.js'
 
 const tcp4Header = Buffer.from('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n')
 const unknownHeader = Buffer.from('PROXY UNKNOWN\r\n')
@@ -90,7 +90,7 @@ function addresses(socket: Socket): unknown[] {
   return [remoteFamily, remoteAddress, remotePort, localFamily, localAddress, localPort]
 }
 
-const proxied = ['IPv4', '192.168.0.1', 56324, 'IPv4', '192.168.0.11', 443]
+const proxiedAddresses = ['IPv4', '192.168.0.1', 56324, 'IPv4', '192.168.0.11', 443]
 
 t.test(
   'PROXY protocol: an HTTP server sees its requests, however the bytes are split',
@@ -169,7 +169,7 @@ for (const [name, read] of Object.entries(readers)) {
         const { text, socket } = await ask(pieces)
         const expected = Buffer.concat(pieces).toString('latin1', tcp4Header.length)
         if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${text.length} bytes`)
-        if (`${addresses(socket)}` !== `${proxied}`) t.fail(`${addresses(socket)}`)
+        if (`${addresses(socket)}` !== `${proxiedAddresses}`) t.fail(`${addresses(socket)}`)
         if (socket.bytesRead !== expected.length) t.fail(`${socket.bytesRead} bytes read`)
       }
       t.pass()
@@ -190,10 +190,13 @@ t.test(
   "PROXY protocol: the socket reports the header's addresses, or the real ones if it has none",
   async (t) => {
     const ask = await serve(t, (socket) => socket.end())
-    t.strictSame(addresses((await ask([version2(0x21, 0x11, ipv4Bytes)])).socket), proxied)
-    const unix = version2(0x21, 0x31, Array(216).fill(0))
+    t.strictSame(
+      addresses((await ask([version2Header(0x21, 0x11, ipv4Bytes)])).socket),
+      proxiedAddresses,
+    )
+    const unix = version2Header(0x21, 0x31, Array(216).fill(0))
     t.strictSame(addresses((await ask([unix])).socket), Array(6).fill(undefined))
-    for (const header of [unknownHeader, version2(0x20, 0x11, ipv4Bytes)]) {
+    for (const header of [unknownHeader, version2Header(0x20, 0x11, ipv4Bytes)]) {
       const seen: unknown[] = []
       const ask = await serve(t, (socket) => {
         seen.push(...addresses(socket))

@@ -7,9 +7,9 @@ import fc from '../../fast-check.js'
 import {
   badRequests,
   encodePairs,
+  type HeaderPairs,
   minimalHeader,
   netstring,
-  type Pairs,
   request,
 } from './requests.js'
 
@@ -65,7 +65,7 @@ t.test('SCGI header: the largest allowed sizes are accepted', async (t) => {
     ['SCGI', '1'],
   ] as const
   t.match(parse([netstring(encodePairs(maxPairs))]), { contentLength: Number.MAX_SAFE_INTEGER })
-  const pairs: Pairs = [
+  const pairs: HeaderPairs = [
     ...maxPairs,
     ...Array.from({ length: 254 }, (_, i) => [`H${i}`, ''] as const),
   ]

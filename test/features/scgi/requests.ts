@@ -1,12 +1,12 @@
 /** SCGI requests for tests: valid ones, and every kind of invalid one with its error. */
 
 /** The name-value pairs of a header. */
-export type Pairs = readonly (readonly [name: string, value: string])[]
+export type HeaderPairs = readonly (readonly [name: string, value: string])[]
 
 const NUL = '\0'
 
 /** Joins names and values, each terminated by a NUL. */
-export function encodePairs(pairs: Pairs): string {
+export function encodePairs(pairs: HeaderPairs): string {
   return pairs.map(([name, value]) => `${name}${NUL}${value}${NUL}`).join('')
 }
 
@@ -18,7 +18,7 @@ export function netstring(text: string): Buffer {
 /** A valid request. CONTENT_LENGTH and SCGI are added at the front. */
 export function request(body: string | Buffer = '', env: Record<string, string> = {}): Buffer {
   const bytes = Buffer.from(body)
-  const pairs: Pairs = [
+  const pairs: HeaderPairs = [
     ['CONTENT_LENGTH', String(bytes.length)],
     ['SCGI', '1'],
     ...Object.entries(env),
@@ -32,16 +32,16 @@ export interface BadRequest {
   readonly reason: RegExp
 }
 
-const length = ['CONTENT_LENGTH', '0'] as const
-const version = ['SCGI', '1'] as const
+const contentLengthPair = ['CONTENT_LENGTH', '0'] as const
+const scgiVersionPair = ['SCGI', '1'] as const
 /** The shortest valid header. */
-export const minimalHeader = encodePairs([length, version])
+export const minimalHeader = encodePairs([contentLengthPair, scgiVersionPair])
 
 function badRequest(title: string, bytes: string | Buffer, reason: RegExp): BadRequest {
   return { title, bytes: Buffer.from(bytes as string, 'latin1'), reason }
 }
 
-function badPairs(title: string, pairs: Pairs, reason: RegExp): BadRequest {
+function badPairs(title: string, pairs: HeaderPairs, reason: RegExp): BadRequest {
   return badRequest(title, netstring(encodePairs(pairs)), reason)
 }
 
@@ -85,42 +85,66 @@ export const badRequests: readonly BadRequest[] = [
     netstring(minimalHeader.slice(0, -1)),
     /last value is missing or does not end/,
   ),
-  badPairs('a name that is empty', [length, version, ['', 'x']], /a name is empty/),
-  badPairs('no CONTENT_LENGTH', [version], /CONTENT_LENGTH is not the first/),
-  badPairs('CONTENT_LENGTH second', [version, length], /CONTENT_LENGTH is not the first/),
-  badPairs('content_length', [['content_length', '0'], version], /is not the first/),
-  badPairs('two different CONTENT_LENGTHs', [length, ['CONTENT_LENGTH', '1'], version], /twice/),
-  badPairs('two equal CONTENT_LENGTHs', [length, version, length], /twice/),
-  badPairs('a repeated name', [length, version, ['A', '1'], ['A', '1']], /twice/),
+  badPairs(
+    'a name that is empty',
+    [contentLengthPair, scgiVersionPair, ['', 'x']],
+    /a name is empty/,
+  ),
+  badPairs('no CONTENT_LENGTH', [scgiVersionPair], /CONTENT_LENGTH is not the first/),
+  badPairs(
+    'CONTENT_LENGTH second',
+    [scgiVersionPair, contentLengthPair],
+    /CONTENT_LENGTH is not the first/,
+  ),
+  badPairs('content_length', [['content_length', '0'], scgiVersionPair], /is not the first/),
+  badPairs(
+    'two different CONTENT_LENGTHs',
+    [contentLengthPair, ['CONTENT_LENGTH', '1'], scgiVersionPair],
+    /twice/,
+  ),
+  badPairs(
+    'two equal CONTENT_LENGTHs',
+    [contentLengthPair, scgiVersionPair, contentLengthPair],
+    /twice/,
+  ),
+  badPairs(
+    'a repeated name',
+    [contentLengthPair, scgiVersionPair, ['A', '1'], ['A', '1']],
+    /twice/,
+  ),
   badPairs(
     'a repeated __proto__',
-    [length, version, ['__proto__', '1'], ['__proto__', '2']],
+    [contentLengthPair, scgiVersionPair, ['__proto__', '1'], ['__proto__', '2']],
     /twice/,
   ),
   ...['', '-1', '+1', ' 1', '1 ', '1.0', '1e3', '0x10', '01', '00', 'NaN', 'one', '\u00b2'].map(
     (value) =>
       badPairs(
         `CONTENT_LENGTH ${JSON.stringify(value)}`,
-        [['CONTENT_LENGTH', value], version],
+        [['CONTENT_LENGTH', value], scgiVersionPair],
         notDecimalError,
       ),
   ),
   badPairs(
     'CONTENT_LENGTH of 2^53',
-    [['CONTENT_LENGTH', '9007199254740992'], version],
+    [['CONTENT_LENGTH', '9007199254740992'], scgiVersionPair],
     /too large/,
   ),
   badPairs(
     'CONTENT_LENGTH of 20 digits',
-    [['CONTENT_LENGTH', '9'.repeat(20)], version],
+    [['CONTENT_LENGTH', '9'.repeat(20)], scgiVersionPair],
     notDecimalError,
   ),
-  badPairs('no SCGI', [length], /header SCGI is missing or not 1/),
-  badPairs('SCGI 2', [length, ['SCGI', '2']], /header SCGI is missing or not 1/),
-  badPairs('an empty SCGI', [length, ['SCGI', '']], /header SCGI is missing or not 1/),
+  badPairs('no SCGI', [contentLengthPair], /header SCGI is missing or not 1/),
+  badPairs('SCGI 2', [contentLengthPair, ['SCGI', '2']], /header SCGI is missing or not 1/),
+  badPairs('an empty SCGI', [contentLengthPair, ['SCGI', '']], /header SCGI is missing or not 1/),
   badPairs(
     'too many headers',
-    [length, version, ...Array.from({ length: 255 }, (_, i) => [`H${i}`, ''] as const)],
+    [
+      contentLengthPair,
+      scgiVersionPair,
+      ...Array.from({ length: 255 }, (_, i) => [`H${i}`, ''] as const),
+    ],
     /more than 256 headers/,
   ),
 ]

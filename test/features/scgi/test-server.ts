@@ -78,7 +78,7 @@ export class Client {
   readonly socket: Socket
   /** Resolves when the connection has closed, with or without an error. */
   readonly answer: Promise<Answer>
-  readonly #pieces: Buffer[] = []
+  readonly #receivedChunks: Buffer[] = []
 
   constructor(socket: Socket) {
     this.socket = socket
@@ -86,7 +86,7 @@ export class Client {
     socket.on('error', (cause: NodeJS.ErrnoException) => {
       error = cause.code
     })
-    socket.on('data', (piece: Buffer) => void this.#pieces.push(piece))
+    socket.on('data', (piece: Buffer) => void this.#receivedChunks.push(piece))
     const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
     const answer = closed.then(() => ({ text: this.text, error }))
     this.answer = withTimeout(answer, 'the connection to close').finally(() => socket.destroy())
@@ -96,7 +96,7 @@ export class Client {
 
   /** The text received so far. */
   get text(): string {
-    return Buffer.concat(this.#pieces).toString('latin1')
+    return Buffer.concat(this.#receivedChunks).toString('latin1')
   }
 
   /** Resolves once the received text ends with `end`. */

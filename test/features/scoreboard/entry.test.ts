@@ -28,13 +28,13 @@ function createEntry() {
       begun,
       ended,
       status: 200,
-      ...placeholder,
+      ...placeholderRequest,
     })
   return { memory, read, entry, note }
 }
 
 /** A placeholder method and URL, for requests that keep their own record. */
-const placeholder = { method: 'GET', url: '/' }
+const placeholderRequest = { method: 'GET', url: '/' }
 
 t.test('scoreboard entry: a request is listed until it is answered', async (t) => {
   const { entry, read } = createEntry()
@@ -45,8 +45,8 @@ t.test('scoreboard entry: a request is listed until it is answered', async (t) =
     { since: since(100), waited: 0, text: 'GET /invoice/7' },
     { since: since(200), waited: 50, text: 'POST /b (abc)' },
   ])
-  entry.onResponseEnd(first, { begun: 100, ended: 103, status: 200, ...placeholder })
-  entry.onResponseEnd(second, { begun: 200, ended: 230, status: 503, ...placeholder })
+  entry.onResponseEnd(first, { begun: 100, ended: 103, status: 200, ...placeholderRequest })
+  entry.onResponseEnd(second, { begun: 200, ended: 230, status: 503, ...placeholderRequest })
   const { running, answers, sum } = read() ?? {}
   t.strictSame({ running, answers, sum }, { running: [], answers: [0, 1, 0, 0, 1], sum: 33 })
 })
@@ -58,7 +58,7 @@ t.test('scoreboard entry: the request of an uncaught error is known until it end
   t.equal(read()?.culprit, undefined)
   entry.blame(200)
   t.equal(read()?.culprit?.text, 'GET /b')
-  entry.onResponseEnd(culprit, { begun: 200, ended: 230, status: 200, ...placeholder })
+  entry.onResponseEnd(culprit, { begun: 200, ended: 230, status: 200, ...placeholderRequest })
   t.equal(read()?.culprit, undefined)
 })
 
@@ -73,7 +73,7 @@ t.test(
     t.equal(texts().length, 11)
     t.equal(texts().at(-1), '/29')
     recordIndexes.forEach((index, at) => {
-      entry.onResponseEnd(index, { begun: at + 1, ended: 40, status: 999, ...placeholder })
+      entry.onResponseEnd(index, { begun: at + 1, ended: 40, status: 999, ...placeholderRequest })
     })
     t.strictSame(texts(), [])
     t.equal(read()?.answers[4], 30)

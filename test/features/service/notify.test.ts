@@ -11,7 +11,7 @@ import { ServiceNotifier } from '../../../src/features/service/system/notify.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { usageErrorOf } from '../../options/usage-error.js'
-import { createDescriptorLeakCheck, soon, until } from '../../system/observe.js'
+import { createDescriptorLeakCheck, until, withDefaultTimeout } from '../../system/observe.js'
 import { fakeServiceManager } from './service-manager.js'
 
 const assertNoLeakedFds = createDescriptorLeakCheck()
@@ -217,7 +217,7 @@ print(s.recv(8192).decode(), flush=True)
   await until(() => out === 'bound\n')
   const notify = createNotifier(`@${name}`)
   t.equal(notify.ready(), true)
-  await soon(closed)
+  await withDefaultTimeout(closed)
   t.equal(out, 'bound\nREADY=1\n')
   t.equal(notify.ready(), false)
   t.equal(notify.lastFailure, 'ECONNREFUSED')

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
 import { reapOrphans } from '../../../src/features/service/orphans.js'
-import { waitUntil, zombies } from '../../harness/processes.js'
+import { listZombies, waitUntil } from '../../harness/processes.js'
 import { fixture } from '../../harness/test-server.js'
 import { skipIfMissing } from '../../process/peers.js'
 
@@ -25,14 +25,14 @@ test('reapOrphans: reaps zombies that nobody else waits for', {
   const startedAt = performance.now()
   t.strictSame(await createOrphans(50), [0, null], "Node.js still gets its own child's exit")
   // The first scan runs after a second, and a zombie is reaped only when it was seen twice.
-  const zombieCount = zombies().length
+  const zombieCount = listZombies().length
   t.ok(
     zombieCount === 50 || performance.now() - startedAt > 1_000,
     `nothing is reaped at once: ${zombieCount}`,
   )
-  await waitUntil(() => zombies().length === 0, 'the zombies to be reaped')
+  await waitUntil(() => listZombies().length === 0, 'the zombies to be reaped')
   t.match(lines[0], /^reaped dead processes that are no kids: \d+$/)
   await createOrphans(1)
-  await waitUntil(() => zombies().length === 0, 'one more to be reaped')
+  await waitUntil(() => listZombies().length === 0, 'one more to be reaped')
   t.equal(lines.length, 1, 'at most one line is logged per minute')
 })

@@ -10,7 +10,7 @@ import { type Test, test } from 'tap'
 import { isAlive, waitUntil } from '../../harness/processes.js'
 import { CliRun, fixture } from '../../harness/run.js'
 import { handlerOptions, socketPath } from '../../harness/test-server.js'
-import { Deploy, handlerSource, readPidFile } from '../../process/deploy.js'
+import { DeployDirectory, handlerSource, readPidFile } from '../../process/deploy.js'
 import { fakeServiceManager } from './service-manager.js'
 
 /** Creates a service in this process. Setting `state.wrong` makes its configuration invalid. */
@@ -59,7 +59,7 @@ test('Service: handles signals only while it runs, and reload() reports its resu
 })
 
 test('Service: an embedding program reloads on SIGHUP and upgrades on SIGUSR2', async (t) => {
-  const deploy = new Deploy(t)
+  const deploy = new DeployDirectory(t)
   const pidFile = deploy.path('pid')
   const configure = (kids: number) => {
     const options = { handler: deploy.handler, listen: '127.0.0.1:0', kids, pidFile }

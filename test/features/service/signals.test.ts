@@ -18,12 +18,12 @@ const baseContext = {
   sinceTerminal: undefined,
 }
 const allStates: RunState[] = ['starting', 'running', 'parked', 'draining', 'quitting']
-const triples = handledSignals.flatMap((a) =>
+const signalTriples = handledSignals.flatMap((a) =>
   handledSignals.flatMap((b) => handledSignals.map((c) => [a, b, c])),
 )
 
 /** How far each state is into a stop. A server never goes back to a lower rank. */
-const rank: Record<RunState, number> = {
+const stopRankByState: Record<RunState, number> = {
   starting: 0,
   running: 0,
   parked: 0,
@@ -48,7 +48,7 @@ function allContexts(): SignalContext[] {
  * Milliseconds between two signals: forwarded by a wrapper, or sent again by a person who has
  * waited.
  */
-const pauses = [1, 1_000]
+const pausesMs = [1, 1_000]
 
 /**
  * Simulates a parent that receives the signals with `pause` between them. Returns its actions and
@@ -80,7 +80,7 @@ function documentedState(
     const isAgain = pause >= 1_000 && sequence.slice(0, i).includes('SIGTERM')
     const serves = doing === 'running' || doing === 'parked'
     if (signal === 'SIGINT' || signal === 'SIGQUIT') doing = 'quitting'
-    else if (signal === 'SIGTERM' && rank[doing] === 0) doing = 'draining'
+    else if (signal === 'SIGTERM' && stopRankByState[doing] === 0) doing = 'draining'
     else if (signal === 'SIGTERM' && isAgain) doing = 'quitting'
     else if (signal === 'SIGHUP' && serves) doing = 'running'
     else if (signal === 'SIGWINCH' && doing === 'running' && !first.onTerminal) doing = 'parked'
@@ -93,8 +93,8 @@ t.test(
   async (t) => {
     const mismatches: string[] = []
     for (const context of allContexts()) {
-      for (const triple of triples) {
-        for (const pause of pauses) {
+      for (const triple of signalTriples) {
+        for (const pause of pausesMs) {
           const { actions, end } = simulate(context, triple as Signal[], pause)
           const expected = documentedState(context, triple as Signal[], pause)
           if (end !== expected)
@@ -103,7 +103,7 @@ t.test(
             )
           // There is never a second upgrade, nor one during a stop.
           const isUpgradeForbidden =
-            context.upgrading || context.isAwaited || rank[context.doing] > 0
+            context.upgrading || context.isAwaited || stopRankByState[context.doing] > 0
           const upgrades = actions.filter((action) => action === 'upgrade').length
           if (upgrades > (isUpgradeForbidden ? 0 : 1))
             mismatches.push(`${JSON.stringify(context)} ${triple}`)
@@ -111,7 +111,7 @@ t.test(
       }
     }
     t.same(mismatches.slice(0, 10), [])
-    t.equal(triples.length, 729)
+    t.equal(signalTriples.length, 729)
   },
 )
 
@@ -163,7 +163,7 @@ t.test(
     for (const doing of allStates) {
       const hup = (sinceTerminal: number) =>
         actionForSignal('SIGHUP', { ...baseContext, doing, sinceTerminal })
-      t.equal(hup(1_999), rank[doing] === 0 ? 'stop' : 'nothing')
+      t.equal(hup(1_999), stopRankByState[doing] === 0 ? 'stop' : 'nothing')
       t.equal(hup(2_000), actionForSignal('SIGHUP', { ...baseContext, doing }))
     }
   },

@@ -33,15 +33,15 @@ import {
   createDescriptorLeakCheck,
   descriptorFlags,
   hangUp,
-  soon,
   until,
+  withDefaultTimeout,
 } from '../../system/observe.js'
 import { connectQueued, portOf } from '../../system/sockets.js'
 
 const assertNoLeakedFds = createDescriptorLeakCheck()
 
 /** Describes the sockets as if systemd had passed them. */
-function inherited(...sockets: (readonly [fd: number, name?: string])[]): InheritedSocket[] {
+function inheritedSockets(...sockets: (readonly [fd: number, name?: string])[]): InheritedSocket[] {
   return sockets.map(([fd, name = '']) => ({ fd, name, source: 'LISTEN_FDS' }))
 }
 
@@ -124,7 +124,7 @@ t.test('socket activation: the family and address come from the socket', async (
   t.equal(formatListenAddress(six.address), `[::1]:${portOf(six)}`)
   closeListener(six)
   const path = join(shortTempDirectory(t), 's')
-  const local = singleListener(await adopt('systemd', inherited([openUnixListener(path)])))
+  const local = singleListener(await adopt('systemd', inheritedSockets([openUnixListener(path)])))
   t.match(local, { name: `unix:${path}`, address: { kind: 'unix', path }, depthKnown: false })
   closeListener(local)
 })
@@ -133,7 +133,7 @@ t.test(
   'socket activation: an explicit name overrides the inherited name, which overrides the address',
   async (t) => {
     const [a, b, c] = [openTcpListener(), openTcpListener(), openTcpListener()]
-    const sockets = inherited([a, 'web'], [b], [c, 'web'])
+    const sockets = inheritedSockets([a, 'web'], [b], [c, 'web'])
     const fds = async (text: string) => (await adopt(text, sockets)).map(({ fd }) => fd)
     t.same(await fds('systemd:web'), [a, c], 'all sockets with that name, in order')
     t.same(await fds('systemd'), [a, b, c])
@@ -162,12 +162,12 @@ t.test(
       /^cannot listen on systemd:web: no socket was passed in; /,
     )
     t.equal(
-      await listenErrorMessage(t, 'systemd:web', inherited([3, 'api'], [4])),
+      await listenErrorMessage(t, 'systemd:web', inheritedSockets([3, 'api'], [4])),
       'cannot listen on systemd:web: no socket with that name was passed in, only "api", descriptor 4 without a name; correct the name or the socket unit',
     )
     const many = Array.from({ length: 9 }, (_, i) => [i + 3, `n${i}`] as const)
     t.match(
-      await listenErrorMessage(t, 'systemd:web', inherited(...many)),
+      await listenErrorMessage(t, 'systemd:web', inheritedSockets(...many)),
       /only "n0", .*"n7", \.\.\.; /,
     )
   },
@@ -214,7 +214,7 @@ t.test(
       )
       // The valid socket before it is released too.
       t.equal(
-        await listenErrorMessage(t, 'systemd', inherited([listener], [fd])),
+        await listenErrorMessage(t, 'systemd', inheritedSockets([listener], [fd])),
         `cannot listen on systemd: descriptor ${fd} from LISTEN_FDS ${problem}`,
       )
     }
@@ -254,7 +254,7 @@ t.test(
     const addresses = ['own=127.0.0.1:0', 'systemd:web', `unix:${path}`, `fd:${c}`].map((text) =>
       parseListenAddress(text),
     )
-    const listeners = await openWithInherited(addresses, inherited([a, 'web'], [b, 'web']))
+    const listeners = await openWithInherited(addresses, inheritedSockets([a, 'web'], [b, 'web']))
     t.same(
       listeners.map(({ name, inherited }) => [name.replace(/\d+$/, 'N'), inherited]),
       [
@@ -288,7 +288,7 @@ t.test(
       [['0', 'systemd:b'], /no socket with that name was passed in, only "a"; /],
     ] as const) {
       const addresses = texts.map((text) => parseListenAddress(text))
-      const error: unknown = await openWithInherited(addresses, inherited([fd, 'a'])).catch(
+      const error: unknown = await openWithInherited(addresses, inheritedSockets([fd, 'a'])).catch(
         (e) => e,
       )
       t.type(error, ListenError)
@@ -332,7 +332,9 @@ t.test(
       stdio: [fd, 'pipe', 'pipe'],
     })
     const outputs = [started.stdout, started.stderr].map((stream) => text(stream as Readable))
-    const [out = '', err] = await soon(Promise.all(outputs)).finally(() => started.kill('SIGKILL'))
+    const [out = '', err] = await withDefaultTimeout(Promise.all(outputs)).finally(() =>
+      started.kill('SIGKILL'),
+    )
     t.equal(err, '')
     const { before, after, listener } = JSON.parse(out)
     t.equal(Number.parseInt(before, 8) & 0o4000, 0, 'libuv had made it blocking')

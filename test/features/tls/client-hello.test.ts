@@ -11,7 +11,7 @@ import { captureClientHello, splitIntoRecords } from './hellos.js'
 
 const manyProtocols = (count: number) => Array.from({ length: count }, (_, i) => `protocol-${i}`)
 const longName = `${'a'.repeat(60)}.${'b'.repeat(60)}.${'c'.repeat(60)}.test`
-const clients: readonly ConnectionOptions[] = [
+const clientOptions: readonly ConnectionOptions[] = [
   { servername: 'a.test' },
   { servername: 'Shop.A.Test', ALPNProtocols: ['h2', 'http/1.1'] },
   { servername: longName, maxVersion: 'TLSv1.2' },
@@ -20,16 +20,16 @@ const clients: readonly ConnectionOptions[] = [
   { servername: '' },
   { servername: '', maxVersion: 'TLSv1.2', ALPNProtocols: ['http/1.1'] },
 ]
-const hellos = await Promise.all(
-  clients.map(async (options) => ({
+const clientHellos = await Promise.all(
+  clientOptions.map(async (options) => ({
     name: options.servername as string,
     bytes: await captureClientHello(options),
   })),
 )
-const anyHello = fc.constantFrom(...hellos)
+const anyHello = fc.constantFrom(...clientHellos)
 
 t.test('SNI: the name is known once the ClientHello is complete, and not before', async (t) => {
-  for (const { name, bytes } of hellos) {
+  for (const { name, bytes } of clientHellos) {
     t.equal(parseServerName(bytes), name)
     t.equal(
       parseServerName(Buffer.concat([bytes, Buffer.from('more')])),

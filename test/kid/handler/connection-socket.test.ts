@@ -7,7 +7,7 @@ import { constants } from 'node:os'
 import t from 'tap'
 import { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
 import { close } from '../../../src/system/descriptors.js'
-import { soon } from '../../system/observe.js'
+import { withDefaultTimeout } from '../../system/observe.js'
 import { acceptConnection } from '../../system/sockets.js'
 
 t.test('ConnectionSocket: has the same properties as a net.Socket on a descriptor', async (t) => {
@@ -31,7 +31,9 @@ t.test('ConnectionSocket: has the same properties as a net.Socket on a descripto
   })
   t.strictSame(propertiesOf(socketUnderTest), propertiesOf(plain))
   for (const socket of [socketUnderTest, plain]) socket.destroy()
-  await soon(Promise.all([socketUnderTest, plain].map((socket) => once(socket, 'close'))))
+  await withDefaultTimeout(
+    Promise.all([socketUnderTest, plain].map((socket) => once(socket, 'close'))),
+  )
 })
 
 t.test('ConnectionSocket: serves its client and closes when the client ends', async (t) => {
@@ -39,10 +41,10 @@ t.test('ConnectionSocket: serves its client and closes when the client ends', as
   const socketUnderTest = new ConnectionSocket(fd)
   socketUnderTest.on('data', (data) => socketUnderTest.write(`${data}!`))
   theirs.write('hello')
-  t.equal(String((await soon(once(theirs, 'data')))[0]), 'hello!')
+  t.equal(String((await withDefaultTimeout(once(theirs, 'data')))[0]), 'hello!')
   const closed = once(socketUnderTest, 'close')
   theirs.end()
-  t.strictSame(await soon(closed), [false], 'without an error')
+  t.strictSame(await withDefaultTimeout(closed), [false], 'without an error')
 })
 
 t.test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack', async (t) => {
@@ -51,12 +53,12 @@ t.test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack',
   const failed = once(socketUnderTest, 'error')
   const closed = new Promise((resolve) => socketUnderTest.once('close', resolve))
   theirs.resetAndDestroy()
-  const [error] = (await soon(failed)) as [NodeJS.ErrnoException]
+  const [error] = (await withDefaultTimeout(failed)) as [NodeJS.ErrnoException]
   const { ECONNRESET } = constants.errno
   t.match(error, { code: 'ECONNRESET', syscall: 'read', message: 'read ECONNRESET' })
   t.equal(error.errno, -ECONNRESET)
   t.equal(error.stack, 'Error: read ECONNRESET')
-  t.equal(await soon(closed), true)
+  t.equal(await withDefaultTimeout(closed), true)
 })
 
 t.test('ConnectionSocket: other errors keep their stack', async (t) => {
@@ -72,7 +74,7 @@ t.test('ConnectionSocket: other errors keep their stack', async (t) => {
     const failed = once(socketUnderTest, 'error')
     const error = Object.assign(new Error('of the handler'), fields)
     socketUnderTest.destroy(error)
-    t.equal((await soon(failed))[0], error)
+    t.equal((await withDefaultTimeout(failed))[0], error)
     t.match(error.stack, /connection-socket\.test/, JSON.stringify(fields))
   }
 })
@@ -80,7 +82,7 @@ t.test('ConnectionSocket: other errors keep their stack', async (t) => {
 t.test('ConnectionSocket: destroy() forwards all its arguments', async (t) => {
   const { fd } = await acceptConnection(t)
   const socketUnderTest = new ConnectionSocket(fd)
-  await soon(
+  await withDefaultTimeout(
     new Promise((resolve) =>
       Reflect.apply(socketUnderTest.destroy, socketUnderTest, [null, resolve]),
     ),

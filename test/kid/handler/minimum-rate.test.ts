@@ -16,26 +16,26 @@ import { attachServer } from '../../../src/features/http/server/attach.js'
 import { serveScgi } from '../../../src/features/scgi/handler.js'
 import { scgiLimits } from '../../../src/features/scgi/limits.js'
 import type { Handler } from '../../../src/kid/runtime/handler/handler.js'
-import { HttpTestServer, post } from '../../features/http/test-server.js'
+import { HttpTestServer, rawPost } from '../../features/http/test-server.js'
 import { withTimeout } from '../../harness/processes.js'
 import { fixture } from '../../harness/test-server.js'
 
 const requestTimeout = 400
-const rate = 500
+const minRate = 500
 const pem = readFileSync(fixture('listening/localhost.pem'))
 const tlsOptions = { key: pem, cert: pem }
 
 /** Upload patterns: `piece` bytes every 50 ms. Both take longer than `requestTimeout`. */
-const steady = { piece: 200, pieces: 20 }
-const trickling = { piece: 1, pieces: 200 }
-type UploadPattern = typeof steady
+const steadyUpload = { piece: 200, pieces: 20 }
+const tricklingUpload = { piece: 1, pieces: 200 }
+type UploadPattern = typeof steadyUpload
 
 function respondAfterBody(request: IncomingMessage, response: ServerResponse): void {
   request.resume().on('end', () => response.end('taken'))
 }
 
 function httpHandler(server: unknown): Handler {
-  const limits = { ...httpLimits(), requestTimeout, leastRate: rate }
+  const limits = { ...httpLimits(), requestTimeout, leastRate: minRate }
   const attached = attachServer(server as Parameters<typeof attachServer>[0], limits, false)
   return (socket, kid) => attached.begin(socket, kid)
 }
@@ -75,7 +75,7 @@ function scgiHead({ piece, pieces }: UploadPattern): string {
   return `${header.length}:${header},`
 }
 
-const httpHead = ({ piece, pieces }: UploadPattern) => post(piece * pieces, '')
+const httpHead = ({ piece, pieces }: UploadPattern) => rawPost(piece * pieces, '')
 
 interface Row {
   readonly handler: Handler
@@ -106,7 +106,7 @@ const rows: Record<string, Row> = {
         for await (const _ of body);
         out.end('Status: 200 OK\r\n\r\n')
       },
-      { ...scgiLimits(), requestTimeout, leastRate: rate },
+      { ...scgiLimits(), requestTimeout, leastRate: minRate },
     ),
     ask: (port, pattern) => upload(connect(port, '127.0.0.1'), scgiHead(pattern), pattern),
   },
@@ -115,7 +115,7 @@ const rows: Record<string, Row> = {
 for (const [name, { handler, ask }] of Object.entries(rows)) {
   t.test(`${name}: a steady upload succeeds, and a trickling one gets a 408`, async (t: Test) => {
     const { port } = await HttpTestServer.start(t, handler)
-    const [taken, cut] = await Promise.all([ask(port, steady), ask(port, trickling)])
+    const [taken, cut] = await Promise.all([ask(port, steadyUpload), ask(port, tricklingUpload)])
     t.match(taken, /200/)
     t.match(cut, /408/)
   })
@@ -140,9 +140,13 @@ t.test('blocking SCGI: received bytes extend the request timeout', async (t) => 
       scgiLimits(limits),
     )
   t.equal(input().read().length, 15_000)
-  t.strictSame(timeouts.splice(0).map(seconds), [1, 11, 21])
+  t.strictSame(timeouts.splice(0).map(toWholeSeconds), [1, 11, 21])
   input({ requestTimeout: 60_000 }).read()
-  t.strictSame(timeouts.map(seconds), [1, 1, 1], 'an explicit requestTimeout is not extended')
+  t.strictSame(
+    timeouts.map(toWholeSeconds),
+    [1, 1, 1],
+    'an explicit requestTimeout is not extended',
+  )
 })
 
-const seconds = (milliseconds: number) => Math.ceil(milliseconds / 1_000)
+const toWholeSeconds = (milliseconds: number) => Math.ceil(milliseconds / 1_000)

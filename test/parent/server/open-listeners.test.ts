@@ -18,11 +18,11 @@ import { createDescriptorLeakCheck } from '../../system/observe.js'
 
 const checkNoFdLeak = createDescriptorLeakCheck()
 
-const handler: PreforkerOptions = { handler: 'h.js' }
+const handlerOptions: PreforkerOptions = { handler: 'h.js' }
 /** Addresses with the placeholder PORT, which is replaced by a free port. */
 type AddressTemplates = readonly string[]
 
-function optionsFor(templates: AddressTemplates, port: number, serves = handler) {
+function optionsFor(templates: AddressTemplates, port: number, serves = handlerOptions) {
   const listen = templates.map((text) => text.replace('PORT', `${port}`))
   return parseOptions({
     ...serves,
@@ -49,14 +49,14 @@ function closeAll(all: readonly KeyedListener[]): void {
 
 /** A port that is free at every address. */
 async function freePort(): Promise<number> {
-  const all = await openListeners(parseOptions({ ...handler, listen: '[::]:0' }), undefined)
+  const all = await openListeners(parseOptions({ ...handlerOptions, listen: '[::]:0' }), undefined)
   closeAll(all)
   const [port] = all.map(({ listener }) => (listener.address as { port: number }).port)
   return port ?? 0
 }
 
 const loopbacks = ['127.0.0.1', '[::1]']
-const kid: PreforkerOptions = { kid: 'kid' }
+const kidOptions: PreforkerOptions = { kid: 'kid' }
 const combinations: [places: string, expected: string, serves?: PreforkerOptions][] = [
   ['PORT', '127.0.0.1 and [::1]'],
   ['PORT and [::1]:PORT', '127.0.0.1 and [::1]'],
@@ -74,12 +74,12 @@ const combinations: [places: string, expected: string, serves?: PreforkerOptions
   ['PORT and [::1]:PORT?tls', '127.0.0.1 and [::1] tls'],
 ]
 // For these kinds, a bare port is a single listener.
-for (const serves of [kid, { server: 'server' }]) {
+for (const serves of [kidOptions, { server: 'server' }]) {
   combinations.push(['PORT', '127.0.0.1', serves])
   combinations.push(['PORT and [::1]:PORT', '127.0.0.1 and [::1]', serves])
   combinations.push(['PORT and 127.0.0.1:PORT', '127.0.0.1', serves])
 }
-for (const [templates, expected, serves = handler] of combinations) {
+for (const [templates, expected, serves = handlerOptions] of combinations) {
   if (needsMissingFeature([templates])) continue
   t.test(`listen for a ${Object.keys(serves)}: ${templates} opens ${expected}`, async (t) => {
     const port = await freePort()
@@ -121,7 +121,7 @@ const upgrades: [AddressTemplates, AddressTemplates, string[], PreforkerOptions?
   [['PORT'], ['127.0.0.1:PORT'], ['127.0.0.1']],
   // This is what a bare port meant before it included ::1.
   [['127.0.0.1:PORT'], ['PORT'], loopbacks],
-  [['PORT'], ['PORT'], ['127.0.0.1'], kid],
+  [['PORT'], ['PORT'], ['127.0.0.1'], kidOptions],
   [['PORT'], ['web=PORT?tls'], ['web=127.0.0.1 tls', 'web=[::1] tls']],
   [['one=[::1]:PORT?tls'], ['two=[::1]:PORT'], ['two=[::1]']],
 ]

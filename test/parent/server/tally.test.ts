@@ -1,12 +1,12 @@
 /** Tests that frequent events are counted and reported as one total. */
 
 import t from 'tap'
-import { Tally } from '../../../src/parent/kids/tally.js'
+import { ThrottledCounter } from '../../../src/parent/kids/tally.js'
 import { waitUntil } from '../../harness/processes.js'
 
 t.test('Tally: reports a thousand events once, a second after the first', async (t) => {
   const reported: number[] = []
-  const tally = new Tally((count) => reported.push(count))
+  const tally = new ThrottledCounter((count) => reported.push(count))
   for (let i = 0; i < 1_000; i++) tally.add(2)
   t.strictSame(reported, [])
   // The tally's timer is unref'd, so keep the process alive.

@@ -10,7 +10,7 @@ import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 
 /** Creates a symlink to a release directory whose name needs shell quoting. */
-function deploy(t: Test) {
+function createReleaseSymlink(t: Test) {
   const root = shortTempDirectory(t)
   const [link, real] = [`${root}/current`, `${root}/it's 1`]
   mkdirSync(`${real}/node_modules/.bin`, { recursive: true })
@@ -20,28 +20,32 @@ function deploy(t: Test) {
   return { root, link, real }
 }
 
-const pinned = (options: PreforkerOptions) => pinRelease(parseOptions(options), {})
+const pinnedRelease = (options: PreforkerOptions) => pinRelease(parseOptions(options), {})
 
 test('pinRelease: the entry file keeps its name, and its directory is resolved', async (t) => {
-  const { link, real } = deploy(t)
+  const { link, real } = createReleaseSymlink(t)
   for (const entry of ['', '/s.js', '/s', '/node_modules/.bin/next']) {
-    const { serves, directory } = pinned({ handler: link + entry })
+    const { serves, directory } = pinnedRelease({ handler: link + entry })
     t.same([serves, directory], [{ kind: 'handler', path: real + entry, protocol: 'tcp' }, real])
   }
 })
 
 test('pinRelease: with --preserve-symlinks the entry file stays as it was given', async (t) => {
-  const handler = `${deploy(t).link}/s.js`
-  t.has(pinned({ handler, nodeArgs: ['--preserve-symlinks'] }).serves, { path: handler })
+  const handler = `${createReleaseSymlink(t).link}/s.js`
+  t.has(pinnedRelease({ handler, nodeArgs: ['--preserve-symlinks'] }).serves, { path: handler })
 })
 
 test('pinRelease: the release of a global program is its linked working directory', async (t) => {
-  const { root, link, real } = deploy(t)
-  t.has(pinned({ handler: `${root}/h.js`, chdir: link }), { directory: real, chdir: real, link })
+  const { root, link, real } = createReleaseSymlink(t)
+  t.has(pinnedRelease({ handler: `${root}/h.js`, chdir: link }), {
+    directory: real,
+    chdir: real,
+    link,
+  })
 })
 
 test('pinRelease: a command has its code pinned, and nothing else', async (t) => {
-  const { root, link, real } = deploy(t)
+  const { root, link, real } = createReleaseSymlink(t)
   const script = `'${real.replace("'", "'\\''")}/kid.py'`
   const commands: [string | string[], (string | string[])?][] = [
     [`python3 -u ${link}/kid.py`, `python3 -u ${script}`],
@@ -57,12 +61,12 @@ test('pinRelease: a command has its code pinned, and nothing else', async (t) =>
     ['/bin/sh /proc/self/exe'],
   ]
   for (const [kid, command = kid] of commands) {
-    t.same(pinned({ kid, chdir: root }).serves, { kind: 'kid', command })
+    t.same(pinnedRelease({ kid, chdir: root }).serves, { kind: 'kid', command })
   }
 })
 
 test('pinNodeOptions: only preloads behind a symlink change', async (t) => {
-  const { root, link, real } = deploy(t)
+  const { root, link, real } = createReleaseSymlink(t)
   const { pin } = new PinnedPaths()
   const others = '--title="a b"  -r tracer --import file://elsewhere/x'
   t.equal(pinNodeOptions(others, root, pin), others)

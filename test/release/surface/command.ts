@@ -5,13 +5,13 @@ import { promisify } from 'node:util'
 import { cliPathOf } from '../releases.js'
 import type { Flag, OptionInput } from './options.js'
 
-const run = promisify(execFile)
+const execFileAsync = promisify(execFile)
 
 /** Lists what `--help` shows, recursively for each subcommand. */
 export async function listHelp(folder: string, words: readonly string[] = []): Promise<string[]> {
   // At the top level, a plain `--help` shows only a summary.
   const help = words.length === 0 ? ['--help', 'all'] : [...words, '--help']
-  const { stdout } = await run(process.execPath, [cliPathOf(folder), ...help])
+  const { stdout } = await execFileAsync(process.execPath, [cliPathOf(folder), ...help])
   const name = ['preforkd', ...words].join(' ')
   const flags = stdout.matchAll(/^ {2}(?:-\w, )?(--[\w-]+(?: [<[]\S+?[\]>])?)(?= |$)/gm)
   const [, list = ''] = /^Commands:\n((?: .*\n)+)/m.exec(stdout) ?? []
@@ -56,7 +56,7 @@ export async function listCliValues(
         env[`PREFORKD_${name.toUpperCase().replaceAll('-', '_')}`] = values.join(',')
       } else args.push(...values.map((one) => `--${name}=${one}`))
     }
-    const { stdout } = await run(process.execPath, args, { env })
+    const { stdout } = await execFileAsync(process.execPath, args, { env })
     const lines = stdout.matchAll(/^(\w+) +(.*?) +(flag|environment)$/gm)
     return [...lines].map(([, name, value, from]) => `${from}: ${name} ${value}`)
   }
@@ -84,7 +84,7 @@ const exitCases: Readonly<Record<string, readonly string[]>> = {
 /** Lists the exit codes. */
 export async function listExitCodes(folder: string): Promise<string[]> {
   const ended = Object.entries(exitCases).map(async ([reason, args]) => {
-    const code = await run(process.execPath, [cliPathOf(folder), ...args]).then(
+    const code = await execFileAsync(process.execPath, [cliPathOf(folder), ...args]).then(
       () => 0,
       (error: { code: number }) => error.code,
     )

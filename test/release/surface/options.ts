@@ -48,7 +48,7 @@ const specialServers: Readonly<Record<string, OptionInput>> = {
  * A sample value for each placeholder in `--help`, and for options that need a specific one. No
  * default equals these numbers.
  */
-const samples: Readonly<Record<string, string | number | readonly string[]>> = {
+const sampleByPlaceholder: Readonly<Record<string, string | number | readonly string[]>> = {
   ADDRESS: '127.0.0.1:7007',
   COMMAND: 'program --flag',
   DIRECTORY: '/directory',
@@ -152,7 +152,7 @@ async function loadOptionResolver(
 function sampleValues(name: string, takes: string): unknown[] {
   const words = takes.slice(1, -1).split('|')
   return words.map((word) => {
-    const value = samples[name] ?? samples[word] ?? word
+    const value = sampleByPlaceholder[name] ?? sampleByPlaceholder[word] ?? word
     if (/^[A-Z]/.test(`${value}`)) throw new Error(`there is no sample for ${word}`)
     return value
   })

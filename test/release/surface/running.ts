@@ -8,7 +8,7 @@ import type { Test } from 'tap'
 import { sendRequest } from '../../clients/http.js'
 import { connectTo, resolveEndpoint } from '../../clients/tcp.js'
 import { CliRun } from '../../harness/run.js'
-import { Deploy } from '../../process/deploy.js'
+import { DeployDirectory } from '../../process/deploy.js'
 import { cliPathOf } from '../releases.js'
 
 const kid = fileURLToPath(new URL('kid.mjs', import.meta.url))
@@ -29,7 +29,7 @@ const compatibleRoutes = ['/fpm', '/fpm?json&full', '/server-status?auto']
  * fields of the admin responses.
  */
 export async function listRuntimeSurface(t: Test, folder: string): Promise<string[]> {
-  const control = new Deploy(t).path('control')
+  const control = new DeployDirectory(t).path('control')
   const args = ['--no-config', '--listen', 'web=127.0.0.1:0', '--control', control]
   const kids = ['--messages', 'on', '--kids', '1', '--kid', `'${process.execPath}' '${kid}'`]
   const server = new CliRun(t, [...args, ...kids], { program: cliPathOf(folder) })

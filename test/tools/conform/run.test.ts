@@ -5,7 +5,7 @@
 
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
-import { caseTitles, conform } from '../../../src/tools/conform/run.js'
+import { caseTitles, runConformanceCases } from '../../../src/tools/conform/run.js'
 import { findUnreaped } from '../../harness/final-checks.js'
 import { childPids, listOpenFds, waitUntil } from '../../harness/processes.js'
 import { fixture } from '../../harness/test-server.js'
@@ -106,7 +106,7 @@ for (const [name, { title, remark, limits }] of Object.entries(expectedFailures)
   t.test(`conform: the kid ${name} fails its case with the expected message`, async (t) => {
     const before = listOpenFds().length
     const kids = childPids(process.pid)
-    for await (const result of conform(
+    for await (const result of runConformanceCases(
       optionsForKid(name),
       { ...generousLimits, ...limits },
       title,
@@ -126,7 +126,10 @@ for (const [name, { title, remark, limits }] of Object.entries(expectedFailures)
 
 t.test('conform: a kid that parks connections passes, including the parking cases', async (t) => {
   const remarks: Record<string, string | undefined> = {}
-  for await (const { title, outcome, remark } of conform(optionsForKid('parks'), generousLimits)) {
+  for await (const { title, outcome, remark } of runConformanceCases(
+    optionsForKid('parks'),
+    generousLimits,
+  )) {
     t.not(outcome, 'FAIL', `${title}: ${remark}`)
     remarks[title] = remark
   }
@@ -141,7 +144,7 @@ t.test('conform: a kid that parks connections passes, including the parking case
 
 t.test('conform: ending the iteration early leaves no kid behind', async (t) => {
   const kids = childPids(process.pid)
-  for await (const { outcome } of conform(optionsForKid('behaves'), generousLimits)) {
+  for await (const { outcome } of runConformanceCases(optionsForKid('behaves'), generousLimits)) {
     t.equal(outcome, 'ok')
     break
   }

@@ -22,7 +22,7 @@ function readResultLines(out: string): ResultLine[] {
   return whole.map((line) => JSON.parse(line))
 }
 
-function measurements(out: string): MeasurementLine[] {
+function readMeasurements(out: string): MeasurementLine[] {
   return readResultLines(out).filter((line) => line.type === 'measurement')
 }
 
@@ -50,7 +50,7 @@ t.test('herd: context switches grow with the number of kids only for poll and ep
   const run = new CliRun(t, ['herd', ...strategies, ...size, '--seed', '1', '--out', out])
   t.equal(await run.end(t, timeoutMs), 0)
   t.strictSame(survivingPids(run.pid), [], 'no kid is left')
-  const found = measurements(out)
+  const found = readMeasurements(out)
   const missing = readResultLines(out).filter((line) => line.type === 'unavailable')
   for (const { strategy, reason } of missing) t.comment(`${strategy} is not tried: ${reason}`)
   t.equal(found.length, 2 * (herdStrategies.length + flatStrategies.length - missing.length))
@@ -89,7 +89,7 @@ t.test('herd: on SIGINT, prints and saves the results so far', async (t) => {
     // This is polled a thousand times per second, so parse the file only when it has grown.
     if (now === size) return false
     size = now
-    return new Set(measurements(out).map(({ strategy }) => strategy)).size === 2
+    return new Set(readMeasurements(out).map(({ strategy }) => strategy)).size === 2
   }
   await waitUntil(() => enough() || !isAlive(run.pid), 'a measurement of each', timeoutMs)
   run.signal('SIGINT')
@@ -98,7 +98,7 @@ t.test('herd: on SIGINT, prints and saves the results so far', async (t) => {
   t.match(run.stderr, /interrupted; the results are partial/)
   t.match(run.stdout, /\ntrickle, 2 kids: /)
   t.ok(existsSync(join(out, 'report.html')))
-  assertAllServed(t, measurements(out))
+  assertAllServed(t, readMeasurements(out))
   const message = `--out ${out} already contains a results.jsonl: choose another directory`
   await assertCliFails(t, ['herd', '--out', out], 2, message)
 })

@@ -1,7 +1,7 @@
 /** Tests the simulator's virtual clock and CPU scheduler. */
 
 import t from 'tap'
-import { Clock, tick } from '../../../src/tools/simulate/clock.js'
+import { Clock, tickMs } from '../../../src/tools/simulate/clock.js'
 import { asleep, Machine, Process } from '../../../src/tools/simulate/machine.js'
 import { Random } from '../../explore/random.js'
 
@@ -23,8 +23,8 @@ t.test('Clock: ignores an infinite delay, and rounds a tiny one up to one tick',
   const clock = new Clock()
   clock.after(Number.POSITIVE_INFINITY, () => t.fail('the callback must never run'))
   t.equal(clock.runNext(), false)
-  clock.after(tick / 3, () => {})
-  t.equal(clock.next, tick)
+  clock.after(tickMs / 3, () => {})
+  t.equal(clock.next, tickMs)
 })
 
 /** A process that uses a given amount of CPU time and then sleeps. */

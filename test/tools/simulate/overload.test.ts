@@ -14,7 +14,7 @@ import fc from '../../fast-check.js'
 const wait = (durationMs: number): HandlerPhase => ({ kind: 'wait', durationMs })
 const compute = (durationMs: number): HandlerPhase => ({ kind: 'compute', durationMs })
 /** Two kids can serve 50 of these per second. */
-const page = [wait(10), compute(20), wait(10), compute(20)]
+const pagePhases = [wait(10), compute(20), wait(10), compute(20)]
 
 interface Spike {
   readonly rate: number
@@ -29,7 +29,14 @@ interface Spike {
 const [spikeMs, afterMs, timeoutMs] = [20_000, 6_000, 2_000]
 
 /** Simulates a spike, followed by 20 requests per second. */
-function simulateSpike({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }: Spike) {
+function simulateSpike({
+  rate,
+  parts = pagePhases,
+  settings,
+  patient = 0,
+  seed = 1,
+  meanwhile,
+}: Spike) {
   const random = seededRandom(seed)
   const sent = new Map<Request, { at: number; isPatient: boolean; latency?: number }>()
   const seen = { maxQueued: 0, switches: 0, faults: new Set<string>(), lost: 0 }

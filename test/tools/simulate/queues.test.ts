@@ -16,7 +16,7 @@ import {
 import { parseServiceModel } from '../../../src/tools/simulate/sizing/service-time.js'
 import { settingsWith } from '../../core/scenario.js'
 
-const clients = 50_000
+const clientCount = 50_000
 /**
  * The mean service time. It is long, so that the 2 ms for which a kid may batch its status lines
  * are negligible.
@@ -37,12 +37,12 @@ function serve(
   const load = poissonLoad(
     (busy * kids * slots * hosts) / meanServiceMs,
     parseServiceModel(service),
-    clients,
+    clientCount,
     2,
   )
   const settings = settingsWith({ startKids: kids, maxKids: kids, slots })
   const shared = { hosts, ...(balance !== undefined && { balance }) }
-  return runScenario({ settings, load, cores: 32, backlog: clients, kidStarts: 30, ...shared })
+  return runScenario({ settings, load, cores: 32, backlog: clientCount, kidStarts: 30, ...shared })
 }
 
 function meanOf(times: Float64Array): number {
@@ -102,7 +102,7 @@ t.test('simulate M/D/1: the mean wait matches Pollaczek-Khinchine', async (t) =>
 
 t.test('simulate: with more kids than CPUs, the CPUs are the bottleneck', async (t) => {
   const load = poissonLoad(0.018, parseServiceModel('100ms cpu'), 10_000, 1)
-  const scene = { load, backlog: clients, kidStarts: 30 }
+  const scene = { load, backlog: clientCount, kidStarts: 30 }
   const simulateWith = (kids: number, cores: number) =>
     runScenario({ ...scene, cores, settings: settingsWith({ startKids: kids, maxKids: kids }) })
   const [few, many, wide] = [simulateWith(2, 2), simulateWith(16, 2), simulateWith(16, 16)]

@@ -20,7 +20,7 @@ const { values } = parseArgs({
   args: process.argv.slice(3),
   options: { starts: { type: 'string', default: '5' }, only: { type: 'string', default: '' } },
 })
-const starts = Number(values.starts)
+const startCount = Number(values.starts)
 
 /** The CPUs of the measuring machine. Every configuration leaves half of their capacity free. */
 const cores = 2
@@ -74,7 +74,7 @@ async function measure(kids: number, slots: number, load: Load): Promise<Latency
   }
 }
 
-const settings = configurations
+const selectedConfigurations = configurations
   .map(([kids, slots, rate, service, block]) => {
     const work =
       block === undefined
@@ -86,14 +86,14 @@ const settings = configurations
   })
   .filter(({ title }) => title.includes(values.only))
 
-for (let start = 1; start <= starts; start++) {
-  for (const { title, kids, slots, load, measured } of settings) {
+for (let start = 1; start <= startCount; start++) {
+  for (const { title, kids, slots, load, measured } of selectedConfigurations) {
     const figures = await measure(kids, slots, load)
     measured.push(figures)
     process.stderr.write(`start ${start}, ${title}: ${JSON.stringify(figures)}\n`)
   }
 }
-const rows = settings.map(({ title, kids, slots, load, measured }) => {
+const rows = selectedConfigurations.map(({ title, kids, slots, load, measured }) => {
   const predicted = predict(kids, slots, load)
   const median = (name: keyof LatencyStats) =>
     percentile(
@@ -105,5 +105,15 @@ const rows = settings.map(({ title, kids, slots, load, measured }) => {
   const errorPercent = Math.round((predicted.p99 / median('p99') - 1) * 100)
   return [title, ...pairs, `${errorPercent} %`, formatNumber(median('cpuWaitShare'))]
 })
-const titles = ['predicted, measured', 'p50', '', 'p99', '', 'a second', '', 'p99 off', 'held up']
-console.log(alignColumns([titles, ...rows], (column) => column > 0).join('\n'))
+const columnTitles = [
+  'predicted, measured',
+  'p50',
+  '',
+  'p99',
+  '',
+  'a second',
+  '',
+  'p99 off',
+  'held up',
+]
+console.log(alignColumns([columnTitles, ...rows], (column) => column > 0).join('\n'))

@@ -25,10 +25,10 @@ function parseForwardedAddress(text: string): string {
 }
 
 export class ForwardedHeaders {
-  readonly #trusted: TrustedProxies
+  readonly #trustedProxies: TrustedProxies
 
   constructor(trustedProxies: readonly string[]) {
-    this.#trusted = parseTrustedProxies(trustedProxies)
+    this.#trustedProxies = parseTrustedProxies(trustedProxies)
   }
 
   /**
@@ -65,6 +65,6 @@ export class ForwardedHeaders {
   }
 
   #isTrustedPeer(address: string): boolean {
-    return isTrusted(this.#trusted, { remoteAddress: address === '' ? undefined : address })
+    return isTrusted(this.#trustedProxies, { remoteAddress: address === '' ? undefined : address })
   }
 }

@@ -23,7 +23,7 @@ import {
   serverText,
   stackText,
 } from './ctl-reports.js'
-import { type CommandName, usages } from './ctl-usage.js'
+import { type CommandName, commandUsages } from './ctl-usage.js'
 
 /** The inputs of one ctl command. */
 export interface CommandContext {
@@ -194,10 +194,10 @@ async function describeServer(control: ControlClient, command: CommandName): Pro
 
 /** Throws UsageError for an unknown command or too many arguments. */
 export function checkCommand(name: string, args: readonly string[]): asserts name is CommandName {
-  if (!Object.hasOwn(usages, name)) {
+  if (!Object.hasOwn(commandUsages, name)) {
     throw new UsageError(`ctl has no command ${JSON.stringify(name)}: see preforkd ctl --help`)
   }
-  const argSpec: string = usages[name as CommandName][0]
+  const argSpec: string = commandUsages[name as CommandName][0]
   if (argSpec.includes('...')) return
   const extraArg = args[argSpec.split(' ').filter(Boolean).length]
   if (extraArg === undefined) return

@@ -4,11 +4,11 @@ import { Command, type HelpContext } from 'commander'
 import { UsageError } from '../../../common/errors.js'
 import type { Subcommand } from '../../../common/subcommand.js'
 import { assertEnoughDescriptors } from '../../../system/processes/descriptor-limits.js'
-import { type AdminInvocation, type CommandName, commandList, usages } from './ctl-usage.js'
+import { type AdminInvocation, type CommandName, commandList, commandUsages } from './ctl-usage.js'
 
 export const adminSubcommand: Subcommand = {
   names: ['ctl', 'top', 'list'],
-  words: Object.keys(usages),
+  words: Object.keys(commandUsages),
   create: createAdminCommands,
 }
 
@@ -33,12 +33,12 @@ const exitCodeHelp = `Exit codes: 0 success, 1 the server could not complete the
 class CtlCommand extends Command {
   override helpInformation(context?: HelpContext): string {
     const [arg = ''] = this.args
-    if (!Object.hasOwn(usages, arg)) {
+    if (!Object.hasOwn(commandUsages, arg)) {
       const prompt = 'Without a command, ctl opens an interactive prompt.'
       return `${super.helpInformation(context)}\nCommands:\n${commandList()}\n${prompt}\n${exitCodeHelp}\n`
     }
     const name = arg as CommandName
-    const [parameters, description] = usages[name]
+    const [parameters, description] = commandUsages[name]
     const command = new Command(`preforkd ctl ${name}`)
       .copyInheritedSettings(this)
       .usage(`${parameters} [options]`.trimStart())

@@ -11,7 +11,7 @@ import { type ControlClient, RefusedError } from './ctl-client.js'
 /** A whole CPU profile arrives as one inspector message. */
 const maxMessageBytes = 500_000_000
 
-export type Write = (text: string) => void
+export type WriteOutput = (text: string) => void
 
 /** The suggested file name for each kind of capture. */
 const exampleFileNames = {
@@ -37,7 +37,7 @@ export async function saveProfile(
   control: ControlClient,
   kid: string,
   seconds: number,
-  write: Write,
+  write: WriteOutput,
 ) {
   requireRedirectedOutput('profile')
   await withKidInspector(control, kid, 'profile', async (client) => {
@@ -50,7 +50,7 @@ export async function saveProfile(
 }
 
 /** Streams a kid's heap snapshot in chunks, because it may not fit into this process's memory. */
-export async function saveHeap(control: ControlClient, kid: string, write: Write) {
+export async function saveHeap(control: ControlClient, kid: string, write: WriteOutput) {
   requireRedirectedOutput('heap')
   await withKidInspector(control, kid, 'heap', async (client) => {
     client.on('HeapProfiler.addHeapSnapshotChunk', (message) => {

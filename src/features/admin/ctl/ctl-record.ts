@@ -6,7 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { KidReport } from '../report/report.js'
 import { type ControlClient, RefusedError } from './ctl-client.js'
-import { requireRedirectedOutput, type Write, withKidInspector } from './ctl-inspect.js'
+import { requireRedirectedOutput, type WriteOutput, withKidInspector } from './ctl-inspect.js'
 
 /** The first line of a load recording. */
 export const recordingHeader = 'preforkd-load 1'
@@ -72,7 +72,7 @@ const recorderScript = (name: string, durationMs: number) => `((tell) => {
 export async function saveLoad(
   control: ControlClient,
   seconds: number,
-  write: Write,
+  write: WriteOutput,
 ): Promise<void> {
   requireRedirectedOutput('record')
   const end = performance.now() + 1_000 * seconds

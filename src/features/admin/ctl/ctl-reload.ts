@@ -17,7 +17,7 @@ export interface ReloadContext {
   write(text: string): void
 }
 
-const hint =
+const canaryCommandsHint =
   'preforkd promote completes it, preforkd rollback cancels it, Ctrl-C leaves it running\n'
 
 const pollIntervalMs = 500
@@ -74,7 +74,7 @@ async function showProgress(
     if (canary.new.generation === before?.canary?.new.generation) continue
     if (nextLineAt !== undefined && report.now < nextLineAt) continue
     write(`canary: ${canaryHeadline(canary, report.now)}; ${comparisonText(canary)}\n`)
-    if (nextLineAt === undefined) write(hint)
+    if (nextLineAt === undefined) write(canaryCommandsHint)
     const intervalMs = Math.max(minLineIntervalMs, canary.durationMs / progressLines)
     nextLineAt = report.now + Math.min(maxLineIntervalMs, intervalMs)
   }

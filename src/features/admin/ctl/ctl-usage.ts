@@ -6,7 +6,7 @@
 import { alignColumns } from '../../../common/columns.js'
 
 /** A command's arguments and its description. Arguments in brackets are optional. */
-type Usage = readonly [takes: string, meaning: string]
+type CommandUsage = readonly [takes: string, meaning: string]
 
 /** The parsed command line of `ctl`, `top` or `list`. */
 export interface AdminInvocation {
@@ -25,7 +25,7 @@ export interface AdminInvocation {
 }
 
 // biome-ignore format: one per line
-export const usages = {
+export const commandUsages = {
   status: ['', 'Show a summary of the server.'],
   kids: ['', 'List the kids (worker processes).'],
   kid: ['N', 'Show one kid and its connections.'],
@@ -55,13 +55,13 @@ export const usages = {
   resume: ['', 'Start kids again after park.'],
   reopen: ['', 'Reopen the log file, for log rotation.'],
   'log-level': ['LEVEL', "Change the parent's log level until the next reload."],
-} as const satisfies Record<string, Usage>
+} as const satisfies Record<string, CommandUsage>
 
-export type CommandName = keyof typeof usages
+export type CommandName = keyof typeof commandUsages
 
 /** The help text: one line per command with its description. */
 export function commandList(): string {
-  const rows = Object.entries(usages).map(([name, [argSpec, meaning]]) => [
+  const rows = Object.entries(commandUsages).map(([name, [argSpec, meaning]]) => [
     `${name} ${argSpec}`.trimEnd(),
     meaning,
   ])

@@ -15,7 +15,7 @@ import {
   findSupervisedServers,
 } from './ctl-discovery.js'
 import { serversText } from './ctl-reports.js'
-import { type AdminInvocation, commandList, usages } from './ctl-usage.js'
+import { type AdminInvocation, commandList, commandUsages } from './ctl-usage.js'
 
 /** These commands apply to all servers of a configuration file, unless one server is selected. */
 const broadcastCommands = ['reload', 'promote', 'rollback', 'stop']
@@ -98,7 +98,7 @@ export async function runList({ json = false }: AdminInvocation): Promise<number
 
 /** Reads commands until EOF or `quit`. Ctrl-C aborts only the running command. */
 async function runPrompt(control: ControlClient, json: boolean): Promise<number> {
-  const names = [...Object.keys(usages), 'help', 'quit']
+  const names = [...Object.keys(commandUsages), 'help', 'quit']
   const lines = createInterface({
     input: process.stdin,
     output: process.stdout,

@@ -16,7 +16,7 @@ import {
   pluralize,
 } from './ctl-format.js'
 import { type Span, type Style, wrapParagraph, wrapSpans } from './top-style.js'
-import type { View } from './top-view.js'
+import type { ViewState } from './top-view.js'
 
 /** The time span of the sparklines. */
 const sparklineSeconds = 120
@@ -44,7 +44,7 @@ export function headerLines(
   report: ServerReport,
   samples: readonly Sample[],
   columns: number,
-  { isPaused, hasGone }: Pick<View, 'isPaused' | 'hasGone'>,
+  { isPaused, hasGone }: Pick<ViewState, 'isPaused' | 'hasGone'>,
 ) {
   const { counters, now, phase } = report
   const waiting = countWaiting(report)

@@ -6,8 +6,8 @@ import type { Sample } from '../report/samples.js'
 import { formatAge, formatDuration, formatTable } from './ctl-format.js'
 import { type EventReport, eventText, kidColumns } from './ctl-reports.js'
 import { headerLines, stateStyles } from './top-header.js'
-import { renderLine, type Screen, type Span, wrapSpans } from './top-style.js'
-import { keyBindings, sortKids, type View } from './top-view.js'
+import { renderLine, type Span, type TerminalScreen, wrapSpans } from './top-style.js'
+import { keyBindings, sortKids, type ViewState } from './top-view.js'
 
 /** The server data that the screen shows. */
 export interface ScreenData {
@@ -36,7 +36,7 @@ const droppableColumns = [
 ]
 
 /** Renders at most `rows` lines, none wider than `columns`. */
-export function renderScreen(data: ScreenData, view: View, screen: Screen): string[] {
+export function renderScreen(data: ScreenData, view: ViewState, screen: TerminalScreen): string[] {
   const { columns, rows } = screen
   const line = (...parts: Span[]) => renderLine(parts, screen)
   const header = headerLines(data.report, data.samples, columns, view).map((parts) =>
@@ -94,7 +94,12 @@ const problemKinds: readonly string[] = ['lost', 'kill', 'reloadFailed', 'shed']
  * The table of kids. If not all rows fit, one symbol per kid is drawn above it, and the table
  * scrolls to the selected kid.
  */
-function kidLines(report: ServerReport, view: View, screen: Screen, freeRows: number): string[] {
+function kidLines(
+  report: ServerReport,
+  view: ViewState,
+  screen: TerminalScreen,
+  freeRows: number,
+): string[] {
   const kids = sortKids(report.kids, view)
   const signs =
     kids.length < freeRows ? [] : symbolLines(kids, screen).slice(0, Math.floor(freeRows / 2))
@@ -116,7 +121,7 @@ function kidLines(report: ServerReport, view: View, screen: Screen, freeRows: nu
   )
 }
 
-function symbolLines(kids: readonly KidReport[], screen: Screen): string[] {
+function symbolLines(kids: readonly KidReport[], screen: TerminalScreen): string[] {
   const signs = kids.map(({ state }) => ({
     text: stateStyles[state].sign,
     style: stateStyles[state].style,
@@ -156,7 +161,7 @@ function colourState(text: string, { state }: KidReport, header: string): Span[]
   ]
 }
 
-function footerText({ question, message, isPaused, showsHelp, sort }: View): string {
+function footerText({ question, message, isPaused, showsHelp, sort }: ViewState): string {
   if (question !== undefined) {
     return `${question.text}?${question.mayBeAnswered ? ' y or n' : ''}`
   }

@@ -21,7 +21,7 @@ export type Style = keyof typeof sgrCodes
 /** A piece of a line: plain or styled text. */
 export type Span = string | { readonly text: string; readonly style: Style | undefined }
 
-export interface Screen {
+export interface TerminalScreen {
   readonly columns: number
   readonly rows: number
   /** Whether to use ANSI colours. */
@@ -29,7 +29,7 @@ export interface Screen {
 }
 
 /** Renders one screen line, truncated to the terminal's width. */
-export function renderLine(parts: readonly Span[], { columns, colour }: Screen): string {
+export function renderLine(parts: readonly Span[], { columns, colour }: TerminalScreen): string {
   let remaining = columns
   return parts
     .map((part) => {

@@ -17,20 +17,20 @@ export const sortKeys = {
   cpu: (kid: KidReport) => -kid.load,
   oldest: (kid: KidReport) => (kid.oldest === 0 ? Number.POSITIVE_INFINITY : kid.oldest),
 } as const
-export type Sort = keyof typeof sortKeys
+export type SortKey = keyof typeof sortKeys
 
-const sortOrders = Object.keys(sortKeys) as Sort[]
+const sortOrders = Object.keys(sortKeys) as SortKey[]
 
-export interface Confirmation {
+export interface ConfirmationPrompt {
   readonly text: string
   /** The action to run if the user answers `y`. */
-  readonly action: Action
+  readonly action: AdminAction
   /** False at first, because an immediate keypress was probably meant for another window. */
   readonly mayBeAnswered: boolean
 }
 
-export interface View {
-  readonly sort: Sort
+export interface ViewState {
+  readonly sort: SortKey
   /** The selected kid, which recycle and kill apply to. */
   readonly chosen: number | undefined
   readonly isPaused: boolean
@@ -40,20 +40,20 @@ export interface View {
    */
   readonly hasGone: boolean
   readonly showsHelp: boolean
-  readonly question: Confirmation | undefined
+  readonly question: ConfirmationPrompt | undefined
   /** The result of the last action. */
   readonly message: string
 }
 
 /** A POST request to the server. */
-export interface Action {
+export interface AdminAction {
   readonly path: string
   readonly isLongRunning?: boolean
   /** The message to show on success. */
   readonly successMessage: string
 }
 
-export const initialView: View = {
+export const initialView: ViewState = {
   sort: 'kid',
   chosen: undefined,
   isPaused: false,
@@ -78,7 +78,7 @@ export const keyBindings: readonly (readonly [key: string, meaning: string])[] =
 ]
 
 /** Sorts the kids in the view's order. */
-export function sortKids(kids: readonly KidReport[], { sort }: View): KidReport[] {
+export function sortKids(kids: readonly KidReport[], { sort }: ViewState): KidReport[] {
   const key = sortKeys[sort]
   return [...kids].sort((a, b) => {
     const [one, other] = [key(a), key(b)]
@@ -89,8 +89,8 @@ export function sortKids(kids: readonly KidReport[], { sort }: View): KidReport[
 
 /** The result of a keypress: the next view, and possibly an action or a request to quit. */
 export interface KeyResult {
-  readonly view: View
-  readonly action?: Action
+  readonly view: ViewState
+  readonly action?: AdminAction
   readonly quits?: true
 }
 
@@ -98,7 +98,7 @@ export interface KeyResult {
  * Handles a key, given as its node:readline name or its character. `kids` are the kids on screen,
  * in display order.
  */
-export function handleKey(view: View, key: string, kids: readonly KidReport[]): KeyResult {
+export function handleKey(view: ViewState, key: string, kids: readonly KidReport[]): KeyResult {
   if (view.question !== undefined) {
     const { action, mayBeAnswered } = view.question
     const answered = { ...view, question: undefined, message: '' }
@@ -108,8 +108,8 @@ export function handleKey(view: View, key: string, kids: readonly KidReport[]): 
       view: { ...answered, message: 'key pressed too soon after the question; nothing was done' },
     }
   }
-  const change = (changes: Partial<View>): KeyResult => ({ view: { ...view, ...changes } })
-  const confirm = (text: string, action: Action) =>
+  const change = (changes: Partial<ViewState>): KeyResult => ({ view: { ...view, ...changes } })
+  const confirm = (text: string, action: AdminAction) =>
     change({ question: { text, action, mayBeAnswered: false } })
   const kid = kids.find(({ number }) => number === view.chosen)?.number
   if (kid === undefined && (key === 'c' || key === 'k')) {

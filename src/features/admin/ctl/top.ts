@@ -10,12 +10,12 @@ import type { EventReport } from './ctl-reports.js'
 import type { AdminInvocation } from './ctl-usage.js'
 import { renderScreen } from './top-screen.js'
 import {
-  type Action,
-  type Confirmation,
+  type AdminAction,
+  type ConfirmationPrompt,
   handleKey,
   initialView,
   sortKids,
-  type View,
+  type ViewState,
 } from './top-view.js'
 
 const refreshIntervalMs = 1_000
@@ -38,14 +38,14 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   /** A dumb terminal has no cursor control, so frames are printed one after another. */
   const isDumb = process.env.TERM === 'dumb'
   const colour = !isDumb && !process.env.NO_COLOR
-  let view: View = initialView
+  let view: ViewState = initialView
   let report: ServerReport | undefined
   let samples: readonly Sample[] = []
   let events: readonly EventReport[] = []
   /** Whether top has taken over the terminal. */
   let ownsTerminal = false
 
-  const render = (change: Partial<View> = {}) => {
+  const render = (change: Partial<ViewState> = {}) => {
     view = { ...view, ...change }
     if (report === undefined || !ownsTerminal) return
     const { columns = 80, rows = 24 } = stdout
@@ -70,7 +70,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     if (kind === 'spawn' || kind === 'idle' || (kind === 'gone' && !code && !signal)) return
     events = [...events, event].slice(-maxEvents)
   }
-  const runAction = async ({ path, successMessage, isLongRunning }: Action) => {
+  const runAction = async ({ path, successMessage, isLongRunning }: AdminAction) => {
     let message = successMessage
     try {
       await control.post(path, isLongRunning)
@@ -81,7 +81,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     render({ message })
   }
   /** Called once a confirmation has been on screen for `minConfirmDelayMs`. */
-  const enableAnswer = (question: Confirmation) => {
+  const enableAnswer = (question: ConfirmationPrompt) => {
     if (view.question === question) render({ question: { ...question, mayBeAnswered: true } })
   }
   /** Restores the terminal. Idempotent. */

@@ -20,12 +20,12 @@ import { addEventLoopSample, type EventLoopHistory } from './event-loops.js'
 import { isFailing } from './failing.js'
 import { ProcessSampler } from './processes.js'
 import { RequestSampler } from './requests.js'
-import { Samples, takeSample } from './samples.js'
+import { SampleHistory, takeSample } from './samples.js'
 
 export class StatusCollector {
   readonly server: Preforker
   readonly clients: ClientCounts = { dropped: 0, refused: 0 }
-  readonly samples = new Samples()
+  readonly samples = new SampleHistory()
   readonly processes = new ProcessSampler()
   readonly requests = new RequestSampler()
   /** Event loop history by kid number. */
@@ -33,14 +33,14 @@ export class StatusCollector {
   /** The weight that the agent-check reports. */
   readonly weight = new BalancerWeight()
   readonly crashes = new CrashTracker()
-  readonly history: History
+  readonly history: ServerHistory
   readonly feed: EventFeed
-  #overload: OverloadEpisode | undefined
+  #overloadEpisode: OverloadEpisode | undefined
   #projects: readonly Project[] | undefined
 
   constructor(server: Preforker) {
     this.server = server
-    this.history = new History(server)
+    this.history = new ServerHistory(server)
     this.feed = new EventFeed(server, this.clients)
     // Find the projects early, because a deploy may delete their directories later.
     const findProjects = () => {
@@ -103,10 +103,10 @@ export class StatusCollector {
   }
 
   #checkOverload(): void {
-    const previous = this.#overload
-    this.#overload = this.server.part(OverloadLog)?.loggedEpisode
-    const on = this.#overload !== undefined
-    const changedAt = this.#overload?.since ?? previous?.last
+    const previous = this.#overloadEpisode
+    this.#overloadEpisode = this.server.part(OverloadLog)?.loggedEpisode
+    const on = this.#overloadEpisode !== undefined
+    const changedAt = this.#overloadEpisode?.since ?? previous?.last
     if (on === (previous !== undefined) || changedAt === undefined) return
     this.feed.add('overload', { at: Math.round(Date.now() - performance.now() + changedAt), on })
   }
@@ -148,7 +148,7 @@ function countWaitingConnections(parent: Parent): number {
 
 const maxReloads = 20
 
-export class History {
+export class ServerHistory {
   readonly startedAt = Date.now()
   /** When the current generation began to serve. */
   generationSince = this.startedAt

@@ -29,7 +29,7 @@ export interface Crash {
 
 export class CrashTracker {
   #count = 0
-  #last: (() => Crash) | undefined
+  #getLastCrash: (() => Crash) | undefined
 
   /**
    * Records a kid's exit. It is a crash unless it was requested, or `mayExit` is set and the code
@@ -44,13 +44,13 @@ export class CrashTracker {
     // V8 aborts after a fatal error. Other signals come without a message.
     const mayHaveErrorMessage = end.signal === null || end.signal === 'SIGABRT'
     // The kid's last output may still be in its pipes, so the error is read lazily.
-    this.#last = () => {
+    this.#getLastCrash = () => {
       const error = mayHaveErrorMessage ? output?.lastError : undefined
       return { ...crash, message: error !== undefined && error.at >= oldest ? error.message : '' }
     }
   }
 
   get report(): CrashReport {
-    return { count: this.#count, last: this.#last?.() }
+    return { count: this.#count, last: this.#getLastCrash?.() }
   }
 }

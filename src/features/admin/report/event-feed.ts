@@ -4,7 +4,7 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { Tally } from '../../../parent/kids/tally.js'
+import { ThrottledCounter } from '../../../parent/kids/tally.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import type { ClientCounts } from '../acceptor.js'
 import { type AdminRequest, HttpError, type StreamResponse } from '../route.js'
@@ -61,12 +61,12 @@ interface Subscriber {
 }
 
 export class EventFeed {
-  readonly #counts: ClientCounts
-  readonly #retained: FeedEvent[] = []
+  readonly #clientCounts: ClientCounts
+  readonly #retainedEvents: FeedEvent[] = []
   readonly #subscribers = new Set<Subscriber>()
   /** Listens to exactly those per-connection events that some subscriber currently wants. */
   readonly #updateListeners: () => void
-  readonly #sheds: Tally[] = []
+  readonly #shedTallies: ThrottledCounter[] = []
   /**
    * A new server starts above its predecessor's ids, because a server uses less than one id per
    * microsecond.
@@ -74,13 +74,15 @@ export class EventFeed {
   #lastId = Date.now() * 1_000
 
   constructor(server: Preforker, counts: ClientCounts) {
-    this.#counts = counts
+    this.#clientCounts = counts
     for (const kind of lifecycleKinds)
       server.on(kind, (payload: object = {}) => this.add(kind, payload))
     // Shed events may occur in every turn, so they are aggregated.
     server.on('shed', ({ listener, count }) => {
-      this.#sheds[listener] ??= new Tally((sum) => this.add('shed', { listener, count: sum }))
-      this.#sheds[listener].add(count)
+      this.#shedTallies[listener] ??= new ThrottledCounter((sum) =>
+        this.add('shed', { listener, count: sum }),
+      )
+      this.#shedTallies[listener].add(count)
     })
     const forwarders = perConnectionKinds.map(
       (kind) =>
@@ -98,8 +100,8 @@ export class EventFeed {
   /** Retains an event and sends it to the subscribers. */
   add(kind: string, payload: object): void {
     const entry = this.#createEvent(kind, payload)
-    this.#retained.push(entry)
-    if (this.#retained.length > maxRetained) this.#evictOne()
+    this.#retainedEvents.push(entry)
+    if (this.#retainedEvents.length > maxRetained) this.#evictOne()
     this.#broadcast(entry)
   }
 
@@ -108,8 +110,8 @@ export class EventFeed {
    * failures.
    */
   #evictOne(): void {
-    const older = this.#retained.slice(0, -alwaysRetained)
-    this.#retained.splice(Math.max(0, older.findIndex(isRoutine)), 1)
+    const older = this.#retainedEvents.slice(0, -alwaysRetained)
+    this.#retainedEvents.splice(Math.max(0, older.findIndex(isRoutine)), 1)
   }
 
   /** Subscribes a client to all retained kinds, or to the kinds and kids in its query. */
@@ -132,7 +134,7 @@ export class EventFeed {
   /** Ends all streams. */
   close(): void {
     // The array has holes for listeners that have shed nothing.
-    for (const tally of this.#sheds) tally?.flush()
+    for (const tally of this.#shedTallies) tally?.flush()
     for (const { response } of this.#subscribers) response.end()
   }
 
@@ -146,7 +148,7 @@ export class EventFeed {
       'X-Content-Type-Options': 'nosniff',
     })
     response.write(': events of preforkd\n\n')
-    for (const entry of this.#retained) if (entry.id > afterId) this.#send(subscriber, entry)
+    for (const entry of this.#retainedEvents) if (entry.id > afterId) this.#send(subscriber, entry)
     this.#subscribers.add(subscriber)
     this.#updateListeners()
     const heartbeat = setInterval(() => response.write(':\n\n'), heartbeatIntervalMs).unref()
@@ -171,7 +173,7 @@ export class EventFeed {
     if (!kinds.includes(kind) || kids?.some((kid) => kid === payload.kid) === false) return
     response.write(`id: ${id}\nevent: ${kind}\ndata: ${JSON.stringify(eventData(entry, full))}\n\n`)
     if (response.writableLength <= maxUnreadBytes) return
-    this.#counts.dropped++
+    this.#clientCounts.dropped++
     response.destroy()
   }
 }

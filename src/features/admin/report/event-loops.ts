@@ -61,8 +61,9 @@ export function addEventLoopSample(
   const delay = Math.max(currentTurn, ...turns.map(({ turn }) => turn))
   return {
     report: {
-      utilization: currentTurn >= blockedAfterMs ? 1 : round(Math.min(1, utilization), 1_000),
-      delay: round(delay, 10),
+      utilization:
+        currentTurn >= blockedAfterMs ? 1 : roundToFraction(Math.min(1, utilization), 1_000),
+      delay: roundToFraction(delay, 10),
       busy,
     },
     samples: [...recent, { now, busy }],
@@ -70,6 +71,6 @@ export function addEventLoopSample(
   }
 }
 
-function round(value: number, steps: number): number {
+function roundToFraction(value: number, steps: number): number {
   return Math.round(steps * value) / steps
 }

@@ -58,7 +58,7 @@ export function diagnose({ now, machine, requests, failing }: DiagnosisInput): F
 function diagnoseCpu({ cores, used, missed, loadAverage }: MachineReport): Finding | undefined {
   if (missed < cpuWaitThresholds.warn || missed < used) return undefined
   const processors = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
-  const share = percent(missed / (used + missed))
+  const share = formatPercent(missed / (used + missed))
   const isSelfInflicted = used >= ownCpuFraction * cores
   const isBad = missed >= cpuWaitThresholds.bad && !isSelfInflicted
   const cause = isSelfInflicted
@@ -79,7 +79,7 @@ function diagnoseMemory({ memory }: MachineReport): Finding | undefined {
     kind: 'bad',
     about: 'memory',
     title: 'Low on memory',
-    text: `Only ${megabytes(free)} of ${megabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
+    text: `Only ${formatMegabytes(free)} of ${formatMegabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
   }
 }
 
@@ -96,7 +96,7 @@ function diagnoseFailures(
     kind: isBad ? 'bad' : 'warn',
     about: 'requests',
     title: isBad ? `Requests are failing${pathSuffix}` : '',
-    text: `${percent(shareOf5xx)} of responses are server errors (5xx). ${failureText(first, now)}.`,
+    text: `${formatPercent(shareOf5xx)} of responses are server errors (5xx). ${failureText(first, now)}.`,
   }
 }
 
@@ -108,8 +108,8 @@ function failureText(record: RequestRecord | undefined, now: number): string {
 }
 
 /** Two significant digits, so that 0.02 % is not shown as 0. */
-const percent = (fraction: number) => `${Number((100 * fraction).toPrecision(2))} %`
-const megabytes = (bytes: number) => `${Math.round(bytes / 1e6)} MB`
+const formatPercent = (fraction: number) => `${Number((100 * fraction).toPrecision(2))} %`
+const formatMegabytes = (bytes: number) => `${Math.round(bytes / 1e6)} MB`
 
 function formatTimeSpan(milliseconds: number): string {
   const seconds = Math.max(1, Math.round(milliseconds / 1_000))

@@ -6,7 +6,7 @@
 import type { Options } from '../../../options/registry.js'
 import type { ShownState } from '../../../parent/server/status.js'
 import type { KidReport, ServerReport } from './report.js'
-import type { Samples } from './samples.js'
+import type { SampleHistory } from './samples.js'
 
 /**
  * Each kid state as a PHP-FPM state and as an Apache scoreboard letter (starting, waiting, sending,
@@ -22,7 +22,7 @@ const stateNames: Readonly<Record<ShownState, readonly [fpm: string, apache: str
   killed: ['Ending', 'I'],
 }
 
-type Fields = Record<string, string | number | object>
+type StatusFields = Record<string, string | number | object>
 
 /**
  * The status with PHP-FPM's field names and units: seconds, except microseconds for the request
@@ -31,9 +31,9 @@ type Fields = Record<string, string | number | object>
 export function fpmStatus(
   report: ServerReport,
   { fixed, minSpare }: Options,
-  peaks: Samples['peaks'],
+  peaks: SampleHistory['peaks'],
   full: boolean,
-): Fields {
+): StatusFields {
   const { kids, counters, listeners, startedAt, now } = report
   const active = kids.filter(({ state }) => state !== 'idle' && state !== 'pending').length
   const limits = listeners.flatMap(({ limit }) => limit ?? [])
@@ -57,7 +57,7 @@ export function fpmStatus(
   }
 }
 
-function fpmProcess(kid: KidReport, now: number): Fields {
+function fpmProcess(kid: KidReport, now: number): StatusFields {
   const { pid = 0, state, bornAt, served, oldest, label, load, rss } = kid
   return {
     pid,
@@ -80,7 +80,7 @@ function fpmProcess(kid: KidReport, now: number): Fields {
  * Formats the status as JSON. FPM writes 0.00 rather than 0, and some collectors treat those as
  * different types.
  */
-export function fpmJson(status: Fields): string {
+export function fpmJson(status: StatusFields): string {
   const text = JSON.stringify(status)
   return `${text.replace(/("last request cpu":)"([\d.]+)"/g, '$1$2')}\n`
 }
@@ -89,8 +89,8 @@ export function fpmJson(status: Fields): string {
  * Formats the status in FPM's text format: one field per line, and a row of asterisks before each
  * process.
  */
-export function fpmText({ processes, ...pool }: Fields): string {
-  const lines = (fields: Fields) =>
+export function fpmText({ processes, ...pool }: StatusFields): string {
+  const lines = (fields: StatusFields) =>
     Object.entries(fields)
       .map(([name, value]) => {
         const text = name === 'start time' ? apacheTime(Number(value)) : value
@@ -99,7 +99,7 @@ export function fpmText({ processes, ...pool }: Fields): string {
       })
       .join('')
   const stars = `\n${'*'.repeat(24)}\n`
-  return [pool, ...((processes as Fields[] | undefined) ?? [])].map(lines).join(stars)
+  return [pool, ...((processes as StatusFields[] | undefined) ?? [])].map(lines).join(stars)
 }
 
 /** Formats a time in the common log format: 18/Dec/2026:04:30:00 +0000. */

@@ -6,14 +6,14 @@
 import { loadavg } from 'node:os'
 import { cpuQuota } from '../../../system/processes/cgroups.js'
 import { tightestMemoryLimit } from '../../memory/memory-limit.js'
-import type { Samples } from './samples.js'
+import type { SampleHistory } from './samples.js'
 
 /** The window over which CPU usage is averaged. */
 const windowSeconds = 10
 
 export type MachineReport = ReturnType<typeof buildMachineReport>
 
-export function buildMachineReport(samples: Samples) {
+export function buildMachineReport(samples: SampleHistory) {
   const roundToHundredths = (value: number) => Math.round(100 * value) / 100
   return {
     /** The number of CPUs that the server may use: the machine's, or its cgroup quota. */

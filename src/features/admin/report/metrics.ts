@@ -38,14 +38,14 @@ const zeroKills: Readonly<Record<KillReason, 0>> = {
 /** A metric's values, one for each set of labels. */
 type Series = (readonly [labels: string, numbers: readonly [number]])[]
 /** The number of durations in each bucket, and their sum in milliseconds. */
-interface Durations {
+interface DurationHistogram {
   readonly counts: ArrayLike<number>
   readonly sum: number
 }
 /** One metric. The name gets the prefix `preforkd_`. Histograms always measure durations. */
 type Metric =
   | readonly [type: 'counter' | 'gauge', name: string, help: string, value: number | Series]
-  | readonly [type: 'histogram', name: string, help: string, value: Durations | undefined]
+  | readonly [type: 'histogram', name: string, help: string, value: DurationHistogram | undefined]
 
 /** Builds one series per label value, and omits values that are unknown. */
 function seriesByLabel(

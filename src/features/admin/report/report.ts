@@ -54,9 +54,9 @@ interface NewerFields {
 
 export class ReportCache {
   readonly #collector: StatusCollector
-  #last: ServerReport | undefined
+  #lastReport: ServerReport | undefined
   #builtAt = Number.NEGATIVE_INFINITY
-  readonly #texts = new Map<string, string>()
+  readonly #renderedTexts = new Map<string, string>()
 
   constructor(collector: StatusCollector) {
     this.#collector = collector
@@ -65,12 +65,12 @@ export class ReportCache {
   /** Returns the current report, which may be cached for a moment. */
   current(): ServerReport {
     const now = performance.now()
-    if (this.#last === undefined || now - this.#builtAt >= cacheTtlMs) {
-      this.#last = buildServerReport(this.#collector)
+    if (this.#lastReport === undefined || now - this.#builtAt >= cacheTtlMs) {
+      this.#lastReport = buildServerReport(this.#collector)
       this.#builtAt = now
-      this.#texts.clear()
+      this.#renderedTexts.clear()
     }
-    return this.#last
+    return this.#lastReport
   }
 
   /**
@@ -79,14 +79,14 @@ export class ReportCache {
    */
   cachedText(name: string, render: (report: ServerReport) => string): string {
     const report = this.current()
-    const text = this.#texts.get(name) ?? render(report)
-    this.#texts.set(name, text)
+    const text = this.#renderedTexts.get(name) ?? render(report)
+    this.#renderedTexts.set(name, text)
     return text
   }
 
   /** Drops the cache after a change, so that the next request sees it. */
   invalidate(): void {
-    this.#last = undefined
+    this.#lastReport = undefined
   }
 }
 

@@ -15,9 +15,9 @@ const secondsPerMinute = 60
 
 export type Sample = ReturnType<typeof takeSample>
 
-export class Samples {
-  readonly #seconds: Sample[] = []
-  readonly #minutes: Sample[] = []
+export class SampleHistory {
+  readonly #secondSamples: Sample[] = []
+  readonly #minuteSamples: Sample[] = []
   #secondsUntilMinute = secondsPerMinute
   /**
    * The highest sampled values since startup: waiting connections, and kids that were neither idle
@@ -27,7 +27,7 @@ export class Samples {
 
   /** The newest sample. */
   get last(): Sample | undefined {
-    return this.#seconds.at(-1)
+    return this.#secondSamples.at(-1)
   }
 
   /**
@@ -35,36 +35,36 @@ export class Samples {
    * seconds.
    */
   add(sample: Sample, requestsOver: (seconds: number) => Sample['requests']): void {
-    this.#seconds.push(sample)
-    if (this.#seconds.length > maxSecondSamples) this.#seconds.shift()
+    this.#secondSamples.push(sample)
+    if (this.#secondSamples.length > maxSecondSamples) this.#secondSamples.shift()
     const { peaks } = this
     const { ordered, late, busy, leaving, killed } = sample.states
     peaks.waiting = Math.max(peaks.waiting, sample.waiting)
     peaks.active = Math.max(peaks.active, ordered + late + busy + leaving + killed)
     if (--this.#secondsUntilMinute > 0) return
     this.#secondsUntilMinute = secondsPerMinute
-    this.#minutes.push({
-      ...aggregateMinute(this.#seconds.slice(-secondsPerMinute)),
+    this.#minuteSamples.push({
+      ...aggregateMinute(this.#secondSamples.slice(-secondsPerMinute)),
       requests: requestsOver(secondsPerMinute),
     })
-    if (this.#minutes.length > maxMinuteSamples) this.#minutes.shift()
+    if (this.#minuteSamples.length > maxMinuteSamples) this.#minuteSamples.shift()
   }
 
   /** The samples after `at` (epoch milliseconds), oldest first. */
   since(at: number, per: string | null): Sample[] {
-    const all = per === 'minute' ? this.#minutes : this.#seconds
+    const all = per === 'minute' ? this.#minuteSamples : this.#secondSamples
     return all.filter((sample) => sample.at > at)
   }
 
   /** The mean of a sampled value over the last `seconds`. */
   mean(seconds: number, select: (sample: Sample) => number): number {
-    return mean(this.#seconds.slice(-seconds), select)
+    return mean(this.#secondSamples.slice(-seconds), select)
   }
 
   /** Events per second, averaged over the last `seconds`, or since startup if that is shorter. */
   rates(seconds: number) {
     const { last } = this
-    const first = this.#seconds.at(-1 - seconds) ?? this.#seconds[0]
+    const first = this.#secondSamples.at(-1 - seconds) ?? this.#secondSamples[0]
     const rate = (name: 'accepted' | 'done' | 'shed' | 'lost') =>
       last === undefined || first === undefined || last.at <= first.at
         ? 0

@@ -73,4 +73,4 @@ export class LingeringSockets {
 }
 
 /** The lingering connections of this process. */
-export const lingering = new LingeringSockets()
+export const lingeringSockets = new LingeringSockets()

@@ -13,7 +13,7 @@ export type SecureSocket = TLSSocket & ConnectionSocket
  */
 const { constructor: _, ...methods } = Object.getOwnPropertyDescriptors(ConnectionSocket.prototype)
 /** Derived from the first TLS socket, because `node:tls` is slow to load and few kids need it. */
-let prototype: object | undefined
+let secureSocketPrototype: object | undefined
 
 /** Socket properties that a PROXY header may have overridden. */
 const addressProperties = [
@@ -34,8 +34,8 @@ export function adoptTlsSocket(
   socket: ConnectionSocket,
   allowHalfOpen = socket.halfOpen !== 'off',
 ): SecureSocket {
-  prototype ??= Object.create(Object.getPrototypeOf(secure), methods) as object
-  Object.setPrototypeOf(secure, prototype)
+  secureSocketPrototype ??= Object.create(Object.getPrototypeOf(secure), methods) as object
+  Object.setPrototypeOf(secure, secureSocketPrototype)
   const { fd, halfOpen, owner } = socket
   const fields = { fd, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
   const adopted = Object.assign(secure, fields, {

@@ -14,7 +14,7 @@ import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { isClientAbortError } from '../client-abort.js'
 import { isHttpHandler } from '../detect-http-handler.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
-import { LINGER_BYTES, lingering } from './lingering.js'
+import { LINGER_BYTES, lingeringSockets } from './lingering.js'
 import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
 
 /**
@@ -82,7 +82,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   readonly #kid: Kid
   readonly #logDebug: LogDebug
   #events: ConnectionEvents | undefined
-  #settled = false
+  #handlerSettled = false
   #closed = false
   /** The handler has called `end()`. */
   #hasResponded = false
@@ -116,18 +116,18 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       const returned: unknown = this.#handler(this.socket, this.#kid)
       if (returned !== undefined && isPromise(returned)) {
         Promise.resolve(returned).then(
-          () => this.#settle(),
+          () => this.#onHandlerSettled(),
           (error: unknown) => {
-            this.#fail(error)
-            this.#settle()
+            this.#onHandlerError(error)
+            this.#onHandlerSettled()
           },
         )
         return
       }
     } catch (error) {
-      this.#fail(error)
+      this.#onHandlerError(error)
     }
-    this.#settle()
+    this.#onHandlerSettled()
   }
 
   get client(): string {
@@ -172,16 +172,16 @@ export class SocketConnection implements ServedConnection, SocketOwner {
         // way.
         if (socket.listenerCount('unpipe') > 0) socket.allowHalfOpen = true
         // A finished async iterator listens for `close` too, but removes its listener in this turn.
-        else if (!this.#settled) setImmediate(() => this.#endIfCloseIsAwaited())
+        else if (!this.#handlerSettled) setImmediate(() => this.#endIfCloseIsAwaited())
         return
       case 'closed':
         this.#closed = true
         if (!this.#hasResponded || !socket.writableFinished) this.#events?.clientGone()
-        lingering.remove(socket)
+        lingeringSockets.remove(socket)
         clearInterval(this.#idleTimer)
         break
     }
-    if (this.#settled) this.#finishIfDone()
+    if (this.#handlerSettled) this.#finishIfDone()
   }
 
   failed(error: Error): void {
@@ -193,8 +193,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     this.#builtinCloseListeners = socket.listenerCount('close')
   }
 
-  #settle(): void {
-    this.#settled = true
+  #onHandlerSettled(): void {
+    this.#handlerSettled = true
     const { socket } = this
     if (socket.halfOpen === 'auto' && !this.#closed) {
       socket.allowHalfOpen = false
@@ -206,7 +206,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   /** Ends our side if the handler is waiting for `close`, which would otherwise never fire. */
   #endIfCloseIsAwaited(): void {
     const { socket } = this
-    if (this.#settled || socket.writableEnded) return
+    if (this.#handlerSettled || socket.writableEnded) return
     const pipes = socket.listenerCount('unpipe')
     if (socket.listenerCount('close') > pipes + this.#builtinCloseListeners) {
       socket.allowHalfOpen = false
@@ -230,12 +230,12 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       if (socket.isRead) this.#startIdleTimer()
       else {
         socket.dropRest(LINGER_BYTES)
-        lingering.add(socket)
+        lingeringSockets.add(socket)
       }
     }
     this.#isClosing = true
     if (!socket.writableFinished || this.#idleTimer !== undefined) return
-    lingering.add(socket)
+    lingeringSockets.add(socket)
     this.#events?.complete()
   }
 
@@ -271,12 +271,12 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (end === 'gone' && !socket.writableEnded) {
       this.#events?.clientGone()
       if (!socket.isRead || socket.readableEnded) return 'gone'
-      return socket.isPaused() && this.#settled ? 'paused' : undefined
+      return socket.isPaused() && this.#handlerSettled ? 'paused' : undefined
     }
     const clientHasEnded = end === 'ended' || socket.clientHasEnded
     if (!clientHasEnded || socket.writableEnded || socket.halfOpen === 'on') return undefined
     if (socket.writableLength > 0) return undefined
-    if (this.#settled) return socket.isRead ? undefined : 'returned'
+    if (this.#handlerSettled) return socket.isRead ? undefined : 'returned'
     return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
       ? 'silent'
       : undefined
@@ -286,7 +286,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     return this.socket.bytesRead === 0
   }
 
-  #fail(error: unknown): void {
+  #onHandlerError(error: unknown): void {
     if (isClientAbortError(error, this.#kid))
       this.#logDebug(this.#kid, 'the handler has stopped: its client has gone')
     else {

@@ -36,7 +36,7 @@ export class ClientProgress {
   /**
    * When the phase, or the latest pipelined request, started. Moved forward as body bytes arrive.
    */
-  #since = performance.now()
+  #phaseStartedAt = performance.now()
   /** `bytesRead` when the connection was last idle, or at the last check of the body. */
   #bytesAtMark: number
 
@@ -52,13 +52,16 @@ export class ClientProgress {
   isSilentAt(now: number): boolean {
     const { bytesRead, destroyed } = this.socket
     return (
-      this.phase === 'idle' && bytesRead === 0 && !destroyed && now - this.#since >= silentAfterMs
+      this.phase === 'idle' &&
+      bytesRead === 0 &&
+      !destroyed &&
+      now - this.#phaseStartedAt >= silentAfterMs
     )
   }
 
   /** When the last response ended; undefined before the first one and during a request. */
   get idleSince(): number | undefined {
-    return this.phase === 'idle' && this.#bytesAtMark > 0 ? this.#since : undefined
+    return this.phase === 'idle' && this.#bytesAtMark > 0 ? this.#phaseStartedAt : undefined
   }
 
   /** Whether the connection is idle and no bytes have arrived since. */
@@ -68,7 +71,7 @@ export class ClientProgress {
 
   /** Milliseconds since the current phase started. */
   phaseAgeMs(now: number): number {
-    return now - this.#since
+    return now - this.#phaseStartedAt
   }
 
   /**
@@ -81,14 +84,14 @@ export class ClientProgress {
 
   /** Enters the phase `busy`. The request's timeout counts from its first byte. */
   markRequestReceived(now: number): void {
-    if (this.phase !== 'head') this.#since = now
+    if (this.phase !== 'head') this.#phaseStartedAt = now
     this.phase = 'busy'
   }
 
   /** Waits for the next request. Pass `head` if part of it has already arrived. */
   awaitNext(phase: 'idle' | 'head', now: number): void {
     this.phase = phase
-    this.#since = now
+    this.#phaseStartedAt = now
     this.#bytesAtMark = this.socket.bytesRead
   }
 
@@ -97,26 +100,31 @@ export class ClientProgress {
    * unread.
    */
   extendTimeouts(delayMs: number): void {
-    this.#since += delayMs
+    this.#phaseStartedAt += delayMs
   }
 
   /** Whether the client has timed out. `request` is its latest request. Called every `tickMs`. */
   hasTimedOut(now: number, tickMs: number, request: IncomingMessage | undefined): boolean {
     if (this.phase === 'idle' && !this.isStillIdle) {
       this.phase = 'head'
-      this.#since = now
+      this.#phaseStartedAt = now
     }
     const isReceivingBody = this.phase === 'busy' && request?.complete === false
     if (isReceivingBody) this.#creditBody(request, now, tickMs)
-    return now - this.#since >= this.#timeoutMs(isReceivingBody, tickMs)
+    return now - this.#phaseStartedAt >= this.#timeoutMs(isReceivingBody, tickMs)
   }
 
   #creditBody(request: IncomingMessage, now: number, tickMs: number): void {
     // The app has left data unread, so the delay is not the client's fault.
-    if (request.readableLength > 0) this.#since += tickMs
+    if (request.readableLength > 0) this.#phaseStartedAt += tickMs
     const newBytes = this.socket.bytesRead - this.#bytesAtMark
     this.#bytesAtMark += newBytes
-    this.#since = creditReceivedBytes(this.#since, newBytes, now, this.#limits.leastRate)
+    this.#phaseStartedAt = creditReceivedBytes(
+      this.#phaseStartedAt,
+      newBytes,
+      now,
+      this.#limits.leastRate,
+    )
   }
 
   /** The timeout of the current phase. */

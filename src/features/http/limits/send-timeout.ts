@@ -1,7 +1,7 @@
 /** Enforces `sendTimeout`: how long an HTTP client may go without reading its response. */
 
 /** A socket or an HTTP/2 stream. Node.js documents `timeout` only for sockets. */
-interface Sender {
+interface SocketOrStream {
   readonly writableLength: number
   readonly timeout?: number | undefined
   setTimeout(milliseconds: number): unknown
@@ -15,7 +15,7 @@ interface Sender {
  * the app has set is left alone.
  */
 export class SendTimeout {
-  readonly #socket: Sender
+  readonly #socket: SocketOrStream
   readonly #timeoutMs: number
   readonly #onTimeout: () => void
   /** True while we have armed the socket's timeout. */
@@ -24,7 +24,7 @@ export class SendTimeout {
   /**
    * `onTimeout` must destroy the socket. Node.js does so too, unless the app listens for `timeout`.
    */
-  constructor(socket: Sender, timeoutMs: number, onTimeout: () => void) {
+  constructor(socket: SocketOrStream, timeoutMs: number, onTimeout: () => void) {
     this.#socket = socket
     this.#timeoutMs = timeoutMs
     this.#onTimeout = onTimeout

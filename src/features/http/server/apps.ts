@@ -15,7 +15,7 @@ export interface App {
   readonly close?: () => unknown
 }
 
-const expected =
+const expectedAppDescription =
   'a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
 /** The optional package that serves fetch-style apps (Request in, Response out). */
@@ -42,7 +42,7 @@ export function resolveApp(value: unknown, where: string, load: (name: string) =
     if (hasMethod(value, 'fetch')) return wrapListener(createFetchListener(value, where, load))
   }
   throw new KidError(
-    `${where} is not an app: it is ${describeValue(value)}, but must be ${expected}`,
+    `${where} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}`,
   )
 }
 

@@ -17,7 +17,7 @@ import { attachServer } from './attach.js'
 import { emulateClose } from './server-close.js'
 
 /** The version of `HttpService`. */
-const version = 1
+const httpServiceVersion = 1
 
 /** An app that is prepared for serving. Shared between copies of preforkd. */
 export interface HttpService {
@@ -84,7 +84,7 @@ export async function prepareHttp(
 
 /** Throws KidError if the service comes from an incompatible release of preforkd/http. */
 function requireCompatible(service: HttpService, path: string): HttpService {
-  const isNewer = (service.version ?? 1) > version
+  const isNewer = (service.version ?? 1) > httpServiceVersion
   // Pre-release versions had no `server`.
   if (!isNewer && service.server !== undefined) return service
   throw new KidError(
@@ -121,5 +121,5 @@ function serveApp(app: App, where: string, limits: HttpLimits, upgrade?: Upgrade
       await new Promise((resolve) => server.close(resolve))
     }
   }
-  return { version, handler, server, ready: readyOnce, end }
+  return { version: httpServiceVersion, handler, server, ready: readyOnce, end }
 }

@@ -3,9 +3,9 @@
  * calls this once per second.
  */
 
-import type { Tampering } from '../../../core/events.js'
+import type { ListenerTampering } from '../../../core/events.js'
 import type { ListenerSnapshot } from '../../../core/listeners/tampering.js'
-import { binding, type Result } from '../../../system/binding.js'
+import { binding, type SyscallResult } from '../../../system/binding.js'
 import { errnoName, negatedErrno } from '../../../system/errno.js'
 import { backlogLength, type Listener } from '../../../system/sockets/listeners.js'
 
@@ -15,7 +15,7 @@ interface Repair {
   /** Returns the current value, or a negated errno if the system does not report it. */
   read(listener: Listener): number
   /** Restores the expected value. */
-  restore(listener: Listener, expected: ListenerSnapshot): Result
+  restore(listener: Listener, expected: ListenerSnapshot): SyscallResult
 }
 
 /**
@@ -26,7 +26,7 @@ interface Repair {
  * SO_RCVTIMEO is not used, although it would end a blocked accept: on Linux accepted connections
  * inherit it, and reads in programs and in kids in other languages would fail with EAGAIN.
  */
-const repairs: Readonly<Record<Tampering, Repair>> = {
+const repairs: Readonly<Record<ListenerTampering, Repair>> = {
   shut: {
     read: (listener) => Number(backlogLength(listener) < 0 || !hasSameAddress(listener)),
     restore: listenAgain,
@@ -65,7 +65,7 @@ export function readListenerState(listener: Listener): ListenerSnapshot {
 /** Reverts one change. Returns the errno name if that fails. Never throws. */
 export function repairListener(
   listener: Listener,
-  change: Tampering,
+  change: ListenerTampering,
   expected: ListenerSnapshot,
 ): string | undefined {
   const result = repairs[change].restore(listener, expected)
@@ -97,7 +97,7 @@ function readLinger({ fd }: Listener): number {
  * the system chose must be bound again, which fails if another socket has taken it. A Unix socket
  * cannot be repaired.
  */
-function listenAgain(listener: Listener, { backlog }: ListenerSnapshot): Result {
+function listenAgain(listener: Listener, { backlog }: ListenerSnapshot): SyscallResult {
   const { address, fd } = listener
   if (address.kind === 'tcp') {
     // A kid may have connected the socket elsewhere, or shut it down again after it stopped

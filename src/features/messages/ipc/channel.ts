@@ -63,16 +63,16 @@ export class Channel {
   readonly closed: Promise<void>
   /** Forwards messages that were sent with `sendToAll`. @internal */
   relay: ((frame: Frame) => void) | undefined
-  readonly #in: Readable
-  readonly #out: Writable
+  readonly #input: Readable
+  readonly #output: Writable
   readonly #outbox: Outbox
-  readonly #questions = new OutgoingQuestions()
-  readonly #answers = new IncomingQuestions((frame) => this.#outbox.write(frame))
+  readonly #outgoingQuestions = new OutgoingQuestions()
+  readonly #incomingQuestions = new IncomingQuestions((frame) => this.#outbox.write(frame))
   /** Listeners by message type. The key undefined matches any type. */
   readonly #listeners = new Map<string | undefined, Set<Listener>>()
-  readonly #received = { messages: 0, bytes: 0 }
+  readonly #receivedTotals = { messages: 0, bytes: 0 }
   /** Resolves when the received data has been delivered, with an error if it was malformed. */
-  #delivered: Promise<ChannelError | undefined> | undefined
+  #deliveryResult: Promise<ChannelError | undefined> | undefined
   #isClosed = false
 
   /**
@@ -86,12 +86,12 @@ export class Channel {
       throw new RangeError(`maxMessage must be at least ${minMaxMessageBytes}, not ${maxMessage}`)
     }
     const { in: input, out } = openEnds(ends)
-    this.#in = input
-    this.#out = out
+    this.#input = input
+    this.#output = out
     this.#outbox = new Outbox(out, { maxMessage, maxWaiting })
     const reader = new FrameReader(maxMessage)
     input.on('data', (chunk: Buffer) => {
-      if (!this.#isClosed) this.#delivered = this.#deliver(reader, chunk)
+      if (!this.#isClosed) this.#deliveryResult = this.#deliver(reader, chunk)
     })
     this.closed = this.#waitForEnd(reader).finally(() => this.destroy())
     // Avoid an unhandled rejection if nobody awaits `closed`.
@@ -157,7 +157,7 @@ export class Channel {
    * the channel closes.
    */
   ask(type: string, data?: Data, { timeout = 5_000 } = {}): Promise<Data> {
-    return this.#questions.ask(type, timeout, (id) => {
+    return this.#outgoingQuestions.ask(type, timeout, (id) => {
       if (this.#isClosed) throw closedError()
       const { dropped } = this.#outbox
       this.sendFrame(encodeFrame('question', type, id, data))
@@ -173,7 +173,7 @@ export class Channel {
    * earlier one.
    */
   answer(type: string, answerer: Answerer): void {
-    this.#answers.answerers.set(type, answerer)
+    this.#incomingQuestions.answerers.set(type, answerer)
   }
 
   /** Sends an encoded frame, like `send`. The same frame may be sent to many channels. @internal */
@@ -194,12 +194,12 @@ export class Channel {
   /** The channel's traffic so far. */
   get traffic(): ChannelTraffic {
     const { messages, bytes, waiting, dropped } = this.#outbox
-    return { received: { ...this.#received }, sent: { messages, bytes }, waiting, dropped }
+    return { received: { ...this.#receivedTotals }, sent: { messages, bytes }, waiting, dropped }
   }
 
   /** Lets the process exit while the channel is open. Only for sockets and descriptors. */
   unref(): this {
-    for (const end of [this.#in, this.#out]) if ('unref' in end) (end.unref as () => void)()
+    for (const end of [this.#input, this.#output]) if ('unref' in end) (end.unref as () => void)()
     return this
   }
 
@@ -209,15 +209,15 @@ export class Channel {
    */
   close(): Promise<void> {
     this.#markClosed()
-    this.#out.end()
+    this.#output.end()
     return this.closed
   }
 
   /** Closes the channel immediately. Buffered messages are lost. */
   destroy(): void {
     this.#markClosed()
-    this.#in.destroy()
-    this.#out.destroy()
+    this.#input.destroy()
+    this.#output.destroy()
   }
 
   async #deliver(reader: FrameReader, chunk: Buffer): Promise<ChannelError | undefined> {
@@ -227,8 +227,8 @@ export class Channel {
     if (!mayStartDelivery()) await this.#yieldTurn()
     try {
       for (let frame = next(); frame !== undefined; frame = next()) {
-        this.#received.messages++
-        this.#received.bytes += frame.size
+        this.#receivedTotals.messages++
+        this.#receivedTotals.bytes += frame.size
         budget -= frame.size + messageOverheadBytes
         if (this.#dispatch(frame) && (budget > 0 || mayContinueDelivery())) continue
         await this.#yieldTurn()
@@ -244,17 +244,17 @@ export class Channel {
 
   /** Yields to other work. The input is paused meanwhile, so nothing is lost. */
   async #yieldTurn(): Promise<void> {
-    this.#in.pause()
+    this.#input.pause()
     await waitForDeliveryTurn()
-    this.#in.resume()
+    this.#input.resume()
   }
 
   /** Waits for the end of the input. Its result becomes `closed`. */
   async #waitForEnd(reader: FrameReader): Promise<void> {
     // If the other side was killed, a socket may report an error instead of EOF. Treat both the
     // same.
-    await finished(this.#in, { writable: false }).catch(() => {})
-    const malformed = await this.#delivered
+    await finished(this.#input, { writable: false }).catch(() => {})
+    const malformed = await this.#deliveryResult
     if (malformed !== undefined) throw malformed
     if (reader.hasPartialFrame && !this.#isClosed) {
       throw new ChannelError(
@@ -271,8 +271,8 @@ export class Channel {
   #dispatch(frame: Frame): boolean {
     const { kind, type, data } = frame
     try {
-      if (kind === 'question') void this.#answers.handle(frame)
-      else if (kind === 'answer' || kind === 'refusal') this.#questions.settle(frame)
+      if (kind === 'question') void this.#incomingQuestions.handle(frame)
+      else if (kind === 'answer' || kind === 'refusal') this.#outgoingQuestions.settle(frame)
       else if (kind === 'relay' && this.relay !== undefined) this.relay(frame)
       else {
         for (const listener of this.#listeners.get(type) ?? []) listener(data, type)
@@ -297,7 +297,7 @@ export class Channel {
 
   #markClosed(): void {
     this.#isClosed = true
-    this.#questions.failAll(closedError())
+    this.#outgoingQuestions.failAll(closedError())
   }
 }
 

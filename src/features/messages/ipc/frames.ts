@@ -76,8 +76,8 @@ export class FrameReader {
   #chunk: Buffer = Buffer.alloc(0)
   #offset = 0
   /** An incomplete frame or header. The buffer is allocated at its final length. */
-  #partial: Buffer | undefined
-  #filled = 0
+  #partialFrame: Buffer | undefined
+  #filledBytes = 0
 
   /** `maxMessage` limits a frame's type and data together, in bytes. */
   constructor(maxMessage: number) {
@@ -86,7 +86,7 @@ export class FrameReader {
 
   /** Whether the input so far ends in the middle of a frame. */
   get hasPartialFrame(): boolean {
-    return this.#partial !== undefined || this.#offset < this.#chunk.length
+    return this.#partialFrame !== undefined || this.#offset < this.#chunk.length
   }
 
   /**
@@ -104,13 +104,13 @@ export class FrameReader {
    * malformed
    */
   next(): Frame | undefined {
-    if (this.#partial !== undefined) return this.#fillPartial(this.#partial)
+    if (this.#partialFrame !== undefined) return this.#fillPartial(this.#partialFrame)
     const available = this.#chunk.length - this.#offset
     if (available === 0) return undefined
     const size =
       available < headerLength ? headerLength : this.#readFrameSize(this.#chunk, this.#offset)
     if (available < size) {
-      this.#filled = 0
+      this.#filledBytes = 0
       return this.#fillPartial(Buffer.allocUnsafe(size))
     }
     const offset = this.#offset
@@ -123,18 +123,18 @@ export class FrameReader {
    * large one.
    */
   #fillPartial(partial: Buffer): Frame | undefined {
-    const copied = this.#chunk.copy(partial, this.#filled, this.#offset)
+    const copied = this.#chunk.copy(partial, this.#filledBytes, this.#offset)
     this.#offset += copied
-    this.#filled += copied
-    this.#partial = partial
-    if (this.#filled < partial.length) return undefined
+    this.#filledBytes += copied
+    this.#partialFrame = partial
+    if (this.#filledBytes < partial.length) return undefined
     const size = this.#readFrameSize(partial, 0)
     if (size > partial.length) {
       const whole = Buffer.allocUnsafe(size)
       partial.copy(whole)
       return this.#fillPartial(whole)
     }
-    this.#partial = undefined
+    this.#partialFrame = undefined
     return decodeFrame(partial, 0, size)
   }
 

@@ -80,11 +80,11 @@ const maxReasonLength = 1_000
 export class IncomingQuestions {
   /** The answerer for each question type. */
   readonly answerers = new Map<string, Answerer>()
-  readonly #send: (frame: Buffer[]) => void
+  readonly #sendFrame: (frame: Buffer[]) => void
   #pending = 0
 
   constructor(send: (frame: Buffer[]) => void) {
-    this.#send = send
+    this.#sendFrame = send
   }
 
   /** Sends the answer to a question, or a refusal. Never rejects. */
@@ -97,10 +97,10 @@ export class IncomingQuestions {
       const answer = answerer(data, type)
       // Most answerers are synchronous, so avoid an await and reply immediately.
       const settled = isPromise(answer) ? await answer : answer
-      this.#send(encodeFrame('answer', '', id, settled))
+      this.#sendFrame(encodeFrame('answer', '', id, settled))
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error)
-      this.#send(encodeFrame('refusal', '', id, reason.slice(0, maxReasonLength)))
+      this.#sendFrame(encodeFrame('refusal', '', id, reason.slice(0, maxReasonLength)))
     } finally {
       this.#pending--
     }

@@ -6,7 +6,7 @@ import type { ReportedEffect } from '../../../core/events.js'
 import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
 import type { KidSpec } from '../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
-import { Tally } from '../../../parent/kids/tally.js'
+import { ThrottledCounter } from '../../../parent/kids/tally.js'
 import type { Attached, Handover } from '../../../parent/loop/attached.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import type { Channel, ChannelTraffic } from '../ipc/channel.js'
@@ -33,13 +33,13 @@ export class ServerMessages implements Attached, ServerMessagingApi {
   /** The total traffic of all closed channels. */
   #closedTraffic = sumTraffic([])
   readonly #answerers = new Map<string, KidAnswerer>()
-  readonly #droppedToKids = new Tally((lost) => {
+  readonly #droppedToKids = new ThrottledCounter((lost) => {
     this.#server.log.warn(
       { lost },
       `${lost} messages to kids were lost: the kids are not reading them`,
     )
   })
-  readonly #droppedFromKids = new Tally((lost) => {
+  readonly #droppedFromKids = new ThrottledCounter((lost) => {
     const reason =
       'the kids sent faster than the parent could receive, and did not wait for drained()'
     this.#server.log.warn({ lost }, `${lost} messages from kids were lost: ${reason}`)

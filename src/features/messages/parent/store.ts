@@ -29,7 +29,7 @@ const maxKeyLength = 1_024
 export class Store {
   readonly #limits: StoreLimits
   readonly #entries = new Map<string, Entry>()
-  #bytes = 0
+  #totalBytes = 0
   #nextSweepAt = 0
 
   constructor(limits: StoreLimits = defaultLimits) {
@@ -38,7 +38,7 @@ export class Store {
 
   /** The current number of values and bytes. Expired values may still be included. */
   get size(): StoreLimits {
-    return { entries: this.#entries.size, bytes: this.#bytes }
+    return { entries: this.#entries.size, bytes: this.#totalBytes }
   }
 
   /** Returns a value, or undefined if it is missing or expired. */
@@ -143,7 +143,7 @@ export class Store {
     if (!this.#hasRoom(key, size)) throw new Error('the store is full')
     this.#remove(key)
     this.#entries.set(key, { text, expiresAt })
-    this.#bytes += size
+    this.#totalBytes += size
   }
 
   /** Whether a value of `size` fits, given that it replaces the key's current value. */
@@ -152,7 +152,8 @@ export class Store {
     const old = this.#entries.get(key)
     const freed = old === undefined ? 0 : entrySize(key, old.text)
     return (
-      (old !== undefined || this.#entries.size < entries) && this.#bytes - freed + size <= bytes
+      (old !== undefined || this.#entries.size < entries) &&
+      this.#totalBytes - freed + size <= bytes
     )
   }
 
@@ -160,7 +161,7 @@ export class Store {
     const entry = this.#entries.get(key)
     if (entry === undefined) return
     this.#entries.delete(key)
-    this.#bytes -= entrySize(key, entry.text)
+    this.#totalBytes -= entrySize(key, entry.text)
   }
 
   /** A full scan takes milliseconds, so a store that stays full runs it at most once per second. */

@@ -20,10 +20,10 @@ import {
   toKidPrefix,
 } from '../cluster.js'
 import { emulateClusterWorker } from './cluster-worker.js'
-import { Members, onMessageListenerAdded } from './members.js'
+import { ClusterMembers, onMessageListenerAdded } from './members.js'
 
 /** A kid's identity in the cluster, and its message channel. */
-export interface Role extends Pick<MemberRole, 'id' | 'isPrimary'> {
+export interface ClusterRole extends Pick<MemberRole, 'id' | 'isPrimary'> {
   /**
    * The channel to the parent. Undefined for parents of earlier releases, which relay no messages.
    */
@@ -42,17 +42,17 @@ export interface ClusterEvents {
 const maxBufferedMessages = 1_000
 
 export class ProgramCluster {
-  readonly #role: Role
+  readonly #role: ClusterRole
   readonly #events: ClusterEvents
-  readonly #members: Members | undefined
+  readonly #members: ClusterMembers | undefined
   readonly #subscriptions = new Set<boolean>()
   /** Messages that arrived before the program added a listener. */
-  readonly #buffered: unknown[] = []
+  readonly #bufferedMessages: unknown[] = []
   #hasForked = false
   #hasWarned = false
 
   /** Call it before the program runs. */
-  constructor(role: Role, events: ClusterEvents) {
+  constructor(role: ClusterRole, events: ClusterEvents) {
     this.#role = role
     this.#events = events
     const { id, isPrimary, channel } = role
@@ -64,7 +64,7 @@ export class ProgramCluster {
     onMessageListenerAdded(own, () => this.#subscribe(false))
     if (!isPrimary) return
     onMessageListenerAdded(cluster, () => this.#subscribe(true))
-    this.#members = new Members({
+    this.#members = new ClusterMembers({
       send: (to, args) => this.#send(`${toKidPrefix}${to}`, args),
       dismiss: (kid) => this.#notifyParent(replaceKidType, kid),
       listens: () => this.#subscribe(true),
@@ -95,7 +95,7 @@ export class ProgramCluster {
   /** As in Node.js, a message is buffered until there is a listener. */
   #emit(message: unknown): void {
     if (!this.#subscriptions.has(false)) {
-      if (this.#buffered.length < maxBufferedMessages) this.#buffered.push(message)
+      if (this.#bufferedMessages.length < maxBufferedMessages) this.#bufferedMessages.push(message)
       return
     }
     process.emit('message', message, undefined)
@@ -148,7 +148,7 @@ export class ProgramCluster {
     // `newListener` fires before the listener is added, so flush the buffer in the next tick.
     if (!asPrimary) {
       process.nextTick(() => {
-        for (const message of this.#buffered.splice(0)) this.#emit(message)
+        for (const message of this.#bufferedMessages.splice(0)) this.#emit(message)
       })
     }
   }

@@ -15,7 +15,7 @@ import {
   type ListenerRequest,
 } from '../listen-requests.js'
 import type { ListenRequest } from './listen-arguments.js'
-import type { Claim, ListenerAddress, ListenerClaims } from './listener-claims.js'
+import type { ClaimResult, ListenerAddress, ListenerClaims } from './listener-claims.js'
 import { requestSync } from './request-channel.js'
 
 /** Stands in for the reply of a dead parent. The kid is about to exit anyway. */
@@ -31,32 +31,35 @@ function formatUnsharedWarning(address: string, max = earlierMaxListeners): stri
   return `only this kid serves ${address}, because its program and others have opened too many places: kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
 }
 
-type Settings = NonNullable<KidSettings['places']>
+type DynamicListenerSettings = NonNullable<KidSettings['places']>
 type InheritedListener = Inheritance['listeners'][number]
 
 export class DynamicListeners implements ListenerClaims {
   readonly opensOnRequest = true
-  readonly #settings: Settings
+  readonly #settings: DynamicListenerSettings
   /** The listeners that this kid may get orders for, by number. */
   readonly #listeners: InheritedListener[]
-  readonly #inherited: readonly InheritedListener[]
+  readonly #inheritedListeners: readonly InheritedListener[]
   /** Listeners that other kids serve and this program has not claimed yet. */
-  readonly #expected: Set<number>
+  readonly #expectedListeners: Set<number>
   /** Set only if other kids have already opened ports. */
-  readonly #probes: PortProbes | undefined
+  readonly #portProbes: PortProbes | undefined
   #isForExport = false
 
   /** Empties `listeners`, and adds each one back when the program claims it. */
-  constructor(settings: Settings, listeners: InheritedListener[]) {
+  constructor(settings: DynamicListenerSettings, listeners: InheritedListener[]) {
     this.#settings = settings
-    this.#expected = new Set(settings.usual)
-    this.#inherited = listeners.splice(0)
+    this.#expectedListeners = new Set(settings.usual)
+    this.#inheritedListeners = listeners.splice(0)
     this.#listeners = listeners
-    if (this.#inherited.length > 0) this.#probes = new PortProbes(() => this.#unclaimedPorts())
+    if (this.#inheritedListeners.length > 0)
+      this.#portProbes = new PortProbes(() => this.#unclaimedPorts())
     const { handed, pipes, spares } = settings
     for (const fd of [...pipes, ...Object.values(spares)]) setCloseOnExec(fd)
     if (handed > 0) {
-      const names = this.#inherited.slice(0, handed).map(({ name }) => name.replaceAll(':', ';'))
+      const names = this.#inheritedListeners
+        .slice(0, handed)
+        .map(({ name }) => name.replaceAll(':', ';'))
       process.env.LISTEN_FDS = String(handed)
       process.env.LISTEN_PID = String(process.pid)
       process.env.LISTEN_FDNAMES = names.join(':')
@@ -64,7 +67,7 @@ export class DynamicListeners implements ListenerClaims {
   }
 
   get isComplete(): boolean {
-    return this.#settings.usual.length > 0 && this.#expected.size === 0
+    return this.#settings.usual.length > 0 && this.#expectedListeners.size === 0
   }
 
   /** The first kid cannot know whether its program will listen on more addresses. */
@@ -72,12 +75,12 @@ export class DynamicListeners implements ListenerClaims {
     return this.#settings.usual.length > 0 ? 1_000 : 100
   }
 
-  claim(request: ListenRequest, server: Server): Claim {
+  claim(request: ListenRequest, server: Server): ClaimResult {
     // Such a server waits for a single client, like an FTP data port, or only probes whether the
     // port is free.
     if (server.maxConnections <= 1) return 'alone'
     const type = this.#isForExport ? 'export' : 'listen'
-    const probed = request.port === 0 ? this.#probes?.takePort() : undefined
+    const probed = request.port === 0 ? this.#portProbes?.takePort() : undefined
     const wanted = probed === undefined ? request : { ...request, port: probed }
     // A bare port means loopback.
     const address =
@@ -89,9 +92,9 @@ export class DynamicListeners implements ListenerClaims {
     }
     if (reply.type === 'failed') return { code: reply.code }
     return reply.places.map(({ listener, spare }) => {
-      this.#expected.delete(listener)
+      this.#expectedListeners.delete(listener)
       const inherited =
-        this.#inherited[listener] ?? this.#listenerFromSpare(listener, spare as number)
+        this.#inheritedListeners[listener] ?? this.#listenerFromSpare(listener, spare as number)
       this.#listeners[listener] = inherited
       return { number: listener, ...addressOfDescriptor(inherited.fd) }
     })
@@ -104,11 +107,13 @@ export class DynamicListeners implements ListenerClaims {
   }
 
   get missing(): string[] {
-    return [...this.#expected].map((number) => `${this.#inherited[number]?.address}`)
+    return [...this.#expectedListeners].map(
+      (number) => `${this.#inheritedListeners[number]?.address}`,
+    )
   }
 
   dropMissing(): void {
-    for (const listener of this.#expected) this.#sendRequest({ type: 'close', listener })
+    for (const listener of this.#expectedListeners) this.#sendRequest({ type: 'close', listener })
   }
 
   release(claimed: readonly ListenerAddress[], immediately: boolean): void {
@@ -121,7 +126,7 @@ export class DynamicListeners implements ListenerClaims {
 
   /** The inherited ports that the program has not claimed. */
   #unclaimedPorts(): number[] {
-    return this.#inherited
+    return this.#inheritedListeners
       .filter(({ number, address }) => !(number in this.#listeners || address.startsWith('unix:')))
       .map(({ address }) => Number(address.slice(address.lastIndexOf(':') + 1)))
   }
@@ -174,7 +179,9 @@ const maxProbeAgeMs = 2_000
  * program.
  */
 export class PortProbes {
-  #last: { readonly port: number; readonly socket: Socket; readonly at: number } | undefined
+  #lastConnectAttempt:
+    | { readonly port: number; readonly socket: Socket; readonly at: number }
+    | undefined
 
   /** Wraps `connect()`: Node.js 20 publishes only the sockets of `net.connect()` on a channel. */
   constructor(unclaimedPorts: () => readonly number[]) {
@@ -183,7 +190,7 @@ export class PortProbes {
       const { localAddress, remoteAddress = '', remotePort: port } = this
       const isLocal = remoteAddress === localAddress || /^(::ffff:)?127\./.test(remoteAddress)
       if (port === undefined || !isLocal || !unclaimedPorts().includes(port)) return
-      probes.#last = { port, socket: this, at: performance.now() }
+      probes.#lastConnectAttempt = { port, socket: this, at: performance.now() }
     }
     const { connect } = Socket.prototype
     Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
@@ -196,8 +203,8 @@ export class PortProbes {
 
   /** Returns the port that was just probed, once. A connection that sent data is not a probe. */
   takePort(): number | undefined {
-    const last = this.#last
-    this.#last = undefined
+    const last = this.#lastConnectAttempt
+    this.#lastConnectAttempt = undefined
     if (last === undefined || last.socket.bytesWritten > 0) return undefined
     return performance.now() - last.at < maxProbeAgeMs ? last.port : undefined
   }

@@ -14,7 +14,7 @@ export interface ListenerAddress {
 }
 
 /** The result of a `listen()` call. */
-export type Claim =
+export type ClaimResult =
   /** The listeners for this server. Empty if the program has already claimed them. */
   | readonly ListenerAddress[]
   /** No shared listener fits, so Node.js opens a socket for this process only. */
@@ -29,7 +29,7 @@ export interface ListenerClaims {
    * listeners.
    */
   readonly opensOnRequest: boolean
-  claim(request: ListenRequest, server: Server): Claim
+  claim(request: ListenRequest, server: Server): ClaimResult
   /** The address for a program that exports an app instead of listening. */
   addressForExport(): ListenOptions
   /**
@@ -65,21 +65,21 @@ export const noClaims: ListenerClaims = {
 export class StaticListeners implements ListenerClaims {
   readonly opensOnRequest = false
   readonly nextListenTimeoutMs = 1_000
-  readonly #free: Set<ListenerAddress>
+  readonly #unclaimedListeners: Set<ListenerAddress>
   /** The claimed listeners, each with the request that claimed them. */
-  readonly #taken = new Map<readonly ListenerAddress[], ListenRequest>()
+  readonly #claimedListeners = new Map<readonly ListenerAddress[], ListenRequest>()
 
   constructor(listeners: readonly ListenerAddress[]) {
-    this.#free = new Set(listeners)
+    this.#unclaimedListeners = new Set(listeners)
   }
 
   get isComplete(): boolean {
-    return this.#free.size === 0
+    return this.#unclaimedListeners.size === 0
   }
 
   get missing(): string[] {
-    const taken = [...this.#taken.keys()].flat()
-    return [...this.#free]
+    const taken = [...this.#claimedListeners.keys()].flat()
+    return [...this.#unclaimedListeners]
       .filter((listener) => !taken.some((other) => sharesPort(listener, other)))
       .map(({ path, port }) => path ?? `port ${port}`)
   }
@@ -88,14 +88,14 @@ export class StaticListeners implements ListenerClaims {
   dropMissing(): void {}
 
   claim(request: ListenRequest): readonly ListenerAddress[] | 'alone' {
-    const free = [...this.#free]
+    const free = [...this.#unclaimedListeners]
     const hasMatch = free.some((listener) => matchesAddress(request, listener))
     // A program may listen on 127.0.0.1 and then on ::1, and its first call may have claimed both.
     if (!hasMatch && this.#isTaken(request)) return []
     const listeners = selectListeners(request, free)
     if (listeners.length === 0) return 'alone'
-    for (const listener of listeners) this.#free.delete(listener)
-    this.#taken.set(listeners, request)
+    for (const listener of listeners) this.#unclaimedListeners.delete(listener)
+    this.#claimedListeners.set(listeners, request)
     return listeners
   }
 
@@ -104,12 +104,12 @@ export class StaticListeners implements ListenerClaims {
   }
 
   release(listeners: readonly ListenerAddress[]): void {
-    this.#taken.delete(listeners)
-    for (const listener of listeners) this.#free.add(listener)
+    this.#claimedListeners.delete(listeners)
+    for (const listener of listeners) this.#unclaimedListeners.add(listener)
   }
 
   #isTaken(request: ListenRequest): boolean {
-    return [...this.#taken].some(
+    return [...this.#claimedListeners].some(
       ([listeners, earlier]) =>
         matchesAddress(request, earlier) ||
         listeners.some((listener) => matchesAddress(request, listener)),

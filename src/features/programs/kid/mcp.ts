@@ -10,7 +10,7 @@ import { requestObserversOf } from '../../http/request-observers.js'
 /** Clients send this header from their second message on. */
 const sessionHeader = 'mcp-session-id'
 
-const warning =
+const mcpSessionsWarning =
   'sessions of MCP live in one kid, and others do not know them: run one kid (--kids 1), or use a stateless transport'
 
 /** Warns once, at the first request with a session id. Only the kid with index 0 logs it. */
@@ -26,7 +26,7 @@ export function warnAboutMcpSessions(server: Server, kid: Kid): void {
         request.headers[sessionHeader] !== undefined
       ) {
         hasSeenSession = true
-        if (kid.index === 0) kid.log.warn(warning)
+        if (kid.index === 0) kid.log.warn(mcpSessionsWarning)
       }
     },
   })

@@ -16,7 +16,7 @@ export interface MemberActions {
 }
 
 /** The Worker object for another kid. As in Node.js, its methods delegate to `process`. */
-export class Member extends Worker {
+export class ClusterMember extends Worker {
   readonly #actions: MemberActions
 
   constructor(id: number, pid: number | undefined, actions: MemberActions) {
@@ -51,9 +51,9 @@ export class Member extends Worker {
 }
 
 /** Tracks all other kids, and emits node:cluster's events for them. */
-export class Members {
+export class ClusterMembers {
   readonly #actions: MemberActions
-  readonly #byId: Record<number, Member> = {}
+  readonly #byId: Record<number, ClusterMember> = {}
 
   constructor(actions: MemberActions) {
     this.#actions = actions
@@ -68,7 +68,7 @@ export class Members {
   /** Emits a message from kid `id`. */
   hear(id: number, message: unknown): void {
     // The sender may be this kid itself, or a kid of the previous generation.
-    const member = this.#byId[id] ?? new Member(id, undefined, this.#actions)
+    const member = this.#byId[id] ?? new ClusterMember(id, undefined, this.#actions)
     for (const emitter of [member, member.process]) emitter.emit('message', message, undefined)
     cluster.emit('message', member, message, undefined)
   }
@@ -88,13 +88,13 @@ export class Members {
     this.#emit(member, 'exit', code, signal)
   }
 
-  #add(id: number, pid: number | undefined): Member {
-    const member = new Member(id, pid, this.#actions)
+  #add(id: number, pid: number | undefined): ClusterMember {
+    const member = new ClusterMember(id, pid, this.#actions)
     this.#byId[id] = member
     return member
   }
 
-  #emit(member: Member, event: string, ...details: unknown[]): void {
+  #emit(member: ClusterMember, event: string, ...details: unknown[]): void {
     member.emit(event, ...details)
     cluster.emit(event, member, ...details)
   }

@@ -27,7 +27,7 @@ import { UnitPrimary } from '../unit/kid/primary.js'
 import { UnitWorker } from '../unit/kid/worker.js'
 import { AppConnection } from './app-connection.js'
 import { publishSocket } from './channels.js'
-import { ProgramCluster, type Role } from './cluster.js'
+import { type ClusterRole, ProgramCluster } from './cluster.js'
 import { shareFixedUdpPorts } from './datagrams.js'
 import { exitWhenIdle, watchConnects } from './job.js'
 import type { ListenerClaims } from './listener-claims.js'
@@ -44,7 +44,7 @@ const firstListenTimeoutMs = 1_000
 const relistenTimeoutMs = 300
 
 /** Disables a timeout. */
-const off = Number.POSITIVE_INFINITY
+const noTimeout = Number.POSITIVE_INFINITY
 
 /**
  * The program whose servers get this kid's connections. One per process, created before the program
@@ -61,16 +61,16 @@ export class App {
    */
   readonly #events = new EventEmitter<Record<'listens' | 'complete' | 'ready', []>>()
   /** The program's exports, if they are served instead of its own server. */
-  #exported: LoadedModule | undefined
+  #exportedModule: LoadedModule | undefined
   readonly #kid: KidProcess
   readonly #claims: ListenerClaims
-  readonly #role: Role
-  readonly #servers: ServerInterceptor
+  readonly #role: ClusterRole
+  readonly #serverInterceptor: ServerInterceptor
   /** The server for each listener number. */
   readonly #serverByListener = new Map<number, ListeningServer>()
   /** The ports on which the program has listened. */
   readonly #ports = new Set<number>()
-  readonly #attached = new WeakMap<Server, ReturnType<typeof attachServer>>()
+  readonly #attachedServers = new WeakMap<Server, ReturnType<typeof attachServer>>()
   /** Set once the kid's features are attached. */
   #handlerConfig: HandlerConfig | undefined
   readonly #pendingWork: PendingWork | undefined
@@ -89,7 +89,7 @@ export class App {
   constructor(
     ownKid: KidProcess,
     claims: ListenerClaims,
-    role: Role,
+    role: ClusterRole,
     inherited: readonly InheritedListener[],
   ) {
     this.#kid = ownKid
@@ -115,10 +115,10 @@ export class App {
         )
       },
     }
-    this.#servers = new ServerInterceptor(claims, events, isWorker)
+    this.#serverInterceptor = new ServerInterceptor(claims, events, isWorker)
     if (isWorker) {
       shareFixedUdpPorts()
-      this.#worker = new UnitWorker(ownKid, inherited, () => this.#servers.all)
+      this.#worker = new UnitWorker(ownKid, inherited, () => this.#serverInterceptor.all)
       // Record the local port of each connection that the primary sends, so that it is not mistaken
       // for an outbound connection that awaits a response.
       this.#worker.onSentConnection((port) => this.#ports.add(port))
@@ -129,7 +129,7 @@ export class App {
         this.#primary?.onReady()
         this.#events.emit('ready')
       },
-      leave: () => this.#recycle(),
+      leave: () => this.#drainIfUp(),
     })
     if (this.#settings.unitPipes === undefined) return
     this.#primary = new UnitPrimary(ownKid, inherited, () => this.#onFirstFork())
@@ -140,8 +140,8 @@ export class App {
    * With `waitReady`, also waits for `process.send('ready')`.
    */
   async waitUntilListening(): Promise<KidService> {
-    await this.#setHandler((socket, kid) => this.#begin(socket as ConnectionSocket, kid))
-    for (const { server } of this.#serverByListener.values()) this.#prepare(server)
+    await this.#setHandler((socket, kid) => this.#passToServer(socket as ConnectionSocket, kid))
+    for (const { server } of this.#serverByListener.values()) this.#prepareServer(server)
     let startJob = () => {}
     if (this.#worker !== undefined) {
       // The unit as a whole waits for the ports and for 'ready'.
@@ -158,9 +158,9 @@ export class App {
     }
     await this.#ticketKeysShared
     if (this.#settings.waitReady === 'on') await this.#ready
-    const { setup, teardown } = this.#exported ?? {}
+    const { setup, teardown } = this.#exportedModule ?? {}
     return {
-      serve: (fd, kid) => this.#serve(fd, kid),
+      serve: (fd, kid) => this.#serveConnection(fd, kid),
       httpKindAt: (listener) =>
         httpKindOf(this.#serverFor(listener)?.server, listener, this.#settings),
       hooks: { setup, teardown },
@@ -207,7 +207,7 @@ export class App {
     this.#cluster?.dissolve()
     clearTimeout(this.#listenTimer)
     if (!this.#claims.opensOnRequest && !this.#settings.isTrial)
-      this.#servers.claimExactly(!this.#isUp)
+      this.#serverInterceptor.claimExactly(!this.#isUp)
     this.#onServersChanged()
     this.#events.emit('complete')
     this.#events.emit('ready')
@@ -229,7 +229,7 @@ export class App {
       this.#events.once('complete', () => resolve(clearTimeout(timer)))
     })
     if (this.#serverByListener.size > 0 || this.#hasForked) return
-    this.#exported = module
+    this.#exportedModule = module
     if (protocol === 'tcp') await this.#setHandler(exported as Handler)
     await listenForExport(exported, protocol, path, this.#claims)
     if (!this.#role.isPrimary) return
@@ -239,7 +239,7 @@ export class App {
   }
 
   /** Wraps an accepted descriptor in a connection. */
-  #serve(fd: number, kid: Kid): ServedConnection {
+  #serveConnection(fd: number, kid: Kid): ServedConnection {
     if (!this.#hasServed) this.#pendingWork?.onFirstClient()
     this.#hasServed = true
     const server = this.#serverFor(kid.listener)?.server
@@ -250,12 +250,12 @@ export class App {
    * Passes a connection to its server. If there is none, waits briefly for the program to listen
    * again.
    */
-  #begin(socket: ConnectionSocket, kid: Kid): unknown {
+  #passToServer(socket: ConnectionSocket, kid: Kid): unknown {
     const listening = this.#serverFor(kid.listener)
     if (listening !== undefined) return this.#emitConnection(socket, kid, listening.server)
     // The next server may be closed again at once, because many programs probe a port first.
     return this.#waitForRelisten().then((isListening) => {
-      if (isListening) return this.#begin(socket, kid)
+      if (isListening) return this.#passToServer(socket, kid)
       return void socket.destroy()
     })
   }
@@ -273,8 +273,8 @@ export class App {
   }
 
   #emitConnection(socket: ConnectionSocket, kid: Kid, server: Server): void {
-    if (!this.#servers.admit(server, socket)) return
-    const attached = this.#attached.get(server)
+    if (!this.#serverInterceptor.admit(server, socket)) return
+    const attached = this.#attachedServers.get(server)
     if (attached !== undefined) attached.begin(socket, kid)
     else {
       const slot = slotOf(kid)
@@ -299,7 +299,7 @@ export class App {
       this.#serverByListener.set(number, listening)
       if (port !== undefined) this.#ports.add(port)
     }
-    if (this.#handlerConfig !== undefined) this.#prepare(server)
+    if (this.#handlerConfig !== undefined) this.#prepareServer(server)
     this.#onServersChanged()
     this.#worker?.onListening(server, request)
     this.#events.emit('listens')
@@ -349,7 +349,7 @@ export class App {
     if (this.#serverByListener.size > 0 || !this.#isUp || this.#isInUnit) return
     // Replace the kid if its program no longer listens anywhere.
     void this.#waitForRelisten().then((isListening) => {
-      if (!isListening && !this.#hasForked) this.#recycle()
+      if (!isListening && !this.#hasForked) this.#drainIfUp()
     })
   }
 
@@ -364,7 +364,7 @@ export class App {
     else commands.unref()
   }
 
-  #recycle(): void {
+  #drainIfUp(): void {
     if (this.#isUp) this.#kid.drainAfterServerClose()
   }
 
@@ -380,16 +380,23 @@ export class App {
   /** Our timeouts are off, because Node.js enforces those of the program's own server. */
   get #limits(): HttpLimits {
     return {
-      ...httpLimits({ headersTimeout: off, requestTimeout: off, sendTimeout: off }),
+      ...httpLimits({
+        headersTimeout: noTimeout,
+        requestTimeout: noTimeout,
+        sendTimeout: noTimeout,
+      }),
       drainGrace: Math.min(requestLimits.keepAliveTimeout, this.#settings.stopTimeout / 2),
     }
   }
 
-  #prepare(server: Server): void {
-    if (this.#attached.has(server)) return
+  #prepareServer(server: Server): void {
+    if (this.#attachedServers.has(server)) return
     const isHttp = isHttpServer(server)
     if (isHttp) {
-      this.#attached.set(server, attachServer(server, this.#limits, true, detachUpgradedSocket))
+      this.#attachedServers.set(
+        server,
+        attachServer(server, this.#limits, true, detachUpgradedSocket),
+      )
       if (this.#settings.maxKids > 1) warnAboutMcpSessions(server, this.#kid.handle)
     }
     for (const observe of serverObservers) observe(server as HttpServer, isHttp)

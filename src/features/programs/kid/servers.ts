@@ -13,7 +13,7 @@ import type { AppConnection } from './app-connection.js'
 import { publishListen } from './channels.js'
 import { runAsPrimary } from './cluster-worker.js'
 import { type ListenRequest, parseListenArguments } from './listen-arguments.js'
-import type { Claim, ListenerAddress, ListenerClaims } from './listener-claims.js'
+import type { ClaimResult, ListenerAddress, ListenerClaims } from './listener-claims.js'
 
 /** A server on which the program has called `listen()`. */
 export interface ListeningServer {
@@ -37,7 +37,7 @@ export interface ServerEvents {
 
 /** The original methods, for servers that have no shared listener. */
 const { listen, close, address, getConnections } = Server.prototype
-const listening = Object.getOwnPropertyDescriptor(Server.prototype, 'listening')?.get
+const originalListeningGetter = Object.getOwnPropertyDescriptor(Server.prototype, 'listening')?.get
 
 /**
  * Replaces methods of `net.Server`, the base class of all Node.js servers. Each replacement keeps
@@ -48,11 +48,11 @@ export class ServerInterceptor {
   readonly #events: ServerEvents
   /** Whether this is a worker of the real node:cluster. */
   readonly #isWorker: boolean
-  readonly #listening = new Map<Server, ListeningServer>()
+  readonly #listeningServers = new Map<Server, ListeningServer>()
   /** Open connections per server, which may have been closed or reopened since. */
   readonly #connectionCounts = new Map<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
-  readonly #resolving = new Map<Server, ListenRequest>()
+  readonly #listensAwaitingDns = new Map<Server, ListenRequest>()
   /** Whether a server gets a listener only if the port or path matches exactly. */
   #isExact = false
 
@@ -64,8 +64,8 @@ export class ServerInterceptor {
     const servers = this
     const methods = {
       listen(this: Server, ...args: unknown[]): Server {
-        if (servers.#listening.has(this)) throw alreadyListeningError()
-        servers.#resolving.delete(this)
+        if (servers.#listeningServers.has(this)) throw alreadyListeningError()
+        servers.#listensAwaitingDns.delete(this)
         const request = this.listening ? undefined : parseListenArguments(args)
         // With dynamic listeners the fd may come from socket activation, which all kids share.
         // Otherwise the program opened it itself.
@@ -80,15 +80,15 @@ export class ServerInterceptor {
         return this
       },
       close(this: Server, callback?: (error?: Error) => void): Server {
-        servers.#resolving.delete(this)
-        const shared = servers.#listening.get(this)
+        servers.#listensAwaitingDns.delete(this)
+        const shared = servers.#listeningServers.get(this)
         const hasSharedConnections = servers.#connectionCounts.has(this) && !this.listening
         if (shared !== undefined || hasSharedConnections) servers.#close(this, shared, callback)
         else close.call(this, callback)
         return this
       },
       address(this: Server): AddressInfo | string | null {
-        const shared = servers.#listening.get(this)
+        const shared = servers.#listeningServers.get(this)
         return shared === undefined
           ? address.call(this)
           : serverAddress(shared, claims.opensOnRequest)
@@ -109,7 +109,7 @@ export class ServerInterceptor {
       configurable: true,
       enumerable: true,
       get(this: Server) {
-        return servers.#listening.has(this) || listening?.call(this) === true
+        return servers.#listeningServers.has(this) || originalListeningGetter?.call(this) === true
       },
     })
   }
@@ -121,7 +121,7 @@ export class ServerInterceptor {
    */
   claimExactly(reopens: boolean): void {
     this.#isExact = true
-    for (const listening of reopens ? [...this.#listening.values()] : []) {
+    for (const listening of reopens ? [...this.#listeningServers.values()] : []) {
       const { server, request, listeners } = listening
       if (matchesExactly(request, listeners)) continue
       this.#release(listening, true)
@@ -132,7 +132,7 @@ export class ServerInterceptor {
 
   /** The servers that use the kid's shared listeners. */
   get all(): Server[] {
-    return [...this.#listening.keys()]
+    return [...this.#listeningServers.keys()]
   }
 
   /**
@@ -162,18 +162,18 @@ export class ServerInterceptor {
     if (this.#claims.opensOnRequest && host !== '' && isIP(host) === 0) {
       // Resolve the name first. Programs compare `server.address()` with its other addresses:
       // Fastify listens on all those of `localhost`.
-      this.#resolving.set(server, request)
-      const isWanted = () => this.#resolving.get(server) === request
+      this.#listensAwaitingDns.set(server, request)
+      const isWanted = () => this.#listensAwaitingDns.get(server) === request
       onAbort(signal, () => isWanted() && server.close())
       lookup(host, (error, address) => {
         if (!isWanted()) return
-        this.#resolving.delete(server)
+        this.#listensAwaitingDns.delete(server)
         if (error) server.emit('error', error)
         else this.#listen(server, { ...request, host: address })
       })
       return
     }
-    const isTaken = [...this.#listening.values()].some((other) =>
+    const isTaken = [...this.#listeningServers.values()].some((other) =>
       isSameAddress(request, other.request),
     )
     const listeners = isTaken ? { code: 'EADDRINUSE' } : this.#claim(request, server)
@@ -189,17 +189,17 @@ export class ServerInterceptor {
       return
     }
     const listening = { server, listeners, request }
-    this.#listening.set(server, listening)
+    this.#listeningServers.set(server, listening)
     publishListen(server, request)
     onAbort(signal, () => server.close())
     process.nextTick(() => {
-      if (this.#listening.get(server) !== listening) return
+      if (this.#listeningServers.get(server) !== listening) return
       this.#events.listening(listening)
       server.emit('listening')
     })
   }
 
-  #claim(request: ListenRequest, server: Server): Claim {
+  #claim(request: ListenRequest, server: Server): ClaimResult {
     // This is how a cluster worker requests a private port.
     if (request.port === 0 && request.options?.exclusive && this.#isWorker) return 'alone'
     const claim = this.#claims.claim(request, server)
@@ -219,7 +219,7 @@ export class ServerInterceptor {
   }
 
   #release(listening: ListeningServer, immediately: boolean): void {
-    this.#listening.delete(listening.server)
+    this.#listeningServers.delete(listening.server)
     this.#claims.release(listening.listeners, immediately)
     this.#events.closed(listening)
   }

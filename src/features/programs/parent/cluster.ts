@@ -31,13 +31,13 @@ import { TicketKeys } from './tickets.js'
 /** How many characters of a message are logged. */
 const maxLoggedLength = 60
 
-export class Cluster implements Attached {
+export class ClusterRelay implements Attached {
   readonly #server: Preforker
   readonly #channels: ReadonlyMap<number, Channel>
   /** The kids that have subscribed to broadcasts, and those that have subscribed as the primary. */
   readonly #subscribers = new Set<number>()
   readonly #primarySubscribers = new Set<number>()
-  readonly #tickets = new TicketKeys()
+  readonly #ticketKeys = new TicketKeys()
   readonly #pids = new Map<number, number>()
   #hasWarned = false
 
@@ -52,7 +52,7 @@ export class Cluster implements Attached {
 
   /** Checked per generation, because a reload may switch between a program and a handler. */
   #isProgram(kid: number): boolean {
-    const record = this.#kid(kid)
+    const record = this.#findKid(kid)
     const options = record && this.#server.parent?.optionsOf(record.generation)
     return (options ?? this.#server.options).serves.kind === 'app'
   }
@@ -74,14 +74,14 @@ export class Cluster implements Attached {
   #connect(kid: number, channel: Channel): void {
     channel.answer(subscribeType, (asPrimary) => {
       if (asPrimary !== true) this.#subscribers.add(kid)
-      else if (this.#kid(kid)?.isPrimary) this.#primarySubscribers.add(kid)
+      else if (this.#findKid(kid)?.isPrimary) this.#primarySubscribers.add(kid)
     })
     channel.answer(ticketsType, (data) => {
-      return this.#tickets.resolveKey(this.#kid(kid)?.generation ?? 0, data)
+      return this.#ticketKeys.resolveKey(this.#findKid(kid)?.generation ?? 0, data)
     })
     channel.answer(replaceKidType, (other) => {
       // Ignore a primary that is being replaced: the other kids now belong to its successor.
-      const { replaceReason, stage } = this.#kid(kid) ?? {}
+      const { replaceReason, stage } = this.#findKid(kid) ?? {}
       const mayReplace = replaceReason === '' && stage === 'up'
       if (mayReplace && this.#isPrimaryOf(kid, Number(other))) {
         this.#server.parent?.dispatch({ type: 'recycle', kid: Number(other) })
@@ -94,7 +94,7 @@ export class Cluster implements Attached {
     const isDirect = type.startsWith(toKidPrefix)
     if (!isDirect && type !== `${fromKidPrefix}${kid}`) return false
     // A primary that has forked assumes that `process.send` reaches a supervisor. Drop the message.
-    if (this.#kid(kid)?.unit !== undefined) return true
+    if (this.#findKid(kid)?.unit !== undefined) return true
     const frame = [forwarded as Buffer]
     const targets = isDirect
       ? this.#directRecipients(kid, Number(type.slice(toKidPrefix.length)))
@@ -106,14 +106,14 @@ export class Cluster implements Attached {
 
   spawned(kid: number, pid: number): void {
     this.#pids.set(kid, pid)
-    const record = this.#kid(kid)
+    const record = this.#findKid(kid)
     if (!record?.isPrimary) this.#notifyPrimary({ is: 'online', id: kid, pid })
   }
 
   onEvent(event: ReportedEffect): void {
     if (event.type !== 'up') return
     const { kid } = event
-    if (this.#kid(kid)?.isPrimary) {
+    if (this.#findKid(kid)?.isPrimary) {
       // A new primary has missed the events of kids that were spawned before it.
       for (const [id, pid] of this.#pids) {
         if (this.#primaryFor(id)?.number === kid) this.#notifyPrimary({ is: 'online', id, pid })
@@ -162,7 +162,7 @@ export class Cluster implements Attached {
   /** A canary and the pool each have their own primary. */
   #primaryFor(kid: number) {
     const { parent } = this.#server
-    return parent && primaryOf(parent.state, this.#kid(kid)?.isCanary)
+    return parent && primaryOf(parent.state, this.#findKid(kid)?.isCanary)
   }
 
   #isPrimaryOf(primary: number, kid: number): boolean {
@@ -172,11 +172,11 @@ export class Cluster implements Attached {
   /** Whether a kid belongs to the current primary: it is another kid of the same generation. */
   #isMember(kid: number): boolean {
     const primary = this.#primaryFor(kid)
-    const record = this.#kid(kid)
+    const record = this.#findKid(kid)
     return record !== undefined && record !== primary && record.generation === primary?.generation
   }
 
-  #kid(number: number) {
+  #findKid(number: number) {
     return this.#server.parent?.state.kids.get(number)
   }
 

@@ -46,9 +46,9 @@ export class ProgramListeners {
   readonly #activatedCount: number
   readonly #isTrial: boolean
   /** For each listener, the id of the inherited unbound socket that it was made from. */
-  readonly #spares = new Map<ListenerNumber, number>()
+  readonly #spareIdByListener = new Map<ListenerNumber, number>()
   /** The kid that opened each `listen(0)` listener. */
-  readonly #openers = new Map<ListenerNumber, KidNumber>()
+  readonly #openerKidByListener = new Map<ListenerNumber, KidNumber>()
   /** Serializes requests, because two kids may ask for the same address at once. */
   #queue: Promise<unknown> = Promise.resolve()
 
@@ -131,7 +131,7 @@ export class ProgramListeners {
       // The number is untrusted. A kid may free only a listener that its program has claimed.
       const { listensAt, stage } = state.kids.get(kid) ?? {}
       // The program has searched for a free port, as get-port does, so release that port at once.
-      const wasProbe = stage === 'pending' && this.#openers.get(listener) === kid
+      const wasProbe = stage === 'pending' && this.#openerKidByListener.get(listener) === kid
       const immediately = (type === 'free' || wasProbe) && listensAt?.has(listener) === true
       if (listener < state.listeners.length) this.#close(kid, listener, immediately)
       return { type: 'alone' }
@@ -139,7 +139,7 @@ export class ProgramListeners {
     this.lastError = undefined
     // The server is stopping and the kid will follow. Until then its program gets no listeners.
     if (hasClosedListeners(state)) return this.#replyWith([])
-    const reply = await this.#find(kid, request)
+    const reply = await this.#resolveListenerRequest(kid, request)
     // The kid may have died meanwhile.
     if (reply.type !== 'at' || !state.kids.has(kid)) return reply
     for (const { listener } of reply.places) this.#parent.setKidListening(kid, listener, true)
@@ -200,15 +200,16 @@ export class ProgramListeners {
       const reopened = reopenOnNewPort(listeners[number] as Listener, options.backlog)
       if (reopened === undefined) continue
       listeners[number] = reopened
-      this.#openers.set(number, kid)
+      this.#openerKidByListener.set(number, kid)
       return this.#replyWith([this.#parent.addListener(reopened)])
     }
     const reply = await this.#open(address)
-    if (reply.type === 'at') for (const each of reply.places) this.#openers.set(each.listener, kid)
+    if (reply.type === 'at')
+      for (const each of reply.places) this.#openerKidByListener.set(each.listener, kid)
     return reply
   }
 
-  async #find(
+  async #resolveListenerRequest(
     kid: KidNumber,
     { type, address: text }: Extract<ListenerRequest, { address: string }>,
   ): Promise<ListenerReply> {
@@ -246,7 +247,10 @@ export class ProgramListeners {
   }
 
   #replyWith(numbers: readonly ListenerNumber[]): ListenerReply {
-    const places = numbers.map((listener) => ({ listener, spare: this.#spares.get(listener) }))
+    const places = numbers.map((listener) => ({
+      listener,
+      spare: this.#spareIdByListener.get(listener),
+    }))
     return { type: 'at', places }
   }
 
@@ -303,7 +307,7 @@ export class ProgramListeners {
     if (listener.file !== undefined) listener.file = addBackupLink(listener.file)
     const number = this.#parent.addListener(listener)
     const spare = this.sockets.take(listener.fd)
-    if (spare !== undefined) this.#spares.set(number, spare)
+    if (spare !== undefined) this.#spareIdByListener.set(number, spare)
     return number
   }
 }
@@ -353,34 +357,34 @@ function isPrivileged(port: number): boolean {
  */
 export class AddressChanges {
   /** The addresses that each kid has requested, per listener. */
-  readonly #requested = new Map<KidNumber, Map<ListenerNumber, string[]>>()
-  #warned = { generation: 0, texts: new Set<string>() }
+  readonly #requestedAddresses = new Map<KidNumber, Map<ListenerNumber, string[]>>()
+  #loggedWarnings = { generation: 0, texts: new Set<string>() }
 
   onListen(kid: KidNumber, listener: ListenerNumber, address: string): void {
-    const byListener = this.#requested.get(kid) ?? new Map<ListenerNumber, string[]>()
+    const byListener = this.#requestedAddresses.get(kid) ?? new Map<ListenerNumber, string[]>()
     // Bounded, because a kid can send any number of requests.
     const addresses = [...(byListener.get(listener) ?? []).slice(0, 3), address]
-    this.#requested.set(kid, byListener.set(listener, addresses))
+    this.#requestedAddresses.set(kid, byListener.set(listener, addresses))
   }
 
   onClose(kid: KidNumber, listener: ListenerNumber): void {
-    this.#requested.get(kid)?.delete(listener)
+    this.#requestedAddresses.get(kid)?.delete(listener)
   }
 
   /** Returns the warnings that have not been returned yet in this generation. */
   takeWarnings({ state, listeners }: Parent): string[] {
     const warnings: string[] = []
-    for (const [number, byListener] of this.#requested) {
+    for (const [number, byListener] of this.#requestedAddresses) {
       const kid = state.kids.get(number)
-      if (kid === undefined) this.#requested.delete(number)
+      if (kid === undefined) this.#requestedAddresses.delete(number)
       if (kid?.stage !== 'up' || kid.generation !== state.generations.current) continue
-      if (this.#warned.generation !== kid.generation) {
-        this.#warned = { generation: kid.generation, texts: new Set() }
+      if (this.#loggedWarnings.generation !== kid.generation) {
+        this.#loggedWarnings = { generation: kid.generation, texts: new Set() }
       }
       for (const [listener, addresses] of byListener) {
         const openAddress = formatListenAddress((listeners[listener] as Listener).address)
-        if (addresses.includes(openAddress) || this.#warned.texts.has(openAddress)) continue
-        this.#warned.texts.add(openAddress)
+        if (addresses.includes(openAddress) || this.#loggedWarnings.texts.has(openAddress)) continue
+        this.#loggedWarnings.texts.add(openAddress)
         warnings.push(
           `the program asks for ${addresses.join(' and ')}, but the server still listens on ${openAddress}: changing the address on the same port requires a restart`,
         )

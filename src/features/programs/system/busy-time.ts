@@ -40,14 +40,14 @@ function listThreads(): string[] {
 }
 
 /** Shared by all reads. With the buffers of readFileSync(), a drain took 30 MB more. */
-const buffer = Buffer.allocUnsafe(1_024)
+const sharedReadBuffer = Buffer.allocUnsafe(1_024)
 
 /** Returns an empty string if the thread has exited, or if this is not Linux. */
 function readThreadFile(thread: string, name: string): string {
   let fd: number | undefined
   try {
     fd = openSync(`${taskDirectory}/${thread}/${name}`, 'r')
-    return buffer.toString('latin1', 0, readSync(fd, buffer))
+    return sharedReadBuffer.toString('latin1', 0, readSync(fd, sharedReadBuffer))
   } catch {
     return ''
   } finally {

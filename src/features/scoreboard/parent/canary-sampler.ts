@@ -26,8 +26,8 @@ const maxHistoryAgeMs = 10_000
 
 /** The responses of one release since the canary began. */
 export class ReleaseSums extends RequestSums {
-  #status500 = 0
-  #status503 = 0
+  #status500Count = 0
+  #status503Count = 0
 
   /** Adds the responses between two readings of a kid's entry. */
   addChange(entry: Entry, previous: Entry | undefined): void {
@@ -38,8 +38,8 @@ export class ReleaseSums extends RequestSums {
       durations: entry.durations.map((count, index) => growth(count, previous?.durations[index])),
       sum: growth(entry.sum, previous?.sum),
     })
-    this.#status500 += growth(entry.status500, previous?.status500)
-    this.#status503 += growth(entry.status503, previous?.status503)
+    this.#status500Count += growth(entry.status500, previous?.status500)
+    this.#status503Count += growth(entry.status503, previous?.status503)
   }
 
   /** Adds a kid's last responses from before the canary began. */
@@ -48,14 +48,14 @@ export class ReleaseSums extends RequestSums {
     const failed = Math.min(count, entry.recent500)
     // The history records only whether each status was 500.
     this.add({ answers: [0, count - failed, 0, 0, failed], durations: [], sum: 0 })
-    this.#status500 += failed
+    this.#status500Count += failed
   }
 
   get responses(): ResponseCounts {
     const requests = Math.floor(countResponses(this))
-    const errors = Math.floor(Math.max(0, (this.answers[4] ?? 0) - this.#status503))
+    const errors = Math.floor(Math.max(0, (this.answers[4] ?? 0) - this.#status503Count))
     // The entry may have been read between the kid's updates of two counters.
-    return { requests, errors, status500: Math.min(errors, Math.floor(this.#status500)) }
+    return { requests, errors, status500: Math.min(errors, Math.floor(this.#status500Count)) }
   }
 }
 
@@ -63,7 +63,7 @@ export class CanarySampler implements Attached {
   /** Undefined unless a canary is running. */
   sums: { readonly fresh: ReleaseSums; readonly old: ReleaseSums } | undefined
   readonly #server: Preforker
-  readonly #read: (kid: KidNumber) => Entry | undefined
+  readonly #readEntry: (kid: KidNumber) => Entry | undefined
   /** The last reading of each kid's entry. */
   readonly #entries = new Map<KidNumber, Entry>()
   #isCounting = false
@@ -72,7 +72,7 @@ export class CanarySampler implements Attached {
 
   constructor(server: Preforker, read: (kid: KidNumber) => Entry | undefined) {
     this.#server = server
-    this.#read = read
+    this.#readEntry = read
   }
 
   /** Reports recent traffic, which determines whether the reload gets a check. */
@@ -82,7 +82,7 @@ export class CanarySampler implements Attached {
   }
 
   onEvent(event: ReportedEffect): void {
-    if (event.type === 'canaryBegan') this.#begin()
+    if (event.type === 'canaryBegan') this.#startSampling()
     else if (event.type === 'up') this.#sample()
     else if (event.type === 'gone') this.#entries.delete(event.kid)
   }
@@ -98,7 +98,7 @@ export class CanarySampler implements Attached {
     this.#entries.clear()
   }
 
-  #begin(): void {
+  #startSampling(): void {
     this.close()
     const { parent } = this.#server
     const canary = parent?.state.generations.canary
@@ -160,7 +160,7 @@ export class CanarySampler implements Attached {
     const entries = new Map<KidNumber, Entry>()
     for (const { number, slots, isCanary, generation } of state.kids.values()) {
       if (slots === 0 || (isCanary && generation !== canary?.generation)) continue
-      const entry = this.#read(number)
+      const entry = this.#readEntry(number)
       if (entry !== undefined) entries.set(number, entry)
     }
     return entries

@@ -44,45 +44,45 @@ export interface RequestRecords {
 type Records = Map<string, RequestRecord>
 
 export class NotableRequests {
-  readonly #failed: Records = new Map()
-  readonly #slow: Records = new Map()
+  readonly #failedRecords: Records = new Map()
+  readonly #slowRecords: Records = new Map()
   /**
    * For each kid, how many failures were already recorded, and the start time of its slowest
    * request.
    */
-  readonly #seen = new Map<number, { failures: number; slowest: number }>()
+  readonly #recordedByKid = new Map<number, { failures: number; slowest: number }>()
 
   /** Records the new failed and slow requests in a kid's entry. */
   read(kid: number, { failures, failed, slowest }: Entry, now: number): void {
-    const seen = this.#seen.get(kid) ?? { failures: 0, slowest: 0 }
-    this.#seen.set(kid, { failures, slowest: slowest?.since ?? 0 })
+    const seen = this.#recordedByKid.get(kid) ?? { failures: 0, slowest: 0 }
+    this.#recordedByKid.set(kid, { failures, slowest: slowest?.since ?? 0 })
     const newFailures = Math.max(0, failures - seen.failures)
     const recorded = newFailures === 0 ? [] : failed.slice(-newFailures)
     for (const request of recorded) {
       mergeRecord(
-        this.#failed,
+        this.#failedRecords,
         createRecord(kid, request, newFailures / recorded.length, now),
         () => true,
       )
     }
     if (slowest === undefined || slowest.since === seen.slowest) return
     if (slowest.lasted < minSlowMs) return
-    mergeRecord(this.#slow, createRecord(kid, slowest, 1, now), (one, previous) => {
+    mergeRecord(this.#slowRecords, createRecord(kid, slowest, 1, now), (one, previous) => {
       return one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs
     })
   }
 
   /** Forgets a kid that has exited. */
   forget(kid: number): void {
-    this.#seen.delete(kid)
+    this.#recordedByKid.delete(kid)
   }
 
   get records(): RequestRecords {
     const all = (records: Records) =>
       [...records.values()].map((record) => ({ ...record, count: Math.round(record.count) }))
     return {
-      failed: all(this.#failed).sort((one, other) => other.until - one.until),
-      slow: all(this.#slow).sort((one, other) => other.lasted - one.lasted),
+      failed: all(this.#failedRecords).sort((one, other) => other.until - one.until),
+      slow: all(this.#slowRecords).sort((one, other) => other.lasted - one.lasted),
     }
   }
 }

@@ -20,7 +20,7 @@ const firstInheritedFd = 3
  * The version of everything that passes between the two parents: this JSON, the answer, and the
  * store's lines. docs/dev/contributing.md explains when to raise it.
  */
-const version = 1
+const handoverVersion = 1
 
 interface EncodedHandover {
   /** Missing in the first release, whose format is otherwise the same. */
@@ -61,7 +61,7 @@ export function encodeHandover(
 ): { fds: number[]; env: Record<string, string> } {
   const fds = [...left.map(({ listener }) => listener.fd), answerFd]
   const handover: EncodedHandover = {
-    version,
+    version: handoverVersion,
     inodes: fds.map(inodeOf),
     left: left.map(({ key, listener }) => ({ key, ...listener })),
     firstKid,
@@ -86,8 +86,8 @@ export function decodeHandover(text: string): DecodedHandover {
     const { version: senderVersion = 1, inodes, left = [], firstKid } = handover
     const answerFd = firstInheritedFd + (inodes === undefined ? left.length : inodes.length - 1)
     if (inodes === undefined ? matchesLegacyList(left) : matchesInodes(inodes)) {
-      if (senderVersion > version) {
-        const refusal = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${version}): stop it, then start this release`
+      if (senderVersion > handoverVersion) {
+        const refusal = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${handoverVersion}): stop it, then start this release`
         return { left: [], answerFd, refusal }
       }
       if (answerFd === firstInheritedFd + left.length) {

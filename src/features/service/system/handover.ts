@@ -20,7 +20,7 @@ export class Handover implements Left {
   readonly firstKid: number
   readonly #answerFd: number
   #socketFd: number | undefined
-  #unclaimed: readonly KeyedListener[]
+  #unclaimedListeners: readonly KeyedListener[]
   /**
    * Callbacks that take ownership of the claimed listeners, unless the old parent did not own them
    * either.
@@ -30,7 +30,7 @@ export class Handover implements Left {
   /** Use `take`, which creates one from this process's environment. */
   constructor(left: readonly KeyedListener[], answerFd: number, socketFd?: number, firstKid = 1) {
     this.firstKid = firstKid
-    this.#unclaimed = left
+    this.#unclaimedListeners = left
     this.#answerFd = answerFd
     this.#socketFd = socketFd
   }
@@ -68,8 +68,8 @@ export class Handover implements Left {
     const isClaimed = ({ key: listenerKey, listener: { address, file } }: KeyedListener) =>
       (listenerKey === key || formatListenAddress(address) === key) &&
       (file === undefined || isSameFileAtPath(file))
-    const claimed = this.#unclaimed.filter(isClaimed)
-    this.#unclaimed = this.#unclaimed.filter((each) => !claimed.includes(each))
+    const claimed = this.#unclaimedListeners.filter(isClaimed)
+    this.#unclaimedListeners = this.#unclaimedListeners.filter((each) => !claimed.includes(each))
     return claimed.map(({ listener }) => {
       const named = name === undefined ? {} : { name, address: { ...listener.address, name } }
       const borrowed = { ...listener, ...named, inherited: true }
@@ -85,7 +85,7 @@ export class Handover implements Left {
    * need.
    */
   claimAll(): KeyedListener[] {
-    const keys = new Set(this.#unclaimed.map(({ key }) => key))
+    const keys = new Set(this.#unclaimedListeners.map(({ key }) => key))
     return [...keys].flatMap((key) => this.claim(key).map((listener) => ({ key, listener })))
   }
 
@@ -120,7 +120,7 @@ export class Handover implements Left {
     close(this.#answerFd)
     const socketFd = this.takeSocket()
     if (socketFd !== undefined) close(socketFd)
-    for (const { listener } of this.#unclaimed) close(listener.fd)
-    this.#unclaimed = []
+    for (const { listener } of this.#unclaimedListeners) close(listener.fd)
+    this.#unclaimedListeners = []
   }
 }

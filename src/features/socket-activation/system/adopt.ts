@@ -15,7 +15,7 @@ import type { Listener } from '../../../system/sockets/listeners.js'
 import type { InheritedSocket } from '../environment.js'
 
 /** An inherited socket and the address that selects it. */
-type Claim = InheritedSocket & { readonly address: ActivatedAddress }
+type ClaimedSocket = InheritedSocket & { readonly address: ActivatedAddress }
 
 /**
  * The lowest descriptor for a listener, because libuv clears O_NONBLOCK on 0 to 2 when it spawns a
@@ -60,8 +60,8 @@ export function adoptSockets(
 function resolveClaims(
   addresses: readonly ActivatedAddress[],
   inherited: readonly InheritedSocket[],
-): readonly Claim[] {
-  const claims = new Map<number, Claim>()
+): readonly ClaimedSocket[] {
+  const claims = new Map<number, ClaimedSocket>()
   for (const address of addresses) {
     for (const socket of socketsFor(address, inherited)) {
       const { fd } = socket
@@ -112,7 +112,7 @@ function listNames(inherited: readonly InheritedSocket[]): string {
  * do.
  * @throws ListenError
  */
-function adoptSocket(claim: Claim): Listener {
+function adoptSocket(claim: ClaimedSocket): Listener {
   const { address } = claim
   const boundAddress = validateSocket(claim)
   const fd = claim.fd < minListenerFd ? duplicateFd(claim) : claim.fd
@@ -130,14 +130,14 @@ function adoptSocket(claim: Claim): Listener {
   }
 }
 
-function duplicateFd(claim: Claim): number {
+function duplicateFd(claim: ClaimedSocket): number {
   const fd = binding.duplicate(claim.fd, minListenerFd)
   if (fd < 0) throw descriptorError(claim, `cannot be duplicated: ${errnoName(fd)}`)
   return fd
 }
 
 /** Returns the socket's address. Throws ListenError unless it is a listening stream socket. */
-function validateSocket(claim: Claim): SocketAddress {
+function validateSocket(claim: ClaimedSocket): SocketAddress {
   const { fd } = claim
   const type = binding.getOption(fd, 'SO_TYPE')
   if (type < 0) throw descriptorError(claim, describeNonSocket(fd, errnoName(type)))
@@ -192,7 +192,7 @@ function readSocketAddress(fd: number): SocketAddress | undefined {
   return { kind: 'tcp', name: '', host, port, ...(ipv6Only && { ipv6Only }) }
 }
 
-function descriptorError({ address, fd, source }: Claim, problem: string): ListenError {
+function descriptorError({ address, fd, source }: ClaimedSocket, problem: string): ListenError {
   const from = source.startsWith('fd:') ? '' : ` from ${source}`
   return cannotListen(address, `descriptor ${fd}${from} ${problem}`)
 }

@@ -13,12 +13,12 @@ const silentAfterMs = 1_000
 
 /** `reason` is OpenSSL's message without its source locations. */
 type HandshakeError = NodeJS.ErrnoException & { readonly reason?: string }
-type Outcome = SecureSocket | HandshakeError
+type HandshakeOutcome = SecureSocket | HandshakeError
 
 /** The state of one handshake. It is `this` in the server's event listeners. */
 interface Handshake {
   readonly socket: ConnectionSocket
-  readonly settle: (outcome: Outcome) => void
+  readonly settle: (outcome: HandshakeOutcome) => void
 }
 
 /**
@@ -73,7 +73,7 @@ export function withTlsHandshake(
     // A client that half-closes now can never complete the handshake.
     socket.allowHalfOpen = false
     let timer: NodeJS.Timeout | undefined
-    const outcome = await new Promise<Outcome>((settle) => {
+    const outcome = await new Promise<HandshakeOutcome>((settle) => {
       // Node's `handshakeTimeout` is not used, because it restarts with every byte.
       timer = setTimeout(() => {
         settle(new Error('the handshake did not finish within handshakeTimeout'))

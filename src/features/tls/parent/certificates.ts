@@ -11,10 +11,10 @@ import { describeReadError } from '../../../system/files/unreadable.js'
 import type { Certificate, Certificates } from '../certificates.js'
 import { advanceSecret, createTicketSecret, type TicketSecret } from '../ticket-secret.js'
 
-type Files = Omit<Certificates, 'tickets'>
+type CertificateFiles = Omit<Certificates, 'tickets'>
 
-const filesByOptions = new WeakMap<Options, Files>()
-let tickets: TicketSecret | undefined
+const filesByOptions = new WeakMap<Options, CertificateFiles>()
+let ticketSecret: TicketSecret | undefined
 
 /**
  * Reads the certificate files as the parent's user, because the kids' user may lack permission.
@@ -37,8 +37,8 @@ export function serializeCertificates(options: Options): string | undefined {
   const files = filesByOptions.get(options)
   if (files === undefined) return undefined
   const now = Date.now()
-  tickets = advanceSecret(tickets ?? createTicketSecret(now), now)
-  const certificates: Certificates = { ...files, tickets }
+  ticketSecret = advanceSecret(ticketSecret ?? createTicketSecret(now), now)
+  const certificates: Certificates = { ...files, tickets: ticketSecret }
   return JSON.stringify(certificates)
 }
 

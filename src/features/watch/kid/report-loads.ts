@@ -12,8 +12,8 @@ import { fileVersion, formatLoadedFile, reportDependenciesVariable } from '../lo
  */
 const nodeModulesSegment = `${sep}node_modules${sep}`
 
-type Send = (message: Readonly<Record<string, unknown>>) => void
-type Resolve = (specifier: string, context: unknown, next: Resolve) => { url: string }
+type SendToParent = (message: Readonly<Record<string, unknown>>) => void
+type ResolveHook = (specifier: string, context: unknown, next: ResolveHook) => { url: string }
 
 /**
  * Uses the mechanism of Node's own `--watch`: the loader reads an environment variable and then
@@ -29,13 +29,13 @@ export function reportLoads(fd: number): void {
     // Write synchronously, because the file may exit the process or never return.
     write(fd, Buffer.from(formatLoadedFile({ path, version: fileVersion(path) })))
   }
-  const report: Send = (message) => {
+  const report: SendToParent = (message) => {
     for (const files of Object.values(message)) if (Array.isArray(files)) files.forEach(reportFile)
   }
   exposeToLoaderOnly(report)
   // Node.js 22 does not report a module that has a syntax error.
   if (process.version.startsWith('v22.')) {
-    const resolve: Resolve = (specifier, context, next) => {
+    const resolve: ResolveHook = (specifier, context, next) => {
       const found = next(specifier, context, next)
       reportFile(found.url)
       return found
@@ -57,7 +57,7 @@ function toFilePath(file: unknown): string | undefined {
   }
 }
 
-function exposeToLoaderOnly(report: Send): void {
+function exposeToLoaderOnly(report: SendToParent): void {
   delete process.env[reportDependenciesVariable]
   // Define it on the prototype of `process.env`, so that child processes do not inherit it.
   const variable = {

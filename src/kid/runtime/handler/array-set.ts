@@ -16,35 +16,38 @@ export class ArraySet<T extends object> {
   readonly #indexKey = Symbol('at')
   readonly #entries: (T | undefined)[] = []
   /** All entries before this index are holes. */
-  #first = 0
+  #firstUsedIndex = 0
 
   /** The oldest member. */
   get first(): T | undefined {
-    while (this.#first < this.#entries.length && this.#entries[this.#first] === undefined) {
-      this.#first++
+    while (
+      this.#firstUsedIndex < this.#entries.length &&
+      this.#entries[this.#firstUsedIndex] === undefined
+    ) {
+      this.#firstUsedIndex++
     }
-    return this.#entries[this.#first]
+    return this.#entries[this.#firstUsedIndex]
   }
 
   has(member: T): boolean {
-    return (member as Indexed)[this.#indexKey] !== undefined
+    return (member as IndexedMember)[this.#indexKey] !== undefined
   }
 
   /** Appends a member, unless it is already in the set. */
   add(member: T): void {
-    if ((member as Indexed)[this.#indexKey] !== undefined) return
+    if ((member as IndexedMember)[this.#indexKey] !== undefined) return
     if (this.#entries.length >= 2 * this.size + minHolesToCompact) this.#compact()
-    ;(member as Indexed)[this.#indexKey] = this.#entries.length
+    ;(member as IndexedMember)[this.#indexKey] = this.#entries.length
     this.#entries.push(member)
     this.size++
   }
 
   /** Returns false if it was not a member. */
   delete(member: T): boolean {
-    const index = (member as Indexed)[this.#indexKey]
+    const index = (member as IndexedMember)[this.#indexKey]
     if (index === undefined) return false
     this.#entries[index] = undefined
-    ;(member as Indexed)[this.#indexKey] = undefined
+    ;(member as IndexedMember)[this.#indexKey] = undefined
     this.size--
     return true
   }
@@ -58,7 +61,7 @@ export class ArraySet<T extends object> {
    * skipped.
    */
   *[Symbol.iterator](): Iterator<T> {
-    for (const member of this.#entries.slice(this.#first)) {
+    for (const member of this.#entries.slice(this.#firstUsedIndex)) {
       if (member !== undefined && this.has(member)) yield member
     }
   }
@@ -68,13 +71,13 @@ export class ArraySet<T extends object> {
     for (const member of this.#entries) {
       if (member === undefined) continue
       this.#entries[length] = member
-      ;(member as Indexed)[this.#indexKey] = length++
+      ;(member as IndexedMember)[this.#indexKey] = length++
     }
     // Truncating keeps the backing store, so clear the tail or it would retain those members.
     this.#entries.fill(undefined, length)
     this.#entries.length = length
-    this.#first = 0
+    this.#firstUsedIndex = 0
   }
 }
 
-type Indexed = Record<symbol, number | undefined>
+type IndexedMember = Record<symbol, number | undefined>

@@ -84,7 +84,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   #appDeadline = Number.POSITIVE_INFINITY
   /** The socket closed while completion was waiting for the app. */
   #hasClosed = false
-  #gone: AbortController | undefined
+  #clientGoneController: AbortController | undefined
   #isGone = false
 
   constructor(owner: ConnectionOwner, seq: number, listener: KidListener, fd: number | undefined) {
@@ -111,7 +111,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     const { connectionTimeout, firstByteTimeout } = settings
     this.#resetAppDeadline()
     if (connectionTimeout !== undefined && this.#isInitialWork) {
-      this.#connectionTimer = world.setTimeout(() => this.#expire(), connectionTimeout)
+      this.#connectionTimer = world.setTimeout(() => this.#cutOffOnTimeout(), connectionTimeout)
     }
     if (firstByteTimeout !== undefined && served.socket !== undefined) {
       this.#firstByteTimer = world.setTimeout(() => this.#cutIfSilent(), firstByteTimeout)
@@ -168,7 +168,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.reportRunning()
     const { connectionTimeout } = settings
     if (connectionTimeout === undefined) return
-    work.timer = world.setTimeout(() => this.#expire(work), connectionTimeout)
+    work.timer = world.setTimeout(() => this.#cutOffOnTimeout(work), connectionTimeout)
   }
 
   /** Reports the current work to the parent, unless that has been done. */
@@ -217,7 +217,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   detach(onEnd: () => void): void {
     this.#onEnd = onEnd
     this.reportRunning()
-    this.#release()
+    this.#clearTimersAndQueuedWork()
     this.#owner.loop.dispatch({ type: 'detach', connection: this })
   }
 
@@ -300,20 +300,20 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   /** Implements `kid.gone`. */
   get gone(): AbortSignal {
-    this.#gone ??= new AbortController()
-    if (this.#isGone) this.#gone.abort()
-    return this.#gone.signal
+    this.#clientGoneController ??= new AbortController()
+    if (this.#isGone) this.#clientGoneController.abort()
+    return this.#clientGoneController.signal
   }
 
   get tellsOfEnd(): boolean {
-    return this.#gone !== undefined
+    return this.#clientGoneController !== undefined
   }
 
   // ConnectionEvents, called by the protocol.
 
   clientGone(): void {
     this.#isGone = true
-    this.#gone?.abort()
+    this.#clientGoneController?.abort()
   }
 
   complete(): void {
@@ -332,7 +332,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       this.#onEnd()
       return
     }
-    this.#release()
+    this.#clearTimersAndQueuedWork()
     const outcome = this.#owner.supportsEndReasons ? this.#endStatus : 'done'
     const { loop, sockets } = this.#owner
     loop.dispatch({ type: 'over', connection: this, outcome })
@@ -394,7 +394,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   /** Clears the connection's timers and queued requests. Its socket may still be open. */
-  #release(): void {
+  #clearTimersAndQueuedWork(): void {
     const { world, loop } = this.#owner
     if (this.queued > 0) loop.overload.withdrawAll(this)
     if (loop.overload.isOn) loop.overload.schedule()
@@ -408,7 +408,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
    * Cuts off a connection that has timed out. With `work`, sends the client an error first if that
    * is still possible.
    */
-  #expire(work?: Work): void {
+  #cutOffOnTimeout(work?: Work): void {
     if (!this.isOpen) return
     this.#shortenAppDeadline(stopGraceMs)
     // The client has already disconnected.
@@ -424,7 +424,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     const socket: Socket | undefined = this.served?.socket
     // If the event loop was blocked, bytes may have arrived unread.
     if (socket === undefined || socket.bytesRead > 0 || socket.destroyed) return
-    if (this.fd === undefined || !this.#owner.world.isReadable(this.fd)) this.#expire()
+    if (this.fd === undefined || !this.#owner.world.isReadable(this.fd)) this.#cutOffOnTimeout()
   }
 }
 

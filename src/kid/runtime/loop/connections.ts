@@ -31,20 +31,20 @@ export class Connections implements ConnectionOwner {
   readonly onEmpty: () => void
   /** Set once the handler has loaded. */
   serve: Serve | undefined
-  readonly #parts: HandleParts
-  readonly #detached: DetachedConnections
+  readonly #handleParts: HandleParts
+  readonly #detachedConnections: DetachedConnections
   /** How many connections fit within the descriptor limit. */
   readonly #maxConnections: number
   #pollTimer: object | undefined
 
   constructor(parts: HandleParts, loop: Loop, detached: DetachedConnections, onEmpty: () => void) {
-    this.#parts = parts
+    this.#handleParts = parts
     this.loop = loop
     const { world } = loop
     this.world = world
     this.delays = new QueueDelay(world)
     loop.server = this
-    this.#detached = detached
+    this.#detachedConnections = detached
     this.onEmpty = onEmpty
     const { features, settings, listeners, isUnbounded } = parts.inheritance
     this.settings = settings
@@ -65,7 +65,7 @@ export class Connections implements ConnectionOwner {
   }
 
   get freeDescriptors(): number {
-    return this.#maxConnections - this.sockets.size - this.#detached.count
+    return this.#maxConnections - this.sockets.size - this.#detachedConnections.count
   }
 
   get isOverfull(): boolean {
@@ -101,8 +101,8 @@ export class Connections implements ConnectionOwner {
     // The new connection may leave too few descriptors for the parked ones.
     if (this.loop.scheduler.rules.isUnbounded || this.loop.scheduler.parked > 0)
       this.crowd.checkLimit()
-    this.#pollTimer ??= this.world.setTimeout(this.#poll, pollIntervalMs).unref()
-    connection.start((this.serve as Serve)(fd, new KidHandle(this.#parts, connection)))
+    this.#pollTimer ??= this.world.setTimeout(this.#pollConnections, pollIntervalMs).unref()
+    connection.start((this.serve as Serve)(fd, new KidHandle(this.#handleParts, connection)))
   }
 
   /** Implements `Kid.detach`, including its errors. */
@@ -114,7 +114,7 @@ export class Connections implements ConnectionOwner {
         'detach: this socket does not belong to this kid, is closed, or has lost its slot',
       )
     }
-    const onEnd = this.#detached.add(served, detached)
+    const onEnd = this.#detachedConnections.add(served, detached)
     this.sockets.delete(connection)
     connection.detach(onEnd)
   }
@@ -132,7 +132,7 @@ export class Connections implements ConnectionOwner {
    * sent.
    */
   reportClients(): number {
-    if (!this.#parts.inheritance.features.has('clients')) return 0
+    if (!this.#handleParts.inheritance.features.has('clients')) return 0
     let reported = 0
     for (const { isOpen, served, runningWork, seq } of this.sockets) {
       const text = isOpen && runningWork > 0 ? served?.client : undefined
@@ -152,7 +152,7 @@ export class Connections implements ConnectionOwner {
    * Polls connections that have lasted for a full interval. Parked ones are skipped: they have a
    * reader, so their sockets report a disconnect.
    */
-  readonly #poll = (): void => {
+  readonly #pollConnections = (): void => {
     this.#pollTimer = undefined
     for (const connection of this.sockets) {
       const { isOpen, wasChecked, runningWork, waitingWork } = connection
@@ -162,7 +162,7 @@ export class Connections implements ConnectionOwner {
     }
     // No timer runs without connections, so an idle kid can sleep.
     if (this.sockets.size > 0)
-      this.#pollTimer = this.world.setTimeout(this.#poll, pollIntervalMs).unref()
+      this.#pollTimer = this.world.setTimeout(this.#pollConnections, pollIntervalMs).unref()
   }
 }
 

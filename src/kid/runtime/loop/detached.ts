@@ -15,7 +15,7 @@ import type { World } from './world.js'
  */
 const maxGapMs = 100
 
-interface Entry {
+interface DetachedEntry {
   readonly served: ServedConnection
   readonly detached: Detached
 }
@@ -26,15 +26,15 @@ export class DetachedConnections {
   readonly #onEmpty: () => void
   readonly #onError: (error: unknown, message: string) => void
   readonly #world: World
-  readonly #entries = new Map<number, Entry>()
+  readonly #entries = new Map<number, DetachedEntry>()
   #lastId = 0
   /** Closes one connection; undefined until draining starts. */
-  #end: ((id: number) => void) | undefined
+  #closeConnection: ((id: number) => void) | undefined
   /**
    * The connections that have not been asked to close yet, and the deadline for asking them all.
    */
-  #remaining = new Set<number>()
-  #deadline = 0
+  #idsToClose = new Set<number>()
+  #closeDeadline = 0
   #timer: object | undefined
   #jitterTimer: object | undefined
 
@@ -73,11 +73,11 @@ export class DetachedConnections {
     const id = ++this.#lastId
     this.#entries.set(id, { served, detached })
     // Deferred, because the handler that has just detached the connection may still be using it.
-    const end = this.#end
+    const end = this.#closeConnection
     if (end !== undefined) this.#world.setImmediate(() => end(id))
     return () => {
       this.#entries.delete(id)
-      this.#remaining.delete(id)
+      this.#idsToClose.delete(id)
       this.#sendStatus({ type: 'ended', count: 1 })
       if (this.#entries.size === 0) this.#onEmpty()
     }
@@ -106,16 +106,20 @@ export class DetachedConnections {
    * detached later. Calling it again reschedules those not asked yet.
    */
   terminateAll(reason: string, withinMs: number): void {
-    if (this.#end === undefined) this.#remaining = new Set(this.#entries.keys())
-    this.#deadline = this.#world.now() + withinMs
-    this.#endStaggered(this.#end === this.#drop ? this.#drop : (id) => this.#terminate(id, reason))
+    if (this.#closeConnection === undefined) this.#idsToClose = new Set(this.#entries.keys())
+    this.#closeDeadline = this.#world.now() + withinMs
+    this.#endStaggered(
+      this.#closeConnection === this.#destroyConnection
+        ? this.#destroyConnection
+        : (id) => this.#terminate(id, reason),
+    )
   }
 
   /** Destroys the connections one by one, within the time given to `terminateAll`. */
   dropAll(): void {
-    if (this.#end === this.#drop) return
-    this.#remaining = new Set(this.#entries.keys())
-    this.#endStaggered(this.#drop)
+    if (this.#closeConnection === this.#destroyConnection) return
+    this.#idsToClose = new Set(this.#entries.keys())
+    this.#endStaggered(this.#destroyConnection)
   }
 
   /**
@@ -132,16 +136,16 @@ export class DetachedConnections {
     for (const { served } of this.#entries.values()) served.destroy()
   }
 
-  readonly #drop = (id: number): void => this.#entries.get(id)?.served.destroy()
+  readonly #destroyConnection = (id: number): void => this.#entries.get(id)?.served.destroy()
 
   #gapMs(count: number): number {
-    return Math.min(maxGapMs, Math.max(0, this.#deadline - this.#world.now()) / count)
+    return Math.min(maxGapMs, Math.max(0, this.#closeDeadline - this.#world.now()) / count)
   }
 
   #endStaggered(end: (id: number) => void): void {
-    this.#end = end
+    this.#closeConnection = end
     this.#world.clearTimeout(this.#timer)
-    const remaining = this.#remaining
+    const remaining = this.#idsToClose
     const gapMs = this.#gapMs(remaining.size)
     const startedAt = this.#world.now()
     let ended = 0

@@ -6,11 +6,11 @@ import {
   createOverloadDetector,
   isSaturated,
   isWindowOver,
+  type KidTotals,
   type OverloadDetector,
   recordAccept,
   recordHangUp,
   standingQueueMs,
-  type Totals,
 } from '../scheduler/overload/overload-detector.js'
 import type { World } from './world.js'
 
@@ -24,7 +24,7 @@ const alertForMs = 1_000
 const maxSweep = 256
 
 /** The part of a connection that a sweep needs. */
-export interface Client {
+export interface SweptConnection {
   readonly lastWork: Work | undefined
   readonly hasGivenUp: boolean
 }
@@ -42,7 +42,7 @@ export class HangUps {
   count = 0
   readonly #world: World
   readonly #events: HangUpEvents
-  readonly #detector: OverloadDetector
+  readonly #overloadDetector: OverloadDetector
   #checkedAt = Number.NEGATIVE_INFINITY
   #acceptCheckedAt = Number.NEGATIVE_INFINITY
   #hungUpAt = Number.NEGATIVE_INFINITY
@@ -51,7 +51,7 @@ export class HangUps {
   constructor(world: World, events: HangUpEvents) {
     this.#world = world
     this.#events = events
-    this.#detector = createOverloadDetector(this.#totalsAt(world.now()))
+    this.#overloadDetector = createOverloadDetector(this.#totalsAt(world.now()))
   }
 
   /** Whether to poll the client of a new request for a disconnect. */
@@ -78,7 +78,7 @@ export class HangUps {
    * requests. A saturated event loop may not poll for seconds, and would answer many clients
    * without noticing that they have disconnected.
    */
-  sweep(clients: Iterable<Client>): void {
+  sweep(clients: Iterable<SweptConnection>): void {
     const now = this.#world.now()
     const previous = this.#lastSweep
     if (now - previous.now < standingQueueMs) return
@@ -106,7 +106,8 @@ export class HangUps {
     this.count++
     this.#events.onHangUp()
     const totals = this.#totalsAt(now)
-    if (recordHangUp(this.#detector, totals, this.#events.hasQueue())) this.#events.onOverload()
+    if (recordHangUp(this.#overloadDetector, totals, this.#events.hasQueue()))
+      this.#events.onOverload()
   }
 
   /**
@@ -115,15 +116,15 @@ export class HangUps {
    */
   recordAccepted(hasGivenUp: boolean): void {
     const isDead = hasGivenUp && this.#events.hasQueue()
-    if (recordAccept(this.#detector, this.#world.now(), isDead)) this.#events.onOverload()
+    if (recordAccept(this.#overloadDetector, this.#world.now(), isDead)) this.#events.onOverload()
   }
 
   #moveWindow(now: number): void {
-    if (!isWindowOver(this.#detector, now, this.requests)) return
-    beginWindow(this.#detector, this.#totalsAt(now))
+    if (!isWindowOver(this.#overloadDetector, now, this.requests)) return
+    beginWindow(this.#overloadDetector, this.#totalsAt(now))
   }
 
-  #totalsAt(now: number): Totals {
+  #totalsAt(now: number): KidTotals {
     return { now, requests: this.requests, hangUps: this.count, idleMs: this.#world.idleTime() }
   }
 }

@@ -26,37 +26,37 @@ export interface HandleParts {
 }
 
 export class KidHandle implements Kid {
-  readonly #parts: HandleParts
+  readonly #handleParts: HandleParts
   readonly #connection: Connection | undefined
 
   constructor(parts: HandleParts, connection?: Connection) {
-    this.#parts = parts
+    this.#handleParts = parts
     this.#connection = connection
   }
 
   get number(): number {
-    return this.#parts.inheritance.number
+    return this.#handleParts.inheritance.number
   }
 
   get index(): number {
-    return this.#parts.inheritance.index
+    return this.#handleParts.inheritance.index
   }
 
   get generation(): number {
-    return this.#parts.inheritance.generation
+    return this.#handleParts.inheritance.generation
   }
 
   get log(): Logger {
-    return openLog(this.#parts.inheritance.settings.logLevel)
+    return openLog(this.#handleParts.inheritance.settings.logLevel)
   }
 
   get listener(): KidListener {
-    const listener = this.#connection?.listener ?? this.#parts.inheritance.listeners[0]
+    const listener = this.#connection?.listener ?? this.#handleParts.inheritance.listeners[0]
     return listener as KidListener
   }
 
   get signal(): AbortSignal {
-    return this.#parts.signal
+    return this.#handleParts.signal
   }
 
   get gone(): AbortSignal {
@@ -76,7 +76,7 @@ export class KidHandle implements Kid {
 
   /** For this package's features. See handler/exit-hooks.ts. */
   get [exitHooksOfKid](): ExitHooks {
-    return this.#parts.exitHooks
+    return this.#handleParts.exitHooks
   }
 
   label(text: string): void {
@@ -85,27 +85,27 @@ export class KidHandle implements Kid {
   }
 
   shutdown({ now = false } = {}): void {
-    this.#parts.shutdown(!now)
+    this.#handleParts.shutdown(!now)
   }
 
   recycle(): void {
-    this.#parts.recycle()
+    this.#handleParts.recycle()
   }
 
   waiting(): boolean {
-    return this.#parts.waiting()
+    return this.#handleParts.waiting()
   }
 
   onPressure(listener: () => void): () => void {
     // Wrap the listener, so that adding the same function twice makes two independent
     // subscriptions.
     const wrapper = () => listener()
-    this.#parts.pressureListeners.add(wrapper)
-    return () => void this.#parts.pressureListeners.delete(wrapper)
+    this.#handleParts.pressureListeners.add(wrapper)
+    return () => void this.#handleParts.pressureListeners.delete(wrapper)
   }
 
   detach(socket: Socket, detached: Detached): void {
-    this.#parts.detach(socket, detached)
+    this.#handleParts.detach(socket, detached)
   }
 
   /**
@@ -113,6 +113,6 @@ export class KidHandle implements Kid {
    * other processes.
    */
   refuseIfWarmed(action: string): void {
-    this.#parts.refuseIfWarmed?.(action)
+    this.#handleParts.refuseIfWarmed?.(action)
   }
 }

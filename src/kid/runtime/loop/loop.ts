@@ -82,15 +82,15 @@ export class Loop {
    */
   readonly #skipsGone: boolean
   readonly #halfCloseIsGone: boolean
-  readonly #lines: LineSplitter
+  readonly #lineSplitter: LineSplitter
   readonly #buffer = Buffer.allocUnsafe(4096)
   /** Work that has a slot but has not started yet. */
   readonly #readyWork: { connection: Connection; work: Work }[] = []
   #isStartingWork = false
   /** Undefined until the first order of a kid whose accepts are paced. */
-  #pace: AcceptPace | undefined
+  #acceptPace: AcceptPace | undefined
   /** An order that pacing has postponed. */
-  #postponed: { readonly order: OrderCommand; readonly timer: object } | undefined
+  #postponedOrder: { readonly order: OrderCommand; readonly timer: object } | undefined
   #wakeTimer: object | undefined
   /** Set while a title update is pending. */
   #titleTimer: object | undefined
@@ -114,7 +114,7 @@ export class Loop {
     this.#halfCloseIsGone = serves.kind === 'handler' && serves.protocol !== 'tcp'
     // The parent never sends an overlong line. If one arrives, the sender is not our parent, so
     // drain.
-    this.#lines = new LineSplitter(this.#handleCommand, handlers.leave)
+    this.#lineSplitter = new LineSplitter(this.#handleCommand, handlers.leave)
     this.commands = world.watch(commandFd, this.#readCommands)
     this.reports = new StatusWriter(world, statusFd, this)
     this.overload = new Overload(this, inheritance)
@@ -237,7 +237,7 @@ export class Loop {
   readonly #readCommands = (): void => {
     const bytes = this.world.read(this.#inheritance.commandFd, this.#buffer)
     if (bytes > 0) {
-      this.#lines.feed(this.#buffer, bytes)
+      this.#lineSplitter.feed(this.#buffer, bytes)
       if (this.scheduler.rules.isSequential) this.#serveNextOrders()
       return
     }
@@ -270,7 +270,7 @@ export class Loop {
         bytes = world.read(commandFd, this.#buffer)
       }
       if (bytes <= 0) break
-      this.#lines.feed(this.#buffer, bytes)
+      this.#lineSplitter.feed(this.#buffer, bytes)
     }
     // A standing order may have arrived just before the deadline, and nothing else would trigger
     // it.
@@ -316,18 +316,18 @@ export class Loop {
     const { world } = this
     const { requests } = this.overload.hangUps
     const sample = { now: world.now(), idleMs: world.idleTime(), requests }
-    this.#pace ??= createAcceptPace(sample)
-    const allowed = takeBudget(this.#pace, sample, count)
+    this.#acceptPace ??= createAcceptPace(sample)
+    const allowed = takeBudget(this.#acceptPace, sample, count)
     if (allowed > 0) {
       this.#accept(order, allowed)
       return
     }
     const retry = () => {
-      this.#postponed = undefined
+      this.#postponedOrder = undefined
       this.#acceptAtPace(order, count)
     }
-    const timer = world.setTimeout(retry, Math.ceil(this.#pace.until - sample.now))
-    this.#postponed = { order, timer }
+    const timer = world.setTimeout(retry, Math.ceil(this.#acceptPace.until - sample.now))
+    this.#postponedOrder = { order, timer }
   }
 
   /**
@@ -343,9 +343,9 @@ export class Loop {
   }
 
   #declinePostponed(): void {
-    const postponed = this.#postponed
+    const postponed = this.#postponedOrder
     if (postponed === undefined) return
-    this.#postponed = undefined
+    this.#postponedOrder = undefined
     this.world.clearTimeout(postponed.timer)
     this.#accept(postponed.order, 0)
   }
@@ -378,7 +378,8 @@ export class Loop {
       if (error !== 'EAGAIN') code = error
       break
     }
-    if (this.#pace !== undefined && !isForQueue) this.#pace.budget += maxCount - accepted.length
+    if (this.#acceptPace !== undefined && !isForQueue)
+      this.#acceptPace.budget += maxCount - accepted.length
     if (isForQueue && accepted.length > 0) this.overload.expect(accepted.length)
     this.dispatch({ type: 'accepted', order, tried: maxCount, count: accepted.length, code })
     for (const fd of accepted) {

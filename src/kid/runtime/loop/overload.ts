@@ -93,19 +93,19 @@ export class Overload {
 
   /** When a standing queue was last seen. */
   #standingQueueAt = Number.NEGATIVE_INFINITY
-  #cpu = { at: 0, waitedMs: 0, hasRoom: false }
+  #cpuWaitSample = { at: 0, waitedMs: 0, hasRoom: false }
 
   readonly #queue = createRequestQueue<QueuedRequest>()
-  readonly #queued = new Map<Work, QueuedRequest>()
+  readonly #queuedRequestsByWork = new Map<Work, QueuedRequest>()
   /**
    * How many connections were accepted for the queue, and how many of their requests have been
    * read.
    */
-  #expected = 0
-  #arrived = 0
+  #expectedRequestCount = 0
+  #arrivedRequestCount = 0
   /** The requests that count against the concurrency limit, oldest first. */
-  #running: { readonly request: QueuedRequest; readonly since: number }[] = []
-  #limit = initialLimit
+  #runningRequests: { readonly request: QueuedRequest; readonly since: number }[] = []
+  #concurrencyLimit = initialLimit
   #lastSample = { at: 0, idleMs: 0 }
   #isBacklogsTurn = false
   #timer: object | undefined
@@ -138,7 +138,7 @@ export class Overload {
   }
 
   get hasQueue(): boolean {
-    return this.#queued.size > 0
+    return this.#queuedRequestsByWork.size > 0
   }
 
   /**
@@ -167,7 +167,7 @@ export class Overload {
     // Sent again on each `lifo`, because a program may have opened another port.
     this.#listeners.forEach((listener) => {
       if (this.httpKindAt(listener) !== undefined) {
-        this.#send({ type: 'queues', listener: listener.number })
+        this.#sendStatus({ type: 'queues', listener: listener.number })
       }
     })
     // While the queue keeps all slots taken, a standing order would stay open and block other
@@ -187,9 +187,9 @@ export class Overload {
     if (this.isOn) return
     const [loop, world] = [this.#loop, this.#world]
     this.isOn = true
-    this.#limit = initialLimit
+    this.#concurrencyLimit = initialLimit
     this.#lastSample = { at: world.now(), idleMs: world.idleTime() }
-    this.#cpu = { at: world.now(), waitedMs: world.cpuWaitMs(), hasRoom: false }
+    this.#cpuWaitSample = { at: world.now(), waitedMs: world.cpuWaitMs(), hasRoom: false }
     this.#scheduleSample()
     for (const connection of [...loop.scheduler.queue] as Connection[]) {
       for (const work of connection.waitingWork.filter(isHttpRequest)) {
@@ -203,7 +203,7 @@ export class Overload {
   #turnOff(): void {
     this.isOn = false
     this.#world.clearTimeout(this.#timer)
-    this.#running = []
+    this.#runningRequests = []
     for (const request of [...this.#queue.waiting, ...this.#queue.deferred]) {
       if (this.withdraw(request.work)) this.#loop.requestSlot(request.connection, request.work)
     }
@@ -217,13 +217,13 @@ export class Overload {
    */
   expect(count: number): void {
     const world = this.#world
-    this.#expected += count
-    const expected = this.#expected
+    this.#expectedRequestCount += count
+    const expected = this.#expectedRequestCount
     this.#reportLength()
     world.setImmediate(() =>
       world.setImmediate(() => {
         // The rest have sent nothing yet, or are in a TLS handshake.
-        this.#arrived = Math.max(this.#arrived, expected)
+        this.#arrivedRequestCount = Math.max(this.#arrivedRequestCount, expected)
         this.schedule()
       }),
     )
@@ -232,24 +232,25 @@ export class Overload {
   add(connection: Connection, work: Work): void {
     const request = { connection, work, since: this.#world.now(), isDeferred: false }
     this.#queue.waiting.push(request)
-    this.#queued.set(work, request)
+    this.#queuedRequestsByWork.set(work, request)
     connection.queued++
-    if (connection.lastWork === undefined && this.#arrived < this.#expected) this.#arrived++
+    if (connection.lastWork === undefined && this.#arrivedRequestCount < this.#expectedRequestCount)
+      this.#arrivedRequestCount++
     this.schedule()
   }
 
   /** Removes a request from the queue. Returns false if it was not queued. */
   withdraw(work: Work): boolean {
-    const request = this.#queued.get(work)
+    const request = this.#queuedRequestsByWork.get(work)
     if (request === undefined) return false
     removeRequest(this.#queue, request)
-    this.#forget(request)
+    this.#forgetRequest(request)
     return true
   }
 
   /** Removes all requests of a connection that has ended. */
   withdrawAll(connection: Connection): void {
-    for (const { connection: owner, work } of this.#queued.values()) {
+    for (const { connection: owner, work } of this.#queuedRequestsByWork.values()) {
       if (connection.queued === 0) break
       if (owner === connection) this.withdraw(work)
     }
@@ -260,7 +261,7 @@ export class Overload {
    * still run.
    */
   clientClosed(work: Work): boolean {
-    const request = this.#queued.get(work)
+    const request = this.#queuedRequestsByWork.get(work)
     if (request === undefined) return false
     if (request.isDeferred) return true
     const { connection } = request
@@ -270,13 +271,13 @@ export class Overload {
     markHungUp(this.#queue, request, action, this.#world.now())
     request.isDeferred = action === 'defer'
     if (request.isDeferred) return true
-    this.#forget(request)
+    this.#forgetRequest(request)
     connection.skip()
     return false
   }
 
-  #forget({ connection, work }: QueuedRequest): void {
-    this.#queued.delete(work)
+  #forgetRequest({ connection, work }: QueuedRequest): void {
+    this.#queuedRequestsByWork.delete(work)
     connection.queued--
     this.schedule()
   }
@@ -296,7 +297,7 @@ export class Overload {
     this.#reportLength()
     const count = Math.min(MAX_COUNT, this.hangUps.count - this.#reportedHangUps)
     this.#reportedHangUps += count
-    if (count > 0 && this.#parentUnderstands) this.#send({ type: 'abandoned', count })
+    if (count > 0 && this.#parentUnderstands) this.#sendStatus({ type: 'abandoned', count })
   }
 
   #startRequests(): void {
@@ -304,7 +305,7 @@ export class Overload {
     this.#pruneRunning()
     // A request that is answered synchronously still counts for this turn, so the loop polls for
     // newer requests before it starts older ones.
-    while (this.#running.length < maxRunning(this.#limit)) {
+    while (this.#runningRequests.length < maxRunning(this.#concurrencyLimit)) {
       const now = world.now()
       const request = peekNext(this.#queue, now)
       if (request === undefined || !this.#mayTakeSlot(now)) return
@@ -315,8 +316,8 @@ export class Overload {
         continue
       }
       markStarted(this.#queue, request)
-      this.#forget(request)
-      this.#running.push({ request, since: now })
+      this.#forgetRequest(request)
+      this.#runningRequests.push({ request, since: now })
       this.#isBacklogsTurn = true
       this.#loop.requestSlot(connection, work)
     }
@@ -324,7 +325,7 @@ export class Overload {
 
   #pruneRunning(): void {
     const cutoff = this.#world.now() - maxCountedMs
-    this.#running = this.#running.filter(
+    this.#runningRequests = this.#runningRequests.filter(
       ({ request: { connection, work }, since }) =>
         work.state === 'runs' && connection.isOpen && since > cutoff,
     )
@@ -353,29 +354,30 @@ export class Overload {
   // Sampling and reporting. No timer runs outside an overload, so an idle kid stays idle.
 
   #scheduleSample(): void {
-    const timer = this.#world.setTimeout(this.#sample, sampleIntervalMs)
+    const timer = this.#world.setTimeout(this.#takeSample, sampleIntervalMs)
     // A deferred request has no socket that would keep the process alive.
     this.#timer = this.hasQueue ? timer : timer.unref()
   }
 
-  readonly #sample = (): void => {
+  readonly #takeSample = (): void => {
     const world = this.#world
     const [now, idleMs] = [world.now(), world.idleTime()]
     const elapsedMs = now - this.#lastSample.at
     this.#pruneRunning()
-    const isFull = this.#running.length >= maxRunning(this.#limit)
-    this.#limit = nextLimit(this.#limit, {
+    const isFull = this.#runningRequests.length >= maxRunning(this.#concurrencyLimit)
+    this.#concurrencyLimit = nextLimit(this.#concurrencyLimit, {
       elapsedMs,
       idleMs: idleMs - this.#lastSample.idleMs,
       delayMs: elapsedMs - sampleIntervalMs,
       isBinding: isFull && this.hasQueue && hasFreeSlot(this.#loop.scheduler),
-      oldestMs: now - (this.#running[0]?.since ?? now),
+      oldestMs: now - (this.#runningRequests[0]?.since ?? now),
     })
     this.#lastSample = { at: now, idleMs }
-    if (now - this.#cpu.at >= cpuWindowMs) {
+    if (now - this.#cpuWaitSample.at >= cpuWindowMs) {
       const waitedMs = world.cpuWaitMs()
-      const hasRoom = waitedMs - this.#cpu.waitedMs < (now - this.#cpu.at) * maxCpuWaitShare
-      this.#cpu = { at: now, waitedMs, hasRoom }
+      const hasRoom =
+        waitedMs - this.#cpuWaitSample.waitedMs < (now - this.#cpuWaitSample.at) * maxCpuWaitShare
+      this.#cpuWaitSample = { at: now, waitedMs, hasRoom }
     }
     this.schedule()
     this.#scheduleSample()
@@ -386,20 +388,23 @@ export class Overload {
     if (now - oldestSince(this.#queue) >= standingQueueMs) this.#standingQueueAt = now
     const isOverloaded = now - this.#standingQueueAt < drainedAfterMs
     if (isOverloaded) this.#turnOn()
-    const level = !isOverloaded ? 'off' : this.#cpu.hasRoom ? 'grow' : 'on'
+    const level = !isOverloaded ? 'off' : this.#cpuWaitSample.hasRoom ? 'grow' : 'on'
     if (level === this.#reportedLevel) return
     this.#reportedLevel = level
-    this.#send({ type: 'overload', level })
+    this.#sendStatus({ type: 'overload', level })
   }
 
   #reportLength(): void {
-    const count = Math.min(MAX_COUNT, queueLength(this.#queue) + this.#expected - this.#arrived)
+    const count = Math.min(
+      MAX_COUNT,
+      queueLength(this.#queue) + this.#expectedRequestCount - this.#arrivedRequestCount,
+    )
     if (count === this.#reportedLength) return
     this.#reportedLength = count
-    this.#send({ type: 'queued', count })
+    this.#sendStatus({ type: 'queued', count })
   }
 
-  #send(status: Status): void {
+  #sendStatus(status: Status): void {
     this.#loop.dispatch({ type: 'tell', status })
   }
 }

@@ -65,11 +65,11 @@ export class ParkedLimit {
     const limit = this.#getLimit()
     if (!this.#isClosing) this.softLimit = limit * softLimitShare
     if (this.#scheduler.parked > limit) {
-      this.#timer ??= this.#world.setTimeout(this.#trim, trimDelayMs)
+      this.#timer ??= this.#world.setTimeout(this.#notifyOfExcess, trimDelayMs)
     }
   }
 
-  readonly #trim = (): void => {
+  readonly #notifyOfExcess = (): void => {
     this.#timer = undefined
     const excess = this.#scheduler.parked - this.#scheduler.waiting - this.#getLimit()
     if (excess > 0) for (const listener of this.excessListeners) listener(excess)

@@ -29,13 +29,13 @@ export class QueueDelay {
   #askedAt = Number.NEGATIVE_INFINITY
   #measuredAt = Number.NEGATIVE_INFINITY
   /** The last two samples of the kid's total CPU wait time. */
-  #latest: CpuWaitSample
-  #previous: CpuWaitSample
+  #latestSample: CpuWaitSample
+  #previousSample: CpuWaitSample
 
   constructor(world: World) {
     this.#world = world
-    this.#latest = { at: world.now(), cpuWaitMs: world.cpuWaitMs() }
-    this.#previous = this.#latest
+    this.#latestSample = { at: world.now(), cpuWaitMs: world.cpuWaitMs() }
+    this.#previousSample = this.#latestSample
   }
 
   /** Handles the parent's `room` command: other kids have had free slots for a while. */
@@ -63,15 +63,16 @@ export class QueueDelay {
     if (now - this.#measuredAt < measureIntervalMs) return 0
     this.#measuredAt = now
     const ageMs = this.#world.tcpAgesOf(fd).received
-    const isDue = now - this.#latest.at >= sampleIntervalMs
+    const isDue = now - this.#latestSample.at >= sampleIntervalMs
     if (ageMs < minWaitMs && !isDue) return 0
     const cpuWaitMs = this.#world.cpuWaitMs()
     // Subtract the time spent waiting for a CPU, which any other kid would have lost too.
-    const baseline = this.#latest.at <= now - ageMs ? this.#latest : this.#previous
+    const baseline =
+      this.#latestSample.at <= now - ageMs ? this.#latestSample : this.#previousSample
     const waitedMs = ageMs - (cpuWaitMs - baseline.cpuWaitMs)
     if (isDue) {
-      this.#previous = this.#latest
-      this.#latest = { at: now, cpuWaitMs }
+      this.#previousSample = this.#latestSample
+      this.#latestSample = { at: now, cpuWaitMs }
     }
     return waitedMs >= minWaitMs ? waitedMs : 0
   }

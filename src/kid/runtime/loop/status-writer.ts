@@ -17,7 +17,7 @@ const maxWriteBytes = 448
 const batchDelayMs = 2
 
 /** The part of the kid's loop that the writer uses. */
-export interface Reporter {
+export interface StatusSource {
   readonly scheduler: Scheduler
   /** Whether any listener has connections in its backlog. */
   isBacklogReadableCached(): boolean
@@ -33,12 +33,12 @@ export class StatusWriter {
   isUrgent = false
   readonly #world: World
   readonly #fd: number
-  readonly #loop: Reporter
+  readonly #loop: StatusSource
   /** Whether `#onTurnEnd` is scheduled. */
   #isScheduled = false
   #batchTimer: object | undefined
 
-  constructor(world: World, fd: number, loop: Reporter) {
+  constructor(world: World, fd: number, loop: StatusSource) {
     this.#world = world
     this.#fd = fd
     this.#loop = loop

@@ -21,7 +21,7 @@ import { type OnReadable, Watch } from '../../../system/watch.js'
 /** The methods of `Watch` that the runtime uses. */
 export type WatchControl = Record<'start' | 'stop' | 'ref' | 'unref', () => void>
 
-const system = {
+const systemFunctions = {
   accept,
   writeText,
   close,
@@ -36,7 +36,7 @@ const system = {
 }
 
 /** Members behave like the functions of the same name in Node.js and src/system. */
-export type World = typeof system & {
+export type World = typeof systemFunctions & {
   /** A monotonic clock, in milliseconds. */
   now(): number
   /**
@@ -63,7 +63,7 @@ const oneByte = new Uint8Array(1)
 
 /** The implementation for real kids. */
 export const realWorld: World = {
-  ...system,
+  ...systemFunctions,
   now: () => performance.now(),
   setTimeout,
   clearTimeout: clearTimeout as World['clearTimeout'],

@@ -7,7 +7,7 @@ import { PARKED_SEQ } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
 import type { ConnectionRecord, Scheduler } from './types.js'
 
-type Line = Extract<Status, { type: 'done' | 'cut' | 'skip' | 'park' | 'resume' }>
+type ConnectionCountStatus = Extract<Status, { type: 'done' | 'cut' | 'skip' | 'park' | 'resume' }>
 
 /** Lines that free slots are sent before those that take them. */
 const lineOrder = ['done', 'cut', 'skip', 'park', 'resume'] as const
@@ -34,7 +34,7 @@ export function hasUnreportedChanges(scheduler: Scheduler): boolean {
 
 /** Returns all unreported changes, and marks them as reported. */
 export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
-  const lines: Line[] = scheduler.ended
+  const lines: ConnectionCountStatus[] = scheduler.ended
   scheduler.ended = []
   for (const connection of scheduler.changed) {
     connection.isChanged = false
@@ -59,8 +59,8 @@ export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
 }
 
 /** Merges lines with the same type and order number into one. */
-function mergeLines(lines: readonly Line[]): Line[] {
-  const all: Line[] = []
+function mergeLines(lines: readonly ConnectionCountStatus[]): ConnectionCountStatus[] {
+  const all: ConnectionCountStatus[] = []
   for (const type of lineOrder) {
     const counts = new Map<number, number>()
     for (const line of lines) {

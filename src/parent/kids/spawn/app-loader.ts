@@ -17,7 +17,7 @@ import {
  * (ts-node, Babel) and leaves `module.parent` undefined. So `loadCommonJsEntry` undoes that.
  */
 
-const imports = `
+const loaderImportsSource = `
   import { existsSync, readFileSync } from 'node:fs'
   import Module from 'node:module'
   import { basename, dirname, isAbsolute, join } from 'node:path'
@@ -108,7 +108,13 @@ export function fileLoaderUrl(url: string): string {
  * Processes that a worker thread spawns inherit the flag, but are not kids: `isKid` checks the pid.
  */
 function buildLoaderUrl(startKid: string): string {
-  const parts = [imports, usesEsmLoader, loadCommonJsEntry, `if (isKid) {${startKid}}`, loadEntry]
+  const parts = [
+    loaderImportsSource,
+    usesEsmLoader,
+    loadCommonJsEntry,
+    `if (isKid) {${startKid}}`,
+    loadEntry,
+  ]
   // Otherwise the whole URL would be a line of the app's stack traces.
   const name = '//# sourceURL=preforkd/dist/app-loader'
   const text = [...parts, name].join('\n').replace(/\n\s*/g, '\n')

@@ -15,7 +15,7 @@ import {
 } from '../../../options/node-flags.js'
 import type { Options } from '../../../options/registry.js'
 import { nodeExecutable } from '../../../system/processes/start-process.js'
-import type { Pin } from './pinned-paths.js'
+import type { PinnedPathResolver } from './pinned-paths.js'
 
 /**
  * The directory against which this process's flags were resolved. If it was deleted, any other will
@@ -59,7 +59,11 @@ export function nodeFlags({ nodeArgs }: Options): NodeFlag[] {
 }
 
 /** The flags for kids that start in `cwd`, with their paths resolved. */
-export function nodeArguments({ nodeArgs }: Options, cwd: string, pin: Pin): NodeArguments {
+export function nodeArguments(
+  { nodeArgs }: Options,
+  cwd: string,
+  pin: PinnedPathResolver,
+): NodeArguments {
   return resolveNodeArguments(
     process.execArgv,
     nodeArgs,
@@ -85,7 +89,7 @@ export function resolveNodeArguments(
   explicit: readonly string[],
   from: string,
   to: string,
-  pin: Pin = (path) => path,
+  pin: PinnedPathResolver = (path) => path,
 ): NodeArguments {
   const flags = mergeFlags(inherited, explicit)
   const conditions = flags.filter(({ name }) => name === '-C' || name === '--conditions')
@@ -108,7 +112,7 @@ export function resolveNodeArguments(
 }
 
 /** Pins the paths of the preloads in NODE_OPTIONS, for kids that start in `cwd`. */
-export function pinNodeOptions(nodeOptions: string, cwd: string, pin: Pin): string {
+export function pinNodeOptions(nodeOptions: string, cwd: string, pin: PinnedPathResolver): string {
   let hasChanged = false
   const texts = parseNodeOptions(nodeOptions).map((flag) => {
     const value = pinValue(flag, cwd, pin)
@@ -120,7 +124,11 @@ export function pinNodeOptions(nodeOptions: string, cwd: string, pin: Pin): stri
 }
 
 /** A flag's value, with the path of a preload or an env file pinned. */
-function pinValue({ name, value }: NodeFlag, cwd: string, pin: Pin): string | undefined {
+function pinValue(
+  { name, value }: NodeFlag,
+  cwd: string,
+  pin: PinnedPathResolver,
+): string | undefined {
   if (value === undefined) return undefined
   if (envFileFlags.has(name) || (requireFlags.has(name) && /^\.{0,2}\//.test(value))) {
     const path = resolve(cwd, value)

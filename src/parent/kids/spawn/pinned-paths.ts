@@ -5,35 +5,38 @@ import { dirname } from 'node:path'
 import { resolveDirectories } from '../../../common/directory.js'
 
 /** Maps an absolute path to the resolved path that kids use. */
-export type Pin = (path: string) => string
+export type PinnedPathResolver = (path: string) => string
 
 export class PinnedPaths {
-  readonly #resolved = new Map<string, string>()
+  readonly #resolvedPaths = new Map<string, string>()
   /** The files and directories that were reached through a symlink. */
-  readonly #targets: string[] = []
+  readonly #symlinkTargets: string[] = []
 
-  readonly pin: Pin = (path) => {
-    const known = this.#resolved.get(path)
+  readonly pin: PinnedPathResolver = (path) => {
+    const known = this.#resolvedPaths.get(path)
     if (known !== undefined) return known
     const resolved = resolveDirectories(path)
-    this.#resolved.set(path, resolved)
+    this.#resolvedPaths.set(path, resolved)
     // An entry file may be given without its extension.
-    if (resolved !== path) this.#targets.push(existsSync(resolved) ? resolved : dirname(resolved))
+    if (resolved !== path)
+      this.#symlinkTargets.push(existsSync(resolved) ? resolved : dirname(resolved))
     return resolved
   }
 
   /** Whether any path went through a symlink. */
   get hasLinks(): boolean {
-    return this.#targets.length > 0
+    return this.#symlinkTargets.length > 0
   }
 
   /** Whether any symlink now points somewhere else. */
   hasMovedLink(): boolean {
-    return [...this.#resolved].some(([path, resolved]) => resolveDirectories(path) !== resolved)
+    return [...this.#resolvedPaths].some(
+      ([path, resolved]) => resolveDirectories(path) !== resolved,
+    )
   }
 
   /** Whether any symlink target has been deleted. */
   hasDeletedTarget(): boolean {
-    return !this.#targets.every((target) => existsSync(target))
+    return !this.#symlinkTargets.every((target) => existsSync(target))
   }
 }

@@ -10,7 +10,7 @@ import {
 import type { Options } from '../../../options/registry.js'
 import type { Command, Serves } from '../../../options/serves.js'
 import { type NodeArguments, nodeArguments, nodeFlags, pinNodeOptions } from './node-arguments.js'
-import { type Pin, PinnedPaths } from './pinned-paths.js'
+import { type PinnedPathResolver, PinnedPaths } from './pinned-paths.js'
 
 export interface Release {
   /** The original options, whose paths still go through the symlinks. */
@@ -46,7 +46,7 @@ export function pinRelease(options: Options, env: NodeJS.ProcessEnv = { ...proce
   const preservesLinks = [nodeOptions, ...nodeFlags(options).map(({ name }) => name)].some((text) =>
     text.includes('--preserve-symlinks'),
   )
-  const pinEntry: Pin = preservesLinks ? (path) => path : pin
+  const pinEntry: PinnedPathResolver = preservesLinks ? (path) => path : pin
   const entries: string[] = []
   const serves = pinServes(options.serves, kidsCwd, (path) => {
     entries.push(path)
@@ -79,7 +79,7 @@ export function kidsDirectory({ cwd, chdir }: Pick<Release, 'cwd' | 'chdir'>): s
 }
 
 /** Returns a copy of `serves` with each entry file mapped through `pin`. */
-function pinServes(serves: Serves, cwd: string, pin: Pin): Serves {
+function pinServes(serves: Serves, cwd: string, pin: PinnedPathResolver): Serves {
   if ('path' in serves) return { ...serves, path: pin(serves.path) }
   return { ...serves, command: pinCommand(serves.command, cwd, pin) }
 }
@@ -107,7 +107,7 @@ const scriptName = /\.([cm]?[jt]s|py|rb|pl|php|lua|sh|jar)$/
 /**
  * Pins the words that name an executable or a script. Other paths may be data, and are left alone.
  */
-export function pinCommand(command: Command, cwd: string, pin: Pin): Command {
+export function pinCommand(command: Command, cwd: string, pin: PinnedPathResolver): Command {
   const changesDirectory = typeof command === 'string' && /\bcd\s/.test(command)
   const pinWord = (word: string): string => {
     if (!(changesDirectory ? word.startsWith('/') : word.includes('/'))) return word

@@ -59,7 +59,7 @@ const killTimeoutMs = 5_000
  */
 export class SpawnedProcess {
   readonly #child: ChildProcess
-  readonly #on: ProcessEvents
+  readonly #callbacks: ProcessEvents
   readonly #handle: ProcessHandle | undefined
   /**
    * Node.js no longer waits for this process although it was not reaped, so this class must reap
@@ -71,8 +71,8 @@ export class SpawnedProcess {
 
   constructor(child: ChildProcess, on: ProcessEvents) {
     this.#child = child
-    this.#on = on
-    onSpawnError(child, (spawnError) => this.#end({ code: null, signal: null, spawnError }))
+    this.#callbacks = on
+    onSpawnError(child, (spawnError) => this.#reportExit({ code: null, signal: null, spawnError }))
     child.once('exit', (code, signal) => this.#onExit({ code, signal }))
     if (child.pid === undefined) return
     this.#handle = ProcessHandle.open(child.pid, () => this.#onDeath())
@@ -113,28 +113,32 @@ export class SpawnedProcess {
     if (this.#hasEnded) return
     const condition = this.#handle?.condition ?? 'reaped'
     if (condition === 'reaped') {
-      this.#end(end)
+      this.#reportExit(end)
       return
     }
     this.#mustReap = true
     if (condition === 'dead') this.#onDeath()
-    else this.#on.broke('stopped after making the parent its tracer (ptrace)')
+    else this.#callbacks.broke('stopped after making the parent its tracer (ptrace)')
   }
 
   /** The process is dead. If Node.js is still waiting for it, the `exit` event follows shortly. */
   #onDeath(): void {
     if (this.#hasEnded) return
     if (this.#mustReap) {
-      this.#end(this.#handle?.reap() ?? { code: null, signal: null })
+      this.#reportExit(this.#handle?.reap() ?? { code: null, signal: null })
     } else if (this.#handle?.condition === 'alive') {
       const tracer = tracerOf(this.#child.pid as number)
-      this.#end({ code: null, signal: null, unreaped: { tracer } })
+      this.#reportExit({ code: null, signal: null, unreaped: { tracer } })
     }
   }
 
   #giveUp(): void {
     const tracer = tracerOf(this.#child.pid as number)
-    this.#end({ code: null, signal: null, unreaped: { tracer, isAlive: () => this.#isAlive } })
+    this.#reportExit({
+      code: null,
+      signal: null,
+      unreaped: { tracer, isAlive: () => this.#isAlive },
+    })
   }
 
   /** Whether the process is still running after the parent has given up on it. */
@@ -142,13 +146,13 @@ export class SpawnedProcess {
     return this.#mustReap || (this.#child.exitCode === null && this.#child.signalCode === null)
   }
 
-  #end(end: ProcessExit): void {
+  #reportExit(end: ProcessExit): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
     clearTimeout(this.#killTimer)
     this.#handle?.close()
     // An unreaped kid must not keep the parent from exiting.
     if (end.unreaped !== undefined) this.#child.unref()
-    this.#on.ended(end)
+    this.#callbacks.ended(end)
   }
 }

@@ -7,17 +7,18 @@ import type { Socket } from 'node:net'
 import { counterOffsets, openCounters } from './shared-counters.js'
 import { sleep } from './syscalls.js'
 
-const counts = openCounters(process.env.HERD_MEMORY ?? '')
-const kid = counts.claim()
-const slotOffset = counts.slotOffset(kid)
+const sharedCounters = openCounters(process.env.HERD_MEMORY ?? '')
+const kidNumber = sharedCounters.claim()
+const slotOffset = sharedCounters.slotOffset(kidNumber)
 
 /** Marks this kid as ready in shared memory. */
 export function setup(): void {
-  counts.markReady(kid)
+  sharedCounters.markReady(kidNumber)
 }
 
 export default function handle(socket: Socket): void {
-  counts.cells[slotOffset + counterOffsets.accepted] = counts.get(kid, 'accepted') + 1
+  sharedCounters.cells[slotOffset + counterOffsets.accepted] =
+    sharedCounters.get(kidNumber, 'accepted') + 1
   // Ignore ECONNRESET: the load client closes with an RST.
   socket.on('error', () => {})
   socket.once('data', (data) => {

@@ -19,11 +19,11 @@ import {
 } from './syscalls.js'
 
 const [strategy = '', memoryPath = '', number = ''] = process.argv.slice(2)
-const kid = Number(number)
+const kidNumber = Number(number)
 const { listener, commands, statuses } = kidFds
-const counts = openCounters(memoryPath)
-const { cells } = counts
-const slotOffset = counts.slotOffset(kid)
+const sharedCounters = openCounters(memoryPath)
+const { cells } = sharedCounters
+const slotOffset = sharedCounters.slotOffset(kidNumber)
 const buffer = Buffer.alloc(1)
 const reply = Buffer.from('x')
 
@@ -108,7 +108,7 @@ function checkResult(result: number, call: string): number {
 }
 
 function sendStatus(status: number): void {
-  buffer[0] = kid | status
+  buffer[0] = kidNumber | status
   checkResult(write(statuses, buffer), 'writing a status')
 }
 
@@ -126,7 +126,7 @@ function serve(fd: number): void {
 const acceptOne = createAcceptor(strategy)
 const hasParent = strategy === 'command' || strategy === 'queue'
 if (hasParent) sendStatus(statusCodes.idle)
-counts.markReady(kid)
+sharedCounters.markReady(kidNumber)
 for (;;) {
   const fd = acceptOne()
   if (fd >= 0) {

@@ -2,7 +2,7 @@
  * Describes a load for the load client and its result, and defines the load of each shape. Pure.
  */
 
-import type { Drain, Percentiles } from '../results.js'
+import type { BurstDrainStats, Percentiles } from '../results.js'
 import type { ShapeName } from '../shapes.js'
 import type { Histogram } from '../statistics/histogram.js'
 
@@ -21,7 +21,7 @@ export type ArrivalPlan =
  * The ASCII payloads of a light request and of a request that makes the kid work. The server closes
  * the connection.
  */
-export interface Requests {
+export interface RequestPayloads {
   readonly light: string
   readonly heavy: string
 }
@@ -30,7 +30,7 @@ export interface Requests {
 export interface LabLoad {
   readonly port: number
   readonly arrivals: ArrivalPlan
-  readonly requests: Requests
+  readonly requests: RequestPayloads
   /** The fraction (0 to 1) of connections that send the heavy request. */
   readonly heavyFraction: number
   /** The duration of the load. No connection starts after it. */
@@ -46,7 +46,7 @@ export interface LabLoadResult {
   /** Latencies of the light connections, or of all connections if all are heavy. */
   readonly latencyUs: Percentiles
   readonly histogram: Histogram
-  readonly drain: Drain | null
+  readonly drain: BurstDrainStats | null
   /** The client's CPU time. */
   readonly cpuUs: number
   /** The client's CPU usage as a fraction of one CPU. */
@@ -89,6 +89,6 @@ export function loadForShape(
 }
 
 /** Builds the lab's requests: one byte that holds the milliseconds of work (0 to 255). */
-function buildRequests(milliseconds: number): Requests {
+function buildRequests(milliseconds: number): RequestPayloads {
   return { light: '\0', heavy: String.fromCharCode(milliseconds) }
 }

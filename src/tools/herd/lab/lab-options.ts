@@ -23,7 +23,7 @@ export interface LabFlags {
   readonly quick?: boolean | undefined
 }
 
-interface Defaults {
+interface FlagDefaults {
   readonly shapes: string
   readonly kids: string
   readonly rounds: string
@@ -31,7 +31,7 @@ interface Defaults {
 }
 
 /** The default flag values. */
-export const labDefaults: Defaults & { readonly clients: string; readonly rate: string } = {
+export const labDefaults: FlagDefaults & { readonly clients: string; readonly rate: string } = {
   shapes: shapeNames.join(','),
   kids: '8',
   rounds: '5',
@@ -41,7 +41,7 @@ export const labDefaults: Defaults & { readonly clients: string; readonly rate: 
 }
 
 /** The defaults with --quick, chosen so that a run ends within a minute. */
-export const quickDefaults: Defaults = {
+export const quickDefaults: FlagDefaults = {
   shapes: 'trickle,saturate,burst,stall',
   kids: '8',
   rounds: '2',

@@ -10,11 +10,11 @@ import { kidNumberOf, parentFds, statusCodeOf, statusCodes } from './lab-protoco
 
 const strategy = process.argv[2]
 const { listener, statuses, firstCommand } = parentFds
-const order = Buffer.alloc(1)
-const buffer = Buffer.alloc(256)
+const orderBuffer = Buffer.alloc(1)
+const statusBuffer = Buffer.alloc(256)
 
 /** The idle kids, longest idle first. */
-const idle: number[] = []
+const idleKids: number[] = []
 /** The number of orders that have no reply yet. */
 let openOrders = 0
 
@@ -27,27 +27,30 @@ function checkResult(result: number, call: string): number {
 }
 
 function readStatuses(): void {
-  const bytes = checkResult(read(statuses, buffer), 'reading statuses')
+  const bytes = checkResult(read(statuses, statusBuffer), 'reading statuses')
   // EOF: all kids have exited, so the lab is shutting down.
   if (bytes === 0) process.exit(0)
   for (let i = 0; i < bytes; i++) {
-    const byte = buffer[i] as number
+    const byte = statusBuffer[i] as number
     const status = statusCodeOf(byte)
     if (status !== statusCodes.idle) openOrders--
     // A kid that found no connection is idle at once. One that accepted sends `idle` when it is
     // done.
-    if (status !== statusCodes.accepted) idle.push(kidNumberOf(byte))
+    if (status !== statusCodes.accepted) idleKids.push(kidNumberOf(byte))
   }
 }
 
 for (;;) {
-  const ready = checkResult(poll(idle.length > 0 ? statusesAndListener : onlyStatuses, -1), 'poll')
+  const ready = checkResult(
+    poll(idleKids.length > 0 ? statusesAndListener : onlyStatuses, -1),
+    'poll',
+  )
   if ((ready & 1) !== 0) readStatuses()
   if ((ready & 2) === 0) continue
   const waiting = strategy === 'queue' ? checkResult(queueDepth(listener), 'TCP_INFO') : 1
-  const count = Math.min(Math.max(waiting, 1), idle.length)
+  const count = Math.min(Math.max(waiting, 1), idleKids.length)
   for (let i = 0; i < count; i++) {
-    checkResult(write(firstCommand + (idle.shift() as number), order), 'writing an order')
+    checkResult(write(firstCommand + (idleKids.shift() as number), orderBuffer), 'writing an order')
     openOrders++
   }
   while (openOrders > 0) readStatuses()

@@ -8,20 +8,20 @@ import { close } from '../../../system/descriptors.js'
 import { errnoName, orThrow } from '../../../system/errno.js'
 
 /** A return value or a negated errno. Blocking calls block the whole process. */
-type Result = number
+type SyscallResult = number
 
 /** Each function makes one system call, without retries or argument checks. */
 interface HerdAddon {
-  acceptBlocking(fd: number): Result
-  epollCreate(): Result
-  epollAdd(epollFd: number, fd: number, exclusive: boolean): Result
-  epollWait(epollFd: number, milliseconds: number): Result
-  lockWaiting(fd: number): Result
-  unlock(fd: number): Result
-  sleep(microseconds: number): Result
-  timerSlack(nanoseconds: number): Result
-  memoryFile(): Result
-  mapShared(fd: number, size: number): ArrayBuffer | Result
+  acceptBlocking(fd: number): SyscallResult
+  epollCreate(): SyscallResult
+  epollAdd(epollFd: number, fd: number, exclusive: boolean): SyscallResult
+  epollWait(epollFd: number, milliseconds: number): SyscallResult
+  lockWaiting(fd: number): SyscallResult
+  unlock(fd: number): SyscallResult
+  sleep(microseconds: number): SyscallResult
+  timerSlack(nanoseconds: number): SyscallResult
+  memoryFile(): SyscallResult
+  mapShared(fd: number, size: number): ArrayBuffer | SyscallResult
 }
 
 const addon = loadAddon<HerdAddon>('herd')

@@ -7,7 +7,7 @@ import type { MeasurementLine, ResultLine } from '../results.js'
 import { type ShapeName, shapeNames } from '../shapes.js'
 import { type Summary, summarize } from '../statistics/statistics.js'
 import {
-  baseline,
+  baselineStrategy,
   type Strategy,
   type StrategyName,
   strategies,
@@ -15,7 +15,7 @@ import {
 } from '../strategies.js'
 
 /** The measurements of all rounds for one combination of strategy, shape and kid count. */
-export interface Cell {
+export interface MeasurementGroup {
   readonly strategy: StrategyName
   readonly kind: Strategy['kind']
   readonly shape: ShapeName
@@ -27,7 +27,7 @@ export interface Cell {
 export type Metric = (line: MeasurementLine) => number | null
 
 /** A ratio to the baseline, computed for each round. */
-export interface Ratio extends Summary {
+export interface BaselineRatio extends Summary {
   /** Whether there were enough rounds, and all of them agree on which value is larger. */
   readonly isSignificant: boolean
 }
@@ -39,8 +39,8 @@ const minRounds = 3
 const serverBaselines: readonly StrategyName[] = ['cluster-rr', 'cluster-none', 'cluster-reuseport']
 
 /** Groups measurements into cells, sorted by shape, kid count and strategy. */
-export function groupIntoCells(lines: readonly ResultLine[]): Cell[] {
-  const cells = new Map<string, Cell & { rounds: MeasurementLine[] }>()
+export function groupIntoCells(lines: readonly ResultLine[]): MeasurementGroup[] {
+  const cells = new Map<string, MeasurementGroup & { rounds: MeasurementLine[] }>()
   for (const line of lines) {
     if (line.type !== 'measurement') continue
     const { strategy, shape, kids } = line
@@ -50,7 +50,7 @@ export function groupIntoCells(lines: readonly ResultLine[]): Cell[] {
     else
       cells.set(key, { strategy, kind: strategyByName(strategy).kind, shape, kids, rounds: [line] })
   }
-  const strategyIndex = ({ strategy }: Cell) =>
+  const strategyIndex = ({ strategy }: MeasurementGroup) =>
     strategies.findIndex(({ name }) => name === strategy)
   return [...cells.values()].sort(
     (a, b) =>
@@ -61,7 +61,7 @@ export function groupIntoCells(lines: readonly ResultLine[]): Cell[] {
 }
 
 /** Summarizes a metric over the rounds that have a value for it; null if none has. */
-export function summarizeMetric(cell: Cell, metric: Metric): Summary | null {
+export function summarizeMetric(cell: MeasurementGroup, metric: Metric): Summary | null {
   const values = cell.rounds.map(metric).filter((value) => value !== null)
   return values.length === 0 ? null : summarize(values)
 }
@@ -70,8 +70,11 @@ export function summarizeMetric(cell: Cell, metric: Metric): Summary | null {
  * Finds the baseline cell with the same shape and kid count. Returns undefined if there is none, or
  * if `cell` is the baseline.
  */
-export function findBaseline(cell: Cell, cells: readonly Cell[]): Cell | undefined {
-  const names = cell.kind === 'lab' ? [baseline] : serverBaselines
+export function findBaseline(
+  cell: MeasurementGroup,
+  cells: readonly MeasurementGroup[],
+): MeasurementGroup | undefined {
+  const names = cell.kind === 'lab' ? [baselineStrategy] : serverBaselines
   for (const name of names) {
     const found = cells.find(
       ({ strategy, shape, kids }) =>
@@ -86,7 +89,11 @@ export function findBaseline(cell: Cell, cells: readonly Cell[]): Cell | undefin
  * Summarizes the per-round ratio of a cell's metric to the baseline's. Returns null if no round has
  * both values, or if the baseline is always zero.
  */
-export function ratioToBaseline(cell: Cell, base: Cell, metric: Metric): Ratio | null {
+export function ratioToBaseline(
+  cell: MeasurementGroup,
+  base: MeasurementGroup,
+  metric: Metric,
+): BaselineRatio | null {
   const values: number[] = []
   for (const line of cell.rounds) {
     const other = base.rounds.find(({ round }) => round === line.round)

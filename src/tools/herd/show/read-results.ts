@@ -17,33 +17,33 @@ import { strategyNames } from '../strategies.js'
 /** A full run writes a few megabytes, so a file this large cannot be a results file. */
 const maxFileBytes = 256 * 1024 ** 2
 
-const count = z.number().int().nonnegative()
-const amount = z.number().nonnegative()
-const fraction = z.number().min(0).max(1)
-const kids = z.number().int().min(1).max(64)
-const nullableAmount = amount.nullable()
-const strategy = z.enum(strategyNames)
-const shape = z.enum(shapeNames)
-const text = z.string().max(10_000)
-const pairs = z.array(z.tuple([amount, amount]))
+const countSchema = z.number().int().nonnegative()
+const amountSchema = z.number().nonnegative()
+const fractionSchema = z.number().min(0).max(1)
+const kidCountSchema = z.number().int().min(1).max(64)
+const nullableAmount = amountSchema.nullable()
+const strategySchema = z.enum(strategyNames)
+const shapeSchema = z.enum(shapeNames)
+const textSchema = z.string().max(10_000)
+const pairsSchema = z.array(z.tuple([amountSchema, amountSchema]))
 
 const runSchema = z.object({
   type: z.literal('run'),
-  format: count.optional(),
-  version: text,
-  startedAt: text,
-  machine: z.object({ cpu: text, cores: count, memoryBytes: amount }),
-  kernel: text,
-  node: text,
-  commit: text.nullable(),
+  format: countSchema.optional(),
+  version: textSchema,
+  startedAt: textSchema,
+  machine: z.object({ cpu: textSchema, cores: countSchema, memoryBytes: amountSchema }),
+  kernel: textSchema,
+  node: textSchema,
+  commit: textSchema.nullable(),
   options: z.object({
-    kids: z.array(kids),
-    rounds: count,
-    seconds: amount,
-    shapes: z.array(shape),
-    strategies: z.array(strategy),
-    clients: count,
-    rate: amount,
+    kids: z.array(kidCountSchema),
+    rounds: countSchema,
+    seconds: amountSchema,
+    shapes: z.array(shapeSchema),
+    strategies: z.array(strategySchema),
+    clients: countSchema,
+    rate: amountSchema,
     seed: z.number(),
     quick: z.boolean(),
   }),
@@ -52,15 +52,15 @@ const runSchema = z.object({
 const measurementSchema = z
   .object({
     type: z.literal('measurement'),
-    round: count,
-    order: count,
-    strategy,
-    shape,
-    kids,
-    seconds: amount,
-    connections: count,
-    failed: count,
-    perSecond: amount,
+    round: countSchema,
+    order: countSchema,
+    strategy: strategySchema,
+    shape: shapeSchema,
+    kids: kidCountSchema,
+    seconds: amountSchema,
+    connections: countSchema,
+    failed: countSchema,
+    perSecond: amountSchema,
     latencyUs: z.object({
       p50: nullableAmount,
       p90: nullableAmount,
@@ -68,37 +68,41 @@ const measurementSchema = z
       p999: nullableAmount,
       max: nullableAmount,
     }),
-    histogram: pairs,
+    histogram: pairsSchema,
     perConnection: z.object({
       emptyAccepts: nullableAmount,
       waits: nullableAmount,
-      kidSwitchesVoluntary: amount,
-      kidSwitchesInvoluntary: amount,
-      parentSwitchesVoluntary: amount,
-      parentSwitchesInvoluntary: amount,
+      kidSwitchesVoluntary: amountSchema,
+      kidSwitchesInvoluntary: amountSchema,
+      parentSwitchesVoluntary: amountSchema,
+      parentSwitchesInvoluntary: amountSchema,
       kidCpuUs: nullableAmount,
       parentCpuUs: nullableAmount,
       kidRunDelayUs: nullableAmount,
       parentRunDelayUs: nullableAmount,
     }),
-    kidsAccepted: z.array(count).max(64),
-    jain: fraction,
-    jainExpected: fraction,
-    largestShare: fraction,
-    neverUsed: count,
+    kidsAccepted: z.array(countSchema).max(64),
+    jain: fractionSchema,
+    jainExpected: fractionSchema,
+    largestShare: fractionSchema,
+    neverUsed: countSchema,
     drain: z
       .object({
-        bursts: count,
-        lastReplyMs: z.object({ p50: amount, p90: amount, max: amount }),
-        curve: pairs,
+        bursts: countSchema,
+        lastReplyMs: z.object({ p50: amountSchema, p90: amountSchema, max: amountSchema }),
+        curve: pairsSchema,
       })
       .nullable(),
-    queueDepth: pairs,
-    overflows: count,
-    drops: count,
-    client: z.object({ cpuUsPerConnection: amount, busy: amount, saturated: z.boolean() }),
+    queueDepth: pairsSchema,
+    overflows: countSchema,
+    drops: countSchema,
+    client: z.object({
+      cpuUsPerConnection: amountSchema,
+      busy: amountSchema,
+      saturated: z.boolean(),
+    }),
     threads: z.enum(['main', 'all']),
-    warnings: z.array(text),
+    warnings: z.array(textSchema),
   })
   .refine((line) => line.kidsAccepted.length <= line.kids, {
     message: 'more kids accepted than exist',
@@ -107,16 +111,18 @@ const measurementSchema = z
 
 const unavailableSchema = z.object({
   type: z.literal('unavailable'),
-  strategy,
-  reason: text,
+  strategy: strategySchema,
+  reason: textSchema,
 }) satisfies z.ZodType<UnavailableLine>
 
 const timelineSchema = z
   .object({
     type: z.literal('timeline'),
-    strategy,
-    kids,
-    wakes: z.array(z.tuple([count, amount, z.union([z.literal(0), z.literal(1)])])).max(10_000),
+    strategy: strategySchema,
+    kids: kidCountSchema,
+    wakes: z
+      .array(z.tuple([countSchema, amountSchema, z.union([z.literal(0), z.literal(1)])]))
+      .max(10_000),
   })
   .refine(({ kids, wakes }) => wakes.every(([kid]) => kid < kids), {
     message: 'a kid number is out of range',

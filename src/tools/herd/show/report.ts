@@ -2,8 +2,8 @@
 
 import type { ResultLine, RunLine } from '../results.js'
 import { shapes } from '../shapes.js'
-import { baseline, strategies } from '../strategies.js'
-import { type Cell, groupIntoCells } from './aggregate.js'
+import { baselineStrategy, strategies } from '../strategies.js'
+import { groupIntoCells, type MeasurementGroup } from './aggregate.js'
 import { describeMissing } from './missing-measurements.js'
 import { renderSvg } from './plots/plot.js'
 import { buildPlots, type PlotGroup } from './plots/plots.js'
@@ -25,7 +25,7 @@ export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]
     ...buildPlots(rest).map((group) => renderPlotGroup(group, cells)),
     element('h2', {}, 'Figures'),
     paragraph(
-      `Each figure is the median of all rounds. Below it are the range, unless it is too small to show, and the ratio to ${baseline} in the same round (for servers, to cluster-rr). "Not resolved" means that the rounds disagree, or that there are fewer than three. The first column reveals the herd: kids that wake needlessly have more context switches. They have hardly any more empty accepts, because poll and epoll recheck inside the kernel and go back to sleep.`,
+      `Each figure is the median of all rounds. Below it are the range, unless it is too small to show, and the ratio to ${baselineStrategy} in the same round (for servers, to cluster-rr). "Not resolved" means that the rounds disagree, or that there are fewer than three. The first column reveals the herd: kids that wake needlessly have more context switches. They have hardly any more empty accepts, because poll and epoll recheck inside the kernel and go back to sleep.`,
     ),
     ...tables,
     ...renderMethodology(run, rest),
@@ -77,7 +77,7 @@ function renderIncompleteWarning(run: RunLine, lines: readonly ResultLine[]): st
   return missing.length === 0 ? '' : paragraph(missing.join(' '), { class: 'care' })
 }
 
-function renderTables(cells: readonly Cell[]): string[] {
+function renderTables(cells: readonly MeasurementGroup[]): string[] {
   const tableIds = [...new Set(cells.map(tableId))]
   return tableIds.flatMap((id) => {
     const tableCells = cells.filter((cell) => tableId(cell) === id)
@@ -109,7 +109,7 @@ const maxWarnings = 8
  * Lists each warning once, with the strategies that it affects. Warnings that differ only in their
  * numbers are merged.
  */
-function renderWarnings(cells: readonly Cell[], id?: string): string {
+function renderWarnings(cells: readonly MeasurementGroup[], id?: string): string {
   const groups = new Map<string, { first: string; roundsByStrategy: Map<string, number> }>()
   for (const { strategy, rounds } of cells) {
     for (const warning of rounds.flatMap(({ warnings }) => warnings)) {
@@ -145,7 +145,7 @@ function renderWarnings(cells: readonly Cell[], id?: string): string {
 
 function renderPlotGroup(
   { heading, caption, shapes, plots }: PlotGroup,
-  cells: readonly Cell[],
+  cells: readonly MeasurementGroup[],
 ): string {
   const unreliable = cells
     .filter(({ shape, rounds }) => shapes.includes(shape) && rounds.some(isUnreliable))
@@ -174,7 +174,12 @@ function abbreviateList(names: readonly string[]): string {
   return names.length > 6 ? `${shown}; and ${names.length - 6} more` : shown
 }
 
-function isUnreliable({ client, overflows, drops, failed }: Cell['rounds'][number]): boolean {
+function isUnreliable({
+  client,
+  overflows,
+  drops,
+  failed,
+}: MeasurementGroup['rounds'][number]): boolean {
   return client.saturated || overflows > 0 || drops > 0 || failed > 0
 }
 

@@ -6,8 +6,8 @@
 import type { MeasurementLine } from '../results.js'
 import type { ShapeName } from '../shapes.js'
 import {
-  type Cell,
   findBaseline,
+  type MeasurementGroup,
   type Metric,
   metrics,
   ratioToBaseline,
@@ -63,7 +63,7 @@ const columns: readonly Column[] = [
 ]
 
 /** Renders the table for the cells of one shape and kid count. */
-export function renderTable(cells: readonly Cell[]): string {
+export function renderTable(cells: readonly MeasurementGroup[]): string {
   const [first] = cells
   if (first === undefined) return ''
   const shown = columns.filter(
@@ -74,7 +74,7 @@ export function renderTable(cells: readonly Cell[]): string {
   const head = shown.map(({ head, tooltip }) =>
     element('th', { scope: 'col', title: tooltip }, escapeXml(head)),
   )
-  const renderRow = (cell: Cell) => {
+  const renderRow = (cell: MeasurementGroup) => {
     const hasWarnings = cell.rounds.some(({ warnings }) => warnings.length > 0)
     const mark = hasWarnings
       ? element(
@@ -125,11 +125,15 @@ export function renderTable(cells: readonly Cell[]): string {
 }
 
 /** The HTML id of a table in the report. */
-export function tableId({ shape, kids }: Pick<Cell, 'shape' | 'kids'>): string {
+export function tableId({ shape, kids }: Pick<MeasurementGroup, 'shape' | 'kids'>): string {
   return `${shape}-${kids}`
 }
 
-function renderCell({ metric, format, ratio }: Column, cell: Cell, cells: readonly Cell[]): string {
+function renderCell(
+  { metric, format, ratio }: Column,
+  cell: MeasurementGroup,
+  cells: readonly MeasurementGroup[],
+): string {
   const summary = summarizeMetric(cell, metric)
   if (summary === null) return element('td', { class: 'none', title: 'unknown' }, '\u2013')
   const { median, min, max } = summary
@@ -150,7 +154,11 @@ function formatRange(min: string, max: string): string {
   return escapeXml(`${from} \u2013 ${max}`)
 }
 
-function renderRatio(cell: Cell, cells: readonly Cell[], metric: Metric): string {
+function renderRatio(
+  cell: MeasurementGroup,
+  cells: readonly MeasurementGroup[],
+  metric: Metric,
+): string {
   const base = findBaseline(cell, cells)
   const ratio = base === undefined ? null : ratioToBaseline(cell, base, metric)
   if (ratio === null) return ''

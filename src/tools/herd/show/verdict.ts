@@ -2,10 +2,10 @@
 
 import type { ResultLine } from '../results.js'
 import { summarize } from '../statistics/statistics.js'
-import { baseline } from '../strategies.js'
+import { baselineStrategy } from '../strategies.js'
 import {
-  type Cell,
   groupIntoCells,
+  type MeasurementGroup,
   metrics,
   ratioToBaseline,
   summarizeMetric,
@@ -14,11 +14,11 @@ import { noisyMachineWarning } from './noisy-machine.js'
 import { formatMicroseconds, formatNumber } from './plots/scales.js'
 
 /** How a strategy's context switches grow with the number of kids. */
-type Growth = 'herd' | 'between' | 'flat'
+type ContextSwitchGrowth = 'herd' | 'between' | 'flat'
 
 interface StrategyGrowth {
   readonly name: string
-  readonly growth: Growth
+  readonly growth: ContextSwitchGrowth
   /** Context switches per connection at the largest kid count. */
   readonly switches: number
 }
@@ -41,35 +41,39 @@ export function buildVerdict(lines: readonly ResultLine[]): string {
   return `${sentence[0]?.toUpperCase()}${sentence.slice(1)}.`
 }
 
-function herdClauses(cells: readonly Cell[], kind: Cell['kind']): string[] {
+function herdClauses(cells: readonly MeasurementGroup[], kind: MeasurementGroup['kind']): string[] {
   const kindCells = cells.filter((cell) => cell.kind === kind)
   const swept = classifyBySweep(kindCells)
   const { kids, list } = swept ?? classifyByTrickle(kindCells)
-  const withGrowth = (growth: Growth) => list.filter((each) => each.growth === growth)
+  const withGrowth = (growth: ContextSwitchGrowth) => list.filter((each) => each.growth === growth)
   const clauses: string[] = []
   const [herd, between, flat] = [withGrowth('herd'), withGrowth('between'), withGrowth('flat')]
   const prefix = kind === 'server' ? 'among the servers, ' : ''
   if (herd.length > 0) {
     clauses.push(
-      `${joinNames(herd)} ${verb(herd, 'has', 'have')} a herd, ${formatSwitchRange(herd)} context switches per connection with ${kids} kids waiting`,
+      `${joinNames(herd)} ${singularOrPlural(herd, 'has', 'have')} a herd, ${formatSwitchRange(herd)} context switches per connection with ${kids} kids waiting`,
     )
   }
   if (between.length > 0) {
     clauses.push(
-      `${joinNames(between)} ${verb(between, 'lies', 'lie')} in between, with ${formatSwitchRange(between)}`,
+      `${joinNames(between)} ${singularOrPlural(between, 'lies', 'lie')} in between, with ${formatSwitchRange(between)}`,
     )
   }
   if (flat.length > 0) {
     const kidsPhrase =
       swept === undefined ? `with ${kids} kids` : 'regardless of the number of waiting kids'
     clauses.push(
-      `${joinNames(flat)} ${verb(flat, 'needs', 'need')} ${formatSwitchRange(flat)} ${kidsPhrase}`,
+      `${joinNames(flat)} ${singularOrPlural(flat, 'needs', 'need')} ${formatSwitchRange(flat)} ${kidsPhrase}`,
     )
   }
   return clauses.map((clause, i) => (i === 0 ? `${prefix}${clause}` : clause))
 }
 
-function verb(list: readonly StrategyGrowth[], singular: string, plural: string): string {
+function singularOrPlural(
+  list: readonly StrategyGrowth[],
+  singular: string,
+  plural: string,
+): string {
   return list.length === 1 ? singular : plural
 }
 
@@ -78,7 +82,7 @@ function verb(list: readonly StrategyGrowth[], singular: string, plural: string)
  * cancels out.
  */
 function classifyBySweep(
-  cells: readonly Cell[],
+  cells: readonly MeasurementGroup[],
 ): { kids: number; list: StrategyGrowth[] } | undefined {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
   const sizes = sweep.map(({ kids }) => kids)
@@ -104,7 +108,10 @@ function classifyBySweep(
  * Classifies strategies by the kids' own context switches: in a thundering herd, nearly all kids
  * wake.
  */
-function classifyByTrickle(cells: readonly Cell[]): { kids: number; list: StrategyGrowth[] } {
+function classifyByTrickle(cells: readonly MeasurementGroup[]): {
+  kids: number
+  list: StrategyGrowth[]
+} {
   const trickle = cells.filter(({ shape }) => shape === 'trickle')
   const kids = Math.max(0, ...trickle.map((cell) => cell.kids))
   if (kids < minKids) return { kids, list: [] }
@@ -126,20 +133,21 @@ function classifyByTrickle(cells: readonly Cell[]): { kids: number; list: Strate
 const slowdownThreshold = 10
 
 /** Names the strategies in which fast connections wait behind slow ones. */
-function stallClause(cells: readonly Cell[]): string | undefined {
+function stallClause(cells: readonly MeasurementGroup[]): string | undefined {
   const all = cells.filter(({ shape, kind }) => shape === 'stall' && kind === 'lab')
   const largest = Math.max(0, ...all.map(({ kids }) => kids))
   const stall = all.filter(({ kids }) => kids === largest)
-  const p99 = (cell: Cell) => summarizeMetric(cell, metrics.p99)?.median ?? null
-  const base = stall.find(({ strategy }) => strategy === baseline)
+  const p99 = (cell: MeasurementGroup) => summarizeMetric(cell, metrics.p99)?.median ?? null
+  const base = stall.find(({ strategy }) => strategy === baselineStrategy)
   const baselineP99 = base === undefined ? null : p99(base)
   if (baselineP99 === null || baselineP99 === 0) return undefined
   const slow = stall.filter(
-    (cell) => (ratioToBaseline(cell, base as Cell, metrics.p99)?.min ?? 0) >= slowdownThreshold,
+    (cell) =>
+      (ratioToBaseline(cell, base as MeasurementGroup, metrics.p99)?.min ?? 0) >= slowdownThreshold,
   )
   if (slow.length === 0) return undefined
   const phrases = slow.map((cell) => `${formatMicroseconds(p99(cell) ?? 0)} under ${cell.strategy}`)
-  return `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${formatMicroseconds(baselineP99)} under ${baseline} but ${joinWithAnd(phrases)}`
+  return `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${formatMicroseconds(baselineP99)} under ${baselineStrategy} but ${joinWithAnd(phrases)}`
 }
 
 function joinNames(list: readonly StrategyGrowth[]): string {

@@ -42,56 +42,56 @@ class ClosedLoopArrivals implements Arrivals {
   /**
    * When each idle client reconnects, earliest first. All wait equally long, except after failures.
    */
-  readonly #due: number[]
-  readonly #gap: number
-  readonly #end: number
+  readonly #burstDueTime: number[]
+  readonly #gapUs: number
+  readonly #endTime: number
 
   constructor(clients: number, gap: number, start: number, end: number) {
-    this.#due = new Array<number>(clients).fill(start)
-    this.#gap = gap
-    this.#end = end
+    this.#burstDueTime = new Array<number>(clients).fill(start)
+    this.#gapUs = gap
+    this.#endTime = end
   }
 
   next(): number {
-    const due = this.#due[0]
-    return due === undefined || due >= this.#end ? Number.POSITIVE_INFINITY : due
+    const due = this.#burstDueTime[0]
+    return due === undefined || due >= this.#endTime ? Number.POSITIVE_INFINITY : due
   }
 
   take(now: number): number {
-    this.#due.shift()
+    this.#burstDueTime.shift()
     // A closed loop has no fixed schedule, so a connection is never behind.
     return now
   }
 
   ended(now: number, ok: boolean): void {
-    this.#due.push(now + (ok ? this.#gap : Math.max(this.#gap, failureDelayUs)))
+    this.#burstDueTime.push(now + (ok ? this.#gapUs : Math.max(this.#gapUs, failureDelayUs)))
   }
 }
 
 class PoissonArrivals implements Arrivals {
-  readonly #rate: number
-  readonly #end: number
+  readonly #ratePerSecond: number
+  readonly #endTime: number
   readonly #random: () => number
-  #due: number
+  #burstDueTime: number
 
   constructor(rate: number, start: number, end: number, random: () => number) {
-    this.#rate = rate
-    this.#end = end
+    this.#ratePerSecond = rate
+    this.#endTime = end
     this.#random = random
-    this.#due = start + this.#gap()
+    this.#burstDueTime = start + this.#gapUs()
   }
 
-  #gap(): number {
-    return (-Math.log(1 - this.#random()) / this.#rate) * 1e6
+  #gapUs(): number {
+    return (-Math.log(1 - this.#random()) / this.#ratePerSecond) * 1e6
   }
 
   next(): number {
-    return this.#due >= this.#end ? Number.POSITIVE_INFINITY : this.#due
+    return this.#burstDueTime >= this.#endTime ? Number.POSITIVE_INFINITY : this.#burstDueTime
   }
 
   take(): number {
-    const due = this.#due
-    this.#due += this.#gap()
+    const due = this.#burstDueTime
+    this.#burstDueTime += this.#gapUs()
     return due
   }
 
@@ -99,41 +99,43 @@ class PoissonArrivals implements Arrivals {
 }
 
 class BurstArrivals implements Arrivals {
-  readonly #size: number
-  readonly #gap: number
-  readonly #end: number
-  #due: number
+  readonly #burstSize: number
+  readonly #gapUs: number
+  readonly #endTime: number
+  #burstDueTime: number
   /** When the current burst started. */
   #startedAt = 0
-  #remaining: number
-  #open = 0
+  #remainingInBurst: number
+  #openConnectionCount = 0
 
   constructor(size: number, gap: number, start: number, end: number) {
-    this.#size = size
-    this.#gap = gap
-    this.#end = end
-    this.#due = start
-    this.#remaining = size
+    this.#burstSize = size
+    this.#gapUs = gap
+    this.#endTime = end
+    this.#burstDueTime = start
+    this.#remainingInBurst = size
   }
 
   next(): number {
     // Always complete a burst that has started, even after the end of the load.
-    if (this.#remaining > 0 && this.#remaining < this.#size) return this.#due
-    if (this.#remaining === 0 || this.#due >= this.#end) return Number.POSITIVE_INFINITY
-    return this.#due
+    if (this.#remainingInBurst > 0 && this.#remainingInBurst < this.#burstSize)
+      return this.#burstDueTime
+    if (this.#remainingInBurst === 0 || this.#burstDueTime >= this.#endTime)
+      return Number.POSITIVE_INFINITY
+    return this.#burstDueTime
   }
 
   take(now: number): number {
-    if (this.#remaining === this.#size) this.#startedAt = now
-    this.#remaining--
-    this.#open++
+    if (this.#remainingInBurst === this.#burstSize) this.#startedAt = now
+    this.#remainingInBurst--
+    this.#openConnectionCount++
     return this.#startedAt
   }
 
   ended(now: number): void {
-    this.#open--
-    if (this.#open > 0 || this.#remaining > 0) return
-    this.#remaining = this.#size
-    this.#due = now + this.#gap
+    this.#openConnectionCount--
+    if (this.#openConnectionCount > 0 || this.#remainingInBurst > 0) return
+    this.#remainingInBurst = this.#burstSize
+    this.#burstDueTime = now + this.#gapUs
   }
 }

@@ -3,33 +3,35 @@
  * the load client.
  */
 
-import type { Drain } from '../results.js'
+import type { BurstDrainStats } from '../results.js'
 import { percentile } from './statistics.js'
 
 /** Collects the reply times of bursts of one size. The size is 0 for a load without bursts. */
 export class BurstRecorder {
-  readonly #size: number
+  readonly #burstSize: number
   /** For each burst, keyed by its start time: the milliseconds until each reply. */
-  readonly #replies = new Map<number, number[]>()
+  readonly #replyTimesByBurst = new Map<number, number[]>()
 
   constructor(size: number) {
-    this.#size = size
+    this.#burstSize = size
   }
 
   /** Records a reply. `start` is the start of its burst. Both times are in microseconds. */
   recordReply(start: number, now: number): void {
-    if (this.#size === 0) return
-    const replies = this.#replies.get(start) ?? []
+    if (this.#burstSize === 0) return
+    const replies = this.#replyTimesByBurst.get(start) ?? []
     replies.push((now - start) / 1000)
-    this.#replies.set(start, replies)
+    this.#replyTimesByBurst.set(start, replies)
   }
 
   /** The median burst; null if no burst was served completely. */
-  get drain(): Drain | null {
-    const complete = [...this.#replies.values()].filter(({ length }) => length === this.#size)
+  get drain(): BurstDrainStats | null {
+    const complete = [...this.#replyTimesByBurst.values()].filter(
+      ({ length }) => length === this.#burstSize,
+    )
     if (complete.length === 0) return null
     const last = complete.map((replies) => Math.max(...replies))
-    const curve = Array.from({ length: this.#size }, (_, i) => {
+    const curve = Array.from({ length: this.#burstSize }, (_, i) => {
       const times = complete.map((replies) => replies[i] as number)
       return [round(percentile(times, 0.5)), i + 1] as const
     })

@@ -1,6 +1,6 @@
 /** Computes per-second rates from two samples of a server, and formats them as text. Pure. */
 
-import { type Cost, costBetween } from '../counters.js'
+import { costBetween, type SchedulingCost } from '../counters.js'
 import { formatNumber } from '../show/plots/scales.js'
 import type { Sample } from './sample.js'
 
@@ -103,7 +103,7 @@ function describeChanges(before: Sample, after: Sample): string[] {
 
 /** Explains which information about a server is unavailable. */
 export function describeLimitations({ parent, kids, listeners, hidden, costs }: Sample): string[] {
-  const noSchedstat = [...costs.values()].some(({ cpuNs }: Cost) => cpuNs === null)
+  const noSchedstat = [...costs.values()].some(({ cpuNs }: SchedulingCost) => cpuNs === null)
   return [
     ...(kids.length === 0 ? [`process ${parent} has no kids`] : []),
     ...(noSchedstat ? ['this kernel has no schedstat: CPU and delay are unknown'] : []),

@@ -4,7 +4,7 @@ import { readdirSync, readlinkSync } from 'node:fs'
 import { parseListeners, type TcpListener } from '../../../features/port-conflicts/tcp-listeners.js'
 import { readOrEmpty } from '../../../system/processes/proc.js'
 import { readProcessStat } from '../../../system/processes/stat.js'
-import { type Cost, readListenDrops, totalCost } from '../counters.js'
+import { readListenDrops, type SchedulingCost, totalCost } from '../counters.js'
 import { childPids } from '../lab/processes.js'
 
 /** The state of a server at one moment. */
@@ -15,7 +15,7 @@ export interface Sample {
   readonly parent: number
   readonly kids: readonly number[]
   /** The cumulative cost of all threads of each process, by pid. */
-  readonly costs: ReadonlyMap<number, Cost>
+  readonly costs: ReadonlyMap<number, SchedulingCost>
   readonly listeners: readonly TcpListener[]
   /** Counted for the server's network namespace, which may be the whole machine. */
   readonly overflows: number

@@ -29,7 +29,7 @@ interface Host {
 
 export class Balancer {
   readonly #hosts: readonly Host[]
-  readonly #balance: BalanceAlgorithm
+  readonly #algorithm: BalanceAlgorithm
   readonly #random = seededRandom(1)
 
   constructor(servers: readonly Server[], balance: BalanceAlgorithm) {
@@ -39,7 +39,7 @@ export class Balancer {
       credit: 0,
       share: new BalancerWeight(),
     }))
-    this.#balance = balance
+    this.#algorithm = balance
     if (balance !== 'agent') return
     this.#updateShares()
     this.#pollWeights()
@@ -57,12 +57,12 @@ export class Balancer {
 
   #pickHost(): Host {
     const hosts = this.#hosts
-    if (this.#balance === 'random') {
+    if (this.#algorithm === 'random') {
       return hosts[Math.floor(this.#random() * hosts.length)] as Host
     }
     const totalWeight = hosts.reduce((sum, { weight }) => sum + weight, 0)
     for (const host of hosts) host.credit += host.weight
-    const candidates = this.#balance === 'least-connections' ? leastBusy(hosts) : hosts
+    const candidates = this.#algorithm === 'least-connections' ? leastBusy(hosts) : hosts
     const next = candidates.reduce((first, host) => (host.credit > first.credit ? host : first))
     next.credit -= totalWeight
     return next

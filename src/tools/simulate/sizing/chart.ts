@@ -17,7 +17,7 @@ import type { Row } from './table.js'
 
 /** The number of theme colors to cycle through. */
 const colorCount = 8
-const resolution = 90
+const segmentsPerCurve = 90
 /** In pixels: where the curve labels start, and the approximate width of a character. */
 const labelLayout = { begin: 334, letter: 7 }
 
@@ -61,8 +61,8 @@ function waitTimePlot(rows: readonly Row[]): Plot {
 
 /** Returns points of [1 / (1 - p), microseconds]. */
 function byPercentile(sorted: Float64Array): [number, number][] {
-  return Array.from({ length: sorted.length === 0 ? 0 : resolution + 1 }, (_, i) => {
-    const oneIn = sorted.length ** (i / resolution)
+  return Array.from({ length: sorted.length === 0 ? 0 : segmentsPerCurve + 1 }, (_, i) => {
+    const oneIn = sorted.length ** (i / segmentsPerCurve)
     const rank = Math.max(1, Math.ceil(sorted.length * (1 - 1 / oneIn)))
     return [oneIn, (sorted[rank - 1] as number) * 1_000]
   })

@@ -46,7 +46,7 @@ export function exponential(mean: number): Distribution {
 /** The log-normal distribution with this median and 99th percentile. */
 export function lognormal(median: number, p99: number): Distribution {
   const deviation = ln(p99 / median) / zScore99
-  return (random) => median * exp(deviation * normal(random))
+  return (random) => median * exp(deviation * drawStandardNormal(random))
 }
 
 /** Picks one of the durations uniformly at random. */
@@ -55,7 +55,7 @@ export function oneOf(times: readonly number[]): Distribution {
 }
 
 /** Draws from the standard normal distribution by Marsaglia's polar method. */
-function normal(random: Random): number {
+function drawStandardNormal(random: Random): number {
   for (;;) {
     const [x, y] = [2 * random() - 1, 2 * random() - 1]
     const square = x * x + y * y

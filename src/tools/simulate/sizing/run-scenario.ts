@@ -156,7 +156,7 @@ class LoadGenerator {
   /** The number of clients that found the backlog full and will retry. */
   retrying = 0
   readonly #arrivals: Iterator<Arrival>
-  readonly #begin: number
+  readonly #startTime: number
 
   constructor(
     readonly clock: Clock,
@@ -165,12 +165,12 @@ class LoadGenerator {
     readonly warmUpCount: number,
     readonly timeout: number,
   ) {
-    this.#begin = clock.now
+    this.#startTime = clock.now
     this.#arrivals = load.arrivals()
-    this.#next()
+    this.#scheduleNextArrival()
   }
 
-  #next(): void {
+  #scheduleNextArrival(): void {
     const { done, value } = this.#arrivals.next()
     if (done) {
       this.isOver = true
@@ -179,10 +179,10 @@ class LoadGenerator {
     const { clock } = this
     const { at, parts } = value as Arrival
     // Compute the delay from the start of the load, because rounding up each gap would add up.
-    clock.after(Math.max(0, this.#begin + at - clock.now), () => {
+    clock.after(Math.max(0, this.#startTime + at - clock.now), () => {
       this.arrived++
       this.#connect(new TrackedRequest(clock.now, parts, this.arrived > this.warmUpCount), 0)
-      this.#next()
+      this.#scheduleNextArrival()
     })
   }
 

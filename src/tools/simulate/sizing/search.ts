@@ -8,10 +8,10 @@ import { parseTime } from './service-time.js'
 export const maxKidsToTry = 256
 
 /** Whether a simulation result meets the target. */
-export type Target = (result: SimulationResult) => boolean
+export type LatencyTarget = (result: SimulationResult) => boolean
 
 /** Parses the value of `--target`. Throws UsageError. */
-export function parseTarget(text: string): Target {
+export function parseTarget(text: string): LatencyTarget {
   const pattern = /^p(\d{1,2}(?:\.\d{1,3})?) (wait|latency) ?< ?(\S+)$/
   const [, percent, metric, time = ''] = pattern.exec(text.trim()) ?? []
   const limitMs = parseTime(time)

@@ -12,12 +12,12 @@ import { type Distribution, exponential, lognormal, oneOf, type Random } from '.
 export type ServiceModel = (random: Random) => HandlerPhase[]
 
 const msPerUnit: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1_000, m: 60_000 }
-const kinds: Readonly<Record<string, HandlerPhase['kind']>> = {
+const phaseKindsByWord: Readonly<Record<string, HandlerPhase['kind']>> = {
   cpu: 'compute',
   wait: 'wait',
   block: 'block',
 }
-const expected = "parts like '3ms cpu + exp 20ms wait'"
+const expectedSyntax = "parts like '3ms cpu + exp 20ms wait'"
 
 /** Parses a duration such as 0.5ms. Unlike in server options, it may be less than a millisecond. */
 export function parseTime(text: string): number | undefined {
@@ -32,10 +32,10 @@ export function parseServiceModel(text: string): ServiceModel {
     .split(/\s+\+\s+/)
     .map((part) => {
       const words = part.split(/\s+/)
-      const kind = kinds[words.pop() ?? '']
+      const kind = phaseKindsByWord[words.pop() ?? '']
       if (kind === undefined) {
         throw new UsageError(
-          `--service must be ${expected}, not ${JSON.stringify(text)}: ${JSON.stringify(part)} does not end with cpu, wait or block`,
+          `--service must be ${expectedSyntax}, not ${JSON.stringify(text)}: ${JSON.stringify(part)} does not end with cpu, wait or block`,
         )
       }
       return { kind, draw: parseDistribution(words, text) }
@@ -55,7 +55,7 @@ function parseDistribution(words: readonly string[], text: string): Distribution
   }
   if (words.length === 1) return oneOf(readSamples(first))
   throw new UsageError(
-    `--service must be ${expected}, not ${JSON.stringify(text)}: a time is 3ms, exp MEAN, lognormal MEDIAN P99 or a FILE`,
+    `--service must be ${expectedSyntax}, not ${JSON.stringify(text)}: a time is 3ms, exp MEAN, lognormal MEDIAN P99 or a FILE`,
   )
 }
 

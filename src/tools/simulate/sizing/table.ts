@@ -16,7 +16,19 @@ const maxLineLength = 80
 /** At this utilization, slots or CPUs count as saturated. */
 export const saturationThreshold = 0.98
 
-const titles = ['', 'p50', 'p99', 'p99.9', 'p50', 'p99', 'p99.9', 'slots', 'cores', 'kids', 'shed']
+const columnTitles = [
+  '',
+  'p50',
+  'p99',
+  'p99.9',
+  'p50',
+  'p99',
+  'p99.9',
+  'slots',
+  'cores',
+  'kids',
+  'shed',
+]
 
 export function formatTable(rows: readonly Row[]): string {
   const named = formatLines(rows, ({ name }) => name)
@@ -28,7 +40,7 @@ export function formatTable(rows: readonly Row[]): string {
 
 function formatLines(rows: readonly Row[], nameOf: (row: Row) => string): string[] {
   const cells = rows.map((row) => [nameOf(row), ...formatCells(row.result)])
-  const [head = '', ...lines] = alignColumns([titles, ...cells], (column) => column > 0)
+  const [head = '', ...lines] = alignColumns([columnTitles, ...cells], (column) => column > 0)
   const remarks = rows.flatMap((row) => formatRemarks(nameOf(row), row.result))
   return [formatGroupTitles(head), head, ...lines, ...remarks]
 }
@@ -57,7 +69,7 @@ function formatCells({
   )
   const [min, max] = kidCountRange(samples)
   const kids = min === max ? `${max}` : `${min}-${max}`
-  return [...times, percent(slots), percent(cores), kids, `${unserved}`]
+  return [...times, formatPercent(slots), formatPercent(cores), kids, `${unserved}`]
 }
 
 /** Formats milliseconds, or seconds if the number would not fit the column. */
@@ -67,7 +79,7 @@ function formatShortTime(milliseconds: number): string {
     : `${Math.round(milliseconds / 1_000)}s`
 }
 
-function percent(fraction: number): string {
+function formatPercent(fraction: number): string {
   return `${Math.round(fraction * 100)}`
 }
 
@@ -82,7 +94,7 @@ function formatRemarks(name: string, result: SimulationResult): string[] {
   const remarks: string[] = []
   const prefix = name === '' ? '' : `${name}: `
   if (goodput !== undefined) {
-    const share = percent(1 - unserved / arrived)
+    const share = formatPercent(1 - unserved / arrived)
     remarks.push(
       `${prefix}goodput ${formatNumber(goodput)}/s: ${share} % of clients got their response`,
     )

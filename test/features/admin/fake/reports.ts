@@ -58,16 +58,21 @@ export class FakeServer {
   /** The response to `GET /status` for a trusted client. */
   status(now: number): ServerReport & { readonly options: readonly OptionReport[] } {
     const { scene, requests = false } = this.#spec
-    const kids = this.#kids(now)
+    const kids = this.#kidReports(now)
     const samples = this.samples(now)
     const last = samples.at(-1) as Sample
     const isInTrouble = scene === 'trouble'
     const isFailing = isInTrouble || scene === 'errors'
     const figures = requests
-      ? { ...this.#requests(now, isFailing), ...fakeRequestRecords(now, isFailing) }
+      ? { ...this.#requestsReport(now, isFailing), ...fakeRequestRecords(now, isFailing) }
       : undefined
     const machine = fakeMachine(scene === 'machine')
-    const rates = { accepted: this.#rate(now), done: this.#rate(now), shed: 0, lost: 0 }
+    const rates = {
+      accepted: this.#acceptRateAt(now),
+      done: this.#acceptRateAt(now),
+      shed: 0,
+      lost: 0,
+    }
     const report = {
       name: 'shop',
       pid: 30_925,
@@ -148,8 +153,8 @@ export class FakeServer {
     return report as ServerReport & { options: readonly OptionReport[] }
   }
 
-  #requests(at: number, isInTrouble: boolean): RequestsReport {
-    const perSecond = this.#spec.scene === 'empty' ? 0 : this.#rate(at) * 3
+  #requestsReport(at: number, isInTrouble: boolean): RequestsReport {
+    const perSecond = this.#spec.scene === 'empty' ? 0 : this.#acceptRateAt(at) * 3
     return {
       total: 91_223_123,
       perSecond,
@@ -166,7 +171,7 @@ export class FakeServer {
     const last = Math.floor(now / step) * step
     const length = step === second ? 600 : 1_440
     const times = Array.from({ length }, (_, i) => last - (length - 1 - i) * step)
-    const states = this.#states(now)
+    const states = this.#stateCounts(now)
     return times
       .map((at) => {
         const isOverloaded = scene === 'trouble' && at > now - overloadMs
@@ -190,7 +195,10 @@ export class FakeServer {
           kidsLoad: scene === 'empty' ? 0 : 0.4 * this.#spec.kids,
           missed: scene === 'machine' && at > now - 3 * minute ? 1.2 : 0,
           requests: requests
-            ? this.#requests(at, isOverloaded || (scene === 'errors' && at > now - 14 * minute))
+            ? this.#requestsReport(
+                at,
+                isOverloaded || (scene === 'errors' && at > now - 14 * minute),
+              )
             : undefined,
         }
       })
@@ -199,7 +207,7 @@ export class FakeServer {
 
   /** The oldest connections of all kids, at most 100. */
   connections(now: number): ReturnType<typeof oldestConnections> {
-    return this.#kids(now)
+    return this.#kidReports(now)
       .filter(({ oldest }) => oldest > 0)
       .map(({ number, held, oldest, label }) => ({
         kid: number,
@@ -242,7 +250,7 @@ export class FakeServer {
   }
 
   /** The connections accepted per second at this time. */
-  #rate(at: number): number {
+  #acceptRateAt(at: number): number {
     const { scene, kids } = this.#spec
     if (scene === 'empty') return 0
     const wave = 1 + 0.3 * Math.sin(at / 90_000)
@@ -259,17 +267,17 @@ export class FakeServer {
     )
   }
 
-  #states(now: number): ServerReport['states'] {
+  #stateCounts(now: number): ServerReport['states'] {
     const states = { pending: 0, idle: 0, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
-    for (const { state } of this.#kids(now)) states[state]++
+    for (const { state } of this.#kidReports(now)) states[state]++
     return states
   }
 
-  #kids(now: number): KidReport[] {
-    return Array.from({ length: this.#spec.kids }, (_, index) => this.#kid(index, now))
+  #kidReports(now: number): KidReport[] {
+    return Array.from({ length: this.#spec.kids }, (_, index) => this.#kidReport(index, now))
   }
 
-  #kid(index: number, now: number): KidReport {
+  #kidReport(index: number, now: number): KidReport {
     const { scene, slots = 1, requests = false } = this.#spec
     const served = 10_000 + 37 * index
     const number = index + 41

@@ -7,13 +7,14 @@ import { type Data, encodeFrame, type Frame } from '../../../../src/features/mes
 import fc from '../../../fast-check.js'
 import { decodeChunks, fuzzFrames } from './mutate.js'
 
-const message = (type: string, data?: Data) => Buffer.concat(encodeFrame('message', type, 0, data))
+const messageFrame = (type: string, data?: Data) =>
+  Buffer.concat(encodeFrame('message', type, 0, data))
 
 t.test('frames: are encoded as docs/messages.md specifies', async (t) => {
   const [question] = encodeFrame('question', 'sum', 258, [1, 2])
   t.equal(question?.toString('hex'), `${'00000008'}${'00000102'}${'01010300'}73756d5b312c325d`)
-  t.equal(message('x', Buffer.of(1, 2)).toString('hex').slice(16), '00020100780102')
-  t.equal(message('x').toString('hex'), '00000001000000000000010078')
+  t.equal(messageFrame('x', Buffer.of(1, 2)).toString('hex').slice(16), '00020100780102')
+  t.equal(messageFrame('x').toString('hex'), '00000001000000000000010078')
 })
 
 t.test(
@@ -27,16 +28,16 @@ t.test(
       new Uint8Array(data.buffer, data.byteOffset, 10),
     )
     t.equal(sent?.buffer, data.buffer)
-    const chunk = message('x', data)
+    const chunk = messageFrame('x', data)
     t.equal(decodeChunks([chunk]).frames[0]?.data.buffer, chunk.buffer)
   },
 )
 
 t.test('frames: the sender rejects unserializable data and invalid types', async (t) => {
-  t.throws(() => message('x', () => 1), /a function cannot be serialized as JSON/)
-  t.throws(() => message('x', 1n), TypeError)
+  t.throws(() => messageFrame('x', () => 1), /a function cannot be serialized as JSON/)
+  t.throws(() => messageFrame('x', 1n), TypeError)
   for (const type of ['', 'ü', 'a\n', 'x'.repeat(256)])
-    t.throws(() => message(type), /255 printable/)
+    t.throws(() => messageFrame(type), /255 printable/)
 })
 
 t.test('frames: invalid bytes are rejected as early as possible', async (t) => {
@@ -69,17 +70,17 @@ t.test('frames: invalid bytes are rejected as early as possible', async (t) => {
   t.match(decodeChunks([patched(0, 255).subarray(0, 12)]).refusal, /the limit is 8192/)
 })
 
-const data = fc.oneof(
+const arbitraryData = fc.oneof(
   fc.json().map((text) => JSON.parse(text)),
   fc.uint8Array(),
   fc.constant(undefined),
 )
-const type = fc.string({ unit: 'grapheme-ascii', minLength: 1, maxLength: 255 })
-const id = fc.integer({ min: 1, max: 2 ** 32 - 1 })
-const sent = fc.oneof(
-  fc.tuple(fc.constantFrom('message', 'relay'), type, fc.constant(0), data),
-  fc.tuple(fc.constant('question'), type, id, data),
-  fc.tuple(fc.constantFrom('answer', 'refusal'), fc.constant(''), id, data),
+const arbitraryType = fc.string({ unit: 'grapheme-ascii', minLength: 1, maxLength: 255 })
+const arbitraryId = fc.integer({ min: 1, max: 2 ** 32 - 1 })
+const arbitraryFrameArgs = fc.oneof(
+  fc.tuple(fc.constantFrom('message', 'relay'), arbitraryType, fc.constant(0), arbitraryData),
+  fc.tuple(fc.constant('question'), arbitraryType, arbitraryId, arbitraryData),
+  fc.tuple(fc.constantFrom('answer', 'refusal'), fc.constant(''), arbitraryId, arbitraryData),
 ) as fc.Arbitrary<Parameters<typeof encodeFrame>>
 
 t.test('frames: any sequence round-trips, split at every byte', async (t) => {
@@ -94,7 +95,7 @@ t.test('frames: any sequence round-trips, split at every byte', async (t) => {
       ]),
     )
   fc.assert(
-    fc.property(fc.array(sent, { minLength: 1, maxLength: 3 }), (all) => {
+    fc.property(fc.array(arbitraryFrameArgs, { minLength: 1, maxLength: 3 }), (all) => {
       const bytes = Buffer.concat(all.flatMap((frame) => encodeFrame(...frame)))
       const each = [...bytes].map((byte) => Buffer.of(byte))
       if (!isSame(decodeChunks(each).frames, all)) return false

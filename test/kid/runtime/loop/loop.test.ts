@@ -13,7 +13,7 @@ import {
 } from '../../../../src/system/descriptors.js'
 
 const noop = () => {}
-const events = {
+const noopEvents = {
   leave: noop,
   pressure: noop,
   report: noop,
@@ -52,7 +52,7 @@ t.test('blocking kid: does not forget an order that arrives at the end of its tu
     statusFd: statuses.writeFd,
     settings: { skipGone: 'off', serves: { kind: 'handler' }, blocking: 'on', slots: 1 },
   }
-  const loop = new Loop(world, inheritance as unknown as Inheritance, events)
+  const loop = new Loop(world, inheritance as unknown as Inheritance, noopEvents)
   const dispatch = loop.dispatch.bind(loop)
   // The kid has just found no next order. Now one arrives, but the turn has already lasted too
   // long.

@@ -52,7 +52,7 @@ class ScriptedKid extends World {
         if (connection !== undefined) kid.loop.dispatch({ type: 'waited', connection })
       },
       leave: () => kid.leave(),
-      pass: () => this.#pass(world, count),
+      pass: () => this.#advanceTime(world, count),
     }
     actions[action]?.()
     const statuses = world.statuses.text.trimEnd().split('\n').filter(Boolean)
@@ -64,7 +64,7 @@ class ScriptedKid extends World {
   }
 
   /** Ends the event loop turn, then advances the clock. */
-  #pass(world: Kid['world'], milliseconds: number): void {
+  #advanceTime(world: Kid['world'], milliseconds: number): void {
     const end = () => {
       const all = world.immediates
       world.immediates = []

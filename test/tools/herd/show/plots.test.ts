@@ -11,7 +11,7 @@ import {
 } from '../../../../src/tools/herd/queue-samples.js'
 import type { MeasurementLine } from '../../../../src/tools/herd/results.js'
 import { sweepKidCounts } from '../../../../src/tools/herd/shapes.js'
-import { type Cell, groupIntoCells } from '../../../../src/tools/herd/show/aggregate.js'
+import { groupIntoCells, type MeasurementGroup } from '../../../../src/tools/herd/show/aggregate.js'
 import { drainPlot } from '../../../../src/tools/herd/show/plots/drain-plot.js'
 import { linePlot } from '../../../../src/tools/herd/show/plots/line-plot.js'
 import { paretoPlot } from '../../../../src/tools/herd/show/plots/pareto-plot.js'
@@ -34,10 +34,10 @@ import { switchesPlot } from '../../../../src/tools/herd/show/plots/switches-plo
 import { formatTimelines } from '../../../../src/tools/herd/show/plots/text-timelines.js'
 import { timelinePlot, timelineText } from '../../../../src/tools/herd/show/plots/timeline-plot.js'
 import fc from '../../../fast-check.js'
-import { measurement, sampleRun, timeline } from './sample.js'
-import { findElements, type Node, parseXml } from './xml.js'
+import { sampleMeasurement, sampleRun, sampleTimeline } from './sample.js'
+import { findElements, parseXml, type XmlNode } from './xml.js'
 
-function draw(plot: Plot): Node {
+function draw(plot: Plot): XmlNode {
   const svg = parseXml(renderSvg(plot, true))
   t.equal(svg.name, 'svg')
   const { width = '', height = '' } = findElements(svg, { class: 'paper' })[0]?.attributes ?? {}
@@ -49,15 +49,17 @@ function draw(plot: Plot): Node {
   return svg
 }
 
-function labels(node: Node): string[] {
+function textLabels(node: XmlNode): string[] {
   return findElements(node, { name: 'text' }).map(({ text }) => text)
 }
 
-function cells(...lines: MeasurementLine[]): Cell[] {
+function cells(...lines: MeasurementLine[]): MeasurementGroup[] {
   return groupIntoCells(lines)
 }
 
-const plotters: Readonly<Record<string, (cells: readonly Cell[], title: string) => Plot>> = {
+const plotters: Readonly<
+  Record<string, (cells: readonly MeasurementGroup[], title: string) => Plot>
+> = {
   switchesPlot,
   percentilesPlot,
   drainPlot,
@@ -75,18 +77,18 @@ t.test('plots: every plot of a run is well-formed and has a unique file name', a
   for (const [file, plot] of files) {
     t.match(file, /^[a-z0-9-]+$/)
     const svg = draw(plot)
-    t.notMatch(labels(svg), ['nothing was measured'], file)
+    t.notMatch(textLabels(svg), ['nothing was measured'], file)
   }
 })
 
 t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
   const none = { p50: null, p90: null, p99: null, p999: null, max: null }
-  const zero = { ...measurement('accept', 'burst').perConnection }
+  const zero = { ...sampleMeasurement('accept', 'burst').perConnection }
   for (const key of Object.keys(zero)) Object.assign(zero, { [key]: 0 })
   const huge = { ...zero, kidCpuUs: 1e15, kidSwitchesVoluntary: 1e15 }
-  const one = measurement('accept', 'burst')
+  const one = sampleMeasurement('accept', 'burst')
   const far = { p50: 1e12, p90: 1e12, p99: 1e12, p999: 1e12, max: 1e12 }
-  const inputs: Record<string, Cell[]> = {
+  const inputs: Record<string, MeasurementGroup[]> = {
     nothing: [],
     'nothing answered': cells({
       ...one,
@@ -97,7 +99,7 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
       kidsAccepted: [0, 0, 0, 0, 0, 0, 0, 0],
       drain: null,
     }),
-    'one of everything': cells(measurement('accept', 'burst', 1)),
+    'one of everything': cells(sampleMeasurement('accept', 'burst', 1)),
     zeros: cells({
       ...one,
       perConnection: zero,
@@ -108,7 +110,7 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
     'zero beside huge': cells(
       { ...one, perConnection: zero },
       {
-        ...measurement('poll', 'burst'),
+        ...sampleMeasurement('poll', 'burst'),
         perConnection: huge,
         latencyUs: far,
         histogram: [
@@ -123,7 +125,7 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
   for (const [inputName, some] of Object.entries(inputs)) {
     for (const [name, plot] of Object.entries(plotters)) {
       const svg = draw(plot(some, inputName))
-      if (some.length === 0) t.ok(labels(svg).includes('nothing was measured'), name)
+      if (some.length === 0) t.ok(textLabels(svg).includes('nothing was measured'), name)
       else t.ok(findElements(svg, { name: 'text' }).length > 1, `${name}: ${inputName}`)
     }
   }
@@ -132,7 +134,7 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
 t.test('switches plot: has a dot per kid count, error bars, and a label per line', async (t) => {
   const lines = [1, 2, 3].flatMap((round) =>
     (['accept', 'epoll'] as const).flatMap((name) =>
-      sweepKidCounts.map((kids) => measurement(name, 'sweep', kids, round)),
+      sweepKidCounts.map((kids) => sampleMeasurement(name, 'sweep', kids, round)),
     ),
   )
   const svg = draw(switchesPlot(cells(...lines), 'sweep'))
@@ -140,9 +142,9 @@ t.test('switches plot: has a dot per kid count, error bars, and a label per line
   t.equal(findElements(svg, { class: 'dot' }).length, 2 * sweepKidCounts.length)
   t.equal(findElements(svg, { class: 'range' }).length, 2 * sweepKidCounts.length)
   for (const text of ['accept', 'epoll', 'kids', 'switches per connection', '1', '64'])
-    t.ok(labels(svg).includes(text), text)
+    t.ok(textLabels(svg).includes(text), text)
   const [accept, epoll] = ['c0', 'c2'].map((name) => {
-    const dots = findElements(findElements(svg, { class: name })[0] as Node, { class: 'dot' })
+    const dots = findElements(findElements(svg, { class: name })[0] as XmlNode, { class: 'dot' })
     return dots.map(({ attributes }) => Number(attributes.cy))
   })
   t.ok((epoll?.[0] ?? 0) - (epoll?.at(-1) ?? 0) > 150, 'epoll climbs')
@@ -152,8 +154,8 @@ t.test('switches plot: has a dot per kid count, error bars, and a label per line
 t.test(
   'shares plot: has one bar per kid, scaled to its share, and a fair-share line',
   async (t) => {
-    const even = measurement('accept', 'open', 4, 1, { kidsAccepted: [10, 10, 10, 10] })
-    const one = measurement('epollexclusive', 'open', 4, 1, { kidsAccepted: [0, 40, 0, 0] })
+    const even = sampleMeasurement('accept', 'open', 4, 1, { kidsAccepted: [10, 10, 10, 10] })
+    const one = sampleMeasurement('epollexclusive', 'open', 4, 1, { kidsAccepted: [0, 40, 0, 0] })
     t.strictSame(cells(even, one).map(connectionShares), [
       [0.25, 0.25, 0.25, 0.25],
       [1, 0, 0, 0],
@@ -164,13 +166,13 @@ t.test(
     )
     t.strictSame(bars, [30, 30, 30, 30, 30, 0, 0, 0])
     t.equal(findElements(svg, { class: 'fair' }).length, 2)
-    t.ok(labels(svg).includes('max 100 %'))
+    t.ok(textLabels(svg).includes('max 100 %'))
   },
 )
 
 t.test('queue plot: has one row per strategy, all from one round and on one scale', async (t) => {
   const at = (name: 'accept' | 'reuseport', round: number, depths: readonly number[]) =>
-    measurement(name, 'stall', 8, round, {
+    sampleMeasurement(name, 'stall', 8, round, {
       queueDepth: depths.map((depth, i): QueueSample => [i * 10, depth]),
     })
   const lines = [
@@ -184,13 +186,13 @@ t.test('queue plot: has one row per strategy, all from one round and on one scal
     at('accept', 4, [2, 2, 2]),
   ]
   const svg = draw(queuePlot(cells(...lines), 'stall'))
-  const texts = labels(svg)
+  const texts = textLabels(svg)
   for (const text of ['accept', 'reuseport', 'max 1', 'max 4', 'rounds: 0 \u2013 9'])
     t.ok(texts.includes(text), text)
   t.ok(texts.includes('milliseconds since the load began, round 3'), 'the median round is shown')
   const heights = ['c0', 'c4'].map((name) => {
     const { d = '' } =
-      findElements(findElements(svg, { class: name })[0] as Node, { class: 'bar' })[0]
+      findElements(findElements(svg, { class: name })[0] as XmlNode, { class: 'bar' })[0]
         ?.attributes ?? {}
     const ys = [...d.matchAll(/[ML]\S+ ([^ML]+)/g)].map(([, y]) => Number(y))
     return Math.max(...ys) - Math.min(...ys)
@@ -230,8 +232,8 @@ t.test('downsample: keeps the peak backlog', async (t) => {
 
 t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', async (t) => {
   const at = (name: 'accept' | 'poll' | 'epoll', kidCpuUs: number, p99: number) =>
-    measurement(name, 'open', 8, 1, {
-      perConnection: { ...measurement(name, 'open').perConnection, kidCpuUs, parentCpuUs: 0 },
+    sampleMeasurement(name, 'open', 8, 1, {
+      perConnection: { ...sampleMeasurement(name, 'open').perConnection, kidCpuUs, parentCpuUs: 0 },
       latencyUs: { p50: p99, p90: p99, p99, p999: p99, max: p99 },
     })
   const svg = draw(
@@ -239,7 +241,7 @@ t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', 
   )
   const dotPosition = (name: string) => {
     const { cx, cy } =
-      findElements(findElements(svg, { class: name })[0] as Node, { class: 'dot' })[0]
+      findElements(findElements(svg, { class: name })[0] as XmlNode, { class: 'dot' })[0]
         ?.attributes ?? {}
     return [cx, cy] as const
   }
@@ -249,22 +251,26 @@ t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', 
 })
 
 t.test('timeline plot: has a mark per wakeup, filled if the kid got the connection', async (t) => {
-  const svg = draw(timelinePlot(timeline('epoll', 8, 10), 'epoll'))
+  const svg = draw(timelinePlot(sampleTimeline('epoll', 8, 10), 'epoll'))
   t.equal(findElements(svg, { class: 'dot' }).length, 10)
   t.equal(findElements(svg, { class: 'hollow' }).length, 70)
-  t.match(labels(svg)[1], '80 wakeups for 10 connections, 70 for nothing')
-  const long = draw(timelinePlot(timeline('accept', 64, 500), 'accept'))
+  t.match(textLabels(svg)[1], '80 wakeups for 10 connections, 70 for nothing')
+  const long = draw(timelinePlot(sampleTimeline('accept', 64, 500), 'accept'))
   t.equal(findElements(long, { class: 'dot' }).length, 40, 'only the first are shown')
-  t.strictSame(timelineText(timeline('epoll', 3, 4)), [
+  t.strictSame(timelineText(sampleTimeline('epoll', 3, 4)), [
     ' 1 \u25cf\u25cb\u25cb\u25cf',
     ' 2 \u25cb\u25cb\u25cf\u25cb',
     ' 3 \u25cb\u25cf\u25cb\u25cb',
   ])
-  t.strictSame(timelineText({ ...timeline('accept', 2, 1), wakes: [] }), [' 1', ' 2'])
+  t.strictSame(timelineText({ ...sampleTimeline('accept', 2, 1), wakes: [] }), [' 1', ' 2'])
 })
 
 t.test('text timelines: are printed side by side, unless they have too many kids', async (t) => {
-  const lines = [timeline('epoll', 2, 3), timeline('accept', 2, 3), timeline('queue', 17, 3)]
+  const lines = [
+    sampleTimeline('epoll', 2, 3),
+    sampleTimeline('accept', 2, 3),
+    sampleTimeline('queue', 17, 3),
+  ]
   t.strictSame(formatTimelines(lines)?.split('\n').slice(1), [
     `  ${'accept'.padEnd(46)}epoll`,
     `  ${' 1 \u25cf \u25cf'.padEnd(46)} 1 \u25cf\u25cb\u25cf`,
@@ -287,7 +293,7 @@ t.test('plots: markup and invalid characters in names are escaped', async (t) =>
   )
   t.equal(findElements(svg, { name: 'script' }).length, 0)
   const shown = name.replace('\u0000', '\ufffd').replace('\ud800', '\ufffd')
-  t.equal(labels(svg).filter((text) => text === shown).length, 4)
+  t.equal(textLabels(svg).filter((text) => text === shown).length, 4)
   t.equal(findElements(svg, { name: 'title' })[0]?.text, shown)
 })
 

@@ -24,10 +24,10 @@ import { strategyNames } from '../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../src/tools/herd/text-tables.js'
 import { runViewCommand } from '../../../../src/tools/herd/view-commands.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
-import { measurement, run, sampleRun, timeline } from './sample.js'
-import { findElements, type Node, parseXml } from './xml.js'
+import { sampleMeasurement, sampleRun, sampleRunLine, sampleTimeline } from './sample.js'
+import { findElements, parseXml, type XmlNode } from './xml.js'
 
-function parseReport(lines: readonly [RunLine, ...ResultLine[]]): Node {
+function parseReport(lines: readonly [RunLine, ...ResultLine[]]): XmlNode {
   return parseXml(renderReport(lines))
 }
 
@@ -68,9 +68,9 @@ t.test('herd report: is complete and loads no external resources', async (t) => 
 
 t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', async (t) => {
   const at = (strategy: 'accept' | 'poll' | 'flock', round: number, switches: number) =>
-    measurement(strategy, 'trickle', 8, round, {
+    sampleMeasurement(strategy, 'trickle', 8, round, {
       perConnection: {
-        ...measurement(strategy, 'trickle').perConnection,
+        ...sampleMeasurement(strategy, 'trickle').perConnection,
         kidSwitchesVoluntary: switches,
         kidSwitchesInvoluntary: 0,
       },
@@ -81,7 +81,7 @@ t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', as
     at('poll', round, 8 + round),
     at('flock', round, round),
   ])
-  const html = parseReport([run, ...lines])
+  const html = parseReport([sampleRunLine, ...lines])
   const rows = findElements(html, { name: 'tr' }).filter(({ text }) =>
     /^(accept|poll|flock)/.test(text),
   )
@@ -111,7 +111,7 @@ t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', as
 t.test('herd report: a busy machine gets a warning instead of a verdict', async (t) => {
   const lines = (others: number) =>
     ['poll', 'accept', 'queue'].map((name, at) =>
-      measurement(name as 'poll', 'trickle', 8, 1, { others: at === 0 ? 0 : others }),
+      sampleMeasurement(name as 'poll', 'trickle', 8, 1, { others: at === 0 ? 0 : others }),
     )
   const busy =
     'The machine was too busy to measure: other programs used 60 % of its cores. Run this again when it is idle.'
@@ -121,7 +121,7 @@ t.test('herd report: a busy machine gets a warning instead of a verdict', async 
 })
 
 t.test('herd report: involuntary context switches do not count as wakeups', async (t) => {
-  const line = measurement('accept', 'trickle', 8, 1)
+  const line = sampleMeasurement('accept', 'trickle', 8, 1)
   const switches = metrics.switches(line)
   const perConnection = {
     ...line.perConnection,
@@ -135,10 +135,10 @@ t.test('herd report: warnings appear next to the affected table and plots', asyn
   const client = { cpuUsPerConnection: 9, busy: 0.99, saturated: true }
   const warnings = ['3 connections failed. <b>', 'The client was the bottleneck.']
   const html = parseReport([
-    run,
-    measurement('accept', 'open', 8, 1, { client, failed: 3, warnings }),
-    measurement('accept', 'open', 8, 2, { warnings: ['7 connections failed. <b>'] }),
-    measurement('poll', 'open', 8, 1),
+    sampleRunLine,
+    sampleMeasurement('accept', 'open', 8, 1, { client, failed: 3, warnings }),
+    sampleMeasurement('accept', 'open', 8, 2, { warnings: ['7 connections failed. <b>'] }),
+    sampleMeasurement('poll', 'open', 8, 1),
   ])
   const [table] = findElements(html, { class: 'care' }).filter(
     ({ attributes }) => attributes.id === 'care-open-8',
@@ -155,8 +155,12 @@ t.test('herd report: warnings appear next to the affected table and plots', asyn
 })
 
 t.test('herd report: an interrupted run shows its partial results', async (t) => {
-  t.match(parseReport([run]).text, 'interrupted before anything was measured')
-  const html = parseReport([run, measurement('epoll', 'trickle'), timeline('epoll', 8, 3)])
+  t.match(parseReport([sampleRunLine]).text, 'interrupted before anything was measured')
+  const html = parseReport([
+    sampleRunLine,
+    sampleMeasurement('epoll', 'trickle'),
+    sampleTimeline('epoll', 8, 3),
+  ])
   t.match(
     html.text,
     'Not measured, because the run was interrupted: accept, poll, epollexclusive, ',
@@ -164,10 +168,10 @@ t.test('herd report: an interrupted run shows its partial results', async (t) =>
   t.match(html.text, 'Measured in fewer than 3 rounds: epoll. Nothing was measured under open, ')
   t.equal(findElements(html, { name: 'table' }).length, 1)
   t.match(
-    formatTables([run, measurement('epoll', 'trickle')]),
+    formatTables([sampleRunLine, sampleMeasurement('epoll', 'trickle')]),
     /interrupted: accept, poll, .*preforkd/,
   )
-  t.strictSame(describeMissing(run, sampleRun()), [])
+  t.strictSame(describeMissing(sampleRunLine, sampleRun()), [])
 })
 
 t.test(
@@ -200,7 +204,7 @@ t.test('herd report: the verdict is derived from the measurements', async (t) =>
   const trickle = lines.filter((line) => line.type === 'measurement' && line.shape === 'trickle')
   t.match(buildVerdict(trickle), /^Poll and epoll have a herd, .* with 8 kids waiting; accept, /)
   t.match(
-    buildVerdict([measurement('epoll', 'trickle', 4)]),
+    buildVerdict([sampleMeasurement('epoll', 'trickle', 4)]),
     /^This run is too small for a verdict/,
   )
   t.match(buildVerdict([]), /^This run is too small/)
@@ -212,22 +216,25 @@ const toJsonLines = (lines: readonly object[]) =>
 t.test('parseResults: reads back what was written', async (t) => {
   const lines = sampleRun(1)
   t.strictSame(parseResults(toJsonLines(lines), 'f'), lines)
-  const { format, ...first } = run
+  const { format, ...first } = sampleRunLine
   t.equal(format, 1)
   // Files from the first release have no `format`, and the final newline may be missing.
   t.strictSame(parseResults(JSON.stringify(first), 'f'), [first])
 })
 
 t.test('herd report: omits the queue plot if there are no backlog samples', async (t) => {
-  const seen = measurement('accept', 'stall')
+  const seen = sampleMeasurement('accept', 'stall')
   t.ok(seen.queueDepth.length > 0)
-  t.match(parseReport([run, seen]).text, 'Queue depth over time')
-  t.notMatch(parseReport([run, { ...seen, queueDepth: [] }]).text, 'Queue depth over time')
+  t.match(parseReport([sampleRunLine, seen]).text, 'Queue depth over time')
+  t.notMatch(
+    parseReport([sampleRunLine, { ...seen, queueDepth: [] }]).text,
+    'Queue depth over time',
+  )
 })
 
 t.test('parseResults: rejects an invalid file and names the line', async (t) => {
-  const good = JSON.stringify(run)
-  const some = measurement('accept', 'open')
+  const good = JSON.stringify(sampleRunLine)
+  const some = sampleMeasurement('accept', 'open')
   const errorForLines = (...lines: string[]) =>
     errorMessageOf(() => parseResults(lines.join('\n'), 'f.jsonl'))
   const errorForChanges = (changes: object) =>
@@ -257,7 +264,7 @@ t.test('parseResults: rejects an invalid file and names the line', async (t) => 
     [errorForChanges({ kidsAccepted: new Array(9).fill(1) }), /: kidsAccepted: /],
     [errorForChanges({ histogram: [['1', 2]] }), /: histogram.0.0: /],
     [
-      errorForLines(good, JSON.stringify({ ...timeline('poll', 2, 2), kids: 1 })),
+      errorForLines(good, JSON.stringify({ ...sampleTimeline('poll', 2, 2), kids: 1 })),
       /line 2 .*: wakes: /,
     ],
   ] as const) {
@@ -278,11 +285,11 @@ t.test(
     for (const name of readdirSync(plots))
       t.equal(parseXml(readFileSync(join(plots, name), 'utf8')).name, 'svg')
     writeFileSync(join(plots, 'mine.svg'), '')
-    writeReport(out, [run, measurement('accept', 'burst')])
+    writeReport(out, [sampleRunLine, sampleMeasurement('accept', 'burst')])
     t.strictSame(readdirSync(plots), ['drain-burst-8-lab.svg', 'mine.svg'])
     writeFileSync(join(directory, 'file'), '')
     t.match(
-      errorMessageOf(() => writeReport(join(directory, 'file'), [run])),
+      errorMessageOf(() => writeReport(join(directory, 'file'), [sampleRunLine])),
       /^cannot create the directory .*file: /,
     )
   },

@@ -14,7 +14,7 @@ import {
 } from '../../../../src/tools/herd/strategies.js'
 
 /** A seeded generator, so that the samples are reproducible. */
-function random(seed: number): () => number {
+function seededRandom(seed: number): () => number {
   let state = seed
   return () => {
     state = (Math.imul(state, 1664525) + 1013904223) >>> 0
@@ -22,7 +22,7 @@ function random(seed: number): () => number {
   }
 }
 
-export const run: RunLine = {
+export const sampleRunLine: RunLine = {
   type: 'run',
   format: 1,
   version: '0.1.0',
@@ -65,14 +65,14 @@ function typicalSwitches(strategy: StrategyName, kids: number): [number, number]
 }
 
 /** A synthetic measurement, with `changes` applied on top. */
-export function measurement(
+export function sampleMeasurement(
   strategy: StrategyName,
   shape: ShapeName,
   kids = 8,
   round = 1,
   changes: Partial<MeasurementLine> = {},
 ): MeasurementLine {
-  const next = random(round * 1000 + strategyNames.indexOf(strategy) * 17 + kids)
+  const next = seededRandom(round * 1000 + strategyNames.indexOf(strategy) * 17 + kids)
   const noise = () => 0.9 + 0.2 * next()
   const [kidSwitches, parentSwitches] = typicalSwitches(strategy, kids)
   const server = strategyByName(strategy).kind === 'server'
@@ -148,7 +148,11 @@ export function measurement(
 }
 
 /** A timeline of connections 2 ms apart. For poll and epoll, all kids wake for each. */
-export function timeline(strategy: StrategyName, kids: number, connections: number): TimelineLine {
+export function sampleTimeline(
+  strategy: StrategyName,
+  kids: number,
+  connections: number,
+): TimelineLine {
   const herd = strategy === 'epoll' || strategy === 'poll'
   const wakes: [number, number, 0 | 1][] = []
   for (let i = 0; i < connections; i++) {
@@ -179,11 +183,12 @@ export function sampleRun(rounds = 3): [RunLine, ...ResultLine[]] {
           const client = { cpuUsPerConnection: 12, busy: 0.97, saturated: true }
           const warnings = ['The client was the bottleneck, so this measures its capacity.']
           const changes = isClientSaturated ? { client, warnings } : {}
-          lines.push(measurement(name, shape, kids, round, changes))
+          lines.push(sampleMeasurement(name, shape, kids, round, changes))
         }
       }
     }
   }
-  for (const name of ['accept', 'epoll', 'command'] as const) lines.push(timeline(name, 8, 40))
-  return [run, ...lines]
+  for (const name of ['accept', 'epoll', 'command'] as const)
+    lines.push(sampleTimeline(name, 8, 40))
+  return [sampleRunLine, ...lines]
 }

@@ -3,15 +3,15 @@
  * well-formed.
  */
 
-export interface Node {
+export interface XmlNode {
   readonly name: string
   readonly attributes: Readonly<Record<string, string>>
-  readonly children: readonly Node[]
+  readonly children: readonly XmlNode[]
   /** All text inside the element, with entities decoded. */
   readonly text: string
 }
 
-type MutableNode = { -readonly [Key in keyof Node]: Node[Key] } & { children: Node[] }
+type MutableNode = { -readonly [Key in keyof XmlNode]: XmlNode[Key] } & { children: XmlNode[] }
 
 const entities: Readonly<Record<string, string>> = {
   '&amp;': '&',
@@ -33,7 +33,7 @@ function decode(text: string): string {
 }
 
 /** Parses a document and returns its root element. */
-export function parseXml(source: string): Node {
+export function parseXml(source: string): XmlNode {
   const root: MutableNode = { name: '', attributes: {}, children: [], text: '' }
   const open = [root]
   const tag = /<(\/?)([a-zA-Z][\w-]*)((?: [a-zA-Z][\w:-]*="[^"<]*")*)(\/?)>/y
@@ -75,7 +75,10 @@ export function parseXml(source: string): Node {
 }
 
 /** Finds all descendants with the given class or tag name. */
-export function findElements(node: Node, selector: { class?: string; name?: string }): Node[] {
+export function findElements(
+  node: XmlNode,
+  selector: { class?: string; name?: string },
+): XmlNode[] {
   return node.children.flatMap((child) => {
     const classes = (child.attributes.class ?? '').split(' ')
     const matches =

@@ -10,7 +10,7 @@ import t, { type Test } from 'tap'
 import { parseFlags } from '../../../../src/cli/flags.js'
 import { UsageError } from '../../../../src/common/errors.js'
 import { parseListeners } from '../../../../src/features/port-conflicts/tcp-listeners.js'
-import type { Cost } from '../../../../src/tools/herd/counters.js'
+import type { SchedulingCost } from '../../../../src/tools/herd/counters.js'
 import {
   computeRates,
   describeLimitations,
@@ -159,7 +159,7 @@ t.test('herd watch: stops at once on abort, and reports when the server exits', 
   )
 })
 
-const noCost: Cost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
+const noCost: SchedulingCost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
 
 function sample(changes: Partial<Sample>): Sample {
   const rest = { listeners: [], overflows: 0, drops: 0, hidden: [] }
@@ -169,7 +169,7 @@ function sample(changes: Partial<Sample>): Sample {
 t.test('herd watch: rates are per second, never negative, and unknown for a new kid', async (t) => {
   const cost = { voluntary: 30, involuntary: 3, cpuNs: 15e6, delayNs: 3e6 }
   // Assigns the costs to pids 1, 2 and so on.
-  const costs = (...all: Cost[]) => new Map(all.map((each, at) => [at + 1, each]))
+  const costs = (...all: SchedulingCost[]) => new Map(all.map((each, at) => [at + 1, each]))
   const before = sample({ costs: costs(cost, noCost) })
   const after = sample({
     at: 1500,

@@ -10,7 +10,7 @@ const outputGraceMs = 100
 
 export class ChildProcesses {
   /** The start time of each running child. */
-  readonly #running = new Map<ChildProcess, number>()
+  readonly #startTimeByChild = new Map<ChildProcess, number>()
 
   /** Tracks every child that is spawned from now on. */
   constructor() {
@@ -24,12 +24,12 @@ export class ChildProcesses {
 
   /** Ignores the children that are running now: they are long-lived and belong to no request. */
   markBackground(): void {
-    this.#running.clear()
+    this.#startTimeByChild.clear()
   }
 
   /** The commands of the ref'd children that were started at `since` or later. */
   startedSince(since: number): string[] {
-    return [...this.#running]
+    return [...this.#startTimeByChild]
       .filter(([child, startedAt]) => startedAt >= since && !isUnreferenced(child))
       .map(([child]) => child.spawnfile)
   }
@@ -38,8 +38,8 @@ export class ChildProcesses {
     // Skip cluster workers: they exit only after their primary has finished its work.
     const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
     if (child.pid === undefined || isWorker) return
-    this.#running.set(child, performance.now())
-    const forget = () => this.#running.delete(child)
+    this.#startTimeByChild.set(child, performance.now())
+    const forget = () => this.#startTimeByChild.delete(child)
     child.once('close', forget)
     child.once('exit', () => setTimeout(forget, outputGraceMs).unref())
   }

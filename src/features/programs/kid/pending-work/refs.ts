@@ -2,22 +2,22 @@
  * Tracks which sockets and child processes a program has unref'd, because they have no `hasRef()`.
  */
 
-const unreferenced = new WeakSet<object>()
+const unreferencedHandles = new WeakSet<object>()
 
 /** Wraps `ref()` and `unref()` of an object, or of a prototype. */
 export function watchRefs(target: Record<'ref' | 'unref', () => unknown>): void {
   const { ref, unref } = target
   target.ref = function () {
-    unreferenced.delete(this)
+    unreferencedHandles.delete(this)
     return ref.call(this)
   }
   target.unref = function () {
-    unreferenced.add(this)
+    unreferencedHandles.add(this)
     return unref.call(this)
   }
 }
 
 /** Whether the object would not keep plain `node` alive. */
 export function isUnreferenced(watched: object): boolean {
-  return unreferenced.has(watched)
+  return unreferencedHandles.has(watched)
 }

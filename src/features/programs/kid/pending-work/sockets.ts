@@ -6,7 +6,7 @@
 import { Socket } from 'node:net'
 import { isUnreferenced, watchRefs } from './refs.js'
 
-interface Outbound {
+interface OutboundSocketState {
   /** Set for a Unix socket. */
   readonly path: string | undefined
   /** `bytesRead` at the last write to a Unix socket. */
@@ -14,8 +14,8 @@ interface Outbound {
 }
 
 export class OutboundSockets {
-  readonly #sockets = new Map<Socket, Outbound>()
-  readonly #subscriptions = new WeakSet<Socket>()
+  readonly #sockets = new Map<Socket, OutboundSocketState>()
+  readonly #subscriptionSockets = new WeakSet<Socket>()
 
   /** Wraps `connect()`. Call it before the program runs: database pools connect at startup. */
   constructor() {
@@ -35,7 +35,7 @@ export class OutboundSockets {
    */
   markBackground(): void {
     for (const [socket, outbound] of this.#sockets) {
-      if (isAwaitingResponse(socket, outbound)) this.#subscriptions.add(socket)
+      if (isAwaitingResponse(socket, outbound)) this.#subscriptionSockets.add(socket)
     }
   }
 
@@ -44,7 +44,7 @@ export class OutboundSockets {
     return [...this.#sockets]
       .filter(
         ([socket, outbound]) =>
-          isAwaitingResponse(socket, outbound) && !this.#subscriptions.has(socket),
+          isAwaitingResponse(socket, outbound) && !this.#subscriptionSockets.has(socket),
       )
       .map(([, { path }]) => `${path}`)
   }
@@ -56,7 +56,7 @@ export class OutboundSockets {
 
   #track(socket: Socket, path: string | undefined): void {
     if (this.#sockets.has(socket)) return
-    const outbound: Outbound = { path }
+    const outbound: OutboundSocketState = { path }
     this.#sockets.set(socket, outbound)
     socket.once('close', () => this.#sockets.delete(socket))
     if (path === undefined) return
@@ -72,7 +72,7 @@ export class OutboundSockets {
 }
 
 /** A socket without a reader, such as one to a log collector, expects no response. */
-function isAwaitingResponse(socket: Socket, { readAtWrite }: Outbound): boolean {
+function isAwaitingResponse(socket: Socket, { readAtWrite }: OutboundSocketState): boolean {
   if (readAtWrite === undefined || socket.destroyed || isUnreferenced(socket)) return false
   if (socket.writableLength > 0) return true
   return socket.readable && socket.readableFlowing !== null && socket.bytesRead === readAtWrite

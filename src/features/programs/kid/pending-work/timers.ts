@@ -9,13 +9,13 @@ import timerPromises from 'node:timers/promises'
  * head of its list. So it is enough to remember these heads: no timer and no closure is retained,
  * and clearTimeout(), unref() and refresh() need no wrapper.
  */
-interface Link {
-  readonly _idleNext: Link | null
-  readonly _idlePrev: Link | null
+interface TimerListNode {
+  readonly _idleNext: TimerListNode | null
+  readonly _idlePrev: TimerListNode | null
 }
 
 /** The fields of a Timeout object. Times are milliseconds on the clock of the event loop. */
-interface Timer extends Link {
+interface Timer extends TimerListNode {
   hasRef(): boolean
   /** Set for an interval. */
   readonly _repeat: number | null
@@ -34,27 +34,27 @@ const maxDelayMs = 2 ** 31 - 1
 /** Empty lists are pruned when the set reaches twice its last pruned size plus this. */
 const pruneSlack = 256
 
-export class Timers {
-  readonly #lists = new Set<Link>()
+export class PendingTimers {
+  readonly #timerLists = new Set<TimerListNode>()
   #pruneAt = pruneSlack
   /** How many timers of each signature belong to the program's background loops. */
-  #background = new Map<string, number>()
+  #backgroundTimerCounts = new Map<string, number>()
 
   /** Wraps every form of setTimeout. Call it before the program runs. */
   constructor() {
     const isSame = globalThis.setTimeout === timers.setTimeout
-    const onTimer = (timer: unknown) => this.#remember(timer as Link | undefined)
-    wrap(timers, 'setTimeout', onTimer)
+    const onTimer = (timer: unknown) => this.#rememberTimerList(timer as TimerListNode | undefined)
+    wrapMethod(timers, 'setTimeout', onTimer)
     if (isSame) Reflect.set(globalThis, 'setTimeout', timers.setTimeout)
-    else wrap(globalThis, 'setTimeout', onTimer)
+    else wrapMethod(globalThis, 'setTimeout', onTimer)
     // A promise hides its timer, but another timer with the same delay joins the same list.
     const onPromise = (_: unknown, [delay]: unknown[]) => {
       const probe = nativeSetTimeout(noop, typeof delay === 'number' ? clampDelay(delay) : 1)
       onTimer(probe)
       clearTimeout(probe)
     }
-    wrap(timerPromises, 'setTimeout', onPromise)
-    wrap(Object.getPrototypeOf(timerPromises.scheduler), 'wait', onPromise)
+    wrapMethod(timerPromises, 'setTimeout', onPromise)
+    wrapMethod(Object.getPrototypeOf(timerPromises.scheduler), 'wait', onPromise)
     syncBuiltinESMExports()
   }
 
@@ -64,18 +64,18 @@ export class Timers {
    */
   markBackground(): void {
     const background = new Map<string, number>()
-    for (const timer of this.#pending(Number.POSITIVE_INFINITY)) {
+    for (const timer of this.#pendingTimers(Number.POSITIVE_INFINITY)) {
       const signature = signatureOf(timer)
       background.set(signature, (background.get(signature) ?? 0) + 1)
     }
-    this.#background = background
+    this.#backgroundTimerCounts = background
   }
 
   /** Counts the non-background timers that are due within `withinMs`, up to `max`. */
   count(withinMs: number, max: number): number {
-    const background = new Map(this.#background)
+    const background = new Map(this.#backgroundTimerCounts)
     let count = 0
-    for (const timer of this.#pending(loopTime() + withinMs)) {
+    for (const timer of this.#pendingTimers(loopTime() + withinMs)) {
       const signature = signatureOf(timer)
       const ignored = background.get(signature) ?? 0
       if (ignored > 0) background.set(signature, ignored - 1)
@@ -85,8 +85,8 @@ export class Timers {
   }
 
   /** The ref'd one-shot timers that are due by `dueBy`, on the event loop's clock. */
-  *#pending(dueBy: number): Generator<Timer> {
-    for (const list of this.#lists) {
+  *#pendingTimers(dueBy: number): Generator<Timer> {
+    for (const list of this.#timerLists) {
       // From the oldest timer to the newest, which is the order in which they are due.
       for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev) {
         const timer = link as Timer
@@ -96,19 +96,23 @@ export class Timers {
     }
   }
 
-  #remember(timer: Link | undefined): void {
+  #rememberTimerList(timer: TimerListNode | undefined): void {
     const list = timer?._idlePrev
     // A preloaded module may have replaced setTimeout with something else.
     if (!list) return
-    this.#lists.add(list)
-    if (this.#lists.size < this.#pruneAt) return
-    for (const each of this.#lists) if (each._idleNext === each) this.#lists.delete(each)
-    this.#pruneAt = 2 * this.#lists.size + pruneSlack
+    this.#timerLists.add(list)
+    if (this.#timerLists.size < this.#pruneAt) return
+    for (const each of this.#timerLists) if (each._idleNext === each) this.#timerLists.delete(each)
+    this.#pruneAt = 2 * this.#timerLists.size + pruneSlack
   }
 }
 
 /** Wraps a method so that it also calls `after`. Keeps its name and `promisify.custom`. */
-function wrap(owner: object, name: string, after: (result: unknown, args: unknown[]) => void) {
+function wrapMethod(
+  owner: object,
+  name: string,
+  after: (result: unknown, args: unknown[]) => void,
+) {
   const original = Reflect.get(owner, name) as AnyFunction
   function wrapper(this: unknown, ...args: unknown[]): unknown {
     const result = Reflect.apply(original, this, args)

@@ -12,7 +12,7 @@ import { busyTimeMs, hasBusyThread } from '../../system/busy-time.js'
 import { ChildProcesses } from './child-processes.js'
 import { OutboundRequests } from './requests.js'
 import { OutboundSockets } from './sockets.js'
-import { Timers } from './timers.js'
+import { PendingTimers } from './timers.js'
 
 const pollIntervalMs = 50
 /**
@@ -42,16 +42,16 @@ export class PendingWork {
   readonly #kid: KidProcess
   /** The ports on which the program listens. More may be added later. */
   readonly #ports: ReadonlySet<number>
-  readonly #timers = new Timers()
+  readonly #timers = new PendingTimers()
   readonly #sockets = new OutboundSockets()
   readonly #children = new ChildProcesses()
   readonly #requests = new OutboundRequests()
   /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
-  #subscriptions: ReadonlySet<string> = new Set()
+  #subscriptionConnections: ReadonlySet<string> = new Set()
   #drainingSince = 0
   /** The time of the last response, or of the start of draining if that is later. */
   #lastResponseAt = 0
-  #sampler: NodeJS.Timeout | undefined
+  #sampleTimer: NodeJS.Timeout | undefined
 
   /** Call it before the program runs. */
   constructor(kid: KidProcess, ports: ReadonlySet<number>) {
@@ -62,7 +62,7 @@ export class PendingWork {
 
   /** Whatever is pending when the kid comes up is background work, which draining ignores. */
   onUp(): void {
-    this.#subscriptions = new Set(findAwaitedConnections().map(connectionKey))
+    this.#subscriptionConnections = new Set(findAwaitedConnections().map(connectionKey))
     this.#sockets.markBackground()
     this.#timers.markBackground()
     this.#children.markBackground()
@@ -79,7 +79,7 @@ export class PendingWork {
 
   /** Settles when no work is left that could finish in time. Logs the work that is cut off. */
   async finish(): Promise<void> {
-    clearInterval(this.#sampler)
+    clearInterval(this.#sampleTimer)
     const unfinished = [
       ...(await this.#waitForWork()),
       describeTimers(this.#timers.count(Number.POSITIVE_INFINITY, maxCountedTimers)),
@@ -101,7 +101,7 @@ export class PendingWork {
     subscribe('http.server.response.finish', noteResponse)
     // Other protocols publish no responses, but hold a slot until they are done.
     const sample = () => this.#kid.loop.scheduler.working > 0 && noteResponse()
-    this.#sampler = setInterval(sample, pollIntervalMs).unref()
+    this.#sampleTimer = setInterval(sample, pollIntervalMs).unref()
   }
 
   /** Returns the I/O and computation that are still in progress at the deadline. */
@@ -161,7 +161,7 @@ export class PendingWork {
       ...this.#requests.awaited,
     ].filter(({ localPort }) => !this.#ports.has(localPort) && localPort !== debuggerPort)
     const peers = [...new Map(awaited.map((each) => [connectionKey(each), each]))]
-      .filter(([name]) => !this.#subscriptions.has(name))
+      .filter(([name]) => !this.#subscriptionConnections.has(name))
       .map(([, { remoteHost, remotePort }]) => formatHostPort(remoteHost, remotePort))
     const paths = this.#sockets.awaitedPaths.map((path) => `unix:${path}`)
     return [

@@ -11,7 +11,7 @@ import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../system/descriptors.js'
 import { ConnectionSocket } from '../../../handlers/sockets/connection-socket.js'
 import { socketNameOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
-import { acceptFrom, duplicate, listenAt } from '../system/rendezvous.js'
+import { acceptFrom, duplicateFd, listenAt } from '../system/rendezvous.js'
 import { type InheritedListener, internalCmd, onInternalMessage, UnitMember } from './member.js'
 import { protectSocketFiles } from './socket-files.js'
 import { type InheritedFds, spawnWorker, workerStdio } from './worker-spawn.js'
@@ -32,9 +32,9 @@ export class UnitPrimary extends UnitMember {
   hasForked = false
   readonly #onFirstFork: () => void
   readonly #workers = new Map<Worker, WorkerState>()
-  readonly #shared: Readonly<Record<string, number>>
+  readonly #sharedFds: Readonly<Record<string, number>>
   #isServed: (listener: KidListener) => boolean = () => false
-  #forks = 0
+  #forkCount = 0
   #hasSentReady = false
 
   /** Call it before the program runs, and before other features close their descriptors. */
@@ -43,8 +43,8 @@ export class UnitPrimary extends UnitMember {
     this.#onFirstFork = onFirstFork
     const { settings } = kid.inheritance
     const { sharedWithWorkers = [] } = settings
-    this.#shared = Object.fromEntries(
-      sharedWithWorkers.map((name) => [name, duplicate(Reflect.get(settings, name))]),
+    this.#sharedFds = Object.fromEntries(
+      sharedWithWorkers.map((name) => [name, duplicateFd(Reflect.get(settings, name))]),
     )
     protectSocketFiles(this.inherited)
     Reflect.set(cluster, 'fork', (env?: object) => this.#fork(env))
@@ -65,7 +65,7 @@ export class UnitPrimary extends UnitMember {
 
   #fork(env: object | undefined): Worker {
     const isFirst = !this.hasForked
-    if (isFirst) this.#begin()
+    if (isFirst) this.#becomePrimary()
     const index = this.#freeIndex()
     const { plan, pipes } = this.#connectWorker(index)
     if (isFirst && this.#hasSentReady) this.onReady()
@@ -79,12 +79,12 @@ export class UnitPrimary extends UnitMember {
     } finally {
       for (const fd of pipes) close(fd)
     }
-    this.#forks++
-    this.#watch(worker, plan.kid, String(variables.NODE_APP_INSTANCE))
+    this.#forkCount++
+    this.#watchWorker(worker, plan.kid, String(variables.NODE_APP_INSTANCE))
     return worker
   }
 
-  #begin(): void {
+  #becomePrimary(): void {
     this.#onFirstFork()
     this.hasForked = true
     this.kid.beforeEndSignal = (hasHandler) => this.#stopWorkers(hasHandler)
@@ -141,14 +141,14 @@ export class UnitPrimary extends UnitMember {
   }
 
   #inheritedFds(): InheritedFds {
-    const shared = this.#shared
+    const shared = this.#sharedFds
     // A draining kid has closed its listeners.
     if (this.kid.parts.signal.aborted) return { listeners: undefined, spares: {}, shared }
     const spares = this.kid.inheritance.settings.places?.spares ?? {}
     return { listeners: this.inherited, spares, shared }
   }
 
-  #watch(worker: Worker, kid: number, instance: string): void {
+  #watchWorker(worker: Worker, kid: number, instance: string): void {
     const child = worker.process
     if (child.pid === undefined) {
       this.#reportExit(kid, notSpawned)
@@ -173,12 +173,12 @@ export class UnitPrimary extends UnitMember {
     // Both are prepended, because the program's own listeners may fork again or exit.
     let forksAtDisconnect: number | undefined
     child.prependOnceListener('disconnect', () => {
-      forksAtDisconnect = this.#forks
+      forksAtDisconnect = this.#forkCount
     })
     child.prependOnceListener('exit', (code, signal) => {
       this.#workers.delete(worker)
       const hasFailed = code !== 0 || (state.hasListened && !worker.exitedAfterDisconnect)
-      const isReplaced = this.#forks > (forksAtDisconnect ?? this.#forks)
+      const isReplaced = this.#forkCount > (forksAtDisconnect ?? this.#forkCount)
       this.#reportExit(kid, { code, signal, isCrash: hasFailed && !child.killed, isReplaced })
     })
   }

@@ -31,7 +31,7 @@ interface UnitProcesses {
   readonly workers: Map<KidNumber, WorkerProcess>
 }
 
-export class Units implements Attached {
+export class UnitRegistry implements Attached {
   readonly #server: Preforker
   /** Keyed by the primary's kid number. */
   readonly #units = new Map<KidNumber, UnitProcesses>()
@@ -64,7 +64,7 @@ export class Units implements Attached {
       subject: 'a request about its cluster',
       maxBytes: maxRequestBytes,
       parse: parseUnitRequest,
-      handle: async (request) => this.#handle(kid, request),
+      handle: async (request) => this.#handleRequest(kid, request),
       broke: (detail) => this.#server.parent?.dispatch({ type: 'broke', kid, detail }),
     })
     return {
@@ -79,11 +79,11 @@ export class Units implements Attached {
   }
 
   onEvent(event: ReportedEffect): void {
-    if (event.type === 'up') this.#announce(event.kid)
+    if (event.type === 'up') this.#logProgramControlsWorkers(event.kid)
     else if (event.type === 'gone') this.#forget(event.kid)
   }
 
-  #handle(sender: KidNumber, request: UnitRequest): UnitReply {
+  #handleRequest(sender: KidNumber, request: UnitRequest): UnitReply {
     const { parent } = this.#server
     const kid = parent?.state.kids.get(sender)
     if (parent === undefined || kid === undefined) return {}
@@ -159,7 +159,7 @@ export class Units implements Attached {
   }
 
   /** Logs once for each generation that the program decides how many workers there are. */
-  #announce(number: KidNumber): void {
+  #logProgramControlsWorkers(number: KidNumber): void {
     const { parent, log } = this.#server
     const kid = parent?.state.kids.get(number)
     const primary = parent && kid && leaderOf(parent.state, kid)

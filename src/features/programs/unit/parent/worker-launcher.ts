@@ -24,7 +24,7 @@ export class WorkerLauncher implements Launcher {
   readonly #request: Extract<UnitRequest, { type: 'fork' }>
   readonly #primaryPid: number
   /** Placeholders for the worker's ends of its pipes, which only the primary holds. */
-  readonly #placeholders: number[] = []
+  readonly #placeholderFds: number[] = []
 
   constructor(request: Extract<UnitRequest, { type: 'fork' }>, pid: number, output: KidOutput) {
     this.#request = request
@@ -38,7 +38,7 @@ export class WorkerLauncher implements Launcher {
       // Blocking, like a pipe, unless a feature changes that.
       setNonBlocking(placeholder, false)
       const fd = connectTo(socketNameOf(this.#request.socket), this.#primaryPid)
-      this.#placeholders.push(placeholder)
+      this.#placeholderFds.push(placeholder)
       return ours === 'readFd'
         ? { readFd: fd, writeFd: placeholder }
         : { readFd: placeholder, writeFd: fd }
@@ -51,15 +51,15 @@ export class WorkerLauncher implements Launcher {
 
   launch(spec: KidSpec, parts: readonly KidPart[], on: LaunchEvents): WorkerProcess {
     const { firstFd } = this.#request
-    const toKidFd: ToKidFd = (fd) => firstFd + this.#placeholders.indexOf(fd)
-    const programFd = spec.files.length > 0 ? firstFd + this.#placeholders.length : undefined
+    const toKidFd: ToKidFd = (fd) => firstFd + this.#placeholderFds.indexOf(fd)
+    const programFd = spec.files.length > 0 ? firstFd + this.#placeholderFds.length : undefined
     const env = Object.assign({}, ...parts.map((part) => part.env?.(toKidFd)))
     const plan = {
       kid: spec.numbers.number,
       env: { ...env, ...kidVariables(spec, parts, toKidFd) },
       inspectorFlags: parts.flatMap(({ flags = [] }) => flags),
       preloadFlags: preloadFlags(programFd),
-      pipes: this.#placeholders.map((fd) => ({
+      pipes: this.#placeholderFds.map((fd) => ({
         fd: toKidFd(fd),
         isNonBlocking: isNonBlocking(fd),
       })),

@@ -21,7 +21,7 @@ export class WorkerProcess implements RunningProcess {
   pid: number | undefined
   /** The parent has killed it. */
   wasKilled = false
-  readonly #on: LaunchEvents
+  readonly #launchEvents: LaunchEvents
   /** undefined on systems without pidfds. */
   #handle: ProcessHandle | undefined
   #isDead = false
@@ -30,7 +30,7 @@ export class WorkerProcess implements RunningProcess {
   #killTimer: NodeJS.Timeout | undefined
 
   constructor(on: LaunchEvents) {
-    this.#on = on
+    this.#launchEvents = on
   }
 
   /** Called after the primary has spawned the worker. Returns false if `pid` is not its child. */
@@ -44,7 +44,7 @@ export class WorkerProcess implements RunningProcess {
     }
     this.pid = pid
     this.#handle = handle
-    this.#on.spawned(pid)
+    this.#launchEvents.spawned(pid)
     return true
   }
 
@@ -75,7 +75,7 @@ export class WorkerProcess implements RunningProcess {
     this.#hasEnded = true
     clearTimeout(this.#killTimer)
     this.#handle?.close()
-    this.#on.ended(end)
+    this.#launchEvents.ended(end)
   }
 
   #onDeath(): void {

@@ -65,7 +65,7 @@ export function acceptFrom(listener: number, pid: number): number {
 }
 
 /** Returns a copy of a descriptor, close-on-exec. @throws SystemError (EMFILE) */
-export function duplicate(fd: number): number {
+export function duplicateFd(fd: number): number {
   return orThrow(binding.duplicate(fd, 3), 'fcntl', `descriptor ${fd}`)
 }
 

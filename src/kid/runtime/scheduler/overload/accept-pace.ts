@@ -14,7 +14,7 @@
 const behindAfterMs = 100
 const maxIdleShare = 0.2
 /** Accept slightly more than fits, in case something other than requests keeps the kid busy. */
-const growth = 1.1
+const acceptGrowthFactor = 1.1
 /** The average request cost covers the last one or two periods of this length. */
 const costPeriodMs = 10_000
 
@@ -60,7 +60,7 @@ function renewBudget(pace: AcceptPace, sample: PaceSample): void {
   const elapsedMs = sample.now - last.now
   if (elapsedMs < behindAfterMs || busyMs(last, sample) < elapsedMs * (1 - maxIdleShare)) return
   const costMs = busyMs(previous, sample) / Math.max(1, sample.requests - previous.requests)
-  pace.budget = Math.ceil((growth * elapsedMs) / costMs)
+  pace.budget = Math.ceil((acceptGrowthFactor * elapsedMs) / costMs)
   pace.until = sample.now + behindAfterMs
 }
 

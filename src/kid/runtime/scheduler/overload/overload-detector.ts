@@ -19,7 +19,7 @@ const maxWindowMs = 10_000
 const maxIdleShare = 0.1
 
 /** A kid's counters since its start. */
-export interface Totals {
+export interface KidTotals {
   readonly now: number
   readonly requests: number
   readonly hangUps: number
@@ -29,8 +29,8 @@ export interface Totals {
 
 export interface OverloadDetector {
   /** The totals at the start of the previous and the current window. */
-  previous: Totals
-  current: Totals
+  previous: KidTotals
+  current: KidTotals
   /**
    * Since when there has been a queue at every hang-up; undefined if there was none at the last
    * one.
@@ -44,7 +44,7 @@ export interface OverloadDetector {
   deadSince: number
 }
 
-export function createOverloadDetector(totals: Totals): OverloadDetector {
+export function createOverloadDetector(totals: KidTotals): OverloadDetector {
   return { previous: totals, current: totals, queueSince: undefined, deadInARow: 0, deadSince: 0 }
 }
 
@@ -59,7 +59,7 @@ export function isWindowOver(
   return ageMs >= maxWindowMs || requests - current.requests >= windowRequests
 }
 
-export function beginWindow(detector: OverloadDetector, totals: Totals): void {
+export function beginWindow(detector: OverloadDetector, totals: KidTotals): void {
   if (totals.hangUps === detector.current.hangUps) detector.queueSince = undefined
   detector.previous = detector.current
   detector.current = totals
@@ -76,10 +76,10 @@ export function recordAccept(detector: OverloadDetector, now: number, isDead: bo
   return detector.deadInARow >= minHangUps && now - detector.deadSince >= standingQueueMs
 }
 
-type Clocks = Pick<Totals, 'now' | 'idleMs'>
+type ClockReadings = Pick<KidTotals, 'now' | 'idleMs'>
 
 /** Whether the event loop was almost fully busy between two snapshots that are far enough apart. */
-export function isSaturated(from: Clocks, to: Clocks): boolean {
+export function isSaturated(from: ClockReadings, to: ClockReadings): boolean {
   const elapsedMs = to.now - from.now
   return elapsedMs >= standingQueueMs && to.idleMs - from.idleMs <= elapsedMs * maxIdleShare
 }
@@ -90,7 +90,7 @@ export function isSaturated(from: Clocks, to: Clocks): boolean {
  */
 export function recordHangUp(
   detector: OverloadDetector,
-  totals: Totals,
+  totals: KidTotals,
   hasQueue: boolean,
 ): boolean {
   const { previous } = detector

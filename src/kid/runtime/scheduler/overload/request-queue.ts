@@ -19,12 +19,12 @@ const minPatientWaitMs = 1_000
 /** The weight of one hang-up in the moving average of the clients' timeouts. */
 const timeoutWeight = 0.1
 
-export interface Queued {
+export interface QueueEntry {
   /** When the request entered the queue. */
   readonly since: number
 }
 
-export interface RequestQueue<Request extends Queued> {
+export interface RequestQueue<Request extends QueueEntry> {
   /** Requests whose clients are still connected, oldest first. */
   readonly waiting: Request[]
   /** Requests that must run although their clients have disconnected, oldest first. */
@@ -38,22 +38,22 @@ export interface RequestQueue<Request extends Queued> {
 /** What to do with a queued request whose client has closed the connection. */
 export type HangUpAction = 'skip' | 'defer'
 
-export function createRequestQueue<Request extends Queued>(): RequestQueue<Request> {
+export function createRequestQueue<Request extends QueueEntry>(): RequestQueue<Request> {
   return { waiting: [], deferred: [], clientTimeoutMs: 0, newestStarts: 0 }
 }
 
-export function queueLength({ waiting, deferred }: RequestQueue<Queued>): number {
+export function queueLength({ waiting, deferred }: RequestQueue<QueueEntry>): number {
   return waiting.length + deferred.length
 }
 
 /** When the oldest request entered the queue; Infinity if the queue is empty. */
-export function oldestSince({ waiting, deferred }: RequestQueue<Queued>): number {
+export function oldestSince({ waiting, deferred }: RequestQueue<QueueEntry>): number {
   const never = Number.POSITIVE_INFINITY
   return Math.min(waiting[0]?.since ?? never, deferred[0]?.since ?? never)
 }
 
 /** The next request to start. It stays in the queue until `markStarted` or `removeRequest`. */
-export function peekNext<Request extends Queued>(
+export function peekNext<Request extends QueueEntry>(
   { waiting, deferred, clientTimeoutMs, newestStarts }: RequestQueue<Request>,
   now: number,
 ): Request | undefined {
@@ -63,7 +63,7 @@ export function peekNext<Request extends Queued>(
   return isPatient && newestStarts >= patientTurn - 1 ? oldest : waiting.at(-1)
 }
 
-export function markStarted<Request extends Queued>(
+export function markStarted<Request extends QueueEntry>(
   queue: RequestQueue<Request>,
   request: Request,
 ): void {
@@ -72,7 +72,7 @@ export function markStarted<Request extends Queued>(
 }
 
 /** Call this when the client of a waiting request has closed its connection. */
-export function markHungUp<Request extends Queued>(
+export function markHungUp<Request extends QueueEntry>(
   queue: RequestQueue<Request>,
   request: Request,
   action: HangUpAction,
@@ -87,7 +87,7 @@ export function markHungUp<Request extends Queued>(
   queue.clientTimeoutMs += (waitedMs - queue.clientTimeoutMs) * weight
 }
 
-export function removeRequest<Request extends Queued>(
+export function removeRequest<Request extends QueueEntry>(
   { waiting, deferred }: RequestQueue<Request>,
   request: Request,
 ): void {

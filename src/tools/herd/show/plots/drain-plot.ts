@@ -1,13 +1,13 @@
 /** Plots how quickly the connections of a burst are served, for the `burst` shape. */
 
 import { percentile } from '../../statistics/statistics.js'
-import { type Cell, metrics, summarizeMetric } from '../aggregate.js'
+import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
 import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { formatNumber, linearScale } from './scales.js'
 
 /** Draws the `burst` cells of one kid count. */
-export function drainPlot(cells: readonly Cell[], title: string): Plot {
+export function drainPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const series = cells.map((cell): Series => {
     const points = responsesOverTime(cell)
     const last = summarizeMetric(cell, metrics.lastReply)
@@ -42,7 +42,7 @@ export function drainPlot(cells: readonly Cell[], title: string): Plot {
 /**
  * For each number of served connections, the median time over all rounds at which it was reached.
  */
-function responsesOverTime({ rounds }: Cell): [number, number][] {
+function responsesOverTime({ rounds }: MeasurementGroup): [number, number][] {
   const times = new Map<number, number[]>()
   for (const { drain } of rounds) {
     for (const [ms, answered] of drain?.curve ?? []) {

@@ -5,11 +5,11 @@
 
 import {
   type AxisTitles,
-  type Box,
   drawAxes,
   emptyPlot,
   layOutLabels,
   type Plot,
+  type PlotArea,
   plotWidth,
 } from './plot.js'
 import type { Scale } from './scales.js'
@@ -52,7 +52,7 @@ export interface LinePlot {
   readonly barOffsetPx?: number
 }
 
-export const plotArea: Box = { left: 52, right: 318, top: 50, bottom: 290 }
+export const plotArea: PlotArea = { left: 52, right: 318, top: 50, bottom: 290 }
 const height = 334
 const labelX = plotArea.right + 16
 
@@ -98,8 +98,10 @@ export function linePlot(plot: LinePlot): Plot {
       { class: colour === undefined ? colorClass(name) : `c${colour}` },
       path(steps ? toSteps(pixels) : pixels, { class: 'curve' }),
       ...ranges.map(([from, to]) => errorBar(toPixels(from), toPixels(to), offsetPx)),
-      ...(dots || pixels.length === 1 ? pixels.map(dot) : []),
-      endsAtSameHeight ? swatch(heights[i] as number) : leader(endX, endY, heights[i] as number),
+      ...(dots || pixels.length === 1 ? pixels.map(drawDot) : []),
+      endsAtSameHeight
+        ? drawSwatch(heights[i] as number)
+        : drawLeaderLine(endX, endY, heights[i] as number),
       label(labelX, (heights[i] as number) + 4, name),
     )
   })
@@ -116,18 +118,18 @@ function isDrawable([x, y]: Point): boolean {
   return Number.isFinite(x) && Number.isFinite(y)
 }
 
-function dot([cx, cy]: readonly [number, number]): string {
+function drawDot([cx, cy]: readonly [number, number]): string {
   return element('circle', { class: 'dot', cx, cy, r: 3 })
 }
 
 /** Draws the leader line from the end of a curve to its label. */
-function leader(x: number, y: number, labelY: number): string {
+function drawLeaderLine(x: number, y: number, labelY: number): string {
   const points = [[x, y] as const, [plotArea.right + 3, y] as const, [labelX - 3, labelY] as const]
   return path(points, { class: 'leader' })
 }
 
 /** Draws a short sample of the line next to its label. */
-function swatch(y: number): string {
+function drawSwatch(y: number): string {
   return path([[labelX - 13, y] as const, [labelX - 4, y] as const], { class: 'curve' })
 }
 

@@ -1,6 +1,6 @@
 /** Plots CPU time per connection against p99 latency. Lower left is better. */
 
-import { type Cell, metrics, summarizeMetric } from '../aggregate.js'
+import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
 import { errorBar, plotArea } from './line-plot.js'
 import { drawAxes, emptyPlot, layOutLabels, type Plot, plotWidth } from './plot.js'
 import { formatMicroseconds, logScale } from './scales.js'
@@ -8,7 +8,7 @@ import { element, label, path } from './svg.js'
 import { colorClass } from './theme.js'
 
 /** Draws the cells of one shape and kid count. */
-export function paretoPlot(cells: readonly Cell[], title: string): Plot {
+export function paretoPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const description =
     'CPU time of kids and parent per connection versus p99 latency; crosses show the range across rounds. The dashed line joins the strategies that no other beats on both.'
   const points = cells.flatMap((cell) => {

@@ -1,13 +1,13 @@
 /** Plots latency by percentile. Like HdrHistogram, it stretches the axis toward the tail. */
 
 import type { MeasurementLine } from '../../results.js'
-import { type Cell, metrics, summarizeMetric } from '../aggregate.js'
+import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
 import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { formatMicroseconds, logScale, type Scale } from './scales.js'
 
 /** Draws the cells of one shape and kid count. */
-export function percentilesPlot(cells: readonly Cell[], title: string): Plot {
+export function percentilesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const series = cells.map((cell): Series => {
     const p99 = summarizeMetric(cell, metrics.p99)
     return {
@@ -57,7 +57,7 @@ function decadeTicks(max: number): number[] {
 }
 
 /** The number of segments in a curve. */
-const resolution = 90
+const segmentsPerCurve = 90
 
 /** Returns [1 / (1 - p), microseconds] points, up to where only one connection is slower. */
 function latencyByPercentile(rounds: readonly MeasurementLine[]): [number, number][] {
@@ -70,8 +70,8 @@ function latencyByPercentile(rounds: readonly MeasurementLine[]): [number, numbe
   if (total === 0) return []
   const points: [number, number][] = []
   let [bucket, below] = [0, 0]
-  for (let i = 0; i <= resolution; i++) {
-    const oneIn = total ** (i / resolution)
+  for (let i = 0; i <= segmentsPerCurve; i++) {
+    const oneIn = total ** (i / segmentsPerCurve)
     const rank = Math.max(1, Math.ceil(total * (1 - 1 / oneIn)))
     while (bucket < sorted.length - 1 && below + (sorted[bucket]?.[1] ?? 0) < rank) {
       below += sorted[bucket]?.[1] ?? 0

@@ -18,7 +18,7 @@ export interface Plot {
 export const plotWidth = 440
 
 /** The area inside the axes of a plot. */
-export interface Box {
+export interface PlotArea {
   readonly left: number
   readonly right: number
   readonly top: number
@@ -62,7 +62,7 @@ export interface AxisTitles {
 }
 
 /** Draws both axes with grid lines, tick labels and titles. */
-export function drawAxes(box: Box, x: Scale, y: Scale, names: AxisTitles): string {
+export function drawAxes(box: PlotArea, x: Scale, y: Scale, names: AxisTitles): string {
   const { left, right, top, bottom } = box
   const parts: string[] = []
   for (const { value, label: text } of y.ticks) {

@@ -3,7 +3,7 @@
 import type { ResultLine, TimelineLine } from '../../results.js'
 import type { ShapeName } from '../../shapes.js'
 import { strategyNames } from '../../strategies.js'
-import { type Cell, groupIntoCells } from '../aggregate.js'
+import { groupIntoCells, type MeasurementGroup } from '../aggregate.js'
 import { drainPlot } from './drain-plot.js'
 import { paretoPlot } from './pareto-plot.js'
 import { percentilesPlot } from './percentiles-plot.js'
@@ -23,7 +23,7 @@ export interface PlotGroup {
   readonly plots: readonly (readonly [file: string, plot: Plot])[]
 }
 
-type Draw = (cells: readonly Cell[], title: string) => Plot
+type PlotRenderer = (cells: readonly MeasurementGroup[], title: string) => Plot
 
 const kindLabels = { lab: 'the lab', server: 'servers' } as const
 
@@ -34,7 +34,7 @@ const kindLabels = { lab: 'the lab', server: 'servers' } as const
  */
 const queueShapes: readonly ShapeName[] = ['stall', 'saturate']
 
-function hasQueue({ rounds }: Cell): boolean {
+function hasQueue({ rounds }: MeasurementGroup): boolean {
   return rounds.some(({ queueDepth }) => queueDepth.length > 0)
 }
 
@@ -107,10 +107,10 @@ export function buildPlots(lines: readonly ResultLine[]): PlotGroup[] {
  * because they are not comparable.
  */
 function plotsByShape(
-  cells: readonly Cell[],
+  cells: readonly MeasurementGroup[],
   shapes: readonly ShapeName[],
   filePrefix: string,
-  draw: Draw,
+  draw: PlotRenderer,
 ): [string, Plot][] {
   return shapes.flatMap((shape) => {
     const sizes = [...new Set(cells.filter((cell) => cell.shape === shape).map(({ kids }) => kids))]
@@ -125,7 +125,7 @@ function plotsByShape(
   })
 }
 
-function sweepPlots(cells: readonly Cell[]): [string, Plot][] {
+function sweepPlots(cells: readonly MeasurementGroup[]): [string, Plot][] {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
   return groupByKind(sweep).map(([kind, group]) => [
     `switches-${kind}`,
@@ -133,9 +133,14 @@ function sweepPlots(cells: readonly Cell[]): [string, Plot][] {
   ])
 }
 
-function groupByKind(cells: readonly Cell[]): [Cell['kind'], Cell[]][] {
+function groupByKind(
+  cells: readonly MeasurementGroup[],
+): [MeasurementGroup['kind'], MeasurementGroup[]][] {
   return (['lab', 'server'] as const)
-    .map((kind): [Cell['kind'], Cell[]] => [kind, cells.filter((cell) => cell.kind === kind)])
+    .map((kind): [MeasurementGroup['kind'], MeasurementGroup[]] => [
+      kind,
+      cells.filter((cell) => cell.kind === kind),
+    ])
     .filter(([, group]) => group.length > 0)
 }
 

@@ -5,7 +5,7 @@
 
 import { downsample, type QueueSample } from '../../queue-samples.js'
 import type { MeasurementLine } from '../../results.js'
-import { type Cell, metrics, summarizeMetric } from '../aggregate.js'
+import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
 import { formatNumber, linearScale } from './scales.js'
 import { element, label, path } from './svg.js'
@@ -17,7 +17,7 @@ const rowLayout = { height: 46, plotHeight: 32, left: 122, right: 322, top: 46 }
  * Draws the cells of one shape and kid count. It shows a single round, because an average over
  * rounds would not show anything that really happened.
  */
-export function queuePlot(cells: readonly Cell[], title: string): Plot {
+export function queuePlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const round = medianRound(cells)
   const description =
     'Connections waiting to be accepted during one measurement. One row per strategy, all from the same round and on the same scale.'
@@ -60,7 +60,7 @@ export function queuePlot(cells: readonly Cell[], title: string): Plot {
       label(rowLayout.left - 8, height + 4, top?.label ?? '', { class: 'soft end small' }),
       element('line', { class: 'grid', ...line, y1: height, y2: height }),
       path(
-        outline(samples, x.at, (depth) => base - y.at(depth), base),
+        areaOutline(samples, x.at, (depth) => base - y.at(depth), base),
         { class: 'bar' },
       ),
       element('line', { class: 'axis', ...line, y1: base, y2: base }),
@@ -87,7 +87,7 @@ export function queuePlot(cells: readonly Cell[], title: string): Plot {
  * Chooses the round to show. All rows show the same round, because arrivals are identical only
  * within a round. Of the rounds that the most rows have, it picks the one with the median backlog.
  */
-function medianRound(cells: readonly Cell[]): number | undefined {
+function medianRound(cells: readonly MeasurementGroup[]): number | undefined {
   const rounds = new Map<number, MeasurementLine[]>()
   for (const line of cells.flatMap((cell) => cell.rounds)) {
     if (line.queueDepth.length === 0) continue
@@ -109,7 +109,7 @@ function meanDepth(samples: readonly QueueSample[]): number {
  * The outline of the area under the samples. Each sample holds until the next one, and the last for
  * the average interval.
  */
-function outline(
+function areaOutline(
   samples: readonly QueueSample[],
   x: (ms: number) => number,
   y: (depth: number) => number,
@@ -125,7 +125,7 @@ function outline(
 }
 
 /** Describes the range of the peak backlog over all rounds. */
-function describePeakRange(cell: Cell): string {
+function describePeakRange(cell: MeasurementGroup): string {
   const peaks = summarizeMetric(cell, metrics.peakBacklog)
   if (peaks === null || cell.rounds.length < 2) return ''
   if (peaks.min === peaks.max) return 'in every round'

@@ -1,7 +1,7 @@
 /** Axis scales, tick selection and number formatting for all plots. */
 
 /** Formats an axis value, with its unit if it has one. */
-export type Format = (value: number) => string
+export type AxisFormatter = (value: number) => string
 
 /** Maps the values of an axis to pixels. */
 export interface Scale {
@@ -22,7 +22,7 @@ type PixelRange = readonly [from: number, to: number]
 export function linearScale(
   values: readonly number[],
   [from, to]: PixelRange,
-  format: Format,
+  format: AxisFormatter,
 ): Scale {
   const max = Math.max(0, ...values.filter(Number.isFinite))
   const step = niceStep(max === 0 ? 1 : max)
@@ -49,7 +49,7 @@ function niceStep(max: number): number {
 export function logScale(
   values: readonly number[],
   [from, to]: PixelRange,
-  format: Format,
+  format: AxisFormatter,
   tickValues?: readonly number[],
 ): Scale {
   const positive = values.filter((value) => Number.isFinite(value) && value > 0)
@@ -76,7 +76,12 @@ export function logScale(
   }
 }
 
-function ticksAt(tickValues: readonly number[], low: number, high: number, format: Format): Tick[] {
+function ticksAt(
+  tickValues: readonly number[],
+  low: number,
+  high: number,
+  format: AxisFormatter,
+): Tick[] {
   return tickValues
     .filter((value) => value >= low * 0.999 && value <= high * 1.001)
     .map((value) => ({ value, label: format(value) }))
@@ -89,7 +94,7 @@ const roundNumbers = [1, 1.5, 2, 3, 5, 7, 10]
  * The ticks of a logarithmic axis: all round numbers for a single decade, 1, 2 and 5 for a few
  * decades, and only powers of ten for more. On a long axis only some ticks are labeled.
  */
-function logTicks(low: number, high: number, format: Format): Tick[] {
+function logTicks(low: number, high: number, format: AxisFormatter): Tick[] {
   const [first, last] = [Math.floor(Math.log10(low) + 1e-9), Math.ceil(Math.log10(high) - 1e-9)]
   const decades = Math.log10(high / low)
   const labelEvery = Math.ceil((last - first) / 7)

@@ -3,7 +3,7 @@
  * Lorenz curve.
  */
 
-import { type Cell, summarizeMetric } from '../aggregate.js'
+import { type MeasurementGroup, summarizeMetric } from '../aggregate.js'
 import { linePlot } from './line-plot.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
 import { formatNumber, formatPercent, linearScale } from './scales.js'
@@ -14,7 +14,7 @@ import { colorClass } from './theme.js'
  * Each kid's fraction of all connections, largest first, averaged over all rounds. Kids are matched
  * across rounds by rank, not by number.
  */
-export function connectionShares({ rounds, kids }: Cell): number[] {
+export function connectionShares({ rounds, kids }: MeasurementGroup): number[] {
   const sums = new Array<number>(kids).fill(0)
   let counted = 0
   for (const { kidsAccepted } of rounds) {
@@ -32,7 +32,7 @@ export function connectionShares({ rounds, kids }: Cell): number[] {
 const rowLayout = { height: 46, bars: 30, left: 122, right: 322, top: 44 }
 
 /** Draws the cells of one shape and kid count, with one row per strategy and one bar per kid. */
-export function sharesPlot(cells: readonly Cell[], title: string): Plot {
+export function sharesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const description =
     "Each kid's share of all connections, the busiest kid first, one row for each strategy; the dashed line is the fair share."
   const rows = cells
@@ -88,14 +88,14 @@ export function sharesPlot(cells: readonly Cell[], title: string): Plot {
   return { title, description, width: plotWidth, height: bottom + 20, body: drawn.join('') + note }
 }
 
-function formatJainIndex(cell: Cell): string {
+function formatJainIndex(cell: MeasurementGroup): string {
   const jain = summarizeMetric(cell, ({ jain }) => jain)
   const expected = summarizeMetric(cell, ({ jainExpected }) => jainExpected)
   return `Jain ${formatNumber(jain?.median ?? 0)} (${formatNumber(expected?.median ?? 0)})`
 }
 
 /** Draws Lorenz curves: the cumulative share of connections, starting with the least busy kid. */
-export function lorenzPlot(cells: readonly Cell[], title: string): Plot {
+export function lorenzPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const series = cells.map((cell) => {
     const shares = connectionShares(cell).reverse()
     let sum = 0

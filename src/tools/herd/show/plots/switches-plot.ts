@@ -3,13 +3,13 @@
  * thundering herd.
  */
 
-import { type Cell, metrics, summarizeMetric } from '../aggregate.js'
+import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
 import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { formatNumber, logScale } from './scales.js'
 
 /** Draws the cells of the `sweep` shape. */
-export function switchesPlot(cells: readonly Cell[], title: string): Plot {
+export function switchesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const kids = [...new Set(cells.map(({ kids }) => kids))].sort((a, b) => a - b)
   const names = [...new Set(cells.map(({ strategy }) => strategy))]
   const series = names.map((name): Series => {

@@ -11,8 +11,8 @@ import { colorClass } from './theme.js'
 /** With more connections than this, the marks would overlap. */
 const maxConnectionsShown = 40
 
-const filled = '\u25cf'
-const hollow = '\u25cb'
+const filledMark = '\u25cf'
+const hollowMark = '\u25cb'
 
 /** Maps each kid that woke for a connection to 1 if it accepted the connection, or else 0. */
 type Wakeups = ReadonlyMap<number, 0 | 1>
@@ -28,9 +28,9 @@ export function wakeupsByConnection({ wakes }: Pick<TimelineLine, 'wakes'>): Wak
   return [...connections.values()].slice(0, maxConnectionsShown)
 }
 
-const left = 36
-const right = plotWidth - 14
-const top = 46
+const plotLeft = 36
+const plotRight = plotWidth - 14
+const plotTop = 46
 
 /** Draws the timeline of one strategy, with one column per connection. */
 export function timelinePlot(line: TimelineLine, title: string): Plot {
@@ -39,15 +39,21 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
   const connections = wakeupsByConnection(line)
   if (connections.length === 0) return emptyPlot(title, description)
   const rowHeight = line.kids <= 16 ? 13 : line.kids <= 32 ? 9 : 6
-  const column = (right - left) / Math.max(20, connections.length)
+  const column = (plotRight - plotLeft) / Math.max(20, connections.length)
   const radius = Math.min(rowHeight, column) / 2 - 0.9
-  const bottom = top + line.kids * rowHeight
-  const y = (kid: number) => top + (kid + 0.5) * rowHeight
+  const bottom = plotTop + line.kids * rowHeight
+  const y = (kid: number) => plotTop + (kid + 0.5) * rowHeight
   const rows = Array.from({ length: line.kids }, (_, kid) => {
-    const rule = element('line', { class: 'grid', x1: left, x2: right, y1: y(kid), y2: y(kid) })
+    const rule = element('line', {
+      class: 'grid',
+      x1: plotLeft,
+      x2: plotRight,
+      y1: y(kid),
+      y2: y(kid),
+    })
     const isLabeled = kid === 0 || (kid + 1) % (line.kids <= 8 ? 1 : 8) === 0
     return isLabeled
-      ? rule + label(left - 6, y(kid) + 4, `${kid + 1}`, { class: 'soft end small' })
+      ? rule + label(plotLeft - 6, y(kid) + 4, `${kid + 1}`, { class: 'soft end small' })
       : rule
   })
   let [wakes, got] = [0, 0]
@@ -55,7 +61,7 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
     [...connection].map(([kid, accepted]) => {
       wakes++
       got += accepted
-      const cx = left + (i + 0.5) * column
+      const cx = plotLeft + (i + 0.5) * column
       return element('circle', {
         class: accepted === 1 ? 'dot' : 'hollow',
         cx,
@@ -71,9 +77,9 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
     width: plotWidth,
     height: bottom + 26,
     body: [
-      label(10, top - 10, caption, { class: 'soft small' }),
+      label(10, plotTop - 10, caption, { class: 'soft small' }),
       ...rows,
-      label((left + right) / 2, bottom + 16, 'connections, one after another', {
+      label((plotLeft + plotRight) / 2, bottom + 16, 'connections, one after another', {
         class: 'soft middle small',
       }),
       element('g', { class: colorClass(line.strategy) }, ...marks),
@@ -89,7 +95,7 @@ export function timelineText(line: TimelineLine): string[] {
   return Array.from({ length: line.kids }, (_, kid) => {
     const marks = connections.map((connection) => {
       const got = connection.get(kid)
-      return got === undefined ? ' ' : got === 1 ? filled : hollow
+      return got === undefined ? ' ' : got === 1 ? filledMark : hollowMark
     })
     return `${`${kid + 1}`.padStart(2)} ${marks.join('')}`.trimEnd()
   })

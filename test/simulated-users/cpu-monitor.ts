@@ -27,10 +27,10 @@ interface WatchedProcess {
   readonly waited: TimeSeries
   readonly ran: TimeSeries
   /** The totals of each thread, kept because its time still counts after it has ended. */
-  readonly threads: Map<string, Times>
+  readonly threads: Map<string, SchedulerTimes>
 }
 
-type Times = [ran: number, waited: number]
+type SchedulerTimes = [ran: number, waited: number]
 
 export class CpuMonitor {
   readonly #processes = new Map<number, WatchedProcess>()
@@ -39,29 +39,33 @@ export class CpuMonitor {
    * This process's own delay: while it works for one client, the others wait for it and not for the
    * server.
    */
-  readonly #own = newSeries(now())
+  readonly #ownDelay = newSeries(now())
   readonly #ownTimer = setInterval(() => {
     const at = now()
-    appendSample(this.#own, at, Math.max(0, at - (this.#own.at.at(-1) ?? at) - ownSampleIntervalMs))
+    appendSample(
+      this.#ownDelay,
+      at,
+      Math.max(0, at - (this.#ownDelay.at.at(-1) ?? at) - ownSampleIntervalMs),
+    )
   }, ownSampleIntervalMs)
   /**
    * The delay caused by the load of the whole machine. A process may also be waiting for one that
    * is not watched, such as one that is just starting.
    */
-  readonly #machine = newSeries(now())
+  readonly #machineDelay = newSeries(now())
   #lastAdjustedNow = adjustedNow()
   /**
    * Steal time, in which the hypervisor took a CPU away. The kernel does not count that as run
    * queue wait.
    */
-  readonly #host = newSeries(now())
+  readonly #stealTime = newSeries(now())
   #lastStolen = readStealTimes()
   #timer = setTimeout(() => this.#sampleAndReschedule(), sampleIntervalMs)
-  readonly #watched = new Set<number>()
+  readonly #watchedPids = new Set<number>()
 
   /** Watches a process and its children until they exit. */
   watch(pid: number): void {
-    this.#watched.add(pid)
+    this.#watchedPids.add(pid)
   }
 
   stop(): void {
@@ -74,8 +78,8 @@ export class CpuMonitor {
     this.#sampleUntil(to)
     const own = pids.reduce((sum, pid) => sum + increaseBetween(this.#waitsOf(pid), from, to), 0)
     return (
-      Math.max(own, increaseBetween(this.#machine, from, to)) +
-      increaseBetween(this.#host, from, to)
+      Math.max(own, increaseBetween(this.#machineDelay, from, to)) +
+      increaseBetween(this.#stealTime, from, to)
     )
   }
 
@@ -97,7 +101,7 @@ export class CpuMonitor {
   }
 
   #waitsOf(pid: number): TimeSeries | undefined {
-    return pid === process.pid ? this.#own : this.#processes.get(pid)?.waited
+    return pid === process.pid ? this.#ownDelay : this.#processes.get(pid)?.waited
   }
 
   #sampleAndReschedule(): void {
@@ -114,16 +118,16 @@ export class CpuMonitor {
     const last = this.#lastSampleAt
     this.#lastSampleAt = at
     const fair = adjustedNow()
-    appendSample(this.#machine, at, Math.max(0, at - last - (fair - this.#lastAdjustedNow)))
+    appendSample(this.#machineDelay, at, Math.max(0, at - last - (fair - this.#lastAdjustedNow)))
     this.#lastAdjustedNow = fair
     const before = this.#lastStolen
     this.#lastStolen = readStealTimes()
     appendSample(
-      this.#host,
+      this.#stealTime,
       at,
       Math.max(0, ...this.#lastStolen.map((time, i) => time - (before[i] ?? 0))),
     )
-    for (const pid of this.#watched) {
+    for (const pid of this.#watchedPids) {
       // The process may have started since the last sample.
       const watched = this.#processes.get(pid) ?? {
         waited: newSeries(last),
@@ -136,10 +140,10 @@ export class CpuMonitor {
         // The process has exited, so its wait since the last sample is unknown. Count the whole
         // interval.
         appendSample(watched.waited, at, at - last)
-        this.#watched.delete(pid)
+        this.#watchedPids.delete(pid)
         continue
       }
-      for (const child of childrenOf(pid)) this.#watched.add(child)
+      for (const child of childrenOf(pid)) this.#watchedPids.add(child)
       appendSample(watched.ran, at, more[0])
       appendSample(watched.waited, at, more[1])
     }
@@ -182,12 +186,17 @@ function lowerBound(times: readonly number[], time: number): number {
  * undefined once it has exited. All threads count, because the main thread waits for others, as
  * when it reads a file.
  */
-function readTimeDeltas(pid: number, threads: Map<string, Times>): Times | undefined {
-  const more: Times = [0, 0]
+function readTimeDeltas(
+  pid: number,
+  threads: Map<string, SchedulerTimes>,
+): SchedulerTimes | undefined {
+  const more: SchedulerTimes = [0, 0]
   try {
     for (const thread of readdirSync(`/proc/${pid}/task`)) {
       const text = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')
-      const times = text.split(' ').map((nanoseconds) => Number(nanoseconds) / 1e6) as Times
+      const times = text
+        .split(' ')
+        .map((nanoseconds) => Number(nanoseconds) / 1e6) as SchedulerTimes
       for (const i of [0, 1] as const) more[i] += times[i] - (threads.get(thread)?.[i] ?? 0)
       threads.set(thread, times)
     }

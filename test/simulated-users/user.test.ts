@@ -9,14 +9,14 @@ import { pools } from './pools.js'
 import { runUserTest } from './run.js'
 
 /** The total for all pools. */
-const seconds = 20
+const totalSeconds = 20
 
 for (const pool of pools) {
   test(`user test (${pool.name}): no request is lost or delayed without a reason`, async (t) => {
     const seed = runSeed()
     const { problems, sums, reloads, deaths } = await runUserTest(
       pool,
-      seconds / pools.length,
+      totalSeconds / pools.length,
       seed,
     )
     t.strictSame(problems, [], `SEED=${seed}`)

@@ -27,7 +27,7 @@ export interface SlowPhase {
   readonly describeProcesses: () => string[]
 }
 
-interface Phase {
+interface RequestPhase {
   readonly what: string
   readonly span: Span
   /** The processes that had to act in this phase. */
@@ -65,14 +65,14 @@ export class WaitAnalysis {
    * The longest unexplained gap in a phase, minus the time in which the responsible processes had
    * no CPU.
    */
-  #unexplainedMs({ span, by, reasons, wanted = 0 }: Phase): number {
+  #unexplainedMs({ span, by, reasons, wanted = 0 }: RequestPhase): number {
     const idle = gaps(span, ...reasons).map(
       ([from, to]) => to - from - this.#cpuMonitor.starvedMs(from, to, by),
     )
     return Math.max(0, ...idle) - wanted
   }
 
-  *#phasesOf(visited: RequestEntry): Generator<Phase> {
+  *#phasesOf(visited: RequestEntry): Generator<RequestPhase> {
     const { pool, journal, deaths, available, server } = this.#history
     const client = process.pid
     const { data } = visited

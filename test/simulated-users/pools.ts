@@ -15,34 +15,43 @@ export interface Pool {
   readonly hasWebSockets: boolean
 }
 
-const http = { slots: 3, byConnection: false, secure: false, hasWebSockets: false }
-const program = { ...http, slots: Number.POSITIVE_INFINITY, hasWebSockets: true }
+const httpPoolDefaults = { slots: 3, byConnection: false, secure: false, hasWebSockets: false }
+const programPoolDefaults = {
+  ...httpPoolDefaults,
+  slots: Number.POSITIVE_INFINITY,
+  hasWebSockets: true,
+}
 const pem = relativePath('../fixtures/listening/localhost.pem')
 
 export const pools: readonly Pool[] = [
   {
-    ...http,
+    ...httpPoolDefaults,
     name: 'connections',
     slots: 1,
     byConnection: true,
     args: ['--handler', relativePath('app/handler.mjs'), '--listen', '127.0.0.1:0'],
   },
   {
-    ...http,
+    ...httpPoolDefaults,
     name: 'requests',
     args: [
       '--protocol',
       'http',
       '--slots',
-      `${http.slots}`,
+      `${httpPoolDefaults.slots}`,
       '--handler',
       relativePath('app/http.mjs'),
       '--listen',
       '127.0.0.1:0',
     ],
   },
-  { ...program, name: 'program', args: [relativePath('app/server.mjs'), '0'] },
-  { ...program, name: 'TLS', secure: true, args: [relativePath('app/server.mjs'), '0', pem] },
+  { ...programPoolDefaults, name: 'program', args: [relativePath('app/server.mjs'), '0'] },
+  {
+    ...programPoolDefaults,
+    name: 'TLS',
+    secure: true,
+    args: [relativePath('app/server.mjs'), '0', pem],
+  },
 ]
 
 /** The number of kids in each pool. */

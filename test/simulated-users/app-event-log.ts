@@ -57,18 +57,18 @@ export class Journal {
     for (const line of readFileSync(file, 'latin1').split('\n')) {
       const [time, pid, event = '', number] = line.split(' ')
       if (number === undefined) continue
-      this.#read(Number(time), this.#kid(Number(pid)), event, Number(number), blocks)
+      this.#applyEvent(Number(time), this.#timelineOf(Number(pid)), event, Number(number), blocks)
     }
     for (const [pid, since] of blocks) this.kids.get(pid)?.blocked.push([since, until])
   }
 
-  #kid(pid: number): KidTimeline {
+  #timelineOf(pid: number): KidTimeline {
     const kid = this.kids.get(pid) ?? new KidTimeline(pid)
     this.kids.set(pid, kid)
     return kid
   }
 
-  #read(
+  #applyEvent(
     at: number,
     kid: KidTimeline,
     event: string,

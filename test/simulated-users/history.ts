@@ -4,7 +4,7 @@
  */
 
 import type { Ledger } from '../clients/ledger.js'
-import { type AcceptedConnection, Journal, type KidTimeline } from './journal.js'
+import { type AcceptedConnection, Journal, type KidTimeline } from './app-event-log.js'
 import type { Pool } from './pools.js'
 import type { RequestEntry, UserRequest } from './requests.js'
 import type { Server } from './server.js'
@@ -28,7 +28,7 @@ export class History {
   readonly byConnection = new Map<number, RequestEntry[]>()
 
   /** When each request was sent, by ID. */
-  readonly #sent = new Map<number, number>()
+  readonly #sentAtById = new Map<number, number>()
 
   /** `until` is the end of the test run. */
   constructor(pool: Pool, server: Server, ledger: Ledger<UserRequest>, until: number) {
@@ -41,7 +41,7 @@ export class History {
       if (exitsAt !== undefined) this.deaths.set(pid, exitsAt)
     }
     for (const entry of this.visits) {
-      this.#sent.set(entry.data.id, entry.sentAt)
+      this.#sentAtById.set(entry.data.id, entry.sentAt)
       const { connection } = entry.data.answer ?? {}
       if (connection === undefined) continue
       const others = this.byConnection.get(connection)
@@ -80,7 +80,7 @@ export class History {
     for (let i = (own?.position ?? 0) - 1; i >= 0; i--) {
       const id = begun[i] as number
       if ((served.get(id)?.begins ?? 0) < sentAt) break
-      if ((this.#sent.get(id) ?? 0) > sentAt) count++
+      if ((this.#sentAtById.get(id) ?? 0) > sentAt) count++
     }
     return count
   }

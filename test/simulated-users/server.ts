@@ -30,17 +30,24 @@ export class Server {
   readonly killed: { readonly pid: number; readonly at: number }[] = []
   readonly journal: string
   readonly #process: TestProcess
-  readonly #control: string
+  readonly #controlPath: string
   readonly #secure: boolean
   /** How many fds the parent had open when it was ready. */
-  #descriptors = 0
+  #fdCountAtReady = 0
 
   constructor({ name, args, secure }: Pool, folder: string) {
     this.journal = join(folder, `${name}.journal`)
-    this.#control = join(folder, `${name}.sock`)
+    this.#controlPath = join(folder, `${name}.sock`)
     this.#secure = secure
     const level = process.env.LEVEL ?? 'info'
-    const options = ['--kids', `${kidsPerPool}`, '--log-level', level, '--control', this.#control]
+    const options = [
+      '--kids',
+      `${kidsPerPool}`,
+      '--log-level',
+      level,
+      '--control',
+      this.#controlPath,
+    ]
     const env = { JOURNAL: this.journal }
     this.#process = new TestProcess([process.execPath, cliPath, ...options, ...args], {
       env,
@@ -61,7 +68,7 @@ export class Server {
   async ready(): Promise<Endpoint> {
     await this.#process.ready()
     await this.#status()
-    this.#descriptors = listOpenFds(this.pid).length
+    this.#fdCountAtReady = listOpenFds(this.pid).length
     return { ...resolveEndpoint(portOf(this.#process.address())), secure: this.#secure }
   }
 
@@ -98,7 +105,10 @@ export class Server {
       const own = failedChecks([
         [states.idle === kidsPerPool, `not all kids are idle: ${JSON.stringify(states)}`],
         [counters.spawns - counters.deaths === kidsPerPool, 'kids are missing, or too many'],
-        [open <= this.#descriptors, `the parent has ${open} descriptors, not ${this.#descriptors}`],
+        [
+          open <= this.#fdCountAtReady,
+          `the parent has ${open} descriptors, not ${this.#fdCountAtReady}`,
+        ],
       ])
       return [...checkCounters(counters), ...own]
     }
@@ -112,7 +122,7 @@ export class Server {
   /** Stops the server. Returns a message per problem. */
   async stop(): Promise<string[]> {
     const wrong = await stopAndCheck(this.#process, expectedWarnings)
-    if (existsSync(this.#control)) wrong.push('its control socket is left')
+    if (existsSync(this.#controlPath)) wrong.push('its control socket is left')
     const nonJsonLines = this.#process.stderr.split('\n').filter((line) => /^[^{]/.test(line))
     return [...wrong, ...nonJsonLines]
   }
@@ -123,7 +133,7 @@ export class Server {
   }
 
   async #status(): Promise<ServerStatus> {
-    const control = resolveEndpoint(`unix:${this.#control}`)
+    const control = resolveEndpoint(`unix:${this.#controlPath}`)
     const { failed, text } = await sendRequest(control, {
       path: '/status',
       timeout: operationTimeoutMs,

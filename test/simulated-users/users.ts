@@ -39,14 +39,14 @@ export class Users {
   /** How many connections were opened. */
   connections = 0
   #isOver = false
-  readonly #all: Promise<void>[]
+  readonly #userLoops: Promise<void>[]
 
   constructor(pool: Pool, endpoint: Endpoint, ledger: Ledger<UserRequest>, random: () => number) {
     this.#pool = pool
     this.#endpoint = endpoint
     this.#ledger = ledger
     this.#random = random
-    this.#all = Array.from({ length: userCount }, (_, i) =>
+    this.#userLoops = Array.from({ length: userCount }, (_, i) =>
       pool.hasWebSockets && i === 0
         ? this.#runWebSocketUser()
         : this.#runHttpUser(i % 2 === 1 && !pool.byConnection),
@@ -56,7 +56,7 @@ export class Users {
   /** Stops the users, and settles when each has had its last response. */
   async end(): Promise<void> {
     this.#isOver = true
-    await Promise.all(this.#all)
+    await Promise.all(this.#userLoops)
   }
 
   /** Sends a request that makes the serving kid exit. */
@@ -68,11 +68,11 @@ export class Users {
 
   #connect(): Connection {
     const connection = new Connection(this.#endpoint)
-    this.#count(connection.socket)
+    this.#countConnection(connection.socket)
     return connection
   }
 
-  #count(socket: Socket): void {
+  #countConnection(socket: Socket): void {
     socket.once('connect', () => this.connections++)
   }
 
@@ -153,7 +153,7 @@ export class Users {
     const url = `${this.#pool.secure ? 'wss' : 'ws'}://127.0.0.1:${port}`
     while (!this.#isOver) {
       const connection = connectTo(this.#endpoint)
-      this.#count(connection)
+      this.#countConnection(connection)
       const socket = new WebSocket(url, { createConnection: () => connection })
       const closed = new Promise<number>((resolve) => socket.once('close', resolve))
       socket.on('error', () => {})
