@@ -236,3 +236,15 @@ test('workers do not outlive a parent that is killed', async (t) => {
   server.run.signal('SIGKILL')
   t.equal(await server.run.end(t), 'SIGKILL')
 })
+
+test('a worker that has survived a signal keeps its instance, and can still crash', async (t) => {
+  const server = await ForkingServer.ready(t, { workers: ['web'] }, anyPort)
+  const { pid } = await server.ask('/signal-and-fork')
+  t.same(
+    (await server.meet(2)).map(({ instance }) => instance),
+    ['0', '1'],
+  )
+  process.kill(pid, 'SIGKILL')
+  await server.run.logged(/^kid 2 ended by SIGKILL/)
+  await server.run.stop(t)
+})

@@ -4,6 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import cluster, { type Worker } from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
+import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { KidError } from '../../../../common/errors.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
@@ -19,10 +20,15 @@ import { type InheritedFds, spawnWorker, workerStdio } from './worker-spawn.js'
 /** How often a draining primary checks its workers. */
 const pollIntervalMs = 20
 
+/** The signals that ask a worker to exit. It may handle any other signal and keep running. */
+const terminatingSignals = ['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGQUIT'] as const
+
 /** The state of a worker that has not been reaped yet. */
 interface WorkerState {
   /** Its NODE_APP_INSTANCE. */
   readonly instance: string
+  /** The numbers of the signals that the program has sent to it with `kill()`. */
+  readonly signals: ReadonlySet<number>
   isOnline: boolean
   hasListened: boolean
   isDrained: boolean
@@ -102,7 +108,8 @@ export class UnitPrimary extends UnitMember {
   #freeIndex(): number {
     // Programs fork a replacement as soon as a worker has disconnected.
     const staying = [...this.#workers].filter(
-      ([worker]) => worker.isConnected() && !worker.exitedAfterDisconnect && !worker.process.killed,
+      ([worker, state]) =>
+        worker.isConnected() && !worker.exitedAfterDisconnect && !isTerminating(state),
     )
     let { index } = this.kid.inheritance
     while (staying.some(([, { instance }]) => instance === String(index))) index++
@@ -155,7 +162,8 @@ export class UnitPrimary extends UnitMember {
       return
     }
     this.request({ type: 'spawned', kid, pid: child.pid })
-    const state = { instance, isOnline: false, hasListened: false, isDrained: false }
+    const signals = recordSignals(child)
+    const state = { instance, signals, isOnline: false, hasListened: false, isDrained: false }
     this.#workers.set(worker, state)
     worker.once('online', () => {
       state.isOnline = true
@@ -179,7 +187,9 @@ export class UnitPrimary extends UnitMember {
       this.#workers.delete(worker)
       const hasFailed = code !== 0 || (state.hasListened && !worker.exitedAfterDisconnect)
       const isReplaced = this.#forks > (forksAtDisconnect ?? this.#forks)
-      this.#reportExit(kid, { code, signal, isCrash: hasFailed && !child.killed, isReplaced })
+      const wasKilled =
+        isTerminating(state) || (signal !== null && signals.has(constants.signals[signal]))
+      this.#reportExit(kid, { code, signal, isCrash: hasFailed && !wasKilled, isReplaced })
     })
   }
 
@@ -210,6 +220,24 @@ export class UnitPrimary extends UnitMember {
 }
 
 const notSpawned: WorkerExit = { code: null, signal: null, isCrash: true, isReplaced: false }
+
+/** Records what `kill()` sends. `child.killed` does not help: any signal sets it permanently. */
+function recordSignals(child: ChildProcess): ReadonlySet<number> {
+  const signals = new Set<number>()
+  const { kill } = child
+  child.kill = function (this: ChildProcess, signal = 'SIGTERM') {
+    const isSent = kill.call(this, signal)
+    // Node.js accepts a name in any letter case.
+    const name = String(signal).toUpperCase() as NodeJS.Signals
+    if (isSent) signals.add(constants.signals[name] ?? signal)
+    return isSent
+  }
+  return signals
+}
+
+function isTerminating({ signals }: WorkerState): boolean {
+  return terminatingSignals.some((name) => signals.has(constants.signals[name]))
+}
 
 /**
  * Destroys sockets after they are sent. Node.js takes their descriptor but never closes them, so
