@@ -69,20 +69,24 @@ test('--check fails if a worker crashes, and passes with one that never listens'
   t.equal(await good.run.end(t), 0, good.run.stderr)
 })
 
-test('the primary gets SIGTERM only when its workers have finished their requests', async (t) => {
-  const server = await ForkingServer.ready(t, { workers: ['web'], handlesSigterm: true }, anyPort)
-  const { pid } = await server.ask()
-  const held = server.ask('/hold')
-  await server.run.logged(/^one: holds a request/)
-  t.match(await server.reload({ release: 'two' }), /^reloaded/)
-  await server.meet(1, ofRelease('two'))
-  t.same(server.run.lines(/got SIGTERM/), [])
-  process.kill(pid, 'SIGUSR2')
-  t.match(await held, { release: 'one' })
-  await server.run.logged(/^one: the primary got SIGTERM/)
-  await untilGone(pid)
-  await server.run.stop(t)
-})
+for (const exclusive of [false, true]) {
+  test(`the primary gets SIGTERM only when its workers have drained (exclusive: ${exclusive})`, async (t) => {
+    const plan = { workers: ['web'], handlesSigterm: true, exclusive } as const
+    const server = await ForkingServer.ready(t, plan, anyPort)
+    const { pid } = await server.ask()
+    const held = server.ask('/hold')
+    await server.run.logged(/^one: holds a request/)
+    t.match(await server.reload({ release: 'two' }), /^reloaded/)
+    await server.meet(1, ofRelease('two'))
+    t.same(server.run.lines(/got SIGTERM/), [])
+    process.kill(pid, 'SIGUSR2')
+    t.match(await held, { release: 'one' })
+    await server.run.logged(/^one: the primary got SIGTERM/)
+    await untilGone(pid)
+    await server.run.stop(t)
+    if (exclusive) t.same(server.run.lines(/a worker listens/), [], 'no event, as under node')
+  })
+}
 
 test('a primary that forks again at every exit leaves no process in a stop', async (t) => {
   const server = await ForkingServer.ready(

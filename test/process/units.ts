@@ -14,6 +14,8 @@ export interface Plan {
   readonly workers?: readonly ('web' | 'asks' | 'job' | 'broken' | 'warms')[]
   readonly port?: number
   readonly primaryPort?: number
+  /** The option of `listen()`. */
+  readonly exclusive?: boolean
   readonly forksAtSignal?: boolean
   readonly reforks?: boolean
   /** The primary stays alive without workers. */

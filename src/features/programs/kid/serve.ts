@@ -107,7 +107,9 @@ export class App {
       closed: (listening) => this.#onClosed(listening),
       unshared: (address, server, request) => {
         const worker = this.#worker
-        if (worker) server.once('listening', () => worker.onListening(server, request))
+        // An exclusive server without a shared listener has no event, and nothing to drain.
+        if (worker && !request.options?.exclusive)
+          server.once('listening', () => worker.onListening(server, request))
         // A port that is opened for a client, as in FTP, is meant to be private to this kid.
         if (this.#hasServed || claims.opensOnRequest || !this.#hasClients) return
         process.stderr.write(

@@ -15,7 +15,8 @@ export const internalCmd = 'NODE_PREFORKD'
 
 /** Our messages on the IPC channel between a primary and a worker. */
 export type InternalMessage =
-  | { readonly act: 'listening'; readonly address: Address }
+  /** For an exclusive server, node:cluster emits no `listening` event. */
+  | { readonly act: 'listening'; readonly address: Address; readonly isExclusive: boolean }
   /** The worker has finished its requests, and waits for its primary to stop it. */
   | { readonly act: 'drained' }
   /** The primary has no SIGTERM handler, so the worker should exit like any kid. */

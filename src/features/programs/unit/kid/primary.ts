@@ -174,6 +174,7 @@ export class UnitPrimary extends UnitMember {
       if (message.act === 'drained') state.isDrained = true
       if (message.act !== 'listening') return
       state.hasListened = true
+      if (message.isExclusive) return
       Reflect.set(worker, 'state', 'listening')
       worker.emit('listening', message.address)
       cluster.emit('listening', worker, message.address)

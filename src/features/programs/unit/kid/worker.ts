@@ -78,17 +78,18 @@ export class UnitWorker extends UnitMember {
   }
 
   /**
-   * Makes the primary emit `listening`. Node.js does that only for servers that listen through it.
+   * Reports a server to the primary, which then emits `listening` and waits for this worker in a
+   * drain. Node.js reports only servers that listen through the primary.
    */
   onListening(server: Server, { host, path, fd, options }: ListenRequest): void {
-    if (options?.exclusive) return
+    const isExclusive = Boolean(options?.exclusive)
     const bound = server.address()
     const address =
       typeof bound === 'string' || bound === null
         ? { addressType: -1, address: path, port: -1, fd }
         : { addressType: isIPv6(host ?? '') ? 6 : 4, address: host ?? null, port: bound.port, fd }
-    Reflect.set(cluster.worker as Worker, 'state', 'listening')
-    this.#sendToPrimary({ act: 'listening', address: address as Address })
+    if (!isExclusive) Reflect.set(cluster.worker as Worker, 'state', 'listening')
+    this.#sendToPrimary({ act: 'listening', address: address as Address, isExclusive })
   }
 
   #sendToPrimary(message: InternalMessage): void {
