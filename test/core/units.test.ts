@@ -212,3 +212,26 @@ t.test('a worker that is forked while its unit drains is told to leave at once',
   scene.turn()
   t.equal(scene.kidState(scene.fork(1, 1)[0] as number), 'leaving')
 })
+
+/** A trial with static listeners, whose primary serves listener 1. Its worker 2 has loaded. */
+function trialWithIdleWorker(): UnitScene {
+  const scene = new UnitScene()
+  scene.rules = { ...scene.rules, isTrial: true }
+  scene.fork(1, 1)
+  scene.listen(1, 1)
+  scene.load(2)
+  return scene
+}
+
+t.test('a trial waits for a static listener that only a slow worker will serve', async (t) => {
+  const scene = trialWithIdleWorker()
+  t.same(kidsOf(scene.advance(15_000), 'up'), [])
+  scene.listen(2)
+  t.same(kidsOf(scene.advance(100), 'up'), [2, 1])
+})
+
+t.test('a trial whose workers never serve a static listener is up after 30 s', async (t) => {
+  const scene = trialWithIdleWorker()
+  t.same(kidsOf(scene.advance(29_999), 'up'), [])
+  t.same(kidsOf(scene.advance(1), 'up'), [2, 1])
+})

@@ -33,13 +33,13 @@ export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const old = [...state.kids.values()].filter(
     (kid) => kid.stage === 'up' && leaderOf(state, kid) !== primary,
   )
-  // After an upgrade the old kids are unknown, but the listeners that they served are open.
+  // In a trial the old kids are unknown, but the listeners that they serve are open.
   const lacksPort = state.listeners.some(
     ({ number, open }) =>
       open &&
       (old.length > 0
         ? old.some((kid) => listensAt(kid, number))
-        : state.settings.programsListen) &&
+        : rules.isTrial || state.settings.programsListen) &&
       ![primary, ...serving].some((kid) => listensAt(kid, number)),
   )
   const oldWorkers = Math.max(0, ...old.map((kid) => workersOf(state, kid).filter(canServe).length))
