@@ -235,3 +235,15 @@ t.test('a trial whose workers never serve a static listener is up after 30 s', a
   t.same(kidsOf(scene.advance(29_999), 'up'), [])
   t.same(kidsOf(scene.advance(1), 'up'), [2, 1])
 })
+
+t.test(
+  'a worker whose replacement was forked first can exit without replacing the unit',
+  async (t) => {
+    const scene = UnitScene.running()
+    scene.listen(scene.fork(1, 1)[0] as number)
+    scene.exit(2)
+    t.same(kidsOf(scene.advance(60_000), 'spawn'), [])
+    scene.exit(3)
+    t.same(kidsOf(scene.advance(5_000), 'spawn'), [5], 'the next crash leaves too few workers')
+  },
+)

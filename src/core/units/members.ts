@@ -1,6 +1,7 @@
 /** Queries about the primary and the workers of a unit. */
 
 import type { Kid } from '../kids/kid-record.js'
+import { isExiting } from '../kids/kid-states.js'
 import type { State } from '../state.js'
 
 export function isWorker(kid: Kid): boolean {
@@ -20,6 +21,11 @@ export function canServe(kid: Kid): boolean {
 export function workersOf({ kids }: State, primary: Kid): Kid[] {
   if (primary.unit === undefined) return []
   return [...kids.values()].filter(({ workerOf }) => workerOf === primary.number)
+}
+
+/** The workers of a primary that are neither draining nor killed. */
+export function liveWorkersOf(state: State, primary: Kid): Kid[] {
+  return workersOf(state, primary).filter((worker) => !isExiting(worker))
 }
 
 /** A worker's primary, or undefined if that has exited. For any other kid, the kid itself. */

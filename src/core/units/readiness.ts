@@ -1,10 +1,9 @@
 /** Decides when a starting unit counts as up. */
 
 import { type Kid, listensAt } from '../kids/kid-record.js'
-import { isExiting } from '../kids/kid-states.js'
 import { minPortWaitMs } from '../listeners/program-listeners.js'
 import type { State } from '../state.js'
-import { canServe, leaderOf, workersOf } from './members.js'
+import { canServe, leaderOf, liveWorkersOf, workersOf } from './members.js'
 import type { Unit } from './unit-record.js'
 
 /** How long to wait for another `listen()` or fork when every worker listens. */
@@ -17,7 +16,7 @@ const slowWorkersMs = 30_000
 /** When the unit counts as up if nothing else happens; Infinity if it still needs an event. */
 export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const { rules, listenedAt, loadedAt, saidReady } = unit
-  const workers = workersOf(state, primary).filter((worker) => !isExiting(worker))
+  const workers = liveWorkersOf(state, primary)
   // If the workers send 'ready' instead of the primary, wait for each of them.
   const isEachAwaited = rules.awaitsReady && !saidReady.includes(primary.number)
   const serving = workers.filter(

@@ -30,6 +30,8 @@ export function newUnit(rules: StartRules, now: number) {
     hasStarted: false,
     /** The time from the first fork until the unit listened on all its ports. */
     startupMs: 0,
+    /** How many workers it had when it came up; Infinity if it has not come up as a unit. */
+    fullStrength: Number.POSITIVE_INFINITY,
     /** The crash times of the workers that the primary has not replaced yet. */
     crashedAt: [] as number[],
     /** When a worker last exited or closed a server. Another worker may take over its ports. */

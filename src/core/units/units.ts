@@ -12,7 +12,7 @@ import { askToExit, drainKid, killKid } from '../kids/termination.js'
 import { getKid, type State } from '../state.js'
 import { markKidUp } from '../statuses.js'
 import { type Step, scheduleTurn } from '../step.js'
-import { canServe, leaderOf, markForking, workersOf } from './members.js'
+import { canServe, leaderOf, liveWorkersOf, markForking, workersOf } from './members.js'
 import { unitUpTime } from './readiness.js'
 import { newUnit, type StartRules, type Unit } from './unit-record.js'
 
@@ -94,7 +94,9 @@ export function onWorkerExit(step: Step, event: Extract<Event, { type: 'workerEx
     return
   if (canServe(worker)) unit.vacatedAt = now
   if (!event.isCrash) return
-  if (!event.isReplaced) unit.crashedAt.push(now)
+  // The primary may have forked the replacement in advance.
+  const remaining = liveWorkersOf(state, primary).filter((other) => other !== worker)
+  if (!event.isReplaced && remaining.length < unit.fullStrength) unit.crashedAt.push(now)
   if (primary.stage !== 'pending') return
   const allowed = isOnTrial(state, unit) ? 0 : maxStartCrashes * workersOf(state, primary).length
   if (++unit.startCrashes > allowed) failStart(step, primary, unit, worker)
@@ -137,6 +139,7 @@ function startIfDue(step: Step, primary: Kid, unit: Unit): void {
   if (isDue(step, upAt)) {
     unit.hasStarted = true
     unit.startupMs = unit.listenedAt - unit.forkedAt
+    unit.fullStrength = liveWorkersOf(step.state, primary).length
     markKidUp(step, primary, primary.readySlots)
   } else if (upAt === never && workersOf(step.state, primary).length === 0) {
     if (isDue(step, reforkDeadline(unit))) failStart(step, primary, unit)
