@@ -196,6 +196,7 @@ function receiveStatus(step: Step, kid: Kid, status: Status): void {
     // The kid is responsive, so it has read its notices.
     kid.unreadNotices = 0
     kid.lastStatusAt = step.now
+    if (kid.unit !== undefined) kid.unit.isHung = false
     if (kid.ping !== undefined) updatePingOnStatus(kid, kid.ping, status, step.now)
   }
   if (getKidState(kid) !== stateBefore) kid.since = step.now

@@ -247,3 +247,15 @@ t.test(
     t.same(kidsOf(scene.advance(5_000), 'spawn'), [5], 'the next crash leaves too few workers')
   },
 )
+
+t.test('a blocked primary is killed after the drain, unless it has recovered', async (t) => {
+  for (const recovers of [false, true]) {
+    const scene = UnitScene.running({ hangTimeout: 3_000 })
+    t.same(kidsOf(scene.advanceSeconds(20, 1), 'spawn'), [4])
+    if (recovers) scene.receiveLine(1, 'pong')
+    for (const worker of scene.fork(4, 2)) scene.listen(worker)
+    const effects = scene.advance(200)
+    t.same(kidsOf(effects, 'leave'), [2, 3, 1])
+    t.equal(kidsOf(effects, 'kill').includes(1), !recovers)
+  }
+})
