@@ -259,3 +259,19 @@ t.test('a blocked primary is killed after the drain, unless it has recovered', a
     t.equal(kidsOf(effects, 'kill').includes(1), !recovers)
   }
 })
+
+for (const [title, isTrial, listens, waitMs] of [
+  ['nobody else serves', false, true, 1_000],
+  ['nobody else serves, but no worker listens', false, false, 30_000],
+  ['the old parent serves', true, true, 10_000],
+] as const) {
+  t.test(`if ${title}, a unit waits ${waitMs} ms for a dynamic listener`, async (t) => {
+    const scene = new UnitScene({ programsListen: true })
+    scene.rules = { ...scene.rules, isTrial }
+    scene.fork(1, 1)
+    scene.listen(listens ? 2 : 1)
+    if (!listens) scene.load(2)
+    t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
+    t.same(kidsOf(scene.advance(1), 'up'), [2, 1])
+  })
+}

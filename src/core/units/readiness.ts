@@ -49,7 +49,9 @@ export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const maxWaitMs = (areAllSlow ? slowWorkersMs : minPortWaitMs) + oldStartupMs
   // A release that drops a port or a worker must still be up within `readyTimeout`.
   const latest = listenedAt + Math.min(maxWaitMs, (primary.deadline - listenedAt) / 2)
-  if (lacksPort || isLoading || serving.length < oldWorkers) return latest
-  const waitMs = serving.length === workers.length ? quietMs : settleMs
+  // If nobody else serves, a long wait for one port would hold up the clients of all the others.
+  const awaitsPort = lacksPort && (old.length > 0 || rules.isTrial || areAllSlow)
+  if (awaitsPort || isLoading || serving.length < oldWorkers) return latest
+  const waitMs = serving.length === workers.length && !lacksPort ? quietMs : settleMs
   return Math.min(latest, Math.max(listenedAt, loadedAt) + waitMs)
 }
