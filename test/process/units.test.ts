@@ -252,3 +252,11 @@ test('a worker that has survived a signal keeps its instance, and can still cras
   await server.run.logged(/^kid 2 ended by SIGKILL/)
   await server.run.stop(t)
 })
+
+test("a primary that forks on 'listening' forks once, although its port is reopened", async (t) => {
+  const primaryPort = await freePorts()
+  const plan = { primaryPort, forksWhenListening: true, workers: ['web'] } as const
+  const server = await ForkingServer.ready(t, plan, anyPort)
+  t.match((await server.run.logged(/^the program forks/)).msg, /^the program forks 1 worker /)
+  await server.run.stop(t)
+})

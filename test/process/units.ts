@@ -17,6 +17,7 @@ export interface Plan {
   /** The option of `listen()`. */
   readonly exclusive?: boolean
   readonly forksAtSignal?: boolean
+  readonly forksWhenListening?: boolean
   readonly reforks?: boolean
   /** The primary stays alive without workers. */
   readonly stays?: boolean

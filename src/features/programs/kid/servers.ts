@@ -4,6 +4,7 @@
  */
 
 import { lookup } from 'node:dns'
+import { type EventEmitter, errorMonitor } from 'node:events'
 import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
@@ -49,6 +50,8 @@ export class ServerInterceptor {
   /** Whether this is a worker of the real node:cluster. */
   readonly #isWorker: boolean
   readonly #listening = new Map<Server, ListeningServer>()
+  /** The entries whose server has emitted `listening`. */
+  readonly #announced = new WeakSet<ListeningServer>()
   /** Open connections per server, which may have been closed or reopened since. */
   readonly #connectionCounts = new Map<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
@@ -125,6 +128,7 @@ export class ServerInterceptor {
       const { server, request, listeners } = listening
       if (matchesExactly(request, listeners)) continue
       this.#release(listening, true)
+      if (this.#announced.has(listening)) skipNextListeningEvent(server)
       this.#events.unshared(request.path ?? `port ${request.port}`, server, request)
       listenExclusively(server, request)
     }
@@ -194,6 +198,7 @@ export class ServerInterceptor {
     onAbort(signal, () => server.close())
     process.nextTick(() => {
       if (this.#listening.get(server) !== listening) return
+      this.#announced.add(listening)
       this.#events.listening(listening)
       server.emit('listening')
     })
@@ -237,6 +242,18 @@ function matchesExactly(
   return listeners.every((target) =>
     path === undefined ? target.port === port : target.path === path,
   )
+}
+
+/** Detaches the server's `listening` listeners until its next `listen()` has an outcome. */
+function skipNextListeningEvent(server: EventEmitter): void {
+  const listeners = server.rawListeners('listening') as (() => void)[]
+  const outcomes = ['listening', 'close', errorMonitor]
+  const restore = () => {
+    for (const outcome of outcomes) server.off(outcome, restore)
+    for (const listener of listeners) server.on('listening', listener)
+  }
+  server.removeAllListeners('listening')
+  for (const outcome of outcomes) server.on(outcome, restore)
 }
 
 function onAbort(signal: AbortSignal | undefined, listener: () => void): void {
