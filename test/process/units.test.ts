@@ -258,5 +258,6 @@ test("a primary that forks on 'listening' forks once, although its port is reope
   const plan = { primaryPort, forksWhenListening: true, workers: ['web'] } as const
   const server = await ForkingServer.ready(t, plan, anyPort)
   t.match((await server.run.logged(/^the program forks/)).msg, /^the program forks 1 worker /)
+  await server.run.logged(/also listens on port .* only if the port or path matches exactly/)
   await server.run.stop(t)
 })

@@ -112,8 +112,11 @@ export class App {
           server.once('listening', () => worker.onListening(server, request))
         // A port that is opened for a client, as in FTP, is meant to be private to this kid.
         if (this.#hasServed || claims.opensOnRequest || !this.#hasClients) return
+        const primaryHint = this.#hasForked
+          ? '; a primary that forks gets a listener only if the port or path matches exactly, and is not up until it or a worker has one'
+          : ''
         process.stderr.write(
-          `the program also listens on ${address}, which only one kid can open: add it to listen\n`,
+          `the program also listens on ${address}, which only one kid can open: add it to listen${primaryHint}\n`,
         )
       },
     }
