@@ -50,7 +50,7 @@ test('a worker that crashes at its start fails the reload, although the primary 
   await server.startTraffic(port + 1)
   t.match(
     await server.reload({ release: 'bad', workers: ['web', 'broken'] }),
-    /^reload failed: Error: a broken worker.*generation 1 goes on/,
+    /^reload failed: Error: a broken worker.*generation 1 keeps serving/,
   )
   t.equal((await server.ask()).release, 'one')
   t.same(server.run.lines(/^one: the primary got SIGTERM/), [])
