@@ -15,6 +15,8 @@ export const internalCmd = 'NODE_PREFORKD'
 
 /** Our messages on the IPC channel between a primary and a worker. */
 export type InternalMessage =
+  /** Our code runs in the worker, which now dies with its primary. This is later than `online`. */
+  | { readonly act: 'attached' }
   /** For an exclusive server, node:cluster emits no `listening` event. */
   | { readonly act: 'listening'; readonly address: Address; readonly isExclusive: boolean }
   /** The worker has finished its requests, and waits for its primary to stop it. */

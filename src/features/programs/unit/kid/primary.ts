@@ -29,7 +29,7 @@ interface WorkerState {
   readonly instance: string
   /** The numbers of the signals that the program has sent to it with `kill()`. */
   readonly signals: ReadonlySet<number>
-  isOnline: boolean
+  isAttached: boolean
   hasListened: boolean
   isDrained: boolean
 }
@@ -96,7 +96,7 @@ export class UnitPrimary extends UnitMember {
     this.kid.beforeEndSignal = (hasHandler) => this.#stopWorkers(hasHandler)
     process.on('exit', () => {
       // A worker that is still starting would crash with EPIPE, and hide the real error in the log.
-      for (const [worker, { isOnline }] of this.#workers) if (!isOnline) worker.kill('SIGKILL')
+      for (const [worker, { isAttached }] of this.#workers) if (!isAttached) worker.kill('SIGKILL')
     })
     this.served = this.inherited.filter(this.#isServed).map(({ number }) => number)
     this.reportServed(this.#isServed)
@@ -163,14 +163,12 @@ export class UnitPrimary extends UnitMember {
     }
     this.request({ type: 'spawned', kid, pid: child.pid })
     const signals = recordSignals(child)
-    const state = { instance, signals, isOnline: false, hasListened: false, isDrained: false }
+    const state = { instance, signals, isAttached: false, hasListened: false, isDrained: false }
     this.#workers.set(worker, state)
-    worker.once('online', () => {
-      state.isOnline = true
-    })
     releaseSentSockets(child)
     child.on('message', (message) => message === 'ready' && this.request({ type: 'ready', kid }))
     onInternalMessage(child, (message) => {
+      if (message.act === 'attached') state.isAttached = true
       if (message.act === 'drained') state.isDrained = true
       if (message.act !== 'listening') return
       state.hasListened = true

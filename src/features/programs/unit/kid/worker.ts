@@ -54,6 +54,7 @@ export class UnitWorker extends UnitMember {
     })
     this.#closeOnDisconnect(servers)
     this.reportServed(() => false)
+    this.#sendToPrimary({ act: 'attached' })
   }
 
   /** Settles when the program listens, or seems to have loaded. Its unit waits for that. */
