@@ -212,3 +212,66 @@ t.test('a worker that is forked while its unit drains is told to leave at once',
   scene.turn()
   t.equal(scene.kidState(scene.fork(1, 1)[0] as number), 'leaving')
 })
+
+/** A trial with static listeners, whose primary serves listener 1. Its worker 2 has loaded. */
+function trialWithIdleWorker(): UnitScene {
+  const scene = new UnitScene()
+  scene.rules = { ...scene.rules, isTrial: true }
+  scene.fork(1, 1)
+  scene.listen(1, 1)
+  scene.load(2)
+  return scene
+}
+
+t.test('a trial waits for a static listener that only a slow worker will serve', async (t) => {
+  const scene = trialWithIdleWorker()
+  t.same(kidsOf(scene.advance(15_000), 'up'), [])
+  scene.listen(2)
+  t.same(kidsOf(scene.advance(100), 'up'), [2, 1])
+})
+
+t.test('a trial whose workers never serve a static listener is up after 30 s', async (t) => {
+  const scene = trialWithIdleWorker()
+  t.same(kidsOf(scene.advance(29_999), 'up'), [])
+  t.same(kidsOf(scene.advance(1), 'up'), [2, 1])
+})
+
+t.test(
+  'a worker whose replacement was forked first can exit without replacing the unit',
+  async (t) => {
+    const scene = UnitScene.running()
+    scene.listen(scene.fork(1, 1)[0] as number)
+    scene.exit(2)
+    t.same(kidsOf(scene.advance(60_000), 'spawn'), [])
+    scene.exit(3)
+    t.same(kidsOf(scene.advance(5_000), 'spawn'), [5], 'the next crash leaves too few workers')
+  },
+)
+
+t.test('a blocked primary is killed after the drain, unless it has recovered', async (t) => {
+  for (const recovers of [false, true]) {
+    const scene = UnitScene.running({ hangTimeout: 3_000 })
+    t.same(kidsOf(scene.advanceSeconds(20, 1), 'spawn'), [4])
+    if (recovers) scene.receiveLine(1, 'pong')
+    for (const worker of scene.fork(4, 2)) scene.listen(worker)
+    const effects = scene.advance(200)
+    t.same(kidsOf(effects, 'leave'), [2, 3, 1])
+    t.equal(kidsOf(effects, 'kill').includes(1), !recovers)
+  }
+})
+
+for (const [title, isTrial, listens, waitMs] of [
+  ['nobody else serves', false, true, 1_000],
+  ['nobody else serves, but no worker listens', false, false, 30_000],
+  ['the old parent serves', true, true, 10_000],
+] as const) {
+  t.test(`if ${title}, a unit waits ${waitMs} ms for a dynamic listener`, async (t) => {
+    const scene = new UnitScene({ programsListen: true })
+    scene.rules = { ...scene.rules, isTrial }
+    scene.fork(1, 1)
+    scene.listen(listens ? 2 : 1)
+    if (!listens) scene.load(2)
+    t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
+    t.same(kidsOf(scene.advance(1), 'up'), [2, 1])
+  })
+}

@@ -69,20 +69,24 @@ test('--check fails if a worker crashes, and passes with one that never listens'
   t.equal(await good.run.end(t), 0, good.run.stderr)
 })
 
-test('the primary gets SIGTERM only when its workers have finished their requests', async (t) => {
-  const server = await ForkingServer.ready(t, { workers: ['web'], handlesSigterm: true }, anyPort)
-  const { pid } = await server.ask()
-  const held = server.ask('/hold')
-  await server.run.logged(/^one: holds a request/)
-  t.match(await server.reload({ release: 'two' }), /^reloaded/)
-  await server.meet(1, ofRelease('two'))
-  t.same(server.run.lines(/got SIGTERM/), [])
-  process.kill(pid, 'SIGUSR2')
-  t.match(await held, { release: 'one' })
-  await server.run.logged(/^one: the primary got SIGTERM/)
-  await untilGone(pid)
-  await server.run.stop(t)
-})
+for (const exclusive of [false, true]) {
+  test(`the primary gets SIGTERM only when its workers have drained (exclusive: ${exclusive})`, async (t) => {
+    const plan = { workers: ['web'], handlesSigterm: true, exclusive } as const
+    const server = await ForkingServer.ready(t, plan, anyPort)
+    const { pid } = await server.ask()
+    const held = server.ask('/hold')
+    await server.run.logged(/^one: holds a request/)
+    t.match(await server.reload({ release: 'two' }), /^reloaded/)
+    await server.meet(1, ofRelease('two'))
+    t.same(server.run.lines(/got SIGTERM/), [])
+    process.kill(pid, 'SIGUSR2')
+    t.match(await held, { release: 'one' })
+    await server.run.logged(/^one: the primary got SIGTERM/)
+    await untilGone(pid)
+    await server.run.stop(t)
+    if (exclusive) t.same(server.run.lines(/a worker listens/), [], 'no event, as under node')
+  })
+}
 
 test('a primary that forks again at every exit leaves no process in a stop', async (t) => {
   const server = await ForkingServer.ready(
@@ -235,4 +239,25 @@ test('workers do not outlive a parent that is killed', async (t) => {
   const server = await ForkingServer.ready(t, { workers: ['web', 'job'] }, anyPort)
   server.run.signal('SIGKILL')
   t.equal(await server.run.end(t), 'SIGKILL')
+})
+
+test('a worker that has survived a signal keeps its instance, and can still crash', async (t) => {
+  const server = await ForkingServer.ready(t, { workers: ['web'] }, anyPort)
+  const { pid } = await server.ask('/signal-and-fork')
+  t.same(
+    (await server.meet(2)).map(({ instance }) => instance),
+    ['0', '1'],
+  )
+  process.kill(pid, 'SIGKILL')
+  await server.run.logged(/^kid 2 ended by SIGKILL/)
+  await server.run.stop(t)
+})
+
+test("a primary that forks on 'listening' forks once, although its port is reopened", async (t) => {
+  const primaryPort = await freePorts()
+  const plan = { primaryPort, forksWhenListening: true, workers: ['web'] } as const
+  const server = await ForkingServer.ready(t, plan, anyPort)
+  t.match((await server.run.logged(/^the program forks/)).msg, /^the program forks 1 worker /)
+  await server.run.logged(/also listens on port .* only if the port or path matches exactly/)
+  await server.run.stop(t)
 })

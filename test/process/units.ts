@@ -14,7 +14,10 @@ export interface ForkPlan {
   readonly workers?: readonly ('web' | 'asks' | 'job' | 'broken' | 'warms')[]
   readonly port?: number
   readonly primaryPort?: number
+  /** The option of `listen()`. */
+  readonly exclusive?: boolean
   readonly forksAtSignal?: boolean
+  readonly forksWhenListening?: boolean
   readonly reforks?: boolean
   /** The primary stays alive without workers. */
   readonly stays?: boolean

@@ -1,10 +1,9 @@
 /** Decides when a starting unit counts as up. */
 
 import { type Kid, listensAt } from '../kids/kid-record.js'
-import { isExiting } from '../kids/kid-states.js'
 import { minPortWaitMs } from '../listeners/program-listeners.js'
 import type { State } from '../state.js'
-import { canServe, leaderOf, workersOf } from './members.js'
+import { canServe, leaderOf, liveWorkersOf, workersOf } from './members.js'
 import type { Unit } from './unit-record.js'
 
 /** How long to wait for another `listen()` or fork when every worker listens. */
@@ -17,7 +16,7 @@ const slowWorkersMs = 30_000
 /** When the unit counts as up if nothing else happens; Infinity if it still needs an event. */
 export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const { rules, listenedAt, loadedAt, saidReady } = unit
-  const workers = workersOf(state, primary).filter((worker) => !isExiting(worker))
+  const workers = liveWorkersOf(state, primary)
   // If the workers send 'ready' instead of the primary, wait for each of them.
   const isEachAwaited = rules.awaitsReady && !saidReady.includes(primary.number)
   const serving = workers.filter(
@@ -33,13 +32,13 @@ export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const old = [...state.kids.values()].filter(
     (kid) => kid.stage === 'up' && leaderOf(state, kid) !== primary,
   )
-  // After an upgrade the old kids are unknown, but the listeners that they served are open.
+  // In a trial the old kids are unknown, but the listeners that they serve are open.
   const lacksPort = state.listeners.some(
     ({ number, open }) =>
       open &&
       (old.length > 0
         ? old.some((kid) => listensAt(kid, number))
-        : state.settings.programsListen) &&
+        : rules.isTrial || state.settings.programsListen) &&
       ![primary, ...serving].some((kid) => listensAt(kid, number)),
   )
   const oldWorkers = Math.max(0, ...old.map((kid) => workersOf(state, kid).filter(canServe).length))
@@ -50,7 +49,9 @@ export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const maxWaitMs = (areAllSlow ? slowWorkersMs : minPortWaitMs) + oldStartupMs
   // A release that drops a port or a worker must still be up within `readyTimeout`.
   const latest = listenedAt + Math.min(maxWaitMs, (primary.deadline - listenedAt) / 2)
-  if (lacksPort || isLoading || serving.length < oldWorkers) return latest
-  const waitMs = serving.length === workers.length ? quietMs : settleMs
+  // If nobody else serves, a long wait for one port would hold up the clients of all the others.
+  const awaitsPort = lacksPort && (old.length > 0 || rules.isTrial || areAllSlow)
+  if (awaitsPort || isLoading || serving.length < oldWorkers) return latest
+  const waitMs = serving.length === workers.length && !lacksPort ? quietMs : settleMs
   return Math.min(latest, Math.max(listenedAt, loadedAt) + waitMs)
 }
