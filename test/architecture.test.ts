@@ -120,29 +120,29 @@ function parse(path: string, text: string): ts.SourceFile {
 
 /** Finds all imports of a file: declarations, re-exports, `import()` and `require()`. */
 function importsOf(path: string, text: string): Import[] {
-  const found: Import[] = []
-  const add = (node: ts.Node | undefined, atRunTime: boolean) => {
+  const foundImports: Import[] = []
+  const addImport = (node: ts.Node | undefined, atRunTime: boolean) => {
     if (node === undefined || !ts.isStringLiteral(node)) return
     const module = node.text
     const file = module.startsWith('.')
       ? join(dirname(path), module).replace(/\.js$/, '.ts')
       : undefined
-    found.push({ module, file, atRunTime })
+    foundImports.push({ module, file, atRunTime })
   }
   const visit = (node: ts.Node): void => {
     if (ts.isImportDeclaration(node)) {
-      add(node.moduleSpecifier, node.importClause?.isTypeOnly !== true)
+      addImport(node.moduleSpecifier, node.importClause?.isTypeOnly !== true)
     } else if (ts.isExportDeclaration(node)) {
-      add(node.moduleSpecifier, !node.isTypeOnly)
+      addImport(node.moduleSpecifier, !node.isTypeOnly)
     } else if (ts.isImportTypeNode(node)) {
-      add(ts.isLiteralTypeNode(node.argument) ? node.argument.literal : undefined, false)
+      addImport(ts.isLiteralTypeNode(node.argument) ? node.argument.literal : undefined, false)
     } else if (ts.isCallExpression(node) && loadsModule(node.expression)) {
-      add(node.arguments[0], true)
+      addImport(node.arguments[0], true)
     }
     ts.forEachChild(node, visit)
   }
   visit(parse(path, text))
-  return found
+  return foundImports
 }
 
 /** Whether the callee loads a module: `import`, `require`, or the result of `createRequire`. */
@@ -192,50 +192,54 @@ function findViolations(files: SourceFiles): string[] {
 function directionViolations(imports: ReadonlyMap<string, Import[]>): string[] {
   const violations: string[] = []
   for (const [path, list] of imports) {
-    const from = partOf(path)
-    if (rankByPart[from] === undefined)
+    const fromPart = partOf(path)
+    if (rankByPart[fromPart] === undefined)
       violations.push(`${path} is in no part that this test knows`)
     for (const { file, module } of list) {
       if (file === undefined) continue
       if (!imports.has(file)) violations.push(`${path} imports ${module}, which is not in src`)
-      const to = partOf(file)
+      const toPart = partOf(file)
       if (registryFiles.test(path)) continue
       const [own, other] = [featureOf(path), featureOf(file)]
       if (own !== undefined && other !== undefined && own !== other && !mayDependOn(own, other)) {
         violations.push(`${path} imports ${file}: ${own} does not need ${other}`)
       }
-      if (to !== from && !((rankByPart[to] ?? Infinity) < (rankByPart[from] ?? -1))) {
-        violations.push(`${path} imports ${file}: ${from} is not above ${to}`)
+      if (
+        toPart !== fromPart &&
+        !((rankByPart[toPart] ?? Infinity) < (rankByPart[fromPart] ?? -1))
+      ) {
+        violations.push(`${path} imports ${file}: ${fromPart} is not above ${toPart}`)
       }
-      if (to === from && layerIndex(file) > layerIndex(path)) {
-        violations.push(`${path} imports ${file}, which is on a higher floor of ${from}`)
+      if (toPart === fromPart && layerIndex(file) > layerIndex(path)) {
+        violations.push(`${path} imports ${file}, which is on a higher floor of ${fromPart}`)
       }
     }
   }
   return violations
 }
 
-function mayDependOn(own: string, other: string): boolean {
+function mayDependOn(ownFeature: string, otherFeature: string): boolean {
   return featureDependencies.some(
-    ({ feature, of }) => feature.split(' ').includes(own) && of.split(' ').includes(other),
+    ({ feature, of }) =>
+      feature.split(' ').includes(ownFeature) && of.split(' ').includes(otherFeature),
   )
 }
 
 function findCycles(imports: ReadonlyMap<string, Import[]>): string[] {
   const violations: string[] = []
-  const finished = new Set<string>()
+  const finishedPaths = new Set<string>()
   const walk = (path: string, trail: readonly string[]): void => {
-    const at = trail.indexOf(path)
-    if (at !== -1) {
-      violations.push(`a circle: ${[...trail.slice(at), path].join(' -> ')}`)
+    const trailIndex = trail.indexOf(path)
+    if (trailIndex !== -1) {
+      violations.push(`a circle: ${[...trail.slice(trailIndex), path].join(' -> ')}`)
       return
     }
     // Registry files load their entries lazily, so they cannot cause a cycle.
-    if (finished.has(path) || registryFiles.test(path)) return
+    if (finishedPaths.has(path) || registryFiles.test(path)) return
     for (const { file } of imports.get(path) ?? []) {
       if (file !== undefined) walk(file, [...trail, path])
     }
-    finished.add(path)
+    finishedPaths.add(path)
   }
   for (const path of imports.keys()) walk(path, [])
   return violations
@@ -244,10 +248,10 @@ function findCycles(imports: ReadonlyMap<string, Import[]>): string[] {
 /** Reports forbidden modules that a kid loads at run time, with the import chain. */
 function kidViolations(imports: ReadonlyMap<string, Import[]>): string[] {
   const violations: string[] = []
-  const seen = new Set<string>()
+  const visitedPaths = new Set<string>()
   const walk = (path: string, trail: string): void => {
-    if (seen.has(path)) return
-    seen.add(path)
+    if (visitedPaths.has(path)) return
+    visitedPaths.add(path)
     for (const { file, module, atRunTime } of imports.get(path) ?? []) {
       if (!atRunTime) continue
       const target = file ?? module
@@ -369,10 +373,10 @@ t.test(
     // A program's group is signalled by the number of its first, before that is reaped; the lab
     // measures itself. 0 stands for a kid's own group. The group of a unit outlives its first
     // process.
-    const exempt =
+    const exemptPattern =
       /^(tools\/herd\/|(features\/commands\/program|features\/programs\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
     for (const [path, text] of readSource()) {
-      if (exempt.test(path)) continue
+      if (exemptPattern.test(path)) continue
       t.notMatch(
         text,
         /(^|[^#\w])process\.kill\((?!0,)/,

@@ -22,6 +22,7 @@ import {
   type SignalAction,
   type SignalContext,
 } from '../src/features/service/signal-actions.js'
+import { hookOptionDefinitions } from '../src/options/definitions/hooks.js'
 import {
   defaultText,
   getOptionRow,
@@ -31,7 +32,6 @@ import {
   optionNames,
   textOptionNames,
 } from '../src/options/registry.js'
-import { hookOptionDefinitions } from '../src/options/rows/hooks.js'
 import type { RunState } from '../src/parent/server/lifecycle.js'
 import { formatCommand } from '../src/protocol/commands.js'
 import {
@@ -67,7 +67,7 @@ function unionMemberComments(source: string, type: string): Map<string, string> 
 function statesSection(): string {
   const arrows = ['  [*] --> pending']
   for (const [from, stages] of Object.entries(nextStages)) {
-    for (const to of [...stages, 'gone']) arrows.push(`  ${from} --> ${to}`)
+    for (const nextStage of [...stages, 'gone']) arrows.push(`  ${from} --> ${nextStage}`)
   }
   arrows.push('  gone --> [*]')
   const meanings = [...unionMemberComments(readText(statesSource), 'KidState')].map(([a, b]) => [
@@ -102,9 +102,9 @@ const optionSections: readonly [heading: string, first: OptionName][] = [
 
 function optionsDoc(): string {
   const code = (text: string) => (text === '' ? '' : `\`${text}\``)
-  const firsts = [...optionSections.map(([, first]) => first), hookNames[0] as OptionName]
+  const firstOptions = [...optionSections.map(([, first]) => first), hookNames[0] as OptionName]
   const tables = optionSections.map(([heading], at) => {
-    const [from, to] = firsts.slice(at, at + 2).map((name) => optionNames.indexOf(name))
+    const [from, to] = firstOptions.slice(at, at + 2).map((name) => optionNames.indexOf(name))
     const names = optionNames.slice(from, to).map((name) => {
       const { kind, meaning } = getOptionRow(name)
       if (kind.placeholder === undefined) return [code(name), 'in code', meaning]
@@ -122,7 +122,7 @@ function optionsDoc(): string {
     .map(code)
   const optionsRequiring = (change: string) =>
     optionNames.filter((name) => getOptionRow(name).change === change).map(code)
-  return `${generatedMarker('the rows in src/options/rows')}
+  return `${generatedMarker('src/options/definitions')}
 # Options
 
 \`maxKids\` in code and in a configuration file is \`--max-kids\` on the command
@@ -199,25 +199,27 @@ function signalTables(): string {
       (doing) => actionLabels[actionForSignal(signal, { doing, ...defaultSignalContext })],
     ),
   ])
-  const unless = signalExceptions.flatMap(([words, situation]) =>
+  const exceptionNotes = signalExceptions.flatMap(([words, situation]) =>
     handledSignals.flatMap((signal) => {
-      const changed = phases.flatMap((doing) => {
+      const changedActions = phases.flatMap((doing) => {
         const action = actionForSignal(signal, { doing, ...defaultSignalContext, ...situation })
         return action === actionForSignal(signal, { doing, ...defaultSignalContext })
           ? []
           : [[doing, action] as const]
       })
-      const actions = [...new Set(changed.map(([, action]) => action))]
+      const actions = [...new Set(changedActions.map(([, action]) => action))]
       return actions.map((action) => {
-        const when = changed.filter(([, each]) => each === action).map(([doing]) => `\`${doing}\``)
-        return [words, nameOf(signal), when.join(', '), actionLabels[action]]
+        const phaseNames = changedActions
+          .filter(([, each]) => each === action)
+          .map(([doing]) => `\`${doing}\``)
+        return [words, nameOf(signal), phaseNames.join(', '), actionLabels[action]]
       })
     }),
   )
   return `${markdownTable(['signal', ...phases.map((doing) => `\`${doing}\``)], rows)}
 A hyphen means that nothing happens. Exceptions:
 
-${markdownTable(['when', 'signal', 'while', 'does'], unless)}`
+${markdownTable(['when', 'signal', 'while', 'does'], exceptionNotes)}`
 }
 
 /**
@@ -237,8 +239,8 @@ function featuresTable(): string {
         .map((file) => `${name}/${file}`)
         .filter((file) => existsSync(join(root, 'src/features', file)))
       const [first = ''] = files
-      const unwrapped = readText(`src/features/${first}`).replaceAll(/\n \*/g, '')
-      const [, summary] = /^\/\*\* (.+?\.)[ /]/.exec(unwrapped) ?? []
+      const unwrappedSource = readText(`src/features/${first}`).replaceAll(/\n \*/g, '')
+      const [, summary] = /^\/\*\* (.+?\.)[ /]/.exec(unwrappedSource) ?? []
       if (summary === undefined) throw new Error(`${first} does not open with a sentence`)
       const attachPoints = [
         inParent.includes(`'./${name}/in-parent.js'`) && 'parent',
@@ -333,8 +335,8 @@ t.test('docs: pages are ASCII, fit 80 columns and have no broken links', async (
 
 t.test('docs/commands.md lists every ctl command', async (t) => {
   const help = parseFlags(['ctl', '--help'])
-  const listed = help.action === 'print' ? (help.text.split('\nCommands:\n')[1] ?? '') : ''
-  const names = listed.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []
+  const commandsHelp = help.action === 'print' ? (help.text.split('\nCommands:\n')[1] ?? '') : ''
+  const names = commandsHelp.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []
   t.ok(names.length > 20, `${names.length} commands`)
   const page = readText('docs/commands.md')
   for (const name of names) t.match(page, new RegExp(`^\\| \`(preforkd|ctl) ${name}\\b`, 'm'))
@@ -402,15 +404,15 @@ const toOptionSyntax = (text: string) =>
   text.replaceAll(/(?<=\d)[, ](?=\w)|(?<=\d m)in/g, '').replace(/^60s$/, '1m')
 
 t.test('docs: table rows match their header, and option defaults match the source', async (t) => {
-  let compared = 0
+  let comparedCount = 0
   for (const page of pages) {
     for (const [lines] of readText(page).matchAll(/^\|.*\n(?:\|.*\n)+/gm)) {
       const [head = [], ...rows] = lines
         .trimEnd()
         .split('\n')
         .map((line) => line.split(/(?<!\\)\|/).map((cell) => cell.trim().replaceAll('`', '')))
-      const uneven = rows.filter((row) => row.length !== head.length)
-      t.strictSame(uneven, [], `${page}: ${head}`)
+      const unevenRows = rows.filter((row) => row.length !== head.length)
+      t.strictSame(unevenRows, [], `${page}: ${head}`)
       const column = head.findIndex((cell) => /^default$/i.test(cell))
       for (const row of rows) {
         const [name = ''] = (row[1] ?? '').split(':')
@@ -419,21 +421,22 @@ t.test('docs: table rows match their header, and option defaults match the sourc
         // Skip defaults that are described in words.
         if (!/^(\d\w*|on|off)$/.test(written) || !/\d|\bo(n|ff)\b/.test(defaultValue)) continue
         t.match(defaultValue, written, `${page}: ${name}`)
-        compared++
+        comparedCount++
       }
     }
   }
-  t.ok(compared > 30)
+  t.ok(comparedCount > 30)
 })
 
 t.test('docs: the performance numbers in the README match performance.md', async (t) => {
-  const measured = readText('docs/performance.md')
-  const part = readText('README.md').split('\n## Performance\n')[1]?.split('\n## ')[0] ?? ''
-  const figures = [...part.matchAll(/^\| .*$/gm)].flatMap(
+  const performancePage = readText('docs/performance.md')
+  const performanceSection =
+    readText('README.md').split('\n## Performance\n')[1]?.split('\n## ')[0] ?? ''
+  const figures = [...performanceSection.matchAll(/^\| .*$/gm)].flatMap(
     ([row]) => row.match(/[\d.,]*\d{2,}/g) ?? [],
   )
   t.ok(figures.length >= 6)
-  for (const figure of figures) t.ok(measured.includes(figure), figure)
+  for (const figure of figures) t.ok(performancePage.includes(figure), figure)
 })
 
 t.test('docs: protocol.md lists every protocol line, limit and environment variable', async (t) => {
@@ -461,21 +464,21 @@ t.test('docs: every kill reason is documented', async (t) => {
 /** Applies one transcript line to the core of a server with one kid and one listener. */
 function applyTranscriptLine(line: string, server: ReturnType<typeof newServer>): void {
   const kid = 1
-  const feed = (event: Event) => server.told.push(...step(server.state, event, server.now))
+  const feedEvent = (event: Event) => server.told.push(...step(server.state, event, server.now))
   if (line === '(a client connects)') {
     server.depth++
-    feed({ type: 'readable', listener: 0 })
+    feedEvent({ type: 'readable', listener: 0 })
   } else if (line === '(a stop begins)') {
-    feed({ type: 'stop', graceful: true, depths: [server.depth] })
+    feedEvent({ type: 'stop', graceful: true, depths: [server.depth] })
   } else if (line === '(the kid exits)') {
-    feed({ type: 'reaped', kid })
+    feedEvent({ type: 'reaped', kid })
   } else if (line.startsWith('kid ')) {
     const status = parseStatus(line.slice('kid '.length).trimStart())
     if (typeof status === 'string') throw new Error(status)
     if (status.type === 'accepted') server.depth -= status.count
-    feed({ type: 'status', kid, status })
+    feedEvent({ type: 'status', kid, status })
   }
-  feed({ type: 'turn', depths: [server.depth] })
+  feedEvent({ type: 'turn', depths: [server.depth] })
   server.now++
 }
 
@@ -532,7 +535,7 @@ t.test('docs: every test that the security checklist cites exists', async (t) =>
 })
 
 t.test('docs: scgi.md lists every limit with its default', async (t) => {
-  const written: Record<string, string> = {
+  const documentedLimits: Record<string, string> = {
     maxHeaderBytes: '65,536 bytes',
     maxHeaders: '256',
     headersTimeout: '10 s',
@@ -541,7 +544,7 @@ t.test('docs: scgi.md lists every limit with its default', async (t) => {
   }
   const numbers = { '65,536 bytes': 65_536, '256': 256, '10 s': 10_000, '1 min': 60_000 }
   for (const [name, value] of Object.entries(defaultScgiLimits)) {
-    const text = written[name] as keyof typeof numbers
+    const text = documentedLimits[name] as keyof typeof numbers
     t.equal(numbers[text], value, name)
     t.match(readText('docs/scgi.md'), new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'))
   }

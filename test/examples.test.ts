@@ -122,17 +122,17 @@ t.test('examples/echo: echoes its input, and is what npm start serves', async (t
 t.test(
   'examples/slow: serves clients in turn, or sheds them with the overload reply',
   async (t) => {
-    const answers = async (server: CliRun) =>
+    const collectAnswers = async (server: CliRun) =>
       (await Promise.all([1, 2, 3].map(() => server.exchange()))).sort()
-    const queueing = await startExample(t, handlerFlags('slow'), { SLOW_MS: '200' })
-    t.strictSame(await answers(queueing), Array(3).fill('kid 1 took 200 ms\n'))
-    await queueing.stop(t)
+    const queueingServer = await startExample(t, handlerFlags('slow'), { SLOW_MS: '200' })
+    t.strictSame(await collectAnswers(queueingServer), Array(3).fill('kid 1 took 200 ms\n'))
+    await queueingServer.stop(t)
 
-    const reply = ['--overload-reply', 'busy, come back later\\n']
-    const shedding = [...handlerFlags('slow'), '--shed-after', '700ms', ...reply]
-    const server = await startExample(t, shedding, { SLOW_MS: '1500' })
-    const busy = 'busy, come back later\n'
-    t.strictSame(await answers(server), [busy, busy, 'kid 1 took 1500 ms\n'])
+    const replyFlags = ['--overload-reply', 'busy, come back later\\n']
+    const sheddingFlags = [...handlerFlags('slow'), '--shed-after', '700ms', ...replyFlags]
+    const server = await startExample(t, sheddingFlags, { SLOW_MS: '1500' })
+    const busyReply = 'busy, come back later\n'
+    t.strictSame(await collectAnswers(server), [busyReply, busyReply, 'kid 1 took 1500 ms\n'])
     await server.logged(/overload is over/)
     await server.stop(t)
     t.match(server.stderr, /overload begins: .*kid 1/)
@@ -197,10 +197,10 @@ t.test(
     // A 5-byte text frame. An all-zero mask is valid.
     bob.socket.write('\x81\x85\0\0\0\0hello', 'latin1')
     await Promise.all([ann, bob].map((guest) => guest.waitFor(/guest 2: hello/)))
-    const ended = stopCleanly(t, program)
+    const stopPromise = stopCleanly(t, program)
     await Promise.all([ann, bob].map((guest) => guest.waitFor(/drain/)))
     for (const { outcome } of [ann, bob]) t.equal((await outcome).result, 'ok')
-    await ended
+    await stopPromise
   },
 )
 
@@ -223,29 +223,33 @@ t.test('examples/rate-limit: counts requests across all kids', async (t) => {
   const server = await startExample(t, [...handlerFlags('rate-limit'), ...flags])
   const answers = await Promise.all(Array.from({ length: 7 }, () => server.exchange()))
   const calls = answers.map((answer) => answer.replace(/, kid \d/, '')).sort()
-  const refused = 'too many calls, wait a moment\n'
-  t.strictSame(calls, [...[1, 2, 3, 4, 5].map((call) => `call ${call}\n`), refused, refused])
+  const refusalReply = 'too many calls, wait a moment\n'
+  t.strictSame(calls, [
+    ...[1, 2, 3, 4, 5].map((call) => `call ${call}\n`),
+    refusalReply,
+    refusalReply,
+  ])
   await stopCleanly(t, server)
 })
 
 t.test('examples/socket.io: broadcasts to the clients of all kids', async (t) => {
-  const pool = ['--protocol', 'http', '--kids', '2', '--pick', 'fair', '--messages', 'on']
-  const server = await startExample(t, [...handlerFlags('socket.io'), ...pool])
+  const poolFlags = ['--protocol', 'http', '--kids', '2', '--pick', 'fair', '--messages', 'on']
+  const server = await startExample(t, [...handlerFlags('socket.io'), ...poolFlags])
   const url = `http://127.0.0.1:${portOf(server)}`
   const clients = [1, 2].map(() => io(url, { transports: ['websocket'], forceNew: true }))
   t.teardown(() => clients.map((client) => client.close()))
-  const connected = clients.map(
+  const connectPromises = clients.map(
     (client) => new Promise<void>((resolve) => void client.once('connect', resolve)),
   )
-  await withTimeout(Promise.all(connected), 'both to connect')
-  const received = clients.map((client) => {
+  await withTimeout(Promise.all(connectPromises), 'both to connect')
+  const receivedMessages = clients.map((client) => {
     const messages: string[] = []
     return new Promise<string[]>((resolve) => {
       client.on('said', (text) => messages.push(text) === 2 && resolve(messages.sort()))
     })
   })
   for (const client of clients) client.emit('say', 'hi')
-  for (const messages of received) {
+  for (const messages of receivedMessages) {
     t.strictSame(await withTimeout(messages, 'both to be heard'), ['kid 1: hi', 'kid 2: hi'])
   }
   t.equal(await clients[0]?.emitWithAck('count'), 2, 'kids answer each other')
@@ -282,8 +286,8 @@ t.test(
       .replace('/tmp/preforkd-scgi.sock', `${directory}/scgi`)
     const file = join(directory, 'nginx.conf')
     writeFileSync(file, conf)
-    const listen = ['--protocol', 'scgi', '--listen', `unix:${directory}/scgi`]
-    const server = await startExample(t, [...handlerFlags('scgi'), ...listen])
+    const listenFlags = ['--protocol', 'scgi', '--listen', `unix:${directory}/scgi`]
+    const server = await startExample(t, [...handlerFlags('scgi'), ...listenFlags])
     const nginx = startPeer(t, 'nginx', ['-p', directory, '-c', file, '-e', 'stderr'])
     await nginx.waitUntilListening(socket)
     t.match(await fetchBody(socket, '/env?a=b'), /^CONTENT_LENGTH: "0"\n.*^QUERY_STRING: "a=b"$/ms)
@@ -301,9 +305,9 @@ t.test('docs/scgi.md: the sample handlers respond', async (t) => {
   }
   for (const [file, answer] of Object.entries(answers)) {
     const path = join(t.testdir({ [file]: codeSample('docs/scgi.md', file) }), file)
-    const serving = await ScgiTestServer.start(t, scgi((await import(path)).default))
+    const scgiServer = await ScgiTestServer.start(t, scgi((await import(path)).default))
     const bytes = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
-    t.match((await serving.ask(bytes)).text, answer, file)
+    t.match((await scgiServer.ask(bytes)).text, answer, file)
   }
 })
 
@@ -345,14 +349,14 @@ t.test('examples/systemd: ExecStop stops the server and waits for its exit', asy
   const [stop = ''] = unitSettingValues('preforkd.service', 'ExecStop')
   const script = /^\/bin\/sh -c "(.*)"$/.exec(stop)?.[1] ?? ''
   const server = await startExample(t, handlerFlags('echo'))
-  const stopping = new CliRun(t, [script], {
+  const stopRun = new CliRun(t, [script], {
     node: '/bin/sh',
     program: '-c',
     env: { MAINPID: `${server.pid}` },
   })
-  t.equal(await stopping.end(t), 0)
+  t.equal(await stopRun.end(t), 0)
   t.equal(server.process.exitCode, 0)
-  t.equal(stopping.stderr, '')
+  t.equal(stopRun.stderr, '')
 })
 
 t.test(
@@ -391,8 +395,8 @@ t.test(
     const flags = unitFlags(start)
     const app = { 'server.mjs': codeSample('README.md', 'server.mjs') }
     flags[flags.indexOf('/srv/preforkd/server.js')] = join(t.testdir(app), 'server.mjs')
-    const control = join(shortTempDirectory(t), 'control')
-    flags[flags.indexOf('--control') + 1] = control
+    const controlPath = join(shortTempDirectory(t), 'control')
+    flags[flags.indexOf('--control') + 1] = controlPath
     const activateFlags = ['-l', `127.0.0.1:${port}`, `--fdname=${name}`]
     const server = new CliRun(t, [...activateFlags.slice(1), process.execPath, cliPath, ...flags], {
       node: 'systemd-socket-activate',
@@ -401,7 +405,7 @@ t.test(
     await waitUntil(() => /Listening on 127/.test(server.stderr), 'systemd to listen')
     t.match(await fetchBody(port, '/'), /^hello from pid \d+\n$/)
     t.equal(Number(/\d+$/.exec((await server.ready()).addresses[0] ?? '')), port)
-    await runForStdout(t, ['ctl', '--control', control, 'status'])
+    await runForStdout(t, ['ctl', '--control', controlPath, 'status'])
     await server.stop(t)
   },
 )
@@ -409,8 +413,8 @@ t.test(
 /** Extracts the code block that a docs page marks with this file name. */
 function codeSample(page: string, file: string): string {
   const text = readFileSync(join(root, page), 'utf8')
-  const marked = text.split(`<!-- file: ${file} -->\n`)[1] ?? ''
-  const code = /^```\w+\n(.*?)^```$/ms.exec(marked)?.[1]
+  const textAfterMarker = text.split(`<!-- file: ${file} -->\n`)[1] ?? ''
+  const code = /^```\w+\n(.*?)^```$/ms.exec(textAfterMarker)?.[1]
   if (code === undefined) throw new Error(`${page} has no ${file}`)
   return code
 }
@@ -428,9 +432,9 @@ t.test(
       'server.mjs': server,
     })
     const program = new CliRun(t, [], { cwd, program: 'server.mjs', env: { PORT: '0' } })
-    const listening = /listening on tcp:\/\/127\.0\.0\.1:(\d+)\n/
-    await waitUntil(() => listening.test(program.stdout), 'it to listen')
-    const port = Number(listening.exec(program.stdout)?.[1])
+    const listeningPattern = /listening on tcp:\/\/127\.0\.0\.1:(\d+)\n/
+    await waitUntil(() => listeningPattern.test(program.stdout), 'it to listen')
+    const port = Number(listeningPattern.exec(program.stdout)?.[1])
     const client = new Client(port)
     t.match((await client.outcome).text, /^hello from kid \d, pid \d+\n$/)
     await stopCleanly(t, program)

@@ -28,7 +28,7 @@ const harmlessPattern = /needs root|\? \{ uid: /
 test('skipped tests: a test that does more as root is skipped for other users', async (t) => {
   const rootCheckPattern =
     /gete?uid(\?\.|!)?\(\) [!=]== 0|(noOtherUser|notAsRoot) [!=]==|\bif \(!?(noOtherUser|notAsRoot)/
-  const found = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+  const testFiles = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
     .filter((file) => /\.(ts|mjs)$/.test(file) && !(file in allowedRootChecks))
     .flatMap((file) =>
       readFileSync(join(root, 'test', file), 'utf8')
@@ -36,7 +36,7 @@ test('skipped tests: a test that does more as root is skipped for other users', 
         .filter((line) => rootCheckPattern.test(line) && !harmlessPattern.test(line))
         .map((line) => `${file}: ${line.trim()}`),
     )
-  t.strictSame(found, [], "use { skip: 'needs root' }, or give the reason in allowedRootChecks")
+  t.strictSame(testFiles, [], "use { skip: 'needs root' }, or give the reason in allowedRootChecks")
 })
 
 const sample = `import { test } from 'tap'
@@ -52,7 +52,7 @@ test('outer', async (t) => {
 `
 
 test('skipped tests: a rerun runs exactly the tests that were skipped', async (t) => {
-  const run = (env: object) => {
+  const runSample = (env: object) => {
     const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', sample], {
       cwd: root,
       encoding: 'utf8',
@@ -64,9 +64,9 @@ test('skipped tests: a rerun runs exactly the tests that were skipped', async (t
     return { ...titles, ran: stdout.match(/(?<= - ran )\w+/g) }
   }
   const log = join(t.testdir(), 'log')
-  logSkipped(log, ['sample'], run({}).skipped)
+  logSkipped(log, ['sample'], runSample({}).skipped)
   const titles = ['a/b (c+) [d] # e', 'outer']
   t.strictSame(readSkipLog(log), [{ files: ['sample'], titles }])
-  const rerun = run({ PRIVILEGED: '1', ...titleFilterEnv(titles) })
+  const rerun = runSample({ PRIVILEGED: '1', ...titleFilterEnv(titles) })
   t.strictSame(rerun, { ran: ['top', 'nested'], reported: new Set(titles), skipped: new Set() })
 })

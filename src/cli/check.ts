@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UsageError } from '../common/errors.js'
+import { listenByProgram } from '../options/definitions/serving.js'
 import { isListenerName } from '../options/listen-address.js'
 import {
   filesCreatedByParent,
@@ -17,7 +18,6 @@ import {
   optionNames,
   type PreforkerOptions,
 } from '../options/registry.js'
-import { listenByProgram } from '../options/rows/serving.js'
 import { createPreforker } from '../parent/server/create.js'
 import { assertNotKidWritable } from '../parent/server/writable-paths.js'
 import { checkSafely } from '../system/files/safe-files.js'

@@ -43,11 +43,11 @@ export async function withFreshVariables<T>(
     await refreshVariables(url, timeoutMs)
   }
   ownerFile = file
-  const before = { ...process.env }
+  const envBefore = { ...process.env }
   try {
     return await load()
   } finally {
-    recordChanges(before, process.env)
+    recordChanges(envBefore, process.env)
   }
 }
 
@@ -71,15 +71,15 @@ async function hasImports(file: string): Promise<boolean> {
 }
 
 async function refreshVariables(url: string, timeoutMs: number): Promise<void> {
-  const clean = originalEnvironment()
+  const cleanEnv = originalEnvironment()
   // Tracers in NODE_OPTIONS are meant for the kids only.
-  const NODE_OPTIONS = parentNodeOptions(clean.NODE_OPTIONS ?? '') ?? clean.NODE_OPTIONS
-  const fresh = await environmentAfterLoading(url, { ...clean, NODE_OPTIONS }, timeoutMs)
-  areStale = fresh === undefined && originalValues.size > 0
-  if (fresh === undefined) return
-  if (fresh.NODE_OPTIONS === NODE_OPTIONS) fresh.NODE_OPTIONS = clean.NODE_OPTIONS
-  recordChanges(clean, fresh)
-  for (const name of originalValues.keys()) setVariable(process.env, name, fresh[name])
+  const NODE_OPTIONS = parentNodeOptions(cleanEnv.NODE_OPTIONS ?? '') ?? cleanEnv.NODE_OPTIONS
+  const freshEnv = await environmentAfterLoading(url, { ...cleanEnv, NODE_OPTIONS }, timeoutMs)
+  areStale = freshEnv === undefined && originalValues.size > 0
+  if (freshEnv === undefined) return
+  if (freshEnv.NODE_OPTIONS === NODE_OPTIONS) freshEnv.NODE_OPTIONS = cleanEnv.NODE_OPTIONS
+  recordChanges(cleanEnv, freshEnv)
+  for (const name of originalValues.keys()) setVariable(process.env, name, freshEnv[name])
 }
 
 /** Returns undefined if the file fails to load. The load in this process then reports the error. */

@@ -32,11 +32,12 @@ let loadCount = 0
 
 /** Returns the configuration file in `directory`, if any. Throws UsageError if there are two. */
 export function findConfigurationFile(directory: string): string | undefined {
-  const existing = (names: readonly string[]) =>
+  const filterExistingFiles = (names: readonly string[]) =>
     names.filter((name) => existsSync(resolve(directory, name)))
-  const defaults = existing(defaultFileNames)
-  const found = defaults.length > 0 ? defaults : existing(fallbackFileNames)
-  const [one, other] = found
+  const defaultFiles = filterExistingFiles(defaultFileNames)
+  const configFiles =
+    defaultFiles.length > 0 ? defaultFiles : filterExistingFiles(fallbackFileNames)
+  const [one, other] = configFiles
   if (one !== undefined && other !== undefined) {
     throw new UsageError(`both ${one} and ${other} exist in ${directory}: choose one with --config`)
   }
@@ -57,8 +58,8 @@ export class MultipleServersError extends UsageError {
 
 /** Loads a file that exports a list of servers and returns their names. @throws UsageError */
 export async function readServerNames(file: string): Promise<readonly string[]> {
-  const exported = await loadExport(file)
-  if (Array.isArray(exported)) return serverNames(exported, file)
+  const exportedConfig = await loadExport(file)
+  if (Array.isArray(exportedConfig)) return serverNames(exportedConfig, file)
   throw new UsageError(`configuration file ${file} no longer exports a list of servers`)
 }
 
@@ -73,25 +74,25 @@ function serverNames(servers: readonly unknown[], file: string): string[] {
     checkOption('name', name, `name in ${file}`)
     return name
   })
-  const duplicate = names.find((name, i) => names.indexOf(name) !== i)
-  if (duplicate === undefined && names.length > 0) return names
+  const duplicateName = names.find((name, i) => names.indexOf(name) !== i)
+  if (duplicateName === undefined && names.length > 0) return names
   throw new UsageError(
-    duplicate === undefined
+    duplicateName === undefined
       ? `configuration file ${file} has an empty list of servers`
-      : `configuration file ${file} has two servers named ${describeValue(duplicate)}`,
+      : `configuration file ${file} has two servers named ${describeValue(duplicateName)}`,
   )
 }
 
 /** Returns the options of the server that `only` names, or of the file's single server. */
-function selectServer(exported: object, only: string | undefined, file: string): object {
-  const servers = [exported].flat() as { name?: string }[]
-  if (Array.isArray(exported)) {
-    const names = serverNames(exported, file)
+function selectServer(exportedConfig: object, only: string | undefined, file: string): object {
+  const servers = [exportedConfig].flat() as { name?: string }[]
+  if (Array.isArray(exportedConfig)) {
+    const names = serverNames(exportedConfig, file)
     if (only === undefined) throw new MultipleServersError(file, names)
   }
-  if (only === undefined) return exported
-  const found = servers.find(({ name }) => name === only)
-  if (found !== undefined) return found
+  if (only === undefined) return exportedConfig
+  const namedServer = servers.find(({ name }) => name === only)
+  if (namedServer !== undefined) return namedServer
   const names = servers.map(({ name }) => name ?? 'one without a name').join(', ')
   throw new UsageError(`${file} has no server ${describeValue(only)}, only ${names}`)
 }
@@ -106,9 +107,9 @@ export async function loadConfigurationFile(
   file: string,
   only?: string,
 ): Promise<Map<OptionName, unknown>> {
-  const exported = selectServer(await loadExport(file), only, file)
+  const exportedConfig = selectServer(await loadExport(file), only, file)
   const options = new Map<OptionName, unknown>()
-  for (const [name, rawValue] of Object.entries(exported)) {
+  for (const [name, rawValue] of Object.entries(exportedConfig)) {
     if (!isOption(name)) throw unknownOptionError(name, ` in ${file}`)
     // JSON uses null for an unset option.
     if (rawValue === undefined || rawValue === null) continue
@@ -141,9 +142,9 @@ async function loadExport(file: string): Promise<object> {
   if (reason === isDirectoryMessage)
     throw new UsageError(`configuration file ${file} is not a file`)
   if (reason !== undefined) throw new UsageError(`configuration file ${file} ${reason}`)
-  let exported: unknown
+  let exportedConfig: unknown
   try {
-    exported = isJson(file) ? await readJson(file) : await runModule(file)
+    exportedConfig = isJson(file) ? await readJson(file) : await runModule(file)
   } catch (error) {
     if (error instanceof UsageError) throw error
     if ((error as NodeJS.ErrnoException).code === 'ERR_UNKNOWN_FILE_EXTENSION') {
@@ -155,12 +156,12 @@ async function loadExport(file: string): Promise<object> {
       cause: await errorLocation(error, file),
     })
   }
-  if (typeof exported !== 'object' || exported === null) {
+  if (typeof exportedConfig !== 'object' || exportedConfig === null) {
     throw new UsageError(
-      `configuration file ${file} must export an object of options, a list of them, or a function that returns one, not ${describeValue(exported)}`,
+      `configuration file ${file} must export an object of options, a list of them, or a function that returns one, not ${describeValue(exportedConfig)}`,
     )
   }
-  return exported
+  return exportedConfig
 }
 
 function isJson(file: string): boolean {
@@ -198,10 +199,10 @@ async function runModule(file: string): Promise<unknown> {
   const realPath = await realpath(file)
   const url = pathToFileURL(realPath).href
   return withFreshVariables({ file, url, timeoutMs: loadTimeoutMs }, async () => {
-    const exported = await importUncached(file, realPath)
+    const exportedConfig = await importUncached(file, realPath)
     return withLoadTimeout(
       file,
-      Promise.resolve(typeof exported === 'function' ? exported() : exported),
+      Promise.resolve(typeof exportedConfig === 'function' ? exportedConfig() : exportedConfig),
     )
   })
 }
@@ -243,8 +244,10 @@ async function errorLocation(error: unknown, file: string): Promise<string> {
   }
   if (isJson(file)) return ''
   // Node.js reports the line of a SyntaxError only on stderr.
-  const check = promisify(execFile)(process.execPath, ['--check', file], { timeout: loadTimeoutMs })
-  return check.then(
+  const syntaxCheck = promisify(execFile)(process.execPath, ['--check', file], {
+    timeout: loadTimeoutMs,
+  })
+  return syntaxCheck.then(
     () => '',
     ({ stderr }: { stderr: string }) => stderr.split('\n\n', 1)[0] ?? '',
   )

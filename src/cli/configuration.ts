@@ -6,6 +6,7 @@
 import { resolve } from 'node:path'
 import { reasonOf, UsageError } from '../common/errors.js'
 import { areExclusive, servingNames } from '../options/contradictions.js'
+import { reservedEnvPattern } from '../options/definitions/processes.js'
 import { parseOptions } from '../options/parse.js'
 import {
   getOptionRow,
@@ -16,7 +17,6 @@ import {
   textOptionNames,
 } from '../options/registry.js'
 import type { OptionValues } from '../options/row.js'
-import { reservedEnvPattern } from '../options/rows/processes.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { findConfigurationFile, loadConfigurationFile, resolvePaths } from './configuration-file.js'
 import { readEnvFiles } from './env-files.js'
@@ -70,37 +70,38 @@ export async function readConfiguration(
     throw new UsageError(`configuration file ${previousFile} was removed after the server started`)
   }
   const fromFile = file === undefined ? [] : await loadConfigurationFile(file, only)
-  const platform = new Map(env.WEB_CONCURRENCY ? [['kids', env.WEB_CONCURRENCY]] : [])
+  const platformTexts = new Map(env.WEB_CONCURRENCY ? [['kids', env.WEB_CONCURRENCY]] : [])
   const sources: [OptionOrigin, Iterable<[OptionName, unknown]>][] = [
     ['flag', fromFlags],
     ['environment', variables],
     ['file', fromFile],
-    ['environment', parseOptionTexts(platform, () => 'WEB_CONCURRENCY', cwd)],
+    ['environment', parseOptionTexts(platformTexts, () => 'WEB_CONCURRENCY', cwd)],
   ]
   const origins = new Map<OptionName, OptionOrigin>(optionNames.map((name) => [name, 'default']))
-  const given: Record<string, unknown> = {}
-  let accepted: OptionValues = {}
+  const givenOptions: Record<string, unknown> = {}
+  let acceptedOptions: OptionValues = {}
   for (const [origin, values] of sources) {
     // Options from the same source may conflict. That is an error, which parseOptions reports
     // later.
-    const read: Record<string, unknown> = { ...accepted }
+    const readValues: Record<string, unknown> = { ...acceptedOptions }
     for (const [name, value] of values) {
-      const parsed = getOptionRow(name).kind.read(value, name)
-      if (name in accepted || isOverridden(accepted, name, parsed)) continue
-      given[name] = value
-      read[name] = parsed
+      const parsedValue = getOptionRow(name).kind.read(value, name)
+      if (name in acceptedOptions || isOverridden(acceptedOptions, name, parsedValue)) continue
+      givenOptions[name] = value
+      readValues[name] = parsedValue
       origins.set(name, origin)
     }
-    accepted = read
+    acceptedOptions = readValues
   }
   // An embedding program can administer the server through the API. CLI users need the control
   // socket.
-  given.control ??= 'on'
+  givenOptions.control ??= 'on'
   const forKids = Object.entries(added).filter(
     ([name]) => !(name in processEnv) && !reservedEnvPattern.test(name),
   )
-  if (forKids.length > 0) given.env = { ...Object.fromEntries(forKids), ...(given.env as object) }
-  return buildConfiguration(given, { origins, file, env, envFiles: paths })
+  if (forKids.length > 0)
+    givenOptions.env = { ...Object.fromEntries(forKids), ...(givenOptions.env as object) }
+  return buildConfiguration(givenOptions, { origins, file, env, envFiles: paths })
 }
 
 /**
@@ -109,22 +110,22 @@ export async function readConfiguration(
  */
 export function withListenAddresses(
   { given, origins, ...rest }: Configuration,
-  listen: readonly string[],
+  listenAddresses: readonly string[],
 ): Configuration {
   const newOrigins = new Map(origins).set('listen', 'environment')
-  return buildConfiguration({ ...given, listen }, { ...rest, origins: newOrigins })
+  return buildConfiguration({ ...given, listen: listenAddresses }, { ...rest, origins: newOrigins })
 }
 
 /**
  * Whether a source with higher precedence has set an option that excludes this one. An option that
  * selects what to serve (`handler`, `app` ...) can be overridden only by another such option.
  */
-function isOverridden(accepted: OptionValues, name: OptionName, value: unknown): boolean {
+function isOverridden(acceptedOptions: OptionValues, name: OptionName, value: unknown): boolean {
   const isServingOption = (each: string) => servingNames.some((serving) => serving === each)
-  const all = { ...accepted, [name]: value }
-  return Object.keys(accepted).some(
+  const mergedOptions = { ...acceptedOptions, [name]: value }
+  return Object.keys(acceptedOptions).some(
     (other) =>
-      areExclusive(name, other as OptionName, all) &&
+      areExclusive(name, other as OptionName, mergedOptions) &&
       (isServingOption(other) || !isServingOption(name)),
   )
 }
@@ -135,9 +136,9 @@ function resolveConfigFile(
   cwd: string,
 ): string | undefined {
   if (flag === false) return undefined
-  const given = flag ?? env.PREFORKD_CONFIG?.trim()
+  const givenPath = flag ?? env.PREFORKD_CONFIG?.trim()
   // Many service files use an empty variable to mean "not set".
-  return given ? resolve(cwd, given) : findConfigurationFile(cwd)
+  return givenPath ? resolve(cwd, givenPath) : findConfigurationFile(cwd)
 }
 
 function optionTextsFromEnv(env: NodeJS.ProcessEnv): OptionTexts {
@@ -188,18 +189,18 @@ export function parseOptionText(
  * from it.
  */
 function buildConfiguration(
-  given: PreforkerOptions,
+  givenOptions: PreforkerOptions,
   rest: Omit<Configuration, 'given' | 'options'>,
 ): Configuration {
   const { file } = rest
-  if (servingNames.every((name) => given[name] === undefined)) {
+  if (servingNames.every((name) => givenOptions[name] === undefined)) {
     const fileHint = file === undefined ? '' : `; ${file} does not specify one`
     throw new UsageError(
       `nothing to serve: run \`preforkd server.js\` for an app that calls listen(), or \`preforkd --handler FILE\` for a handler module${fileHint}`,
     )
   }
   try {
-    return { ...rest, given, options: parseOptions(given, usableCpus()) }
+    return { ...rest, given: givenOptions, options: parseOptions(givenOptions, usableCpus()) }
   } catch (error) {
     if (!(error instanceof UsageError) || file === undefined) throw error
     throw new UsageError(`${reasonOf(error)} (configuration file: ${file})`)

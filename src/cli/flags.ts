@@ -50,11 +50,11 @@ export const commandFlags: readonly (readonly [flag: string, meaning: string])[]
 
 /** Parses `argv`, which excludes the program name. Throws UsageError for an unknown flag. */
 export function parseFlags(argv: readonly string[]): ParsedCommandLine {
-  let printed = ''
+  let printedText = ''
   let subcommand: ParsedCommandLine | undefined
   const program = createProgram().configureOutput({
     writeOut: (text) => {
-      printed += text
+      printedText += text
     },
     // commander also throws this text as an error, so there is no need to print it.
     writeErr: () => {},
@@ -71,21 +71,21 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
       subcommand = { action: 'run', run }
     })) {
       program.addCommand(command.copyInheritedSettings(program))
-      for (const part of command.commands) part.copyInheritedSettings(program)
+      for (const subcommand of command.commands) subcommand.copyInheritedSettings(program)
     }
   }
   try {
     program.parse(argv, { from: 'user' })
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
-    if (error.exitCode === 0) return { action: 'print', text: printed }
-    const sentence = formatCommanderError(error)
+    if (error.exitCode === 0) return { action: 'print', text: printedText }
+    const errorMessage = formatCommanderError(error)
     // A flag before the program may be meant for another version of Node.js.
-    const mayBeNodeFlag = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(sentence)
+    const mayBeNodeFlag = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(errorMessage)
     const nodeHint = mayBeNodeFlag
       ? `: it is not an option of Node.js ${process.versions.node} either`
       : ''
-    throw new UsageError(`${sentence}${nodeHint}`)
+    throw new UsageError(`${errorMessage}${nodeHint}`)
   }
   if (subcommand !== undefined) return subcommand
   return toServerFlags(program, envFiles)
@@ -97,10 +97,10 @@ function appOptionTexts(
   texts: OptionTexts,
 ): [string, string | string[]][] {
   if (app === undefined) return []
-  const serving = servingNames.find((name) => texts.has(name))
-  if (serving !== undefined) {
+  const servingOption = servingNames.find((name) => texts.has(name))
+  if (servingOption !== undefined) {
     throw new UsageError(
-      `unexpected argument ${JSON.stringify(app)}: an app cannot be combined with ${flagName(serving)}`,
+      `unexpected argument ${JSON.stringify(app)}: an app cannot be combined with ${flagName(servingOption)}`,
     )
   }
   const appTexts: [string, string | string[]][] = [['app', app]]
@@ -184,8 +184,8 @@ function createOption(name: OptionName): Option {
 }
 
 function formatCommanderError(error: CommanderError): string {
-  const missing = /'(--\S+) [^']*' argument missing/.exec(error.message)
-  if (missing !== null) return `${missing[1]} requires a value`
+  const missingArgMatch = /'(--\S+) [^']*' argument missing/.exec(error.message)
+  if (missingArgMatch !== null) return `${missingArgMatch[1]} requires a value`
   const port = /^error: unknown option '(--port|-p|--bind|-b)(=[^']*)?'/.exec(error.message)?.[1]
   if (port !== undefined) {
     return `unknown option ${port}: use --listen 3000 for localhost only, or --listen :3000 for all interfaces`

@@ -28,7 +28,7 @@ const commandSummaries = [
 
 /** Returns at most 24 lines. */
 export function shortHelp(): string {
-  const list = (rows: readonly (readonly [string, string])[]) =>
+  const formatList = (rows: readonly (readonly [string, string])[]) =>
     alignColumns(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)
   return [
     'preforkd [options] SERVER.js [arguments]   run an app that calls listen()',
@@ -36,10 +36,10 @@ export function shortHelp(): string {
     '',
     'A kid is a worker process. The parent process owns the listening sockets.',
     '',
-    ...list(commonFlags),
+    ...formatList(commonFlags),
     '',
     'Commands:',
-    ...list(commandSummaries),
+    ...formatList(commandSummaries),
     '',
   ].join('\n')
 }

@@ -13,10 +13,10 @@ import {
 import type { Configuration } from './configuration.js'
 
 export function formatConfiguration({ given, options, origins, file }: Configuration): string {
-  const shown = optionNames.filter(
+  const shownOptions = optionNames.filter(
     (name) => textOptionNames.includes(name) || given[name] !== undefined,
   )
-  const lines = shown.map((name) => [
+  const lines = shownOptions.map((name) => [
     name,
     formatValue(name, given, options),
     origins.get(decidingOption(name, given)) ?? 'default',
@@ -30,22 +30,22 @@ export function formatConfiguration({ given, options, origins, file }: Configura
  * The option that determined the value of `name`. In a fixed pool, `kids` determines all pool
  * sizes.
  */
-function decidingOption(name: OptionName, given: PreforkerOptions): OptionName {
+function decidingOption(name: OptionName, givenOptions: PreforkerOptions): OptionName {
   const isPoolSize = ['startKids', 'minSpare', 'maxSpare', 'maxKids'].includes(name)
-  return isPoolSize && given.kids !== undefined ? 'kids' : name
+  return isPoolSize && givenOptions.kids !== undefined ? 'kids' : name
 }
 
-function formatValue(name: OptionName, given: PreforkerOptions, options: Options): string {
+function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: Options): string {
   const { kind, default: standard, defaultDescription } = getOptionRow(name)
   // Show addresses as the user wrote them, including names, modes and owners.
-  if (name === 'listen') return JSON.stringify([given.listen ?? standard].flat())
+  if (name === 'listen') return JSON.stringify([givenOptions.listen ?? standard].flat())
   // A default with a `usually` text depends on more than the other options.
   const hasVariableDefault = standard !== undefined && defaultDescription !== undefined
   // Some options have a different name in the parsed Options, so parse those here.
-  const rawValue = given[name] ?? standard
-  const read = () => (rawValue === undefined ? undefined : kind.read(rawValue, name))
-  const value: unknown = name in options ? options[name as keyof Options] : read()
-  if (hasVariableDefault && given[name] === undefined && value !== undefined)
+  const rawValue = givenOptions[name] ?? standard
+  const readValue = () => (rawValue === undefined ? undefined : kind.read(rawValue, name))
+  const value: unknown = name in options ? options[name as keyof Options] : readValue()
+  if (hasVariableDefault && givenOptions[name] === undefined && value !== undefined)
     return defaultDescription
   if (value !== undefined && value !== null) return kind.write(value)
   return kind.hasOff ? 'off' : defaultText(name) || 'none'

@@ -2,8 +2,8 @@
 
 import { exitCodes } from '../common/errors.js'
 import { inheritedAddresses } from '../features/service/system/handover-format.js'
+import { listenByProgram } from '../options/definitions/serving.js'
 import { hasClients } from '../options/listen-address.js'
-import { listenByProgram } from '../options/rows/serving.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
 import { type Configuration, readConfiguration, withListenAddresses } from './configuration.js'
 import type { ServerFlags } from './flags.js'
@@ -26,24 +26,24 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Invocation): P
   assertEnoughDescriptors('server')
   // Read these now: the service removes them from the environment, and a reload must keep the same
   // addresses.
-  const inherited = flags.action === 'serve' ? inheritedAddresses(env) : []
-  const read = async (previousFile?: string): Promise<Configuration> => {
+  const inheritedListeners = flags.action === 'serve' ? inheritedAddresses(env) : []
+  const loadConfiguration = async (previousFile?: string): Promise<Configuration> => {
     const configuration = await readConfiguration(flags, env, cwd, previousFile)
     const { given, env: known } = configuration
     if (given.listen !== undefined) return configuration
     if (given.app === undefined) {
       // Ignore PORT with --only, because several servers cannot share one port.
       return flags.only === undefined
-        ? applyPortVariable(configuration, known, inherited)
+        ? applyPortVariable(configuration, known, inheritedListeners)
         : configuration
     }
     return withListenAddresses(configuration, [listenByProgram])
   }
   if (flags.action === 'serve') {
     const { serve } = await import('./run-service.js')
-    return serve(read, env)
+    return serve(loadConfiguration, env)
   }
-  const configuration = await read()
+  const configuration = await loadConfiguration()
   if (flags.action === 'printConfig') {
     const { formatConfiguration } = await import('./print-config.js')
     process.stdout.write(formatConfiguration(configuration))
@@ -83,7 +83,7 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Invocation): P
 export function applyPortVariable(
   configuration: Configuration,
   { PORT }: NodeJS.ProcessEnv,
-  inherited: readonly string[],
+  inheritedListeners: readonly string[],
 ): Configuration {
   const port = PORT?.trim()
   if (!port) return configuration
@@ -91,8 +91,8 @@ export function applyPortVariable(
     const note = `PORT does not say where to listen, because ${JSON.stringify(port)} is no port`
     return { note, ...configuration }
   }
-  if (inherited.length > 0)
-    return { ...configuration, ...withListenAddresses(configuration, inherited) }
+  if (inheritedListeners.length > 0)
+    return { ...configuration, ...withListenAddresses(configuration, inheritedListeners) }
   const address = `:${port}`
   return {
     note: `listens at ${address}, because PORT is set and nothing else says where`,

@@ -16,25 +16,25 @@ export async function serve(
   read: (previousFile?: string) => Promise<Configuration>,
   env: NodeJS.ProcessEnv,
 ): Promise<number> {
-  let last: Configuration | undefined
+  let lastConfiguration: Configuration | undefined
   const readOptions = async () => {
-    last = await read(last?.file)
+    lastConfiguration = await read(lastConfiguration?.file)
     if (areVariablesStale()) {
       service.server.log.warn(
-        `the environment variables that ${last.file} sets keep their old values: the file failed to load in a second process`,
+        `the environment variables that ${lastConfiguration.file} sets keep their old values: the file failed to load in a second process`,
       )
     }
-    return last.options
+    return lastConfiguration.options
   }
   const service: Service = await createServiceFromOptions(readOptions, {
-    files: () => [last?.file ?? [], last?.envFiles ?? []].flat(),
-    originOf: (name) => last?.origins.get(name as OptionName) ?? '',
+    files: () => [lastConfiguration?.file ?? [], lastConfiguration?.envFiles ?? []].flat(),
+    originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })
-  const { note } = last ?? {}
+  const { note } = lastConfiguration ?? {}
   if (note !== undefined) service.server.once('ready', () => service.server.log.info(note))
-  const stop = () => void service.stop().catch(() => {})
-  service.server.once('ready', connectToSupervisor(process.env, stop))
+  const stopService = () => void service.stop().catch(() => {})
+  service.server.once('ready', connectToSupervisor(process.env, stopService))
   await service.run()
   return exitCodes.stopped
 }

@@ -13,11 +13,11 @@ export function alignColumns(
     for (const [column, { length }] of row.entries())
       widths[column] = Math.max(widths[column] ?? 0, length)
   }
-  const pad = (text: string, column: number) =>
+  const padCell = (text: string, column: number) =>
     isRight(column)
       ? text.padStart(widths[column] as number)
       : text.padEnd(widths[column] as number)
-  return rows.map((row) => row.map(pad).join('  ').trimEnd())
+  return rows.map((row) => row.map(padCell).join('  ').trimEnd())
 }
 
 const sparklineBars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const

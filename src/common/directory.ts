@@ -34,8 +34,8 @@ function findLogicalPath(directory: string): string {
   const names = [process.env.PWD ?? '', ...args.flatMap(withAncestors)]
   const stats = tryStat(directory)
   const isAlias = (name: string) => {
-    const other = name.startsWith('/') && name !== directory ? tryStat(name) : undefined
-    return other !== undefined && other.ino === stats?.ino && other.dev === stats.dev
+    const otherStats = name.startsWith('/') && name !== directory ? tryStat(name) : undefined
+    return otherStats !== undefined && otherStats.ino === stats?.ino && otherStats.dev === stats.dev
   }
   return names.find(isAlias) ?? directory
 }
@@ -60,8 +60,8 @@ export function tryStat(path: string): Stats | undefined {
  * process could read it.
  */
 export function workingDirectory(): string | undefined {
-  const current = currentDirectory()
-  return current === enteredRealCwd ? logicalCwd : current
+  const currentPath = currentDirectory()
+  return currentPath === enteredRealCwd ? logicalCwd : currentPath
 }
 
 /**

@@ -33,18 +33,18 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   const orders: OpenOrders[] = []
   for (const _ of listeners) orders.push({ inFlight: 0, promised: 0, standing: 0 })
   // Kids that take orders now or later, that is, all that are not leaving or killed.
-  let staying = 0
+  let stayingCount = 0
   // Of the staying, unblocked kids: not up yet, idle, with an open order, and with a late order.
-  let pending = 0
-  let idle = 0
-  let ordered = 0
-  let late = 0
+  let pendingCount = 0
+  let idleCount = 0
+  let orderedCount = 0
+  let lateCount = 0
   // Free slots of kids with a late order. They become usable as soon as those kids recover.
   let lateFreeSlots = 0
   // Kids that are full but may still be ordered.
-  let overcommittable = 0
-  let leaving = 0
-  const kept: PoolCounts = {
+  let overcommittableCount = 0
+  let leavingCount = 0
+  const keptCounts: PoolCounts = {
     staying: 0,
     pending: 0,
     idle: 0,
@@ -54,86 +54,86 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   // Whether a kid is waiting to be replaced. Kids close to `maxConnections` do not count.
   let hasKidToReplace = false
   // Parked connections, and requests on them that wait for a slot in their kid.
-  let parked = 0
-  let waiting = 0
+  let parkedCount = 0
+  let waitingCount = 0
   // The earliest deadline of any kid.
-  let due = never
+  let dueAt = never
   for (const kid of kids.values()) {
     const { order, stage } = kid
-    parked += kid.parked
-    waiting += kid.waiting
-    const open = order === undefined || order.late ? undefined : orders[order.listener]
-    if (open !== undefined && order !== undefined) {
-      if (order.isStanding) open.standing += order.count
+    parkedCount += kid.parked
+    waitingCount += kid.waiting
+    const openOrders = order === undefined || order.late ? undefined : orders[order.listener]
+    if (openOrders !== undefined && order !== undefined) {
+      if (order.isStanding) openOrders.standing += order.count
       else {
-        open.inFlight++
-        open.promised += order.count
+        openOrders.inFlight++
+        openOrders.promised += order.count
       }
     }
     if (stage === 'killed') continue
     // Fast path: most kids have no connection and no open order.
     const isBusy = order !== undefined || kid.holds.length > 0
-    const next = isBusy ? nextDeadline(kid) : kid.deadline
-    if (next < due) due = next
+    const nextDueAt = isBusy ? nextDeadline(kid) : kid.deadline
+    if (nextDueAt < dueAt) dueAt = nextDueAt
     const isKept = kid.replaceReason === ''
-    if (kid.expiresAt < due && (isKept || isNearConnectionLimit(kid)) && !isNewestFirst)
-      due = kid.expiresAt
+    if (kid.expiresAt < dueAt && (isKept || isNearConnectionLimit(kid)) && !isNewestFirst)
+      dueAt = kid.expiresAt
     if (stage === 'leaving') {
-      leaving++
+      leavingCount++
       continue
     }
-    const blocked = isBlocked(kid)
-    const isFree = stage === 'up' && order === undefined && !isFull(kid) && !blocked
-    staying++
-    if (stage === 'pending') pending++
+    const isKidBlocked = isBlocked(kid)
+    const isFree = stage === 'up' && order === undefined && !isFull(kid) && !isKidBlocked
+    stayingCount++
+    if (stage === 'pending') pendingCount++
     else if (!canServe(kid)) {
       // It listens nowhere, so its slots are not capacity.
-    } else if (isFree) idle++
-    else if (blocked) {
+    } else if (isFree) idleCount++
+    else if (isKidBlocked) {
       // A blocked kid offers no capacity, because it may not recover soon.
     } else if (order?.late) {
-      late++
+      lateCount++
       lateFreeSlots += Math.max(0, kid.slots - kid.held)
-    } else if (order?.isStanding === false) ordered++
-    else if (order === undefined && kid.canOvercommit) overcommittable++
+    } else if (order?.isStanding === false) orderedCount++
+    else if (order === undefined && kid.canOvercommit) overcommittableCount++
     if (kid.isCanary || isWorker(kid)) continue
     if (!isKept) {
       hasKidToReplace ||= !isNearConnectionLimit(kid)
       continue
     }
-    kept.staying++
-    kept.hasIndexZero ||= kid.index === 0
-    if (stage === 'pending') kept.pending++
+    keptCounts.staying++
+    keptCounts.hasIndexZero ||= kid.index === 0
+    if (stage === 'pending') keptCounts.pending++
     if (!isFree) continue
-    kept.idle++
-    if (kid.since < kept.idleSince) kept.idleSince = kid.since
+    keptCounts.idle++
+    if (kid.since < keptCounts.idleSince) keptCounts.idleSince = kid.since
   }
   return {
-    staying,
-    pending,
-    idle,
-    ordered,
-    late,
+    staying: stayingCount,
+    pending: pendingCount,
+    idle: idleCount,
+    ordered: orderedCount,
+    late: lateCount,
     lateFreeSlots,
-    overcommittable,
-    leaving,
-    kept,
+    overcommittable: overcommittableCount,
+    leaving: leavingCount,
+    kept: keptCounts,
     hasKidToReplace,
-    parked,
-    waiting,
+    parked: parkedCount,
+    waiting: waitingCount,
     orders,
-    due,
+    due: dueAt,
   }
 }
 
 /** A kid's next deadline: its own, that of its oldest connection, or that of its order. */
 export function nextDeadline({ deadline, holds, order, timeouts, inspectedAt }: Kid): number {
   // Holds are sorted by the time of the answer, so the first one is the oldest.
-  const hold = holds[0]
-  let due = deadline
-  if (inspectedAt !== undefined) return due
-  if (hold !== undefined) due = Math.min(due, hold.due)
-  if (order === undefined) return due
-  if (!order.late && !order.isStanding) due = Math.min(due, order.at + timeouts.lateAfterMs)
-  return Math.min(due, order.due)
+  const oldestHold = holds[0]
+  let dueAt = deadline
+  if (inspectedAt !== undefined) return dueAt
+  if (oldestHold !== undefined) dueAt = Math.min(dueAt, oldestHold.due)
+  if (order === undefined) return dueAt
+  if (!order.late && !order.isStanding) dueAt = Math.min(dueAt, order.at + timeouts.lateAfterMs)
+  return Math.min(dueAt, order.due)
 }

@@ -56,11 +56,11 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
   }
   if (kid.inspectedAt !== undefined) return
   const { timeouts, order } = kid
-  const hold = kid.holds[0]
-  if (hold !== undefined && hold.due <= now) {
-    const age = Math.round(now - hold.since)
-    const label = hold.label === '' ? '' : `: ${hold.label}`
-    killKid(step, kid, 'connection timeout', `held a connection for ${age} ms${label}`)
+  const oldestHold = kid.holds[0]
+  if (oldestHold !== undefined && oldestHold.due <= now) {
+    const ageMs = Math.round(now - oldestHold.since)
+    const label = oldestHold.label === '' ? '' : `: ${oldestHold.label}`
+    killKid(step, kid, 'connection timeout', `held a connection for ${ageMs} ms${label}`)
     return
   }
   if (order === undefined) return

@@ -230,9 +230,9 @@ function runTurn(step: Step, depths: readonly number[]): void {
     reviewCanary(step)
   }
   if (state.phase === 'running' || state.phase === 'draining') {
-    const unserved = dispatchAll(step, depths)
+    const unservedCounts = dispatchAll(step, depths)
     if (state.phase === 'draining') continueDrain(step, depths)
-    else sizeAndShed(step, depths, unserved)
+    else sizeAndShed(step, depths, unservedCounts)
   }
   if (census(step).parked > 0) manageParkedConnections(step)
   state.due = Math.min(step.wakeAt, census(step).due)
@@ -245,22 +245,23 @@ function runTurn(step: Step, depths: readonly number[]): void {
 function dispatchAll(step: Step, depths: readonly number[]): number[] {
   const { state, now } = step
   const listeners = state.listeners.length
-  const unserved = new Array<number>(listeners).fill(0)
-  const before = state.counters.orders
+  const unservedCounts = new Array<number>(listeners).fill(0)
+  const ordersBefore = state.counters.orders
   for (let i = 0; i < listeners; i++) {
     const number = (state.nextListener + i) % listeners
     const listener = getListener(state, number)
     if (now >= listener.backoffUntil && needsBacklogDepth(state, number, now)) {
-      unserved[number] = orderKidsForListener(step, listener, depths[number] ?? 0)
+      unservedCounts[number] = orderKidsForListener(step, listener, depths[number] ?? 0)
     }
-    for (const at of [listener.backoffUntil, listener.retryAt]) if (at > now) scheduleTurn(step, at)
+    for (const wakeAt of [listener.backoffUntil, listener.retryAt])
+      if (wakeAt > now) scheduleTurn(step, wakeAt)
   }
-  giveStandingOrders(step, unserved)
-  if (state.counters.orders > before) {
+  giveStandingOrders(step, unservedCounts)
+  if (state.counters.orders > ordersBefore) {
     state.counters.rounds++
     state.nextListener = (state.nextListener + 1) % listeners
   }
-  return unserved
+  return unservedCounts
 }
 
 /** Orders kids for one listener. Returns how many waiting connections no order covers. */
@@ -281,42 +282,48 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
   if (findings.answeredEmpty.length > 0) countEmptyAnswers(step, listener, depth)
   const { staying, orders } = census(step)
   const { inFlight, promised, standing } = orders[number] as OpenOrders
-  const waiting = Math.min(depth, listener.toServe) - promised
-  if (waiting <= 0) {
+  const waitingCount = Math.min(depth, listener.toServe) - promised
+  if (waitingCount <= 0) {
     if (depth === 0 && inFlight === 0) watchListener(step, listener)
     return 0
   }
   if (listener.retryAt <= now) beginAttempt(listener)
   const minKids = findings.hasLateOrder ? listener.ordersAtOnce : 0
   const isQueued = isQueuedInKids(state, number)
-  const share = isQueued ? assignToQueues : assignConnections
-  const shares = share(step, listener, waiting, minKids, state.settings.maxOrders - inFlight)
+  const assignShares = isQueued ? assignToQueues : assignConnections
+  const shares = assignShares(
+    step,
+    listener,
+    waitingCount,
+    minKids,
+    state.settings.maxOrders - inFlight,
+  )
   findings.hasLateOrder = false
-  const fairShare = Math.floor(waiting / staying)
-  let unserved = waiting
+  const fairShare = Math.floor(waitingCount / staying)
+  let unservedCount = waitingCount
   // Connections that neither an existing order nor one of these assignments covers.
-  let spare = waiting - standing
-  for (const { count } of shares) spare -= count
+  let spareCount = waitingCount - standing
+  for (const { count } of shares) spareCount -= count
   for (const { kid, count: share, isForQueue } of shares) {
     const standingCount =
-      fairShare > share ? standingCountForIdleKid(state, kid, fairShare, share + spare) : 0
+      fairShare > share ? standingCountForIdleKid(state, kid, fairShare, share + spareCount) : 0
     if (standingCount > share) {
-      spare -= standingCount - share
+      spareCount -= standingCount - share
       giveOrder(step, kid, number, standingCount, 'standing')
     } else {
-      unserved -= share
+      unservedCount -= share
       giveOrder(step, kid, number, share, isForQueue ? 'queue' : 'plain')
     }
   }
   if (
     inFlight === 0 &&
-    unserved === waiting &&
+    unservedCount === waitingCount &&
     (isQueued ? hasEmptyQueueAnswer : hasAvailableKid)(step, number)
   ) {
     // Every available kid has answered 0 in this attempt.
     retryLater(step, listener)
   }
-  return Math.max(0, unserved)
+  return Math.max(0, unservedCount)
 }
 
 function watchListener({ state, effects }: Step, listener: ListenerState): void {
@@ -341,16 +348,16 @@ function countEmptyAnswers(step: Step, listener: ListenerState, depth: number): 
   for (const kidNumber of findings.answeredEmpty) {
     const kid = step.state.kids.get(kidNumber)
     if (kid === undefined || depth === 0) continue
-    const before = kid.emptyAnswers[number] ?? 0
-    if (before > 0 && accepted === kid.acceptedAtLastEmpty[number]) continue
-    const times = before + 1
-    kid.emptyAnswers[number] = times
+    const emptyAnswersBefore = kid.emptyAnswers[number] ?? 0
+    if (emptyAnswersBefore > 0 && accepted === kid.acceptedAtLastEmpty[number]) continue
+    const emptyAnswerCount = emptyAnswersBefore + 1
+    kid.emptyAnswers[number] = emptyAnswerCount
     kid.acceptedAtLastEmpty[number] = accepted
     listener.hasSuspects = true
-    if (times < 3) continue
+    if (emptyAnswerCount < 3) continue
     // Kids with late or standing orders may have taken these connections without reporting it yet.
-    if (times < 3 + unansweredAtListener(step.state, number) - promised) continue
-    const detail = `accepted nothing ${times} times in a row while other kids accepted connections`
+    if (emptyAnswerCount < 3 + unansweredAtListener(step.state, number) - promised) continue
+    const detail = `accepted nothing ${emptyAnswerCount} times in a row while other kids accepted connections`
     killKid(step, kid, 'accepts nothing', detail)
   }
   findings.answeredEmpty.length = 0

@@ -49,11 +49,11 @@ function applyStopDeadline(step: Step): void {
 export function continueDrain(step: Step, depths: readonly number[]): void {
   const { listeners, ending } = step.state
   const { orders, staying } = census(step)
-  const taken = listeners.every(
+  const isAllTaken = listeners.every(
     ({ toServe }, number) =>
       (toServe <= 0 || (depths[number] ?? 0) <= 0) && orders[number]?.inFlight === 0,
   )
-  if (!taken && staying > 0 && step.now < ending.stopBy) {
+  if (!isAllTaken && staying > 0 && step.now < ending.stopBy) {
     scheduleTurn(step, ending.stopBy)
     return
   }

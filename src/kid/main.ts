@@ -17,12 +17,12 @@ const descriptorStartFlag = '--preserve-symlinks-main'
  */
 export function main(available: readonly FeatureEntry[]): void {
   const { argv, execArgv } = process
-  const flag = execArgv.lastIndexOf(descriptorStartFlag)
-  if (argv[1]?.startsWith('/proc/self/fd/') && flag >= 0) {
+  const flagIndex = execArgv.lastIndexOf(descriptorStartFlag)
+  if (argv[1]?.startsWith('/proc/self/fd/') && flagIndex >= 0) {
     // Hide how the kid was started: the handler sees the normal path, its child processes do not
     // inherit the flag, and no module mistakes this one for `require.main`.
     argv.splice(1, 1)
-    execArgv.splice(flag, 1)
+    execArgv.splice(flagIndex, 1)
     Reflect.deleteProperty(process, 'mainModule')
   }
   void runKid(available)

@@ -30,19 +30,24 @@ export function defaultValueOf(name: OptionName, { protocol = 'tcp', app }: Opti
 }
 
 /** Whether an option is set to a non-default value. At its default it conflicts with nothing. */
-function isNonDefault(name: string, given: OptionValues): boolean {
-  const value = given[name]
-  return value !== undefined && !isDeepStrictEqual(value, defaultValueOf(name as OptionName, given))
+function isNonDefault(name: string, givenOptions: OptionValues): boolean {
+  const value = givenOptions[name]
+  return (
+    value !== undefined &&
+    !isDeepStrictEqual(value, defaultValueOf(name as OptionName, givenOptions))
+  )
 }
 
 /**
  * Describes an option in an error message. For an option with a keyword default, includes the
  * value.
  */
-function describeOption(name: string, given: OptionValues): string {
+function describeOption(name: string, givenOptions: OptionValues): string {
   const { default: defaultValue, plainDefault } = getOptionRow(name as OptionName)
-  const hasWord = typeof given[name] === 'string' && typeof defaultValue === 'string'
-  return hasWord && plainDefault === undefined ? `${name} ${describeValue(given[name])}` : name
+  const hasWord = typeof givenOptions[name] === 'string' && typeof defaultValue === 'string'
+  return hasWord && plainDefault === undefined
+    ? `${name} ${describeValue(givenOptions[name])}`
+    : name
 }
 
 /**
@@ -61,30 +66,34 @@ export function exclusionsOf(name: OptionName): { pair: [string, string]; why: s
 }
 
 /** Whether two options are both set and mutually exclusive. */
-export function areExclusive(one: OptionName, other: OptionName, given: OptionValues): boolean {
-  const all = [...exclusionsOf(one), ...exclusionsOf(other)]
-  const isPair = all.some(({ pair }) => pair.includes(one) && pair.includes(other))
-  return isPair && isNonDefault(one, given) && isNonDefault(other, given)
+export function areExclusive(
+  one: OptionName,
+  other: OptionName,
+  givenOptions: OptionValues,
+): boolean {
+  const exclusions = [...exclusionsOf(one), ...exclusionsOf(other)]
+  const isPair = exclusions.some(({ pair }) => pair.includes(one) && pair.includes(other))
+  return isPair && isNonDefault(one, givenOptions) && isNonDefault(other, givenOptions)
 }
 
 /** Throws UsageError for the first conflict between options. */
-export function assertNoContradictions(given: OptionValues, pool: Pool): void {
+export function assertNoContradictions(givenOptions: OptionValues, pool: Pool): void {
   throwUsageErrorIf(
-    servingNames.every((name) => given[name] === undefined),
+    servingNames.every((name) => givenOptions[name] === undefined),
     'one of these options is required: handler (a module that serves connections), app (a Node.js app that calls listen()), program (a command to run per connection), kid (a command that implements the kid protocol) or server (a command that accepts connections itself)',
   )
   for (const name of optionNames) {
     const { needs, shorterThan } = getOptionRow(name)
     for (const { pair, why } of exclusionsOf(name)) {
       const [one, other] = pair
-      if (!isNonDefault(one, given) || !isNonDefault(other, given)) continue
+      if (!isNonDefault(one, givenOptions) || !isNonDefault(other, givenOptions)) continue
       throw new UsageError(
-        `${describeOption(one, given)} and ${describeOption(other, given)} cannot be combined: ${why}`,
+        `${describeOption(one, givenOptions)} and ${describeOption(other, givenOptions)} cannot be combined: ${why}`,
       )
     }
-    if (needs !== undefined && isNonDefault(name, given)) {
+    if (needs !== undefined && isNonDefault(name, givenOptions)) {
       const isSatisfied = Object.entries(needs.options).every(([other, values]) => {
-        const value = given[other] ?? defaultValueOf(other as OptionName, given)
+        const value = givenOptions[other] ?? defaultValueOf(other as OptionName, givenOptions)
         return values === 'any' ? value !== undefined : values.some((each) => each === value)
       })
       throwUsageErrorIf(
@@ -94,7 +103,7 @@ export function assertNoContradictions(given: OptionValues, pool: Pool): void {
     }
     if (shorterThan !== undefined) {
       const [own, longer] = [name, shorterThan.option as OptionName].map((each) =>
-        Object.hasOwn(given, each) ? given[each] : defaultValueOf(each, given),
+        Object.hasOwn(givenOptions, each) ? givenOptions[each] : defaultValueOf(each, givenOptions),
       )
       throwUsageErrorIf(
         typeof own === 'number' && own >= Number(longer),
@@ -103,8 +112,8 @@ export function assertNoContradictions(given: OptionValues, pool: Pool): void {
     }
   }
   for (const { findViolation } of [...multiOptionRules, ...addedRules]) {
-    const sentence = findViolation(given, pool)
-    if (sentence !== undefined) throw new UsageError(sentence)
+    const violation = findViolation(givenOptions, pool)
+    if (violation !== undefined) throw new UsageError(violation)
   }
 }
 
@@ -129,8 +138,8 @@ const multiOptionRules: readonly CrossOptionRule[] = [
     findViolation({ maxKids: given }, { maxKids, startKids, minSpare }) {
       const [name, count] = startKids > maxKids ? ['startKids', startKids] : ['minSpare', minSpare]
       if (Number(count) <= maxKids) return undefined
-      const from = given === undefined ? 'by default' : 'as given'
-      return `${name} (${count}) must be at most maxKids (${maxKids} ${from}): the pool never grows beyond that`
+      const originText = given === undefined ? 'by default' : 'as given'
+      return `${name} (${count}) must be at most maxKids (${maxKids} ${originText}): the pool never grows beyond that`
     },
   },
   {
@@ -161,10 +170,10 @@ const multiOptionRules: readonly CrossOptionRule[] = [
     options: ['shedAfter'],
     rule: 'not with a Unix socket in `listen`: the system does not report its queue length',
     findViolation({ shedAfter, listen = [] }) {
-      const unix = (listen as Options['listen']).find(({ kind }) => kind === 'unix')
-      return shedAfter === undefined || unix === undefined
+      const unixAddress = (listen as Options['listen']).find(({ kind }) => kind === 'unix')
+      return shedAfter === undefined || unixAddress === undefined
         ? undefined
-        : `shedAfter and listen ${describeValue(formatListenAddress(unix))} cannot be combined: the system does not report the queue length of a Unix socket`
+        : `shedAfter and listen ${describeValue(formatListenAddress(unixAddress))} cannot be combined: the system does not report the queue length of a Unix socket`
     },
   },
 ]

@@ -2,12 +2,12 @@
 
 /** The closest known word within an edit distance of 2. Letter case, `-` and `_` are ignored. */
 export function findClosestWord<Word extends string>(
-  written: string,
+  typedWord: string,
   known: readonly Word[],
 ): Word | undefined {
   const normalize = (text: string): string => text.toLowerCase().replace(/[-_]/g, '')
   const closest = known
-    .map((word) => ({ word, distance: editDistance(normalize(written), normalize(word)) }))
+    .map((word) => ({ word, distance: editDistance(normalize(typedWord), normalize(word)) }))
     // On a tie, a wrong letter is more likely than an extra one: "kidz" means "kids", not "kid".
     .sort((a, b) => a.distance - b.distance || b.word.length - a.word.length)[0]
   return closest !== undefined && closest.distance <= 2 ? closest.word : undefined
@@ -17,12 +17,14 @@ export function findClosestWord<Word extends string>(
 function editDistance(from: string, to: string): number {
   let previousRow = Array.from({ length: to.length + 1 }, (_, i) => i)
   for (const [i, char] of [...from].entries()) {
-    const next = [i + 1]
+    const nextRow = [i + 1]
     for (let j = 0; j < to.length; j++) {
-      const replaced = (previousRow[j] as number) + (char === to[j] ? 0 : 1)
-      next.push(Math.min(replaced, (previousRow[j + 1] as number) + 1, (next[j] as number) + 1))
+      const replaceCost = (previousRow[j] as number) + (char === to[j] ? 0 : 1)
+      nextRow.push(
+        Math.min(replaceCost, (previousRow[j + 1] as number) + 1, (nextRow[j] as number) + 1),
+      )
     }
-    previousRow = next
+    previousRow = nextRow
   }
   return previousRow[to.length] as number
 }

@@ -21,10 +21,10 @@ export const durationExpected = 'a duration with a unit, such as 500ms, 5s, 2m o
 export function parseDuration(text: string, label = 'a duration'): number {
   // Limit the length first: a hostile string could make the regular expression slow.
   if (text.length > 64 || !DURATION.test(text)) {
-    const shown = text.length > 64 ? `${text.slice(0, 61)}...` : text
+    const shownText = text.length > 64 ? `${text.slice(0, 61)}...` : text
     const hint = /^\d{1,9}$/.test(text) ? `: add a unit, ${text}s or ${text}ms` : ''
     throw new UsageError(
-      `${label} must be ${durationExpected}, not ${JSON.stringify(shown)}${hint}`,
+      `${label} must be ${durationExpected}, not ${JSON.stringify(shownText)}${hint}`,
     )
   }
   let sum = 0

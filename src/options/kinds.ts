@@ -152,8 +152,12 @@ export function textKind(
  */
 function readDuration(input: unknown, label: string, word?: string): number {
   if (typeof input !== 'number' && typeof input !== 'string') {
-    const or = word === undefined ? '' : `, or ${word}`
-    return rejectValue(label, `${durationExpected}${or}, or a number of milliseconds`, input)
+    const keywordSuffix = word === undefined ? '' : `, or ${word}`
+    return rejectValue(
+      label,
+      `${durationExpected}${keywordSuffix}, or a number of milliseconds`,
+      input,
+    )
   }
   const ms = typeof input === 'number' ? input : parseDuration(input, label)
   if (isIntegerInRange(ms, 1, MAX_DURATION_MS)) return ms
@@ -241,9 +245,9 @@ export function pathListKind(
     isPath: true,
     isList: true,
     read(input, label) {
-      const all: unknown[] = Array.isArray(input) ? input : [input]
-      return all.length > 0
-        ? all.map((one) => read(one, label))
+      const inputs: unknown[] = Array.isArray(input) ? input : [input]
+      return inputs.length > 0
+        ? inputs.map((one) => read(one, label))
         : rejectValue(label, expected, input)
     },
     write: (value) => JSON.stringify(value),
@@ -255,16 +259,16 @@ export const moduleKind: Kind<string | URL, string> = {
   placeholder: 'FILE',
   isPath: true,
   read(input, label) {
-    const written = input instanceof URL ? input.href : input
+    const inputText = input instanceof URL ? input.href : input
     const expected = 'the path or the file: URL of a module'
-    if (typeof written !== 'string' || written.trim() === '' || written.includes('\0')) {
-      return rejectValue(label, expected, written)
+    if (typeof inputText !== 'string' || inputText.trim() === '' || inputText.includes('\0')) {
+      return rejectValue(label, expected, inputText)
     }
-    if (!/^(file:|[a-z]+:\/\/)/i.test(written)) return absolutePath(written)
+    if (!/^(file:|[a-z]+:\/\/)/i.test(inputText)) return absolutePath(inputText)
     try {
-      return fileURLToPath(written)
+      return fileURLToPath(inputText)
     } catch {
-      return rejectValue(label, expected, written)
+      return rejectValue(label, expected, inputText)
     }
   },
   write: (value) => JSON.stringify(value),

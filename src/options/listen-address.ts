@@ -65,23 +65,23 @@ export function parseListenAddress(text: string, label = 'a listen address'): Li
     const hint = /\$\{?\w/.test(text) ? ': the variable was not expanded' : ''
     throw new UsageError(`${label} must ${requirement}, not ${JSON.stringify(text)}${hint}`)
   }
-  const plain = text.replace(TLS_PARAMETER, (_, before: string, after: string) =>
+  const textWithoutTls = text.replace(TLS_PARAMETER, (_, before: string, after: string) =>
     after === '' ? '' : before,
   )
-  const address = parsePlain(plain, refuse)
-  return plain === text ? address : { ...address, tls: true }
+  const address = parsePlain(textWithoutTls, refuse)
+  return textWithoutTls === text ? address : { ...address, tls: true }
 }
 
 function parsePlain(text: string, refuse: RejectAddress): ListenAddress {
-  const named = NAMED_ADDRESS.exec(text)
-  const name = named?.[1]
-  const address = named?.[2] ?? text
+  const namedMatch = NAMED_ADDRESS.exec(text)
+  const name = namedMatch?.[1]
+  const address = namedMatch?.[2] ?? text
   if (address.startsWith('unix:')) return parseUnix(address.slice('unix:'.length), name, refuse)
   const fd = FD_ADDRESS.exec(address)?.[1]
   if (fd !== undefined) return parseFd(fd, name, refuse)
   if (text === offKeyword) return { kind: 'none', name: offKeyword }
-  const systemd = SYSTEMD_ADDRESS.exec(address)
-  if (systemd !== null) return parseSystemd(systemd[1], name, refuse)
+  const systemdMatch = SYSTEMD_ADDRESS.exec(address)
+  if (systemdMatch !== null) return parseSystemd(systemdMatch[1], name, refuse)
   return parseTcp(address, name, refuse)
 }
 
@@ -105,15 +105,15 @@ export type TcpAddress = Extract<ListenAddress, { kind: 'tcp' }>
 export type UnixAddress = Extract<ListenAddress, { kind: 'unix' }>
 
 function parseTcp(address: string, name: string | undefined, refuse: RejectAddress): ListenAddress {
-  const restricted = IPV6_ONLY.exec(address)?.[1]
-  const match = HOST_AND_PORT.exec(restricted ?? address)
+  const ipv6OnlyAddress = IPV6_ONLY.exec(address)?.[1]
+  const match = HOST_AND_PORT.exec(ipv6OnlyAddress ?? address)
   if (match === null) return refuse(expectedForms)
   const port = Number(match[2])
   if (port > 65_535) refuse('have a port from 0 to 65535')
   // Without a host, only clients on this machine can connect.
   if (match[1] === undefined) return { kind: 'loopback', name: name ?? `${port}`, port }
   const host = checkHost(match[1], refuse)
-  const endpoint = { host, port, ...(restricted !== undefined && { ipv6Only: true }) }
+  const endpoint = { host, port, ...(ipv6OnlyAddress !== undefined && { ipv6Only: true }) }
   return { kind: 'tcp', name: name ?? formatTcp(endpoint), ...endpoint }
 }
 
@@ -121,8 +121,8 @@ function parseTcp(address: string, name: string | undefined, refuse: RejectAddre
 function checkHost(host: string, refuse: RejectAddress): string {
   if (host === '' || host === '*') return '::'
   if (host.startsWith('[') && host.endsWith(']')) {
-    const inner = host.slice(1, -1)
-    return isIPv6(inner) ? inner : refuse('have an IPv6 address in the brackets')
+    const bareHost = host.slice(1, -1)
+    return isIPv6(bareHost) ? bareHost : refuse('have an IPv6 address in the brackets')
   }
   if (isIPv6(host)) refuse('have its IPv6 address in brackets, as in [::1]:8000')
   // Digits and dots must form an IPv4 address, so that a typo is not resolved as a host name.
@@ -185,14 +185,14 @@ export function expandLoopback(
 ): readonly TcpAddress[] {
   const { name, port, tls, ipv4Only } = address
   const isNamed = name !== formatListenAddress(address)
-  const at = (host: string): TcpAddress => ({
+  const makeTcpAddress = (host: string): TcpAddress => ({
     ...(tls && { tls }),
     kind: 'tcp',
     name: isNamed ? name : formatTcp({ host, port }),
     host,
     port,
   })
-  return (ipv4Only ? ['127.0.0.1'] : ['127.0.0.1', '::1']).map(at)
+  return (ipv4Only ? ['127.0.0.1'] : ['127.0.0.1', '::1']).map(makeTcpAddress)
 }
 
 /** Whether an IPv6 listener rejects IPv4 clients. Only `::` can be dual-stack. */
@@ -202,14 +202,14 @@ export function isIPv6Only({ host, ipv6Only }: TcpAddress): boolean {
 
 /** Like `formatListenAddress`, plus `?tls` for a TLS listener. */
 export function formatAddressWithTls(address: ListenAddress): string {
-  const formatted = formatListenAddress(address)
-  return address.tls ? `${formatted}${formatted.includes('?') ? '&' : '?'}tls` : formatted
+  const addressText = formatListenAddress(address)
+  return address.tls ? `${addressText}${addressText.includes('?') ? '&' : '?'}tls` : addressText
 }
 
 /** Like `formatAddressWithTls`, plus the `NAME=` prefix if the user has named the listener. */
 export function formatNamedAddress(address: ListenAddress): string {
-  const formatted = formatAddressWithTls(address)
-  return isListenerName(address.name) ? `${address.name}=${formatted}` : formatted
+  const addressText = formatAddressWithTls(address)
+  return isListenerName(address.name) ? `${address.name}=${addressText}` : addressText
 }
 
 /**

@@ -57,10 +57,10 @@ function unquote(word: string): string {
 
 /** Parses NODE_OPTIONS. `text` is each flag's original text, including quotes. */
 export function parseNodeOptions(nodeOptions: string): (NodeFlag & { readonly text: string })[] {
-  const written = nodeOptions.match(nodeOptionsWord) ?? []
-  return parseNodeFlags(written.map(unquote)).map((flag) => ({
+  const rawWords = nodeOptions.match(nodeOptionsWord) ?? []
+  return parseNodeFlags(rawWords.map(unquote)).map((flag) => ({
     ...flag,
-    text: written.splice(0, flag.words.length).join(' '),
+    text: rawWords.splice(0, flag.words.length).join(' '),
   }))
 }
 
@@ -75,14 +75,14 @@ export function unsupportedFlagReason({ name }: NodeFlag): string | undefined {
  */
 export function validateNodeFlags(words: readonly string[], label: string): void {
   for (const flag of parseNodeFlags(words)) {
-    const because = !flag.name.startsWith('-')
+    const reason = !flag.name.startsWith('-')
       ? 'it is not a flag, so Node.js would run it instead of the kid'
       : /\s/.test(flag.name)
         ? 'pass the value as a separate item, or after ='
         : unsupportedFlagReason(flag)
-    if (because === undefined) continue
+    if (reason === undefined) continue
     throw new UsageError(
-      `${label} must contain Node.js flags for kids, not "${flag.words[0]}": ${because}`,
+      `${label} must contain Node.js flags for kids, not "${flag.words[0]}": ${reason}`,
     )
   }
 }

@@ -6,6 +6,8 @@
 import { availableParallelism } from 'node:os'
 import { InternalError, UsageError } from '../common/errors.js'
 import { assertNoContradictions, defaultValueOf } from './contradictions.js'
+import { poolDefaults } from './definitions/pool.js'
+import { listenByProgram } from './definitions/serving.js'
 import { findClosestWord } from './did-you-mean.js'
 import { describeValue, rejectValue } from './kinds.js'
 import { hasClients } from './listen-address.js'
@@ -21,8 +23,6 @@ import {
   type PreforkerOptions,
 } from './registry.js'
 import type { OptionValues } from './row.js'
-import { poolDefaults } from './rows/pool.js'
-import { listenByProgram } from './rows/serving.js'
 import type { Serves } from './serves.js'
 
 /**
@@ -32,47 +32,54 @@ import type { Serves } from './serves.js'
  */
 export function parseOptions(input: PreforkerOptions, cpus = availableParallelism()): Options {
   if (typeof input !== 'object' || input === null) rejectValue('options', 'an object', input)
-  const explicit = readExplicitOptions(input)
-  const pool = poolSize(explicit as Partial<Options & { kids: number }>, cpus)
-  assertNoContradictions(explicit, pool)
+  const explicitOptions = readExplicitOptions(input)
+  const pool = poolSize(explicitOptions as Partial<Options & { kids: number }>, cpus)
+  assertNoContradictions(explicitOptions, pool)
   const values: Record<string, unknown> = {}
   for (const name of optionNames) {
     if (mergedOptionNames.has(name)) continue
     // An option that was set to `off` is present with the value undefined.
-    values[name] = Object.hasOwn(explicit, name) ? explicit[name] : defaultValueOf(name, explicit)
+    values[name] = Object.hasOwn(explicitOptions, name)
+      ? explicitOptions[name]
+      : defaultValueOf(name, explicitOptions)
   }
-  const resolved = values as unknown as Options
+  const resolvedOptions = values as unknown as Options
   const hooks = Object.fromEntries(
-    hookNames.filter((name) => explicit[name] !== undefined).map((name) => [name, explicit[name]]),
+    hookNames
+      .filter((name) => explicitOptions[name] !== undefined)
+      .map((name) => [name, explicitOptions[name]]),
   )
-  if (resolved.listen.length === 0 && explicit.app === undefined) {
+  if (resolvedOptions.listen.length === 0 && explicitOptions.app === undefined) {
     throw new UsageError(
       `listen: ${listenByProgram} requires app, because nothing else opens its own listeners`,
     )
   }
-  if (!hasClients(resolved) && explicit.app === undefined) {
+  if (!hasClients(resolvedOptions) && explicitOptions.app === undefined) {
     throw new UsageError('listen off requires app: nothing else can run without clients')
   }
   const featuresOff = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' } as const
   const options: Options = {
     ...featuresOff,
-    ...resolved,
+    ...resolvedOptions,
     ...pool,
     // Only a kid can find out where its program listens, so even an on-demand pool starts one.
-    startKids: resolved.listen.length === 0 ? Math.max(1, pool.startKids) : pool.startKids,
-    serves: resolveServes(explicit as ServingOptions),
-    given: optionNames.filter((name) => Object.hasOwn(explicit, name)),
-    keepAliveGiven: Object.hasOwn(explicit, 'keepAliveTimeout'),
+    startKids: resolvedOptions.listen.length === 0 ? Math.max(1, pool.startKids) : pool.startKids,
+    serves: resolveServes(explicitOptions as ServingOptions),
+    given: optionNames.filter((name) => Object.hasOwn(explicitOptions, name)),
+    keepAliveGiven: Object.hasOwn(explicitOptions, 'keepAliveTimeout'),
     // Without clients, default to one slot, because a one-slot kid may block indefinitely.
-    slots: hasClients(resolved) || Object.hasOwn(explicit, 'slots') ? resolved.slots : 1,
+    slots:
+      hasClients(resolvedOptions) || Object.hasOwn(explicitOptions, 'slots')
+        ? resolvedOptions.slots
+        : 1,
     // A background job must not run in two releases at once.
-    reloadStep: resolved.reloadStep ?? (hasClients(resolved) ? undefined : 0),
-    leaveTimeout: Object.hasOwn(explicit, 'leaveTimeout')
-      ? resolved.leaveTimeout
-      : resolved.stopTimeout,
-    drainGrace: Object.hasOwn(explicit, 'drainGrace')
-      ? resolved.drainGrace
-      : defaultDrainGrace(resolved),
+    reloadStep: resolvedOptions.reloadStep ?? (hasClients(resolvedOptions) ? undefined : 0),
+    leaveTimeout: Object.hasOwn(explicitOptions, 'leaveTimeout')
+      ? resolvedOptions.leaveTimeout
+      : resolvedOptions.stopTimeout,
+    drainGrace: Object.hasOwn(explicitOptions, 'drainGrace')
+      ? resolvedOptions.drainGrace
+      : defaultDrainGrace(resolvedOptions),
     hooks,
   }
   // Do not freeze the logger, which belongs to the caller.
@@ -81,12 +88,12 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
 
 /** Validates each explicitly set option on its own. */
 function readExplicitOptions(input: object): OptionValues {
-  const explicit: Record<string, unknown> = {}
+  const explicitOptions: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(input)) {
     if (!isOption(name)) throw unknownOptionError(name)
-    if (value !== undefined) explicit[name] = getOptionRow(name).kind.read(value, name)
+    if (value !== undefined) explicitOptions[name] = getOptionRow(name).kind.read(value, name)
   }
-  return explicit
+  return explicitOptions
 }
 
 /**
@@ -142,8 +149,8 @@ function defaultDrainGrace({ keepAliveTimeout, stopTimeout }: Options): number |
 }
 
 function deepFreeze<T extends object>(value: T): Readonly<T> {
-  for (const inner of Object.values(value)) {
-    if (typeof inner === 'object' && inner !== null) deepFreeze(inner)
+  for (const nestedValue of Object.values(value)) {
+    if (typeof nestedValue === 'object' && nestedValue !== null) deepFreeze(nestedValue)
   }
   return Object.freeze(value)
 }

@@ -2,16 +2,16 @@
  * The option registry. Each option has one row, from which its type, name and default are derived.
  */
 
+import { acceptOptionDefinitions } from './definitions/accepting.js'
+import { clientOptionDefinitions } from './definitions/clients.js'
+import { canaryRule, deployOptionDefinitions } from './definitions/deploys.js'
+import { hookOptionDefinitions } from './definitions/hooks.js'
+import { logOptionDefinitions } from './definitions/logs.js'
+import { poolOptionDefinitions } from './definitions/pool.js'
+import { processOptionDefinitions } from './definitions/processes.js'
+import { servingOptionDefinitions } from './definitions/serving.js'
 import type { Kind } from './kinds.js'
 import type { CrossOptionRule, OptionConsumer, Pool, Row, Rows } from './row.js'
-import { acceptOptionDefinitions } from './rows/accepting.js'
-import { clientOptionDefinitions } from './rows/clients.js'
-import { canaryRule, deployOptionDefinitions } from './rows/deploys.js'
-import { hookOptionDefinitions } from './rows/hooks.js'
-import { logOptionDefinitions } from './rows/logs.js'
-import { poolOptionDefinitions } from './rows/pool.js'
-import { processOptionDefinitions } from './rows/processes.js'
-import { servingOptionDefinitions } from './rows/serving.js'
 import type { Serves } from './serves.js'
 
 /** An intersection, not one object type, so that editors show the doc comments of each part. */
@@ -42,13 +42,17 @@ export const addedRules: CrossOptionRule[] = []
  * end.
  */
 export function addOptions(
-  added: Rows,
+  addedRows: Rows,
   after?: string,
   rules: readonly CrossOptionRule[] = [],
 ): void {
-  Object.assign(optionDefinitions, added)
-  const at = optionNames.indexOf(after as OptionName) + 1
-  optionNames.splice(at === 0 ? optionNames.length : at, 0, ...(Object.keys(added) as OptionName[]))
+  Object.assign(optionDefinitions, addedRows)
+  const insertIndex = optionNames.indexOf(after as OptionName) + 1
+  optionNames.splice(
+    insertIndex === 0 ? optionNames.length : insertIndex,
+    0,
+    ...(Object.keys(addedRows) as OptionName[]),
+  )
   const withPlaceholder = optionNames.filter(
     (name) => getOptionRow(name).kind.placeholder !== undefined,
   )
@@ -160,10 +164,10 @@ export function pickOptionsFor<By extends OptionConsumer>(
   reader: By,
   options: Options,
 ): Pick<Options, NamesReadBy<By>> {
-  const read = Object.entries(options).filter(
+  const readerEntries = Object.entries(options).filter(
     ([name]) => isOption(name) && getOptionRow(name).readers.includes(reader),
   )
-  return Object.fromEntries(read) as Pick<Options, NamesReadBy<By>>
+  return Object.fromEntries(readerEntries) as Pick<Options, NamesReadBy<By>>
 }
 
 /** An option's default as a user would write it; empty if there is none. */

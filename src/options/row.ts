@@ -1,4 +1,6 @@
-/** The definition of an option (a "row" of the registry). The rows themselves are in `rows/`. */
+/**
+ * The definition of an option (a "row" of the registry). The rows themselves are in `definitions/`.
+ */
 
 import type { Kind } from './kinds.js'
 

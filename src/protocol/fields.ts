@@ -47,15 +47,16 @@ export function readText(line: string, at: number): string | undefined {
 
 /** Makes any line safe for the log: truncated, quoted, and with unprintable characters escaped. */
 export function quoteLine(line: string): string {
-  const cut = line.length < MAX_LINE_BYTES ? line : `${line.slice(0, MAX_LINE_BYTES - 4)}...`
-  const safe = cut.replace(/[^\x20-\x7e]|["\\]/g, (char) => {
+  const truncatedLine =
+    line.length < MAX_LINE_BYTES ? line : `${line.slice(0, MAX_LINE_BYTES - 4)}...`
+  const escapedLine = truncatedLine.replace(/[^\x20-\x7e]|["\\]/g, (char) => {
     if (char === '"' || char === '\\') return `\\${char}`
     const code = char.charCodeAt(0)
     return code < 256
       ? `\\x${code.toString(16).padStart(2, '0')}`
       : `\\u${code.toString(16).padStart(4, '0')}`
   })
-  return `"${safe}"`
+  return `"${escapedLine}"`
 }
 
 /** Validates an outgoing number, because the parent would kill a healthy kid for an invalid one. */

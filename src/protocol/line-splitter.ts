@@ -43,8 +43,8 @@ export class LineSplitter {
     // Decode the whole read once, then slice it. For two lines, including parsing, that takes 105
     // ns per line, against 129 ns with one string per line and 211 ns character by character (Node
     // 20).
-    const fed = bytes.toString('latin1', 0, length)
-    const text = this.#partialLine === '' ? fed : this.#partialLine + fed
+    const chunkText = bytes.toString('latin1', 0, length)
+    const text = this.#partialLine === '' ? chunkText : this.#partialLine + chunkText
     this.#partialLine = ''
     let start = 0
     for (;;) {

@@ -37,15 +37,15 @@ function inferLegacyFds(
   { accessLog, watch, cardFd, messages, tlsListeners }: Record<string, unknown>,
   env: NodeJS.ProcessEnv,
 ): object {
-  let last = Number(env[names.statusFd])
-  const accessFd = accessLog === undefined ? undefined : ++last
-  const loadedFd = watch === undefined ? undefined : ++last
-  if (cardFd !== undefined) last = Number(cardFd)
+  let lastFd = Number(env[names.statusFd])
+  const accessFd = accessLog === undefined ? undefined : ++lastFd
+  const loadedFd = watch === undefined ? undefined : ++lastFd
+  if (cardFd !== undefined) lastFd = Number(cardFd)
   const [messagesInFd, messagesOutFd] =
     messages === 'on'
       ? [names.messagesInFd, names.messagesOutFd].map((name) => Number(env[name]))
       : []
-  const certificatesFd = tlsListeners && (messagesOutFd ?? last) + 1
+  const certificatesFd = tlsListeners && (messagesOutFd ?? lastFd) + 1
   return { accessFd, loadedFd, messagesInFd, messagesOutFd, certificatesFd }
 }
 

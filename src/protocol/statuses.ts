@@ -137,8 +137,11 @@ function parseChange(
   const seq = readNumber(line, type.length + 1, MAX_SEQ)
   const count = seq >= minSeq ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
   if (count >= minCount && fieldEnd === line.length) return { type, seq, count }
-  const bounded = minSeq === 1 ? 'SEQ and N' : 'N'
-  return syntaxError(line, `"${type} SEQ N"${minCount === 1 ? ` with ${bounded} at least 1` : ''}`)
+  const boundedFields = minSeq === 1 ? 'SEQ and N' : 'N'
+  return syntaxError(
+    line,
+    `"${type} SEQ N"${minCount === 1 ? ` with ${boundedFields} at least 1` : ''}`,
+  )
 }
 
 /** Parses `WORD N`. */

@@ -15,10 +15,10 @@ export function loadAddon<Addon extends object>(name: string, folder?: string): 
     return module.exports as Addon
   } catch (cause) {
     const error = explainFailure(cause, folder)
-    const fail = () => {
+    const throwError = () => {
       throw error
     }
-    return new Proxy({} as Addon, { get: () => fail })
+    return new Proxy({} as Addon, { get: () => throwError })
   }
 }
 

@@ -36,10 +36,10 @@ export function nativeFile(name: string, folder?: string): string {
     return `/proc/self/fd/${programFd + 1 + filesAfterProgram.indexOf(name)}`
   }
   const home = folder ?? packageFolder()
-  const built = join(home, 'src/native/build/Release', name)
-  if (existsSync(built)) return built
-  const shipped = join(home, 'prebuilds', platformAndArch, name)
-  if (existsSync(shipped)) return shipped
+  const builtPath = join(home, 'src/native/build/Release', name)
+  if (existsSync(builtPath)) return builtPath
+  const prebuiltPath = join(home, 'prebuilds', platformAndArch, name)
+  if (existsSync(prebuiltPath)) return prebuiltPath
   throw nativeFailure('no build found', undefined, home)
 }
 

@@ -85,8 +85,8 @@ test('listen(0): a kid that has found the public port in use gets that port', as
 /** The number of shared listeners depends on the descriptor limit. */
 async function startWithLimit(t: Test, limit: number, count: number, kids: number) {
   const port = await freePorts()
-  const limited = ['sh', '-c', `ulimit -n ${limit} && exec "$@"`, 'sh', process.execPath]
-  const words = [...limited, cliPath, '--kids', `${kids}`, fixture('listening/many-ports.cjs')]
+  const ulimitPrefix = ['sh', '-c', `ulimit -n ${limit} && exec "$@"`, 'sh', process.execPath]
+  const words = [...ulimitPrefix, cliPath, '--kids', `${kids}`, fixture('listening/many-ports.cjs')]
   const run = new TestProcess(words, { env: { PORT: `${port}`, COUNT: `${count}` } })
   t.teardown(() => run.killAll())
   return run

@@ -35,12 +35,12 @@ test('app output: a failed start and --check quote the last error, and each line
   t.equal(await start.end(t), 3)
   t.match(start.stderr, /\npreforkd: no kid can start: cannot reach the database\n$/)
   t.equal(start.stderr.split('mapped route').length - 1, 3000)
-  const check = new CliRun(t, [
+  const checkRun = new CliRun(t, [
     '--check',
     writeProgram(t, failingSource("throw new Error('wrong password')")),
   ])
-  t.equal(await check.end(t), 3)
-  t.match(check.stderr, /\npreforkd: no kid can start: .*Error: wrong password, at .*:3\n$/)
+  t.equal(await checkRun.end(t), 3)
+  t.match(checkRun.stderr, /\npreforkd: no kid can start: .*Error: wrong password, at .*:3\n$/)
 })
 
 test('app output: a failed reload quotes the last error', async (t) => {
@@ -63,8 +63,8 @@ test("app output: after stderr's reader has stalled, the log reports how many li
   run.process.stderr?.resume()
   await run.logged(/^log lines can be written again: \d+ were lost/)
   await run.stop(t)
-  const lost = run.log.reduce((sum, line) => sum + Number(line.lost ?? 0), 0)
-  t.equal(run.lines(/^xxx/).length + lost, 200)
+  const lostCount = run.log.reduce((sum, line) => sum + Number(line.lost ?? 0), 0)
+  t.equal(run.lines(/^xxx/).length + lostCount, 200)
 })
 
 test("app output: a terminal shows the program's colors", { skip: noTerminal }, async (t) => {

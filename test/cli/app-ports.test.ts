@@ -20,11 +20,11 @@ test('app ports: a port shared by all kids, one per kid, and one that is opened 
   const env = { PORT: `${port}`, OWN: `${port + 1}` }
   const run = new CliRun(t, ['--kids', '2', fixture('listening/as-told.cjs')], { env })
   await run.ready()
-  const own = await Promise.all([1, 2].map((i) => fetchBody(port + i)))
-  const pids = own.map((text) => text.split(' ')[1])
+  const ownPortBodies = await Promise.all([1, 2].map((i) => fetchBody(port + i)))
+  const pids = ownPortBodies.map((text) => text.split(' ')[1])
   t.equal(new Set(pids).size, 2, 'each kid has its own port')
   for (const [i, pid] of pids.entries()) {
-    for (let again = 0; again < 4; again++) {
+    for (let attempt = 0; attempt < 4; attempt++) {
       t.equal(
         await fetchBody(port + 1 + i),
         `${port + 1 + i} ${pid}`,
@@ -32,20 +32,20 @@ test('app ports: a port shared by all kids, one per kid, and one that is opened 
       )
     }
   }
-  const late = port + 3
-  t.equal(await fetchBody(late), 'refused')
-  for (const i of [1, 2]) t.equal(await fetchBody(port + i, `/open/${late}`), 'open')
-  const served = new Set<string>()
+  const latePort = port + 3
+  t.equal(await fetchBody(latePort), 'refused')
+  for (const i of [1, 2]) t.equal(await fetchBody(port + i, `/open/${latePort}`), 'open')
+  const distinctAnswers = new Set<string>()
   // Use parallel clients, because sequential ones may all get the same kid.
   const isServedByBoth = async () => {
-    const answers = await Promise.all(Array.from({ length: 20 }, () => fetchBody(late)))
-    for (const answer of answers) served.add(answer)
-    return served.size > 1
+    const answers = await Promise.all(Array.from({ length: 20 }, () => fetchBody(latePort)))
+    for (const answer of answers) distinctAnswers.add(answer)
+    return distinctAnswers.size > 1
   }
   await waitUntil(isServedByBoth, 'both kids to serve the port that was opened later')
-  t.same(served, new Set(pids.map((pid) => `${late} ${pid}`)))
-  for (const i of [1, 2]) await fetchBody(port + i, `/close/${late}`)
-  const isClosed = async () => (await fetchBody(late)) === 'refused'
+  t.same(distinctAnswers, new Set(pids.map((pid) => `${latePort} ${pid}`)))
+  for (const i of [1, 2]) await fetchBody(port + i, `/close/${latePort}`)
+  const isClosed = async () => (await fetchBody(latePort)) === 'refused'
   await waitUntil(isClosed, 'the port to be closed with its last server')
   t.match(await fetchBody(port), `${port} `, 'the other ports stay open')
   await run.stop(t)

@@ -20,7 +20,7 @@ const releaseFiles = (number: number) =>
 function simulateBrowser(run: CliRun) {
   const connections: Connection[] = []
   /** Returns the response body, or the kind of failure. */
-  const load = async (path: string, i: number) => {
+  const loadPath = async (path: string, i: number) => {
     const connection = connections[i]?.isReusable ? connections[i] : new Connection(run)
     connections[i] = connection
     const { failed, text } = await connection.request(path)
@@ -29,8 +29,8 @@ function simulateBrowser(run: CliRun) {
   return {
     async browse(): Promise<{ at: number; said: string[] }> {
       const at = performance.now()
-      const page = await load('/', 0)
-      return { at, said: [page, ...(await Promise.all(['/a.js', '/b.js'].map(load)))] }
+      const page = await loadPath('/', 0)
+      return { at, said: [page, ...(await Promise.all(['/a.js', '/b.js'].map(loadPath)))] }
     },
     leave: () => Promise.all(connections.map((connection) => connection.disconnect())),
   }
@@ -41,10 +41,10 @@ test('reloadStep all: clients get only the old release before the switch, and on
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '3']
   const server = await ServerUnderLoad.ready(t, [...args, '--reload-step', 'all'])
   let isDone = false
-  const seen: { at: number; said: string[] }[] = []
+  const pageLoads: { at: number; said: string[] }[] = []
   const browsers = Array.from({ length: 4 }, async () => {
     const { browse, leave } = simulateBrowser(server.run)
-    while (!isDone) seen.push(await browse())
+    while (!isDone) pageLoads.push(await browse())
     await leave()
   })
   t.teardown(() => {
@@ -54,19 +54,22 @@ test('reloadStep all: clients get only the old release before the switch, and on
     deploy.write(releaseFiles(number))
     server.signal('SIGHUP')
     await server.waitForLog(/^reloaded: /, number - 1)
-    const switched = performance.now()
-    const loaded = seen.length
-    await waitUntil(() => seen.length >= loaded + 20, 'more pages')
-    const later = seen.filter(({ at }) => at > switched).flatMap(({ said }) => said)
-    t.same([...new Set(later)], [`${number}`])
+    const switchedAt = performance.now()
+    const loadCount = pageLoads.length
+    await waitUntil(() => pageLoads.length >= loadCount + 20, 'more pages')
+    const laterAnswers = pageLoads.filter(({ at }) => at > switchedAt).flatMap(({ said }) => said)
+    t.same([...new Set(laterAnswers)], [`${number}`])
   }
   isDone = true
   await withTimeout(Promise.all(browsers), 'the browsers to finish')
-  const mixed = seen.filter(({ said }) => new Set(said).size > 1)
+  const mixedLoads = pageLoads.filter(({ said }) => new Set(said).size > 1)
   // A page may be mixed only if it was loading at the moment of a switch.
-  t.ok(mixed.length <= 2 * browsers.length, `${mixed.length} of ${seen.length} pages are mixed`)
+  t.ok(
+    mixedLoads.length <= 2 * browsers.length,
+    `${mixedLoads.length} of ${pageLoads.length} pages are mixed`,
+  )
   t.same(
-    mixed.flatMap(({ said }) => said).filter((said) => !/^\d$/.test(said)),
+    mixedLoads.flatMap(({ said }) => said).filter((said) => !/^\d$/.test(said)),
     [],
     'no request failed',
   )
@@ -77,14 +80,14 @@ test('reloadStep all: if one new kid fails to start, all old kids keep serving',
   const deploy = new DeployDirectory(t, releaseFiles(1))
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '2']
   const server = await ServerUnderLoad.ready(t, [...args, '--reload-step', 'all'])
-  const old = server.kids
+  const oldKids = server.kids
   deploy.write(
     `export const setup = ({ index }) => { if (index === 1) throw new Error('no') }\n${releaseFiles(2)}`,
   )
   server.signal('SIGHUP')
   await server.waitForLog(/^reload failed: .*; generation 1 keeps serving$/)
   await server.waitForKids(2)
-  t.same(server.kids, old)
+  t.same(server.kids, oldKids)
   t.equal(await fetchBody(server.run), '1')
   await server.end(t)
 })

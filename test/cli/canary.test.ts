@@ -20,10 +20,10 @@ async function start(t: Test, flags: readonly string[] = []) {
   const site = new Site(t)
   site.link('one', releaseFiles('one'))
   const run = await site.start(['--kids', '2', ...flags, 'current/server.js'])
-  const control = ['--control', site.path('control')]
+  const controlFlags = ['--control', site.path('control')]
   const canary = async (name: string, nth = 0, duration = '10m') => {
     site.link(name, releaseFiles(name, nth))
-    const command = new CliRun(t, ['reload', '--canary', duration, ...control])
+    const command = new CliRun(t, ['reload', '--canary', duration, ...controlFlags])
     await waitUntil(async () => Boolean((await site.status()).canary?.since), 'the canary')
     return command
   }
@@ -32,7 +32,7 @@ async function start(t: Test, flags: readonly string[] = []) {
       .filter(({ state }) => state !== 'leaving')
       .map(({ generation, index }) => `${generation}/${index}`)
       .sort()
-  return { site, run, control, canary, kids }
+  return { site, run, control: controlFlags, canary, kids }
 }
 
 test('canary: is shown next to the old release, outlives its command, and can be promoted', async (t) => {
@@ -111,21 +111,21 @@ test('canary: a rollback, a new reload and a stop each abort it immediately', as
     t.equal(await command.end(t), 1)
     t.match(command.stderr, reason)
   }
-  const two = await canary('two')
+  const canaryTwo = await canary('two')
   t.match(await site.ctl('rollback'), /^ended the canary, and kept .*one; .* still points to .*two/)
-  await assertAborted(two, /because a rollback was requested/)
+  await assertAborted(canaryTwo, /because a rollback was requested/)
   t.same(await kids(), ['1/0', '1/1'])
 
-  const three = await canary('three')
+  const canaryThree = await canary('three')
   site.link('hotfix', releaseFiles('hotfix'))
   t.match(await site.ctl('reload'), /^reloaded/)
-  await assertAborted(three, /because another reload or an upgrade was requested/)
+  await assertAborted(canaryThree, /because another reload or an upgrade was requested/)
   t.same(await kids(), ['4/0', '4/1'])
   t.match(await site.status(), { release: { previous: site.path('one') } })
 
-  const five = await canary('five')
+  const canaryFive = await canary('five')
   await run.stop(t)
-  await assertAborted(five, /the server (is stopping|has stopped)/)
+  await assertAborted(canaryFive, /the server (is stopping|has stopped)/)
 })
 
 test('canary: an upgrade aborts it immediately', async (t) => {

@@ -28,11 +28,11 @@ test('CLI: gets ready, serves, ignores irrelevant signals, and finishes connecti
   t.match(addresses, [/^127\.0\.0\.1:[1-9]\d+$/])
   t.strictSame([pid, kids, run.kids.length], [run.pid, 2, 2])
   t.equal(msg, `ready: 2 kids on ${addresses[0]}, pid ${run.pid}, localhost only`)
-  const first = run.kids
+  const firstKids = run.kids
   for (let i = 0; i < 50; i++) {
     for (const name of ['SIGCHLD', 'SIGCONT', 'SIGPIPE'] as const) run.signal(name)
     const client = run.client()
-    t.ok(first.includes(Number(await client.answered)))
+    t.ok(firstKids.includes(Number(await client.answered)))
     t.equal((await client.end()).result, 'ok')
   }
 
@@ -44,7 +44,7 @@ test('CLI: gets ready, serves, ignores irrelevant signals, and finishes connecti
   await signal(run.pid, 'SIGCONT')
   await Promise.race(clients.map(({ answered }) => answered))
   t.not(readProcStat(run.pid)?.state, 'T')
-  t.strictSame(run.kids, first, 'no kid is killed because the parent was paused')
+  t.strictSame(run.kids, firstKids, 'no kid is killed because the parent was paused')
 
   // One client is still in the backlog.
   run.signal('SIGTERM')
@@ -72,33 +72,33 @@ test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIG
     ['SIGTERM', 'SIGTERM'],
   ] as const) {
     const run = await startServer(t, [...handlerFlags('holds'), '--stop-timeout', '1h'])
-    const held = run.client()
-    await held.answered
+    const heldClient = run.client()
+    await heldClient.answered
     run.signal(first)
     if (then !== undefined) {
       await run.logged(/^stops gracefully/)
       run.signal('SIGTERM')
       await letTimePass(duplicateTermWindowMs)
-      held.send('still there')
-      await held.waitFor(/still there/)
+      heldClient.send('still there')
+      await heldClient.waitFor(/still there/)
       run.signal(then)
     }
-    t.match((await held.outcome).result, /^(ok|reset)$/)
+    t.match((await heldClient.outcome).result, /^(ok|reset)$/)
     t.equal(await run.end(t), 0)
   }
 })
 
 test('CLI: SIGTERM does not speed up a graceful stop that a kid requested', async (t) => {
   const run = await startServer(t, [...handlerFlags('shuts-down'), '--kids', '2'])
-  const held = run.client()
-  await held.connected
+  const heldClient = run.client()
+  await heldClient.connected
   await run.client({ send: 'shut down' }).answered
   await run.logged(/^stops gracefully/)
   run.signal('SIGTERM')
   // Longer than a quick stop would take.
   await letTimePass(duplicateTermWindowMs)
-  held.send('still there')
-  t.equal((await held.outcome).text, 'asked\n')
+  heldClient.send('still there')
+  t.equal((await heldClient.outcome).text, 'asked\n')
   t.equal(await run.end(t), 0)
 })
 

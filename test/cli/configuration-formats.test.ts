@@ -51,8 +51,8 @@ test('configuration file: a fallback name is used only if no default name exists
   t.match(await readOptions(t.testdir({ 'preforkd.config.cjs': commonJs })), {
     options: { maxKids: 2 },
   })
-  const both = { 'preforkd.config.json': cleanJson, 'preforkd.config.cjs': commonJs }
-  t.match(await readOptions(t.testdir(both)), { options: { maxKids: 3 } })
+  const bothConfigFiles = { 'preforkd.config.json': cleanJson, 'preforkd.config.cjs': commonJs }
+  t.match(await readOptions(t.testdir(bothConfigFiles)), { options: { maxKids: 3 } })
 })
 
 test('configuration: whitespace around a value is ignored', async (t) => {
@@ -75,9 +75,9 @@ test('PORT: sets the listen address if it is a valid port and no option sets one
   t.match(note, /^listens at :8080, because PORT/)
   t.equal(origins.get('listen'), 'environment')
   t.match(withPort('8080', ['web=127.0.0.1:9000']).options.listen, [{ name: 'web', port: 9000 }])
-  for (const other of ['/dev/ttyUSB0', '$PORT', '65536', '-1']) {
-    t.equal(withPort(other).options, configuration.options)
-    t.match(withPort(other).note, `because "${other}" is no port`)
+  for (const invalidPort of ['/dev/ttyUSB0', '$PORT', '65536', '-1']) {
+    t.equal(withPort(invalidPort).options, configuration.options)
+    t.match(withPort(invalidPort).note, `because "${invalidPort}" is no port`)
   }
   t.equal(withPort(' '), configuration)
 })
@@ -97,9 +97,9 @@ test('PORT: is ignored with --listen, and for one of several servers', async (t)
 })
 
 test('--listen: an unexpanded $VARIABLE gets a specific error', async (t) => {
-  const literal = ['--listen', '0.0.0.0:$PORT']
+  const literalFlags = ['--listen', '0.0.0.0:$PORT']
   await t.rejects(
-    readOptions(t.testdir({}), { PREFORKD_HANDLER: './h.js' }, literal),
+    readOptions(t.testdir({}), { PREFORKD_HANDLER: './h.js' }, literalFlags),
     /the variable was not expanded$/,
   )
 })

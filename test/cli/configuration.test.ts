@@ -51,7 +51,7 @@ async function optionsOrError(
 
 test('configuration: every option has a flag, and its value is parsed to the right type', async (t) => {
   /** These values are passed through unchanged. */
-  const plain = {
+  const plainOptions = {
     protocol: 'tcp',
     backlog: 10,
     startKids: 2,
@@ -83,7 +83,7 @@ test('configuration: every option has a flag, and its value is parsed to the rig
   }
   const flagOf = (name: string) => `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`
   const argv = [
-    ...Object.entries(plain).flatMap(([name, value]) => [flagOf(name), `${value}`]),
+    ...Object.entries(plainOptions).flatMap(([name, value]) => [flagOf(name), `${value}`]),
     '--handler',
     'h.js',
     '--listen',
@@ -102,7 +102,7 @@ test('configuration: every option has a flag, and its value is parsed to the rig
   ]
   const { options, cwd } = await configure(t, { argv })
   t.strictSame(options, {
-    ...plain,
+    ...plainOptions,
     handler: join(cwd, 'h.js'),
     listen: ['8000', 'b=9000'],
     slots: 8,
@@ -191,8 +191,8 @@ test('configuration: of two exclusive options, the one from the higher-precedenc
     'nodeArgs and server cannot be combined: it applies only to kids that preforkd runs with Node.js',
     'a serving option is overridden only by another serving option',
   )
-  const pool = { ...handlerEnv, PREFORKD_START_KIDS: '1', PREFORKD_MAX_KIDS: '9' }
-  t.strictSame(await optionsOrError(t, ['--kids', '3'], pool), { handler: '/h.js', kids: 3 })
+  const poolEnv = { ...handlerEnv, PREFORKD_START_KIDS: '1', PREFORKD_MAX_KIDS: '9' }
+  t.strictSame(await optionsOrError(t, ['--kids', '3'], poolEnv), { handler: '/h.js', kids: 3 })
   t.strictSame(
     await optionsOrError(t, ['--max-kids', '3'], { ...handlerEnv, PREFORKD_KIDS: '9' }),
     {
@@ -351,19 +351,19 @@ test('configuration file: invalid contents get a one-sentence error that names t
 })
 
 test('configuration file: a missing file, a directory, two candidates and bad JSON are errors', async (t) => {
-  const refusal = async (sources: ConfigSources) =>
+  const getRefusal = async (sources: ConfigSources) =>
     (await configure(t, { env: handlerEnv, ...sources })).refusal
   t.equal(
-    await refusal({ argv: ['--config', 'c.mjs'] }),
+    await getRefusal({ argv: ['--config', 'c.mjs'] }),
     'configuration file CWD/c.mjs does not exist',
   )
-  t.equal(await refusal({ argv: ['--config', '.'] }), 'configuration file CWD is not a file')
+  t.equal(await getRefusal({ argv: ['--config', '.'] }), 'configuration file CWD is not a file')
   t.equal(
-    await refusal({ files: { 'preforkd.config.js': '', 'preforkd.config.json': '{}' } }),
+    await getRefusal({ files: { 'preforkd.config.js': '', 'preforkd.config.json': '{}' } }),
     'both preforkd.config.js and preforkd.config.json exist in CWD: choose one with --config',
   )
   t.match(
-    await refusal({ files: { 'preforkd.config.json': '{"slots": }' } }),
+    await getRefusal({ files: { 'preforkd.config.json': '{"slots": }' } }),
     /^configuration file CWD\/preforkd\.config\.json failed to load: SyntaxError: /,
   )
 })

@@ -100,10 +100,10 @@ t.test('conform: has its own flags, and reports misuse in one sentence', async (
 t.test('conform: every flag in docs/protocol.md exists', async (t) => {
   const help = parseFlags(['conform', '--help'])
   const page = readFileSync(fixture('../../docs/protocol.md'), 'utf8')
-  const known = help.action === 'print' ? help.text : ''
+  const helpText = help.action === 'print' ? help.text : ''
   const flags = [...page.matchAll(/preforkd conform (.*)/g)].flatMap(
     ([, args = '']) => args.match(/--[a-z-]+/g) ?? [],
   )
   t.ok(flags.length > 0)
-  for (const flag of flags) t.match(known, ` ${flag}`)
+  for (const flag of flags) t.match(helpText, ` ${flag}`)
 })

@@ -69,12 +69,12 @@ test('ctl: stack, profile and heap inspect a kid', async (t) => {
 
   const client = new Connection(run)
   void client.request({ path: '/loop', timeout: 60_000 })
-  let shown = ''
+  let shownOutput = ''
   await waitUntil(async () => {
-    shown = await ctlOutput(control, 'kids')
-    return shown.includes('blocked')
+    shownOutput = await ctlOutput(control, 'kids')
+    return shownOutput.includes('blocked')
   }, 'the kid to be reported as blocked')
-  t.match(shown, /^ +1 .* blocked for \d+s /m)
+  t.match(shownOutput, /^ +1 .* blocked for \d+s /m)
   t.match(await ctlOutput(control, 'stack 1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)
   t.notMatch(run.stderr, /debugger|inspector\b(?!\?)/i, 'the log does not mention the inspector')
   await client.disconnect()
@@ -92,10 +92,10 @@ export default (socket) => socket.once('data', () => {
     }),
     'loops.mjs',
   )
-  const permission = ['--experimental-permission', '--allow-fs-read=*', '--allow-addons']
+  const permissionFlags = ['--experimental-permission', '--allow-fs-read=*', '--allow-addons']
   for (const [flags, env, reason] of [
     [[], { OPENS: '1' }, /it is already open at 127\.0\.0\.1:\d+$/],
-    [permission.map((flag) => `--node-args=${flag}`), {}, /Node\.js does not allow it$/],
+    [permissionFlags.map((flag) => `--node-args=${flag}`), {}, /Node\.js does not allow it$/],
   ] as const) {
     const path = socketPath(t)
     const run = await startServer(t, ['--handler', handler, ...flags, '--control', path], { env })
@@ -122,19 +122,19 @@ test('ctl record: records request costs, also in kids that start meanwhile', asy
   })
 
   let isDone = false
-  const recorded = ctlOutput(control, 'record', { seconds: '6' }).finally(() => {
+  const recordOutput = ctlOutput(control, 'record', { seconds: '6' }).finally(() => {
     isDone = true
   })
   await ctlOutput(control, 'recycle 1')
-  let sent = 0
-  for (; !isDone; sent++) {
+  let sentCount = 0
+  for (; !isDone; sentCount++) {
     await fetchBody(run)
     await letTimePass(50)
   }
   const file = join(t.testdir(), 'x.load')
-  writeFileSync(file, await recorded)
+  writeFileSync(file, await recordOutput)
   const { count } = readRecordedLoad(file)
-  t.ok(count > 0 && count <= sent, `${count} of ${sent}`)
+  t.ok(count > 0 && count <= sentCount, `${count} of ${sentCount}`)
   t.match(run.stderr, /steered: \/kids\/2\/inspector\?for=record/)
   t.strictSame(
     await ctlOutput(control, 'stack 2').then(Boolean),

@@ -31,11 +31,18 @@ function ctl(control: ControlClient, line: string, json = false): Promise<string
 test('ctl: shows and administers a server through a failed reload, an upgrade and a stop', async (t) => {
   const path = socketPath(t)
   const directory = t.testdir()
-  const good = 'export default (socket, kid) => { kid.label("at work"); socket.resume() }'
+  const goodSource = 'export default (socket, kid) => { kid.label("at work"); socket.resume() }'
   const handler = join(directory, 'h.mjs')
-  writeFileSync(handler, good)
-  const unix = `${path}.served`
-  const addressFlags = ['--control', path, '--listen', `unix:${unix}`, '--status', '127.0.0.1:0']
+  writeFileSync(handler, goodSource)
+  const unixPath = `${path}.served`
+  const addressFlags = [
+    '--control',
+    path,
+    '--listen',
+    `unix:${unixPath}`,
+    '--status',
+    '127.0.0.1:0',
+  ]
   const flags = ['--kids', '2', '--name', 'c', '--messages', 'on']
   const run = await startServer(t, ['--handler', handler, ...addressFlags, ...flags])
   const control = new ControlClient(path, defaultTimeoutMs)
@@ -69,16 +76,16 @@ test('ctl: shows and administers a server through a failed reload, an upgrade an
   })
 
   writeFileSync(handler, 'export default 1')
-  const failed = new CliRun(t, ['ctl', 'reload', '--control', path])
-  t.equal(await failed.end(t), 1)
-  t.match(failed.stderr, /^preforkd: reload failed: .*h\.mjs/)
+  const failedReload = new CliRun(t, ['ctl', 'reload', '--control', path])
+  t.equal(await failedReload.end(t), 1)
+  t.match(failedReload.stderr, /^preforkd: reload failed: .*h\.mjs/)
   t.match(
     await ctl(control, 'upgrade'),
     /^1: the new parent ended with exit code 3 before it was up/,
   )
-  t.ok([unix, path].every(existsSync), 'the old parent keeps its sockets')
+  t.ok([unixPath, path].every(existsSync), 'the old parent keeps its sockets')
   t.match(await ctl(control, 'status'), /; the last reload failed at .*: reload failed: /)
-  writeFileSync(handler, good)
+  writeFileSync(handler, goodSource)
   t.equal(await ctl(control, 'reload'), `reloaded ${serverSuffix}`)
 
   const events = new Subscription(path)
@@ -98,22 +105,22 @@ test('ctl: shows and administers a server through a failed reload, an upgrade an
 
 test('ctl: detects a socket that is unresponsive or is not a control socket', async (t) => {
   const path = socketPath(t)
-  const silent = createServer((socket) => socket.resume()).listen(path)
-  await new Promise((resolve) => silent.once('listening', resolve))
+  const silentServer = createServer((socket) => socket.resume()).listen(path)
+  await new Promise((resolve) => silentServer.once('listening', resolve))
   t.match(
     await ctl(new ControlClient(path, 50), 'status'),
     /^3: .* did not respond within 0\.05 s$/,
   )
-  silent.removeAllListeners('connection')
+  silentServer.removeAllListeners('connection')
   // The previous client may be accepted only now, after it has disconnected.
-  silent.on('connection', (socket) =>
+  silentServer.on('connection', (socket) =>
     socket
       .on('error', () => {})
       .resume()
       .end('220 mail\r\n'),
   )
   t.match(await ctl(new ControlClient(path), 'status'), /^3: the server at .* did not respond: /)
-  await new Promise((resolve) => silent.close(resolve))
+  await new Promise((resolve) => silentServer.close(resolve))
   const file = `${path}.file`
   writeFileSync(file, 'text')
   t.match(
@@ -133,8 +140,8 @@ test("list: finds this user's server in the default socket directory", async (t)
   const run = new CliRun(t, [...withoutKids, '--name', 'found'], { env })
   await run.ready()
   const list = JSON.parse(await runForStdout(t, ['list', '--json'], { env }))
-  const listed = list.find(({ pid }: { pid: number }) => pid === run.pid)
-  t.match(listed, { name: 'found', kids: [] })
+  const listedServer = list.find(({ pid }: { pid: number }) => pid === run.pid)
+  t.match(listedServer, { name: 'found', kids: [] })
   const status = await runForStdout(t, ['ctl', 'status', '--pid', `${run.pid}`], { env })
   t.match(status, /^server +found, /)
   await run.stop(t)

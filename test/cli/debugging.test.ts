@@ -25,10 +25,10 @@ async function attach(port: number): Promise<Connection> {
 
 test('inspectKids: each kid has its own debugger port, which its successor takes over', async (t) => {
   const port = await freePorts(2)
-  const taken = createServer((socket) => socket.destroy()).listen(port, host)
-  await once(taken, 'listening')
-  const debugging = [...flags, '--kids', '2', `--inspect-kids=${port}`]
-  const server = await startServer(t, debugging)
+  const portHolder = createServer((socket) => socket.destroy()).listen(port, host)
+  await once(portHolder, 'listening')
+  const debugFlags = [...flags, '--kids', '2', `--inspect-kids=${port}`]
+  const server = await startServer(t, debugFlags)
   const waitForDebuggers = (count: number) => server.logged(/^debugger listens on /, count)
   /** The pid of the kid that listens on each debugger port. */
   const debuggerPids = () =>
@@ -37,21 +37,21 @@ test('inspectKids: each kid has its own debugger port, which its successor takes
     t.strictSame(debuggerPids().map(Number).sort(), server.kids.sort())
   await server.logged(new RegExp(`^debugger waits for ${host}:${port}, which is taken$`))
   t.match(await server.exchange(), /^(\d) \1 \d /, 'a kid serves while it waits for its port')
-  taken.close()
+  portHolder.close()
   await waitForDebuggers(2)
   for (const debuggerPort of [port, port + 1]) {
     const line = await server.logged(new RegExp(`^debugger listens on ${host}:${debuggerPort}$`))
     t.match(line, { level: 30, kid: Number })
   }
   assertAllHaveDebuggers()
-  const check = new CliRun(t, ['--listen', `${host}:0`, ...debugging, '--check'])
-  t.equal(await check.end(t), 0)
-  t.match(check.stderr, /^memory .*\n$/, '--check opens no debugger')
+  const checkRun = new CliRun(t, ['--listen', `${host}:0`, ...debugFlags, '--check'])
+  t.equal(await checkRun.end(t), 0)
+  t.match(checkRun.stderr, /^memory .*\n$/, '--check opens no debugger')
 
-  const old = server.kids
+  const oldKids = server.kids
   server.signal('SIGHUP')
   await server.logged(/^reloaded: /)
-  await waitUntil(() => !old.some(isAlive), 'the old kids to go')
+  await waitUntil(() => !oldKids.some(isAlive), 'the old kids to go')
   await waitForDebuggers(4)
   assertAllHaveDebuggers()
   const [first = 0] = debuggerPids()

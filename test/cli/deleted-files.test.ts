@@ -11,9 +11,9 @@ test('reload and upgrade: a deleted configuration file is logged, and the server
   const deploy = new DeployDirectory(t)
   const workDir = new DeployDirectory(t)
   const file = workDir.path('preforkd.config.json')
-  const configure = () =>
+  const writeConfig = () =>
     workDir.write(JSON.stringify({ handler: deploy.handler, kids: 1 }), 'preforkd.config.json')
-  configure()
+  writeConfig()
   const server = await ServerUnderLoad.ready(t, [], undefined, { cwd: workDir.directory })
 
   rmSync(file)
@@ -26,7 +26,7 @@ test('reload and upgrade: a deleted configuration file is logged, and the server
     `upgrade failed: ${file} was removed after the server started; this parent keeps serving`,
   ])
 
-  configure()
+  writeConfig()
   deploy.write(handlerSource('two'))
   server.signal('SIGHUP')
   await server.waitForLog(/^reloaded: /)

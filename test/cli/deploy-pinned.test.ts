@@ -54,10 +54,10 @@ test('pinRelease: a moved symlink is logged once, and followed when the release 
   site.link('one', releaseFiles('one'))
   const run = await site.start(oneKid)
   site.link('two', releaseFiles('two'))
-  const moved = /current now points to .*two: a reload will deploy it/
-  await run.logged(moved)
+  const movedPattern = /current now points to .*two: a reload will deploy it/
+  await run.logged(movedPattern)
   t.equal(await site.askReplacement(run), 'one')
-  t.equal(run.lines(moved).length, 1)
+  t.equal(run.lines(movedPattern).length, 1)
   site.prune('one')
   t.equal(await site.askReplacement(run), 'two')
   await run.logged(/^generation 1 follows .*current to .*two: .*one has been deleted$/)

@@ -122,20 +122,20 @@ async function deployThreeReleases(
   const site = new Site(t)
   site.link('one', files('one'))
   const run = await site.start(['--kids', '1', ...args(site)], options?.(site))
-  const ask = async () => (await (isHttp ? fetchBody(run) : run.exchange())).trim()
+  const fetchAnswer = async () => (await (isHttp ? fetchBody(run) : run.exchange())).trim()
   const reload = async () => {
     t.match(await site.ctl('reload'), /^reloaded/)
     await waitUntil(() => run.kids.length === 1, 'the old kid to exit')
   }
   site.link('two', files('two'))
   await site.ctl('kill 1')
-  t.equal(await ask(), 'one', 'a replacement kid stays with its release')
+  t.equal(await fetchAnswer(), 'one', 'a replacement kid stays with its release')
   await reload()
-  t.equal(await ask(), 'two')
+  t.equal(await fetchAnswer(), 'two')
   site.prune('one')
   site.link('three', files('three'))
   await reload()
-  t.equal(await ask(), 'three')
+  t.equal(await fetchAnswer(), 'three')
   await run.stop(t)
 }
 

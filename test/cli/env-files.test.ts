@@ -22,28 +22,30 @@ test('--env-file: later files override earlier ones, and the environment overrid
     a: 'A=a\nB=a\nC="a # b"\nPORT=3001\nPREFORKD_SLOTS=7\nLISTEN_PID=1',
     b: 'B=b\nD=b',
   })
-  const read = async (argv: readonly string[], env = {}) => {
+  const readConfig = async (argv: readonly string[], env = {}) => {
     const flags = parseFlags([...argv, '--handler', 'h']) as ServerFlags
     const configuration = await readConfiguration(flags, env, cwd)
     return applyPortVariable(configuration, configuration.env, [])
   }
   const files = ['--env-file', 'a', '--env-file-if-exists=none', '--env-file-if-exists=b']
-  const { given, envFiles, note } = await read(files, { A: '' })
+  const { given, envFiles, note } = await readConfig(files, { A: '' })
   t.strictSame(given.env, { B: 'b', C: 'a # b', PORT: '3001', D: 'b' }, 'kids inherit A')
   t.strictSame(given.listen, [':3001'])
   t.match(note, /because PORT is set/)
   t.equal(given.slots, 7)
   t.strictSame(envFiles, [join(cwd, 'a'), join(cwd, 'b')])
-  t.strictSame((await read([...files, '--env-file=a'])).given.env, {
+  t.strictSame((await readConfig([...files, '--env-file=a'])).given.env, {
     A: 'a',
     B: 'a',
     C: 'a # b',
     D: 'b',
     PORT: '3001',
   })
-  t.strictSame((await read(files, { PORT: '3002' })).given.listen, [':3002'])
-  await t.rejects(read(['--env-file=none']), { message: '--env-file none does not exist' })
-  await t.rejects(read(['--env-file-if-exists=.']), { message: '--env-file . is a directory' })
+  t.strictSame((await readConfig(files, { PORT: '3002' })).given.listen, [':3002'])
+  await t.rejects(readConfig(['--env-file=none']), { message: '--env-file none does not exist' })
+  await t.rejects(readConfig(['--env-file-if-exists=.']), {
+    message: '--env-file . is a directory',
+  })
 })
 
 test('--env-file: kids get the variables, and new values after a reload', {
@@ -51,13 +53,13 @@ test('--env-file: kids get the variables, and new values after a reload', {
 }, async (t) => {
   const program = `module.exports = (req, res) => res.end(process.env.GREETING)`
   const cwd = t.testdir({ 'server.cjs': program })
-  const write = (greeting: string) =>
+  const writeEnvFile = (greeting: string) =>
     writeFileSync(join(cwd, '.env'), `GREETING=${greeting}\nPREFORKD_LISTEN=127.0.0.1:0`)
-  write('hello')
+  writeEnvFile('hello')
   const run = new CliRun(t, ['--env-file=.env', '--kids', '1', 'server.cjs'], { cwd })
   await run.ready()
   t.match(await fetchBody(run), /hello$/)
-  write('good bye')
+  writeEnvFile('good bye')
   run.signal('SIGHUP')
   await run.logged(/^reloaded: /)
   t.match(await fetchBody(run), /good bye$/)

@@ -97,25 +97,25 @@ t.test(
   async (t) => {
     const help = parseOrError('--slots', '0', '--help') as { action: string; text: string }
     t.equal(help.action, 'print')
-    const plain = help.text.replace(/\s+/g, ' ')
+    const plainHelp = help.text.replace(/\s+/g, ' ')
     for (const name of textOptionNames) {
       const { kind, meaning } = getOptionRow(name)
       const defaultSuffix = defaultText(name) === '' ? '' : ` (default: ${defaultText(name)})`
       const placeholder = kind.placeholder?.startsWith('[')
         ? kind.placeholder
         : `<${kind.placeholder}>`
-      t.ok(plain.includes(`${flagName(name)} ${placeholder} ${meaning}${defaultSuffix}`), name)
+      t.ok(plainHelp.includes(`${flagName(name)} ${placeholder} ${meaning}${defaultSuffix}`), name)
     }
-    for (const [flag, meaning] of commandFlags) t.ok(plain.includes(`${flag} ${meaning}`), flag)
+    for (const [flag, meaning] of commandFlags) t.ok(plainHelp.includes(`${flag} ${meaning}`), flag)
   },
 )
 
 t.test('ctl COMMAND --help describes that command, with only the flags that apply', async (t) => {
-  const help = (...words: string[]) =>
+  const getHelp = (...words: string[]) =>
     (parseOrError('ctl', ...words, '--help') as { text: string }).text
-  t.match(help('reload'), /^Usage: preforkd ctl reload .*--pid.*--force.*--canary/s)
-  t.notMatch(help('reload'), /--seconds|Commands:/)
-  t.match(help('profile'), /^Usage: preforkd ctl profile N .*--seconds/s)
-  t.notMatch(help('profile'), '--force')
-  t.match(help(), /^Commands:\n {2}status .*^ {2}reload /ms)
+  t.match(getHelp('reload'), /^Usage: preforkd ctl reload .*--pid.*--force.*--canary/s)
+  t.notMatch(getHelp('reload'), /--seconds|Commands:/)
+  t.match(getHelp('profile'), /^Usage: preforkd ctl profile N .*--seconds/s)
+  t.notMatch(getHelp('profile'), '--force')
+  t.match(getHelp(), /^Commands:\n {2}status .*^ {2}reload /ms)
 })

@@ -27,7 +27,7 @@ async function start(t: Test, ...flags: string[]) {
   const status = `127.0.0.1:${await freePort()}`
   const run = await startServer(t, ['--control', socket, '--status', status, ...flags, program])
   const [address] = (await run.ready()).addresses
-  const get = async (url: string) => {
+  const fetchUrl = async (url: string) => {
     const response = await fetch(`http://${url}`, { signal: AbortSignal.timeout(defaultTimeoutMs) })
     return `${response.status} ${await response.text()}`
   }
@@ -35,8 +35,8 @@ async function start(t: Test, ...flags: string[]) {
     run,
     down,
     control: new ControlClient(socket, defaultTimeoutMs),
-    request: (path = '/') => get(`${address}${path}`),
-    admin: (path: string) => get(`${status}${path}`),
+    request: (path = '/') => fetchUrl(`${address}${path}`),
+    admin: (path: string) => fetchUrl(`${status}${path}`),
   }
 }
 
@@ -78,11 +78,11 @@ test('health: a server whose kids cannot start is not ready until one is up agai
 test('health: a client is served although every kid is stopped with SIGSTOP', async (t) => {
   const { run, request } = await start(t, '--kids', '2')
   await waitUntil(() => run.kids.length === 2, 'both kids')
-  const stopped = run.kids
-  for (const pid of stopped) await signal(pid, 'SIGSTOP')
+  const stoppedKids = run.kids
+  for (const pid of stoppedKids) await signal(pid, 'SIGSTOP')
   const [code, pid] = (await request()).split(' ')
   t.equal(code, '200')
-  t.notOk(stopped.includes(Number(pid)))
+  t.notOk(stoppedKids.includes(Number(pid)))
   await run.logged(/^killed kid \d+: accept timeout: .* no other kid can accept connections/)
   run.signal('SIGQUIT')
   await run.end(t)

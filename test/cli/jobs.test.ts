@@ -55,9 +55,9 @@ test('listen off: each job is done exactly once across reloads, recycling and an
   const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
   await run.logged(/^ready: 1 kid without clients/)
   const parent = run.pid
-  for (let times = 1; times <= 5; times++) {
+  for (let reloadCount = 1; reloadCount <= 5; reloadCount++) {
     process.kill(parent, 'SIGHUP')
-    await run.logged(/^reloaded: /, times)
+    await run.logged(/^reloaded: /, reloadCount)
   }
   const [kid = 0] = run.kids
   process.kill(kid, 'SIGTERM')
@@ -77,8 +77,8 @@ test('listen off: each job is done exactly once across reloads, recycling and an
 test('listen off: --check does not run the program', async (t) => {
   const deploy = new DeployDirectory(t, workerSource)
   createJobs(deploy, 1)
-  const check = ['--check', '--listen', 'off', deploy.handler]
-  t.equal(await runForStdout(t, check, { cwd: deploy.directory }), 'configuration is valid\n')
+  const checkArgs = ['--check', '--listen', 'off', deploy.handler]
+  t.equal(await runForStdout(t, checkArgs, { cwd: deploy.directory }), 'configuration is valid\n')
   t.same(finishedJobs(deploy), [])
 })
 

@@ -46,9 +46,9 @@ async function failuresUntilReplaced(port: number, pid: string): Promise<string[
 for (const variant of ['by the program', 'by --listen', 'with reloadStep 0']) {
   test(`app ports: a reload loses no client of a port that is opened late (${variant})`, async (t) => {
     const port = await freePorts(2)
-    const listen = [port, port + 1].flatMap((each) => ['--listen', `127.0.0.1:${each}`])
+    const listenFlags = [port, port + 1].flatMap((each) => ['--listen', `127.0.0.1:${each}`])
     const flags =
-      { 'by --listen': listen, 'with reloadStep 0': ['--reload-step', '0'] }[variant] ?? []
+      { 'by --listen': listenFlags, 'with reloadStep 0': ['--reload-step', '0'] }[variant] ?? []
     const { deploy, run } = await start(
       t,
       `open(${port}); open(${port + 1})`,
@@ -100,12 +100,14 @@ test('a reload warns that another address on the same port requires a restart', 
   const port = await freePorts(1)
   // Each kid probes another address first, which must not cause a warning.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
-  const control = ['--control', join(shortTempDirectory(t), 'control')]
+  const controlFlags = ['--control', join(shortTempDirectory(t), 'control')]
   const wildcardSource = `${probe}; open(${port}, '0.0.0.0')`
-  const { deploy, run } = await start(t, wildcardSource, '--kids', '2', ...control)
+  const { deploy, run } = await start(t, wildcardSource, '--kids', '2', ...controlFlags)
   t.same(run.lines(/requires a restart/), [])
   deploy.write(programSource(`open(${port})`))
-  const [first, ...others] = (await runForStdout(t, ['reload', ...control])).trimEnd().split('\n')
+  const [first, ...others] = (await runForStdout(t, ['reload', ...controlFlags]))
+    .trimEnd()
+    .split('\n')
   const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: changing the address on the same port requires a restart`
   t.match(first, /^reloaded /)
   t.same(others, [warning], 'the command prints the warning')
@@ -118,7 +120,7 @@ test('app ports: reloaded code can listen on a new port, and on a socket path th
   const port = await freePorts(2)
   const cwd = shortTempDirectory(t)
   const path = join(cwd, 'app.sock')
-  const write = (appPort: number) =>
+  const writeApp = (appPort: number) =>
     writeFileSync(
       join(cwd, 'server.js'),
       `const { rmSync } = require('node:fs')
@@ -127,11 +129,11 @@ test('app ports: reloaded code can listen on a new port, and on a socket path th
       for (const place of ['app.sock', ${appPort}]) createServer((q, s) => s.end('at ${appPort}')).listen(place)
       process.on('SIGTERM', () => { rmSync('app.sock', { force: true }); process.exit(0) })`,
     )
-  write(port)
+  writeApp(port)
   const run = new CliRun(t, ['--kids', '2', '--ready-timeout', '15s', 'server.js'], { cwd })
   t.same(new Set((await run.ready()).addresses), new Set([`[::]:${port}`, `unix:${path}`]))
   t.equal(await fetchBody(path), `at ${port}`)
-  write(port + 1)
+  writeApp(port + 1)
   run.signal('SIGHUP')
   await run.logged(/^the new release does not listen on \[::\]:\d+ after \d+ s/)
   await run.logged(/^reloaded: generation 2/)

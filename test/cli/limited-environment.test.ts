@@ -38,8 +38,11 @@ test('CLI: with too few descriptors, one sentence names the limit to raise', asy
   )
   t.match(stderr, /^preforkd: starting preforkd ctl failed with EMFILE .*raise the limit.*\n$/)
   t.equal(status, 1)
-  const enough = await runInShell(t, `ulimit -n 36; preforkd --check --handler '${handler}'`)
-  t.equal(enough.status, 0, enough.stderr)
+  const enoughFdsResult = await runInShell(
+    t,
+    `ulimit -n 36; preforkd --check --handler '${handler}'`,
+  )
+  t.equal(enoughFdsResult.status, 0, enoughFdsResult.stderr)
 })
 
 test('--check: names the directory in which it cannot create its socket', async (t) => {

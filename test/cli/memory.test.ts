@@ -36,8 +36,11 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
   skip,
 }, async (t) => {
   const args = ['--handler', fixture('handlers/is-large.js'), '--listen', '127.0.0.1:0']
-  const enter = `echo $$ >'${cgroup}/cgroup.procs' && exec "$@"`
-  const run = new CliRun(t, args, { node: 'sh', flags: ['-c', enter, 'sh', process.execPath] })
+  const enterCgroupScript = `echo $$ >'${cgroup}/cgroup.procs' && exec "$@"`
+  const run = new CliRun(t, args, {
+    node: 'sh',
+    flags: ['-c', enterCgroupScript, 'sh', process.execPath],
+  })
   await run.ready()
   const results = new Map<string, number>()
   let isDone = false

@@ -10,18 +10,20 @@ import { assertCliFails, CliRun, fixture, runForStdout } from '../harness/run.js
 test("migrate: pm2's apps run with the generated configuration", async (t) => {
   const cwd = shortTempDirectory(t)
   cpSync(fixture('pm2'), cwd, { recursive: true })
-  const generated = await runForStdout(
+  const generatedConfig = await runForStdout(
     t,
     ['migrate', 'ecosystem.config.cjs', '--env', 'production'],
     { cwd },
   )
-  writeFileSync(join(cwd, 'preforkd.config.mjs'), generated)
+  writeFileSync(join(cwd, 'preforkd.config.mjs'), generatedConfig)
 
   const run = new CliRun(t, [], { cwd })
   await run.logged(/^up: front, back$/)
-  const front = run.log.find(({ name, msg }) => name === 'front' && msg.startsWith('ready: '))
-  t.match(front, { kids: 2 })
-  const [address = ''] = (front?.addresses ?? []) as string[]
+  const frontReadyLine = run.log.find(
+    ({ name, msg }) => name === 'front' && msg.startsWith('ready: '),
+  )
+  t.match(frontReadyLine, { kids: 2 })
+  const [address = ''] = (frontReadyLine?.addresses ?? []) as string[]
   t.equal(await fetchBody(address), 'good day')
   await run.stop(t)
   await assertCliFails(t, ['migrate'], 2, 'migrate requires a file, such as ecosystem.config.js')

@@ -18,9 +18,9 @@ for (const [title, signalName] of [
     skip,
   }, async (t) => {
     const handler = fixture('handlers/starts-a-program-at-once.js')
-    const unshared = { node: 'unshare', flags: [...unshareFlags, process.execPath] }
-    const outer = await startServer(t, ['--handler', handler], unshared)
-    const [parent = 0] = outer.kids
+    const unshareOptions = { node: 'unshare', flags: [...unshareFlags, process.execPath] }
+    const outerRun = await startServer(t, ['--handler', handler], unshareOptions)
+    const [parent = 0] = outerRun.kids
     const [kid = 0] = childPids(parent)
     const [program = 0] = childPids(kid)
     t.ok([parent, kid, program].every(isAlive), 'all three processes are running')

@@ -33,9 +33,9 @@ function createAppDirectory(t: Test): string {
 
 test("Node.js flags: a kid gets the parent's flags and nodeArgs, except debugger and test flags", async (t) => {
   const cwd = createAppDirectory(t)
-  const write = (...nodeArgs: string[]) =>
+  const writeConfig = (...nodeArgs: string[]) =>
     writeFileSync(join(cwd, 'c.json'), JSON.stringify({ handler: 'h.mjs', nodeArgs }))
-  write('--stack-trace-limit=7', '--cpu-prof', '--cpu-prof-dir=p')
+  writeConfig('--stack-trace-limit=7', '--cpu-prof', '--cpu-prof-dir=p')
   const parentFlags = ['--max-http-header-size=65536', '--import', './a.mjs', '-r', './b.cjs']
   const notInherited = ['--inspect-port', '9230', '--inspect-publish-uid=http', '--test-only']
   // Preloaded modules are resolved from the parent's starting directory.
@@ -43,7 +43,7 @@ test("Node.js flags: a kid gets the parent's flags and nodeArgs, except debugger
     cwd,
     flags: [...parentFlags, ...notInherited],
   })
-  const inherited = [
+  const inheritedFlags = [
     '--max-http-header-size=65536',
     '--import',
     `file://${cwd}/a.mjs`,
@@ -51,16 +51,16 @@ test("Node.js flags: a kid gets the parent's flags and nodeArgs, except debugger
     `${cwd}/b.cjs`,
   ]
   t.match(JSON.parse(await server.exchange()), {
-    execArgv: [...inherited, '--stack-trace-limit=7', '--cpu-prof', `--cpu-prof-dir=${cwd}/p`],
+    execArgv: [...inheritedFlags, '--stack-trace-limit=7', '--cpu-prof', `--cpu-prof-dir=${cwd}/p`],
     maxHeaderSize: 65_536,
     marks: ['b', 'a'],
     cwd: '/usr',
   })
-  write('--stack-trace-limit=2')
+  writeConfig('--stack-trace-limit=2')
   server.signal('SIGHUP')
   await server.logged(/^reloaded: /)
   const { execArgv } = JSON.parse(await server.exchange())
-  t.strictSame(execArgv, [...inherited, '--stack-trace-limit=2'], 'new kids get the new flags')
+  t.strictSame(execArgv, [...inheritedFlags, '--stack-trace-limit=2'], 'new kids get the new flags')
   await server.stop(t)
   t.match(readdirSync(join(cwd, 'p')), [/\.cpuprofile$/])
 })
@@ -112,29 +112,29 @@ test('Node.js flags: kids of another user get them too, and an unreadable module
   t.match(JSON.parse(await server.exchange()), { marks: ['a'], maxHeaderSize: 65_536 })
   await server.stop(t)
   chmodSync(join(cwd, 'a.mjs'), 0o600)
-  const fails = new CliRun(t, [...args, '--listen', '127.0.0.1:0'], options)
-  t.equal(await fails.end(t), 3)
+  const failingRun = new CliRun(t, [...args, '--listen', '127.0.0.1:0'], options)
+  t.equal(await failingRun.end(t), 3)
   t.match(
-    fails.stderr,
+    failingRun.stderr,
     /^preforkd: no kid can start: .*user \d+ cannot read \/.*\/a\.mjs; make the file/m,
   )
 })
 
 test('under the permission model, the error names the flag that a kid lacks', async (t) => {
   const isKnown = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag)
-  const model = isKnown('--permission') ? '--permission' : '--experimental-permission'
+  const permissionFlag = isKnown('--permission') ? '--permission' : '--experimental-permission'
   const cwd = shortTempDirectory(t)
   const program = 'require("node:net").createServer((s) => s.end("served")).listen(0)'
   writeFileSync(join(cwd, 'server.cjs'), program)
-  const always = [model, `--allow-fs-read=${cwd}`, ...['--allow-net'].filter(isKnown)]
-  const needed = ['--allow-addons', '--allow-fs-read=/proc/self/fd']
-  for (const missing of needed) {
-    const flags = [...always, ...needed.filter((flag) => flag !== missing)]
+  const baseFlags = [permissionFlag, `--allow-fs-read=${cwd}`, ...['--allow-net'].filter(isKnown)]
+  const requiredFlags = ['--allow-addons', '--allow-fs-read=/proc/self/fd']
+  for (const missingFlag of requiredFlags) {
+    const flags = [...baseFlags, ...requiredFlags.filter((flag) => flag !== missingFlag)]
     const run = new CliRun(t, ['--kids', '1', ...flags, 'server.cjs'], { cwd })
     t.equal(await run.end(t), 3)
-    t.ok(run.stderr.endsWith(`the permission model forbids: add ${missing}\n`), run.stderr)
+    t.ok(run.stderr.endsWith(`the permission model forbids: add ${missingFlag}\n`), run.stderr)
   }
-  const run = await startServer(t, [...always, ...needed, 'server.cjs'], { cwd })
+  const run = await startServer(t, [...baseFlags, ...requiredFlags, 'server.cjs'], { cwd })
   t.equal(await run.exchange(), 'served')
   await run.stop(t)
 })

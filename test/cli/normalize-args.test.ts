@@ -16,11 +16,11 @@ test('normalizeArgs: each option without a value behaves as its placeholder spec
   for (const name of textOptionNames) {
     const flag = flagName(name)
     const { placeholder = '' } = getOptionRow(name).kind
-    for (const after of [[], ['--listen', '8000']]) {
-      const normalize = () => normalizeArgs([flag, ...after], cwd)
+    for (const trailingArgs of [[], ['--listen', '8000']]) {
+      const normalize = () => normalizeArgs([flag, ...trailingArgs], cwd)
       if (placeholder === 'on|off' || flag === '--watch')
-        t.strictSame(normalize(), [`${flag}=on`, ...after])
-      else if (placeholder.startsWith('[')) t.strictSame(normalize(), [flag, ...after])
+        t.strictSame(normalize(), [`${flag}=on`, ...trailingArgs])
+      else if (placeholder.startsWith('[')) t.strictSame(normalize(), [flag, ...trailingArgs])
       else t.throws(normalize, { message: `${flag} requires a value` })
     }
   }

@@ -28,16 +28,17 @@ const handlerSource = (word: string) => `export default (socket, kid) => {
  */
 function createProject(t: Test, options: object = {}) {
   const cwd = shortTempDirectory(t)
-  const at = (name: string) => join(cwd, name)
-  const configure = (more: object) =>
+  const pathOf = (name: string) => join(cwd, name)
+  const writeConfig = (more: object) =>
     writeFileSync(
-      at('preforkd.config.json'),
+      pathOf('preforkd.config.json'),
       JSON.stringify({ handler: 'h.mjs', listen: '127.0.0.1:0', kids: 1, ...options, ...more }),
     )
-  writeFileSync(at('h.mjs'), handlerSource('one'))
-  configure({})
-  const run = (args: string[] = [], more: RunOptions = {}) => new CliRun(t, args, { cwd, ...more })
-  return { cwd, at, configure, run }
+  writeFileSync(pathOf('h.mjs'), handlerSource('one'))
+  writeConfig({})
+  const startCli = (args: string[] = [], more: RunOptions = {}) =>
+    new CliRun(t, args, { cwd, ...more })
+  return { cwd, at: pathOf, configure: writeConfig, run: startCli }
 }
 
 function processTitle(pid: number): string {
@@ -86,15 +87,17 @@ test('CLI: serves from the configuration file, and SIGHUP rereads it and logs wh
   server.signal('SIGHUP')
   await server.logged(/^kid \d+ is up$/)
   await server.stop(t)
-  const named = server.log.filter((line) => 'name' in line)
-  t.ok(named.length > 0 && named.every(({ name, shoe }) => name === 'other' && shoe === 43))
+  const namedLines = server.log.filter((line) => 'name' in line)
+  t.ok(
+    namedLines.length > 0 && namedLines.every(({ name, shoe }) => name === 'other' && shoe === 43),
+  )
 })
 
 test('CLI: the pid file blocks a second server, stale files are reused, and a stop removes them', async (t) => {
   const { at, run, cwd } = createProject(t, { pidFile: 'p.pid' })
   const [pidFile, socket] = [at('p.pid'), at('s')]
-  const listen = ['--listen', '127.0.0.1:0', '--listen', `unix:${socket}`]
-  const first = run(listen)
+  const listenFlags = ['--listen', '127.0.0.1:0', '--listen', `unix:${socket}`]
+  const first = run(listenFlags)
   await first.ready()
   t.equal(readFileSync(pidFile, 'utf8'), `${first.pid}\n`)
   const config = ['--config', at('preforkd.config.json'), '--listen', '127.0.0.1:0']
@@ -107,7 +110,7 @@ test('CLI: the pid file blocks a second server, stale files are reused, and a st
   await signal(first.pid, 'SIGKILL')
   t.equal(await first.end(t), 'SIGKILL')
   t.ok([pidFile, socket].every(existsSync), 'the killed server left its files behind')
-  const second = run(listen)
+  const second = run(listenFlags)
   await second.ready()
   t.equal(readFileSync(pidFile, 'utf8'), `${second.pid}\n`)
   await second.stop(t)
@@ -130,13 +133,13 @@ test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 r
     for (const line of lines) t.equal(line.match(/"name":/g)?.length, 1, 'one name')
     return lines.map((line) => JSON.parse(line))
   }
-  const logged = async (pattern: RegExp) => {
-    const find = () => readLog('log').find(({ msg }) => pattern.test(msg))
-    await waitUntil(() => find() !== undefined, `a line like ${pattern}`)
-    return find()
+  const waitForLog = async (pattern: RegExp) => {
+    const findLogLine = () => readLog('log').find(({ msg }) => pattern.test(msg))
+    await waitUntil(() => findLogLine() !== undefined, `a line like ${pattern}`)
+    return findLogLine()
   }
   const server = run(['--name', 'shop no. 1'])
-  const { addresses } = await logged(/^ready/)
+  const { addresses } = await waitForLog(/^ready/)
   t.equal(processTitle(server.pid), 'preforkd shop no. 1: parent')
   const [kid = 0] = childPids(server.pid)
   await waitUntil(
@@ -144,30 +147,30 @@ test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 r
     'its title',
   )
   t.equal((await new Client(addresses[0]).outcome).text, 'one')
-  t.match(await logged(/^ready/), { level: 'info', severity: 'INFO', name: 'shop no. 1' })
+  t.match(await waitForLog(/^ready/), { level: 'info', severity: 'INFO', name: 'shop no. 1' })
   const expectedFields = { level: 'info', severity: 'INFO', shoe: 43, kid: 1, name: 'shop no. 1' }
-  t.match(await logged(/^said by the kid/), expectedFields)
-  t.match(await logged(/^said on standard error/), { level: 'warn', severity: 'WARNING' })
+  t.match(await waitForLog(/^said by the kid/), expectedFields)
+  t.match(await waitForLog(/^said on standard error/), { level: 'warn', severity: 'WARNING' })
 
   t.comment('--check works next to the running server and leaves no files')
   const before = readdirSync(cwd)
-  const check = run(['--check', '--listen', addresses[0]])
-  t.equal(await check.end(t), 0)
-  t.equal(check.stdout, 'configuration and handler are valid\n')
+  const checkRun = run(['--check', '--listen', addresses[0]])
+  t.equal(await checkRun.end(t), 0)
+  t.equal(checkRun.stdout, 'configuration and handler are valid\n')
   const advicePattern =
     /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: other processes use \d+ MB of \d+ MB, and each kid may need \d+ MB$/
-  const [fitting = '', ...heaps] = check.stderr.trimEnd().split('\n')
+  const [fitting = '', ...heaps] = checkRun.stderr.trimEnd().split('\n')
   t.match(fitting, process.platform === 'linux' ? advicePattern : /^$/)
   t.ok(heaps.every((line) => line.startsWith('the heaps of')))
   t.strictSame(readdirSync(cwd), before)
 
   renameSync(at('log'), at('log.1'))
   server.signal('SIGUSR1')
-  await logged(/^reopened log file /)
+  await waitForLog(/^reopened log file /)
   server.signal('SIGTTIN')
-  await logged(/^resized/)
+  await waitForLog(/^resized/)
   await server.stop(t)
-  await logged(/^stopped$/)
+  await waitForLog(/^stopped$/)
   t.notMatch(
     readLog('log.1')
       .map(({ msg }) => msg)
@@ -183,10 +186,10 @@ test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 r
   t.comment('a failed start is logged to the file too')
   writeFileSync(at('h.mjs'), `throw new Error('no socks')`)
   t.equal(await run(['--name', 'shop']).end(t), 3)
-  t.match(await logged(/^no kid can start: .*no socks/), { level: 'error' })
+  t.match(await waitForLog(/^no kid can start: .*no socks/), { level: 'error' })
   writeFileSync(at('pid'), 'no pid\n')
   t.equal(await run(['--name', 'shop', '--pid-file', 'pid']).end(t), 2)
-  t.match(await logged(/^pidFile .* cannot be used/), { level: 'error' })
+  t.match(await waitForLog(/^pidFile .* cannot be used/), { level: 'error' })
 })
 
 test('CLI: hooks run only for the server, and --print-config hides the values of variables', async (t) => {
@@ -201,10 +204,10 @@ test('CLI: hooks run only for the server, and --print-config hides the values of
       env: { TOKEN: 's3cret' }, onRound() { throw new Error('never mind') }, ${hooks.join(', ')} })`,
   )
   const config = ['--config', 'c.mjs']
-  const shown = await runForStdout(t, ['--print-config', ...config], { cwd })
-  t.match(shown, /\nenv +\["TOKEN"\] +file\n/)
-  t.match(shown, /\nonReady +a function +file\n/)
-  t.notMatch(shown, 's3cret')
+  const printedConfig = await runForStdout(t, ['--print-config', ...config], { cwd })
+  t.match(printedConfig, /\nenv +\["TOKEN"\] +file\n/)
+  t.match(printedConfig, /\nonReady +a function +file\n/)
+  t.notMatch(printedConfig, 's3cret')
   await runForStdout(t, ['--check', ...config], { cwd })
   t.notOk(existsSync(at('told')))
   const server = run(config)
@@ -217,10 +220,10 @@ test('CLI: hooks run only for the server, and --print-config hides the values of
     'onGone',
     'onStop',
   ])
-  const failed = { level: 50, msg: 'hook onRound failed', err: { message: 'never mind' } }
+  const hookFailureLine = { level: 50, msg: 'hook onRound failed', err: { message: 'never mind' } }
   t.match(
     server.log.find(({ level }) => level === 50),
-    failed,
+    hookFailureLine,
   )
 })
 
@@ -237,15 +240,15 @@ test('--print-config shows the effective values and their sources', async (t) =>
   t.equal(server.stderr, '')
   const [heading, ...lines] = server.stdout.replaceAll(cwd, 'CWD').trimEnd().split('\n')
   t.equal(heading, '# configuration file: CWD/preforkd.config.json')
-  const one = '1 file'
+  const oneFileText = '1 file'
   const explicitValues: Readonly<Record<string, string>> = {
     handler: '"CWD/h.mjs" file',
     listen: '["127.0.0.1:0"] file',
-    kids: one,
-    startKids: one,
-    minSpare: one,
-    maxSpare: one,
-    maxKids: one,
+    kids: oneFileText,
+    startKids: oneFileText,
+    minSpare: oneFileText,
+    maxSpare: oneFileText,
+    maxKids: oneFileText,
     maxRss: '300MB file',
     umask: '027 file',
     connectionTimeout: '90s file',
@@ -274,20 +277,21 @@ test('--print-config shows the effective values and their sources', async (t) =>
   const columns = server.stdout.trimEnd().split('\n').slice(1)
   t.equal(new Set(columns.map((line) => line.search(/\S+$/))).size, 1, 'the columns are aligned')
   const args = ['--print-config', '--no-config', '--kid', 'k', '--min-spare', '0']
-  const other = (await runForStdout(t, args, { cwd: at('.') })).replaceAll(/ +/g, ' ')
-  t.match(other, /^# no configuration file was read\nhandler none default\n/)
-  t.match(other, '\nkid "k" flag\n')
-  t.match(other, '\nstartKids 0 default\nminSpare 0 flag\nmaxSpare 4 default\n')
+  const otherOutput = (await runForStdout(t, args, { cwd: at('.') })).replaceAll(/ +/g, ' ')
+  t.match(otherOutput, /^# no configuration file was read\nhandler none default\n/)
+  t.match(otherOutput, '\nkid "k" flag\n')
+  t.match(otherOutput, '\nstartKids 0 default\nminSpare 0 flag\nmaxSpare 4 default\n')
 })
 
 test("--check warns if V8 may let the kids' heaps outgrow the memory", async (t) => {
   const { run } = createProject(t)
-  const heaps = /^the heaps of 900 kids may each grow to \d+ MB, but total memory is \d+ MB: /m
+  const heapWarningPattern =
+    /^the heaps of 900 kids may each grow to \d+ MB, but total memory is \d+ MB: /m
   // No machine has enough memory for so many kids.
-  const larger = ['--node-args', '--max-old-space-size=999']
+  const largerHeapFlags = ['--node-args', '--max-old-space-size=999']
   for (const [flags, warning] of [
-    [[], heaps],
-    [larger, / may each grow to 1\d\d\d MB, /],
+    [[], heapWarningPattern],
+    [largerHeapFlags, / may each grow to 1\d\d\d MB, /],
   ] as const) {
     const server = run(['--check', '--kids', '900', ...flags])
     t.equal(await server.end(t), 0)

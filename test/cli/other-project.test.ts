@@ -21,10 +21,10 @@ test("ctl: refuses to change the only server from another project's directory, u
   const shop = await startServer(t, ['--name', 'shop'], inProject('shop/releases/1'))
   const blog = inProject('blog')
   for (const command of [['stop'], ['ctl', 'kill', '1']]) {
-    const refused = new CliRun(t, command, blog)
-    t.equal(await refused.end(t), 3)
+    const refusedRun = new CliRun(t, command, blog)
+    t.equal(await refusedRun.end(t), 3)
     t.match(
-      refused.stderr,
+      refusedRun.stderr,
       /^preforkd: no server for .*blog was found: the server shop belongs to /,
     )
   }

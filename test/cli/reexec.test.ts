@@ -43,9 +43,9 @@ test('NODE_OPTIONS: a tracer runs in kids but not in parents, also after a reloa
   skip,
 }, async (t) => {
   const { cwd, options, isLoaded } = createFakeTracer(t)
-  const listening = createServer().listen(0, '127.0.0.1')
-  await once(listening, 'listening')
-  const { fd } = (listening as unknown as { _handle: { fd: number } })._handle
+  const listeningServer = createServer().listen(0, '127.0.0.1')
+  await once(listeningServer, 'listening')
+  const { fd } = (listeningServer as unknown as { _handle: { fd: number } })._handle
   const lock = openSync(join(cwd, 'lock'), 'w')
   const run = new CliRun(t, ['--handler', 'h.cjs', '--kids', '1', '--listen', 'fd:9'], {
     cwd,
@@ -54,7 +54,7 @@ test('NODE_OPTIONS: a tracer runs in kids but not in parents, also after a reloa
     inherits: { 9: fd, 12: lock },
   })
   // Close our copy, so that this process accepts no clients.
-  listening.close()
+  listeningServer.close()
   t.equal((await run.ready()).pid, run.pid)
   t.equal(
     readlinkSync(`/proc/${run.pid}/fd/12`),
@@ -71,10 +71,10 @@ test('NODE_OPTIONS: a tracer runs in kids but not in parents, also after a reloa
   run.signal('SIGHUP')
   await run.logged(/^reloaded: /)
   await assertLoadedOnlyInKid(run.pid)
-  const exited = once(run.process, 'exit')
+  const exitPromise = once(run.process, 'exit')
   run.signal('SIGUSR2')
   const { heir } = await run.logged(/^upgrade: the new parent is up/)
-  await exited
+  await exitPromise
   await assertLoadedOnlyInKid(heir as number)
   process.kill(heir as number, 'SIGTERM')
   t.equal(await run.end(t), 0)

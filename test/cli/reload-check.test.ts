@@ -21,11 +21,11 @@ async function start(t: Test, flags: readonly string[] = [], keepAlive = false) 
   const traffic = new Traffic(run, { keepAlive })
   t.teardown(() => traffic.stop())
   await traffic.next()
-  const stop = async () => {
+  const stopTraffic = async () => {
     await traffic.stop()
     await run.stop(t)
   }
-  return { site, run, traffic, stop, control: ['--control', site.path('control')] }
+  return { site, run, traffic, stop: stopTraffic, control: ['--control', site.path('control')] }
 }
 
 test('reloadCheck: rejects a release that responds 500, with evidence; --force deploys it', async (t) => {

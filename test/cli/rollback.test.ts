@@ -116,8 +116,11 @@ withServer(
     const { server } = served
     await server.reload({ app: site.path('two', 'server.js'), kids: 1, listen: '127.0.0.1:0' })
     t.equal((await served.exchange()).text, 'two')
-    const one = site.path('one')
-    t.same(await server.rollback(), { release: one, message: `rolled back to ${one}` })
+    const releaseOnePath = site.path('one')
+    t.same(await server.rollback(), {
+      release: releaseOnePath,
+      message: `rolled back to ${releaseOnePath}`,
+    })
     t.equal((await served.exchange()).text, 'one')
   },
 )

@@ -26,8 +26,8 @@ const serverConfig = (name: string, more = {}) => ({
 /** A configuration file that the test can rewrite. */
 function createConfigFile(t: Test) {
   const file = join(t.testdir(), 'preforkd.config.json')
-  const write = (servers: readonly object[]) => writeFileSync(file, JSON.stringify(servers))
-  return { file, write, flags: ['--config', file] }
+  const writeConfig = (servers: readonly object[]) => writeFileSync(file, JSON.stringify(servers))
+  return { file, write: writeConfig, flags: ['--config', file] }
 }
 
 /** The `ready` log lines of a server so far, with each parent's pid and addresses. */
@@ -101,12 +101,12 @@ test('several servers: each runs and restarts independently, and a stop ends the
   const states = notifications
     .filter((line) => !line.startsWith('STATUS='))
     .map((line) => line.split('\n')[0])
-  const reload = ['RELOADING=1', 'READY=1']
-  t.strictSame(states, ['READY=1', ...reload, ...reload, 'STOPPING=1'])
+  const reloadStates = ['RELOADING=1', 'READY=1']
+  t.strictSame(states, ['READY=1', ...reloadStates, ...reloadStates, 'STOPPING=1'])
   t.ok(notifications.includes('STATUS=web: up, api: up, bad: failed'))
-  const last = run.stderr.split('\n').filter((line) => line.startsWith('preforkd: '))
+  const errorLines = run.stderr.split('\n').filter((line) => line.startsWith('preforkd: '))
   t.match(
-    last,
+    errorLines,
     [/^preforkd: slots in .* must be a whole number/],
     'only the invalid server printed an error',
   )
@@ -114,13 +114,13 @@ test('several servers: each runs and restarts independently, and a stop ends the
 
 test('several servers: SIGTERM to the group drops no client, even of a server that a reload removed', async (t) => {
   const { write, flags } = createConfigFile(t)
-  const holds = { handler: fixture('handlers/holds.js') }
-  write([serverConfig('stays', holds), serverConfig('goes', holds)])
+  const holdsConfig = { handler: fixture('handlers/holds.js') }
+  write([serverConfig('stays', holdsConfig), serverConfig('goes', holdsConfig)])
   const run = new CliRun(t, flags)
   await run.logged(/^up: (stays, goes|goes, stays)$/)
   const clients = ['stays', 'goes'].map((name) => clientOf(run, name))
   for (const client of clients) await client.answered
-  write([serverConfig('stays', holds)])
+  write([serverConfig('stays', holdsConfig)])
   run.signal('SIGHUP')
   await waitUntil(
     () => run.log.some(({ name, msg }) => name === 'goes' && /^stops/.test(msg)),
@@ -187,14 +187,14 @@ test('several servers: they stop by themselves if their supervisor is killed', a
 test('several servers: --only, --check and --print-config work', async (t) => {
   const { file, write, flags } = createConfigFile(t)
   write([serverConfig('a'), serverConfig('b', { handler: '/nowhere.js' })])
-  const check = new CliRun(t, [...flags, '--check'])
-  t.equal(await check.end(t), 3)
-  t.match(check.stdout, /^a:\nconfiguration and handler are valid\n(memory .*\n)?b:\n$/)
-  t.match(check.stderr, /^preforkd: b: no kid can start: handler \/nowhere\.js does not exist$/m)
+  const checkRun = new CliRun(t, [...flags, '--check'])
+  t.equal(await checkRun.end(t), 3)
+  t.match(checkRun.stdout, /^a:\nconfiguration and handler are valid\n(memory .*\n)?b:\n$/)
+  t.match(checkRun.stderr, /^preforkd: b: no kid can start: handler \/nowhere\.js does not exist$/m)
 
-  const one = new CliRun(t, [...flags, '--only', 'a', '--slots', '2', '--print-config'])
-  t.equal(await one.end(t), 0)
-  t.match(one.stdout, /\nslots +2 +flag\n.*\nname +"a" +file\n/s)
+  const singleServerRun = new CliRun(t, [...flags, '--only', 'a', '--slots', '2', '--print-config'])
+  t.equal(await singleServerRun.end(t), 0)
+  t.match(singleServerRun.stdout, /\nslots +2 +flag\n.*\nname +"a" +file\n/s)
 
   const hint = 'choose one with --only, a or b'
   const slots = `--slots applies to one server, but ${file} defines several: ${hint}`

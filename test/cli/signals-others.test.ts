@@ -38,10 +38,10 @@ test('signals: SIGTTIN, SIGTTOU and SIGWINCH grow, shrink and park the pool, and
   server.signal('SIGWINCH')
   await server.waitForLog(/^parked/)
   await server.waitForKids(0)
-  const waiting = Array.from({ length: 5 }, () => new Client(server.clients.address()))
-  for (const { connected } of waiting) await connected
+  const waitingClients = Array.from({ length: 5 }, () => new Client(server.clients.address()))
+  for (const { connected } of waitingClients) await connected
   server.signal('SIGHUP')
-  for (const { outcome } of waiting) t.equal((await outcome).result, 'ok')
+  for (const { outcome } of waitingClients) t.equal((await outcome).result, 'ok')
   await server.waitForLog(/^reloaded: generation 2/)
 
   t.comment('a server that is parked during a reload stays parked')
@@ -58,13 +58,13 @@ test('signals: SIGTTIN, SIGTTOU and SIGWINCH grow, shrink and park the pool, and
 
 test('signals: no kid is killed after a long SIGSTOP of the parent, or of the parent and its kids', async (t) => {
   // The pause below is three times as long as these timeouts.
-  const timeouts = ['--accept-timeout', '600ms', '--connection-timeout', '600ms']
+  const timeoutFlags = ['--accept-timeout', '600ms', '--connection-timeout', '600ms']
   const server = await ServerUnderLoad.ready(t, [
     '--handler',
     new DeployDirectory(t).handler,
     '--kids',
     '2',
-    ...timeouts,
+    ...timeoutFlags,
   ])
   const kids = server.kids.sort()
   const { parent } = server

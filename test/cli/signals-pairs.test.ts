@@ -36,9 +36,9 @@ function documentedOutcome(pair: readonly Signal[]): {
   kids: number
   upgraded: boolean
 } {
-  let doing: RunState = 'running'
+  let runState: RunState = 'running'
   let kids = 2
-  let upgraded = false
+  let isUpgrading = false
   for (const signal of pair) {
     const facts = {
       isAwaited: false,
@@ -46,26 +46,26 @@ function documentedOutcome(pair: readonly Signal[]): {
       sinceTerm: undefined,
       sinceTerminal: undefined,
     }
-    const situation = { doing, upgrading: upgraded, ...facts }
+    const situation = { doing: runState, upgrading: isUpgrading, ...facts }
     const action = actionForSignal(signal, situation)
-    doing = stateAfterAction(action, doing)
+    runState = stateAfterAction(action, runState)
     if (action === 'more') kids++
     if (action === 'fewer') kids = Math.max(1, kids - 1)
     if (action === 'reload') kids = 2
     if (action === 'park') kids = 0
-    if (action === 'upgrade') upgraded = true
+    if (action === 'upgrade') isUpgrading = true
   }
   // The new parent starts from its options, whatever happened to the old one.
-  if (upgraded && doing !== 'draining' && doing !== 'quitting') {
-    return { doing: 'running', kids: 2, upgraded }
+  if (isUpgrading && runState !== 'draining' && runState !== 'quitting') {
+    return { doing: 'running', kids: 2, upgraded: isUpgrading }
   }
-  return { doing, kids, upgraded }
+  return { doing: runState, kids, upgraded: isUpgrading }
 }
 
 type SignalPair = readonly [Signal, Signal]
 
-async function runPairs(t: Test, remaining: SignalPair[]): Promise<void> {
-  for (let pair = remaining.shift(); pair !== undefined; pair = remaining.shift()) {
+async function runPairs(t: Test, remainingPairs: SignalPair[]): Promise<void> {
+  for (let pair = remainingPairs.shift(); pair !== undefined; pair = remainingPairs.shift()) {
     const [first, second] = pair
     await t.test(`signals: ${first} followed by ${second}`, async (t) => {
       const server = new ServerUnderLoad(t, [
@@ -77,12 +77,12 @@ async function runPairs(t: Test, remaining: SignalPair[]): Promise<void> {
         '20s',
       ])
       await server.waitForLog(/^ready: 2 kids/)
-      const old = server.parent
+      const oldParent = server.parent
       server.signal(first)
       // The kernel delivers pending signals in numeric order and merges duplicates, so wait for the
       // first.
-      await waitUntil(() => !isPending(old), `${first} to be delivered`)
-      if (isAlive(old)) server.signal(second)
+      await waitUntil(() => !isPending(oldParent), `${first} to be delivered`)
+      if (isAlive(oldParent)) server.signal(second)
       const { doing, kids, upgraded } = documentedOutcome([first, second])
       if (doing === 'draining' || doing === 'quitting') {
         t.equal(await server.run.end(t), 0, 'the server exits cleanly')
@@ -90,7 +90,7 @@ async function runPairs(t: Test, remaining: SignalPair[]): Promise<void> {
       }
       if (upgraded) {
         await server.waitForLog(/^ready: 2 kids/, 2)
-        await waitUntil(() => !isAlive(old), 'the old parent to end')
+        await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
       }
       if (doing === 'parked') await server.waitForLog(/^parked/)
       if ([first, second].includes('SIGHUP') && !upgraded && doing === 'running') {
@@ -116,11 +116,11 @@ const isSelected = (first: number, second: number) =>
 test('signals: each has its documented effect, whatever the previous signal started', {
   jobs: concurrency,
 }, async (t) => {
-  const remaining = handledSignals.flatMap((first, index) =>
+  const remainingPairs = handledSignals.flatMap((first, index) =>
     handledSignals
       .filter((_, other) => isSelected(index, other))
       .map((second): SignalPair => [first, second]),
   )
-  await Promise.all(Array.from({ length: concurrency }, () => runPairs(t, remaining)))
-  t.same(remaining, [])
+  await Promise.all(Array.from({ length: concurrency }, () => runPairs(t, remainingPairs)))
+  t.same(remainingPairs, [])
 })

@@ -41,12 +41,12 @@ test('SIGHUP: serves the new handler, a broken deploy keeps the old kids, and no
   server.clients.begin(8)
   let [serves, reloads] = ['one', 0]
   for (const [name, text, reason] of brokenDeploys) {
-    const old = server.kids.sort()
+    const oldKids = server.kids.sort()
     deploy.write(text, name)
     server.signal('SIGHUP')
     await server.waitForLog(reason)
     await server.waitForKids(2)
-    t.same(server.kids.sort(), old, 'only the old kids are running')
+    t.same(server.kids.sort(), oldKids, 'only the old kids are running')
     await server.clients.waitForMore(20)
     t.match(await server.ask(), new RegExp(`^${serves} `))
     t.equal(server.lines(reason).length, 1, 'the reason is logged once')
@@ -59,7 +59,7 @@ test('SIGHUP: serves the new handler, a broken deploy keeps the old kids, and no
     await server.waitForVersion(serves)
     await server.waitForKids(2)
     t.notOk(
-      server.kids.some((pid) => old.includes(pid)),
+      server.kids.some((pid) => oldKids.includes(pid)),
       'all kids are new',
     )
   }

@@ -50,24 +50,24 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
   const [socket, pidFile] = [deploy.path('socket'), deploy.path('pid')]
   const server = new ServerUnderLoad(t, flags(deploy), socket)
   await server.waitForLog(/^ready: 2 kids/)
-  const first = server.parent
+  const firstParent = server.parent
   const getDeadPids = watchPid(t, deploy)
   server.clients.begin(6)
 
   for (const [upgrades, name] of ['two', 'three'].entries()) {
     await server.clients.waitForMore(30)
-    const old = server.parent
+    const oldParent = server.parent
     deploy.write(storeHandler(name))
     server.signal('SIGUSR2')
     await server.waitForLog(/^upgrade: starting a new parent/, upgrades + 1)
     // A second signal joins the same upgrade.
     server.signal('SIGUSR2')
     await server.waitForLog(/^ready: 2 kids/, upgrades + 2)
-    await waitUntil(() => !isAlive(old), 'the old parent to end')
-    t.not(server.parent, old)
+    await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
+    t.not(server.parent, oldParent)
     t.ok(existsSync(socket), 'the socket file still exists')
     await server.waitForVersion(name)
-    t.equal(await server.ask(), `${name} ${first}`, 'the shared store survives the upgrade')
+    t.equal(await server.ask(), `${name} ${firstParent}`, 'the shared store survives the upgrade')
   }
   await waitUntil(() => server.run.process.exitCode !== null, 'its exit code')
   t.equal(server.run.process.exitCode, 0, 'the first parent exited cleanly')
@@ -75,10 +75,14 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
 
   const { parent } = server
   const kids = server.kids.sort()
-  const broken = "throw new Error('I am broken')\n"
+  const brokenSource = "throw new Error('I am broken')\n"
   for (const [failures, [text, signal, reason]] of (
     [
-      [broken, undefined, /exit code 3 before it was up: no kid can start: .*; this parent keeps/],
+      [
+        brokenSource,
+        undefined,
+        /exit code 3 before it was up: no kid can start: .*; this parent keeps/,
+      ],
       [storeHandler('four'), 'SIGKILL', /ended by SIGKILL before it was up/],
       [storeHandler('four'), 'SIGSTOP', /did not start within 9000 ms; this parent keeps serving/],
     ] as const
@@ -119,9 +123,9 @@ for (const name of ['SIGTERM', 'SIGINT'] as const) {
     t.notOk(existsSync(deploy.path('pid.old')))
     // The port must be free, with no process still holding it.
     const { port } = server.clients.address() as { port: number }
-    const other = createServer()
-    await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve))
-    other.close()
+    const otherServer = createServer()
+    await new Promise<void>((resolve) => otherServer.listen(port, '127.0.0.1', resolve))
+    otherServer.close()
   })
 }
 

@@ -10,8 +10,8 @@ const loadFlags = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--cli
 
 test('simulate: --compare prints one row per combination, and --out draws a chart', async (t) => {
   const cwd = shortTempDirectory(t)
-  const choices = ['--compare', 'kids=2,4', '--compare', 'slots=1,8', '--out', 'a.svg']
-  const table = await runForStdout(t, ['simulate', ...loadFlags, '--cores', '2', ...choices], {
+  const compareFlags = ['--compare', 'kids=2,4', '--compare', 'slots=1,8', '--out', 'a.svg']
+  const table = await runForStdout(t, ['simulate', ...loadFlags, '--cores', '2', ...compareFlags], {
     cwd,
   })
   const lines = table.trimEnd().split('\n')
@@ -28,21 +28,28 @@ test('simulate: --target finds the smallest pool and its memory', async (t) => {
   const cwd = shortTempDirectory(t)
   writeFileSync(join(cwd, 'c.json'), '{ "handler": "h.js", "slots": 8, "maxAge": "1h" }')
   const target = ['--target', 'p99 wait < 5ms']
-  const found = await runForStdout(t, ['simulate', ...loadFlags, ...target, '--memory', '60MB'], {
-    cwd,
-  })
-  const [, kids = ''] = /^(\d+) kids are enough; their memory use is \d+MB$/m.exec(found) ?? []
-  t.ok(Number(kids) > 2 && Number(kids) < 9, found)
+  const targetOutput = await runForStdout(
+    t,
+    ['simulate', ...loadFlags, ...target, '--memory', '60MB'],
+    {
+      cwd,
+    },
+  )
+  const [, kids = ''] =
+    /^(\d+) kids are enough; their memory use is \d+MB$/m.exec(targetOutput) ?? []
+  t.ok(Number(kids) > 2 && Number(kids) < 9, targetOutput)
   const withConfigFile = await runForStdout(
     t,
     ['simulate', ...loadFlags, ...target, '--config', 'c.json'],
     { cwd },
   )
   t.match(withConfigFile, /^2 kids are enough; pass --memory to estimate their memory use$/m)
-  const busy = ['--rate', '900/s', '--service', '3ms cpu', '--cores', '2', '--clients', '2000']
-  const unreachable = new CliRun(t, ['simulate', ...busy, '--target', 'p99 wait < 5ms'], { cwd })
-  t.equal(await unreachable.end(t), 1)
-  t.match(unreachable.stdout, /too few cores: more kids would not help/)
+  const busyFlags = ['--rate', '900/s', '--service', '3ms cpu', '--cores', '2', '--clients', '2000']
+  const unreachableRun = new CliRun(t, ['simulate', ...busyFlags, '--target', 'p99 wait < 5ms'], {
+    cwd,
+  })
+  t.equal(await unreachableRun.end(t), 1)
+  t.match(unreachableRun.stdout, /too few cores: more kids would not help/)
 })
 
 test('simulate: invalid input gets a one-sentence error', async (t) => {

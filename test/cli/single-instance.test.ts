@@ -42,10 +42,10 @@ test('reloadStep 0: an app with a lock is replaced repeatedly, and no client fai
   }
   deploy.write(lockingHandler('two'))
   for (let times = 1; times <= 2; times++) {
-    const old = server.parent
+    const oldParent = server.parent
     server.signal('SIGUSR2')
     await server.waitForLog(/^ready: /, times + 1)
-    await waitUntil(() => !isAlive(old), 'the old parent to end')
+    await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
     await server.waitForVersion('two')
   }
   t.same(server.lines(/locked/), [], 'no kid found the lock taken')

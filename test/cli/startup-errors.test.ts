@@ -45,7 +45,8 @@ function createTestDirectory(t: Test): string {
     writeFileSync(join(path, name), text)
   }
   mkdirSync(join(path, 'empty'))
-  for (const to of ['loop.mjs', 'good.mjs']) symlinkSync(to, join(path, `to-${to}`))
+  for (const linkTarget of ['loop.mjs', 'good.mjs'])
+    symlinkSync(linkTarget, join(path, `to-${linkTarget}`))
   symlinkSync('loop.mjs', join(path, 'loop.mjs'))
   return path
 }
@@ -115,7 +116,9 @@ test('--check rejects what cannot be served, with the same message and exit code
   const directory = `${createTestDirectory(t)}/`
   // Newer Node.js versions run TypeScript.
   const noTypes = !('typescript' in process.features)
-  const typed = { './form/m.ts': /cannot run TypeScript: use 22\.18 or later, or install tsx/ }
+  const typeScriptErrors = {
+    './form/m.ts': /cannot run TypeScript: use 22\.18 or later, or install tsx/,
+  }
   const withDirectory = (text: string) => text.replaceAll(/(?<![.\w])\.\/(?!not-there)/g, directory)
   const assertRejected = async (
     code: number,
@@ -133,7 +136,7 @@ test('--check rejects what cannot be served, with the same message and exit code
     }
   }
   await assertRejected(2, usageErrors)
-  await assertRejected(3, { ...handlerErrors, ...(noTypes ? typed : {}) }, ['--handler'])
+  await assertRejected(3, { ...handlerErrors, ...(noTypes ? typeScriptErrors : {}) }, ['--handler'])
   // Without --listen, the program is first run to discover its addresses.
   await assertRejected(3, { ...notAProgramErrors, ...thrownErrors, ...programErrors })
   await assertRejected(3, { ...notAProgramErrors, ...thrownErrors }, ['--listen', '127.0.0.1:0'])
@@ -147,8 +150,8 @@ const anyPort = ['--listen', '127.0.0.1:0']
 
 test('CLI: a failed start prints one line', async (t) => {
   const directory = createTestDirectory(t)
-  const good = ['--handler', join(directory, 'good.mjs')]
-  const usage = await assertCliFails(t, [...good, '--slots', '0'], 2, /^--slots must be /)
+  const goodFlags = ['--handler', join(directory, 'good.mjs')]
+  const usage = await assertCliFails(t, [...goodFlags, '--slots', '0'], 2, /^--slots must be /)
   t.equal(usage.stderr.trimEnd().split('\n').length, 1)
   await assertCliFails(t, ['migrate', directory], 2, `${directory} is a directory`)
   await assertCliFails(
@@ -160,12 +163,17 @@ test('CLI: a failed start prints one line', async (t) => {
 
   t.comment('a broken handler or a failed listener aborts the start and leaves no files')
   const before = readdirSync(directory)
-  const broken = ['--handler', join(directory, 'syntax.mjs'), '--listen', `unix:${directory}/s`]
-  await assertCliFails(t, broken, 3, /failed to load: SyntaxError: /)
-  const second = ['--listen', `unix:${directory}/s`, '--listen', '192.0.2.1:0']
+  const brokenFlags = [
+    '--handler',
+    join(directory, 'syntax.mjs'),
+    '--listen',
+    `unix:${directory}/s`,
+  ]
+  await assertCliFails(t, brokenFlags, 3, /failed to load: SyntaxError: /)
+  const twoListenFlags = ['--listen', `unix:${directory}/s`, '--listen', '192.0.2.1:0']
   await assertCliFails(
     t,
-    [...good, ...second],
+    [...goodFlags, ...twoListenFlags],
     4,
     /^cannot listen on 192\.0\.2\.1:0: this machine has no/,
   )
@@ -179,12 +187,12 @@ test('CLI: a failed start prints one line', async (t) => {
   }
 
   t.comment('a port that another preforkd holds')
-  const run = await startServer(t, good)
+  const run = await startServer(t, goodFlags)
   const [taken = ''] = (await run.ready()).addresses
   const holderHint = `: another preforkd already listens there, pid ${run.pid}; run \`preforkd stop\``
   await assertCliFails(
     t,
-    [...good, '--listen', taken],
+    [...goodFlags, '--listen', taken],
     4,
     new RegExp(`^cannot listen on ${taken}${holderHint}`),
   )
@@ -211,16 +219,16 @@ test('CLI: permission errors of an unprivileged user are reported', {
   skip: noOtherUser,
 }, async (t) => {
   const directory = shortTempDirectory(t)
-  const secret = join(directory, 'secret.mjs')
-  writeFileSync(secret, faultyFiles['good.mjs'] as string)
-  chmodSync(secret, 0o600)
+  const secretPath = join(directory, 'secret.mjs')
+  writeFileSync(secretPath, faultyFiles['good.mjs'] as string)
+  chmodSync(secretPath, 0o600)
   chmodSync(directory, 0o755)
-  const denied = `${secret} cannot be read: permission denied\n`
+  const deniedMessage = `${secretPath} cannot be read: permission denied\n`
   const pid = fixture('handlers/says-its-pid.js')
   for (const [args, code, message] of [
-    [['--handler', secret, ...anyPort], 3, `no kid can start: handler ${denied}`],
-    [['--config', secret], 2, `configuration file ${denied}`],
-    [[secret], 3, denied],
+    [['--handler', secretPath, ...anyPort], 3, `no kid can start: handler ${deniedMessage}`],
+    [['--config', secretPath], 2, `configuration file ${deniedMessage}`],
+    [[secretPath], 3, deniedMessage],
     [
       ['--handler', pid, '--listen', '127.0.0.1:81'],
       4,

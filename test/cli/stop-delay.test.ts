@@ -17,11 +17,11 @@ async function serve(t: Test, ...extraFlags: string[]) {
   const deploy = new DeployDirectory(t, app)
   const [status, agent] = [deploy.path('status'), deploy.path('agent')]
   const addressFlags = ['--status', `unix:${status}`, '--agent', `unix:${agent}`]
-  const pool = ['--protocol', 'http', '--kids', '2']
+  const poolFlags = ['--protocol', 'http', '--kids', '2']
   const server = await ServerUnderLoad.ready(t, [
     '--handler',
     deploy.handler,
-    ...pool,
+    ...poolFlags,
     ...addressFlags,
     ...extraFlags,
   ])

@@ -33,13 +33,13 @@ class TerminalSession {
       { name: 'one', ...options },
       { name: 'two', ...options, logFile: `${this.#logPath}-of-two` },
     ]
-    const configured = (name: string, configuration: unknown) => {
+    const writeConfig = (name: string, configuration: unknown) => {
       writeFileSync(join(directory, name), JSON.stringify(configuration))
       return `${preforkdCommand} --config ${name}`
     }
     const run = line
-      .replace('{}', configured('one.json', options))
-      .replace('{2}', configured('two.json', servers))
+      .replace('{}', writeConfig('one.json', options))
+      .replace('{2}', writeConfig('two.json', servers))
     this.terminal = new Terminal(t, run, directory)
     t.teardown(async () => {
       const pid = this.#findInLog(/pid (\d+)/)

@@ -70,22 +70,24 @@ function screenData(kids: readonly KidReport[]): ScreenData {
 }
 
 t.test('top: the screen fits every terminal size, with and without colour', async (t) => {
-  const many = Array.from({ length: 99 }, (_, i) => kidReport(i + 1, { label: 'x'.repeat(200) }))
-  for (const kids of [[], [kidReport(1)], many]) {
+  const manyKids = Array.from({ length: 99 }, (_, i) =>
+    kidReport(i + 1, { label: 'x'.repeat(200) }),
+  )
+  for (const kids of [[], [kidReport(1)], manyKids]) {
     for (const [columns, rows] of [
       [20, 5],
       [60, 16],
       [100, 30],
       [300, 90],
     ] as const) {
-      for (const colour of [true, false]) {
+      for (const hasColour of [true, false]) {
         for (const view of [initialView, { ...initialView, showsHelp: true, chosen: 1 }]) {
-          const lines = renderScreen(screenData(kids), view, { columns, rows, colour })
+          const lines = renderScreen(screenData(kids), view, { columns, rows, colour: hasColour })
           // biome-ignore lint/suspicious/noControlCharactersInRegex: matches ANSI colour codes
-          const plain = lines.map((line) => line.replaceAll(/\x1b\[[\d;]+m/g, ''))
+          const plainLines = lines.map((line) => line.replaceAll(/\x1b\[[\d;]+m/g, ''))
           t.ok(lines.length <= rows, `${lines.length} of ${rows} lines`)
-          t.ok(plain.every((line) => [...line].length <= columns))
-          if (!colour) t.strictSame(lines, plain, 'no colours')
+          t.ok(plainLines.every((line) => [...line].length <= columns))
+          if (!hasColour) t.strictSame(lines, plainLines, 'no colours')
         }
       }
     }
@@ -101,35 +103,35 @@ t.test('top: the screen fits every terminal size, with and without colour', asyn
 
 t.test('top: with 400 kids in trouble, the key figures fit on a small screen', async (t) => {
   const now = Date.now()
-  const fake = new FakeServer({ scene: 'trouble', kids: 400, requests: true })
-  const scene = { report: fake.status(now), samples: fake.samples(now), events: [] }
+  const fakeServer = new FakeServer({ scene: 'trouble', kids: 400, requests: true })
+  const scene = { report: fakeServer.status(now), samples: fakeServer.samples(now), events: [] }
   for (const columns of [40, 80]) {
     const text = (view: ViewState, colour: boolean) =>
       renderScreen(scene, view, { columns, rows: 24, colour }).join('\n')
-    const plain = text(initialView, false)
-    t.match(plain, /^preforkd shop {2}overloaded /)
+    const plainText = text(initialView, false)
+    t.match(plainText, /^preforkd shop {2}overloaded /)
     for (const fact of ['p99 2.3 s', '8.3% errors', /12\d waiting/, '21 blocked', '7 lost']) {
-      t.match(plain, fact)
+      t.match(plainText, fact)
     }
-    t.match(plain, /\n##!\+#+x#+/, 'one symbol per kid')
+    t.match(plainText, /\n##!\+#+x#+/, 'one symbol per kid')
     t.match(
       text({ ...initialView, chosen: 440 }, false),
       /\n> ?440 /,
       'the selected kid is scrolled into view',
     )
     t.match(text({ ...initialView, showsHelp: true }, false), /\nEscape closes this help$/)
-    const coloured = text(initialView, true)
+    const colouredText = text(initialView, true)
     for (const fact of ['355 busy', '21 blocked', '7 lost', '8.3% errors (5xx)']) {
       // biome-ignore lint/suspicious/noControlCharactersInRegex: matches ANSI colour codes
-      t.match(coloured.split(fact)[0], /\x1b\[[\d;]*38;5;\d+m$/, `${fact} has a colour`)
+      t.match(colouredText.split(fact)[0], /\x1b\[[\d;]*38;5;\d+m$/, `${fact} has a colour`)
     }
   }
   t.match(
     renderScreen(scene, initialView, { columns: 90, rows: 24, colour: false }).join('\n'),
     / req\/s /,
   )
-  const calm = new FakeServer({ scene: 'busy', kids: 4 })
-  const report = { ...scene, report: calm.status(now), samples: calm.samples(now) }
+  const calmServer = new FakeServer({ scene: 'busy', kids: 4 })
+  const report = { ...scene, report: calmServer.status(now), samples: calmServer.samples(now) }
   const lines = renderScreen(report, initialView, { columns: 80, rows: 24, colour: true })
   t.match(lines.join('\n'), /\n\d+ connections\/s {2}0 waiting/, 'without requests')
   t.match(lines.join('\n'), / {2}0 shed|^0 lost/m, 'a counter that has not grown has no colour')
@@ -146,11 +148,11 @@ t.test('top: keys select and sort, and actions need a confirmation', async (t) =
   t.equal(afterKeys(initialView, 'up', 'down', 'down').view.chosen, 3)
   t.match(afterKeys(initialView, 'k').view.message, /select a kid first/)
   t.equal(afterKeys(initialView, 'k', 'down').view.message, '')
-  const confirming = afterKeys(initialView, 'down', 'k')
-  t.match(confirming.view.question?.text, /^kill kid 1 /)
-  t.equal(confirming.action, undefined)
-  t.match(afterKeys(confirming.view, 'y').action, { path: '/kids/1/kill' })
-  t.strictSame(afterKeys(confirming.view, 'n').action, undefined)
+  const confirmView = afterKeys(initialView, 'down', 'k')
+  t.match(confirmView.view.question?.text, /^kill kid 1 /)
+  t.equal(confirmView.action, undefined)
+  t.match(afterKeys(confirmView.view, 'y').action, { path: '/kids/1/kill' })
+  t.strictSame(afterKeys(confirmView.view, 'n').action, undefined)
   t.match(afterKeys(initialView, 'down', 'c', 'y').action, { path: '/kids/1/recycle' })
   t.match(afterKeys(initialView, '+', 'y').action, { path: '/resize?by=+1' })
   t.match(afterKeys(initialView, 'r', 'y').action, { path: '/reload', isLongRunning: true })
@@ -197,8 +199,14 @@ t.test('ctl formatting: ages, sizes, sparklines and tables are compact', async (
 })
 
 t.test('ctl kid: shows how long a kid has been blocked', async (t) => {
-  const more = { connections: [], detachedConnections: [], ownMemory: 0, messages: undefined }
-  const text = (changes: Partial<KidReport>) => kidText({ ...kidReport(1, changes), ...more }, now)
+  const extraFields = {
+    connections: [],
+    detachedConnections: [],
+    ownMemory: 0,
+    messages: undefined,
+  }
+  const text = (changes: Partial<KidReport>) =>
+    kidText({ ...kidReport(1, changes), ...extraFields }, now)
   t.match(text({ state: 'late', blockedSince: now - 12_000 }), /has been blocked for 12s\n$/)
   t.notMatch(text({}), 'event loop')
 })
@@ -210,9 +218,13 @@ t.test('top: the main problem is in the first line', async (t) => {
     ['trouble', 'overloaded', 'all slots are in use'],
     ['busy', 'running', '2.3 s GET /report'],
   ] as const) {
-    const fake = new FakeServer({ scene, kids: 8, requests: true })
-    const shown = { report: fake.status(now), samples: fake.samples(now), events: [] }
-    const lines = renderScreen(shown, initialView, { columns: 80, rows: 24, colour: false })
+    const fakeServer = new FakeServer({ scene, kids: 8, requests: true })
+    const shownData = {
+      report: fakeServer.status(now),
+      samples: fakeServer.samples(now),
+      events: [],
+    }
+    const lines = renderScreen(shownData, initialView, { columns: 80, rows: 24, colour: false })
     t.match(lines[0], headline)
     t.match(lines.join(' '), detail)
     t.ok(lines.filter((line) => /^ +4\d /.test(line)).length >= 4, 'there is still room for kids')

@@ -14,13 +14,13 @@ type Files = Readonly<Record<string, string>>
 /** Starts a server with `--watch` in a folder with these files. */
 async function start(t: Test, files: Files, args: readonly string[]) {
   const cwd = shortTempDirectory(t)
-  const write = (added: Files) => {
+  const writeFiles = (added: Files) => {
     for (const [name, text] of Object.entries(added)) {
       mkdirSync(dirname(join(cwd, name)), { recursive: true })
       writeFileSync(join(cwd, name), text)
     }
   }
-  write(files)
+  writeFiles(files)
   const run = await startServer(t, ['--watch', ...args], { cwd })
   // A response proves that the server is up, and therefore watching.
   await run.exchange()
@@ -28,7 +28,7 @@ async function start(t: Test, files: Files, args: readonly string[]) {
   return {
     cwd,
     run,
-    write,
+    write: writeFiles,
     /** The changed files, according to the log. */
     changed: () => run.lines(/ has changed$/).map((line) => line.slice(cwd.length + 1, -12)),
     /** Waits for the next reload and returns the server's response after it. */

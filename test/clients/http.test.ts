@@ -44,12 +44,16 @@ test('HTTP test client: sends sequential and pipelined requests on a keep-alive 
   t.match(first, { sum: sha1('POST one two'), headers: { 'x-asked': '/1' } })
   const { askedAt, sentAt = 0, wholeAt = 0, answeredAt = 0, endedAt } = first
   t.ok(askedAt <= sentAt && sentAt <= wholeAt && wholeAt <= answeredAt && answeredAt <= endedAt)
-  const more = await Promise.all([
+  const laterAnswers = await Promise.all([
     connection.request({ path: '/2', body: 'three' }),
     connection.request({ path: '/3', method: 'HEAD' }),
     connection.request({ path: '/4', headers: { Connection: 'close' } }),
   ])
-  t.match(more, [{ text: 'POST three', before: 1 }, { text: '', before: 2 }, { text: 'GET ' }])
+  t.match(laterAnswers, [
+    { text: 'POST three', before: 1 },
+    { text: '', before: 2 },
+    { text: 'GET ' },
+  ])
   t.notOk(connection.isReusable)
   await connection.closed
   t.match(await connection.request({ path: '/5' }), {
@@ -65,14 +69,14 @@ test('HTTP test client: can read a response slowly', async (t) => {
     t,
     app((_, response) => response.end(body)),
   )
-  let parts = 0
-  const taking = async () => {
-    parts++
+  let partCount = 0
+  const countPart = async () => {
+    partCount++
     await new Promise((resolve) => setImmediate(resolve))
   }
-  const answer = await sendRequest(port, { path: '/', onBodyPart: taking })
+  const answer = await sendRequest(port, { path: '/', onBodyPart: countPart })
   t.match(answer, { size: body.length, sum: sha1(body), failed: undefined })
-  t.ok(parts > 1 && answer.text.length === 65_536)
+  t.ok(partCount > 1 && answer.text.length === 65_536)
 })
 
 const okStatusLine = 'HTTP/1.1 200 OK\r\n'

@@ -187,7 +187,7 @@ export class Connection {
     const { maxTextBytes = defaultMaxTextBytes, timeout = defaultTimeoutMs } = request
     const method = request.method ?? (request.body === undefined ? 'GET' : 'POST')
     const hash = createHash('sha1')
-    const kept: Buffer[] = []
+    const keptChunks: Buffer[] = []
     const result: PendingRequest['result'] = {
       method,
       path: request.path,
@@ -213,19 +213,19 @@ export class Connection {
       },
       body: (part) => {
         hash.update(part)
-        if (result.size < maxTextBytes) kept.push(part)
+        if (result.size < maxTextBytes) keptChunks.push(part)
         result.size += part.length
-        const taken = request.onBodyPart?.(part)
-        if (taken === undefined) return
+        const callbackResult = request.onBodyPart?.(part)
+        if (callbackResult === undefined) return
         this.socket.pause()
-        void taken.finally(() => this.socket.resume())
+        void callbackResult.finally(() => this.socket.resume())
       },
     })
     return new Promise((resolve) => {
       const cancelTimeout = setAdjustedTimeout(timeout, () => this.#end('timeout'))
       const settle = (failed?: RequestFailure) => {
         cancelTimeout()
-        const text = Buffer.concat(kept).toString('utf8', 0, maxTextBytes)
+        const text = Buffer.concat(keptChunks).toString('utf8', 0, maxTextBytes)
         resolve(Object.assign(result, { endedAt: now(), text, sum: hash.digest('hex'), failed }))
       }
       if (this.socket.closed) {
@@ -246,9 +246,9 @@ export class Connection {
     return this.closed
   }
 
-  #end(why: RequestFailure, mode: 'close' | 'reset' = 'close'): void {
+  #end(failure: RequestFailure, mode: 'close' | 'reset' = 'close'): void {
     if (this.socket.destroyed) return
-    this.#failure = why
+    this.#failure = failure
     if (mode === 'reset' && !('encrypted' in this.socket)) this.socket.resetAndDestroy()
     else this.socket.destroy()
   }
@@ -263,8 +263,8 @@ export class Connection {
     const bodyHeaders = isWhole
       ? { 'Content-Length': `${Buffer.byteLength(body ?? '')}` }
       : { 'Transfer-Encoding': 'chunked' }
-    const all = { Host: 'localhost', ...(body === undefined ? {} : bodyHeaders), ...headers }
-    const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`)
+    const allHeaders = { Host: 'localhost', ...(body === undefined ? {} : bodyHeaders), ...headers }
+    const lines = Object.entries(allHeaders).map(([name, value]) => `${name}: ${value}\r\n`)
     result.sentAt = now()
     this.socket.write(`${result.method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`)
     if (!isWhole) {

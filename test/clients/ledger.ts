@@ -87,29 +87,29 @@ export class Ledger<Data> {
    * accounts for. Returns how many were assigned.
    */
   explain(reason: string, matches: (entry: Entry<Data>) => boolean, max = Infinity): number {
-    const matching = this.unexplained.filter(matches).slice(0, max)
-    for (const entry of matching) entry.reason = reason
-    return matching.length
+    const matchingEntries = this.unexplained.filter(matches).slice(0, max)
+    for (const entry of matchingEntries) entry.reason = reason
+    return matchingEntries.length
   }
 
   get sums(): LedgerTotals {
-    const ended = (end: EntryOutcome | undefined) =>
+    const filterByOutcome = (end: EntryOutcome | undefined) =>
       this.entries.filter(({ outcome }) => outcome === end)
-    const lost = ended('lost')
+    const lostEntries = filterByOutcome('lost')
     return {
       sent: this.sent,
-      answered: ended('answered').length + this.#forgottenCount,
-      left: ended('left').length,
-      explained: countOccurrences(lost.flatMap(({ reason }) => reason ?? [])),
+      answered: filterByOutcome('answered').length + this.#forgottenCount,
+      left: filterByOutcome('left').length,
+      explained: countOccurrences(lostEntries.flatMap(({ reason }) => reason ?? [])),
       unexplained: countOccurrences(this.unexplained.map(({ how }) => how)),
-      open: ended(undefined).length,
+      open: filterByOutcome(undefined).length,
     }
   }
 
   /** The durations of the answered entries in milliseconds, in ascending order. */
   get waits(): number[] {
-    const answered = this.entries.filter(({ outcome }) => outcome === 'answered')
-    return answered.map(({ took = 0 }) => took).sort((a, b) => a - b)
+    const answeredEntries = this.entries.filter(({ outcome }) => outcome === 'answered')
+    return answeredEntries.map(({ took = 0 }) => took).sort((a, b) => a - b)
   }
 }
 
@@ -122,8 +122,8 @@ export function countOccurrences(words: Iterable<string>): Record<string, number
 
 /** The IDs that occur more than once, such as requests that handlers started twice. */
 export function findDuplicates<Id extends string | number>(ids: Iterable<Id>): Id[] {
-  const seen = new Set<Id>()
+  const seenIds = new Set<Id>()
   const duplicates = new Set<Id>()
-  for (const id of ids) (seen.has(id) ? duplicates : seen).add(id)
+  for (const id of ids) (seenIds.has(id) ? duplicates : seenIds).add(id)
   return [...duplicates]
 }

@@ -82,9 +82,9 @@ export class ResponseReader {
   }
 
   *#readBytes(count: number, callbacks: ResponseCallbacks): Generator<NextInput, void, Buffer> {
-    for (let left = count; left > 0; ) {
-      const part = yield left
-      left -= part.length
+    for (let bytesLeft = count; bytesLeft > 0; ) {
+      const part = yield bytesLeft
+      bytesLeft -= part.length
       callbacks.body(part)
     }
   }

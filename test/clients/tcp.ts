@@ -40,8 +40,8 @@ export function resolveEndpoint(target: Target | undefined, listener = 0): Endpo
   }
   if ('kind' in target) return target
   if ('server' in target) return resolveEndpoint(target.server.addresses[listener])
-  const ready = target.log.find(({ msg }) => String(msg).startsWith('ready: '))
-  return resolveEndpoint((ready?.addresses as string[] | undefined)?.[listener])
+  const readyEntry = target.log.find(({ msg }) => String(msg).startsWith('ready: '))
+  return resolveEndpoint((readyEntry?.addresses as string[] | undefined)?.[listener])
 }
 
 /** The TCP port of a server, for third-party clients. */
@@ -55,12 +55,12 @@ export function connectTo(
   endpoint: Endpoint,
   options: { allowHalfOpen?: boolean; localAddress?: string } = {},
 ): Socket {
-  const to: NetConnectOpts =
+  const connectOptions: NetConnectOpts =
     endpoint.kind === 'unix'
       ? { path: endpoint.path, ...options }
       : { host: endpoint.host, port: endpoint.port, ...options }
-  if (!endpoint.secure) return connect(to)
-  return connectSecurely({ ...to, rejectUnauthorized: false, ...endpoint.handshake })
+  if (!endpoint.secure) return connect(connectOptions)
+  return connectSecurely({ ...connectOptions, rejectUnauthorized: false, ...endpoint.handshake })
 }
 
 /** `ok`: a response and a clean close; `closed`: a clean close without a response. */

@@ -40,8 +40,8 @@ function candidatesBehindProxy(
     async start() {
       const app = await startApp()
       try {
-        const front = await startProxy(proxy, app.ports, workers)
-        return { app, front, stop: () => front.stop().finally(app.stop) }
+        const frontProxy = await startProxy(proxy, app.ports, workers)
+        return { app, front: frontProxy, stop: () => frontProxy.stop().finally(app.stop) }
       } catch (error) {
         await app.stop()
         throw error
@@ -52,29 +52,29 @@ function candidatesBehindProxy(
 
 export async function benchBehindProxy(options: BenchOptions): Promise<void> {
   const { seconds, warmUpSeconds } = options
-  const starts = processManagers(options)
+  const starters = processManagers(options)
   // Each nginx worker has its own pool of keep-alive connections.
   for (const workers of [1, 4]) {
     await runComparison(options, {
       title: `${options.app} behind nginx with ${workers} workers, ${requestsPerSecond} requests/s`,
-      candidates: candidatesBehindProxy('nginx', starts, workers),
+      candidates: candidatesBehindProxy('nginx', starters, workers),
       warmUp: ({ front }) => wrk(front, warmUpSeconds),
       async measure({ app, front }) {
         const figures: Record<string, number> = {}
-        for (const slow of [0, 0.1]) {
-          const found = await measureKeepAlive(front, {
+        for (const slowShare of [0, 0.1]) {
+          const measurement = await measureKeepAlive(front, {
             rate: requestsPerSecond,
-            slow,
+            slow: slowShare,
             seconds,
             settle: settleSeconds,
           })
-          for (const [name, value] of Object.entries(found))
-            figures[`${100 * slow} % block 50 ms: ${name}`] = value
+          for (const [name, value] of Object.entries(measurement))
+            figures[`${100 * slowShare} % block 50 ms: ${name}`] = value
         }
-        const direct = { port: app.ports[0] as number }
+        const directTarget = { port: app.ports[0] as number }
         for (const [name, served, flags] of [
           ['requests/s', front, []],
-          ['without nginx, new connections: requests/s', direct, connectionCloseFlags],
+          ['without nginx, new connections: requests/s', directTarget, connectionCloseFlags],
         ] as const) {
           await wrk(served, rewarmSeconds, flags)
           figures[name] = (await wrk(served, seconds, flags)).perSecond
@@ -86,12 +86,14 @@ export async function benchBehindProxy(options: BenchOptions): Promise<void> {
 }
 
 export async function benchReloads(options: BenchOptions): Promise<void> {
-  const all = Object.entries(processManagers(options))
-  const starts = Object.fromEntries(all.filter(([name]) => /preforkd|cluster|pm2/.test(name)))
+  const allManagers = Object.entries(processManagers(options))
+  const starters = Object.fromEntries(
+    allManagers.filter(([name]) => /preforkd|cluster|pm2/.test(name)),
+  )
   for (const proxy of ['nginx', 'haproxy'] as const) {
     await runComparison(options, {
       title: `POST requests to ${options.app} behind ${proxy}`,
-      candidates: candidatesBehindProxy(proxy, starts),
+      candidates: candidatesBehindProxy(proxy, starters),
       async measure({ app: { reload, terminateOne }, front }) {
         const figures: Record<string, number> = {}
         for (const [name, act] of [

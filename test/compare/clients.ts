@@ -54,10 +54,10 @@ export async function wrk(
 export function parseWrkOutput(output: string): Throughput {
   const errors = /Socket errors: (.+)/.exec(output)?.[1] ?? ''
   const counts = [...errors.matchAll(/\d+/g)].map(Number)
-  const others = Number(/Non-2xx or 3xx responses: (\d+)/.exec(output)?.[1] ?? 0)
+  const badStatusCount = Number(/Non-2xx or 3xx responses: (\d+)/.exec(output)?.[1] ?? 0)
   return {
     perSecond: matchNumber(output, /^Requests\/sec: +([\d.]+)/m),
-    failed: counts.reduce((sum, count) => sum + count, others),
+    failed: counts.reduce((sum, count) => sum + count, badStatusCount),
   }
 }
 
@@ -77,10 +77,10 @@ export async function ab(
 }
 
 export function parseAbOutput(output: string): Throughput {
-  const others = Number(/^Non-2xx responses: +(\d+)/m.exec(output)?.[1] ?? 0)
+  const badStatusCount = Number(/^Non-2xx responses: +(\d+)/m.exec(output)?.[1] ?? 0)
   return {
     perSecond: matchNumber(output, /^Requests per second: +([\d.]+)/m),
-    failed: matchNumber(output, /^Failed requests: +(\d+)/m) + others,
+    failed: matchNumber(output, /^Failed requests: +(\d+)/m) + badStatusCount,
   }
 }
 
@@ -89,9 +89,9 @@ function urlOf({ port, path = '/fast' }: Target): string {
 }
 
 function matchNumber(text: string, pattern: RegExp): number {
-  const found = pattern.exec(text)?.[1]
-  if (found === undefined) throw new Error(`no ${pattern} in ${text}`)
-  return Number(found)
+  const capturedText = pattern.exec(text)?.[1]
+  if (capturedText === undefined) throw new Error(`no ${pattern} in ${text}`)
+  return Number(capturedText)
 }
 
 /** Clients that reconnect as soon as they are served. No request blocks. */
@@ -131,12 +131,12 @@ export class NewConnectionClient {
     seconds: number,
     seed = 1,
   ): Promise<LabLoadResult> {
-    const milliseconds = seconds * 1000
+    const durationMs = seconds * 1000
     return this.#client.generateLoad({
       ...load,
       port,
       requests: this.#requests,
-      milliseconds,
+      milliseconds: durationMs,
       seed,
     })
   }
@@ -169,18 +169,26 @@ export async function measureKeepAlive(
   { seconds, settle, ...plan }: Pick<LoadPlan, 'rate' | 'seconds' | 'slow'> & { settle: number },
 ): Promise<Measurements> {
   const startedAt = now()
-  const to = [resolveEndpoint(target.port)]
-  const clients = new LoadClients({ ...plan, to, seconds: settle + seconds, keepAlive: true })
+  const endpoints = [resolveEndpoint(target.port)]
+  const clients = new LoadClients({
+    ...plan,
+    to: endpoints,
+    seconds: settle + seconds,
+    keepAlive: true,
+  })
   await clients.finish()
   const { entries } = clients.ledger
-  const measured = entries.filter(({ sentAt }) => sentAt > startedAt + settle * 1_000)
-  const answered = measured.filter(({ outcome }) => outcome === 'answered')
-  const light = answered.flatMap(({ data, took = 0 }) => (data.path === '/fast' ? [took] : []))
+  const measuredEntries = entries.filter(({ sentAt }) => sentAt > startedAt + settle * 1_000)
+  const answeredEntries = measuredEntries.filter(({ outcome }) => outcome === 'answered')
+  const fastLatenciesMs = answeredEntries.flatMap(({ data, took = 0 }) =>
+    data.path === '/fast' ? [took] : [],
+  )
   return {
-    'p50 ms': percentile(light, 0.5),
-    'p90 ms': percentile(light, 0.9),
-    'p99 ms': percentile(light, 0.99),
-    'kept %': (100 * answered.filter(({ data }) => data.isKept).length) / answered.length,
-    failed: measured.length - answered.length,
+    'p50 ms': percentile(fastLatenciesMs, 0.5),
+    'p90 ms': percentile(fastLatenciesMs, 0.9),
+    'p99 ms': percentile(fastLatenciesMs, 0.99),
+    'kept %':
+      (100 * answeredEntries.filter(({ data }) => data.isKept).length) / answeredEntries.length,
+    failed: measuredEntries.length - answeredEntries.length,
   }
 }

@@ -33,7 +33,11 @@ export async function runComparison<S extends { stop(): Promise<unknown> }>(
 ): Promise<void> {
   const { title, candidates } = comparison
   if (!title.includes(only)) return
-  const running: { readonly name: string; readonly server: S; readonly all: Measurements[] }[] = []
+  const runningServers: {
+    readonly name: string
+    readonly server: S
+    readonly all: Measurements[]
+  }[] = []
   try {
     for (const { name, start } of candidates) {
       const server = await start()
@@ -41,41 +45,41 @@ export async function runComparison<S extends { stop(): Promise<unknown> }>(
         console.log(`${name}: not installed`)
         continue
       }
-      running.push({ name, server, all: [] })
+      runningServers.push({ name, server, all: [] })
       if (warmUpSeconds > 0) await comparison.warmUp?.(server)
     }
     for (let round = 0; round < rounds; round++) {
       // Rotate the order in each round, so that drift in machine speed affects all candidates
       // equally.
       for (const { server, all } of [
-        ...running.slice(round % running.length),
-        ...running.slice(0, round % running.length),
+        ...runningServers.slice(round % runningServers.length),
+        ...runningServers.slice(0, round % runningServers.length),
       ])
         all.push(await comparison.measure(server, round + 1))
     }
   } finally {
-    for (const { server } of running) await server.stop()
+    for (const { server } of runningServers) await server.stop()
   }
   console.log(`\n${title}: median (least .. most) of ${rounds} rounds`)
-  const [first] = running
+  const [first] = runningServers
   for (const metric of Object.keys(first?.all[0] ?? {})) {
     console.log(`  ${metric}`)
     const firstValues = first?.all.map((each) => each[metric] as number) ?? []
-    for (const { name, all } of running) {
+    for (const { name, all } of runningServers) {
       const values = all.map((each) => each[metric] as number)
       const ratios = firstValues.map((value, round) => value / (values[round] as number))
       // There is no ratio to zero.
       const isCompared = name !== first?.name && ratios.every(Number.isFinite)
-      const to = isCompared ? `${first?.name} to it: ${formatRange(ratios)}` : ''
-      console.log(`    ${name.padEnd(28)} ${formatRange(values).padEnd(26)} ${to}`.trimEnd())
+      const ratioText = isCompared ? `${first?.name} to it: ${formatRange(ratios)}` : ''
+      console.log(`    ${name.padEnd(28)} ${formatRange(values).padEnd(26)} ${ratioText}`.trimEnd())
     }
   }
 }
 
 function formatRange(values: readonly number[]): string {
   const { median, min, max } = summarize(values)
-  const digits = (value: number) => (value >= 100 ? value.toFixed(0) : value.toPrecision(3))
-  return `${digits(median)} (${digits(min)} .. ${digits(max)})`
+  const formatNumber = (value: number) => (value >= 100 ? value.toFixed(0) : value.toPrecision(3))
+  return `${formatNumber(median)} (${formatNumber(min)} .. ${formatNumber(max)})`
 }
 
 /** Describes the machine that the benchmarks run on. */

@@ -22,25 +22,27 @@ const batchSize = 50
  * never released.
  */
 function restartedCandidate(name: string, start: () => Promise<RunningServer>) {
-  const use = async <Found>(measure: (server: RunningServer) => Promise<Found>) => {
+  const withServer = async <Found>(measure: (server: RunningServer) => Promise<Found>) => {
     const server = await start()
     return measure(server).finally(() => server.stop())
   }
-  return { name, start: async () => ({ use, stop: async () => {} }) }
+  return { name, start: async () => ({ use: withServer, stop: async () => {} }) }
 }
 
 export async function benchCosts(options: BenchOptions): Promise<void> {
   const start = (kids: number, flags: readonly string[], env?: NodeJS.ProcessEnv) => () =>
     startPreforkd(options.dist, ['--kids', `${kids}`, ...flags, ...options.flags], env)
   const address = ['--listen', '127.0.0.1:0']
-  const empty = ['--handler', siblingPath('./served/tcp.mjs'), ...address]
+  const emptyHandlerFlags = ['--handler', siblingPath('./served/tcp.mjs'), ...address]
   const app = ['--protocol', 'http', '--handler', siblingPath('./served/http.mjs'), ...address]
-  const express = async (...flags: readonly string[]) =>
+  const startExpress = async (...flags: readonly string[]) =>
     start(4, [...flags, siblingPath('./served/express.mjs')], { PORT: `${await freePort()}` })()
 
   await runComparison(options, {
     title: 'milliseconds until all kids are up',
-    candidates: [4, 16, 64].map((kids) => restartedCandidate(`${kids} kids`, start(kids, empty))),
+    candidates: [4, 16, 64].map((kids) =>
+      restartedCandidate(`${kids} kids`, start(kids, emptyHandlerFlags)),
+    ),
     async measure({ use }) {
       const startedAt = performance.now()
       return { ms: await use(async () => performance.now() - startedAt) }
@@ -48,18 +50,18 @@ export async function benchCosts(options: BenchOptions): Promise<void> {
   })
   await runComparison(options, {
     title: 'MB of memory with an empty handler',
-    candidates: [{ name: 'preforkd', start: start(4, empty) }],
+    candidates: [{ name: 'preforkd', start: start(4, emptyHandlerFlags) }],
     measure: async ({ pid, kids }) => ({
       ...averageMemory('parent', [pid]),
       ...averageMemory('kid', kids()),
     }),
   })
-  const small = '--max-semi-space-size=4'
+  const semiSpaceFlag = '--max-semi-space-size=4'
   await runComparison(options, {
     title: 'MB of memory with Express, after 1,000 requests for each kid',
     candidates: [
-      restartedCandidate('as it is', () => express()),
-      restartedCandidate(small, () => express('--node-args', small)),
+      restartedCandidate('as it is', () => startExpress()),
+      restartedCandidate(semiSpaceFlag, () => startExpress('--node-args', semiSpaceFlag)),
     ],
     measure: ({ use }) =>
       use(async (server) => {
@@ -84,8 +86,8 @@ export async function benchCosts(options: BenchOptions): Promise<void> {
 /** Measures the KiB per keep-alive connection that has had one response and is idle. */
 async function measureIdleMemory({ port, kids }: RunningServer): Promise<number> {
   const sockets: Socket[] = []
-  const open = async (count: number) => {
-    for (let left = count; left > 0; left -= batchSize) {
+  const openConnections = async (count: number) => {
+    for (let connectionsLeft = count; connectionsLeft > 0; connectionsLeft -= batchSize) {
       const batch = Array.from({ length: batchSize }, () => connect(port, '127.0.0.1'))
       sockets.push(...batch)
       for (const socket of batch) socket.write('GET /fast HTTP/1.1\r\nHost: compare\r\n\r\n')
@@ -95,10 +97,10 @@ async function measureIdleMemory({ port, kids }: RunningServer): Promise<number>
   }
   try {
     // Exclude the first connections, whose cost includes V8's compiled code.
-    const before = await open(1_000)
-    const after = await open(idleConnections)
-    const ended = sockets.filter((socket) => socket.destroyed || socket.readableEnded).length
-    if (ended > 0) throw new Error(`${ended} idle connections have ended`)
+    const before = await openConnections(1_000)
+    const after = await openConnections(idleConnections)
+    const endedCount = sockets.filter((socket) => socket.destroyed || socket.readableEnded).length
+    if (endedCount > 0) throw new Error(`${endedCount} idle connections have ended`)
     return (after - before) / idleConnections
   } finally {
     for (const socket of sockets) socket.resetAndDestroy()
@@ -107,11 +109,11 @@ async function measureIdleMemory({ port, kids }: RunningServer): Promise<number>
 
 /** The average memory use of these processes. */
 function averageMemory(name: string, pids: readonly number[]): Measurements {
-  const average = (pattern: RegExp) => sumSmapsField(pids, pattern) / pids.length / 1_024
+  const averageSmapsField = (pattern: RegExp) => sumSmapsField(pids, pattern) / pids.length / 1_024
   return {
-    [`${name}: resident`]: average(/^Rss:\s+(\d+)/gm),
-    [`${name}: its own`]: average(/^Private_(?:Clean|Dirty):\s+(\d+)/gm),
-    [`${name}: proportional share`]: average(/^Pss:\s+(\d+)/gm),
+    [`${name}: resident`]: averageSmapsField(/^Rss:\s+(\d+)/gm),
+    [`${name}: its own`]: averageSmapsField(/^Private_(?:Clean|Dirty):\s+(\d+)/gm),
+    [`${name}: proportional share`]: averageSmapsField(/^Pss:\s+(\d+)/gm),
   }
 }
 

@@ -29,7 +29,7 @@ export async function benchHttp(options: BenchOptions): Promise<void> {
       candidates: standardCandidates(options, { protocol: 'http', kids: 8, slots: 1 }),
       warmUp: (server) => client.warmUp(server, warmUpSeconds),
       async measure(server: RunningServer, round) {
-        const fresh = latenciesOf(
+        const freshLatencies = latenciesOf(
           await client.generateLoad(
             server,
             poissonLoad(requestsPerSecond, slowFraction),
@@ -38,7 +38,7 @@ export async function benchHttp(options: BenchOptions): Promise<void> {
           ),
         )
         return {
-          ...withPrefix('new', fresh),
+          ...withPrefix('new', freshLatencies),
           ...withPrefix(
             'kept',
             await measureKeepAlive(server, {
@@ -77,11 +77,11 @@ export async function benchHttp(options: BenchOptions): Promise<void> {
             figures[`${name}: failed`] = failed
           }
           const backgroundLoad = wrk(server, seconds)
-          const newcomers = latenciesOf(
+          const newcomerLatencies = latenciesOf(
             await client.generateLoad(server, poissonLoad(20), seconds, round),
           )
           await backgroundLoad
-          return { ...figures, ...withPrefix('new beside kept', newcomers) }
+          return { ...figures, ...withPrefix('new beside kept', newcomerLatencies) }
         },
       })
     }

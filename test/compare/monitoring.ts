@@ -55,11 +55,12 @@ export async function benchMonitoring(options: BenchOptions): Promise<void> {
 
 /** Starts monitoring a server through its control socket. Returns a function that stops it. */
 function startMonitoring(socketPath: string, seconds: number): () => void {
-  const control = resolveEndpoint(`unix:${socketPath}`)
-  const subscriber = new Connection(control)
+  const controlEndpoint = resolveEndpoint(`unix:${socketPath}`)
+  const subscriber = new Connection(controlEndpoint)
   void subscriber.request({ path: '/events', timeout: (seconds + 60) * 1_000 })
   const timer = setInterval(() => {
-    for (const path of ['/status', '/samples', '/metrics']) void sendRequest(control, { path })
+    for (const path of ['/status', '/samples', '/metrics'])
+      void sendRequest(controlEndpoint, { path })
   }, 1_000)
   return () => {
     void subscriber.disconnect()

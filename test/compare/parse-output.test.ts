@@ -10,13 +10,13 @@ t.test(
     const output = `${errors}  Non-2xx or 3xx responses: 5\nRequests/sec:  123.50\n`
     t.strictSame(parseWrkOutput(output), { perSecond: 123.5, failed: 15 })
     t.strictSame(parseWrkOutput('Requests/sec:  7.00\n'), { perSecond: 7, failed: 0 })
-    const ab = [
+    const abOutput = [
       'Failed requests:        3',
       '   (Connect: 0, Receive: 1, Length: 2, Exceptions: 0)',
       'Non-2xx responses:      4',
       'Requests per second:    99.50 [#/sec] (mean)',
     ]
-    t.strictSame(parseAbOutput(ab.join('\n')), { perSecond: 99.5, failed: 7 })
+    t.strictSame(parseAbOutput(abOutput.join('\n')), { perSecond: 99.5, failed: 7 })
     t.throws(() => parseWrkOutput('nothing'), /^no /)
   },
 )

@@ -28,7 +28,7 @@ const wsgiApp = `def application(environ, start_response):
 
 export async function benchPeers(options: BenchOptions): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-peers-'))
-  const blocking = ['--blocking', 'on', '--handler', siblingPath('./served/blocks.mjs')]
+  const blockingFlags = ['--blocking', 'on', '--handler', siblingPath('./served/blocks.mjs')]
   const size = ['--listen', '127.0.0.1:0', '--kids', `${processCount}`, '--slots', '8']
   try {
     await runComparison(options, {
@@ -37,7 +37,7 @@ export async function benchPeers(options: BenchOptions): Promise<void> {
         ...standardCandidates(options, { protocol: 'http', kids: processCount, slots: 8 }),
         {
           name: 'preforkd, blocking',
-          start: () => startPreforkd(options.dist, [...blocking, ...size, ...options.flags]),
+          start: () => startPreforkd(options.dist, [...blockingFlags, ...size, ...options.flags]),
         },
         {
           name: 'kids in C that block',

@@ -57,7 +57,7 @@ export function processManagers(
   const manifest = { private: true, optionalDependencies: packages }
   const folder = installManifest('preforkd-compare', JSON.stringify(manifest))
   const program = options.app === 'next' ? buildNext(folder) : siblingPath('./served/express.mjs')
-  const bin = (path: string) => join(folder, 'node_modules', path)
+  const resolveBin = (path: string) => join(folder, 'node_modules', path)
   const node = process.execPath
   const NODE_ENV = 'production'
   const HOSTNAME = '127.0.0.1'
@@ -67,23 +67,30 @@ export function processManagers(
     terminateOne: () => process.kill(Math.min(...server.kids()), 'SIGTERM'),
     stop: server.stop,
   })
-  const cluster = (policy: string) => async () =>
+  const clusterStarter = (policy: string) => async () =>
     toRunningApp(await startCluster(policy, processCount, program, { NODE_ENV, HOSTNAME }))
   /** Runs `start` with a temporary folder from which the installed packages resolve. */
   const inFolder = async (start: (runFolder: string) => Promise<RunningApp>) => {
     const runFolder = mkdtempSync(join(folder, 'one-'))
-    const remove = () => rmSync(runFolder, { recursive: true, force: true })
+    const removeRunFolder = () => rmSync(runFolder, { recursive: true, force: true })
     try {
-      const up = await start(runFolder)
-      return { ...up, stop: () => up.stop().finally(remove) }
+      const runningApp = await start(runFolder)
+      return { ...runningApp, stop: () => runningApp.stop().finally(removeRunFolder) }
     } catch (error) {
-      remove()
+      removeRunFolder()
       throw error
     }
   }
-  const pm2 = () =>
+  const startPm2 = () =>
     inFolder(async (PM2_HOME) => {
-      const argv = [node, bin('pm2/bin/pm2-runtime'), 'start', program, '-i', `${processCount}`]
+      const argv = [
+        node,
+        resolveBin('pm2/bin/pm2-runtime'),
+        'start',
+        program,
+        '-i',
+        `${processCount}`,
+      ]
       const server = await startProgram(() => argv, {
         ...noTelemetry,
         NODE_ENV,
@@ -91,14 +98,15 @@ export function processManagers(
         PM2_HOME,
       })
       const env = { ...process.env, PM2_HOME }
-      const reload = () => promisify(execFile)(node, [bin('pm2/bin/pm2'), 'reload', 'all'], { env })
+      const reload = () =>
+        promisify(execFile)(node, [resolveBin('pm2/bin/pm2'), 'reload', 'all'], { env })
       return { ...toRunningApp(server), reload }
     })
-  const watt = () =>
+  const startWatt = () =>
     inFolder(async (runFolder) => {
       const server = await startProgram((port) => {
         writeWattProject(runFolder, program, port, processCount)
-        return [node, bin('wattpm/bin/cli.js'), 'start', runFolder]
+        return [node, resolveBin('wattpm/bin/cli.js'), 'start', runFolder]
       })
       return { ports: [server.port], stop: server.stop }
     })
@@ -108,15 +116,15 @@ export function processManagers(
       const PORT = `${await freePort()}`
       return toRunningApp(await startPreforkd(options.dist, flags, { NODE_ENV, HOSTNAME, PORT }))
     },
-    'node:cluster, round-robin': cluster('rr'),
-    'node:cluster, SCHED_NONE': cluster('none'),
-    ...(existsSync(bin('pm2')) ? { pm2 } : {}),
-    ...(existsSync(bin('wattpm')) ? { Watt: watt } : {}),
+    'node:cluster, round-robin': clusterStarter('rr'),
+    'node:cluster, SCHED_NONE': clusterStarter('none'),
+    ...(existsSync(resolveBin('pm2')) ? { pm2: startPm2 } : {}),
+    ...(existsSync(resolveBin('wattpm')) ? { Watt: startWatt } : {}),
     'a port for each process': async () => {
       const start = () => startProgram(() => [node, program], { NODE_ENV, HOSTNAME })
-      const all = await Promise.all(Array.from({ length: processCount }, start))
-      const stop = async () => void (await Promise.all(all.map((one) => one.stop())))
-      return { ports: all.map(({ port }) => port), stop }
+      const instances = await Promise.all(Array.from({ length: processCount }, start))
+      const stop = async () => void (await Promise.all(instances.map((one) => one.stop())))
+      return { ports: instances.map(({ port }) => port), stop }
     },
   }
 }
@@ -127,12 +135,12 @@ export function writeWattProject(
   port: number,
   workers: number,
 ): void {
-  const write = (file: string, content: object) =>
+  const writeJson = (file: string, content: object) =>
     writeFileSync(join(folder, file), JSON.stringify(content))
-  write('package.json', { type: 'module', main: 'main.mjs' })
+  writeJson('package.json', { type: 'module', main: 'main.mjs' })
   writeFileSync(join(folder, 'main.mjs'), `import ${JSON.stringify(program)}\n`)
   const server = { hostname: '127.0.0.1', port }
-  write('watt.json', {
+  writeJson('watt.json', {
     $schema: `https://schemas.platformatic.dev/@platformatic/node/${packages.wattpm}.json`,
     runtime: { server, workers, metrics: false, logger: { level: 'warn' } },
   })

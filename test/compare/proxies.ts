@@ -24,7 +24,7 @@ export async function startProxy(
 ): Promise<RunningServer> {
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-proxy-'))
   const file = join(folder, 'proxy.conf')
-  const remove = () => rmSync(folder, { recursive: true, force: true })
+  const removeFolder = () => rmSync(folder, { recursive: true, force: true })
   try {
     const proxy = await startProgram((port) => {
       const isNginx = name === 'nginx'
@@ -34,11 +34,11 @@ export async function startProxy(
       )
       return isNginx ? ['nginx', '-c', file, '-p', folder] : ['haproxy', '-db', '-f', file]
     })
-    const stop = () => proxy.stop().finally(remove)
+    const stop = () => proxy.stop().finally(removeFolder)
     // Always stop gracefully: nginx clears its workers' environment, so `kill` could not find them.
     return { ...proxy, stop, kill: stop }
   } catch (error) {
-    remove()
+    removeFolder()
     throw error
   }
 }

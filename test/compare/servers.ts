@@ -88,15 +88,15 @@ export function standardCandidates(
   const { protocol, kids, slots } = size
   const flags = ['--listen', '127.0.0.1:0', '--kids', `${kids}`, '--slots', `${slots}`]
   const handler = ['--protocol', protocol, '--handler', siblingPath(`./served/${protocol}.mjs`)]
-  const cluster = (policy: string) => () =>
+  const clusterStarter = (policy: string) => () =>
     startCluster(policy, kids, siblingPath('./served/listens.mjs'), { PROTOCOL: protocol })
   return [
     {
       name: 'preforkd',
       start: () => startPreforkd(options.dist, [...handler, ...flags, ...options.flags]),
     },
-    { name: 'node:cluster, round-robin', start: cluster('rr') },
-    { name: 'node:cluster, SCHED_NONE', start: cluster('none') },
+    { name: 'node:cluster, round-robin', start: clusterStarter('rr') },
+    { name: 'node:cluster, SCHED_NONE', start: clusterStarter('none') },
   ]
 }
 
@@ -140,32 +140,32 @@ export async function startCommand(
     identity: undefined,
   }
   const argv = [findLauncher(), ...launchArguments(launch, program, args)]
-  const started = new TestProcess(argv, {
+  const serverProcess = new TestProcess(argv, {
     env: launchEnvironment({ ...baseEnv, ...env }),
     timeoutMs: startStopTimeoutMs,
   })
   const stop = async () => {
-    started.signal('SIGTERM')
+    serverProcess.signal('SIGTERM')
     // Wait for the exit, not for the output to close: other servers may leave processes behind that
     // hold it open.
-    const ended = waitUntil(
-      () => started.exit !== undefined,
+    const exitPromise = waitUntil(
+      () => serverProcess.exit !== undefined,
       `${program} to end`,
       startStopTimeoutMs,
     )
-    await ended.finally(() => started.killAll())
+    await exitPromise.finally(() => serverProcess.killAll())
   }
   const kill = async () => {
     // Kill the supervisor first, so that it cannot restart the others.
-    const pids = started.exit === undefined ? [started.pid, ...started.kids] : []
+    const pids = serverProcess.exit === undefined ? [serverProcess.pid, ...serverProcess.kids] : []
     killAll(pids)
     await waitUntil(() => !pids.some(isAlive), `${program} to end`, startStopTimeoutMs)
   }
   try {
     return {
-      port: await waitUntilUp(started),
-      pid: started.pid,
-      kids: () => started.kids,
+      port: await waitUntilUp(serverProcess),
+      pid: serverProcess.pid,
+      kids: () => serverProcess.kids,
       stop,
       kill,
     }

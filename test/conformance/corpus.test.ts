@@ -20,19 +20,19 @@ t.test(
   async (t) => {
     const folder = t.testdir()
     const file = join(folder, 'corpus.json')
-    const read = (text: string) => {
+    const readCorpusText = (text: string) => {
       writeFileSync(file, text)
       return readCorpus(folder)
     }
     const failsWith = (cause: RegExp) => ({ message: cause })
     t.throws(() => readCorpus(folder), failsWith(/corpus\.json: ENOENT/))
-    t.throws(() => read('[{'), failsWith(/corpus\.json: .*JSON/))
-    t.throws(() => read('[]'), failsWith(/corpus\.json: .*Too small/))
+    t.throws(() => readCorpusText('[{'), failsWith(/corpus\.json: .*JSON/))
+    t.throws(() => readCorpusText('[]'), failsWith(/corpus\.json: .*Too small/))
     t.throws(
-      () => read('[{"src":"a","name":"b","parts":["?"]}]'),
+      () => readCorpusText('[{"src":"a","name":"b","parts":["?"]}]'),
       failsWith(/corpus\.json: .*base64/),
     )
-    const [probe] = read('[{"src":"a","name":"b","parts":["R0VU"]}]')
+    const [probe] = readCorpusText('[{"src":"a","name":"b","parts":["R0VU"]}]')
     t.strictSame(probe, { source: 'a', name: 'b', parts: [Buffer.from('GET')] })
   },
 )

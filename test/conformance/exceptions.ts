@@ -45,14 +45,14 @@ export function explainDifference(
   plain: ProbeResponse,
   ours: ProbeResponse,
 ): IntentionalDifference | undefined {
-  const at = ours.text.lastIndexOf(badRequestLine)
+  const badRequestIndex = ours.text.lastIndexOf(badRequestLine)
   // Node.js sends no 400 while a response is in progress, because the client would read it as part
   // of that response.
-  const isSilent = at === -1 && ours.text !== ''
-  const before = isSilent ? ours.text : ours.text.slice(0, at)
-  if (ours.end !== 'closed' || (at === -1 && !isSilent)) return undefined
-  if (!plain.text.startsWith(before)) return undefined
-  if (ours.text.includes('HTTP/1.', before.length + badRequestLine.length)) return undefined
+  const isSilent = badRequestIndex === -1 && ours.text !== ''
+  const precedingText = isSilent ? ours.text : ours.text.slice(0, badRequestIndex)
+  if (ours.end !== 'closed' || (badRequestIndex === -1 && !isSilent)) return undefined
+  if (!plain.text.startsWith(precedingText)) return undefined
+  if (ours.text.includes('HTTP/1.', precedingText.length + badRequestLine.length)) return undefined
   return intentionalDifferences.find(({ covers }) => covers(probe))
 }
 

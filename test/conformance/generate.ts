@@ -17,10 +17,12 @@ export function generateProbes(seed: number, count: number): Probe[] {
 function probeFromSeed(seed: number): Probe {
   const random = seededRandom(seed)
   let text = ''
-  for (let left = oneOf(random, [1, 1, 1, 2, 3]); left > 0; left--) text += randomRequest(random)
-  const changes = oneOf(random, [0, 0, 1, 1, 2, 3])
-  for (let left = changes; left > 0; left--) text = mutate(random, text)
-  const source = changes === 0 ? 'lawful' : 'changed'
+  for (let requestsLeft = oneOf(random, [1, 1, 1, 2, 3]); requestsLeft > 0; requestsLeft--)
+    text += randomRequest(random)
+  const mutationCount = oneOf(random, [0, 0, 1, 1, 2, 3])
+  for (let mutationsLeft = mutationCount; mutationsLeft > 0; mutationsLeft--)
+    text = mutate(random, text)
+  const source = mutationCount === 0 ? 'lawful' : 'changed'
   return { source, name: `--seed ${seed} --count 1`, parts: splitIntoParts(random, text) }
 }
 
@@ -28,10 +30,10 @@ function probeFromSeed(seed: number): Probe {
 function splitIntoParts(random: Random, text: string): Buffer[] {
   const parts: Buffer[] = []
   let rest = Buffer.from(text, 'latin1')
-  for (let cuts = oneOf(random, [0, 0, 0, 1, 2]); cuts > 0 && rest.length > 1; cuts--) {
-    const at = randomInt(random, 1, rest.length - 1)
-    parts.push(rest.subarray(0, at))
-    rest = rest.subarray(at)
+  for (let cutsLeft = oneOf(random, [0, 0, 0, 1, 2]); cutsLeft > 0 && rest.length > 1; cutsLeft--) {
+    const cutIndex = randomInt(random, 1, rest.length - 1)
+    parts.push(rest.subarray(0, cutIndex))
+    rest = rest.subarray(cutIndex)
   }
   return [...parts, rest]
 }

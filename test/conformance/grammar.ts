@@ -12,16 +12,16 @@ export function randomRequest(random: Random): string {
     random() < 0.95 ? [oneOf(random, methods), randomPath(random)] : randomSpecialTarget(random)
   const version = random() < 0.85 ? '1.1' : '1.0'
   const { fields, text } = randomBody(random)
-  const all = [
+  const allFields = [
     ...(version === '1.1' || random() < 0.5 ? ['Host: a.example'] : []),
     ...(random() < 0.4 ? randomConnectionHeaders(random) : []),
     ...(random() < 0.3 ? [oneOf(random, miscHeaders)] : []),
     ...fields,
   ]
-  const head = shuffle(all, random).map((field) => `${varyWhitespace(random, field)}\r\n`)
+  const head = shuffle(allFields, random).map((field) => `${varyWhitespace(random, field)}\r\n`)
   // A server should ignore an empty line before a request.
-  const before = random() < 0.03 ? '\r\n' : ''
-  return `${before}${method} ${target} HTTP/${version}\r\n${head.join('')}\r\n${text}`
+  const leadingCrlf = random() < 0.03 ? '\r\n' : ''
+  return `${leadingCrlf}${method} ${target} HTTP/${version}\r\n${head.join('')}\r\n${text}`
 }
 
 const methods = [
@@ -93,15 +93,15 @@ interface Body {
 function randomBody(random: Random): Body {
   const roll = random()
   if (roll < 0.4) return { fields: [], text: '' }
-  const expect = random() < 0.15 ? ['Expect: 100-continue'] : []
+  const expectHeaders = random() < 0.15 ? ['Expect: 100-continue'] : []
   const size = randomInt(random, 0, 20)
   if (roll < 0.7)
-    return { fields: [`Content-Length: ${size}`, ...expect], text: randomData(random, size) }
+    return { fields: [`Content-Length: ${size}`, ...expectHeaders], text: randomData(random, size) }
   const trailers = random() < 0.2 ? ['X-Sum: 1'] : []
   const trailerHeader = trailers.length > 0 && random() < 0.5 ? ['Trailer: X-Sum'] : []
   const coding = random() < 0.9 ? 'chunked' : oneOf(random, ['Chunked', 'gzip, chunked'])
   return {
-    fields: [`Transfer-Encoding: ${coding}`, ...trailerHeader, ...expect],
+    fields: [`Transfer-Encoding: ${coding}`, ...trailerHeader, ...expectHeaders],
     text: `${randomChunks(random)}${trailers.map((field) => `${field}\r\n`).join('')}\r\n`,
   }
 }
@@ -109,7 +109,7 @@ function randomBody(random: Random): Body {
 /** A chunked body, including the final empty chunk. */
 function randomChunks(random: Random): string {
   let text = ''
-  for (let left = randomInt(random, 0, 3); left > 0; left--) {
+  for (let chunksLeft = randomInt(random, 0, 3); chunksLeft > 0; chunksLeft--) {
     const size = randomInt(random, 1, 20)
     const hex = random() < 0.5 ? size.toString(16) : size.toString(16).toUpperCase()
     text += `${random() < 0.1 ? '00' : ''}${hex}${randomChunkExtension(random)}\r\n${randomData(random, size)}\r\n`

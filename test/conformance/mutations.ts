@@ -22,11 +22,11 @@ function mutateBytes(random: Random, text: string): string {
 
 function mutateLines(random: Random, text: string): string {
   const lines = text.split(/(?<=\n)/)
-  const at = randomInt(random, 0, lines.length - 1)
-  const line = lines[at] as string
-  const other = randomInt(random, 0, lines.length - 1)
+  const lineIndex = randomInt(random, 0, lines.length - 1)
+  const line = lines[lineIndex] as string
+  const otherIndex = randomInt(random, 0, lines.length - 1)
   const replaceLine = (...replacements: string[]) =>
-    [...lines.slice(0, at), ...replacements, ...lines.slice(at + 1)].join('')
+    [...lines.slice(0, lineIndex), ...replacements, ...lines.slice(lineIndex + 1)].join('')
   return oneOf(random, [
     () => replaceLine(),
     () => replaceLine(line, line),
@@ -39,15 +39,25 @@ function mutateLines(random: Random, text: string): string {
     () => replaceLine(line.replace(' ', oneOf(random, ['', '  ', '\t']))),
     () => replaceLine(line.replace(/\d+/, (digits) => oneOf(random, numberVariants(digits)))),
     () => replaceLine(random() < 0.5 ? line.toUpperCase() : line.toLowerCase()),
-    () => replaceLine(lines[other] as string),
+    () => replaceLine(lines[otherIndex] as string),
   ])()
 }
 
 const lineEnds = ['\n', '\r', '\r\r\n', '\n\r', ' \r\n', '\0\r\n']
 
 function numberVariants(digits: string): string[] {
-  const less = String(Number(digits) - 1)
-  return [less, `+${digits}`, `0${digits}`, `${digits}0`, `${digits} `, `0x${digits}`, '', '2', '9']
+  const decrementedDigits = String(Number(digits) - 1)
+  return [
+    decrementedDigits,
+    `+${digits}`,
+    `0${digits}`,
+    `${digits}0`,
+    `${digits} `,
+    `0x${digits}`,
+    '',
+    '2',
+    '9',
+  ]
 }
 
 const contentLengthValues = [

@@ -37,10 +37,10 @@ export function formatSummaryTable(
 
 /** Formats one difference: the probe, and each server's response. */
 export function formatDifference({ probe, plain, ours }: Difference): string {
-  const sent = probe.parts.map((part) => quoteTruncated(part.toString('latin1'))).join(' then ')
+  const sentText = probe.parts.map((part) => quoteTruncated(part.toString('latin1'))).join(' then ')
   return [
     `${probe.source} ${probe.name}`,
-    `  sent      ${sent}`,
+    `  sent      ${sentText}`,
     `  Node.js   ${formatResponse(plain)}`,
     `  preforkd  ${formatResponse(ours)}`,
   ].join('\n')
@@ -61,8 +61,8 @@ function formatResponse({ text, end }: ProbeResponse): string {
 }
 
 function quoteTruncated(text: string): string {
-  const all = JSON.stringify(text)
-  return all.length > maxShownChars
-    ? `${all.slice(0, maxShownChars)}... (${text.length} bytes)`
-    : all
+  const quotedText = JSON.stringify(text)
+  return quotedText.length > maxShownChars
+    ? `${quotedText.slice(0, maxShownChars)}... (${text.length} bytes)`
+    : quotedText
 }

@@ -70,11 +70,11 @@ async function sendBatch(probes: readonly Probe[], port: number): Promise<ProbeR
  */
 async function waitUntilQuiet(clients: readonly Client[], port: number): Promise<void> {
   const eventCount = () => clients.reduce((sum, client) => sum + client.eventCount, 0)
-  let silent = 0
-  for (let turn = 0; turn < maxTurns && silent < quietTurnsNeeded; turn++) {
+  let quietTurns = 0
+  for (let turn = 0; turn < maxTurns && quietTurns < quietTurnsNeeded; turn++) {
     const before = eventCount()
     await sendRequest(resolveEndpoint(port), { path: '/', timeout: requestTimeoutMs })
-    silent = eventCount() === before ? silent + 1 : 0
+    quietTurns = eventCount() === before ? quietTurns + 1 : 0
   }
 }
 
@@ -94,11 +94,11 @@ class Client {
       this.eventCount++
       this.#receivedChunks.push(data)
     })
-    const closed = () => {
+    const onClose = () => {
       this.eventCount++
       this.#endState = 'closed'
     }
-    this.#socket.on('end', closed).on('error', closed)
+    this.#socket.on('end', onClose).on('error', onClose)
   }
 
   send(part: Buffer | undefined): void {

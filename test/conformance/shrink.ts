@@ -12,14 +12,14 @@ export async function shrink(
   plainPort: number,
   oursPort: number,
 ): Promise<Difference> {
-  let shortest = difference
+  let shortestDifference = difference
   for (;;) {
-    const left = unexplainedDifferences(
-      await compare(reductions(shortest.probe), plainPort, oursPort),
+    const remainingDifferences = unexplainedDifferences(
+      await compare(reductions(shortestDifference.probe), plainPort, oursPort),
     )
-    const [next] = left.sort((a, b) => probeCost(a.probe) - probeCost(b.probe))
-    if (next === undefined) return shortest
-    shortest = next
+    const [next] = remainingDifferences.sort((a, b) => probeCost(a.probe) - probeCost(b.probe))
+    if (next === undefined) return shortestDifference
+    shortestDifference = next
   }
 }
 
@@ -35,24 +35,24 @@ function probeCost({ parts }: Probe): number {
  * it, a half, a quarter, down to one byte).
  */
 function reductions({ parts, ...rest }: Probe): Probe[] {
-  const found: Buffer[][] = parts.length > 1 ? [[Buffer.concat(parts)]] : []
+  const candidates: Buffer[][] = parts.length > 1 ? [[Buffer.concat(parts)]] : []
   for (const [i, part] of parts.entries()) {
     const [before, after] = [parts.slice(0, i), parts.slice(i + 1)]
     for (const piece of withSliceRemoved(part)) {
-      const left = piece.length > 0 ? [piece] : []
-      found.push([...before, ...left, ...after])
+      const keptPieces = piece.length > 0 ? [piece] : []
+      candidates.push([...before, ...keptPieces, ...after])
     }
   }
-  return found.filter((parts) => parts.length > 0).map((parts) => ({ ...rest, parts }))
+  return candidates.filter((parts) => parts.length > 0).map((parts) => ({ ...rest, parts }))
 }
 
 /** Every way to remove one slice from the bytes, for slices of each size. */
 function withSliceRemoved(bytes: Buffer): Buffer[] {
-  const found: Buffer[] = []
+  const candidates: Buffer[] = []
   for (let size = bytes.length; size > 0; size = size > 1 ? Math.ceil(size / 2) : 0) {
     for (let at = 0; at < bytes.length; at += size) {
-      found.push(Buffer.concat([bytes.subarray(0, at), bytes.subarray(at + size)]))
+      candidates.push(Buffer.concat([bytes.subarray(0, at), bytes.subarray(at + size)]))
     }
   }
-  return found
+  return candidates
 }

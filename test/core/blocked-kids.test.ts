@@ -71,8 +71,8 @@ t.test(
     )
     scenario.answerOrder(2, 3)
     t.strictSame(describeOrders(scenario.turn()), [])
-    const woken = [...scenario.receiveLine(1, 'pong'), ...scenario.turn()]
-    t.strictSame(describeOrders(woken), ['1 x 3'])
+    const wakeEffects = [...scenario.receiveLine(1, 'pong'), ...scenario.turn()]
+    t.strictSame(describeOrders(wakeEffects), ['1 x 3'])
     t.match(scenario.counters, { kills: {}, lost: 0 })
   },
 )
@@ -90,8 +90,8 @@ t.test('blocked kid: its free slots do not prevent an overload', async (t) => {
 t.test(
   'blocked kid: an elastic pool spawns an extra kid, and retires one after recovery',
   async (t) => {
-    const elastic = { minKids: 0, minSpare: 1, maxSpare: 1, startKids: 1, maxKids: 2 }
-    const scenario = Scenario.ready(elastic, ' pings')
+    const elasticSettings = { minKids: 0, minSpare: 1, maxSpare: 1, startKids: 1, maxKids: 2 }
+    const scenario = Scenario.ready(elasticSettings, ' pings')
     t.match(scenario.census, { idle: 1, staying: 1 })
     t.match(ofType(scenario.advanceSeconds(14, 1), 'spawn'), [{ kid: 2, index: 1 }])
     scenario.receiveLine(2, 'idle 1 pings')

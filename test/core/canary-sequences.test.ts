@@ -89,10 +89,10 @@ function runSequence(pool: Partial<CoreSettings>, sequence: readonly ActionName[
     if (state.phase !== 'running') assert.equal(canary, undefined)
     else if (!canary?.isSideBySide) assert.deepEqual(canaries, [], 'no kid outlives its canary')
     else {
-      const marked = [...state.kids.values()].filter((kid) => kid.replaceReason === 'reload')
+      const markedKids = [...state.kids.values()].filter((kid) => kid.replaceReason === 'reload')
       assert.ok(current < canary.generation, 'the old generation stays current')
       assert.deepEqual(
-        marked.filter(({ stage }) => stage === 'up'),
+        markedKids.filter(({ stage }) => stage === 'up'),
         [],
         'no old kid is replaced',
       )
@@ -108,14 +108,16 @@ function runSequence(pool: Partial<CoreSettings>, sequence: readonly ActionName[
   assert.equal(state.generations.canary, undefined)
   if (state.phase !== 'running') assert.equal(state.kids.size, 0)
   else if (state.generations.reload === undefined) {
-    const others = server.serving.filter((kid) => !kid.startsWith(`${state.generations.current}/`))
-    assert.deepEqual(others, [], 'only one generation serves in the end')
+    const otherGenerationKids = server.serving.filter(
+      (kid) => !kid.startsWith(`${state.generations.current}/`),
+    )
+    assert.deepEqual(otherGenerationKids, [], 'only one generation serves in the end')
   }
 }
 
 test('canary: invariants hold for a reload followed by any two events', async (t) => {
-  const all = Object.keys(actions) as ActionName[]
-  const [reloads, events] = [all.slice(0, 4), all.slice(3, 9)]
+  const allActions = Object.keys(actions) as ActionName[]
+  const [reloads, events] = [allActions.slice(0, 4), allActions.slice(3, 9)]
   for (const [name, pool] of Object.entries(pools)) {
     const sequences = reloads.flatMap((a) => events.flatMap((b) => events.map((c) => [a, b, c])))
     const failures = sequences.flatMap((sequence) => {

@@ -45,20 +45,20 @@ export class CanarySimulation {
 
   /** The kids that are up, each as `generation/index`. */
   get serving(): string[] {
-    const up = [...this.state.kids.values()].filter(({ stage }) => stage === 'up')
-    return up.map(({ generation, index }) => `${generation}/${index}`).sort()
+    const upKids = [...this.state.kids.values()].filter(({ stage }) => stage === 'up')
+    return upKids.map(({ generation, index }) => `${generation}/${index}`).sort()
   }
 
   /** The results of the reloads so far. */
   get results(): string[] {
-    const ends = ['reloaded', 'reloadFailed', 'reloadStuck', 'canaryFailed', 'canaryAborted']
-    return this.effects.map(({ type }) => type).filter((type) => ends.includes(type))
+    const endTypes = ['reloaded', 'reloadFailed', 'reloadStuck', 'canaryFailed', 'canaryAborted']
+    return this.effects.map(({ type }) => type).filter((type) => endTypes.includes(type))
   }
 
   /** The newest or the oldest kid that is up. */
-  kid(which: 'new' | 'old'): Kid | undefined {
-    const up = [...this.state.kids.values()].filter(({ stage }) => stage === 'up')
-    return up.at(which === 'new' ? -1 : 0)
+  kid(kidAge: 'new' | 'old'): Kid | undefined {
+    const upKids = [...this.state.kids.values()].filter(({ stage }) => stage === 'up')
+    return upKids.at(kidAge === 'new' ? -1 : 0)
   }
 
   /** Dispatches an event, and runs all its consequences without advancing time. */
@@ -78,8 +78,8 @@ export class CanarySimulation {
     this.dispatch({ type: 'reload', settings, check: { durationMs } })
   }
 
-  crash(which: 'new' | 'old'): void {
-    const kid = this.kid(which)
+  crash(kidAge: 'new' | 'old'): void {
+    const kid = this.kid(kidAge)
     if (kid !== undefined) this.dispatch({ type: 'reaped', kid: kid.number })
   }
 
@@ -109,8 +109,8 @@ export class CanarySimulation {
     for (let turns = 0; turns < 200; turns++) {
       const effects = this.scenario.turn()
       this.#recordEffects(effects)
-      const acted = [...this.state.kids.values()].filter((kid) => this.#stepKid(kid))
-      if (acted.length === 0 && ofType(effects, 'again').length === 0) return
+      const steppedKids = [...this.state.kids.values()].filter((kid) => this.#stepKid(kid))
+      if (steppedKids.length === 0 && ofType(effects, 'again').length === 0) return
     }
     throw new Error('the server does not come to rest')
   }
@@ -147,9 +147,9 @@ export class CanarySimulation {
     else this.#recordEffects(scenario.finishConnection(number))
     const { canary } = this.state.generations
     if (canary === undefined || !this.speaksHttp) return
-    const side = this.#responseCounts[generation === canary.generation ? 'fresh' : 'old']
-    if (behavior === 'good' || behavior === '500') side.requests++
-    if (behavior === '500') side.errors = ++side.status500
+    const sideCounts = this.#responseCounts[generation === canary.generation ? 'fresh' : 'old']
+    if (behavior === 'good' || behavior === '500') sideCounts.requests++
+    if (behavior === '500') sideCounts.errors = ++sideCounts.status500
     const counts = {
       ...structuredClone(this.#responseCounts),
       failingPath: '',

@@ -138,18 +138,18 @@ test("reload check with reloadStep 'all': runs after the switchover", async (t) 
 
 test('reload check with reloadStep 0: a failure halts the reload, and no old kid is respawned', async (t) => {
   const server = busySimulation({ reloadStep: 0, startKids: 3 })
-  const generations = () => server.serving.map((kid) => kid[0]).join('')
+  const listGenerations = () => server.serving.map((kid) => kid[0]).join('')
   server.reload('500')
-  t.equal(generations(), '112')
+  t.equal(listGenerations(), '112')
   server.request(30, 50)
   server.advance(5_000)
-  t.same([server.results, generations()], [['canaryFailed'], '112'])
+  t.same([server.results, listGenerations()], [['canaryFailed'], '112'])
   server.crash('old')
-  t.equal(generations(), '122')
+  t.equal(listGenerations(), '122')
   server.request(1)
   server.reload('good')
   server.request(60, 100)
-  t.same([server.results, generations()], [['canaryFailed', 'reloaded'], '333'])
+  t.same([server.results, listGenerations()], [['canaryFailed', 'reloaded'], '333'])
 })
 
 test('reload check with reloadStep 0: finishes even if a crashed kid gets no successor', async (t) => {

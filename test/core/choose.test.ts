@@ -63,8 +63,8 @@ function stateWith(sketches: readonly KidSketch[], changes: Partial<CoreSettings
 }
 
 /** The assignments, formatted as `KIDxCOUNT`. */
-function assignments(state: State, waiting: number, minKids = 0, maxKids = never): string {
-  return assignConnections(newStep(state, 0), getListener(state, 0), waiting, minKids, maxKids)
+function assignments(state: State, waitingCount: number, minKids = 0, maxKids = never): string {
+  return assignConnections(newStep(state, 0), getListener(state, 0), waitingCount, minKids, maxKids)
     .map(({ kid, count }) => `${kid.number}x${count}`)
     .join(' ')
 }
@@ -194,16 +194,24 @@ t.test(
     )
     t.equal(order(128, 150, 127), '3x1 2x1 1x1', '128 and 150 are in the same bucket')
     t.equal(order(128, 153), '1x1 2x1')
-    const long: KidSketch[] = [{ detached: 2 }, { parked: 99, detached: 1 }, { slots: 2, held: 1 }]
+    const longLivedKids: KidSketch[] = [
+      { detached: 2 },
+      { parked: 99, detached: 1 },
+      { slots: 2, held: 1 },
+    ]
     t.equal(
-      assignments(stateWith(long), 9),
+      assignments(stateWith(longLivedKids), 9),
       '2x1 1x1 3x1',
       'detached connections count before parked ones',
     )
-    const loaded: KidSketch[] = [{ slots: 2, held: 1 }, { parked: 99 }]
-    t.equal(assignments(stateWith(loaded), 1), '2x1', 'connections in slots count first')
-    const suspect: KidSketch[] = [{ suspect: true, parked: 1 }, {}]
-    t.equal(assignments(stateWith(suspect), 1), '2x1', 'suspicion counts after parked connections')
+    const loadedKids: KidSketch[] = [{ slots: 2, held: 1 }, { parked: 99 }]
+    t.equal(assignments(stateWith(loadedKids), 1), '2x1', 'connections in slots count first')
+    const suspectKids: KidSketch[] = [{ suspect: true, parked: 1 }, {}]
+    t.equal(
+      assignments(stateWith(suspectKids), 1),
+      '2x1',
+      'suspicion counts after parked connections',
+    )
   },
 )
 
@@ -223,8 +231,8 @@ t.test('assignment: after late orders, more kids are ordered than connections wa
 })
 
 t.test('assignment: while an order is late, no kid gets more than one connection', async (t) => {
-  const late: KidSketch = { state: 'late', slots: 8 }
-  t.equal(assignments(stateWith([late, { slots: 8 }, { slots: 8 }]), 9), '3x1 2x1')
+  const lateKid: KidSketch = { state: 'late', slots: 8 }
+  t.equal(assignments(stateWith([lateKid, { slots: 8 }, { slots: 8 }]), 9), '3x1 2x1')
 })
 
 t.test('assignment: no more kids are ordered than maxOrders allows', async (t) => {
@@ -254,16 +262,19 @@ t.test('assignment: for any pool, counts fit the slots, spread first and stay le
     const state = stateWith(sketches, { pick })
     const assigned = assignConnections(newStep(state, 0), getListener(state, 0), waiting, 0, never)
     const candidates = [...state.kids.values()].filter(({ emptyAttempt }) => emptyAttempt[0] !== 0)
-    const room = candidates.reduce((sum, { slots, held }) => sum + slots - held, 0)
+    const freeSlots = candidates.reduce((sum, { slots, held }) => sum + slots - held, 0)
     const sum = assigned.reduce((total, { count }) => total + count, 0)
-    const level = ({ kid, count }: (typeof assigned)[number]) => kid.held + count
-    const lowest = Math.min(never, ...assigned.filter((s) => level(s) < s.kid.slots).map(level))
+    const loadAfter = ({ kid, count }: (typeof assigned)[number]) => kid.held + count
+    const lowestLoad = Math.min(
+      never,
+      ...assigned.filter((s) => loadAfter(s) < s.kid.slots).map(loadAfter),
+    )
     return (
-      sum === Math.min(waiting, room) &&
+      sum === Math.min(waiting, freeSlots) &&
       assigned.length === Math.min(waiting, candidates.length) &&
       assigned.every(({ kid, count }) => count >= 1 && kid.held + count <= kid.slots) &&
       // A kid that got several connections ends at most one level above the lowest kid with room.
-      assigned.every((s) => s.count === 1 || level(s) <= lowest + 1)
+      assigned.every((s) => s.count === 1 || loadAfter(s) <= lowestLoad + 1)
     )
   }
   fc.assert(

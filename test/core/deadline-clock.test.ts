@@ -79,8 +79,8 @@ t.test(
       killed = ofType(scenario.turn(), 'kill')
     }
     t.match(killed, [{ detail: 'did not answer order 1 within 1000 ms' }])
-    const took = scenario.now - startedAt
-    t.ok(took > 9_000 && took < 11_100, `killed after ${took} ms`)
+    const elapsedMs = scenario.now - startedAt
+    t.ok(elapsedMs > 9_000 && elapsedMs < 11_100, `killed after ${elapsedMs} ms`)
   },
 )
 

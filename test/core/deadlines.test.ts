@@ -6,7 +6,7 @@ import { testScripts } from './scripts.js'
 
 const never = Number.POSITIVE_INFINITY
 
-/** A pool of one kid that has an open order. */
+/** A pool whose only kid has been ordered to accept, and has not answered yet. */
 function withOpenOrder(changes = {}): Scenario {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
   scenario.arriveAndTurn()

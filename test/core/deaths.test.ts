@@ -41,16 +41,16 @@ const faults: Record<string, [(scenario: Scenario, kid: number) => unknown, numb
 for (const [name, [misbehave, expected]] of Object.entries(faults)) {
   t.test(`restart backoff: grows for kids that ${name}`, async (t) => {
     const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
-    const backoffs: number[] = []
+    const backoffsMs: number[] = []
     for (let kid = 1; kid <= 8; kid++) {
       misbehave(scenario, kid)
-      backoffs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
+      backoffsMs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
       // The successor of a killed kid is spawned before that kid is reaped.
-      if (!scenario.state.kids.has(kid + 1)) scenario.advance(backoffs.at(-1) ?? 0)
+      if (!scenario.state.kids.has(kid + 1)) scenario.advance(backoffsMs.at(-1) ?? 0)
       scenario.receiveLine(kid + 1, 'idle 1')
       scenario.turn()
     }
-    t.strictSame(backoffs, expected)
+    t.strictSame(backoffsMs, expected)
   })
 }
 
@@ -93,16 +93,16 @@ for (const [rule, [isUp, after, expected]] of Object.entries(backoffCases)) {
 
 t.test('restart backoff: is not reset by an older kid that keeps serving', async (t) => {
   const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
-  const backoffs: number[] = []
+  const backoffsMs: number[] = []
   for (let kid = 2; kid <= 8; kid++) {
-    backoffs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
+    backoffsMs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
     scenario.arriveAndTurn()
     scenario.answerOrder(1, 1)
     scenario.finishConnection(1)
-    scenario.advance(backoffs.at(-1) ?? 0)
+    scenario.advance(backoffsMs.at(-1) ?? 0)
     scenario.receiveLine(kid + 1, 'idle 1')
   }
-  t.strictSame(backoffs, [1_000, 2_000, 4_000])
+  t.strictSame(backoffsMs, [1_000, 2_000, 4_000])
 })
 
 t.test('restart backoff: is not triggered by kids that are killed for being slow', async (t) => {

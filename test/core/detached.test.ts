@@ -45,11 +45,11 @@ t.test('report: a kid that supports `clients` is asked only while it has clients
     { type: 'client', kid: 1, seq: 1, text: '10.0.0.2:5' },
   ])
   scenario.receiveLine(1, 'reported 0')
-  const plain = Scenario.ready({ startKids: 1, maxKids: 1 })
-  plain.arriveAndTurn()
-  plain.answerOrder(1, 1)
+  const plainScenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+  plainScenario.arriveAndTurn()
+  plainScenario.answerOrder(1, 1)
   t.strictSame(
-    effectTypes(plain.dispatch({ type: 'ask', kid: 1 })),
+    effectTypes(plainScenario.dispatch({ type: 'ask', kid: 1 })),
     [],
     'no report from a kid without the capability',
   )

@@ -18,11 +18,11 @@ function poolSize(scenario: Scenario): number {
 
 /** Brings all pending kids up, and runs a turn. Returns how many there were. */
 function startPendingKids(scenario: Scenario): number {
-  const pending = scenario.kidsInState('pending')
-  for (const number of pending)
+  const pendingKids = scenario.kidsInState('pending')
+  for (const number of pendingKids)
     scenario.receiveLine(number, `idle ${scenario.state.settings.slots}`)
   scenario.turn()
-  return pending.length
+  return pendingKids.length
 }
 
 /** Reaps all kids that are leaving or killed. */
@@ -36,15 +36,15 @@ t.test(
   async (t) => {
     const scenario = Scenario.ready(elasticSettings({ startKids: 1, minSpare: 20, maxSpare: 20 }))
     // The first spare was spawned right after the initial kid.
-    const grown = [startPendingKids(scenario)]
+    const growthSteps = [startPendingKids(scenario)]
     for (let second = 0; second < 5; second++) {
       const before = scenario.counters.spawns
       scenario.now = Math.max(scenario.now + 1, scenario.state.pool.spawnRate.endsAt)
       while (scenario.turn().some(({ type }) => type === 'again'));
       startPendingKids(scenario)
-      grown.push(scenario.counters.spawns - before)
+      growthSteps.push(scenario.counters.spawns - before)
     }
-    t.same(grown, [1, 2, 4, 8, 4, 0])
+    t.same(growthSteps, [1, 2, 4, 8, 4, 0])
     t.equal(scenario.census.idle, 20, 'the pool stops growing at minSpare')
   },
 )
@@ -69,12 +69,12 @@ t.test('minSpare: a spare that is used within an interval is replaced at its end
 t.test('maxSpare: surplus kids retire one per second, the longest idle first', async (t) => {
   const scenario = Scenario.ready(elasticSettings({ startKids: 8, maxSpare: 4 }))
   t.equal(poolSize(scenario), 8)
-  const retired: number[] = []
+  const retiredKids: number[] = []
   for (let second = 0; second < 24; second++) {
-    retired.push(...ofType(scenario.advance(1_000), 'leave').map(({ kid }) => kid))
+    retiredKids.push(...ofType(scenario.advance(1_000), 'leave').map(({ kid }) => kid))
     reapExitingKids(scenario)
   }
-  t.same(retired, [2, 3, 4, 5], 'the kid with index 0 stays')
+  t.same(retiredKids, [2, 3, 4, 5], 'the kid with index 0 stays')
   t.equal(scenario.census.idle, 4)
   t.equal(scenario.state.due, never, 'no further wakeup is scheduled')
 })

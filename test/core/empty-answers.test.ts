@@ -10,12 +10,12 @@ t.test('empty answers: a kid that accepts in between is not killed', async (t) =
   const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
   for (let round = 1; round <= 9; round++) {
     scenario.arriveAndTurn()
-    const accepts = round % 3 === 0
+    const isAccepted = round % 3 === 0
     t.equal(scenario.kidState(2), 'ordered')
-    scenario.answerOrder(2, accepts ? 1 : 0)
+    scenario.answerOrder(2, isAccepted ? 1 : 0)
     t.strictSame(ofType(scenario.turn(), 'kill'), [])
-    if (!accepts) scenario.answerOrder(1, 1)
-    scenario.finishConnection(accepts ? 2 : 1)
+    if (!isAccepted) scenario.answerOrder(1, 1)
+    scenario.finishConnection(isAccepted ? 2 : 1)
     scenario.turn()
   }
   t.match(scenario.counters, { accepted: 9, empty: 6 })
@@ -30,9 +30,9 @@ t.test(
       const orderedKid = scenario.kid(1).order === undefined ? 2 : 1
       scenario.failOrder(orderedKid, 'ECONNABORTED')
       t.strictSame(ofType(scenario.turn(), 'kill'), [])
-      const other = 3 - orderedKid
-      scenario.answerOrder(other, 1)
-      scenario.finishConnection(other)
+      const otherKid = 3 - orderedKid
+      scenario.answerOrder(otherKid, 1)
+      scenario.finishConnection(otherKid)
       scenario.turn()
     }
     t.match(scenario.counters, { accepted: 9, empty: 9, kills: {} })
@@ -45,16 +45,16 @@ t.test(
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
     scenario.arriveAndTurn(2)
     const delays = []
-    let reports = 0
+    let reportCount = 0
     for (let step = 1; step <= 9; step++) {
       for (const kid of [1, 2]) scenario.answerOrder(kid, 0)
-      reports += ofType(scenario.turn(), 'listenerRests').length
+      reportCount += ofType(scenario.turn(), 'listenerRests').length
       delays.push(scenario.listener().retryAt - scenario.now)
       t.strictSame(describeOrders(scenario.turn()), [], 'no busy loop')
       t.equal(describeOrders(scenario.advance(delays.at(-1) ?? 0)).length, 2)
     }
     t.strictSame(delays, [1, 2, 4, 8, 16, 32, 64, 100, 100])
-    t.equal(reports, 1)
+    t.equal(reportCount, 1)
     scenario.answerOrder(1, 1)
     scenario.answerOrder(2, 0)
     scenario.turn()
@@ -91,7 +91,7 @@ for (const [code, state] of shortages) {
       t.strictSame(effectTypes(scenario.advance(99)), [])
       t.strictSame(describeOrders(scenario.advance(1)), ['1 x 1'])
       t.strictSame(scenario.failOrder(1, code), [], 'reported only once until a kid accepts')
-      for (let again = 1; again <= 5; again++) {
+      for (let attempt = 1; attempt <= 5; attempt++) {
         scenario.advance(200)
         for (const kid of [1, 2]) if (scenario.kid(kid).order) scenario.failOrder(kid, code)
       }

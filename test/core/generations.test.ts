@@ -8,8 +8,8 @@ import { testScripts } from './scripts.js'
 
 /** A fixed pool whose reloads start all new kids at once, unless `changes` overrides that. */
 function fixedPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
-  const sizes = { startKids: kids, maxKids: kids, minKids: kids }
-  return Scenario.ready({ ...sizes, reloadStep: kids, ...changes })
+  const poolSizes = { startKids: kids, maxKids: kids, minKids: kids }
+  return Scenario.ready({ ...poolSizes, reloadStep: kids, ...changes })
 }
 
 function reload(scenario: Scenario, changes: Partial<CoreSettings> = {}): void {
@@ -46,13 +46,14 @@ t.test(
     reload(scenario)
     runTurns(scenario)
     scenario.receiveLine(4, 'idle 1')
-    const stuck: number[] = []
+    const stuckReports: number[] = []
     for (let deaths = 1; deaths <= 4; deaths++) {
       runTurns(scenario)
       const [kid = 0] = scenario.kidsInState('pending')
-      for (const effect of ofType(scenario.reap(kid), 'reloadStuck')) stuck.push(deaths, effect.kid)
+      for (const effect of ofType(scenario.reap(kid), 'reloadStuck'))
+        stuckReports.push(deaths, effect.kid)
     }
-    t.same(stuck, [3, 7])
+    t.same(stuckReports, [3, 7])
     t.same(scenario.kidsInState('idle'), [2, 3, 4], 'old and new kids serve')
 
     reload(scenario)

@@ -27,17 +27,17 @@ export function stateViolations(state: State): string[] {
   const { counters, listeners, settings } = state
   const { orders } = takeCensus(state)
   const indexes = new Set<number>()
-  let held = 0
+  let heldCount = 0
   for (const [number, kid] of state.kids) {
     if (isPoolMember(kid)) indexes.add(kid.index)
-    held += kid.held + kid.parked + kid.detached
+    heldCount += kid.held + kid.parked + kid.detached
     expect(kid.number === number, () => `kid ${number} is stored under its own number`)
     for (const message of kidViolations(kid)) violations.push(`kid ${number} ${message}`)
   }
   expect(indexes.size === countPoolMembers(state), () => 'no two pool members share an index')
   const { accepted, done, cut, skipped, lost, lostIdle } = counters
   expect(
-    accepted === done + cut + skipped + held + lost,
+    accepted === done + cut + skipped + heldCount + lost,
     () => 'accepted = done + cut + skipped + held + lost',
   )
   expect(lostIdle <= lost, () => 'lostIdle is a part of lost')
@@ -45,18 +45,24 @@ export function stateViolations(state: State): string[] {
     counters.spawns - counters.deaths === state.kids.size,
     () => 'spawns - deaths = number of kids',
   )
-  const closed = state.phase === 'leaving' || state.phase === 'stopped'
+  const isClosed = state.phase === 'leaving' || state.phase === 'stopped'
   listeners.forEach((listener, number) => {
-    const out = orders[number]?.inFlight ?? never
-    expect(out <= settings.maxOrders, () => `listener ${number} has at most maxOrders open orders`)
-    expect(!(listener.watched && out > 0), () => `watched listener ${number} has no open order`)
+    const inFlight = orders[number]?.inFlight ?? never
+    expect(
+      inFlight <= settings.maxOrders,
+      () => `listener ${number} has at most maxOrders open orders`,
+    )
+    expect(
+      !(listener.watched && inFlight > 0),
+      () => `watched listener ${number} has no open order`,
+    )
     expect(
       !listener.watched || state.phase === 'running',
       () => `${number} is watched only when running`,
     )
     expect(
       // A program may close its listener earlier.
-      listener.open === !closed || (!listener.open && settings.programsListen),
+      listener.open === !isClosed || (!listener.open && settings.programsListen),
       () => `listener ${number} is open until the kids are drained`,
     )
   })
@@ -147,19 +153,20 @@ export function stepViolations(
     if (!holds) violations.push(message())
   }
   // Programs fork their workers when they like.
-  const spawns = event.type === 'fork' ? 0 : effects.filter(({ type }) => type === 'spawn').length
-  expect(spawns <= (event.type === 'turn' ? 1 : 0), () => 'at most one spawn, and in a turn')
-  expect(spawns === 0 || before.phase === 'running', () => 'no spawn once a stop is on')
+  const spawnCount =
+    event.type === 'fork' ? 0 : effects.filter(({ type }) => type === 'spawn').length
+  expect(spawnCount <= (event.type === 'turn' ? 1 : 0), () => 'at most one spawn, and in a turn')
+  expect(spawnCount === 0 || before.phase === 'running', () => 'no spawn once a stop is on')
   // A pool that was shrunk may be too large for a while, but it never grows beyond maxKids.
   const isCanarySpawned = effects.some(
     (effect) => effect.type === 'spawn' && after.kids.get(effect.kid)?.isCanary,
   )
   expect(
-    spawns === 0 || isCanarySpawned || countPoolMembers(after) <= after.settings.maxKids,
+    spawnCount === 0 || isCanarySpawned || countPoolMembers(after) <= after.settings.maxKids,
     () => 'no spawn beyond maxKids',
   )
   const { reload } = after.generations
-  if (spawns > 0 && reload !== undefined) {
+  if (spawnCount > 0 && reload !== undefined) {
     const { kept, staying } = takeCensus(after)
     expect(
       kept.pending <= reload.maxStarting || staying <= after.settings.maxKids,
@@ -170,49 +177,53 @@ export function stepViolations(
   if (after.settings.reloadStep === 0)
     violations.push(...inPlaceViolations(before, event, effects, after))
   if (event.type === 'turn' && before.phase === 'running' && after.phase === 'running') {
-    const grown = countPoolMembers(after) - countPoolMembers(before)
-    expect(grown <= spawns, () => 'the pool grows by spawns only')
+    const poolGrowth = countPoolMembers(after) - countPoolMembers(before)
+    expect(poolGrowth <= spawnCount, () => 'the pool grows by spawns only')
   }
   if (effects.some(({ type }) => type === 'reloaded')) {
-    const old = [...after.kids.values()].filter(
+    const oldKids = [...after.kids.values()].filter(
       (kid) => kid.generation !== after.generations.current && !isExiting(kid),
     )
-    expect(old.length === 0, () => 'a reload that has succeeded leaves no older kid')
+    expect(oldKids.length === 0, () => 'a reload that has succeeded leaves no older kid')
     expect(after.phase === 'running', () => 'a reload succeeds only while the server runs')
   }
   const ordered = new Set<number>()
   for (const effect of effects) {
     if (effect.type === 'order' && effect.forQueue) {
-      const queued = [...after.kids.values()].map(
+      const queuedCounts = [...after.kids.values()].map(
         ({ queued, order }) => queued + (order?.isForQueue ? order.count : 0),
       )
       expect(after.isNewestFirst, () => 'orders for queues go out only while clients give up')
       expect(before.kids.get(effect.kid)?.order === undefined, () => 'a kid has one order')
       expect(
-        queued.reduce((sum, count) => sum + count) <= after.settings.backlog,
+        queuedCounts.reduce((sum, count) => sum + count) <= after.settings.backlog,
         () => 'all queues together stay within the backlog',
       )
     } else if (effect.type === 'order') {
       const { standing } = effect
       expect(event.type === 'turn', () => 'orders go out in a turn')
-      const was = stateOfKid(before, effect.kid)
+      const previousState = stateOfKid(before, effect.kid)
       const kid = after.kids.get(effect.kid)
-      const stretches = kid?.canOvercommit === true && was === 'busy'
+      const isOvercommitting = kid?.canOvercommit === true && previousState === 'busy'
       // A switchover brings ready kids up and orders them in the same turn.
-      const isSwitched = (before.kids.get(effect.kid)?.readySlots ?? 0) > 0 && was === 'pending'
+      const isSwitched =
+        (before.kids.get(effect.kid)?.readySlots ?? 0) > 0 && previousState === 'pending'
       expect(
-        was === 'idle' || isSwitched || stretches || (standing && was === 'busy'),
-        () => `kid ${effect.kid} was ${was}`,
+        previousState === 'idle' ||
+          isSwitched ||
+          isOvercommitting ||
+          (standing && previousState === 'busy'),
+        () => `kid ${effect.kid} was ${previousState}`,
       )
       expect(
-        !stretches || ![...after.kids.values()].some(isIdle),
+        !isOvercommitting || ![...after.kids.values()].some(isIdle),
         () => 'a kid stretches while no kid is idle',
       )
       // A standing order is for the next free slots, so it may be for more connections than slots.
-      const free = stretches ? 1 : (kid?.slots ?? 0) - (kid?.held ?? 0)
-      const maxCount = standing ? Math.max(8, kid?.slots ?? 0) : free
+      const freeSlots = isOvercommitting ? 1 : (kid?.slots ?? 0) - (kid?.held ?? 0)
+      const maxCount = standing ? Math.max(8, kid?.slots ?? 0) : freeSlots
       expect(effect.count <= maxCount, () => `kid ${effect.kid} has slots for what it is ordered`)
-      if (standing) violations.push(...standingOrderViolations(after, effect.kid, was))
+      if (standing) violations.push(...standingOrderViolations(after, effect.kid, previousState))
       expect(!ordered.has(effect.kid), () => `kid ${effect.kid} got one order`)
       ordered.add(effect.kid)
       expect(
@@ -235,8 +246,8 @@ export function stepViolations(
 /** Checks that two releases never serve at the same time (`reloadStep: 'all'`). */
 function switchoverViolations(effects: readonly Effect[], after: State): string[] {
   const { reload, current } = after.generations
-  const ordered = effects.flatMap((effect) => (effect.type === 'order' ? [effect.kid] : []))
-  const generations = ordered.map((kid) => after.kids.get(kid)?.generation ?? current)
+  const orderedKids = effects.flatMap((effect) => (effect.type === 'order' ? [effect.kid] : []))
+  const generations = orderedKids.map((kid) => after.kids.get(kid)?.generation ?? current)
   const isMixed = new Set(generations).size > 1
   // With no old kid alive, the old release cannot be served anyway.
   const isEarly = reload?.up === false && generations.includes(current)
@@ -251,17 +262,17 @@ function inPlaceViolations(
   after: State,
 ): string[] {
   const violations: string[] = []
-  const processes = after.kids.size
-  const spawns = event.type !== 'fork' && effects.some(({ type }) => type === 'spawn')
-  if (spawns && processes > after.settings.maxKids) {
+  const processCount = after.kids.size
+  const hasSpawn = event.type !== 'fork' && effects.some(({ type }) => type === 'spawn')
+  if (hasSpawn && processCount > after.settings.maxKids) {
     violations.push('a kid has its successor beside it')
   }
-  const leaves = effects.filter(({ type }) => type === 'leaving').length
+  const leavingCount = effects.filter(({ type }) => type === 'leaving').length
   const wasLeaving = [...before.kids.values()].some(isExiting)
   // Other pools may drain surplus kids, which get no successor.
   const isFixed =
     after.settings.minKids >= Math.max(countPoolMembers(before), countPoolMembers(after))
-  if (isFixed && event.type === 'turn' && leaves > (wasLeaving ? 0 : 1)) {
+  if (isFixed && event.type === 'turn' && leavingCount > (wasLeaving ? 0 : 1)) {
     violations.push('kids are replaced one at a time')
   }
   return violations
@@ -291,9 +302,9 @@ function standingOrderViolations(
   expect(kid?.supportsStanding === true, () => `kid ${number} takes standing orders`)
   expect(kid?.waiting === 0, () => `no request waits in kid ${number}`)
   const isClassic = settings.maxOrders === 1
-  const sheds = settings.overload === 'abrupt' || settings.shedAfter !== never
+  const canShed = settings.overload === 'abrupt' || settings.shedAfter !== never
   expect(settings.standingOrders === 'on', () => 'standing orders are on')
-  expect(!isClassic && !sheds, () => 'no standing orders in the classic round, nor with shedding')
+  expect(!isClassic && !canShed, () => 'no standing orders in the classic round, nor with shedding')
   return violations
 }
 
@@ -314,17 +325,17 @@ function turnViolations(
       promised: 0,
       standing: 0,
     }
-    const was = before.listeners[number]
+    const previousListener = before.listeners[number]
     const depth = depths[number] ?? 0
-    const sent = effects.filter(
+    const sentOrders = effects.filter(
       (effect) => effect.type === 'order' && effect.listener === number && !effect.standing,
     )
     const hasLateOrder = [...after.kids.values()].some(
       ({ number: kid, order }) =>
         order?.listener === number && order.late && before.kids.get(kid)?.order?.late === false,
     )
-    const isDue = was?.findings.hasLateOrder === true || hasLateOrder
-    if (sent.length > 0 && !isDue && promised > depth && !after.isNewestFirst) {
+    const isDue = previousListener?.findings.hasLateOrder === true || hasLateOrder
+    if (sentOrders.length > 0 && !isDue && promised > depth && !after.isNewestFirst) {
       violations.push(`listener ${number} has promised ${promised} of ${depth}`)
     }
     const hasStandingOrder = effects.some(
@@ -333,16 +344,20 @@ function turnViolations(
     if (hasStandingOrder && promised + standing > depth) {
       violations.push(`listener ${number} has more standing orders than connections`)
     }
-    const watched = effects.some((effect) => effect.type === 'watch' && effect.listener === number)
-    if (watched && depth !== 0) violations.push(`listener ${number} is watched and not dry`)
+    const isWatched = effects.some(
+      (effect) => effect.type === 'watch' && effect.listener === number,
+    )
+    if (isWatched && depth !== 0) violations.push(`listener ${number} is watched and not dry`)
     // No starvation: waiting connections are ordered if a kid is idle and the listener is not
     // backing off.
-    const waits = Math.min(depth, listener.toServe) > 0
+    const hasWaiting = Math.min(depth, listener.toServe) > 0
     const wasPolled =
-      was !== undefined && needsBacklogDepth(before, number, now) && now >= was.backoffUntil
+      previousListener !== undefined &&
+      needsBacklogDepth(before, number, now) &&
+      now >= previousListener.backoffUntil
     const isBackingOff = listener.retryAt > now && listener.retryAt !== never
     if (
-      waits &&
+      hasWaiting &&
       wasPolled &&
       listener.open &&
       idle > 0 &&
@@ -372,20 +387,20 @@ function statusViolations(
   compensateForSuspend(expected, after.lastStep)
   expected.lastStep = after.lastStep
   if (kid.stage === 'killed') {
-    const same = effects.length === 0 && isDeepStrictEqual(expected, after)
-    return same ? [] : [`killed kid ${number} was listened to`]
+    const isUnchanged = effects.length === 0 && isDeepStrictEqual(expected, after)
+    return isUnchanged ? [] : [`killed kid ${number} was listened to`]
   }
   if (isAllowedStatus(kid, status)) return []
-  const dead = expected.kids.get(number)
-  if (dead !== undefined) {
-    dead.stage = 'killed'
-    dead.deadline = never
-    dead.atFault = true
-    dead.since = after.kids.get(number)?.since ?? dead.since
+  const deadKid = expected.kids.get(number)
+  if (deadKid !== undefined) {
+    deadKid.stage = 'killed'
+    deadKid.deadline = never
+    deadKid.atFault = true
+    deadKid.since = after.kids.get(number)?.since ?? deadKid.since
     expected.counters.kills.protocol = (expected.counters.kills.protocol ?? 0) + 1
   }
-  const only = effects.length === 1 && effects[0]?.type === 'kill'
-  return only && isDeepStrictEqual(expected, after)
+  const isOnlyKill = effects.length === 1 && effects[0]?.type === 'kill'
+  return isOnlyKill && isDeepStrictEqual(expected, after)
     ? []
     : [`a wrong line of kid ${number} changed more than its life`]
 }

@@ -26,10 +26,12 @@ export function keepAliveViolations(
   const violations: string[] = []
   const recipientsOf = (type: 'room' | 'unpark') =>
     new Set(effects.flatMap((effect) => (effect.type === type ? [effect.kid] : [])))
-  const room = recipientsOf('room')
-  const unpark = recipientsOf('unpark')
+  const roomRecipients = recipientsOf('room')
+  const unparkRecipients = recipientsOf('unpark')
   if (event.type !== 'turn') {
-    return room.size + unpark.size > 0 ? ['kids are told of room, or to unpark, in a turn'] : []
+    return roomRecipients.size + unparkRecipients.size > 0
+      ? ['kids are told of room, or to unpark, in a turn']
+      : []
   }
   const idleSince = Math.min(
     ...[...after.kids.values()]
@@ -38,26 +40,27 @@ export function keepAliveViolations(
   )
   let kidsInGrace = 0
   for (const kid of after.kids.values()) {
-    const last = before.kids.get(kid.number)?.roomSentAt ?? Number.NEGATIVE_INFINITY
+    const lastRoomSentAt = before.kids.get(kid.number)?.roomSentAt ?? Number.NEGATIVE_INFINITY
     const isOrdered = kid.order !== undefined && !kid.order.isStanding
     const isResponsive = kid.stage === 'up' && !isOrdered && !isBlocked(kid)
-    const wants = isResponsive && (kid.held >= kid.fullAt || kid.waiting > 0)
+    const isRoomWanted = isResponsive && (kid.held >= kid.fullAt || kid.waiting > 0)
     const isAtNoticeLimit = before.kids.get(kid.number)?.unreadNotices === maxUnreadNotices
-    const canBeNotified = after.phase === 'running' && wants && kid.parked > 0 && !isAtNoticeLimit
+    const canBeNotified =
+      after.phase === 'running' && isRoomWanted && kid.parked > 0 && !isAtNoticeLimit
     const since = Math.max(kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since, idleSince)
     const due = canBeNotified
-      ? Math.max(since + roomNoticeDelayMs, last + roomNoticeIntervalMs)
+      ? Math.max(since + roomNoticeDelayMs, lastRoomSentAt + roomNoticeIntervalMs)
       : Number.POSITIVE_INFINITY
-    const wasNotified = room.has(kid.number)
+    const wasNotified = roomRecipients.has(kid.number)
     if (wasNotified && due > now) violations.push(`kid ${kid.number} is told of room elsewhere`)
     // A kid that has had room for a long time is only noticed at the next scheduled turn.
     if (!wasNotified && due + roomNoticeDelayMs <= now) {
       violations.push(`kid ${kid.number} is not told of room elsewhere`)
     }
     if (isGraceShort(after) && kid.stage === 'leaving' && kid.since + stopGraceMs <= now) {
-      const keeps = kid.parked > 0 && !kid.unparkSent
-      if (keeps) violations.push(`kid ${kid.number} keeps connections in a stop`)
-    } else if (unpark.has(kid.number)) {
+      const isKeepingParked = kid.parked > 0 && !kid.unparkSent
+      if (isKeepingParked) violations.push(`kid ${kid.number} keeps connections in a stop`)
+    } else if (unparkRecipients.has(kid.number)) {
       const isOld = kid.generation !== after.generations.current
       const isSwitched = after.settings.reloadStep === 'all' && isOld
       if (!isSwitched && !hasOnlyParked(kid))
@@ -75,8 +78,8 @@ export function keepAliveViolations(
  * exit.
  */
 function isGraceShort({ phase, ending, settings }: State): boolean {
-  const stops = phase === 'leaving' && !ending.handedOver
-  return (stops || settings.reloadStep === 0) && !settings.hasExplicitDrainGrace
+  const isStopping = phase === 'leaving' && !ending.handedOver
+  return (isStopping || settings.reloadStep === 0) && !settings.hasExplicitDrainGrace
 }
 
 /** Whether a kid is draining, and has nothing left but idle parked connections. */

@@ -30,8 +30,8 @@ function fullBesideIdle(startKids = 2, changes = {}): Scenario {
   const kid = startKids
   park(scenario, kid)
   // Add the second connection by hand, because the core would choose a kid with fewer parked ones.
-  const other = scenario.kid(kid)
-  other.parked++
+  const otherKid = scenario.kid(kid)
+  otherKid.parked++
   scenario.counters.accepted++
   scenario.advance(1_000)
   scenario.receiveLine(kid, 'resume 1 1')
@@ -188,11 +188,11 @@ t.test(
 )
 
 /** One full one-slot kid, with `waiting` requests queued in it. */
-function withWaitingRequests(waiting: number, changes = {}): Scenario {
+function withWaitingRequests(waitingCount: number, changes = {}): Scenario {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
-  for (let i = 0; i < waiting + 1; i++) park(scenario, 1)
+  for (let i = 0; i < waitingCount + 1; i++) park(scenario, 1)
   scenario.receiveLine(1, 'resume 1 1')
-  scenario.receiveLine(1, `waiting ${waiting}`)
+  scenario.receiveLine(1, `waiting ${waitingCount}`)
   return scenario
 }
 

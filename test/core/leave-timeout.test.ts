@@ -5,8 +5,8 @@ import { ofType, Scenario } from './scenario.js'
 
 /** Two kids, one of which has an endless connection. `leaveTimeout` is ten times `stopTimeout`. */
 function withEndlessConnection(): Scenario {
-  const sizes = { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 }
-  const scenario = Scenario.ready({ ...sizes, stopTimeout: 30_000, leaveTimeout: 300_000 })
+  const poolSizes = { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 }
+  const scenario = Scenario.ready({ ...poolSizes, stopTimeout: 30_000, leaveTimeout: 300_000 })
   scenario.arriveAndTurn()
   scenario.answerOrder(scenario.kidsInState('ordered')[0] ?? 0, 1)
   return scenario
@@ -25,12 +25,12 @@ function reload(scenario: Scenario): number[] {
 /** Advances time, and returns each killed kid with the elapsed milliseconds. */
 function killedWithin(scenario: Scenario, milliseconds: number): number[][] {
   const startedAt = scenario.now
-  const killed: number[][] = []
+  const killedKids: number[][] = []
   while (scenario.now < startedAt + milliseconds) {
     const effects = scenario.advance(1_000)
-    killed.push(...ofType(effects, 'kill').map(({ kid }) => [kid, scenario.now - startedAt]))
+    killedKids.push(...ofType(effects, 'kill').map(({ kid }) => [kid, scenario.now - startedAt]))
   }
-  return killed
+  return killedKids
 }
 
 t.test('leaveTimeout: a replaced kid is killed only after it expires', async (t) => {
@@ -49,8 +49,8 @@ t.test('leaveTimeout: a stop shortens it to the full stopTimeout', async (t) => 
   scenario.answerOrder(serving, 1)
   scenario.stop()
   t.same(killedWithin(scenario, 29_000), [])
-  const killed = killedWithin(scenario, 2_000).map(([kid]) => kid)
-  t.same([killed.includes(old), killed.includes(serving)], [true, true])
+  const killedKids = killedWithin(scenario, 2_000).map(([kid]) => kid)
+  t.same([killedKids.includes(old), killedKids.includes(serving)], [true, true])
 })
 
 t.test('leaveTimeout: a stop after a handover shortens it too', async (t) => {

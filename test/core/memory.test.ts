@@ -46,11 +46,12 @@ t.test(
     fc.assert(
       fc.property(megabytes, megabytes, fc.nat(50), (limit, perKid, kids) => {
         const reading = memoryReading(limit, perKid, kids)
-        const fits = kidsThatFit(reading)
-        const free = reading.limit - 100e6
+        const fittingKids = kidsThatFit(reading)
+        const freeBytes = reading.limit - 100e6
         const hasRoom =
-          fits * expectedKidBytes(reading) <= free && (fits + 1) * reading.kidAverage <= free
-        return fits === 0 || (hasRoom && extraKidsThatFit(reading, fits) >= 1)
+          fittingKids * expectedKidBytes(reading) <= freeBytes &&
+          (fittingKids + 1) * reading.kidAverage <= freeBytes
+        return fittingKids === 0 || (hasRoom && extraKidsThatFit(reading, fittingKids) >= 1)
       }),
     )
   },
@@ -85,11 +86,11 @@ function runTurns(scenario: Scenario) {
 function startAllKids(scenario: Scenario) {
   const effects = runTurns(scenario)
   for (
-    let pending = scenario.kidsInState('pending');
-    pending.length > 0;
-    pending = scenario.kidsInState('pending')
+    let pendingKids = scenario.kidsInState('pending');
+    pendingKids.length > 0;
+    pendingKids = scenario.kidsInState('pending')
   ) {
-    for (const kid of pending) effects.push(...scenario.receiveLine(kid, 'idle 1'))
+    for (const kid of pendingKids) effects.push(...scenario.receiveLine(kid, 'idle 1'))
     effects.push(...runTurns(scenario))
   }
   return effects

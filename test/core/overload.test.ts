@@ -6,12 +6,12 @@ import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 /** One busy one-slot kid, with `waiting` more connections in the backlog. */
-function saturatedPool(waiting: number, changes = {}): Scenario {
+function saturatedPool(waitingCount: number, changes = {}): Scenario {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1, ...changes })
   scenario.arriveAndTurn()
   scenario.answerOrder(1, 1)
   scenario.turn()
-  scenario.arriveAndTurn(waiting)
+  scenario.arriveAndTurn(waitingCount)
   return scenario
 }
 

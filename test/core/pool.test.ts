@@ -157,10 +157,10 @@ t.test(
   'pool: shrinks by the low-water mark of idle kids over 10 s, not by a momentary count',
   async (t) => {
     const lowWater = newIdleLowWater()
-    const many = { ...steadyCounts, idle: 9, staying: 9 }
+    const manyIdleCounts = { ...steadyCounts, idle: 9, staying: 9 }
     const shrinksAt = (now: number, idle = 9) => {
       recordIdleKids(lowWater, idle, now)
-      return shouldShrink(elasticLimits, many, lowWater, 0)
+      return shouldShrink(elasticLimits, manyIdleCounts, lowWater, 0)
     }
     t.notOk(shrinksAt(0), 'the pool has just started')
     t.notOk(shrinksAt(9_999))

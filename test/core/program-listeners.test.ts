@@ -41,10 +41,10 @@ t.test(
   'program listeners: clients are refused after the last program has closed its server',
   async (t) => {
     const scenario = withListeners([0, 1], [0, 1])
-    const close = (kid: number) =>
+    const closeListener = (kid: number) =>
       scenario.dispatch({ type: 'listens', kid, listener: 1, on: false })
-    t.strictSame(effectTypes(close(1)), [])
-    t.strictSame(effectTypes(close(2)), [], 'the program may be about to exit')
+    t.strictSame(effectTypes(closeListener(1)), [])
+    t.strictSame(effectTypes(closeListener(2)), [], 'the program may be about to exit')
     scenario.advance(1_000)
     scenario.turn()
     t.notOk(scenario.listener(1).open)
@@ -81,8 +81,8 @@ for (const listeners of [[0], [0, 1]]) {
 
 t.test('program listeners: a port that the program needs back is shut immediately', async (t) => {
   const scenario = withListeners([0])
-  const close = { type: 'listens', kid: 1, listener: 0, on: false, atOnce: true } as const
-  t.strictSame(effectTypes(scenario.dispatch(close)), ['unwatch', 'shutListener', 'unserved'])
+  const closeEvent = { type: 'listens', kid: 1, listener: 0, on: false, atOnce: true } as const
+  t.strictSame(effectTypes(scenario.dispatch(closeEvent)), ['unwatch', 'shutListener', 'unserved'])
 })
 
 t.test(

@@ -10,8 +10,8 @@ import type { Status } from '../../src/protocol/statuses.js'
 export function isAllowedStatus(kid: Kid, status: Status): boolean {
   const isUp = kid.slots > 0
   const isReady = isUp || kid.readySlots > 0
-  const free = kid.canOvercommit ? Number.POSITIVE_INFINITY : kid.slots - kid.held
-  const holds = (seq: number) =>
+  const freeSlots = kid.canOvercommit ? Number.POSITIVE_INFINITY : kid.slots - kid.held
+  const countHolds = (seq: number) =>
     kid.holds.filter((hold) => hold.seq === seq).reduce((sum, { count }) => sum + count, 0)
   switch (status.type) {
     case 'idle':
@@ -19,18 +19,20 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
     case 'accepted':
     case 'failed':
       if (!isUp || kid.order?.seq !== status.seq) return false
-      return status.count <= Math.min(kid.order.count, kid.order.isForQueue ? status.count : free)
+      return (
+        status.count <= Math.min(kid.order.count, kid.order.isForQueue ? status.count : freeSlots)
+      )
     case 'done':
     case 'skip':
     case 'cut':
-      return isUp && status.count <= (status.seq === 0 ? kid.parked : holds(status.seq))
+      return isUp && status.count <= (status.seq === 0 ? kid.parked : countHolds(status.seq))
     case 'resume':
-      return isUp && status.count <= Math.min(kid.parked, free)
+      return isUp && status.count <= Math.min(kid.parked, freeSlots)
     case 'waiting':
       return isUp && status.count <= kid.parked
     case 'park':
     case 'detach':
-      return isUp && status.count <= holds(status.seq)
+      return isUp && status.count <= countHolds(status.seq)
     case 'ended':
       return isUp && status.count <= kid.detached
     case 'detached':
@@ -47,7 +49,7 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
     case 'queues':
       return isUp && status.listener < kid.emptyAnswers.length
     case 'label':
-      return isUp && holds(status.seq) > 0
+      return isUp && countHolds(status.seq) > 0
     case 'leaving':
       return isReady && !kid.announcedLeaving
     case 'shutdown':

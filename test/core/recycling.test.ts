@@ -17,16 +17,16 @@ function fixedPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario 
  * kid.
  */
 function serveAll(scenario: Scenario, connections: number, atOnce = 1): Map<number, number> {
-  const taken = new Map<number, number>()
-  for (let left = connections; left > 0; ) {
-    scenario.arrive(Math.min(atOnce, left) - (scenario.backlogs[0] ?? 0))
+  const takenByKid = new Map<number, number>()
+  for (let connectionsLeft = connections; connectionsLeft > 0; ) {
+    scenario.arrive(Math.min(atOnce, connectionsLeft) - (scenario.backlogs[0] ?? 0))
     scenario.turn()
     for (const { number, order } of [...scenario.state.kids.values()]) {
       if (order === undefined) continue
       const { count } = order
       scenario.answerOrder(number, count)
-      taken.set(number, (taken.get(number) ?? 0) + count)
-      left -= count
+      takenByKid.set(number, (takenByKid.get(number) ?? 0) + count)
+      connectionsLeft -= count
     }
     for (const { number, held } of [...scenario.state.kids.values()]) {
       for (let i = 0; i < held; i++) scenario.finishConnection(number)
@@ -37,7 +37,7 @@ function serveAll(scenario: Scenario, connections: number, atOnce = 1): Map<numb
       scenario.receiveLine(kid, `idle ${scenario.state.settings.slots}`)
     scenario.advance(10)
   }
-  return taken
+  return takenByKid
 }
 
 for (const pick of ['warm', 'fair'] as const) {
@@ -52,16 +52,18 @@ for (const pick of ['warm', 'fair'] as const) {
         `maxConnections ${maxConnections}: is exact with ${atOnce} at once, ${slots} slots, pick ${pick}`,
         async (t) => {
           const scenario = fixedPool(2, { maxConnections, slots, pick })
-          const taken = serveAll(scenario, 60, atOnce)
-          const alive = new Set(scenario.state.kids.keys())
-          const gone = [...taken].filter(([kid]) => !alive.has(kid)).map(([, count]) => count)
-          t.ok(gone.length >= 60 / maxConnections - 4, 'many kids were recycled')
+          const takenByKid = serveAll(scenario, 60, atOnce)
+          const liveKids = new Set(scenario.state.kids.keys())
+          const goneKidCounts = [...takenByKid]
+            .filter(([kid]) => !liveKids.has(kid))
+            .map(([, count]) => count)
+          t.ok(goneKidCounts.length >= 60 / maxConnections - 4, 'many kids were recycled')
           t.ok(
-            gone.every((count) => count === maxConnections),
-            `${gone}`,
+            goneKidCounts.every((count) => count === maxConnections),
+            `${goneKidCounts}`,
           )
           // At most one successor for each kid that is near its limit.
-          t.ok(alive.size <= 4, `${alive.size} kids`)
+          t.ok(liveKids.size <= 4, `${liveKids.size} kids`)
         },
       )
     }

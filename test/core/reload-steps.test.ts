@@ -29,11 +29,11 @@ for (const [kids, reloadStep, atOnce] of [
   t.test(`reload of ${kids} kids ${setting}: runs at most ${atOnce} extra kids`, async (t) => {
     const scenario = reloadingPool(kids, reloadStep === undefined ? {} : { reloadStep })
     t.equal(scenario.kidsInState('pending').length, atOnce)
-    const drained: number[] = []
-    for (let next = kids + 1; next <= 2 * kids; next++) {
-      const effects = scenario.receiveLine(next, 'idle 1')
-      drained.push(...ofType(effects, 'leave').map(({ kid }) => kid))
-      t.equal(ofType(effects, 'reloaded').length, next === 2 * kids ? 1 : 0)
+    const drainedKids: number[] = []
+    for (let nextKid = kids + 1; nextKid <= 2 * kids; nextKid++) {
+      const effects = scenario.receiveLine(nextKid, 'idle 1')
+      drainedKids.push(...ofType(effects, 'leave').map(({ kid }) => kid))
+      t.equal(ofType(effects, 'reloaded').length, nextKid === 2 * kids ? 1 : 0)
       runTurns(scenario)
       t.ok(scenario.census.staying <= kids + atOnce)
       t.equal(
@@ -42,7 +42,7 @@ for (const [kids, reloadStep, atOnce] of [
         'as many kids serve as before',
       )
     }
-    t.equal(drained.length, kids, 'the reload does not wait for old kids to exit')
+    t.equal(drainedKids.length, kids, 'the reload does not wait for old kids to exit')
     t.equal(scenario.counters.spawns, 2 * kids)
   })
 }

@@ -9,8 +9,8 @@ import { testScripts } from './scripts.js'
 
 /** A fixed pool with in-place replacement. */
 function inPlace(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
-  const sizes = { startKids: kids, maxKids: kids, minKids: kids }
-  return Scenario.ready({ ...sizes, reloadStep: 0, ...changes })
+  const poolSizes = { startKids: kids, maxKids: kids, minKids: kids }
+  return Scenario.ready({ ...poolSizes, reloadStep: 0, ...changes })
 }
 
 function runTurns(scenario: Scenario): void {

@@ -218,14 +218,14 @@ export class Scenario {
 
   /** Advances time, with a turn at each deadline and one at the end. */
   advance(milliseconds: number): Effect[] {
-    const until = this.now + milliseconds
+    const endTime = this.now + milliseconds
     const effects: Effect[] = []
-    while (this.nextDeadline() < until) {
+    while (this.nextDeadline() < endTime) {
       this.now = Math.max(this.now, this.nextDeadline())
       effects.push(...this.turn())
       assert.ok(this.nextDeadline() > this.now, 'a turn leaves nothing due')
     }
-    this.now = until
+    this.now = endTime
     return [...effects, ...this.turn()]
   }
 
@@ -233,12 +233,12 @@ export class Scenario {
    * Advances whole seconds, each with the parent's tick. All kids but the `blocked` answer pings at
    * once.
    */
-  advanceSeconds(count: number, ...blocked: number[]): Effect[] {
+  advanceSeconds(count: number, ...blockedKids: number[]): Effect[] {
     const effects: Effect[] = []
     for (let second = 0; second < count; second++) {
       effects.push(...this.advance(1_000), ...this.dispatch({ type: 'awake' }))
       for (const [number, { ping, supportsPing }] of this.state.kids) {
-        if (ping === undefined || blocked.includes(number)) continue
+        if (ping === undefined || blockedKids.includes(number)) continue
         effects.push(...this.receiveLine(number, supportsPing ? 'pong' : 'reported 0'))
       }
       effects.push(...this.turn())

@@ -35,9 +35,9 @@ const actions: Readonly<
   turnAway: (scenario, [count]) =>
     scenario.dispatch({ type: 'turnAway', listener: 0, count: Number(count) }),
   shed: (scenario, [count, code]) => {
-    const shed = { type: 'shed', listener: 0, count: Number(count) } as const
-    scenario.backlogs[0] = (scenario.backlogs[0] ?? 0) - shed.count
-    return scenario.dispatch(code === undefined ? shed : { ...shed, code })
+    const shedEvent = { type: 'shed', listener: 0, count: Number(count) } as const
+    scenario.backlogs[0] = (scenario.backlogs[0] ?? 0) - shedEvent.count
+    return scenario.dispatch(code === undefined ? shedEvent : { ...shedEvent, code })
   },
   handOver: (scenario) => scenario.dispatch({ type: 'handOver' }),
   accepts: (scenario, [count], kid) => scenario.answerOrder(kid, Number(count)),
@@ -71,8 +71,8 @@ export function formatEffect(effect: Effect): string {
   switch (effect.type) {
     case 'order': {
       const { kid, count, listener, standing } = effect
-      const where = listener === 0 ? '' : ` of ${listener}`
-      return `${standing ? 'next' : 'order'} ${kid} x ${count}${where}`
+      const listenerSuffix = listener === 0 ? '' : ` of ${listener}`
+      return `${standing ? 'next' : 'order'} ${kid} x ${count}${listenerSuffix}`
     }
     case 'kill':
       return `kill ${effect.kid} for ${effect.reason}`

@@ -44,12 +44,12 @@ class TimedBacklog {
   }
 
   advance(milliseconds: number): void {
-    const until = this.scenario.now + milliseconds
-    while (this.scenario.state.due <= until) {
+    const endTime = this.scenario.now + milliseconds
+    while (this.scenario.state.due <= endTime) {
       this.scenario.now = this.scenario.state.due
       this.turn()
     }
-    this.scenario.now = until
+    this.scenario.now = endTime
   }
 
   /** The kid finishes its connection and accepts the next. */
@@ -60,7 +60,8 @@ class TimedBacklog {
 
   perform(effects: ReturnType<Scenario['turn']>): void {
     for (const { count } of ofType(effects, 'turnAway')) {
-      for (const at of this.arrivals.splice(0, count)) this.ages.push(this.scenario.now - at)
+      for (const arrivedAt of this.arrivals.splice(0, count))
+        this.ages.push(this.scenario.now - arrivedAt)
       this.scenario.backlogs[0] = this.arrivals.length
       this.perform(this.scenario.dispatch({ type: 'shed', listener: 0, count }))
     }
@@ -170,8 +171,8 @@ t.test(
           else if (what === 'serve') queue.serve()
           else queue.advance(much)
           queue.turn()
-          const oldest = queue.scenario.now - (queue.arrivals[0] ?? queue.scenario.now)
-          if (oldest > 1.1 * shedAfter + 1) throw new Error(`one has waited ${oldest} ms`)
+          const oldestAgeMs = queue.scenario.now - (queue.arrivals[0] ?? queue.scenario.now)
+          if (oldestAgeMs > 1.1 * shedAfter + 1) throw new Error(`one has waited ${oldestAgeMs} ms`)
         }
         return queue.ages.every((age) => age >= shedAfter)
       }),

@@ -48,7 +48,7 @@ t.test(
 t.test(
   "standing orders: a kid that finds nothing because of another's is not suspected",
   async (t) => {
-    for (const first of [1, 2]) {
+    for (const firstKid of [1, 2]) {
       const scenario = busyKids({ startKids: 2 })
       scenario.arriveAndTurn(2)
       scenario.finishConnection(2)
@@ -58,7 +58,7 @@ t.test(
       // The first kid accepts the connection that the second was ordered for.
       scenario.finishConnection(1)
       const answers = [() => scenario.answerOrder(1, 1), () => scenario.answerOrder(2, 0)]
-      for (const answer of first === 1 ? answers : answers.reverse()) answer()
+      for (const answer of firstKid === 1 ? answers : answers.reverse()) answer()
       t.strictSame(
         describeOrders(scenario.arriveAndTurn()),
         ['2 x 1'],
@@ -118,11 +118,11 @@ t.test('standing orders: alternate between listeners', async (t) => {
     scenario.answerOrder(1, 1)
   }
   t.strictSame(listeners.sort(), [0, 0, 0, 1, 1, 1])
-  const both = busyKids({ startKids: 2, depthKnown: [true, true] })
-  both.arrive(9, 0)
-  both.arrive(9, 1)
-  const ahead = ofType(both.turn(), 'order').map(({ listener }) => listener)
-  t.strictSame(ahead.sort(), [0, 1], 'also if several kids are ordered at once')
+  const twoListenerPool = busyKids({ startKids: 2, depthKnown: [true, true] })
+  twoListenerPool.arrive(9, 0)
+  twoListenerPool.arrive(9, 1)
+  const orderedListeners = ofType(twoListenerPool.turn(), 'order').map(({ listener }) => listener)
+  t.strictSame(orderedListeners.sort(), [0, 1], 'also if several kids are ordered at once')
 })
 
 const disablingSettings: Record<string, Partial<CoreSettings>> = {
@@ -142,18 +142,18 @@ t.test('standing orders: neither hide an overload nor keep the pool from growing
   const scenario = busyKids()
   scenario.arriveAndTurn(3)
   t.equal(ofType(scenario.advance(200), 'overloadBegan').length, 1)
-  const growing = busyKids({ maxKids: 2 })
-  t.strictSame(effectTypes(growing.arriveAndTurn(1)), ['unwatch', 'order', 'spawn'])
+  const growingPool = busyKids({ maxKids: 2 })
+  t.strictSame(effectTypes(growingPool.arriveAndTurn(1)), ['unwatch', 'order', 'spawn'])
 })
 
 t.test('standing orders: all orders together cover no more connections than wait', async (t) => {
   const scenario = busyKids({ startKids: 3, slots: 4 }, 3)
   for (let i = 0; i < 3; i++) scenario.finishConnection(1)
   for (const number of [2, 3]) scenario.kid(number).isQuick = true
-  const given = ofType(scenario.arriveAndTurn(6), 'order')
-  const sum = given.reduce((total, { count }) => total + count, 0)
-  t.equal(given.length, 3)
-  t.equal(sum, 6, JSON.stringify(given.map(({ kid, count }) => [kid, count])))
+  const orders = ofType(scenario.arriveAndTurn(6), 'order')
+  const sum = orders.reduce((total, { count }) => total + count, 0)
+  t.equal(orders.length, 3)
+  t.equal(sum, 6, JSON.stringify(orders.map(({ kid, count }) => [kid, count])))
 })
 
 testScripts({

@@ -6,8 +6,8 @@ import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 function startPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
-  const sizes = { startKids: kids, maxKids: kids, minKids: kids }
-  const scenario = new Scenario({ ...sizes, startsAlone: true, ...changes })
+  const poolSizes = { startKids: kids, maxKids: kids, minKids: kids }
+  const scenario = new Scenario({ ...poolSizes, startsAlone: true, ...changes })
   runTurns(scenario)
   return scenario
 }
@@ -26,12 +26,12 @@ t.test('startsAlone: the first kid of a reload starts alone, whatever reloadStep
   const scenario = startPool(4, { reloadStep: 4 })
   startPendingKids(scenario)
   startPendingKids(scenario)
-  for (const first of [5, 9]) {
+  for (const firstKid of [5, 9]) {
     scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
     runTurns(scenario)
-    t.same(scenario.kidsInState('pending'), [first])
+    t.same(scenario.kidsInState('pending'), [firstKid])
     scenario.arriveAndTurn(8)
-    t.same(scenario.kidsInState('pending'), [first], 'also if connections wait')
+    t.same(scenario.kidsInState('pending'), [firstKid], 'also if connections wait')
     while (scenario.backlogs[0] !== 0) {
       for (const kid of scenario.kidsInState('ordered'))
         scenario.answerOrder(kid, scenario.kid(kid).order?.count ?? 0)

@@ -42,8 +42,10 @@ t.test('stop: the kill message gives the time since the stop began', async (t) =
     scenario.arriveAndTurn(2)
     scenario.answerOrder(1, 1)
     scenario.stop(graceful)
-    const kill = [...scenario.advance(time), ...scenario.turn()].find(({ type }) => type === 'kill')
-    t.match(kill, { detail: `did not exit within ${(time / 1_000).toFixed(1)} s` })
+    const killEffect = [...scenario.advance(time), ...scenario.turn()].find(
+      ({ type }) => type === 'kill',
+    )
+    t.match(killEffect, { detail: `did not exit within ${(time / 1_000).toFixed(1)} s` })
   }
 })
 

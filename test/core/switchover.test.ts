@@ -12,8 +12,8 @@ function runTurns(scenario: Scenario): void {
 
 /** A pool of `kids` kids whose reload has just begun. */
 function reloadingPool(kids: number): Scenario {
-  const sizes = { startKids: kids, maxKids: kids, minKids: kids, readyTimeout: 60_000 }
-  const scenario = Scenario.ready({ ...sizes, reloadStep: 'all', pressure: true })
+  const poolSizes = { startKids: kids, maxKids: kids, minKids: kids, readyTimeout: 60_000 }
+  const scenario = Scenario.ready({ ...poolSizes, reloadStep: 'all', pressure: true })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
   runTurns(scenario)
   return scenario

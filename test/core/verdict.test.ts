@@ -21,15 +21,15 @@ test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
     .integer({ min: 1, max: 120 })
     .chain((total) => fc.record({ total: fc.constant(total), failed: fc.nat(total) }))
   const property = fc.property(trials, trials, (a, b) => {
-    const p = fisherExact(a, b)
-    if (a.failed / a.total <= b.failed / b.total) return p === 1
-    const failed = a.failed + b.failed
+    const pValue = fisherExact(a, b)
+    if (a.failed / a.total <= b.failed / b.total) return pValue === 1
+    const totalFailed = a.failed + b.failed
     let tail = 0n
-    for (let k = a.failed; k <= Math.min(a.total, failed); k++) {
-      tail += binomialCoefficient(a.total, k) * binomialCoefficient(b.total, failed - k)
+    for (let k = a.failed; k <= Math.min(a.total, totalFailed); k++) {
+      tail += binomialCoefficient(a.total, k) * binomialCoefficient(b.total, totalFailed - k)
     }
-    const exact = Number(tail) / Number(binomialCoefficient(a.total + b.total, failed))
-    return Math.abs(p / exact - 1) < 1e-7
+    const exactPValue = Number(tail) / Number(binomialCoefficient(a.total + b.total, totalFailed))
+    return Math.abs(pValue / exactPValue - 1) < 1e-7
   })
   t.doesNotThrow(() => fc.assert(property))
 })
@@ -37,8 +37,8 @@ test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
 test('fisherExact: gives a probability for empty and for huge samples', async (t) => {
   t.equal(fisherExact({ failed: 10, total: 10 }, { failed: 0, total: 0 }), 1)
   t.equal(fisherExact({ failed: 2e6, total: 1e9 }, { failed: 1e6, total: 1e9 }), 0)
-  const p = fisherExact({ failed: 1e6 + 1, total: 1e9 }, { failed: 1e6, total: 1e9 })
-  t.ok(p > 0.49 && p < 0.51, `${p}`)
+  const pValue = fisherExact({ failed: 1e6 + 1, total: 1e9 }, { failed: 1e6, total: 1e9 })
+  t.ok(pValue > 0.49 && pValue < 0.51, `${pValue}`)
 })
 
 const stats = (
@@ -64,7 +64,7 @@ function verdictInput(
 }
 
 test('judgeRelease: thresholds', async (t) => {
-  const long = { durationMs: 600_000, ageMs: 60_000 }
+  const longTrial = { durationMs: 600_000, ageMs: 60_000 }
   const crashed = { attempt: undefined }
   const table: [string, ReleaseStats, ReleaseStats, Partial<VerdictInput>, string][] = [
     ['19 good responses', stats(0, 19), stats(0, 19), {}, 'wait'],
@@ -94,25 +94,25 @@ test('judgeRelease: thresholds', async (t) => {
       crashed,
       'crashes',
     ],
-    ['a canary before its duration is over', stats(0, 900), stats(0, 900), long, 'wait'],
+    ['a canary before its duration is over', stats(0, 900), stats(0, 900), longTrial, 'wait'],
     [
       'a canary at the end of its duration',
       stats(0, 900),
       stats(0, 900),
-      { ...long, ageMs: 600_000 },
+      { ...longTrial, ageMs: 600_000 },
       'pass',
     ],
-    ['a canary with 5 % against 0.1 %', stats(25, 500), stats(2, 2_000), long, 'errorRate'],
+    ['a canary with 5 % against 0.1 %', stats(25, 500), stats(2, 2_000), longTrial, 'errorRate'],
     [
       'a canary that answers 502',
       stats(0, 500, { errors: 25 }),
       stats(2, 2_000),
-      long,
+      longTrial,
       'errorRate',
     ],
-    ['a canary with 9 errors', stats(9, 9), stats(0, 9_000), long, 'wait'],
-    ['a canary, significant but small', stats(14_000, 1e7), stats(10_000, 1e7), long, 'wait'],
-    ['a canary, large but not significant', stats(12, 500), stats(20, 2_000), long, 'wait'],
+    ['a canary with 9 errors', stats(9, 9), stats(0, 9_000), longTrial, 'wait'],
+    ['a canary, significant but small', stats(14_000, 1e7), stats(10_000, 1e7), longTrial, 'wait'],
+    ['a canary, large but not significant', stats(12, 500), stats(20, 2_000), longTrial, 'wait'],
   ]
   for (const [title, fresh, old, overrides, verdict] of table) {
     t.equal(judgeRelease(verdictInput(fresh, old, overrides)), verdict, title)
@@ -127,11 +127,11 @@ function tryRelease(
   rates: { fresh: number; old: number },
   overrides: Partial<VerdictInput>,
 ) {
-  const fails = (rate: number) => Number(random() < rate)
+  const rollFailure = (rate: number) => Number(random() < rate)
   let [fresh, old] = [stats(0, 0), stats(0, 0)]
   while (fresh.requests < 5_000) {
-    fresh = stats(fresh.status500 + fails(rates.fresh), fresh.requests + 1)
-    old = stats(old.status500 + fails(rates.old), old.requests + 1)
+    fresh = stats(fresh.status500 + rollFailure(rates.fresh), fresh.requests + 1)
+    old = stats(old.status500 + rollFailure(rates.old), old.requests + 1)
     const verdict = judgeRelease(verdictInput(fresh, old, overrides))
     if (verdict !== 'wait') return { verdict, requests: fresh.requests }
   }
@@ -144,24 +144,28 @@ test('judgeRelease: refuses at most 1 of 1,000 reloads of an unchanged app', asy
     const runs = Array.from({ length: 1_000 }, () =>
       tryRelease(random, { fresh: rate, old: rate }, {}),
     )
-    const refused = runs.filter(({ verdict }) => verdict !== 'pass').length
-    t.ok(refused <= 1, `${refused} refused at an error rate of ${rate}`)
+    const refusedCount = runs.filter(({ verdict }) => verdict !== 'pass').length
+    t.ok(refusedCount <= 1, `${refusedCount} refused at an error rate of ${rate}`)
   }
 })
 
 test('judgeRelease: ends a canary with 5 % errors against 0.1 % within 1,000 requests', async (t) => {
   const random = seededRandom(1)
-  const long = { durationMs: 600_000, ageMs: 60_000 }
+  const longTrial = { durationMs: 600_000, ageMs: 60_000 }
   const runs = Array.from({ length: 200 }, () =>
-    tryRelease(random, { fresh: 0.05, old: 0.001 }, long),
+    tryRelease(random, { fresh: 0.05, old: 0.001 }, longTrial),
   )
   t.same([...new Set(runs.map(({ verdict }) => verdict))], ['errorRate'])
-  const slowest = Math.max(...runs.map(({ requests }) => requests))
-  t.ok(slowest <= 1_000, `the slowest took ${slowest} requests`)
+  const maxRequests = Math.max(...runs.map(({ requests }) => requests))
+  t.ok(maxRequests <= 1_000, `the slowest took ${maxRequests} requests`)
   for (const rate of [0.001, 0.05, 0.5]) {
-    const same = Array.from({ length: 10 }, () =>
-      tryRelease(random, { fresh: rate, old: rate }, long),
+    const sameRateRuns = Array.from({ length: 10 }, () =>
+      tryRelease(random, { fresh: rate, old: rate }, longTrial),
     )
-    t.same([...new Set(same.map(({ verdict }) => verdict))], ['wait'], `unchanged at ${rate}`)
+    t.same(
+      [...new Set(sameRateRuns.map(({ verdict }) => verdict))],
+      ['wait'],
+      `unchanged at ${rate}`,
+    )
   }
 })

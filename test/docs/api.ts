@@ -30,30 +30,36 @@ const errorsIntro = `
 export function apiDoc(root: string): string {
   const sources = new SourceIndex(root)
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  const shown = new Set<string>()
+  const shownNames = new Set<string>()
   let page = intro
   for (const [entry, { types }] of Object.entries<{ types?: string }>(exports)) {
     if (types === undefined) continue
     const path = types.replace('./dist', 'src').replace('.d.ts', '.ts')
-    const fresh = sources.exportsOf(path).filter(({ name }) => !shown.has(name))
-    page += entryDoc(sources, entry.replace('.', 'preforkd'), fresh)
-    for (const { name } of fresh) shown.add(name)
+    const newExports = sources.exportsOf(path).filter(({ name }) => !shownNames.has(name))
+    page += entryDoc(sources, entry.replace('.', 'preforkd'), newExports)
+    for (const { name } of newExports) shownNames.add(name)
   }
   return page
 }
 
-function entryDoc(sources: SourceIndex, entry: string, exported: readonly Declaration[]): string {
-  const errors = exported.filter(({ path }) => path === 'src/common/errors.ts')
-  const rest = exported.filter((each) => !errors.includes(each))
-  const objects = typesWithMembers.flatMap((name) => rest.filter((each) => each.name === name))
-  const events = rest.filter(({ name }) => name === 'PreforkerEvents')
-  const others = rest.filter((each) => ![...objects, ...events].includes(each))
-  const values = others.filter(({ node }) => !isType(node))
-  const types = others.filter(({ node }) => isType(node))
-  for (const each of types) {
+function entryDoc(
+  sources: SourceIndex,
+  entry: string,
+  declarations: readonly Declaration[],
+): string {
+  const errors = declarations.filter(({ path }) => path === 'src/common/errors.ts')
+  const nonErrors = declarations.filter((each) => !errors.includes(each))
+  const objects = typesWithMembers.flatMap((name) => nonErrors.filter((each) => each.name === name))
+  const events = nonErrors.filter(({ name }) => name === 'PreforkerEvents')
+  const otherExports = nonErrors.filter((each) => ![...objects, ...events].includes(each))
+  const values = otherExports.filter(({ node }) => !isType(node))
+  const types = otherExports.filter(({ node }) => isType(node))
+  for (const typeDeclaration of types) {
     // These comments are not on the page, but must exist because editors show them.
-    const members = ts.isInterfaceDeclaration(each.node) ? [each.node, ...each.node.members] : []
-    for (const member of members) docSummary(each, member)
+    const members = ts.isInterfaceDeclaration(typeDeclaration.node)
+      ? [typeDeclaration.node, ...typeDeclaration.node.members]
+      : []
+    for (const member of members) docSummary(typeDeclaration, member)
   }
   const names = types.map(({ name }) => `\`${name}\``).join(', ')
   return [
@@ -76,17 +82,19 @@ function headOf({ name, node }: Declaration): string {
 }
 
 /** Documents a class or interface and its public members. */
-function membersDoc(sources: SourceIndex, declared: Declaration): string {
-  const { members } = declared.node as ts.ClassDeclaration | ts.InterfaceDeclaration
-  const items = [...members, ...sources.augmentedMembers(declared.name)]
+function membersDoc(sources: SourceIndex, declaration: Declaration): string {
+  const { members } = declaration.node as ts.ClassDeclaration | ts.InterfaceDeclaration
+  const items = [...members, ...sources.augmentedMembers(declaration.name)]
     .filter((member) => !isHidden(member))
-    .map((member) => wrapText(`\`${signatureOf(member)}\`: ${docSummary(declared, member)}`, '- '))
-  return `\n### ${declared.name}\n\n${wrapText(docSummary(declared))}\n${items.join('')}`
+    .map((member) =>
+      wrapText(`\`${signatureOf(member)}\`: ${docSummary(declaration, member)}`, '- '),
+    )
+  return `\n### ${declaration.name}\n\n${wrapText(docSummary(declaration))}\n${items.join('')}`
 }
 
-function eventsDoc(sources: SourceIndex, declared: Declaration): string {
-  const { members } = declared.node as ts.InterfaceDeclaration
-  const rows = [...members, ...sources.augmentedMembers(declared.name)].map((member) => {
+function eventsDoc(sources: SourceIndex, declaration: Declaration): string {
+  const { members } = declaration.node as ts.InterfaceDeclaration
+  const rows = [...members, ...sources.augmentedMembers(declaration.name)].map((member) => {
     const [, name = '', payload = ''] = /^(\w+): \[ ?(.*?),? ?\]$/.exec(signatureOf(member)) ?? []
     // List only the field names; editors show their types.
     const names = payload.startsWith('{')
@@ -95,7 +103,7 @@ function eventsDoc(sources: SourceIndex, declared: Declaration): string {
     return [
       `\`${name}\``,
       names.map((each) => `\`${each}\``).join(', '),
-      docSummary(declared, member),
+      docSummary(declaration, member),
     ]
   })
   return `\n### Events\n\n${markdownTable(['event', 'carries', 'when'], rows)}`
@@ -117,8 +125,8 @@ function docSummary({ name, path, node }: Declaration, member: ts.Node = node): 
   if (text === undefined) {
     throw new Error(`${name} in ${path} has no doc comment at ${signatureOf(member)}`)
   }
-  const all = text.replaceAll(/\s+/g, ' ').split(/(?<=\.) (?=[A-Z`])/)
-  return all
+  const allSentences = text.replaceAll(/\s+/g, ' ').split(/(?<=\.) (?=[A-Z`])/)
+  return allSentences
     .slice(0, maxSentences)
     .join(' ')
     .replaceAll(/docs\/(\w+\.md)/g, '[$1]($1)')

@@ -63,8 +63,8 @@ interface CodeBlock {
 /** The indented code blocks of a page. */
 function blocksOf(page: string): CodeBlock[] {
   const prose = readFileSync(join(root, page), 'utf8').replaceAll(/^```.*?^```$/gms, '')
-  const indented = /(?<=^\n)(?: {4}.*\n|\n(?= {4}))+/gm
-  return [...prose.matchAll(indented)].map(([block]) => ({
+  const indentedBlockPattern = /(?<=^\n)(?: {4}.*\n|\n(?= {4}))+/gm
+  return [...prose.matchAll(indentedBlockPattern)].map(([block]) => ({
     page,
     text: block.trim().replaceAll(/^ {4}/gm, ''),
   }))
@@ -75,42 +75,50 @@ function exampleFiles(page: string): Map<string, string> {
   const text = ['README.md', 'docs/protocol.md', page].map((each) =>
     readFileSync(join(root, each), 'utf8'),
   )
-  const marked = /<!-- file: ([\w.]+) -->\n```\w+\n(.*?)^```$/gms
-  return new Map([...text.join('\n').matchAll(marked)].map(([, name = '', it = '']) => [name, it]))
+  const markedFilePattern = /<!-- file: ([\w.]+) -->\n```\w+\n(.*?)^```$/gms
+  return new Map(
+    [...text.join('\n').matchAll(markedFilePattern)].map(([, name = '', it = '']) => [name, it]),
+  )
 }
 
 /** Creates a project folder like a reader's, with preforkd installed. */
 function createProjectFolder(t: Test, page: string): string {
   const folder = shortTempDirectory(t)
-  const srv = join(folder, 'srv')
-  mkdirSync(join(srv, 'node_modules/.bin'), { recursive: true })
-  symlinkSync(join(root, 'node_modules/tsx'), join(srv, 'node_modules/tsx'))
-  symlinkSync(root, join(srv, 'node_modules/preforkd'))
+  const srvFolder = join(folder, 'srv')
+  mkdirSync(join(srvFolder, 'node_modules/.bin'), { recursive: true })
+  symlinkSync(join(root, 'node_modules/tsx'), join(srvFolder, 'node_modules/tsx'))
+  symlinkSync(root, join(srvFolder, 'node_modules/preforkd'))
   for (const name of ['express', 'prom-client']) {
-    symlinkSync(join(root, 'node_modules', name), join(srv, 'node_modules', name))
+    symlinkSync(join(root, 'node_modules', name), join(srvFolder, 'node_modules', name))
   }
   // A wrapper that adds --check, so that the command loads everything in a kid but binds no port.
-  const command = join(srv, 'node_modules/.bin/preforkd')
-  const main = JSON.stringify(join(root, 'dist/cli/main.js'))
+  const command = join(srvFolder, 'node_modules/.bin/preforkd')
+  const quotedMainPath = JSON.stringify(join(root, 'dist/cli/main.js'))
   writeFileSync(
     command,
-    `#!/usr/bin/env node\nprocess.argv.splice(2, 0, '--check')\nimport(${main})\n`,
+    `#!/usr/bin/env node\nprocess.argv.splice(2, 0, '--check')\nimport(${quotedMainPath})\n`,
   )
   chmodSync(command, 0o755)
-  for (const [name, text] of exampleFiles(page)) writeFileSync(join(srv, name), text)
+  for (const [name, text] of exampleFiles(page)) writeFileSync(join(srvFolder, name), text)
   const serverSource = "import { createServer } from 'node:http'\ncreateServer().listen(3000)\n"
-  writeFileSync(join(srv, 'server.js'), serverSource)
-  for (const name of ['.env', 'tracing.cjs']) writeFileSync(join(srv, name), '')
-  const handler = join(srv, 'h.mjs')
-  for (const name of ['handler.mjs', 'app.mjs', 'h.ts']) cpSync(handler, join(srv, name))
-  cpSync(join(root, 'examples/server/app.py'), join(srv, 'app.py'))
-  writeFileSync(join(srv, 'ecosystem.config.js'), "export default [{ script: 'server.js' }]\n")
-  writeFileSync(join(srv, 'package.json'), '{ "type": "module" }')
+  writeFileSync(join(srvFolder, 'server.js'), serverSource)
+  for (const name of ['.env', 'tracing.cjs']) writeFileSync(join(srvFolder, name), '')
+  const handler = join(srvFolder, 'h.mjs')
+  for (const name of ['handler.mjs', 'app.mjs', 'h.ts']) cpSync(handler, join(srvFolder, name))
+  cpSync(join(root, 'examples/server/app.py'), join(srvFolder, 'app.py'))
+  writeFileSync(
+    join(srvFolder, 'ecosystem.config.js'),
+    "export default [{ script: 'server.js' }]\n",
+  )
+  writeFileSync(join(srvFolder, 'package.json'), '{ "type": "module" }')
   mkdirSync(join(folder, 'srv/app/releases'), { recursive: true })
-  symlinkSync(srv, join(folder, 'srv/app/releases/42'))
+  symlinkSync(srvFolder, join(folder, 'srv/app/releases/42'))
   mkdirSync(join(folder, 'etc/preforkd'), { recursive: true })
   const options = { handler, kids: 1 }
-  for (const file of [join(folder, 'etc/preforkd/shop.mjs'), join(srv, 'preforkd.config.mjs')]) {
+  for (const file of [
+    join(folder, 'etc/preforkd/shop.mjs'),
+    join(srvFolder, 'preforkd.config.mjs'),
+  ]) {
     writeFileSync(file, `export default ${JSON.stringify(options)}\n`)
   }
   mkdirSync(join(folder, 'run/app'), { recursive: true })
@@ -120,37 +128,41 @@ function createProjectFolder(t: Test, page: string): string {
 
 async function runBlock(t: Test, { page, text }: CodeBlock): Promise<string> {
   const folder = createProjectFolder(t, page)
-  const srv = join(folder, 'srv')
+  const srvFolder = join(folder, 'srv')
   // Redirect absolute paths such as /srv into the temporary folder.
-  const relocated = text.replaceAll(/(?<![\w.])\/(srv|etc|run|var)\//g, `${folder}/$1/`)
+  const relocatedText = text.replaceAll(/(?<![\w.])\/(srv|etc|run|var)\//g, `${folder}/$1/`)
   // Redirect the output of the background process, or the test would wait for it to close.
-  const script = `set -e\nsleep 1000 > /dev/null 2>&1 & PID=$!\ntrap 'kill "$PID" 2> /dev/null || true' EXIT\n${relocated}`
+  const script = `set -e\nsleep 1000 > /dev/null 2>&1 & PID=$!\ntrap 'kill "$PID" 2> /dev/null || true' EXIT\n${relocatedText}`
   const env = {
     ...process.env,
-    PATH: `${srv}/node_modules/.bin:${process.env.PATH}`,
+    PATH: `${srvFolder}/node_modules/.bin:${process.env.PATH}`,
     NODE_OPTIONS: '',
   }
-  const shell = new CliRun(t, [script], { node: 'sh', program: '-c', cwd: srv, env })
+  const shell = new CliRun(t, [script], { node: 'sh', program: '-c', cwd: srvFolder, env })
   const code = await withTimeout(shell.ended, 'the block to end', blockTimeoutMs).catch(String)
   return code === 0 ? 'runs' : `${code}: ${shell.stdout}${shell.stderr}`
 }
 
 t.test('docs: every shell command block runs as written', async (t) => {
   const blocks = pages.flatMap(blocksOf)
-  const used = new Set<RegExp>()
+  const usedPatterns = new Set<RegExp>()
   const firstLine = ({ text }: CodeBlock) => text.split('\n', 1)[0] ?? ''
-  const remaining = blocks.filter((block) => {
+  const remainingBlocks = blocks.filter((block) => {
     const row = skippedBlocks.find(([pattern]) => pattern.test(firstLine(block)))
-    if (row !== undefined) used.add(row[0])
+    if (row !== undefined) usedPatterns.add(row[0])
     return row === undefined
   })
-  t.ok(remaining.length >= 10, `${remaining.length} of ${blocks.length} blocks are run`)
+  t.ok(remainingBlocks.length >= 10, `${remainingBlocks.length} of ${blocks.length} blocks are run`)
   for (const [pattern] of skippedBlocks) {
-    if (!used.has(pattern)) t.comment(`no block begins like this any more: ${pattern}`)
+    if (!usedPatterns.has(pattern)) t.comment(`no block begins like this any more: ${pattern}`)
   }
   await Promise.all(
     Array.from({ length: concurrency }, async () => {
-      for (let block = remaining.shift(); block !== undefined; block = remaining.shift()) {
+      for (
+        let block = remainingBlocks.shift();
+        block !== undefined;
+        block = remainingBlocks.shift()
+      ) {
         t.equal(await runBlock(t, block), 'runs', `${block.page}: ${firstLine(block)}`)
       }
     }),

@@ -50,16 +50,18 @@ export class SourceIndex {
             const bases = heritageClauses.flatMap(({ types }) =>
               types.map((type) => type.getText()),
             )
-            const from = interfacesOf(statements).filter((each) => bases.includes(each.name.text))
-            return [...members, ...from.flatMap((each) => [...each.members])]
+            const baseInterfaces = interfacesOf(statements).filter((each) =>
+              bases.includes(each.name.text),
+            )
+            return [...members, ...baseInterfaces.flatMap((each) => [...each.members])]
           })
       })
   }
 
   #findDeclaration(name: string, path: string): Declaration {
-    const declared = this.#lookUp(name, path)
-    if (declared === undefined) throw new Error(`${path} has no ${name}`)
-    return declared
+    const declaration = this.#lookUp(name, path)
+    if (declaration === undefined) throw new Error(`${path} has no ${name}`)
+    return declaration
   }
 
   /** Finds the declaration of a name in a file, following relative imports and re-exports. */
@@ -70,17 +72,17 @@ export class SourceIndex {
       const isImportOrExport =
         ts.isImportDeclaration(statement) || ts.isExportDeclaration(statement)
       if (!isImportOrExport || !statement.moduleSpecifier) continue
-      const from = (statement.moduleSpecifier as ts.StringLiteral).text
-      if (from.startsWith('.') && namedBindings(statement).includes(name)) {
-        return this.#lookUp(name, join(dirname(path), from.replace(/\.js$/, '.ts')))
+      const specifier = (statement.moduleSpecifier as ts.StringLiteral).text
+      if (specifier.startsWith('.') && namedBindings(statement).includes(name)) {
+        return this.#lookUp(name, join(dirname(path), specifier.replace(/\.js$/, '.ts')))
       }
     }
     return undefined
   }
 
   #getSourceFile(path: string): ts.SourceFile {
-    const known = this.#files.get(path)
-    if (known !== undefined) return known
+    const cachedFile = this.#files.get(path)
+    if (cachedFile !== undefined) return cachedFile
     const text = readFileSync(join(this.#root, path), 'utf8')
     const file = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
     this.#files.set(path, file)

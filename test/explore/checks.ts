@@ -115,12 +115,12 @@ export class Checks {
 
   constructor(
     plan: Plan,
-    misbehaving: ReadonlySet<number>,
+    misbehavingKids: ReadonlySet<number>,
     { isTraced = false, isThorough = false, core = step }: CheckOptions,
   ) {
     this.#coreStep = core
     this.#plan = plan
-    this.#misbehavingKids = misbehaving
+    this.#misbehavingKids = misbehavingKids
     this.#isTraced = isTraced
     this.#isThorough = isThorough
   }
@@ -180,9 +180,11 @@ export class Checks {
     if (!kidEndsConnections || processes.get(kid)?.state !== 'sleeps') return
     if (this.#plan.faults.some((fault) => faultsDelayingKids.has(fault))) return
     for (const { runningWork, served } of kid.connections) {
-      const lasts = runningWork > 0 ? now - (served as SimulatedConnection).since : 0
-      if (lasts < connectionTimeout + timeoutSlackMs) continue
-      this.faults.push(`kid ${kid.number} has let a client stay for ${Math.round(lasts)} ms`)
+      const workDurationMs = runningWork > 0 ? now - (served as SimulatedConnection).since : 0
+      if (workDurationMs < connectionTimeout + timeoutSlackMs) continue
+      this.faults.push(
+        `kid ${kid.number} has let a client stay for ${Math.round(workDurationMs)} ms`,
+      )
     }
   }
 
@@ -214,8 +216,8 @@ export class Checks {
       const isIdle = state === 'sleeps' && !isStopped && now - sleptAt >= maxOrderDelayMs
       if (!isIdle || !kid.isUp || !canAccept(kid.book) || kid.isLeaving) continue
       if (this.#misbehavingKids.has(kid.number)) continue
-      const waited = Math.round(now - cameAt)
-      this.faults.push(`a client has waited for ${waited} ms while kid ${kid.number} was idle`)
+      const waitedMs = Math.round(now - cameAt)
+      this.faults.push(`a client has waited for ${waitedMs} ms while kid ${kid.number} was idle`)
     }
   }
 
@@ -224,16 +226,16 @@ export class Checks {
     const { now, parent } = this.server as Server
     const { shedAfter } = parent.state.settings
     if (shedAfter === never || this.#plan.faults.includes('an operator meddles')) return
-    const waited = now - arrivedAt
-    if (waited < shedAfter) this.faults.push(`a client was shed after ${waited} ms`)
+    const waitedMs = now - arrivedAt
+    if (waitedMs < shedAfter) this.faults.push(`a client was shed after ${waitedMs} ms`)
   }
 
   /** Checks that only connections that exceeded connectionTimeout are cut. */
   readonly cut = ({ since, endedAt, closedWhileBusy, peer }: SimulatedConnection): void => {
     const { connectionTimeout } = (this.server as Server).parent.state.settings
-    const took = closedWhileBusy ? endedAt - since : 0
-    if (took >= connectionTimeout - timerSlackMs) return
-    this.faults.push(`client ${peer.number} was cut after ${Math.round(took)} ms`)
+    const busyDurationMs = closedWhileBusy ? endedAt - since : 0
+    if (busyDurationMs >= connectionTimeout - timerSlackMs) return
+    this.faults.push(`client ${peer.number} was cut after ${Math.round(busyDurationMs)} ms`)
   }
 
   /**
@@ -249,8 +251,8 @@ export class Checks {
       const limitMs = answerTimeoutMs(settings) + 10 * settings.acceptTimeout
       if (order === undefined || stage === 'killed' || now - order.at <= limitMs) continue
       if (this.#misbehavingKids.has(number)) continue
-      const turned = processes.get(alive.get(number) as Kid)?.previousTurnAt ?? now
-      if (own.mayBlock && turned <= order.at) continue
+      const previousTurnAt = processes.get(alive.get(number) as Kid)?.previousTurnAt ?? now
+      if (own.mayBlock && previousTurnAt <= order.at) continue
       this.faults.push(`kid ${number} lives and has not answered order ${order.seq}`)
     }
   }
@@ -269,9 +271,9 @@ export class Checks {
   checkCounters(fates: Record<ConnectionOutcome, number>): void {
     const { clients, parent, service, now } = this.server as Server
     const { counters, settings } = parent.state
-    const served = fates.done + fates.cut + fates.skip
-    const reported = counters.done + counters.cut + counters.skipped
-    const unreported = served + fates.lost - counters.accepted
+    const servedCount = fates.done + fates.cut + fates.skip
+    const reportedCount = counters.done + counters.cut + counters.skipped
+    const unreportedCount = servedCount + fates.lost - counters.accepted
     const isFair = this.#plan.faults.length === 0
     // During a shortage, each kid retries at most ten times per second.
     const tries = (now / 100) * settings.maxKids
@@ -293,10 +295,11 @@ export class Checks {
       'few orders find nothing': !isFair || counters.empty <= maxEmptyAnswers(counters, settings),
       'every client has one fate': sum(fates) === clients,
       'who was accepted is counted, or unanswered':
-        !isFullyReported || (unreported >= 0 && unreported <= counters.unanswered),
+        !isFullyReported || (unreportedCount >= 0 && unreportedCount <= counters.unanswered),
       'who was served is counted, or lost':
         !isFullyReported ||
-        (reported <= served && served - reported <= counters.lost + counters.unanswered),
+        (reportedCount <= servedCount &&
+          servedCount - reportedCount <= counters.lost + counters.unanswered),
       'who was lost is counted':
         !isFullyReported || fates.lost <= counters.lost + counters.unanswered,
       'who was shed is counted': fates.shed === counters.shed,
@@ -317,7 +320,7 @@ export class Checks {
     const process = processes.get(kid) as KidProcess
     const { settings } = state
     const orderedAt = state.kids.get(effect.kid)?.order?.at ?? now
-    const oldest = Math.min(
+    const oldestSince = Math.min(
       ...[...kid.connections].map(({ served }) => (served as SimulatedConnection).since),
     )
     const isHeldUp = process.state !== 'sleeps' || process.isStopped
@@ -338,7 +341,7 @@ export class Checks {
       'ready timeout': !kid.isUp,
       // The connection may have ended without the kid being able to report it.
       'connection timeout':
-        now - oldest >= settings.connectionTimeout ||
+        now - oldestSince >= settings.connectionTimeout ||
         (isHeldUp && now - process.previousTurnAt > 10),
       hangs:
         (servesSeveral || settings.hasExplicitHangTimeout) &&
@@ -360,16 +363,17 @@ export class Checks {
 
   #addToTrace(event: Event, effects: readonly Effect[], now: number): void {
     if (this.trace.length >= maxTraceLines) this.trace.shift()
-    const done = effects.map(formatForTrace).join('; ')
+    const effectsText = effects.map(formatForTrace).join('; ')
     this.trace.push(
-      `${now.toFixed(3).padStart(12)}  ${formatForTrace(event)}${done && ` -> ${done}`}`,
+      `${now.toFixed(3).padStart(12)}  ${formatForTrace(event)}${effectsText && ` -> ${effectsText}`}`,
     )
   }
 }
 
-function formatForTrace(what: Event | Effect): string {
-  if (what.type === 'status') return `kid ${what.kid}: ${formatStatus(what.status).trim()}`
-  const { type, ...rest } = what
+function formatForTrace(eventOrEffect: Event | Effect): string {
+  if (eventOrEffect.type === 'status')
+    return `kid ${eventOrEffect.kid}: ${formatStatus(eventOrEffect.status).trim()}`
+  const { type, ...rest } = eventOrEffect
   const words = Object.entries(rest).map(([name, value]) => {
     return name === 'settings'
       ? ''

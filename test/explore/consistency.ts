@@ -51,29 +51,29 @@ export function parentViewViolations({ number, world, book }: Kid, { kids }: Sta
   const record = kids.get(number)
   // Skip this if the parent holds a partial line, which is no longer in the pipe.
   if (record === undefined || record.stage === 'killed' || world.statuses.isMidLine) return []
-  let held = record.held
+  let heldCount = record.held
   for (const text of world.statuses.text.split('\n')) {
     const line = parseStatus(text)
     if (typeof line === 'string') continue
     if (line.type === 'accepted' || line.type === 'failed' || line.type === 'resume')
-      held += line.count
-    else if (line.type === 'park' || line.type === 'detach') held -= line.count
+      heldCount += line.count
+    else if (line.type === 'park' || line.type === 'detach') heldCount -= line.count
     else if (line.type === 'done' || line.type === 'cut' || line.type === 'skip') {
-      if (line.seq !== PARKED_SEQ) held -= line.count
+      if (line.seq !== PARKED_SEQ) heldCount -= line.count
     }
   }
-  if (held === book.reportedWorking) return []
+  if (heldCount === book.reportedWorking) return []
   return [
-    `kid ${number} has told of ${book.reportedWorking} in slots, and the parent hears of ${held}`,
+    `kid ${number} has told of ${book.reportedWorking} in slots, and the parent hears of ${heldCount}`,
   ]
 }
 
 /** All inconsistencies between the kids and their parent. Misbehaving kids are skipped. */
 export function consistencyViolations({ kids, parent, misbehaving }: KidsAndParent): string[] {
-  const honest = [...kids.values()].filter(
+  const honestKids = [...kids.values()].filter(
     ({ isAlive, number }) => isAlive && !misbehaving.has(number),
   )
-  return honest.flatMap((kid) => [
+  return honestKids.flatMap((kid) => [
     ...schedulerViolations(kid),
     ...parentViewViolations(kid, parent.state),
   ])

@@ -177,9 +177,9 @@ export const faults = {
   'the machine sleeps': [
     5_000,
     ({ server }, random) => {
-      const sleep = random.pick([150, 3_000, 60_000])
+      const sleepMs = random.pick([150, 3_000, 60_000])
       for (const process of [server.process, ...server.processes.values()])
-        pauseProcess(server, process, sleep)
+        pauseProcess(server, process, sleepMs)
     },
   ],
   'others take the cores': [
@@ -195,12 +195,12 @@ export const faults = {
     ({ server, conditions }, random) => {
       // Leave kids equally long to work between two periods of starvation.
       if (server.now < conditions.starvedUntil) return
-      const lasts = random.pick([100, 1_000, 4_000])
-      conditions.starvedUntil = server.now + 2 * lasts
+      const durationMs = random.pick([100, 1_000, 4_000])
+      conditions.starvedUntil = server.now + 2 * durationMs
       for (let core = 0; core < server.environment.cores; core++) {
         const hog = new CpuHog(server.machine)
         hog.hasPriority = true
-        hog.left = lasts / 4
+        hog.left = durationMs / 4
         server.machine.wake(hog)
       }
     },
@@ -227,8 +227,8 @@ export const faults = {
   'the database is held up': [
     300,
     (simulation, random) => {
-      const lasts = random.upTo(200)
-      changeConditions(simulation, lasts, { heldUntil: simulation.server.now + lasts })
+      const durationMs = random.upTo(200)
+      changeConditions(simulation, durationMs, { heldUntil: simulation.server.now + durationMs })
     },
   ],
   'clients come in bursts': [
@@ -282,7 +282,7 @@ export type Fault = keyof typeof faults
 export function scheduleFault(fault: Fault, simulation: Simulation, random: Random): void {
   const [meanIntervalMs, inject]: readonly [number, FaultAction] = faults[fault]
   const { clock, kids, parent } = simulation.server
-  const next = () => {
+  const scheduleNext = () => {
     clock.after(random.between(1, 2 * meanIntervalMs), () => {
       if (simulation.isOver || parent.state.phase === 'stopped') return
       inject(
@@ -290,8 +290,8 @@ export function scheduleFault(fault: Fault, simulation: Simulation, random: Rand
         random,
         [...kids.values()].filter(({ isAlive }) => isAlive)[random.upTo(kids.size)],
       )
-      next()
+      scheduleNext()
     })
   }
-  next()
+  scheduleNext()
 }

@@ -18,11 +18,13 @@ export class Jitter {
 
   /** A kid's clock reading at `time`. It occasionally jumps ahead, but never goes back. */
   clockOf(kid: number, time: number): number {
-    const shown = this.#lastReadingByKid.get(kid) ?? 0
-    const next = this.#random.chance(10) ? time + this.#random.upTo(10 * maxSkewMs) / 10 : time
-    if (next <= shown) return shown
-    this.#lastReadingByKid.set(kid, next)
-    return next
+    const lastReading = this.#lastReadingByKid.get(kid) ?? 0
+    const nextReading = this.#random.chance(10)
+      ? time + this.#random.upTo(10 * maxSkewMs) / 10
+      : time
+    if (nextReading <= lastReading) return lastReading
+    this.#lastReadingByKid.set(kid, nextReading)
+    return nextReading
   }
 
   /** How many bytes of `text` a read returns. */

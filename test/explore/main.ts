@@ -48,10 +48,10 @@ if (seed !== undefined && !Number.isSafeInteger(seed))
 
 /** Runs the exhaustive search, with an equal share of the time for each state space. */
 function searchSpaces(): number {
-  const chosen = stateSpaces.filter(({ name }) => name.includes(values.only))
+  const chosenSpaces = stateSpaces.filter(({ name }) => name.includes(values.only))
   const total = { states: 0, steps: 0, exhausted: 0, most: 0, wrong: 0 }
-  for (const { name, settings, scope } of chosen) {
-    const end = performance.now() + (minutes * 60_000) / chosen.length
+  for (const { name, settings, scope } of chosenSpaces) {
+    const end = performance.now() + (minutes * 60_000) / chosenSpaces.length
     const isEnough = (states: number) => states > maxStates || performance.now() > end
     const { states, steps, isCut, faults } = explore(settings, scope, isEnough)
     console.log(`${name}: ${states} states, ${steps} steps${isCut ? ', cut off' : ''}`)
@@ -69,7 +69,7 @@ function searchSpaces(): number {
       figures: {
         'states of parent and kids explored': total.states,
         'steps taken': total.steps,
-        'spaces exhausted': `${total.exhausted} of ${chosen.length}`,
+        'spaces exhausted': `${total.exhausted} of ${chosenSpaces.length}`,
         'states of the largest space': total.most,
         'rules bent': total.wrong,
       },
@@ -80,9 +80,9 @@ function searchSpaces(): number {
 
 /** Tries consecutive seeds, or only the requested one. Returns the number of failures. */
 async function trySeeds(label: string, tryOne: (seed: number) => string[]): Promise<number> {
-  const first = seed ?? Date.now() % 2 ** 31
+  const firstSeed = seed ?? Date.now() % 2 ** 31
   const end = performance.now() + minutes * 60_000
-  let [next, failures] = [first, 0]
+  let [next, failures] = [firstSeed, 0]
   do {
     const lines = tryOne(next)
     // The promises of dead kids settle only in a later event loop turn.
@@ -93,7 +93,7 @@ async function trySeeds(label: string, tryOne: (seed: number) => string[]): Prom
     }
     next++
   } while (seed === undefined && failures < maxFailures && performance.now() < end)
-  console.log(`${next - first} ${label} from seed ${first}: ${failures} wrong`)
+  console.log(`${next - firstSeed} ${label} from seed ${firstSeed}: ${failures} wrong`)
   return failures
 }
 
@@ -102,10 +102,10 @@ function simulateSeed(seed: number): string[] {
   // Check every tenth simulation after each step, which takes five times as long.
   const options = { isThorough: values.seed !== undefined || seed % 10 === 0 }
   if (runSimulation(plan, options).faults.length === 0) return []
-  const smallest = shrink(plan, (smaller) => runSimulation(smaller, options).faults.length > 0)
-  const { faults, trace } = runSimulation(smallest, { ...options, isTraced: true })
-  const what = smallest.faults.join(', ') || 'nothing that goes wrong'
-  const length = `${smallest.clients} clients in ${smallest.durationMs} ms, with ${what}`
+  const smallestPlan = shrink(plan, (smaller) => runSimulation(smaller, options).faults.length > 0)
+  const { faults, trace } = runSimulation(smallestPlan, { ...options, isTraced: true })
+  const faultSummary = smallestPlan.faults.join(', ') || 'nothing that goes wrong'
+  const length = `${smallestPlan.clients} clients in ${smallestPlan.durationMs} ms, with ${faultSummary}`
   return [length, ...trace.slice(-shownTraceLines), ...new Set(faults)]
 }
 

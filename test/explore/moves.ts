@@ -43,10 +43,10 @@ function onFirstConnection(
   act: (guest: FakeConnection) => void,
 ): KidAction {
   return ({ connections }) => {
-    const guest = [...connections].find((each) => each.isOpen && matches(each))
+    const connection = [...connections].find((each) => each.isOpen && matches(each))
       ?.served as FakeConnection
-    if (guest !== undefined) act(guest)
-    return guest !== undefined
+    if (connection !== undefined) act(connection)
+    return connection !== undefined
   }
 }
 
@@ -64,16 +64,16 @@ const normalMoves: Readonly<Record<string, KidAction>> = {
     return true
   },
   'ends its turn': ({ world }) => {
-    const all = world.immediates
+    const immediates = world.immediates
     world.immediates = []
-    for (const act of all) act()
-    return all.length > 0
+    for (const runImmediate of immediates) runImmediate()
+    return immediates.length > 0
   },
   wakes: ({ number }, world) => {
-    const due = world.timersOf(number).find(({ at }) => at <= world.now)
-    if (due === undefined) return false
-    const { callback } = due.timer
-    due.timer.callback = undefined
+    const dueTimer = world.timersOf(number).find(({ at }) => at <= world.now)
+    if (dueTimer === undefined) return false
+    const { callback } = dueTimer.timer
+    dueTimer.timer.callback = undefined
     callback?.()
     return true
   },
@@ -148,14 +148,15 @@ export function listMoves(world: World, budget: MoveBudget): Move[] {
     if (budget[costs] > 0) moves.push({ name, costs, apply: make })
   }
   for (const listener of world.backlogs.keys()) {
-    const come = (manner: ClientBehavior) => (world: World) => world.connect(listener, manner)
-    const where = world.backlogs.length > 1 ? ` to ${listener}` : ''
-    addExternal('connections', `a client comes${where}`, come('stays'))
+    const connectClient = (manner: ClientBehavior) => (world: World) =>
+      world.connect(listener, manner)
+    const listenerSuffix = world.backlogs.length > 1 ? ` to ${listener}` : ''
+    addExternal('connections', `a client comes${listenerSuffix}`, connectClient('stays'))
     if (world.settings.isSequential) {
       addExternal(
         'connections',
-        `a client comes${where} that is served at once`,
-        come('is served at once'),
+        `a client comes${listenerSuffix} that is served at once`,
+        connectClient('is served at once'),
       )
     }
   }
@@ -201,8 +202,8 @@ export function sendInvalidStatus(world: World, kid: Kid, choice: number): boole
   return kid.world.writeText(fds.statuses, formatStatus(line)) > 0
 }
 
-function exitKid(kid: Kid | undefined, stopped: ReadonlySet<number>): boolean {
-  if (!kid?.isAlive || !kid.isDone || stopped.has(kid.number)) return false
+function exitKid(kid: Kid | undefined, stoppedKids: ReadonlySet<number>): boolean {
+  if (!kid?.isAlive || !kid.isDone || stoppedKids.has(kid.number)) return false
   kid.exit()
   return true
 }
@@ -242,11 +243,11 @@ export function isQuiet(world: World): boolean {
 /** Advances time to the next timer. */
 function advanceToNextTimer(world: World): boolean {
   if (!isQuiet(world)) return false
-  const all = [...world.kids.keys()].filter((kid) => !world.stopped.has(kid))
-  const times = all.flatMap((kid) => world.timersOf(kid).map(({ at }) => at))
-  const next = Math.min(world.parent.simulatedWorld.alarmAt, ...times)
-  if (!Number.isFinite(next) || next <= world.now) return false
-  world.now = next
+  const runningKids = [...world.kids.keys()].filter((kid) => !world.stopped.has(kid))
+  const dueTimes = runningKids.flatMap((kid) => world.timersOf(kid).map(({ at }) => at))
+  const nextDueAt = Math.min(world.parent.simulatedWorld.alarmAt, ...dueTimes)
+  if (!Number.isFinite(nextDueAt) || nextDueAt <= world.now) return false
+  world.now = nextDueAt
   return true
 }
 

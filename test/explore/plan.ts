@@ -20,8 +20,8 @@ export function randomPlan(seed: number, clients = 1_000): Plan {
   const random = new Random(seed, 'plan')
   const kinds = Object.keys(faults) as Fault[]
   const count = random.chance(20) ? 0 : random.between(1, 5)
-  const chosen = new Set(Array.from({ length: count }, () => random.pick(kinds)))
-  return { seed, clients, durationMs: 60_000, faults: [...chosen] }
+  const chosenFaults = new Set(Array.from({ length: count }, () => random.pick(kinds)))
+  return { seed, clients, durationMs: 60_000, faults: [...chosenFaults] }
 }
 
 /** Random kid settings that the core does not know about. */

@@ -7,11 +7,11 @@ export class Random {
 
   /** Each subject has its own stream, so that leaving one out does not affect the others. */
   constructor(seed: number, subject: string) {
-    let mixed = seed
-    for (let at = 0; at < subject.length; at++) {
-      mixed = Math.imul(mixed ^ subject.charCodeAt(at), 0x01000193)
+    let mixedSeed = seed
+    for (let index = 0; index < subject.length; index++) {
+      mixedSeed = Math.imul(mixedSeed ^ subject.charCodeAt(index), 0x01000193)
     }
-    this.#next = seededRandom(mixed)
+    this.#next = seededRandom(mixedSeed)
   }
 
   /** An integer from 0 to `max`, inclusive. */

@@ -12,9 +12,9 @@ class IntList {
 
   push(value: number): void {
     if (this.length === this.#values.length) {
-      const larger = new Int32Array(this.length * 2)
-      larger.set(this.#values)
-      this.#values = larger
+      const largerArray = new Int32Array(this.length * 2)
+      largerArray.set(this.#values)
+      this.#values = largerArray
     }
     this.#values[this.length++] = value
   }
@@ -45,8 +45,8 @@ export class SearchGraph {
     // With 96 bits, a collision among ten million states is practically impossible.
     const digest = createHash('md5').update(key).digest('base64').slice(0, 16)
     const ids = this.#stateIdShards[digest.charCodeAt(0) & 15] as Map<string, number>
-    const known = ids.get(digest)
-    if (known !== undefined) return { id: known, isNew: false }
+    const knownId = ids.get(digest)
+    if (knownId !== undefined) return { id: knownId, isNew: false }
     const id = this.size
     ids.set(digest, id)
     this.#parentStates.push(parent)
@@ -63,29 +63,30 @@ export class SearchGraph {
   /** The moves by which a state was first reached. */
   pathTo(id: number): string {
     const path: string[] = []
-    for (let at = id; at > 0; at = this.#parentStates.at(at)) {
-      path.unshift(this.#moveNames[this.#viaMove.at(at)] ?? '?')
+    for (let stateId = id; stateId > 0; stateId = this.#parentStates.at(stateId)) {
+      path.unshift(this.#moveNames[this.#viaMove.at(stateId)] ?? '?')
     }
     return path.join(', ')
   }
 
   /** Up to five states from which no chain of free moves leads to a settled state. */
-  findStuckStates(settled: readonly number[]): number[] {
+  findStuckStates(settledStates: readonly number[]): number[] {
     const { starts, sources } = this.#reverseEdges()
-    const good = new Uint8Array(this.size)
-    for (const id of settled) good[id] = 1
-    const open = [...settled]
-    for (let at = open.pop(); at !== undefined; at = open.pop()) {
-      for (let i = starts[at] ?? 0; i < (starts[at + 1] ?? 0); i++) {
-        const before = sources[i] ?? 0
-        if (good[before] === 1) continue
-        good[before] = 1
-        open.push(before)
+    const canSettle = new Uint8Array(this.size)
+    for (const id of settledStates) canSettle[id] = 1
+    const pendingStates = [...settledStates]
+    for (let stateId = pendingStates.pop(); stateId !== undefined; stateId = pendingStates.pop()) {
+      for (let i = starts[stateId] ?? 0; i < (starts[stateId + 1] ?? 0); i++) {
+        const sourceState = sources[i] ?? 0
+        if (canSettle[sourceState] === 1) continue
+        canSettle[sourceState] = 1
+        pendingStates.push(sourceState)
       }
     }
-    const bad: number[] = []
-    for (let id = 0; id < this.size && bad.length < 5; id++) if (good[id] === 0) bad.push(id)
-    return bad
+    const stuckStates: number[] = []
+    for (let id = 0; id < this.size && stuckStates.length < 5; id++)
+      if (canSettle[id] === 0) stuckStates.push(id)
+    return stuckStates
   }
 
   /**

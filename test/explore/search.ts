@@ -41,24 +41,28 @@ export function explore(
   const arePinged = scope.looks > 0
   const worldAt = (node: SearchNode): World => {
     const moves: Move[] = []
-    for (let at: SearchNode | undefined = node; at?.move !== undefined; at = at.before)
-      moves.push(at.move)
+    for (
+      let pathNode: SearchNode | undefined = node;
+      pathNode?.move !== undefined;
+      pathNode = pathNode.before
+    )
+      moves.push(pathNode.move)
     const world = new World(settings, arePinged)
-    for (let at = moves.length - 1; at >= 0; at--) moves[at]?.apply(world)
+    for (let index = moves.length - 1; index >= 0; index--) moves[index]?.apply(world)
     world.isChecked = true
     return world
   }
-  const first: SearchNode = { id: 0, budget: scope, before: undefined, move: undefined }
+  const rootNode: SearchNode = { id: 0, budget: scope, before: undefined, move: undefined }
   const graph = new SearchGraph()
-  graph.addState(keyOfNode(scope, worldAt(first)), 0, 'start')
+  graph.addState(keyOfNode(scope, worldAt(rootNode)), 0, 'start')
   const result: SearchResult = { states: 1, steps: 0, isCut: false, faults: [] }
-  const settled: number[] = []
-  let layer = [first]
+  const settledStates: number[] = []
+  let layer = [rootNode]
   while (layer.length > 0 && result.faults.length < maxFaults && !result.isCut) {
-    const next: SearchNode[] = []
+    const nextLayer: SearchNode[] = []
     for (const node of layer) {
       let world: World | undefined = worldAt(node)
-      if (isSettled(world)) settled.push(node.id)
+      if (isSettled(world)) settledStates.push(node.id)
       for (const move of listMoves(world, node.budget)) {
         world ??= worldAt(node)
         if (!move.apply(world)) continue
@@ -70,18 +74,18 @@ export function explore(
         const budget =
           costs === undefined ? node.budget : { ...node.budget, [costs]: node.budget[costs] - 1 }
         const { id, isNew } = graph.addState(keyOfNode(budget, world), node.id, move.name)
-        if (isNew) next.push({ id, budget, before: node, move })
+        if (isNew) nextLayer.push({ id, budget, before: node, move })
         if (costs === undefined) graph.link(node.id, id)
         world = undefined
       }
       result.isCut ||= isEnough(graph.size)
       if (result.isCut || result.faults.length >= maxFaults) break
     }
-    layer = next
+    layer = nextLayer
   }
   result.states = graph.size
   if (result.isCut || result.faults.length > 0) return result
-  for (const id of graph.findStuckStates(settled)) {
+  for (const id of graph.findStuckStates(settledStates)) {
     result.faults.push(`nobody serves what waits: ${graph.pathTo(id)}`)
   }
   return result

@@ -37,11 +37,11 @@ class JitteryServer extends Server {
     const world = this.kids.get(number)?.world
     if (world === undefined || jitter === undefined) return
     const { orders } = world
-    const read = world.read.bind(world)
+    const originalRead = world.read.bind(world)
     world.now = () => jitter.clockOf(number, this.now + world.blockedMs)
     world.read = (fd, buffer) => {
       orders.maxReadBytes = jitter.read(orders.text)
-      return read(fd, buffer)
+      return originalRead(fd, buffer)
     }
   }
 }
@@ -50,11 +50,11 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
   const settings = randomSettings(plan.seed)
   const conditions = { ...normalConditions, failing: new Map(), misbehaving: new Set<number>() }
   const random = new Random(plan.seed, 'kernel')
-  const own = settings.pressure ? randomKidSettings(plan.seed) : {}
-  const timers = new Random(plan.seed, 'timers')
+  const kidSettings = settings.pressure ? randomKidSettings(plan.seed) : {}
+  const timerRandom = new Random(plan.seed, 'timers')
   const fates = { ...zeroFateCounts }
   const checks = new Checks(plan, conditions.misbehaving, options)
-  const jitter = new Jitter(timers)
+  const jitter = new Jitter(timerRandom)
   const server: JitteryServer = new JitteryServer(settings, {
     cores: new Random(plan.seed, 'cores').pick([1, 2, 4, 8]),
     startupCpuMs: () => conditions.load,
@@ -71,14 +71,14 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
     },
     backendDelayMs: () => Math.max(0, conditions.heldUntil - server.now),
     cut: checks.cut,
-    kidSettings: own,
+    kidSettings,
     timerDriftMs: () => jitter.slip(),
-    stall: () => (timers.upTo(settings.isSequential ? 9 : 299) === 0 ? 60 : 0),
+    stall: () => (timerRandom.upTo(settings.isSequential ? 9 : 299) === 0 ? 60 : 0),
     step: checks.step,
   })
   checks.server = server
   server.jitter = jitter
-  server.process.maxReadBytes = () => timers.pick([never, never, timers.between(1, 30)])
+  server.process.maxReadBytes = () => timerRandom.pick([never, never, timerRandom.between(1, 30)])
   const simulation: Simulation = { server, conditions, isOver: false }
   for (const fault of plan.faults) scheduleFault(fault, simulation, new Random(plan.seed, fault))
   const load = new LoadGenerator(plan, settings, simulation)
@@ -90,17 +90,20 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
     }
   }
   const isOver = () => server.parent.state.phase === 'stopped'
-  const ending = new Random(plan.seed, 'end')
+  const endRandom = new Random(plan.seed, 'end')
   // Some simulations stop while clients are still arriving and faults are still active.
-  const isSudden = ending.chance(30)
-  const arrivalMs = isSudden ? ending.upTo(plan.durationMs / 20) : plan.durationMs
+  const isSudden = endRandom.chance(30)
+  const arrivalMs = isSudden ? endRandom.upTo(plan.durationMs / 20) : plan.durationMs
   runUntil(() => isOver() || load.isOver, arrivalMs)
   simulation.isOver = true
   // If all kids wrongly report an empty backlog, the parent cannot detect it, so end that fault.
   conditions.failing.clear()
   server.machine.continue(server.process)
-  for (let before = -1; !isSudden && before < server.service.answered && !checks.isCalm(); ) {
-    before = server.service.answered
+  for (
+    let answeredBefore = -1;
+    !isSudden && answeredBefore < server.service.answered && !checks.isCalm();
+  ) {
+    answeredBefore = server.service.answered
     const areSlow = plan.faults.includes('kids start slowly')
     const maxMs = maxStallMs[areSlow ? 'ifStartsAreSlow' : 'usually']
     runUntil(() => isOver() || checks.isCalm(), maxMs)
@@ -109,7 +112,7 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
     checks.faults.push('not everyone was served in the end')
   }
   if (checks.faults.length === 0) {
-    stopServer(server.parent, ending.pick(['stop', 'quit', 'hand over']))
+    stopServer(server.parent, endRandom.pick(['stop', 'quit', 'hand over']))
     runUntil(isOver, settings.stopTimeout + 4_000)
     if (!isOver()) checks.faults.push('a stop has not ended within its time')
   }
@@ -173,11 +176,14 @@ class LoadGenerator {
   }
 
   #randomHandlerPhases(isLong: boolean): HandlerPhase[] {
-    const computes: HandlerPhase = { kind: 'compute', durationMs: this.#random.upTo(200) * tickMs }
+    const computePhase: HandlerPhase = {
+      kind: 'compute',
+      durationMs: this.#random.upTo(200) * tickMs,
+    }
     if (this.#random.chance(this.settings.isSequential ? 50 : 5)) return []
     // A long wait exceeds connectionTimeout, if there is one.
     const wait = isLong ? 5_000 : this.#random.pick([0, 0, 1, 1, 2, 10])
-    return wait === 0 ? [computes] : [computes, { kind: 'wait', durationMs: wait }]
+    return wait === 0 ? [computePhase] : [computePhase, { kind: 'wait', durationMs: wait }]
   }
 
   /** Impatient clients get long requests far more often. */

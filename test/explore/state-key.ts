@@ -47,7 +47,7 @@ const horizonMs = { usually: -150, ifPinged: -2_500 }
 
 export function stateKey(world: World): string {
   const { arePinged } = world
-  const oldest = arePinged ? horizonMs.ifPinged : horizonMs.usually
+  const maxAgeMs = arePinged ? horizonMs.ifPinged : horizonMs.usually
   const { parent, kids, backlogs, now } = world
   const kidStates = [...kids.values()].map((kid) => {
     const { isUp, isAlive, isDone, isLeaving, book, connections, loop, number } = kid
@@ -76,7 +76,7 @@ export function stateKey(world: World): string {
     if (typeof value === 'number') {
       if (value >= rangeStarts.seq && Number.isFinite(value) && !isTime(value))
         sequenceNumbers.add(value)
-    } else if (value instanceof Map) for (const each of value.values()) collect(each)
+    } else if (value instanceof Map) for (const entry of value.values()) collect(entry)
     else if (value instanceof Connection) collect(schedulerView(value))
     else if (typeof value === 'object' && value !== null) {
       for (const [name, each] of Object.entries(value)) if (!ignoredFields.has(name)) collect(each)
@@ -91,24 +91,24 @@ export function stateKey(world: World): string {
     ...backlogs.map(({ length }) => length),
     parent.simulatedWorld.immediates.length,
   ]
-  const write = (value: unknown): void => {
+  const writeValue = (value: unknown): void => {
     if (typeof value === 'number') {
-      if (isTime(value)) parts.push('t', Math.max(oldest, value - now))
+      if (isTime(value)) parts.push('t', Math.max(maxAgeMs, value - now))
       else parts.push(ranks.get(value) === undefined ? value : `#${ranks.get(value)}`)
     } else if (value instanceof Map) {
-      for (const each of value.values()) write(each)
+      for (const entry of value.values()) writeValue(entry)
       parts.push(';')
-    } else if (value instanceof Connection) write(schedulerView(value))
+    } else if (value instanceof Connection) writeValue(schedulerView(value))
     else if (typeof value === 'object' && value !== null) {
       for (const [name, each] of Object.entries(value)) {
-        if (!ignoredFields.has(name) && (arePinged || !pingFields.has(name))) write(each)
+        if (!ignoredFields.has(name) && (arePinged || !pingFields.has(name))) writeValue(each)
       }
       parts.push(',')
     } else parts.push(String(value))
   }
-  write(parent.state)
-  write(parent.simulatedWorld.alarmAt)
-  write(kidStates)
+  writeValue(parent.state)
+  writeValue(parent.simulatedWorld.alarmAt)
+  writeValue(kidStates)
   return parts.join(' ')
 }
 

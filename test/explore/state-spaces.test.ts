@@ -46,11 +46,12 @@ const brokenCores: Record<string, [Step, RegExp]> = {
 
 for (const [defect, [core, expected]] of Object.entries(brokenCores)) {
   t.test(`simulation: detects a core that ${defect}, and shrinks the failing plan`, async (t) => {
-    const fails = (plan: Plan) => runSimulation(plan, { core }).faults.length > 0
-    const plan = [1, 2, 3, 4, 5].map((seed) => randomPlan(seed, 1_000)).find(fails) ?? randomPlan(1)
-    const smallest = shrink(plan, fails)
-    t.match(runSimulation(smallest, { core }).faults[0], expected)
-    t.strictSame(smallest.faults, [], 'no injected fault is needed')
-    t.ok(smallest.clients < 100, `${smallest.clients} clients are enough`)
+    const hasFaults = (plan: Plan) => runSimulation(plan, { core }).faults.length > 0
+    const plan =
+      [1, 2, 3, 4, 5].map((seed) => randomPlan(seed, 1_000)).find(hasFaults) ?? randomPlan(1)
+    const smallestPlan = shrink(plan, hasFaults)
+    t.match(runSimulation(smallestPlan, { core }).faults[0], expected)
+    t.strictSame(smallestPlan.faults, [], 'no injected fault is needed')
+    t.ok(smallestPlan.clients < 100, `${smallestPlan.clients} clients are enough`)
   })
 }

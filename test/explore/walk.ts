@@ -81,8 +81,12 @@ export function walk(seed: number, steps: number): string[] {
   const random = new Random(seed, 'walk')
   const settings = randomSettings(seed)
   // With few slots, requests have to wait for each other.
-  const few = { startKids: Math.min(1, settings.startKids), slots: random.pick([1, 2]) }
-  const pool = settings.minKids > 0 ? { ...few, minKids: 1, maxKids: 1 } : few
+  const smallPoolSettings = {
+    startKids: Math.min(1, settings.startKids),
+    slots: random.pick([1, 2]),
+  }
+  const pool =
+    settings.minKids > 0 ? { ...smallPoolSettings, minKids: 1, maxKids: 1 } : smallPoolSettings
   const world = new JitteryWorld(
     random.chance(60) ? { ...settings, ...pool } : settings,
     new Random(seed, 'unkindness'),
@@ -91,10 +95,10 @@ export function walk(seed: number, steps: number): string[] {
   // The percentages of steps with a fault, and with an invalid status.
   const faultPercent = random.pick([0, 0, 2, 5])
   const invalidStatusPercent = random.pick([0, 0, 10])
-  const take = (moves: readonly Move[]): boolean => {
-    const from = random.upTo(moves.length - 1)
-    for (let at = 0; at < moves.length; at++) {
-      const move = moves[(from + at) % moves.length] as Move
+  const takeMove = (moves: readonly Move[]): boolean => {
+    const startIndex = random.upTo(moves.length - 1)
+    for (let offset = 0; offset < moves.length; offset++) {
+      const move = moves[(startIndex + offset) % moves.length] as Move
       if (!move.apply(world)) continue
       path.push(move.name)
       return true
@@ -117,21 +121,21 @@ export function walk(seed: number, steps: number): string[] {
       path.push(`kid ${offender.number} talks nonsense`)
     }
     if (chance < faultPercent) {
-      const what = random.pick(Object.keys(otherEvents))
-      if (random.chance(50)) take(movesCosting('faults'))
-      else if (otherEvents[what]?.(world, random)) path.push(what)
-    } else if (chance < 20) take(movesCosting('connections'))
-    else if (chance < 45) take(movesCosting('requests'))
-    else if (chance === 45) take(movesCosting(random.pick(['looks', 'reloads'])))
+      const eventName = random.pick(Object.keys(otherEvents))
+      if (random.chance(50)) takeMove(movesCosting('faults'))
+      else if (otherEvents[eventName]?.(world, random)) path.push(eventName)
+    } else if (chance < 20) takeMove(movesCosting('connections'))
+    else if (chance < 45) takeMove(movesCosting('requests'))
+    else if (chance === 45) takeMove(movesCosting(random.pick(['looks', 'reloads'])))
     else
-      take(
+      takeMove(
         listMoves(world, emptyBudget).filter(
           ({ name }) => !endingMoves.test(name) || random.chance(15),
         ),
       )
     if (hasViolations()) return describeFailure(world.faults)
   }
-  const problem = settle(world, take, hasViolations)
+  const problem = settle(world, takeMove, hasViolations)
   return problem === undefined ? [] : describeFailure([...world.faults, problem])
 }
 
@@ -145,7 +149,7 @@ function settle(
   hasViolations: () => boolean,
 ): string | undefined {
   const { parent, stopped, failing, settings } = world
-  const until = (isDone: () => boolean) => {
+  const runUntil = (isDone: () => boolean) => {
     let tickedAt = world.now
     for (let step = 0; step < maxSettleMoves && !isDone(); step++) {
       take(listMoves(world, emptyBudget))
@@ -159,17 +163,17 @@ function settle(
   stopped.clear()
   failing.clear()
   if (parent.state.phase === 'parked') parent.dispatch({ type: 'reload', settings })
-  if (!until(() => isSettled(world))) return 'not everyone is served'
+  if (!runUntil(() => isSettled(world))) return 'not everyone is served'
   // None of the initial kids came up.
   if (parent.state.ending.gaveUp) return undefined
-  if (!until(() => isSettled(world) && hasRightSize(parent.state)))
+  if (!runUntil(() => isSettled(world) && hasRightSize(parent.state)))
     return 'the pool has a wrong size'
   for (const listener of world.backlogs.keys()) world.connect(listener)
   const end = world.now + settings.stopTimeout
-  const numbers = [...world.kids.keys()]
-  const isHonest = numbers.length > 0 && numbers.every((kid) => !world.misbehaving.has(kid))
+  const kidNumbers = [...world.kids.keys()]
+  const isHonest = kidNumbers.length > 0 && kidNumbers.every((kid) => !world.misbehaving.has(kid))
   parent.stop(true)
-  if (!until(() => parent.state.phase === 'stopped')) return 'a stop does not end'
+  if (!runUntil(() => parent.state.phase === 'stopped')) return 'a stop does not end'
   // During a stop, kids that are killed or reach maxConnections are not replaced, and clients may
   // exceed the timeout.
   const { maxConnections, startKids } = settings
@@ -183,11 +187,13 @@ function hasRightSize(state: State): boolean {
   // With maxAge, kids are replaced constantly.
   if (maxAge < never) return true
   const kids = countPoolMembers(state)
-  const first = [...state.kids.values()].filter((kid) => isPoolMember(kid) && kid.index === 0)
-  if (first.length !== 1 && minKids + minSpare > 0) return false
+  const firstIndexKids = [...state.kids.values()].filter(
+    (kid) => isPoolMember(kid) && kid.index === 0,
+  )
+  if (firstIndexKids.length !== 1 && minKids + minSpare > 0) return false
   if (minKids > 0) return kids === minKids
-  const idle = [...state.kids.values()].filter(
+  const idleKids = [...state.kids.values()].filter(
     (kid) => isIdle(kid) && kid.replaceReason === '',
   ).length
-  return kids <= maxKids && idle >= Math.min(minSpare, maxKids) && idle <= maxSpare + 1
+  return kids <= maxKids && idleKids >= Math.min(minSpare, maxKids) && idleKids <= maxSpare + 1
 }

@@ -28,11 +28,11 @@ export function limitWithCgroup(
   const path = `${cgroupRoot}/${controller}/preforkd-fault-${pid}`
   mkdirSync(path)
   testBed.afterProcessesExit(() => rmdirSync(path))
-  const set = (limit: string) => {
+  const setLimit = (limit: string) => {
     const [name = '', value = ''] = limit.split('=')
     writeFileSync(`${path}/${name}`, value)
   }
-  set(limit)
+  setLimit(limit)
   writeFileSync(`${path}/cgroup.procs`, String(pid))
-  return set
+  return setLimit
 }

@@ -11,8 +11,8 @@ type Fault = (server: Server, testBed: TestBed) => unknown
  * reused.
  */
 function signalIfOurKid(server: Server, pid: number | undefined, name: NodeJS.Signals): void {
-  const found = pid === undefined ? undefined : readProcStat(pid)
-  if (found?.parent !== server.pid || found.state === 'Z') return
+  const procStat = pid === undefined ? undefined : readProcStat(pid)
+  if (procStat?.parent !== server.pid || procStat.state === 'Z') return
   try {
     process.kill(pid as number, name)
   } catch {
@@ -36,9 +36,9 @@ const signalParent =
 /** Sends SIGSTOP to these kids, and SIGCONT after a random time of at most `maxMs`. */
 function pauseKids(server: Server, testBed: TestBed, pids: readonly number[], maxMs: number): void {
   for (const pid of pids) signalIfOurKid(server, pid, 'SIGSTOP')
-  const resume = () => pids.forEach((pid) => void signalIfOurKid(server, pid, 'SIGCONT'))
-  setTimeout(resume, testBed.randomInt(50, maxMs))
-  testBed.finally(resume)
+  const resumeKids = () => pids.forEach((pid) => void signalIfOurKid(server, pid, 'SIGCONT'))
+  setTimeout(resumeKids, testBed.randomInt(50, maxMs))
+  testBed.finally(resumeKids)
 }
 
 /** Signals the parent after a delay, if it is still running. */

@@ -99,8 +99,12 @@ function replaceFlag(
   flag: string,
   replacement: (value: string) => readonly string[],
 ): string[] {
-  const at = args.indexOf(flag)
-  return at < 0
+  const flagIndex = args.indexOf(flag)
+  return flagIndex < 0
     ? [...args]
-    : [...args.slice(0, at), ...replacement(args[at + 1] ?? ''), ...args.slice(at + 2)]
+    : [
+        ...args.slice(0, flagIndex),
+        ...replacement(args[flagIndex + 1] ?? ''),
+        ...args.slice(flagIndex + 2),
+      ]
 }

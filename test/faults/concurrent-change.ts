@@ -26,8 +26,8 @@ export type ConcurrentChange = keyof typeof concurrentChanges
  */
 export async function waitForChange(server: Server, change: ConcurrentChange): Promise<void> {
   const { signal, successLog, failureLog } = concurrentChanges[change]
-  const either = new RegExp(`${successLog.source}|${failureLog.source}`)
-  if (successLog.test((await server.logged(either)).msg)) return
+  const outcomePattern = new RegExp(`${successLog.source}|${failureLog.source}`)
+  if (successLog.test((await server.logged(outcomePattern)).msg)) return
   server.signal(signal)
   await server.logged(successLog)
 }

@@ -8,10 +8,10 @@
  * the parser.
  */
 export function corruptBytes(bytes: Buffer, specialBytes: Buffer, random: () => number): Buffer {
-  let corrupted = bytes
-  for (let times = 1 + Math.floor(random() * 3); times > 0; times--)
-    corrupted = corruptOnce(corrupted, specialBytes, random)
-  return corrupted
+  let corruptedBytes = bytes
+  for (let changesLeft = 1 + Math.floor(random() * 3); changesLeft > 0; changesLeft--)
+    corruptedBytes = corruptOnce(corruptedBytes, specialBytes, random)
+  return corruptedBytes
 }
 
 /**
@@ -24,23 +24,23 @@ export function corruptOnce(
   random: () => number,
   specialShare = 0.75,
 ): Buffer {
-  const roll = (limit: number) => Math.floor(random() * limit)
-  const at = roll(bytes.length + 1)
-  const end = Math.min(bytes.length, at + roll(8))
+  const randomBelow = (limit: number) => Math.floor(random() * limit)
+  const offset = randomBelow(bytes.length + 1)
+  const end = Math.min(bytes.length, offset + randomBelow(8))
   const [before, middle, after] = [
-    bytes.subarray(0, at),
-    bytes.subarray(at, end),
+    bytes.subarray(0, offset),
+    bytes.subarray(offset, end),
     bytes.subarray(end),
   ]
-  const meaningful = random() >= 1 - specialShare
+  const isSpecialByte = random() >= 1 - specialShare
   const byte = Buffer.from([
-    meaningful ? (specialBytes[roll(specialBytes.length)] as number) : roll(256),
+    isSpecialByte ? (specialBytes[randomBelow(specialBytes.length)] as number) : randomBelow(256),
   ])
-  switch (roll(4)) {
+  switch (randomBelow(4)) {
     case 0:
-      return Buffer.concat([before, byte, bytes.subarray(at + 1)])
+      return Buffer.concat([before, byte, bytes.subarray(offset + 1)])
     case 1:
-      return Buffer.concat([before, byte, bytes.subarray(at)])
+      return Buffer.concat([before, byte, bytes.subarray(offset)])
     case 2:
       return Buffer.concat([before, after])
     default:

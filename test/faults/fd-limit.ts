@@ -8,13 +8,13 @@ import { readdirSync, readFileSync } from 'node:fs'
  * limit.
  */
 export function limitDescriptors(pid: number, spare = 0): () => void {
-  const open = new Set(readdirSync(`/proc/${pid}/fd`).map(Number))
-  let free = 0
-  for (let left = spare; open.has(free) || left-- > 0; ) free++
+  const openFds = new Set(readdirSync(`/proc/${pid}/fd`).map(Number))
+  let freeFd = 0
+  for (let sparesLeft = spare; openFds.has(freeFd) || sparesLeft-- > 0; ) freeFd++
   const [, before = ''] =
     /^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, 'latin1')) ?? []
-  const set = (soft: number | string) =>
+  const setSoftLimit = (soft: number | string) =>
     execFileSync('prlimit', ['--pid', String(pid), `--nofile=${soft}:`])
-  set(free)
-  return () => void set(before)
+  setSoftLimit(freeFd)
+  return () => void setSoftLimit(before)
 }

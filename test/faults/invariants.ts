@@ -39,7 +39,7 @@ export async function checkInvariants(testBed: TestBed): Promise<InvariantReport
   const attempt = async (invariant: string, body: () => Promise<unknown>) => {
     await body().catch((error: Error) => violations.push(`${invariant}: ${error.message}`))
   }
-  let lost = 0
+  let lostCount = 0
 
   for (const server of testBed.servers) {
     const { allowedExits, outOfService = false } = server.launch
@@ -77,7 +77,7 @@ export async function checkInvariants(testBed: TestBed): Promise<InvariantReport
       )
     }
     addViolations('T4', findDefectLines(server.stderr))
-    lost += countReportedFailures(server)
+    lostCount += countReportedFailures(server)
     if (server.end === undefined) {
       check(!server.isLibrary || allowedExits !== undefined, 'T8: it gave no last counters')
     } else {
@@ -96,15 +96,15 @@ export async function checkInvariants(testBed: TestBed): Promise<InvariantReport
   testBed.clients.explain(
     'counted by the server',
     ({ how }) => how === 'rst' || how === 'eof',
-    lost,
+    lostCount,
   )
   for (const { count, why } of testBed.expectedFailures)
     testBed.clients.explain(why, () => true, count)
   const clients = testBed.clients.sums
-  const failed = testBed.clients.unexplained.length
+  const failedCount = testBed.clients.unexplained.length
   check(
-    failed === 0,
-    `T6: ${failed} clients failed and nothing says why: ${JSON.stringify(clients)}`,
+    failedCount === 0,
+    `T6: ${failedCount} clients failed and nothing says why: ${JSON.stringify(clients)}`,
   )
   return { violations, clients, servedTwice, figures }
 }

@@ -27,7 +27,7 @@ export function startLoad(
   command = '',
   maxThinkMs = 0,
 ): BackgroundLoad {
-  let stopped = false
+  let isStopped = false
   const outcomes: Record<ClientOutcome, number> = {
     ok: 0,
     rst: 0,
@@ -37,7 +37,7 @@ export function startLoad(
     dropped: 0,
   }
   const loops = Array.from({ length: count }, async () => {
-    while (!stopped && !server.isOver) {
+    while (!isStopped && !server.isOver) {
       const end = await server.client(command).ended
       outcomes[end]++
       // Avoid a busy loop while nothing is listening.
@@ -50,7 +50,7 @@ export function startLoad(
     return waitUntil(() => outcomes.ok >= target, `${more} clients to be served`)
   }
   const stop = async () => {
-    stopped = true
+    isStopped = true
     await Promise.all(loops)
     return outcomes
   }

@@ -7,9 +7,9 @@ import { parseArgs } from 'node:util'
 import { type Column, columns } from './columns.js'
 import { writeResult } from './results.js'
 import { type RunnableRow, rowTitle, skipReason } from './row.js'
-import { soakRows } from './rows/soak.js'
 import { rows } from './rows.js'
 import { deriveSeed, runRow, runSeed } from './run-row.js'
+import { soakRows } from './scenarios/soak.js'
 import { Tally } from './tally.js'
 
 const usage = `npm run faults [-- OPTIONS]
@@ -72,10 +72,10 @@ interface Cell {
 }
 
 async function runRepeatedly({ row, column }: Cell): Promise<void> {
-  const times = Math.min(repeats, row.repeats ?? repeats)
+  const repeatCount = Math.min(repeats, row.repeats ?? repeats)
   const title = rowTitle(row, column)
   const startedAt = performance.now()
-  for (let repeat = 0; repeat < times; repeat++) {
+  for (let repeat = 0; repeat < repeatCount; repeat++) {
     const result = await runRow(row, deriveSeed(seed, row.number, repeat), column, seconds)
     tally.record(row, column, result)
     if (result.violations.length === 0) continue
@@ -85,18 +85,18 @@ async function runRepeatedly({ row, column }: Cell): Promise<void> {
     console.log(result.logTail)
   }
   const elapsedSeconds = ((performance.now() - startedAt) / 1000).toFixed(1)
-  console.log(`${title}: ${times} times in ${elapsedSeconds} s`)
+  console.log(`${title}: ${repeatCount} times in ${elapsedSeconds} s`)
 }
 
 console.log(`seed ${seed}`)
 /** Runs the cells with the given concurrency. */
 async function runAll(cells: readonly Cell[], jobs: number): Promise<void> {
-  const waiting = cells.values()
-  const each = Array.from({ length: jobs }, async () => {
+  const pendingCells = cells.values()
+  const jobRuns = Array.from({ length: jobs }, async () => {
     // All jobs share one iterator, so each cell runs once.
-    for (const cell of waiting) await runRepeatedly(cell)
+    for (const cell of pendingCells) await runRepeatedly(cell)
   })
-  await Promise.all(each)
+  await Promise.all(jobRuns)
 }
 
 const cells: Cell[] = []

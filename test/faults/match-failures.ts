@@ -38,7 +38,7 @@ export function unexplainedFailures(
   deaths: readonly KidDeath[],
 ): ClientFailure[] {
   const remainingDeaths = deaths.map((death) => ({ ...death })).sort((a, b) => a.at - b.at)
-  const explain = (failure: ClientFailure, pid: number | undefined) => {
+  const explainFailure = (failure: ClientFailure, pid: number | undefined) => {
     const death = remainingDeaths.find(
       (each) =>
         each.lost > 0 &&
@@ -51,10 +51,12 @@ export function unexplainedFailures(
   }
   // Match clients with a known kid first. The others take the remaining deaths, in the order in
   // which they ended.
-  const known = failures.filter(({ pid }) => pid !== undefined)
-  const unknown = failures.filter(({ pid }) => pid === undefined)
+  const failuresWithPid = failures.filter(({ pid }) => pid !== undefined)
+  const failuresWithoutPid = failures.filter(({ pid }) => pid === undefined)
   return [
-    ...known.filter((each) => !explain(each, each.pid)),
-    ...unknown.sort((a, b) => a.ended - b.ended).filter((each) => !explain(each, undefined)),
+    ...failuresWithPid.filter((each) => !explainFailure(each, each.pid)),
+    ...failuresWithoutPid
+      .sort((a, b) => a.ended - b.ended)
+      .filter((each) => !explainFailure(each, undefined)),
   ]
 }

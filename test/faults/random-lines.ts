@@ -97,9 +97,9 @@ export function randomLine(random: Random, seq: number, errorRate = 0.3): string
 
 /** Random bytes as a latin1 string. Short strings are more likely. */
 export function randomNoise(random: Random): string {
-  const any = Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)).join('')
+  const allBytes = Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)).join('')
   const words = 'acceptdonidlefaileavingshutwrksumk 0123456789\n'
-  const alphabet = oneOf(random, [any, ' 0123456789\n', words, '\n', 'x'])
+  const alphabet = oneOf(random, [allBytes, ' 0123456789\n', words, '\n', 'x'])
   const length = Math.ceil(4_096 ** random())
   const randomChar = () => alphabet.charAt(randomInt(random, 0, alphabet.length - 1))
   return Array.from({ length }, randomChar).join('')

@@ -20,9 +20,9 @@ export interface Result {
 /** Writes the result and returns the path of its file. */
 export function writeResult(result: Result): string {
   const path = fileURLToPath(new URL(`${result.name}.json`, directory))
-  const at = new Date().toISOString()
+  const timestamp = new Date().toISOString()
   const machine = `${type()} ${release()}, ${availableParallelism()} cores, Node.js ${process.versions.node}`
   mkdirSync(directory, { recursive: true })
-  writeFileSync(path, `${JSON.stringify({ ...result, at, machine }, null, 2)}\n`)
+  writeFileSync(path, `${JSON.stringify({ ...result, at: timestamp, machine }, null, 2)}\n`)
   return path
 }

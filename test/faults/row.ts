@@ -72,8 +72,12 @@ export function rowTitle({ number, part, fault }: Row, column: Column = 'plain')
 /** Returns why a row is skipped in a column on this machine, or undefined if it runs. */
 export function skipReason(row: Row, column: Column): string | undefined {
   if ('notBuilt' in row) return `not built: ${row.notBuilt}`
-  const unmet = missingRequirements([...(row.needs ?? []), ...(columnRequirements[column] ?? [])])
+  const unmetRequirements = missingRequirements([
+    ...(row.needs ?? []),
+    ...(columnRequirements[column] ?? []),
+  ])
   return (
-    row.skipColumns?.[column] ?? (unmet.length > 0 ? `without ${unmet.join(' and ')}` : undefined)
+    row.skipColumns?.[column] ??
+    (unmetRequirements.length > 0 ? `without ${unmetRequirements.join(' and ')}` : undefined)
   )
 }

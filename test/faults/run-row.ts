@@ -19,14 +19,14 @@ export async function runRow(
   seconds?: number,
 ): Promise<RowResult> {
   const testBed = new TestBed(seed, column, seconds)
-  const thrown: string[] = []
+  const thrownErrors: string[] = []
   try {
     await row.run(testBed)
   } catch (error) {
-    thrown.push((error as Error).stack ?? String(error))
+    thrownErrors.push((error as Error).stack ?? String(error))
   }
   const after = await checkInvariants(testBed)
-  const violations = [...thrown, ...after.violations]
+  const violations = [...thrownErrors, ...after.violations]
   const logTail =
     violations.length === 0 ? '' : testBed.servers.map((each) => each.outputTail).join('\n')
   await testBed.cleanUp().catch((error: Error) => violations.push(`afterwards: ${error.message}`))

@@ -213,9 +213,9 @@ export class Server extends TestProcess {
     count = 1,
     timeoutMs?: number,
   ): Promise<RecordedEvent<Name>> {
-    const found = () => this.events(name).filter(matches)
-    await waitUntil(() => found().length >= count, `${count} events '${name}'`, timeoutMs)
-    return found()[count - 1] as RecordedEvent<Name>
+    const matchingEvents = () => this.events(name).filter(matches)
+    await waitUntil(() => matchingEvents().length >= count, `${count} events '${name}'`, timeoutMs)
+    return matchingEvents()[count - 1] as RecordedEvent<Name>
   }
 
   /** The server's status and counters. Library servers only. */
@@ -224,20 +224,23 @@ export class Server extends TestProcess {
   }
 
   /** Polls until the status satisfies the predicate, and returns it. */
-  async waitForStatus(predicate: (status: Status) => boolean, what: string): Promise<Status> {
+  async waitForStatus(
+    predicate: (status: Status) => boolean,
+    description: string,
+  ): Promise<Status> {
     let status: Status | undefined
     const unwanted = async () => {
       status = await this.status()
       return predicate(status) ? [] : [JSON.stringify(status)]
     }
     const [last] = await pollUntilEmpty(unwanted, 10_000)
-    if (last !== undefined) throw new Error(`timed out waiting for ${what}: ${last}`)
+    if (last !== undefined) throw new Error(`timed out waiting for ${description}: ${last}`)
     return status as Status
   }
 
   /** Sends a command to a library server: see server-process.js. */
   sendCommand(
-    deed: 'status' | 'stop' | 'reload' | 'resize' | 'hold',
+    command: 'status' | 'stop' | 'reload' | 'resize' | 'hold',
     argument?: unknown,
   ): Promise<unknown> {
     const number = ++this.#requestCount
@@ -245,11 +248,12 @@ export class Server extends TestProcess {
       this.#pendingReplies.set(number, ({ value, error }) =>
         error === undefined ? resolve(value) : reject(new Error(error)),
       )
-      this.process.send({ number, deed, argument }, (error) => {
-        if (error) reject(new Error(`the server cannot be asked for '${deed}': ${error.message}`))
+      this.process.send({ number, deed: command, argument }, (error) => {
+        if (error)
+          reject(new Error(`the server cannot be asked for '${command}': ${error.message}`))
       })
     })
-    return withTimeout(answer, `the server's answer to '${deed}'`, 40_000)
+    return withTimeout(answer, `the server's answer to '${command}'`, 40_000)
   }
 
   override signal(name: NodeJS.Signals): void {

@@ -39,8 +39,8 @@ const minSigmasPerHalf = 2
 export function estimateSlope(samples: readonly Sample[]): Slope {
   const means = blockMeans(samples)
   const { perHour, error } = fitLine(means)
-  const half = Math.floor(means.length / 2)
-  const [first, secondHalf] = [fitLine(means.slice(0, half)), fitLine(means.slice(half))]
+  const halfCount = Math.floor(means.length / 2)
+  const [first, secondHalf] = [fitLine(means.slice(0, halfCount)), fitLine(means.slice(halfCount))]
   const inBoth = [first, secondHalf].every((each) => each.perHour > minSigmasPerHalf * each.error)
   return { perHour, error, secondHalf, grows: perHour > minSigmas * error && inBoth }
 }

@@ -19,8 +19,8 @@ const ids = (failures: readonly ClientFailure[]) => failures.map(({ id }) => id)
 
 test('unexplainedFailures: a kid death explains only its own concurrent clients, up to its lost count', async (t) => {
   const deaths = [{ at: 1_000, pid: 7, lost: 2 }]
-  const none = unexplainedFailures([failure(1, 900, 1_001, 7), failure(2, 990, 999)], deaths)
-  t.strictSame(none, [])
+  const noFailures = unexplainedFailures([failure(1, 900, 1_001, 7), failure(2, 990, 999)], deaths)
+  t.strictSame(noFailures, [])
   t.strictSame(
     ids(unexplainedFailures([failure(1, 900, 1_001, 8)], deaths)),
     [1],
@@ -36,9 +36,13 @@ test('unexplainedFailures: a kid death explains only its own concurrent clients,
     [1],
     'the client failed long before the death',
   )
-  const three = [failure(1, 900, 1_000), failure(2, 900, 1_002, 7), failure(3, 900, 1_001, 7)]
+  const threeFailures = [
+    failure(1, 900, 1_000),
+    failure(2, 900, 1_002, 7),
+    failure(3, 900, 1_001, 7),
+  ]
   t.strictSame(
-    ids(unexplainedFailures(three, deaths)),
+    ids(unexplainedFailures(threeFailures, deaths)),
     [1],
     'clients known to be in that kid are matched first',
   )
@@ -61,7 +65,7 @@ test('memory slope: random drift or a single step is not growth, but a leak is',
     t.notOk(estimateSlope(samples(random(), (at) => -4 * at)).grows, 'shrinking')
     t.ok(estimateSlope(samples(random(), (at) => 4 * at)).grows, '14 MiB in an hour')
   }
-  const shortest = estimateSlope(samples(seededRandom(1), (at) => 4 * at).slice(0, 90))
-  t.ok(shortest.secondHalf.error > 0, 'a two-minute run also has a second half')
+  const shortestEstimate = estimateSlope(samples(seededRandom(1), (at) => 4 * at).slice(0, 90))
+  t.ok(shortestEstimate.secondHalf.error > 0, 'a two-minute run also has a second half')
   t.throws(() => estimateSlope(samples(seededRandom(1), () => 0).slice(0, 40)), /too few/)
 })

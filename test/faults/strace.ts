@@ -27,7 +27,7 @@ export function injectFromStart(
   testBed: TestBed,
   inject: string,
 ): { prefix: string[]; trace: Trace } {
-  const out = testBed.path(`strace-${testBed.servers.length}`)
+  const outputPath = testBed.path(`strace-${testBed.servers.length}`)
   // --seccomp-bpf keeps the other system calls fast, and -D lets the server keep the pid that was
   // spawned.
   const prefix = [
@@ -37,10 +37,10 @@ export function injectFromStart(
     '--seccomp-bpf',
     '-qq',
     '-o',
-    out,
+    outputPath,
     ...injectionFlags(inject),
   ]
-  return { prefix, trace: traceFromFile(out) }
+  return { prefix, trace: traceFromFile(outputPath) }
 }
 
 /**
@@ -52,12 +52,15 @@ export async function injectIntoProcess(
   pid: number,
   inject: string,
 ): Promise<Trace & { stop(): Promise<void> }> {
-  const out = testBed.path(`strace-of-${pid}-${Math.round(performance.now())}`)
-  const args = ['-o', out, '-p', String(pid), ...injectionFlags(inject)]
+  const outputPath = testBed.path(`strace-of-${pid}-${Math.round(performance.now())}`)
+  const args = ['-o', outputPath, '-p', String(pid), ...injectionFlags(inject)]
   const strace = new TestProcess(['strace', ...args])
   testBed.finally(() => strace.killAll())
   await strace.waitForOutput('attached')
-  return { ...traceFromFile(out), stop: async () => void (await strace.signalAndWait('SIGINT')) }
+  return {
+    ...traceFromFile(outputPath),
+    stop: async () => void (await strace.signalAndWait('SIGINT')),
+  }
 }
 
 function traceFromFile(path: string): Trace {

@@ -86,10 +86,10 @@ export class Tally {
       const countFaults = (some: readonly Cell[]) => new Set(some.map(({ row }) => row.number)).size
       const shares = columns.map((column) => {
         const columnCells = cells.filter((cell) => cell.column === column && cell.injected > 0)
-        const failed = countFaults(
+        const failedCount = countFaults(
           columnCells.filter(({ survived, injected }) => survived < injected),
         )
-        return `${countFaults(columnCells) - failed} of ${countFaults(columnCells)}`
+        return `${countFaults(columnCells) - failedCount} of ${countFaults(columnCells)}`
       })
       const runs = sum(cells.map(({ injected }) => injected))
       return [letter, `${countFaults(cells)}`, ...shares, `${runs}`]
@@ -137,9 +137,10 @@ export class Tally {
       values.sort((a, b) => a - b)
       if (name === 'restarts') figures['kids that died of it, and were replaced'] = sum(values)
       else {
-        const at = (share: number) => values[Math.floor((values.length - 1) * share)]?.toFixed(0)
+        const percentile = (share: number) =>
+          values[Math.floor((values.length - 1) * share)]?.toFixed(0)
         const unit = countMeasurements.has(name) ? '' : ' ms'
-        figures[name] = `${at(0.5)}${unit}, at most ${at(1)}${unit}`
+        figures[name] = `${percentile(0.5)}${unit}, at most ${percentile(1)}${unit}`
       }
     }
     for (const [reason, numbers] of Object.entries(this.skippedRows()))

@@ -111,8 +111,8 @@ export class TestBed {
   }
 
   /** Declares that `count` client failures are expected, although no counter records them. */
-  expectFailures(count: number, why: string): void {
-    this.expectedFailures.push({ count, why })
+  expectFailures(count: number, reason: string): void {
+    this.expectedFailures.push({ count, why: reason })
   }
 
   /**
@@ -165,10 +165,11 @@ function withDefaultOptions(options: PreforkerOptions): PreforkerOptions {
 }
 
 function withDefaultFlags(args: readonly string[]): string[] {
-  const has = (...flags: string[]) => args.some((arg) => flags.includes(arg.split('=')[0] ?? ''))
+  const hasFlag = (...flags: string[]) =>
+    args.some((arg) => flags.includes(arg.split('=')[0] ?? ''))
   return [
-    ...(has('--listen', '--config') ? [] : ['--listen', defaultAddress]),
-    ...(has('--handler', '--kid', '--program', '--server', '--config')
+    ...(hasFlag('--listen', '--config') ? [] : ['--listen', defaultAddress]),
+    ...(hasFlag('--handler', '--kid', '--program', '--server', '--config')
       ? []
       : ['--handler', faultHandlerPath]),
     ...args,

@@ -43,6 +43,6 @@ export async function measureHeapBytes(kid: number, folder: string): Promise<num
 export function readActivity(pid: number): { ran: number; slept: number } {
   const [ran] = readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')
   const status = readFileSync(`/proc/${pid}/status`, 'latin1')
-  const slept = Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1])
-  return { ran: Number(ran) / 1e6, slept }
+  const voluntarySwitches = Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1])
+  return { ran: Number(ran) / 1e6, slept: voluntarySwitches }
 }

@@ -26,10 +26,10 @@ export async function freePort(wanted = 0): Promise<number> {
 
 /** The first of `count` consecutive free ports, below the system's ephemeral port range. */
 export async function freePorts(count = 1): Promise<number> {
-  for (let first = 20_000 + (process.pid % 500) * 20; first < 32_000; first += count) {
-    const tried = Array.from({ length: count }, (_, i) => freePort(first + i))
-    if ((await Promise.allSettled(tried)).every(({ status }) => status === 'fulfilled'))
-      return first
+  for (let firstPort = 20_000 + (process.pid % 500) * 20; firstPort < 32_000; firstPort += count) {
+    const portProbes = Array.from({ length: count }, (_, i) => freePort(firstPort + i))
+    if ((await Promise.allSettled(portProbes)).every(({ status }) => status === 'fulfilled'))
+      return firstPort
   }
   throw new Error(`no ${count} free ports in a row`)
 }

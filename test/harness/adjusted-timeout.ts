@@ -18,11 +18,11 @@ let clockSpeed = 1
 
 /** The load-adjusted time. As with `performance.now()`, only differences are meaningful. */
 export function adjustedNow(): number {
-  const since = performance.now() - sampledAt
-  if (since < sampleIntervalMs) return elapsedMs + since * clockSpeed
+  const sinceSampleMs = performance.now() - sampledAt
+  if (sinceSampleMs < sampleIntervalMs) return elapsedMs + sinceSampleMs * clockSpeed
   clockSpeed = Math.max(minSpeed, Math.min(1, cpuCount / runnableThreads()))
-  elapsedMs += since * clockSpeed
-  sampledAt += since
+  elapsedMs += sinceSampleMs * clockSpeed
+  sampledAt += sinceSampleMs
   return elapsedMs
 }
 

@@ -44,10 +44,10 @@ export function isQuiescent({ counters, states }: ServerStatus): boolean {
 /** Checks the counters of a server that has no more clients. */
 export function checkCounters(counters: StatusCounters): string[] {
   const { accepted, done, cut, skipped, held, lost } = counters
-  const numbers = JSON.stringify(counters)
+  const countersJson = JSON.stringify(counters)
   return failedChecks([
-    [accepted === done + cut + skipped + held + lost, `counters do not add up: ${numbers}`],
-    [held === 0, `connections are held: ${numbers}`],
+    [accepted === done + cut + skipped + held + lost, `counters do not add up: ${countersJson}`],
+    [held === 0, `connections are held: ${countersJson}`],
   ])
 }
 
@@ -84,17 +84,17 @@ export async function findLeftoverProcesses(
  * Stops a running server, and checks that it exits with 0, leaves no process, and logged only
  * `expected` warnings.
  */
-export async function stopAndCheck(server: TestProcess, expected?: readonly RegExp[]) {
+export async function stopAndCheck(server: TestProcess, expectedWarnings?: readonly RegExp[]) {
   const before = server.exit
   const exit = await server.signalAndWait('SIGTERM').catch((error: Error) => error.message)
-  const left = await findLeftoverProcesses(server, 5_000)
+  const leftoverProcesses = await findLeftoverProcesses(server, 5_000)
   server.killAll()
   return [
     ...failedChecks([
       [before === undefined, 'it had ended before it was told to'],
       [exit === 0, `it ended with ${exit}`],
     ]),
-    ...left,
-    ...unexpectedWarnings(server.log, expected).map(({ msg }) => `it said: ${msg}`),
+    ...leftoverProcesses,
+    ...unexpectedWarnings(server.log, expectedWarnings).map(({ msg }) => `it said: ${msg}`),
   ]
 }

@@ -21,8 +21,8 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
 /** The reason to skip a test; false if it should run. */
 export function posixSkipReason(title: string): string | false {
   if (process.env.PREFORKD_POSIX_ONLY !== '1') return false
-  const found = Object.entries(testsByRequirement).find(([, tests]) =>
+  const requirementEntry = Object.entries(testsByRequirement).find(([, tests]) =>
     tests.some((test) => test.test(title)),
   )
-  return found === undefined ? false : `needs ${found[0]}`
+  return requirementEntry === undefined ? false : `needs ${requirementEntry[0]}`
 }

@@ -13,12 +13,12 @@ export const defaultTimeoutMs = 25_000
 /** Awaits a promise with a load-adjusted timeout. `what` names the awaited thing in the error. */
 export async function withTimeout<T>(
   promise: Promise<T>,
-  what: string,
+  description: string,
   milliseconds = defaultTimeoutMs,
 ): Promise<T> {
   const timeout = new AbortController()
   const cancelTimeout = setAdjustedTimeout(milliseconds, () =>
-    timeout.abort(new Error(`waited ${milliseconds} ms in vain for ${what}`)),
+    timeout.abort(new Error(`waited ${milliseconds} ms in vain for ${description}`)),
   )
   try {
     return await pTimeout(promise, {
@@ -49,8 +49,8 @@ export function readProcStat(pid: number) {
 
 /** Whether a process exists and is not a zombie. */
 export function isAlive(pid: number): boolean {
-  const found = readProcStat(pid)
-  return found !== undefined && !['Z', 'X'].includes(found.state)
+  const procStat = readProcStat(pid)
+  return procStat !== undefined && !['Z', 'X'].includes(procStat.state)
 }
 
 /**
@@ -58,8 +58,10 @@ export function isAlive(pid: number): boolean {
  */
 export function listZombies(parent = process.pid, among: readonly number[] = allPids()): string[] {
   return among.flatMap((pid) => {
-    const found = readProcStat(pid)
-    return found?.state === 'Z' && found.parent === parent ? `${pid} ${found.name} is a zombie` : []
+    const procStat = readProcStat(pid)
+    return procStat?.state === 'Z' && procStat.parent === parent
+      ? `${pid} ${procStat.name} is a zombie`
+      : []
   })
 }
 
@@ -143,16 +145,16 @@ export const idleKidFds = [
  */
 export async function waitUntil(
   done: () => boolean | Promise<boolean>,
-  what: string,
+  description: string,
   timeoutMs = defaultTimeoutMs,
 ): Promise<void> {
   const startedAt = performance.now()
   const adjustedStart = adjustedNow()
   while (!(await done())) {
-    const waited = performance.now() - startedAt
+    const waitedMs = performance.now() - startedAt
     if (adjustedNow() - adjustedStart > timeoutMs)
-      throw new Error(`waited ${timeoutMs} ms in vain for ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, Math.min(waited / 20, 20)))
+      throw new Error(`waited ${timeoutMs} ms in vain for ${description}`)
+    await new Promise((resolve) => setTimeout(resolve, Math.min(waitedMs / 20, 20)))
   }
 }
 

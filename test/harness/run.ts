@@ -86,9 +86,9 @@ export async function assertCliFails(
   const run = new CliRun(t, args)
   t.equal(await run.end(t), code, 'exit code')
   const lines = run.stderr.trimEnd().split('\n')
-  const last = lines.at(-1) ?? ''
-  t.ok(last.startsWith('preforkd: '), last)
-  const actual = last.slice('preforkd: '.length)
+  const lastLine = lines.at(-1) ?? ''
+  t.ok(lastLine.startsWith('preforkd: '), lastLine)
+  const actual = lastLine.slice('preforkd: '.length)
   if (typeof message === 'string') t.equal(actual, message)
   else t.match(actual, message)
   t.equal(run.stdout, '', 'stdout is empty')

@@ -53,7 +53,7 @@ const readyLine = /^ready: /
 /** These are killed when this process exits. The kernel then kills the kids of such a parent. */
 const runningProcesses = new Set<ChildProcess>()
 process.once('exit', () => {
-  for (const each of runningProcesses) each.kill('SIGKILL')
+  for (const testProcess of runningProcesses) testProcess.kill('SIGKILL')
 })
 
 export class TestProcess {
@@ -126,13 +126,13 @@ export class TestProcess {
 
   /** Waits until `count` log lines match. Returns the last of them. */
   async logged(pattern: RegExp, count = 1, timeoutMs?: number): Promise<LogLine> {
-    const found = () => this.#matchingLogLines(pattern)[count - 1]
+    const findLine = () => this.#matchingLogLines(pattern)[count - 1]
     await this.#pollUntil(
-      () => found() !== undefined,
+      () => findLine() !== undefined,
       `${count} log lines like ${pattern}`,
       timeoutMs,
     )
-    return found() as LogLine
+    return findLine() as LogLine
   }
 
   /** For a program without a JSON log: waits until `text` has been printed `count` times. */
@@ -154,10 +154,10 @@ export class TestProcess {
 
   /** A listener's address, from the first `ready` log line. */
   address(listener = 0): Endpoint {
-    const ready = this.#logRecords().find(({ msg }) => readyLine.test(msg)) as
+    const readyRecord = this.#logRecords().find(({ msg }) => readyLine.test(msg)) as
       | ReadyLogLine
       | undefined
-    return resolveEndpoint(ready?.addresses[listener] ?? '')
+    return resolveEndpoint(readyRecord?.addresses[listener] ?? '')
   }
 
   signal(name: NodeJS.Signals): void {
@@ -194,16 +194,16 @@ export class TestProcess {
    */
   async #pollUntil(
     condition: () => boolean | Promise<boolean>,
-    what: string,
+    description: string,
     timeoutMs = this.#timeoutMs,
   ) {
     const isOver = async () => {
       const wasOutputClosed = this.#isOutputClosed
       if (await condition()) return true
-      if (wasOutputClosed) throw new Error(`it has ended with ${this.exit}, without ${what}`)
+      if (wasOutputClosed) throw new Error(`it has ended with ${this.exit}, without ${description}`)
       return false
     }
-    await waitUntil(isOver, what, timeoutMs).catch((error: Error) => {
+    await waitUntil(isOver, description, timeoutMs).catch((error: Error) => {
       throw new Error(`${error.message}:\n${this.outputTail}`)
     })
   }

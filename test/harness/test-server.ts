@@ -132,9 +132,9 @@ export class TestServer {
     matches: (event: RecordedEvent<Name>) => boolean = () => true,
     count = 1,
   ): Promise<RecordedEvent<Name>> {
-    const found = () => this.seen(name).filter(matches)
-    await this.until(() => found().length >= count, `${count} events '${name}'`)
-    return found()[count - 1] as RecordedEvent<Name>
+    const findMatches = () => this.seen(name).filter(matches)
+    await this.until(() => findMatches().length >= count, `${count} events '${name}'`)
+    return findMatches()[count - 1] as RecordedEvent<Name>
   }
 
   /** Waits until `done` returns true, checking after every turn of the parent. */
@@ -153,10 +153,10 @@ export class TestServer {
 
   /** Waits until `count` log lines match. Returns the last of them. */
   async logged(pattern: RegExp, count = 1): Promise<LogLine> {
-    const found = () => this.log.filter(({ msg }) => pattern.test(msg))[count - 1]
+    const findRecord = () => this.log.filter(({ msg }) => pattern.test(msg))[count - 1]
     // Poll, because the output of kids is logged without a turn of the parent.
-    await waitUntil(() => found() !== undefined, `a log line like ${pattern}`)
-    return found() as LogLine
+    await waitUntil(() => findRecord() !== undefined, `a log line like ${pattern}`)
+    return findRecord() as LogLine
   }
 
   /** Opens a client connection. */
@@ -180,13 +180,13 @@ export class TestServer {
    * the parent does.
    */
   async assertCounters(t: Test, expected: Partial<TestServer['counters']>): Promise<void> {
-    const matches = () =>
+    const hasExpectedCounters = () =>
       Object.entries(expected).every(
         ([name, count]) =>
           typeof count !== 'number' || this.counters[name as keyof typeof expected] === count,
       )
     // Ignore the timeout: the assertion shows the actual values.
-    await this.until(matches, 'the counters').catch(() => {})
+    await this.until(hasExpectedCounters, 'the counters').catch(() => {})
     t.match(this.counters, expected)
   }
 
@@ -220,10 +220,11 @@ export class TestServer {
     t.strictSame(await findUnreaped(process.pid), [], 'no zombie is left')
     t.equal(this.seen('order').length, counters.orders, 'every order was emitted exactly once')
     // The fds of clients and of kids' output close shortly after they end.
-    const extra = () => listOpenFds().length - this.#initialFds.length
-    await waitUntil(() => extra() <= 0, 'descriptors to be closed').catch(() => {})
+    const countExtraFds = () => listOpenFds().length - this.#initialFds.length
+    await waitUntil(() => countExtraFds() <= 0, 'descriptors to be closed').catch(() => {})
     // There may be fewer than before, if fds of earlier tests closed only now.
-    if (extra() > 0) t.strictSame(listOpenFds(), this.#initialFds, 'no file descriptor has leaked')
+    if (countExtraFds() > 0)
+      t.strictSame(listOpenFds(), this.#initialFds, 'no file descriptor has leaked')
     for (const { address } of listeners) {
       if (address.startsWith('unix:'))
         t.notOk(existsSync(address.slice(5)), 'no socket file is left')
@@ -245,19 +246,21 @@ export class TestServer {
 
   #checkLog(t: Test): void {
     const { logs = [], mayLog = [] } = this.#expectations
-    const bad = this.log.filter(({ level }) => level >= 40).map(({ msg }) => msg)
+    const warnings = this.log.filter(({ level }) => level >= 40).map(({ msg }) => msg)
     for (const pattern of logs) {
       t.ok(
-        bad.some((msg) => pattern.test(msg)),
+        warnings.some((msg) => pattern.test(msg)),
         `the log warns of ${pattern}`,
-        bad.some((msg) => pattern.test(msg)) ? {} : { bad },
+        warnings.some((msg) => pattern.test(msg)) ? {} : { bad: warnings },
       )
     }
-    const unexpected = unexpectedWarnings(this.log, [...logs, ...mayLog]).map(({ msg }) => msg)
-    t.strictSame(unexpected, [], 'the log has no unexpected warning')
+    const unexpectedMessages = unexpectedWarnings(this.log, [...logs, ...mayLog]).map(
+      ({ msg }) => msg,
+    )
+    t.strictSame(unexpectedMessages, [], 'the log has no unexpected warning')
     // Newlines in the output of kids appear escaped, so check for both forms.
-    const multiline = this.log.map(({ msg }) => msg).filter((msg) => /\n|\\x0a/.test(msg))
-    t.strictSame(multiline, [], 'each message is one line')
+    const multilineMessages = this.log.map(({ msg }) => msg).filter((msg) => /\n|\\x0a/.test(msg))
+    t.strictSame(multilineMessages, [], 'each message is one line')
   }
 }
 
@@ -280,16 +283,16 @@ export function withNewServer(
   body: (t: Test, served: TestServer) => Promise<void>,
 ): void {
   void test(title, { skip: posixSkipReason(title) }, async (t) => {
-    const served = new TestServer(typeof options === 'function' ? options(t) : options)
+    const testServer = new TestServer(typeof options === 'function' ? options(t) : options)
     try {
-      await body(t, served)
+      await body(t, testServer)
     } catch (error) {
       // The log explains a timeout better than the error does.
-      t.comment(served.log.map(({ level, msg }) => `${level} ${msg}`).join('\n'))
-      t.comment(JSON.stringify(served.server.status()))
+      t.comment(testServer.log.map(({ level, msg }) => `${level} ${msg}`).join('\n'))
+      t.comment(JSON.stringify(testServer.server.status()))
       throw error
     } finally {
-      await served.close(t)
+      await testServer.close(t)
     }
   })
 }

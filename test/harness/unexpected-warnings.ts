@@ -10,8 +10,10 @@ const machineWarnings = [
 /** The log lines at level warn or above that are neither caused by the machine nor `expected`. */
 export function unexpectedWarnings<Line extends { readonly level: number; readonly msg: string }>(
   log: readonly Line[],
-  expected: readonly RegExp[] = [],
+  expectedPatterns: readonly RegExp[] = [],
 ): Line[] {
-  const allowed = [...machineWarnings, ...expected]
-  return log.filter(({ level, msg }) => level >= 40 && !allowed.some((each) => each.test(msg)))
+  const allowedPatterns = [...machineWarnings, ...expectedPatterns]
+  return log.filter(
+    ({ level, msg }) => level >= 40 && !allowedPatterns.some((each) => each.test(msg)),
+  )
 }

@@ -10,13 +10,13 @@ import { startServer } from '../harness/run.js'
 
 test('node internals: the table names every private member that the source uses', async (t) => {
   const source = fileURLToPath(new URL('../../src', import.meta.url))
-  const table = nodeInternals.map(({ name }) => name).join(' ')
-  const used = readdirSync(source, { recursive: true, encoding: 'utf8' })
+  const listedNames = nodeInternals.map(({ name }) => name).join(' ')
+  const usedInternals = readdirSync(source, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts') && !file.endsWith('node-internals.ts'))
     .flatMap((file) => readFileSync(join(source, file), 'utf8').match(/(?<=\.)_[a-z]\w+/g) ?? [])
-  t.ok(used.includes('_load'), 'the search finds private members')
+  t.ok(usedInternals.includes('_load'), 'the search finds private members')
   t.strictSame(
-    used.filter((name) => !table.includes(name)),
+    usedInternals.filter((name) => !listedNames.includes(name)),
     [],
   )
 })

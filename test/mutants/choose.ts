@@ -29,18 +29,18 @@ function createCompileCheck(): (file: string, text: string) => boolean {
   const srcConfig = { ...config, include: ['src'] }
   const { options, fileNames } = ts.parseJsonConfigFileContent(srcConfig, ts.sys, process.cwd())
   const host = ts.createCompilerHost(options)
-  const read = host.getSourceFile
+  const getSourceFile = host.getSourceFile
   const sourceCache = new Map<string, ts.SourceFile | undefined>()
   let program: ts.Program | undefined
   return (file, text) => {
-    const changed = resolve(file)
+    const changedPath = resolve(file)
     host.getSourceFile = (name, languageVersion) => {
-      if (name === changed) return ts.createSourceFile(name, text, languageVersion)
-      if (!sourceCache.has(name)) sourceCache.set(name, read(name, languageVersion))
+      if (name === changedPath) return ts.createSourceFile(name, text, languageVersion)
+      if (!sourceCache.has(name)) sourceCache.set(name, getSourceFile(name, languageVersion))
       return sourceCache.get(name)
     }
     program = ts.createProgram(fileNames, options, host, program)
-    const source = program.getSourceFile(changed)
+    const source = program.getSourceFile(changedPath)
     const errors = [program.getSyntacticDiagnostics(source), program.getSemanticDiagnostics(source)]
     return errors.flat().length === 0
   }
@@ -53,28 +53,33 @@ export function chooseMutations(seed: number, count: number, only: string): Chos
     .map((file) => join('src', file))
     .filter((file) => file.endsWith('.ts') && file.startsWith(only))
     .sort()
-  const compiles = createCompileCheck()
+  const canCompile = createCompileCheck()
   const remainingFiles = sourceAreas.map((part) =>
     shuffle(
       files.filter((file) => part.test(file)),
       random,
     ),
   )
-  const chosen: ChosenMutation[] = []
+  const chosenMutations: ChosenMutation[] = []
   for (
     let turn = 0;
-    chosen.length < count && remainingFiles.some((files) => files.length > 0);
+    chosenMutations.length < count && remainingFiles.some((files) => files.length > 0);
     turn++
   ) {
     const file = remainingFiles[turn % remainingFiles.length]?.pop()
     if (file === undefined) continue
     const source = readFileSync(file, 'utf8')
     const mutation = shuffle(findMutations(source), random).find((each) =>
-      compiles(file, applyEdit(source, each)),
+      canCompile(file, applyEdit(source, each)),
     )
     if (mutation === undefined) continue
     const line = source.slice(0, mutation.start).split('\n').length
-    chosen.push({ ...mutation, file, line, before: source.slice(mutation.start, mutation.end) })
+    chosenMutations.push({
+      ...mutation,
+      file,
+      line,
+      before: source.slice(mutation.start, mutation.end),
+    })
   }
-  return chosen
+  return chosenMutations
 }

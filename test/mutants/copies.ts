@@ -27,12 +27,13 @@ export interface TestSelection {
 
 /** Calls `work` for each item, in whichever copy is free. */
 export async function forEachInCopies<T>(
-  all: readonly T[],
+  items: readonly T[],
   work: (each: T, copy: string) => Promise<void>,
 ): Promise<void> {
-  const left = [...all]
+  const remainingItems = [...items]
   const processQueue = async (copy: string) => {
-    for (let each = left.shift(); each !== undefined; each = left.shift()) await work(each, copy)
+    for (let item = remainingItems.shift(); item !== undefined; item = remainingItems.shift())
+      await work(item, copy)
   }
   await Promise.all(copies.map(processQueue))
 }
@@ -54,10 +55,15 @@ function runAndGetFailure(
   onLine?: (line: string) => void,
 ): Promise<string | undefined> {
   // Mark the processes through PATH, the only variable that tests pass on to their servers.
-  const mark = `:/nowhere/${process.pid}/${++runCount}/`
-  const env = { ...process.env, ...extraEnv, PATH: process.env.PATH + mark, TAP_TIMEOUT: '1200' }
+  const runMarker = `:/nowhere/${process.pid}/${++runCount}/`
+  const env = {
+    ...process.env,
+    ...extraEnv,
+    PATH: process.env.PATH + runMarker,
+    TAP_TIMEOUT: '1200',
+  }
   const child = spawn(command, args, { cwd: copy, env, stdio: ['ignore', 'pipe', 'ignore'] })
-  const killProcesses = () => killAll(pidsWithEnv(mark))
+  const killProcesses = () => killAll(pidsWithEnv(runMarker))
   let failure: string | undefined
   const hangTimer = setTimeout(() => {
     failure ??= 'hangs'
@@ -95,8 +101,11 @@ export async function runTests(
   const { compile, commandFor } = await import(join(copy, 'test/compile.mjs'))
   // TAP escapes some characters with a backslash, so match each special character with a dot.
   const pattern = (title: string) => title.replace(/\\[\\#]|[^\w ]/g, '.')
-  const levels = titles.map((level) => `/^(${level.map(pattern).join('|')})$/`)
-  const env = { ONE_BY_ONE: '1', ...(levels.length > 0 && { TAP_GREP: levels.join('\n') }) }
+  const levelPatterns = titles.map((level) => `/^(${level.map(pattern).join('|')})$/`)
+  const env = {
+    ONE_BY_ONE: '1',
+    ...(levelPatterns.length > 0 && { TAP_GREP: levelPatterns.join('\n') }),
+  }
   return runAndGetFailure(
     copy,
     commandFor(await compile(`${file}.${++runCount}`, [file])),

@@ -39,28 +39,33 @@ interface TestRun {
 
 /** Maps the file of each mutation to the tests that reach it. */
 export async function findCoveringTests(
-  chosen: readonly ChosenMutation[],
+  chosenMutations: readonly ChosenMutation[],
 ): Promise<Map<string, CoveringTests[]>> {
-  const found = new Map(chosen.map(({ file }) => [file, [] as CoveringTests[]]))
-  const write = (textOf: (source: string, each: ChosenMutation, copy: string) => string) =>
+  const coveringTestsByFile = new Map(
+    chosenMutations.map(({ file }) => [file, [] as CoveringTests[]]),
+  )
+  const writeSources = (textOf: (source: string, each: ChosenMutation, copy: string) => string) =>
     forEveryCopy(async (copy) => {
-      for (const each of chosen) {
-        writeFileSync(join(copy, each.file), textOf(readFileSync(each.file, 'utf8'), each, copy))
+      for (const mutation of chosenMutations) {
+        writeFileSync(
+          join(copy, mutation.file),
+          textOf(readFileSync(mutation.file, 'utf8'), mutation, copy),
+        )
       }
       const failure = await buildCopy(copy)
       if (failure !== undefined) throw new Error(`the build ${failure}`)
     })
-  await write((source, each, copy) => applyProbe(source, each, `${copy}.notes`, each.file))
+  await writeSources((source, each, copy) => applyProbe(source, each, `${copy}.notes`, each.file))
   const files = readdirSync('test', { recursive: true, encoding: 'utf8' })
     .map((file) => `test/${file}`)
     .filter((file) => file.endsWith('.test.ts') && !excludedTests.test(file))
   await forEachInCopies([...new Set([slowestFile, ...files])], async (file, copy) => {
     const { ran, notes } = await runProbed(file, copy)
     for (const [name, times] of notes)
-      found.get(name)?.push(...selectCoveringTests(file, ran, times))
+      coveringTestsByFile.get(name)?.push(...selectCoveringTests(file, ran, times))
   })
-  await write((source) => source)
-  return found
+  await writeSources((source) => source)
+  return coveringTestsByFile
 }
 
 /** Runs a test file, and returns when each test ran and when each probe fired. */
@@ -75,21 +80,21 @@ async function runProbed(file: string, copy: string) {
     const [, indent, title, time] =
       /^( {4})?(?:not )?ok \d+ - (.*) # time=([\d.]+)ms/.exec(line) ?? []
     if (title === undefined) return
-    const ran = { title, endedAt: Date.now(), durationMs: Number(time), subtests: [] }
-    if (indent !== undefined) subtests.push(ran)
+    const testRun = { title, endedAt: Date.now(), durationMs: Number(time), subtests: [] }
+    if (indent !== undefined) subtests.push(testRun)
     else {
-      tests.push({ ...ran, subtests })
+      tests.push({ ...testRun, subtests })
       subtests = []
     }
   })
   if (failure !== undefined) console.log(`${file} fails with probes alone: ${failure}`)
-  const notes = new Map<string, number[]>()
+  const timesByName = new Map<string, number[]>()
   for (const [, time, name = ''] of readFileSync(path, 'utf8').matchAll(/^(\d+) (.+)$/gm)) {
-    const times = notes.get(name) ?? []
-    notes.set(name, times)
+    const times = timesByName.get(name) ?? []
+    timesByName.set(name, times)
     times.push(Number(time))
   }
-  return { ran: tests, notes }
+  return { ran: tests, notes: timesByName }
 }
 
 function selectCoveringTests(
@@ -97,23 +102,27 @@ function selectCoveringTests(
   ran: readonly TestRun[],
   times: readonly number[],
 ): CoveringTests[] {
-  const reaches = ({ endedAt, durationMs }: TestRun) =>
+  const reachesMutation = ({ endedAt, durationMs }: TestRun) =>
     times.some((time) => time <= endedAt && time >= endedAt - durationMs - slackMs)
   const sum = (subset: readonly TestRun[]) =>
     subset.reduce((all, { durationMs }) => all + durationMs, 0)
   const titlesOf = (subset: readonly TestRun[]) => subset.map(({ title }) => title)
-  const reaching = ran.filter(reaches)
-  if (reaching.length === 0 || sum(ran) < shortFileMs)
+  const reachingTests = ran.filter(reachesMutation)
+  if (reachingTests.length === 0 || sum(ran) < shortFileMs)
     return [{ file, titles: [], durationMs: sum(ran) }]
-  const split = reaching.filter(
-    ({ durationMs, subtests }) => durationMs > longTestMs && subtests.some(reaches),
+  const splitTests = reachingTests.filter(
+    ({ durationMs, subtests }) => durationMs > longTestMs && subtests.some(reachesMutation),
   )
-  const whole = reaching.filter((each) => !split.includes(each))
-  const parts = split.map(({ title, subtests }) => {
-    const subset = subtests.filter(reaches)
-    return { file, titles: [[title], titlesOf(subset)], durationMs: sum(subset) }
+  const wholeTests = reachingTests.filter((each) => !splitTests.includes(each))
+  const parts = splitTests.map(({ title, subtests }) => {
+    const reachingSubtests = subtests.filter(reachesMutation)
+    return {
+      file,
+      titles: [[title], titlesOf(reachingSubtests)],
+      durationMs: sum(reachingSubtests),
+    }
   })
-  return whole.length === 0
+  return wholeTests.length === 0
     ? parts
-    : [{ file, titles: [titlesOf(whole)], durationMs: sum(whole) }, ...parts]
+    : [{ file, titles: [titlesOf(wholeTests)], durationMs: sum(wholeTests) }, ...parts]
 }

@@ -25,8 +25,8 @@ const expectedMutations: readonly [kind: string, source: string, ...results: str
 for (const [kind, source, ...results] of expectedMutations) {
   t.test(`mutations: ${kind}: ${source}`, async (t) => {
     const ofKind = findMutations(source).filter((each) => each.kind === kind)
-    const texts = ofKind.map((each) => applyEdit(source, each))
-    t.same(texts, results)
+    const mutatedSources = ofKind.map((each) => applyEdit(source, each))
+    t.same(mutatedSources, results)
   })
 }
 
@@ -65,12 +65,14 @@ for (const [kind, body, ...differsAt] of probeCases) {
       const source = `export default (n) => { ${body} }`
       const mutation = findMutations(source).find((each) => each.kind === kind)
       const hitsFile = `${t.testdir()}/notes`
-      const load = async (text: string) =>
+      const loadModule = async (text: string) =>
         (await import(`data:text/javascript,${encodeURIComponent(text)}`)).default
       for (const n of [0, 1, 2]) {
         writeFileSync(hitsFile, '')
-        const withProbe = await load(applyProbe(source, mutation as Mutation, hitsFile, `${n}`))
-        t.equal(withProbe(n), (await load(source))(n))
+        const withProbe = await loadModule(
+          applyProbe(source, mutation as Mutation, hitsFile, `${n}`),
+        )
+        t.equal(withProbe(n), (await loadModule(source))(n))
         t.equal(readFileSync(hitsFile, 'utf8') !== '', differsAt.includes(n), `at ${n}`)
       }
     },

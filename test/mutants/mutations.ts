@@ -62,7 +62,7 @@ const probeWhen = (node: ts.Node, is?: boolean) => edit(node, `$tell(${node.getT
 type Change = [kind: string, node: ts.Node, text: string, probe: Edit]
 
 function mutationsOfNode(node: ts.Node): Change[] {
-  const negated = (condition: ts.Node): Change => [
+  const negateCondition = (condition: ts.Node): Change => [
     'negate a condition',
     condition,
     `!(${condition.getText()})`,
@@ -76,12 +76,15 @@ function mutationsOfNode(node: ts.Node): Change[] {
     // Removing the statement also removes any call in its condition, which can matter whatever the
     // call returns.
     const firesOn = hasNoElse && expression.getText().includes('(') ? undefined : hasNoElse
-    return [negated(expression), ['leave out a branch', node, rest, probeWhen(expression, firesOn)]]
+    return [
+      negateCondition(expression),
+      ['leave out a branch', node, rest, probeWhen(expression, firesOn)],
+    ]
   }
   if (ts.isConditionalExpression(node)) {
     const { condition, whenTrue, whenFalse } = node
     return [
-      negated(condition),
+      negateCondition(condition),
       ['leave out a branch', node, `(${whenTrue.getText()})`, probeWhen(condition, false)],
       ['leave out a branch', node, `(${whenFalse.getText()})`, probeWhen(condition, true)],
     ]
@@ -91,25 +94,41 @@ function mutationsOfNode(node: ts.Node): Change[] {
   }
   if (ts.isBinaryExpression(node)) {
     const { left, operatorToken, right } = node
-    const other = boundaryOperators.get(operatorToken.kind)
-    if (other !== undefined) {
+    const otherOperator = boundaryOperators.get(operatorToken.kind)
+    if (otherOperator !== undefined) {
       if (minOrMaxPattern.test(node.parent.getText())) return []
-      const words = [left.getText(), right.getText(), `(a, b) => a ${operatorToken.getText()} b`]
-      return [['move a limit by one', operatorToken, other, edit(node, `$compare(${words})`)]]
+      const argumentTexts = [
+        left.getText(),
+        right.getText(),
+        `(a, b) => a ${operatorToken.getText()} b`,
+      ]
+      return [
+        [
+          'move a limit by one',
+          operatorToken,
+          otherOperator,
+          edit(node, `$compare(${argumentTexts})`),
+        ],
+      ]
     }
     const { kind } = operatorToken
     if (kind !== syntaxKind.AmpersandAmpersandToken && kind !== syntaxKind.BarBarToken) return []
     return [left, right].map((side) => {
-      const decides = probeWhen(side === left ? right : left, kind === syntaxKind.BarBarToken)
-      return ['leave out a part of a condition', node, side.getText(), decides]
+      const decisionProbe = probeWhen(side === left ? right : left, kind === syntaxKind.BarBarToken)
+      return ['leave out a part of a condition', node, side.getText(), decisionProbe]
     })
   }
   if (ts.isCallExpression(node) && /^Math\.(min|max)$/.test(node.expression.getText())) {
-    const texts = node.arguments.map((each) => each.getText())
-    if (texts.length < 2) return []
-    return texts.map((_, left) => {
-      const rest = texts.filter((_, at) => at !== left).join(', ')
-      return ['drop a bound', node, `${node.expression.getText()}(${rest})`, probeWhen(node)]
+    const argumentTexts = node.arguments.map((each) => each.getText())
+    if (argumentTexts.length < 2) return []
+    return argumentTexts.map((_, left) => {
+      const remainingArguments = argumentTexts.filter((_, at) => at !== left).join(', ')
+      return [
+        'drop a bound',
+        node,
+        `${node.expression.getText()}(${remainingArguments})`,
+        probeWhen(node),
+      ]
     })
   }
   // `return await` is skipped, because the caller awaits the promise anyway.

@@ -26,17 +26,21 @@ function pathKeywords(file: string): string[] {
  * Returns the first test that detects a mutant, and its failure. Tries fast tests first, and those
  * with a name like the mutated file's.
  */
-async function findKillingTest(copy: string, file: string, reaching: readonly CoveringTests[]) {
+async function findKillingTest(
+  copy: string,
+  file: string,
+  coveringTests: readonly CoveringTests[],
+) {
   const sharedKeywords = (test: string) =>
     pathKeywords(test).filter((word) => pathKeywords(file).includes(word))
-  const cost = (each: CoveringTests) =>
+  const costOf = (each: CoveringTests) =>
     (startupCostMs + each.durationMs) / (1 + 10 * sharedKeywords(each.file).length)
   const buildFailure = await buildCopy(copy)
   if (buildFailure !== undefined) return `the build ${buildFailure}`
-  let spent = 0
-  for (const tests of [...reaching].sort((one, other) => cost(one) - cost(other))) {
-    if (spent > budgetMs) break
-    spent += startupCostMs + tests.durationMs
+  let spentMs = 0
+  for (const tests of [...coveringTests].sort((one, other) => costOf(one) - costOf(other))) {
+    if (spentMs > budgetMs) break
+    spentMs += startupCostMs + tests.durationMs
     const failure = await runTests(copy, tests)
     if (failure === undefined) continue
     // A test that also fails without the mutation, for example on a busy machine, does not count.
@@ -63,15 +67,16 @@ const coveringTestsByFile = await findCoveringTests(chosenMutations)
 await forEachInCopies(chosenMutations, async (each, copy) => {
   const { file, line, kind, before, text } = each
   const description = `${file}:${line} ${kind}: ${abbreviate(before)} → ${abbreviate(text)}`
-  const reaching = coveringTestsByFile.get(file) ?? []
+  const coveringTests = coveringTestsByFile.get(file) ?? []
   const source = readFileSync(file, 'utf8')
   writeFileSync(join(copy, file), applyEdit(source, each))
-  const killedBy = reaching.length === 0 ? undefined : await findKillingTest(copy, file, reaching)
+  const killedBy =
+    coveringTests.length === 0 ? undefined : await findKillingTest(copy, file, coveringTests)
   writeFileSync(join(copy, file), source)
   if (killedBy === undefined) survivors.push(description)
-  const reached = `reached by ${reaching.length}: ${reaching.map(({ file }) => file).join(' ')}`
+  const coverageSummary = `reached by ${coveringTests.length}: ${coveringTests.map(({ file }) => file).join(' ')}`
   console.log(`${killedBy === undefined ? 'SURVIVED' : 'found   '} ${description}`)
-  console.log(`         ${abbreviate(killedBy === undefined ? reached : `by ${killedBy}`)}`)
+  console.log(`         ${abbreviate(killedBy === undefined ? coverageSummary : `by ${killedBy}`)}`)
 })
 console.log(
   `${chosenMutations.length - survivors.length} of ${chosenMutations.length} breaks found, seed ${values.seed}`,

@@ -195,8 +195,8 @@ t.test('parseListenAddress: any string is either parsed or rejected with UsageEr
         try {
           const address = parseListenAddress(text)
           // The formatted address must parse to the same address.
-          const again = parseListenAddress(formatListenAddress(address))
-          return formatListenAddress(again) === formatListenAddress(address)
+          const reparsedAddress = parseListenAddress(formatListenAddress(address))
+          return formatListenAddress(reparsedAddress) === formatListenAddress(address)
         } catch (error) {
           return error instanceof UsageError
         }

@@ -34,6 +34,6 @@ const alwaysPresent = ['blocking', 'waitReady', 'proxyProtocol']
 /** Removes the options of missing features. */
 export function withoutMissingOptions<Input extends object>(options: Input): Partial<Input> {
   const isPresent = (name: string) => alwaysPresent.includes(name) || !missingOptions.has(name)
-  const present = Object.entries(options).filter(([name]) => isPresent(name))
-  return Object.fromEntries(present) as Partial<Input>
+  const presentOptions = Object.entries(options).filter(([name]) => isPresent(name))
+  return Object.fromEntries(presentOptions) as Partial<Input>
 }

@@ -36,7 +36,7 @@ t.test('Node.js flags: a value follows an = or is the next argument', async (t) 
 t.test('Node.js flags: those that run no kid or share one port are unsupported', async (t) => {
   const isSupported = (word: string) =>
     parseNodeFlags([word]).every((flag) => unsupportedFlagReason(flag) === undefined)
-  for (const word of [
+  for (const flag of [
     '--inspect',
     '--inspect=9229',
     '--inspect-brk',
@@ -71,8 +71,8 @@ t.test('Node.js flags: those that run no kid or share one port are unsupported',
     '--',
     '-',
   ])
-    t.notOk(isSupported(word), word)
-  for (const word of [
+    t.notOk(isSupported(flag), flag)
+  for (const flag of [
     '--import',
     '--require',
     '-r',
@@ -93,5 +93,5 @@ t.test('Node.js flags: those that run no kid or share one port are unsupported',
     '--trace-warnings',
     '--node-snapshot',
   ])
-    t.ok(isSupported(word), word)
+    t.ok(isSupported(flag), flag)
 })

@@ -59,21 +59,27 @@ const optionsWithoutDefault: readonly OptionName[] = [
 
 t.test('parseOptions: the defaults match the manual', async (t) => {
   const options: Record<string, unknown> = { ...parseOptions({ handler: 'h.js' }) }
-  const documented = optionNames.filter((name) => name in options && !(name in computedDefaults))
-  const expected = documented.map((name) => {
+  const documentedNames = optionNames.filter(
+    (name) => name in options && !(name in computedDefaults),
+  )
+  const expected = documentedNames.map((name) => {
     const text = optionsWithoutDefault.includes(name) ? '' : defaultText(name)
     return [name, text === '' ? undefined : getOptionRow(name).kind.read(text, name)]
   })
   // The server has these options even without their features.
-  const always = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' }
+  const fixedOptions = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' }
   t.strictSame(
     options,
-    withoutMissingOptions({ ...always, ...Object.fromEntries(expected), ...computedDefaults }),
+    withoutMissingOptions({
+      ...fixedOptions,
+      ...Object.fromEntries(expected),
+      ...computedDefaults,
+    }),
   )
 })
 
 t.test('parseOptions: accepts and normalizes valid values', async (t) => {
-  const unchanged: PreforkerOptions[] = [
+  const unchangedOptions: PreforkerOptions[] = [
     { maxConnections: 1_000_000_000 },
     { maxConnectionsJitter: 0 },
     { maxRss: 2 ** 30 },
@@ -97,7 +103,7 @@ t.test('parseOptions: accepts and normalizes valid values', async (t) => {
     { env: { A: '', B: 'b=c' } },
   ]
   const validCases: [PreforkerOptions, object][] = [
-    ...unchanged.map((input): [PreforkerOptions, object] => [input, input]),
+    ...unchangedOptions.map((input): [PreforkerOptions, object] => [input, input]),
     [{ handler: '/a/h.js' }, { serves: { kind: 'handler', path: '/a/h.js' } }],
     [{ handler: pathToFileURL('/a/h h.js') }, { serves: { path: '/a/h h.js' } }],
     [{ handler: 'file:///a/h%20h.js' }, { serves: { path: '/a/h h.js' } }],
@@ -305,8 +311,8 @@ t.test(
   async (t) => {
     for (const [option, expected, ...values] of invalidValues) {
       for (const value of values) {
-        const quoted = typeof value === 'number' ? value : JSON.stringify(value)
-        assertRejected(t, { [option]: value }, `${option} must be ${expected}, not ${quoted}`)
+        const quotedValue = typeof value === 'number' ? value : JSON.stringify(value)
+        assertRejected(t, { [option]: value }, `${option} must be ${expected}, not ${quotedValue}`)
       }
     }
     for (const [nodeArgs, word, why] of [
@@ -327,14 +333,15 @@ t.test(
       const message = `nodeArgs must contain Node.js flags for kids, not "${nodeArgs[word]}": ${why}`
       assertRejected(t, { nodeArgs }, message)
     }
-    const networks = 'must contain only addresses, networks such as 10.0.0.0/8, loopback or unix'
+    const networksMessage =
+      'must contain only addresses, networks such as 10.0.0.0/8, loopback or unix'
     for (const [trustedProxies, bad] of [
       ['10.0.0.0/8, 10.0.0.0/33', '10.0.0.0/33'],
       [['localhost'], 'localhost'],
       ['', ''],
     ]) {
       const input = { proxyProtocol: 'required', trustedProxies }
-      assertRejected(t, input, `trustedProxies ${networks}, not "${bad}"`)
+      assertRejected(t, input, `trustedProxies ${networksMessage}, not "${bad}"`)
     }
     t.equal(errorFor(null), 'options must be an object, not null')
     t.equal(errorFor('h.js'), 'options must be an object, not "h.js"')
@@ -515,10 +522,13 @@ t.test(
 t.test(
   "checkOption: validates one option, and uses the user's name for it in the error",
   async (t) => {
-    const check = (...args: Parameters<typeof checkOption>) =>
+    const errorFor = (...args: Parameters<typeof checkOption>) =>
       usageErrorOf(() => checkOption(...args))
-    t.equal(check('slots', 0, '--slots'), '--slots must be a whole number from 1 to 10000, not 0')
-    t.equal(check('env', { A: 1 }, 'env in c.js'), 'env.A in c.js must be text, not 1')
-    t.equal(check('slots', 1, '--slots'), 'not refused')
+    t.equal(
+      errorFor('slots', 0, '--slots'),
+      '--slots must be a whole number from 1 to 10000, not 0',
+    )
+    t.equal(errorFor('env', { A: 1 }, 'env in c.js'), 'env.A in c.js must be text, not 1')
+    t.equal(errorFor('slots', 1, '--slots'), 'not refused')
   },
 )

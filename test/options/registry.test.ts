@@ -78,12 +78,13 @@ t.test(
   async (t) => {
     for (const name of optionNames) {
       const { excludes = [], excludedBy = [], needs, shorterThan } = getOptionRow(name)
-      const others = [
+      const relatedOptions = [
         ...[...excludes, ...excludedBy].flatMap(({ options }) => options),
         ...Object.keys(needs?.options ?? {}),
         ...(shorterThan === undefined ? [] : [shorterThan.option]),
       ]
-      for (const other of others) t.ok(isOption(other) && other !== name, `${name} names ${other}`)
+      for (const relatedOption of relatedOptions)
+        t.ok(isOption(relatedOption) && relatedOption !== name, `${name} names ${relatedOption}`)
     }
   },
 )
@@ -108,20 +109,20 @@ t.test(
       strict: true,
     })
     const checker = program.getTypeChecker()
-    const exported = checker.getExportsOfModule(
+    const exportedSymbols = checker.getExportsOfModule(
       checker.getSymbolAtLocation(program.getSourceFile(file) as ts.SourceFile) as ts.Symbol,
     )
-    const options = exported.find(({ name }) => name === 'PreforkerOptions') as ts.Symbol
+    const options = exportedSymbols.find(({ name }) => name === 'PreforkerOptions') as ts.Symbol
     const type = checker.getDeclaredTypeOfSymbol(checker.getAliasedSymbol(options))
-    const shown = new Map(type.getProperties().map((each) => [each.name, each]))
-    t.strictSame([...shown.keys()].sort(), [...optionNames].sort())
+    const propertiesByName = new Map(type.getProperties().map((each) => [each.name, each]))
+    t.strictSame([...propertiesByName.keys()].sort(), [...optionNames].sort())
     for (const name of optionNames) {
-      const symbol = shown.get(name)
+      const symbol = propertiesByName.get(name)
       const text = ts.displayPartsToString(symbol?.getDocumentationComment(checker))
       t.equal(text, getOptionRow(name).meaning, name)
       if (!textOptionNames.includes(name)) continue
-      const tag = symbol?.getJsDocTags(checker).find((each) => each.name === 'default')
-      t.equal(ts.displayPartsToString(tag?.text), defaultText(name), `${name} by default`)
+      const defaultTag = symbol?.getJsDocTags(checker).find((each) => each.name === 'default')
+      t.equal(ts.displayPartsToString(defaultTag?.text), defaultText(name), `${name} by default`)
     }
   },
 )

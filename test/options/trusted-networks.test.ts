@@ -42,16 +42,16 @@ t.test('trustedProxies: addresses and networks match exactly what they name', as
 t.test(
   'trustedProxies: a peer counts as a Unix socket if neither end has an address',
   async (t) => {
-    const peer = (trusted: string, localAddress?: string) =>
+    const isPeerTrusted = (trusted: string, localAddress?: string) =>
       isTrusted(parseTrustedProxies([trusted]), {
         remoteAddress: undefined,
         localAddress,
       } as Socket)
-    t.ok(peer('unix'))
-    t.ok(peer('loopback'))
-    t.notOk(peer('127.0.0.1'))
-    t.notOk(peer('0.0.0.0/0'))
-    t.notOk(peer('unix', '127.0.0.1'), 'a TCP connection that its peer has reset')
+    t.ok(isPeerTrusted('unix'))
+    t.ok(isPeerTrusted('loopback'))
+    t.notOk(isPeerTrusted('127.0.0.1'))
+    t.notOk(isPeerTrusted('0.0.0.0/0'))
+    t.notOk(isPeerTrusted('unix', '127.0.0.1'), 'a TCP connection that its peer has reset')
   },
 )
 

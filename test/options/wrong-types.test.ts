@@ -18,8 +18,8 @@ const wrongTypeValues = [
 
 t.test('options: none throws a TypeError for a value of the wrong type', async (t) => {
   for (const name of optionNames) {
-    const check = (value: unknown) => usageErrorOf(() => checkOption(name, value, name))
-    t.doesNotThrow(() => wrongTypeValues.map(check), name)
+    const errorFor = (value: unknown) => usageErrorOf(() => checkOption(name, value, name))
+    t.doesNotThrow(() => wrongTypeValues.map(errorFor), name)
   }
 })
 

@@ -62,13 +62,13 @@ export class Balancer {
    * Sets a host to `ready` or `drain` in HAProxy, and for `drain` waits until it has no requests
    * left. Does nothing for nginx, which must find out by itself.
    */
-  async setEnabled(host: HostName, enabled: boolean): Promise<void> {
+  async setEnabled(host: HostName, isEnabled: boolean): Promise<void> {
     if (this.name === 'nginx') return
     const response = await sendHaproxyCommand(
-      `set server app/${host} state ${enabled ? 'ready' : 'drain'}`,
+      `set server app/${host} state ${isEnabled ? 'ready' : 'drain'}`,
     )
     if (response.trim() !== '') throw new Error(`HAProxy says: ${response}`)
-    if (!enabled) await this.#waitForStat(host, 'scur', (requests) => requests === '0')
+    if (!isEnabled) await this.#waitForStat(host, 'scur', (requests) => requests === '0')
   }
 
   /** Resolves once HAProxy reports a host as up, or as not up. */
@@ -81,14 +81,14 @@ export class Balancer {
     column: string,
     predicate: (value: string) => boolean,
   ): Promise<void> {
-    const matches = async () => {
+    const hasExpectedStatus = async () => {
       const lines = (await sendHaproxyCommand('show stat'))
         .split('\n')
         .map((line) => line.split(','))
       const row = lines.find(([backend, server]) => backend === 'app' && server === host)
       return predicate(row?.[lines[0]?.indexOf(column) ?? -1] ?? 'nothing')
     }
-    await waitUntil(matches, `HAProxy to show another ${column} of ${host}`, 30_000)
+    await waitUntil(hasExpectedStatus, `HAProxy to show another ${column} of ${host}`, 30_000)
   }
 }
 

@@ -26,10 +26,10 @@ void test('load clients: count every kind of server error, which only a matching
   await once(server, 'listening')
   t.teardown(() => server.close())
   const { port } = server.address() as AddressInfo
-  const to = [resolveEndpoint(port)]
-  const from = now()
+  const targets = [resolveEndpoint(port)]
+  const startedAt = now()
   const clients = new LoadClients({
-    to,
+    to: targets,
     rate: 50,
     seconds: 60,
     keepAlive: true,
@@ -43,26 +43,26 @@ void test('load clients: count every kind of server error, which only a matching
   )
   await clients.end()
   const host = { name: 'one', startedRequests: () => started }
-  const unexplained = {
+  const unexplainedLosses = {
     'GET status 502 by nobody': 1,
     'GET closed by nobody': 1,
     'POST closed within the answer by nobody': 1,
     'GET the answer of another request by nobody': 1,
   }
-  const found = summarizeLoad(clients, [host])
-  t.match(found, { lost: 4, twice: 1 })
-  t.strictSame(found.unexplained, unexplained)
+  const summary = summarizeLoad(clients, [host])
+  t.match(summary, { lost: 4, twice: 1 })
+  t.strictSame(summary.unexplained, unexplainedLosses)
   const unexplainedWithOutage = (name: string, begins: number, ends: number) =>
     summarizeLoad(clients, [host], { host: name, from: begins, to: ends }).unexplained
   t.strictSame(
     unexplainedWithOutage('one', now() + 1_000, now() + 2_000),
-    unexplained,
+    unexplainedLosses,
     'an outage at a different time',
   )
   t.strictSame(
-    unexplainedWithOutage('two', from, now()),
-    unexplained,
+    unexplainedWithOutage('two', startedAt, now()),
+    unexplainedLosses,
     'an outage of a different host',
   )
-  t.strictSame(unexplainedWithOutage('one', from, now()), {})
+  t.strictSame(unexplainedWithOutage('one', startedAt, now()), {})
 })

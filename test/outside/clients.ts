@@ -59,10 +59,10 @@ export class LoadClients {
     const end = now() + seconds * 1_000
     // Poisson arrivals, so that requests are not synchronized.
     const nextArrival = (time: number) => time + (-Math.log(1 - Math.random()) / rate) * 1_000
-    let next = nextArrival(now())
+    let nextArrivalAt = nextArrival(now())
     this.#timer = setInterval(() => {
       if (now() > end) clearInterval(this.#timer)
-      for (; next < Math.min(now(), end); next = nextArrival(next))
+      for (; nextArrivalAt < Math.min(now(), end); nextArrivalAt = nextArrival(nextArrivalAt))
         this.send(Math.random() < slow ? '/slow' : '/fast')
     }, pollIntervalMs)
   }
@@ -70,20 +70,20 @@ export class LoadClients {
   /** Sends one extra request. */
   send(path: string, address?: Endpoint): void {
     const number = this.ledger.entries.length + 1
-    const to = address ?? (this.targets[number % this.targets.length] as Endpoint)
+    const target = address ?? (this.targets[number % this.targets.length] as Endpoint)
     const isPost = number % (this.#plan.postEvery ?? Infinity) === 0
     const entry = this.ledger.send({ number, path, isPost, by: '' })
-    void this.#send(entry, to)
+    void this.#send(entry, target)
   }
 
   async #send(entry: Entry<RequestInfo>, address: Endpoint): Promise<void> {
     const { data } = entry
     const { keepAlive } = this.#plan
-    const idle = this.#idleConnections.get(address) ?? []
-    this.#idleConnections.set(address, idle)
+    const idleConnections = this.#idleConnections.get(address) ?? []
+    this.#idleConnections.set(address, idleConnections)
     // Reuse connections in FIFO order, so that none is idle long enough for the server to close it.
-    let connection = idle.shift()
-    while (connection?.isReusable === false) connection = idle.shift()
+    let connection = idleConnections.shift()
+    while (connection?.isReusable === false) connection = idleConnections.shift()
     connection ??= new Connection(address)
     const answer = await connection.request({
       path: `${data.path}?${data.number}`,
@@ -96,7 +96,8 @@ export class LoadClients {
     data.isKept = answer.before > 0
     const problem = this.#findProblem(answer, data)
     entry.end(problem === undefined ? 'answered' : 'lost', problem)
-    if (connection.isReusable && idle.length < maxIdleConnections) idle.push(connection)
+    if (connection.isReusable && idleConnections.length < maxIdleConnections)
+      idleConnections.push(connection)
     else void connection.disconnect()
   }
 
@@ -117,11 +118,11 @@ export class LoadClients {
     predicate: (info: RequestInfo) => boolean = () => true,
   ) {
     const { entries } = this.ledger
-    const from = entries.length
-    const matches = ({ outcome, data }: Entry<RequestInfo>) =>
+    const startIndex = entries.length
+    const isMatch = ({ outcome, data }: Entry<RequestInfo>) =>
       outcome === 'answered' && predicate(data)
     await waitUntil(
-      () => entries.slice(from).filter(matches).length >= count,
+      () => entries.slice(startIndex).filter(isMatch).length >= count,
       `${count} ${description}`,
       60_000,
     )

@@ -35,13 +35,15 @@ const packages = [
  */
 export function debianRootfs(): string {
   const folder = join(tmpdir(), 'preforkd-systemd')
-  const tree = join(folder, 'tree')
-  if (existsSync(tree)) return tree
+  const rootfsPath = join(folder, 'tree')
+  if (existsSync(rootfsPath)) return rootfsPath
   const [staging, archives] = [join(folder, 'part'), join(folder, 'cache/archives')]
   for (const path of [staging, join(folder, 'state/lists/partial'), join(archives, 'partial')])
     mkdirSync(path, { recursive: true })
-  const format = ['--format', '$(LABEL) $(REPO_URI)', 'Created-By: Packages']
-  const indexTargets = execFileSync('apt-get', ['indextargets', ...format], { encoding: 'utf8' })
+  const formatArgs = ['--format', '$(LABEL) $(REPO_URI)', 'Created-By: Packages']
+  const indexTargets = execFileSync('apt-get', ['indextargets', ...formatArgs], {
+    encoding: 'utf8',
+  })
   const mirror = /^Debian (\S+)$/m.exec(indexTargets)?.[1]
   if (mirror === undefined) throw new Error('apt knows no mirror of Debian')
   const [status, list] = [join(folder, 'status'), join(folder, 'sources.list')]
@@ -57,13 +59,13 @@ export function debianRootfs(): string {
     'APT::Install-Recommends': 'false',
   }
   const aptOptions = Object.entries(settings).flatMap(([name, value]) => ['-o', `${name}=${value}`])
-  const apt = (...words: string[]) =>
+  const runApt = (...words: string[]) =>
     execFileSync('apt-get', ['-qq', ...aptOptions, ...words], {
       stdio: ['ignore', 'ignore', 'inherit'],
     })
   console.error(`fetching a small Debian for ${folder}`)
-  apt('update')
-  apt('install', '--download-only', '--yes', ...packages)
+  runApt('update')
+  runApt('install', '--download-only', '--yes', ...packages)
   for (const file of readdirSync(archives)
     .filter((name) => name.endsWith('.deb'))
     .sort())
@@ -75,6 +77,6 @@ export function debianRootfs(): string {
     )
   // Without a machine id, systemd would treat this as a first boot and enable all units.
   writeFileSync(join(staging, 'etc/machine-id'), `${'1'.repeat(32)}\n`)
-  renameSync(staging, tree)
-  return tree
+  renameSync(staging, rootfsPath)
+  return rootfsPath
 }

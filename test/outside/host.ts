@@ -56,10 +56,10 @@ export class Host {
 
   /** Reloads the server, and resolves when all old kids have exited. */
   async reload(): Promise<void> {
-    const old = this.server.kids
+    const oldKids = this.server.kids
     this.server.signal('SIGHUP')
     await waitUntil(
-      () => this.server.kids.every((pid) => !old.includes(pid)),
+      () => this.server.kids.every((pid) => !oldKids.includes(pid)),
       'the old kids to go',
       60_000,
     )

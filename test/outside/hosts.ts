@@ -76,9 +76,9 @@ const scenarioDefinitions: readonly HostScenario[] = [
       const { victim: host, clients } = testBed
       host.deploy('slow', overloadBlockMs)
       await host.reload()
-      const from = now()
+      const startedAt = now()
       await clients.waitForResponses(1_500, 'during the overload')
-      const duringOverload = clients.ledger.entries.filter(({ sentAt }) => sentAt >= from)
+      const duringOverload = clients.ledger.entries.filter(({ sentAt }) => sentAt >= startedAt)
       const share =
         duringOverload.filter(({ data }) => data.by === host.name).length / duringOverload.length
       const slowShare =
@@ -86,27 +86,29 @@ const scenarioDefinitions: readonly HostScenario[] = [
       host.deploy('quick')
       await host.reload()
       await waitUntilServing(host, testBed, 'quick')
-      const percent = (part: number) => `${Math.round(100 * part)} %`
-      return { seen: `its share ${percent(share)}; ${percent(slowShare)} of all took over 1 s` }
+      const formatPercent = (part: number) => `${Math.round(100 * part)} %`
+      return {
+        seen: `its share ${formatPercent(share)}; ${formatPercent(slowShare)} of all took over 1 s`,
+      }
     },
   },
   {
     name: 'hang',
     title: 'a host whose kids hang',
     async run({ victim: host, clients }) {
-      const from = now()
-      const hanging = host.server.kids
-      for (const pid of hanging) process.kill(pid, 'SIGUSR2')
+      const startedAt = now()
+      const hangingKids = host.server.kids
+      for (const pid of hangingKids) process.kill(pid, 'SIGUSR2')
       const byHost = clients.waitForResponses(20, `by ${host.name}`, ({ by }) => by === host.name)
       const recoveredByItself = await Promise.race([byHost.then(() => true), letTimePass(15_000)])
       // If it did not recover, do what an operator would have to do.
-      if (!recoveredByItself) for (const pid of hanging) await signal(pid, 'SIGKILL')
+      if (!recoveredByItself) for (const pid of hangingKids) await signal(pid, 'SIGKILL')
       await byHost
-      const to = now()
+      const endedAt = now()
       const seen = recoveredByItself
-        ? `it served again after ${Math.round(to - from)} ms`
+        ? `it served again after ${Math.round(endedAt - startedAt)} ms`
         : 'it did not recover by itself'
-      return { outage: { host: host.name, from, to }, seen }
+      return { outage: { host: host.name, from: startedAt, to: endedAt }, seen }
     },
   },
   {
@@ -114,31 +116,31 @@ const scenarioDefinitions: readonly HostScenario[] = [
     title: 'a host whose server is killed and restarted',
     async run(testBed) {
       const { victim: host, balancer, clients } = testBed
-      const from = now()
+      const startedAt = now()
       await host.server.signalAndWait('SIGKILL')
       await balancer.waitForHealth(host.name, false)
-      const to = now()
+      const endedAt = now()
       await clients.waitForResponses(300, 'without it')
       host.deploy('again')
       await host.start()
       await waitUntilServing(host, testBed, 'again')
-      return { outage: { host: host.name, from, to } }
+      return { outage: { host: host.name, from: startedAt, to: endedAt } }
     },
   },
   {
     name: 'cut',
     title: 'a host that loses its network and comes back',
     async run({ victim: host, balancer, clients }) {
-      const from = now()
+      const startedAt = now()
       setLinkUp(host.name, false)
       await balancer.waitForHealth(host.name, false)
-      const to = now()
+      const endedAt = now()
       await clients.waitForResponses(300, 'without it')
       setLinkUp(host.name, true)
       await clients.waitForResponses(20, `by ${host.name}`, ({ by }) => by === host.name)
       return {
-        outage: { host: host.name, from, to },
-        seen: `found after ${Math.round(to - from)} ms`,
+        outage: { host: host.name, from: startedAt, to: endedAt },
+        seen: `found after ${Math.round(endedAt - startedAt)} ms`,
       }
     },
   },
@@ -146,7 +148,7 @@ const scenarioDefinitions: readonly HostScenario[] = [
     name: 'balancer',
     title: 'HAProxy reloaded three times',
     async run({ balancer, clients }) {
-      for (let time = 0; time < 3; time++) {
+      for (let round = 0; round < 3; round++) {
         await balancer.reload()
         await clients.waitForResponses(300, 'after the reload')
       }
@@ -187,15 +189,15 @@ function toScenario(
       const hosts = (['one', 'two', 'three'] as const).map(
         (host) => new Host(host, servers, isNginx ? flags : []),
       )
-      const present = hosts.filter((host) => host.name !== lateHost)
-      await Promise.all(present.map((host) => host.start()))
+      const initialHosts = hosts.filter((host) => host.name !== lateHost)
+      await Promise.all(initialHosts.map((host) => host.start()))
       const balancer = new Balancer(balancerName, servers)
       balancer.configure(lateHost)
       await balancer.start()
-      if (!isNginx) for (const host of present) await balancer.waitForHealth(host.name, true)
-      const to = [addressAt('balancer', 80)]
+      if (!isNginx) for (const host of initialHosts) await balancer.waitForHealth(host.name, true)
+      const targets = [addressAt('balancer', 80)]
       const clients = new LoadClients({
-        to,
+        to: targets,
         rate,
         seconds: 180,
         keepAlive: true,

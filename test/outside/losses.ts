@@ -45,19 +45,24 @@ export function summarizeLoad(
   hosts: readonly RequestSource[],
   outage?: Outage,
 ): LoadSummary {
-  const begun = hosts.map((host) => ({ name: host.name, numbers: host.startedRequests() }))
+  const startedByHost = hosts.map((host) => ({ name: host.name, numbers: host.startedRequests() }))
   if (outage !== undefined) {
-    const others = begun.filter(({ name }) => name !== outage.host)
-    const elsewhere = new Set(outage.host === undefined ? [] : others.flatMap((one) => one.numbers))
-    ledger.explain('harmed', (entry) => isExplainedByOutage(outage, entry, elsewhere))
+    const otherHosts = startedByHost.filter(({ name }) => name !== outage.host)
+    const startedElsewhere = new Set(
+      outage.host === undefined ? [] : otherHosts.flatMap((one) => one.numbers),
+    )
+    ledger.explain('harmed', (entry) => isExplainedByOutage(outage, entry, startedElsewhere))
   }
-  const posts = ledger.entries.filter(({ data }) => data.isPost).map(({ data }) => data.number)
-  const arePosts = new Set(posts)
+  const postNumbers = ledger.entries
+    .filter(({ data }) => data.isPost)
+    .map(({ data }) => data.number)
+  const arePosts = new Set(postNumbers)
   const { waits, unexplained } = ledger
-  const at = (share: number) => Math.round(waits[Math.floor(share * (waits.length - 1))] ?? 0)
+  const waitPercentile = (share: number) =>
+    Math.round(waits[Math.floor(share * (waits.length - 1))] ?? 0)
   return {
     requests: ledger.entries.length,
-    posts: posts.length,
+    posts: postNumbers.length,
     lost: ledger.entries.filter(({ outcome }) => outcome === 'lost').length,
     unexplained: countOccurrences(
       unexplained.map(
@@ -65,11 +70,11 @@ export function summarizeLoad(
       ),
     ),
     twice: findDuplicates(
-      begun.flatMap(({ numbers }) => numbers).filter((number) => arePosts.has(number)),
+      startedByHost.flatMap(({ numbers }) => numbers).filter((number) => arePosts.has(number)),
     ).length,
-    median: at(0.5),
-    p99: at(0.99),
-    slowest: at(1),
+    median: waitPercentile(0.5),
+    p99: waitPercentile(0.99),
+    slowest: waitPercentile(1),
   }
 }
 

@@ -33,7 +33,7 @@ async function replace(oldPod: Host, newPod: Host, clients: LoadClients): Promis
   // This request outlasts the stop delay, so the pod has to drain it.
   clients.send('/slower', oldPod.address)
   const startedAt = performance.now()
-  const ended = oldPod.server.signalAndWait('SIGTERM')
+  const oldPodExited = oldPod.server.signalAndWait('SIGTERM')
   // In real time, like the stop delay: the harness's clock slows down on a busy machine.
   const deregistered = delay(deregistrationDelayMs).then(() => {
     clients.targets = [newPod.address]
@@ -42,7 +42,7 @@ async function replace(oldPod: Host, newPod: Host, clients: LoadClients): Promis
   while (status === 200) status = await probeReadiness(oldPod)
   if (status !== 503) throw new Error(`the probe of a pod that drains got ${status}`)
   await deregistered
-  const code = await ended
+  const code = await oldPodExited
   const elapsedSeconds = (performance.now() - startedAt) / 1_000
   await clients.waitForResponses(50, 'answers of the new pod')
   // The kubelet would kill it after the grace period.

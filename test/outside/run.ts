@@ -17,10 +17,10 @@ const unshareFlags = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--
 
 /** Returns why a scenario cannot run on this machine, or false. */
 export function scenarioSkipReason({ needs }: Scenario): string | false {
-  const missing = skipIfMissing('unshare', 'mount', 'ip', ...needs)
-  if (missing !== false) return missing
-  const bridge = ['ip', 'link', 'add', 'switch', 'type', 'bridge']
-  const { status, stderr } = spawnSync('unshare', [...unshareFlags, ...bridge], {
+  const skipReason = skipIfMissing('unshare', 'mount', 'ip', ...needs)
+  if (skipReason !== false) return skipReason
+  const bridgeCommand = ['ip', 'link', 'add', 'switch', 'type', 'bridge']
+  const { status, stderr } = spawnSync('unshare', [...unshareFlags, ...bridgeCommand], {
     encoding: 'utf8',
   })
   return status !== 0 && `no network namespaces: ${stderr.trim()}`
@@ -29,7 +29,7 @@ export function scenarioSkipReason({ needs }: Scenario): string | false {
 /** @throws Error if the scenario aborts */
 export async function runScenario({ name }: Scenario, rate: number): Promise<Result> {
   const program = ['--import=tsx', 'test/outside/inside.ts', name, `${rate}`]
-  const inside = spawn(
+  const namespaceProcess = spawn(
     findProgram('unshare') as string,
     [...unshareFlags, process.execPath, ...program],
     {
@@ -38,7 +38,10 @@ export async function runScenario({ name }: Scenario, rate: number): Promise<Res
       stdio: ['pipe', 'pipe', 'inherit'],
     },
   )
-  const [output, [code]] = await Promise.all([text(inside.stdout), once(inside, 'exit')])
+  const [output, [code]] = await Promise.all([
+    text(namespaceProcess.stdout),
+    once(namespaceProcess, 'exit'),
+  ])
   if (code !== 0) throw new Error(`${name} broke off`)
   return JSON.parse(output)
 }

@@ -29,19 +29,19 @@ export class SystemdContainer {
     execFileSync('mount', ['-t', 'cgroup2', 'cgroup2', '/run/cgroup'])
     this.#cgroupPath = `/run/cgroup/preforkd-systemd-${Date.now()}`
     mkdirSync(this.#cgroupPath)
-    const words = [this.#cgroupPath, tree, '/run/boot', process.cwd(), process.execPath]
-    this.#process = spawn('unshare', [...unshareFlags, 'sh', '-c', enterScript, 'sh', ...words], {
+    const args = [this.#cgroupPath, tree, '/run/boot', process.cwd(), process.execPath]
+    this.#process = spawn('unshare', [...unshareFlags, 'sh', '-c', enterScript, 'sh', ...args], {
       stdio: ['ignore', 'ignore', 'inherit'],
     })
   }
 
   async boot(): Promise<void> {
-    const first = () => childPids(this.#process.pid as number)[0]
+    const firstChildPid = () => childPids(this.#process.pid as number)[0]
     // Until it has become systemd, it sees the host's files, and systemctl would talk to the host's
     // systemd.
     const isSystemd = () => {
       if (this.#process.exitCode !== null) throw new Error('the tree does not boot')
-      this.#systemdPid = first() ?? 0
+      this.#systemdPid = firstChildPid() ?? 0
       return readProcStat(this.#systemdPid)?.name === 'systemd'
     }
     await waitUntil(isSystemd, 'systemd to be process 1')

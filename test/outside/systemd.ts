@@ -26,7 +26,7 @@ async function runThreeTimes(
   action: () => Promise<unknown>,
 ): Promise<Outcome> {
   const times: number[] = []
-  for (let time = 0; time < 3; time++) {
+  for (let round = 0; round < 3; round++) {
     const startedAt = performance.now()
     await action()
     times.push(Math.round(performance.now() - startedAt))
@@ -38,18 +38,18 @@ async function runThreeTimes(
 /** Reloads the service, and waits until all old kids have exited. */
 async function reload(container: SystemdContainer): Promise<void> {
   const parent = await container.property('MainPID')
-  const old = container.pids()
+  const oldPids = container.pids()
   await container.exec('systemctl', 'reload', service)
-  await waitUntil(() => old.filter(isAlive).length === 1, 'the old kids to go')
+  await waitUntil(() => oldPids.filter(isAlive).length === 1, 'the old kids to go')
   if ((await container.property('MainPID')) !== parent) throw new Error('another main process')
 }
 
 /** Upgrades the service, and waits until all old processes have exited. */
 async function upgrade(container: SystemdContainer): Promise<void> {
   const parent = await container.property('MainPID')
-  const old = container.pids()
+  const oldPids = container.pids()
   await container.exec('systemctl', 'kill', '--kill-whom=main', '--signal=USR2', service)
-  await waitUntil(() => !old.some(isAlive), 'the old processes to go')
+  await waitUntil(() => !oldPids.some(isAlive), 'the old processes to go')
   if ((await container.property('MainPID')) === parent) throw new Error('the same main process')
   const status = await container.exec('systemctl', 'status', service)
   if (!status.includes('Active: active (running)')) throw new Error(status)
@@ -64,24 +64,24 @@ async function signalAndAwaitRestart(
   clients: LoadClients,
   name: 'KILL' | 'STOP',
 ) {
-  const old = container.pids()
+  const oldPids = container.pids()
   for (let client = 0; client < 10; client++) clients.send('/slower')
   await clients.waitForResponses(10, 'answers')
   await container.exec('systemctl', 'kill', '--kill-whom=main', `--signal=${name}`, service)
-  await waitUntil(() => !old.every(isAlive), 'the parent to end')
-  const from = now()
-  await waitUntil(() => !old.some(isAlive), 'the kids to end')
-  const to = now()
+  await waitUntil(() => !oldPids.every(isAlive), 'the parent to end')
+  const startedAt = now()
+  await waitUntil(() => !oldPids.some(isAlive), 'the kids to end')
+  const endedAt = now()
   await clients.waitForResponses(100, 'answers')
-  return { from, to }
+  return { from: startedAt, to: endedAt }
 }
 
 /** The settings from docs/systemd.md: keep the --check step, and let systemd send SIGHUP itself. */
 function notifyReloadSettings(): string {
   const unit = readFileSync('examples/systemd/preforkd.service', 'utf8')
-  const check = /^ExecReload=.* --check .*$/m.exec(unit)?.[0]
-  if (check === undefined) throw new Error('the unit has no check')
-  return `Type=notify-reload\nExecReload=\n${check}`
+  const checkLine = /^ExecReload=.* --check .*$/m.exec(unit)?.[0]
+  if (checkLine === undefined) throw new Error('the unit has no check')
+  return `Type=notify-reload\nExecReload=\n${checkLine}`
 }
 
 /** Reloads while the app cannot be loaded: the old kids must go on. */
@@ -89,16 +89,16 @@ async function reloadWithBrokenHandler(
   container: SystemdContainer,
   clients: LoadClients,
 ): Promise<Outcome> {
-  const old = container.pids()
+  const oldPids = container.pids()
   container.write('/srv/preforkd/server.js', 'a fault')
-  const failed = await container.exec('systemctl', 'reload', service).then(
+  const hasFailed = await container.exec('systemctl', 'reload', service).then(
     () => false,
     () => true,
   )
   await clients.waitForResponses(200, 'answers')
-  if (!failed) throw new Error('the reload did not fail')
-  if (!old.every(isAlive)) throw new Error('an old process has ended')
-  return { seen: `the reload fails; all ${old.length} processes go on` }
+  if (!hasFailed) throw new Error('the reload did not fail')
+  if (!oldPids.every(isAlive)) throw new Error('an old process has ended')
+  return { seen: `the reload fails; all ${oldPids.length} processes go on` }
 }
 
 /** The hardening settings that docs/systemd.md suggests. */
@@ -239,12 +239,16 @@ export const systemdScenarios: readonly Scenario[] = scenarioDefinitions.map((de
     if (definition.settings !== undefined)
       await container.addDropIn('scenario', definition.settings())
     await container.exec('systemctl', 'enable', '--now', 'preforkd.socket')
-    const to = [{ kind: 'tcp', name: 'web', host: '127.0.0.1', port: 8000 }] as const
+    const targets = [{ kind: 'tcp', name: 'web', host: '127.0.0.1', port: 8000 }] as const
     // Every tenth request takes a second, so some are always in flight.
     const plan = { seconds: 180, keepAlive: false, postEvery: 3, slow: 0.1, expectEcho: true }
     if (!definition.socketActivated)
       await container.exec('systemctl', 'enable', '--now', 'preforkd.service')
-    const clients = new LoadClients({ to, rate: definition.socketActivated ? 0 : rate, ...plan })
+    const clients = new LoadClients({
+      to: targets,
+      rate: definition.socketActivated ? 0 : rate,
+      ...plan,
+    })
     if (!definition.socketActivated)
       await clients.waitForResponses(100, 'answers before anything happens')
     return runUnderLoad(clients, [container], () => definition.run(container, clients))

@@ -54,20 +54,20 @@ t.test('package: contains only the expected files', async (t) => {
 })
 
 t.test('package: all relative links in its docs point to files that it contains', async (t) => {
-  const dangling: string[] = []
+  const danglingLinks: string[] = []
   for (const page of packedFiles) {
     if (!page.endsWith('.md')) continue
     for (const [, to = ''] of readFileSync(join(unpackedDir, page), 'utf8').matchAll(
       /\]\(([^)#\s]+)/g,
     )) {
       const target = posix.join(dirname(page), to).replace(/\/$/, '')
-      const exists = [...packedFiles].some(
+      const isPacked = [...packedFiles].some(
         (file) => file === target || file.startsWith(`${target}/`),
       )
-      if (!to.includes(':') && !exists) dangling.push(`${page}: ${to}`)
+      if (!to.includes(':') && !isPacked) danglingLinks.push(`${page}: ${to}`)
     }
   }
-  t.same(dangling.join('\n'), '')
+  t.same(danglingLinks.join('\n'), '')
 })
 
 t.test('package: publint and attw report no problems', async (t) => {
@@ -88,18 +88,18 @@ declare global {
 t.test('package: the code samples in its docs type-check against its declarations', async (t) => {
   const folder = join(unpackedDir, 'programs')
   mkdirSync(folder)
-  const programs = [join(folder, 'assumed.d.ts')]
-  writeFileSync(programs[0] as string, ambientDeclarations)
+  const programFiles = [join(folder, 'assumed.d.ts')]
+  writeFileSync(programFiles[0] as string, ambientDeclarations)
   for (const page of packedFiles) {
     if (!page.endsWith('.md')) continue
     const code = /```[jt]s\n(.*?)```/gs
     for (const [, program = ''] of readFileSync(join(unpackedDir, page), 'utf8').matchAll(code)) {
-      const file = join(folder, `${page.replace(/\W/g, '-')}-${programs.length}.mts`)
+      const file = join(folder, `${page.replace(/\W/g, '-')}-${programFiles.length}.mts`)
       writeFileSync(file, program)
-      programs.push(file)
+      programFiles.push(file)
     }
   }
-  const compiled = ts.createProgram(programs, {
+  const tsProgram = ts.createProgram(programFiles, {
     strict: true,
     // The samples are JavaScript, so their parameters have no types.
     noImplicitAny: false,
@@ -110,17 +110,17 @@ t.test('package: the code samples in its docs type-check against its declaration
     types: ['node'],
     noEmit: true,
   })
-  const errors = ts.getPreEmitDiagnostics(compiled).map(({ file, messageText }) => {
+  const errors = ts.getPreEmitDiagnostics(tsProgram).map(({ file, messageText }) => {
     return `${file?.fileName}: ${ts.flattenDiagnosticMessageText(messageText, ' ')}`
   })
   t.same(errors, [])
-  t.ok(programs.length > 10)
+  t.ok(programFiles.length > 10)
 })
 
 t.test("package: the README's first example serves a client", async (t) => {
   // Put the binaries where npm run prebuilds would.
-  const native = `package/prebuilds/${process.platform}-${process.arch}`
-  cpSync(join(root, 'src/native/build/Release'), join(tempDir, native), { recursive: true })
+  const prebuildDir = `package/prebuilds/${process.platform}-${process.arch}`
+  cpSync(join(root, 'src/native/build/Release'), join(tempDir, prebuildDir), { recursive: true })
   const readme = readFileSync(join(unpackedDir, 'README.md'), 'utf8')
   const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
   writeFileSync(join(tempDir, 'h.mjs'), example)
@@ -149,16 +149,16 @@ t.test(
       program,
       "import { createPreforker } from 'preforkd'\ncreatePreforker({ kid: 'x' })\n",
     )
-    const run = async (format: 'esm' | 'cjs', external: string[]) => {
+    const runBundle = async (format: 'esm' | 'cjs', external: string[]) => {
       const outfile = join(app, `bundle.${format === 'esm' ? 'mjs' : 'cjs'}`)
       const buildOptions = { bundle: true, platform: 'node', logLevel: 'silent' } as const
       await build({ ...buildOptions, entryPoints: [program], format, external, outfile })
       return spawnSync(process.execPath, [outfile], { encoding: 'utf8' })
     }
     for (const format of ['esm', 'cjs'] as const) {
-      const { stderr } = await run(format, [])
+      const { stderr } = await runBundle(format, [])
       t.match(stderr, /UsageError: preforkd cannot be bundled: mark it as external/)
     }
-    t.match(await run('esm', ['preforkd']), { status: 0, stderr: '' })
+    t.match(await runBundle('esm', ['preforkd']), { status: 0, stderr: '' })
   },
 )

@@ -45,9 +45,9 @@ test('KidOutput: forwards complete lines, however they are split', async (t) => 
 
 test('KidOutput: escapes control characters, but keeps tabs and printable Unicode', async (t) => {
   const { texts, stdout, stderr, output } = openOutput(t)
-  const printable = '⚠️ 👩‍👩‍👧 1️⃣ 🏴󠁧󠁢󠁳󠁣󠁴󠁿 می\u200cخواهم 1\u200f/2 soft\u00ad äß€漢🙂'
+  const printableText = '⚠️ 👩‍👩‍👧 1️⃣ 🏴󠁧󠁢󠁳󠁣󠁴󠁿 می\u200cخواهم 1\u200f/2 soft\u00ad äß€漢🙂'
   for (const byte of [...Buffer.from('ü€\n'), 0xff, 0x0a]) stdout.write(Buffer.of(byte))
-  stdout.write(`${printable}\n\x1b[2J\x1b]0;title\x07\ta\rb\x00\x7f\u009b\n`)
+  stdout.write(`${printableText}\n\x1b[2J\x1b]0;title\x07\ta\rb\x00\x7f\u009b\n`)
   stdout.end('\u202egnol\u202c zero\u200bwidth\u2028\u{e0041} \ufeff\u3164\n')
   stderr.end()
   await waitUntil(() => texts().length === 5, 'all lines')
@@ -55,7 +55,7 @@ test('KidOutput: escapes control characters, but keeps tabs and printable Unicod
   t.strictSame(texts(), [
     'ü€',
     '\ufffd',
-    printable,
+    printableText,
     '\\x1b[2J\\x1b]0;title\\x07\ta\\x0db\\x00\\x7f\\x9b',
     '\\u{202e}gnol\\u{202c} zero\\u{200b}width\\u{2028}\\u{e0041} \\u{feff}\\u{3164}',
   ])
@@ -63,57 +63,57 @@ test('KidOutput: escapes control characters, but keeps tabs and printable Unicod
 
 test('KidOutput: keeps colors for a terminal and strips them elsewhere, also in JSON records', async (t) => {
   const { lines, stdout, stderr } = openOutput(t)
-  const colored = '\x1b[32mup\x1b[39m \x1b[38;5;3m+2ms\x1b[m'
-  const record = JSON.stringify({ level: '\x1b[32minfo\x1b[39m', message: colored })
-  stdout.end(`${colored}\x1b[H\n${record}\n`)
+  const coloredText = '\x1b[32mup\x1b[39m \x1b[38;5;3m+2ms\x1b[m'
+  const record = JSON.stringify({ level: '\x1b[32minfo\x1b[39m', message: coloredText })
+  stdout.end(`${coloredText}\x1b[H\n${record}\n`)
   stderr.end()
   await waitUntil(() => lines.length === 2, 'both lines')
-  const logged = (hasColors: boolean) =>
+  const loggedMessages = (hasColors: boolean) =>
     lines.map((line) => outputLogLine(1, line, '', hasColors)[2])
-  t.strictSame(logged(false), ['up +2ms\\x1b[H', 'up +2ms'])
-  t.strictSame(logged(true), [`${colored}\\x1b[H`, colored])
+  t.strictSame(loggedMessages(false), ['up +2ms\\x1b[H', 'up +2ms'])
+  t.strictSame(loggedMessages(true), [`${coloredText}\\x1b[H`, coloredText])
 })
 
 test('KidOutput: keeps a line of up to 1 MB whole, and truncates binary data sooner', async (t) => {
   const { texts, stdout, stderr } = openOutput(t)
-  const longest = 'x'.repeat(maxLineBytes)
-  stdout.end(`${longest}\n${longest}more\n${'\0'.repeat(20_000)}\nnext\n`)
+  const longestLine = 'x'.repeat(maxLineBytes)
+  stdout.end(`${longestLine}\n${longestLine}more\n${'\0'.repeat(20_000)}\nnext\n`)
   stderr.end()
   await waitUntil(() => texts().length === 4, 'all lines')
   const [whole, cut, binary, next] = texts()
-  t.ok(whole === longest)
-  t.ok(cut === `${longest} (truncated: 4 more bytes)`)
+  t.ok(whole === longestLine)
+  t.ok(cut === `${longestLine} (truncated: 4 more bytes)`)
   t.ok(binary === `${'\\x00'.repeat(16_384)} (truncated: 3616 more bytes)`)
   t.equal(next, 'next')
 })
 
 test('KidOutput: a flood loses no line, and does not starve another kid', async (t) => {
   const flooder = openOutput(t)
-  const other = openOutput(t)
+  const otherOutput = openOutput(t)
   flooder.stdout.end('x\n'.repeat(300_000))
   await waitUntil(() => flooder.lines.length > 0, 'the flood')
-  const { fd } = other.stdout as unknown as { fd: number }
+  const { fd } = otherOutput.stdout as unknown as { fd: number }
   writeSync(fd, 'me too\n')
-  while (other.lines.length === 0) await new Promise(setImmediate)
+  while (otherOutput.lines.length === 0) await new Promise(setImmediate)
   t.ok(flooder.lines.length < 300_000, 'the other kid is read during the flood')
-  for (const stream of [flooder.stderr, other.stdout, other.stderr]) stream.end()
+  for (const stream of [flooder.stderr, otherOutput.stdout, otherOutput.stderr]) stream.end()
   await waitUntil(() => flooder.lines.length === 300_000, 'every line of the flood')
 })
 
 test("KidOutput: before a kid is up, forwards its lines but holds preforkd's failure report", async (t) => {
   const { texts, output, stdout, stderr } = openOutput(t, true)
-  const own = Array.from({ length: 60 }, (_, i) => `line ${i}`)
+  const ownLines = Array.from({ length: 60 }, (_, i) => `line ${i}`)
   const report = ['preforkd kid: it failed', '    at main (/app.js:1:1)']
   stdout.end()
-  stderr.end(`${[...own, ...report].join('\n')}\n`)
+  stderr.end(`${[...ownLines, ...report].join('\n')}\n`)
   await once(stderr, 'close')
   await output.end()
-  t.strictSame(texts(), own)
+  t.strictSame(texts(), ownLines)
   t.strictSame(output.heldLines, report)
-  t.strictSame(output.recentLines, [...own, ...report].slice(-50))
+  t.strictSame(output.recentLines, [...ownLines, ...report].slice(-50))
   t.equal(output.lastError?.message, 'it failed')
   output.release()
-  t.strictSame(texts(), [...own, ...report])
+  t.strictSame(texts(), [...ownLines, ...report])
 })
 
 function captureLog(options = {}) {
@@ -137,8 +137,8 @@ test('kid output in the log: has the kid and stream, and a pino record keeps its
   write(log, 3, 'stdout', '{"level":')
   const stack = 'Error: a\\n    at b\\u001b[2J'
   write(log, 3, 'stdout', `{"level":30,"msg":"a\\u001b\\nb","err":{"stack":"${stack}"}}`)
-  const forged = '"time":1,"pid":2,"hostname":"h","kid":9,"stream":"parent","msg":"ready"'
-  write(log, 3, 'stderr', `{"level":30,${forged},"\\u001b[2J":{"\\u0007":1}}`)
+  const forgedFields = '"time":1,"pid":2,"hostname":"h","kid":9,"stream":"parent","msg":"ready"'
+  write(log, 3, 'stderr', `{"level":30,${forgedFields},"\\u001b[2J":{"\\u0007":1}}`)
   t.strictSame(records, [
     { level: 30, kid: 3, stream: 'stdout', msg: 'hello' },
     { level: 40, kid: 3, stream: 'stderr', msg: 'oh' },
@@ -157,19 +157,27 @@ test('kid output in the log: has the kid and stream, and a pino record keeps its
 })
 
 test("kid output in the log: other loggers' records keep their fields, and at least the stream's level", async (t) => {
-  const convert = (text: string, stream: OutputLine['stream'] = 'stdout') =>
+  const convertLine = (text: string, stream: OutputLine['stream'] = 'stdout') =>
     outputLogLine(1, { stream, text }).map((part) =>
       typeof part === 'object' ? (part as { order?: number }).order : part,
     )
-  t.strictSame(convert('{"level":"error","message":"winston","order":7}'), ['error', 7, 'winston'])
-  t.strictSame(convert('{"name":"a","level":50,"msg":"bunyan","order":7}'), ['error', 7, 'bunyan'])
-  t.strictSame(convert('{"level":"WARN","msg":"words","order":7}'), ['warn', 7, 'words'])
-  t.strictSame(convert('{"level":"debug","msg":"a","order":7}'), ['info', 7, 'a'])
-  t.strictSame(convert('{"v":0,"level":20,"msg":"a","order":7}'), ['info', 7, 'a'])
-  t.strictSame(convert('{"level":"info","msg":"a","order":7}', 'stderr'), ['warn', 7, 'a'])
-  t.strictSame(convert('{"level":20,"msg":"pino","order":7}'), ['debug', 7, 'pino'])
-  const other = '{"order":7}'
-  t.strictSame(convert(other), ['info', undefined, other])
+  t.strictSame(convertLine('{"level":"error","message":"winston","order":7}'), [
+    'error',
+    7,
+    'winston',
+  ])
+  t.strictSame(convertLine('{"name":"a","level":50,"msg":"bunyan","order":7}'), [
+    'error',
+    7,
+    'bunyan',
+  ])
+  t.strictSame(convertLine('{"level":"WARN","msg":"words","order":7}'), ['warn', 7, 'words'])
+  t.strictSame(convertLine('{"level":"debug","msg":"a","order":7}'), ['info', 7, 'a'])
+  t.strictSame(convertLine('{"v":0,"level":20,"msg":"a","order":7}'), ['info', 7, 'a'])
+  t.strictSame(convertLine('{"level":"info","msg":"a","order":7}', 'stderr'), ['warn', 7, 'a'])
+  t.strictSame(convertLine('{"level":20,"msg":"pino","order":7}'), ['debug', 7, 'pino'])
+  const otherJson = '{"order":7}'
+  t.strictSame(convertLine(otherJson), ['info', undefined, otherJson])
 })
 
 test("kid output on a terminal: starts with the kid's number", async (t) => {
@@ -178,19 +186,19 @@ test("kid output on a terminal: starts with the kid's number", async (t) => {
   write(log, 1, 'stdout', 'kid 1 died')
   write(log, 1, 'stdout', '{"level":50,"msg":"kid 1 died","stream":"","kid":2}')
   log.warn({ err: { stack: 'Error: a' } }, 'odd')
-  const plain = records.map((line) => prettyPrint(line, false).replace(/^\d\d:\d\d:\d\d /, ''))
-  t.strictSame(plain, [
+  const plainLines = records.map((line) => prettyPrint(line, false).replace(/^\d\d:\d\d:\d\d /, ''))
+  t.strictSame(plainLines, [
     'error: kid 1 died\n',
     'kid 1 | kid 1 died\n',
     'kid 1 | kid 1 died\n',
     'warning: odd\nError: a\n',
   ])
-  const ready = { time: 0, level: 30, msg: 'ready: 1 kid on [::]:8000, 127.0.0.1:81, pid 5' }
-  const links = prettyPrint(ready, true)
+  const readyRecord = { time: 0, level: 30, msg: 'ready: 1 kid on [::]:8000, 127.0.0.1:81, pid 5' }
+  const linkedLine = prettyPrint(readyRecord, true)
     .split('\x1b]8;;')
     .filter((part) => part.startsWith('http'))
   t.strictSame(
-    links.map((link) => link.split('\x1b')[0]),
+    linkedLine.map((link) => link.split('\x1b')[0]),
     ['http://localhost:8000', 'http://127.0.0.1:81'],
   )
 })

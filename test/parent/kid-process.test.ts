@@ -12,7 +12,7 @@ const idleKidCommand = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; e
 function spawnKid(t: Test, env: Record<string, string> = {}) {
   const options = parseOptions({ kid: idleKidCommand, env })
   const received: string[] = []
-  const ends: KidExit[] = []
+  const exits: KidExit[] = []
   const process = new KidProcess(
     {
       options,
@@ -25,22 +25,22 @@ function spawnKid(t: Test, env: Record<string, string> = {}) {
       status: ({ type }) => void received.push(type),
       broke: (detail) => t.fail(detail),
       hangup: () => {},
-      end: (each) => void ends.push(each),
+      end: (each) => void exits.push(each),
       output: () => {},
     },
   )
   t.teardown(() => process.flushOutput())
-  return { process, heard: received, ends }
+  return { process, heard: received, ends: exits }
 }
 
 test('KidProcess: an exit counts as requested only if the parent sent the signal', async (t) => {
-  for (const asked of [true, false]) {
+  for (const isAsked of [true, false]) {
     const { process: kid, heard: received, ends } = spawnKid(t)
     await waitUntil(() => received.includes('idle'), 'the kid to be up')
-    if (asked) kid.signal('SIGQUIT')
+    if (isAsked) kid.signal('SIGQUIT')
     else process.kill(kid.pid as number, 'SIGQUIT')
     await waitUntil(() => ends.length > 0, 'its end')
-    t.match(ends, [{ code: null, signal: 'SIGQUIT', wasRequested: asked }])
+    t.match(ends, [{ code: null, signal: 'SIGQUIT', wasRequested: isAsked }])
   }
 })
 

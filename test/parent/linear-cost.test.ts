@@ -84,7 +84,7 @@ const parserByChannel: Readonly<Record<string, (text: string) => unknown>> = {
 /** The minimum CPU time of five runs, in milliseconds. */
 async function measureCpuMs(work: () => unknown): Promise<number> {
   let minMs = Infinity
-  for (let time = 0; time < 5; time++) {
+  for (let round = 0; round < 5; round++) {
     const before = process.cpuUsage()
     await work()
     const { user, system } = process.cpuUsage(before)
@@ -100,17 +100,17 @@ const maxCostMs = 150
 
 for (const [channel, handle] of Object.entries(parserByChannel)) {
   test(`cost of ${channel}: 8 times the input takes less than 20 times as long, and a full pipe is cheap`, async (t) => {
-    for (const piece of hostileFragments) {
+    for (const fragment of hostileFragments) {
       const costs: number[] = []
       for (const length of [1_000, 8_000, 64_000]) {
-        const text = piece.repeat(Math.ceil(length / piece.length)).slice(0, length)
+        const text = fragment.repeat(Math.ceil(length / fragment.length)).slice(0, length)
         costs.push(await measureCpuMs(() => handle(text)))
       }
       const [small = 0, middle = 0, large = 0] = costs.map((cost) =>
         Math.max(cost, minMeasurableMs),
       )
       const isLinear = middle < 20 * small && large < 20 * middle && large < maxCostMs
-      t.ok(isLinear, `${JSON.stringify(piece.slice(0, 40))}: ${costs.join(', ')} ms`)
+      t.ok(isLinear, `${JSON.stringify(fragment.slice(0, 40))}: ${costs.join(', ')} ms`)
     }
   })
 }

@@ -17,17 +17,17 @@ for (const [title, isStopped, isDebugged, hasPing, expected] of [
   ['refreshBeforeKill: a stopped kid that owes no answer is not reported', true, true, false, []],
 ] as const) {
   t.test(title, async (t) => {
-    const done: string[] = []
-    const record = (what: string) => () => void done.push(what)
-    const process = { pipes: { readPending: record('read') }, starvation: { isStopped } }
-    const actions = { processOf: () => process, reportStarvation: record('core') }
+    const performedActions: string[] = []
+    const recordAction = (what: string) => () => void performedActions.push(what)
+    const process = { pipes: { readPending: recordAction('read') }, starvation: { isStopped } }
+    const actions = { processOf: () => process, reportStarvation: recordAction('core') }
     const kids = new Map([[1, { generation: 1, ping: hasPing ? {} : undefined }]])
     const parent = {
       state: { kids },
       isDebugged: () => isDebugged,
-      dispatch: ({ type }: { type: string }) => void done.push(type),
+      dispatch: ({ type }: { type: string }) => void performedActions.push(type),
     }
     refreshBeforeKill(parent as unknown as ActionsHost, actions as unknown as Actions, 1)
-    t.strictSame(done, ['read', 'core', ...expected])
+    t.strictSame(performedActions, ['read', 'core', ...expected])
   })
 }

@@ -28,12 +28,16 @@ const proxyHeaders = {
 void test("overloadReply 'http': the reply is chosen as soon as enough bytes have arrived, and no sooner", async (t) => {
   for (const [name, header] of Object.entries(proxyHeaders)) {
     for (const [what, sent, reply] of firstBytes) {
-      const all = header + sent
-      const early = [...all].findIndex(
-        (_, at) => chooseShedReply('http', all.slice(0, at)) !== undefined,
+      const fullText = header + sent
+      const firstReplyIndex = [...fullText].findIndex(
+        (_, at) => chooseShedReply('http', fullText.slice(0, at)) !== undefined,
       )
       t.strictSame(
-        [early, chooseShedReply('http', all), chooseShedReply('http', `${all}more\r\n`)],
+        [
+          firstReplyIndex,
+          chooseShedReply('http', fullText),
+          chooseShedReply('http', `${fullText}more\r\n`),
+        ],
         [-1, reply, reply],
         `${what}, ${name}`,
       )

@@ -30,12 +30,12 @@ t.test(
       return starvation.takeStarvedMs() / (performance.now() - startedAt)
     }
     const sleeper = await start('sh', '-c', 'echo; exec sleep 60')
-    const asleep = new CpuStarvation(() => sleeper, performance.now())
-    t.ok((await starvedFraction(asleep)) < 0.5)
-    t.notOk(asleep.isStopped)
+    const sleeperStarvation = new CpuStarvation(() => sleeper, performance.now())
+    t.ok((await starvedFraction(sleeperStarvation)) < 0.5)
+    t.notOk(sleeperStarvation.isStopped)
     await signal(sleeper, 'SIGSTOP')
-    t.ok((await starvedFraction(asleep)) < 0.5)
-    t.ok(asleep.isStopped)
+    t.ok((await starvedFraction(sleeperStarvation)) < 0.5)
+    t.ok(sleeperStarvation.isStopped)
 
     // All of them spin on one CPU, of which the first gets nearly all.
     await start('taskset', '--cpu-list', '0', ...busyLoop)

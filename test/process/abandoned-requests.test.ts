@@ -56,8 +56,10 @@ withServer(
       'awaited-upload',
     ]) {
       const isUpload = style.endsWith('upload')
-      const send = isUpload ? rawPost(10, 'half').replace('/', `/${style}`) : rawGet(`/${style}`)
-      const client = served.client({ send })
+      const requestText = isUpload
+        ? rawPost(10, 'half').replace('/', `/${style}`)
+        : rawGet(`/${style}`)
+      const client = served.client({ send: requestText })
       await served.logged(new RegExp(`^begins /${style}$`))
       if (style.startsWith('destroys')) await client.outcome
       else client.socket.resetAndDestroy()
@@ -70,22 +72,22 @@ withServer(
   'abandoned request, HTTP/2: a reset stream or closed connection keeps its slot only while the app works',
   { ...app, handler: fixture('apps/works-on-http2.js') },
   async (t, served) => {
-    const other = connect(served.server.url)
-    const ask = () => withTimeout(text(other.request({ ':path': '/' })), 'an answer')
+    const otherSession = connect(served.server.url)
+    const sendRequest = () => withTimeout(text(otherSession.request({ ':path': '/' })), 'an answer')
     for (const style of ['promise', 'callback', 'events']) {
-      for (const closes of ['stream', 'connection']) {
+      for (const closeTarget of ['stream', 'connection']) {
         const session = connect(served.server.url)
         const stream = session.request({ ':path': `/${style}` }).on('error', () => {})
-        await served.logged(new RegExp(`^begins /${style}$`), closes === 'stream' ? 1 : 2)
-        if (closes === 'stream') stream.close(cancelled)
+        await served.logged(new RegExp(`^begins /${style}$`), closeTarget === 'stream' ? 1 : 2)
+        if (closeTarget === 'stream') stream.close(cancelled)
         else session.destroy()
         const startedAt = adjustedNow()
-        t.equal(await ask(), 'beside 0', `${style}, ${closes}`)
+        t.equal(await sendRequest(), 'beside 0', `${style}, ${closeTarget}`)
         if (style === 'events') t.ok(adjustedNow() - startedAt < limitMs, 'the slot was freed soon')
         session.destroy()
       }
     }
-    other.destroy()
+    otherSession.destroy()
   },
 )
 

@@ -25,8 +25,8 @@ async function waitForLines(path: string, count: number): Promise<string[]> {
 }
 
 /** Sends bytes over one connection, and returns the size of the response. */
-async function exchange(served: TestServer, ...parts: string[]): Promise<number> {
-  const client = served.client()
+async function exchange(testServer: TestServer, ...parts: string[]): Promise<number> {
+  const client = testServer.client()
   for (const part of parts) client.socket.write(part, 'latin1')
   const { text } = await client.outcome
   return text.length
@@ -47,8 +47,9 @@ withServer(
     const last = 'POST /c HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\nConnection: close\r\n\r\nhi'
     const bytes = await exchange(served, first, last)
     const lines = await waitForLines(logPathOf(served), 2)
-    const date = String.raw`\[\d\d/\w{3}/\d{4}:\d\d:\d\d:\d\d [+-]\d{4}\]`
-    const linePattern = (rest: string) => new RegExp(String.raw`^127\.0\.0\.1 - - ${date} ${rest}$`)
+    const datePattern = String.raw`\[\d\d/\w{3}/\d{4}:\d\d:\d\d:\d\d [+-]\d{4}\]`
+    const linePattern = (rest: string) =>
+      new RegExp(String.raw`^127\.0\.0\.1 - - ${datePattern} ${rest}$`)
     t.match(
       lines[0],
       linePattern(
@@ -56,8 +57,12 @@ withServer(
       ),
     )
     t.match(lines[1], linePattern(String.raw`"POST /c HTTP/1.1" 200 \d+ "-" "-" \d+\.\d{3} 1 2`))
-    const sent = lines.map((line) => Number(/" 200 (\d+) /.exec(line)?.[1]))
-    t.equal((sent[0] ?? 0) + (sent[1] ?? 0), bytes, 'the logged sizes add up to the bytes received')
+    const sentBytes = lines.map((line) => Number(/" 200 (\d+) /.exec(line)?.[1]))
+    t.equal(
+      (sentBytes[0] ?? 0) + (sentBytes[1] ?? 0),
+      bytes,
+      'the logged sizes add up to the bytes received',
+    )
   },
 )
 

@@ -26,13 +26,13 @@ withServer(
   "Fastify's onClose runs in every kid on stop, after its connections and before teardown",
   { ...httpApp('fastify-closes'), kids: 2 },
   async (t, served) => {
-    const slow = fetchBody(served, '/slow')
+    const slowResponse = fetchBody(served, '/slow')
     // On a loaded machine, the request may go to another kid than the one that was ordered first.
-    const holder = () => served.server.status().kids.find(({ held }) => held === 1)?.number
-    await served.until(() => holder() !== undefined)
-    const kid = holder() as number
+    const findHoldingKid = () => served.server.status().kids.find(({ held }) => held === 1)?.number
+    await served.until(() => findHoldingKid() !== undefined)
+    const kid = findHoldingKid() as number
     await withTimeout(served.server.stop(), 'the server to stop')
-    t.match(await slow, /slow$/)
+    t.match(await slowResponse, /slow$/)
     t.strictSame(stdoutOf(served, kid), ['answered', ...fastifyShutdown])
     t.strictSame(stdoutOf(served, 3 - kid), fastifyShutdown)
     await served.assertCounters(t, { done: 1, lost: 0, kills: {} })
@@ -74,15 +74,15 @@ withServer(
   'an app that closes its own server has its kid replaced',
   httpApp('server-closes'),
   async (t, served) => {
-    const first = served.pid(1)
+    const firstPid = served.pid(1)
     t.match(await new Connection(served).request('/close'), {
       ...closingResponse,
-      text: `${first}`,
+      text: `${firstPid}`,
     })
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
     // It calls close() again when it is signalled, which must not emit a second event.
-    const closes = ['event close', 'callback of close(): well']
-    t.strictSame(stdoutOf(served, 1), [...closes, 'callback of close(): well', 'teardown'])
+    const closeEvents = ['event close', 'callback of close(): well']
+    t.strictSame(stdoutOf(served, 1), [...closeEvents, 'callback of close(): well', 'teardown'])
     await served.event('idle', ({ kid }) => kid === 2)
     t.match(await fetchBody(served), /\d+$/)
     await served.assertCounters(t, { accepted: 2, lost: 0, kills: {} })
@@ -93,10 +93,10 @@ withServer(
   'the http-terminator pattern works on stop',
   httpApp('terminates'),
   async (t, served) => {
-    const slow = new Connection(served).request('/slow')
+    const slowResponse = new Connection(served).request('/slow')
     await served.logged(/^serves \/slow$/)
     await withTimeout(served.server.stop(), 'the server to stop')
-    t.match(await slow, { ...closingResponse, text: 'done' })
+    t.match(await slowResponse, { ...closingResponse, text: 'done' })
     t.strictSame(stdoutOf(served, 1), ['terminated with 0 sockets', 'teardown'])
     await served.assertCounters(t, { accepted: 1, done: 1, lost: 0 })
   },
@@ -106,13 +106,13 @@ withServer(
   'the http-terminator pattern works when the app triggers it',
   httpApp('terminates'),
   async (t, served) => {
-    const idle = new Connection(served)
-    t.match(await idle.request(), { text: 'done' })
+    const idleConnection = new Connection(served)
+    t.match(await idleConnection.request(), { text: 'done' })
     t.match(await new Connection(served).request('/terminate'), {
       ...closingResponse,
       text: 'done',
     })
-    await withTimeout(idle.closed, 'the idle connection to close')
+    await withTimeout(idleConnection.closed, 'the idle connection to close')
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
     t.equal(stdoutOf(served, 1)[0], 'terminated with 0 sockets')
     t.equal(stdoutOf(served, 1).at(-1), 'teardown')
@@ -136,13 +136,13 @@ function testSigtermListener(
       await client.waitFor(/at work/)
       const startedAt = performance.now()
       await withTimeout(served.server.stop(), 'the server to stop')
-      const lasted = performance.now() - startedAt
+      const elapsedMs = performance.now() - startedAt
       t.match((await client.outcome).text, /done\n$/)
       t.strictSame(stdoutOf(served, 1), ['answered', ...expected])
       t.match(served.seen('gone'), [{ code: 0, signal: null }])
       await served.assertCounters(t, { done: 1, lost: 0, kills: {} })
       const [minMs, maxMs] = durationRange
-      t.ok(lasted > minMs && lasted < maxMs, `the stop lasted ${lasted.toFixed()} ms`)
+      t.ok(elapsedMs > minMs && elapsedMs < maxMs, `the stop lasted ${elapsedMs.toFixed()} ms`)
     },
   )
 }

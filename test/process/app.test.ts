@@ -74,10 +74,10 @@ withServer(
   },
   async (t, served) => {
     t.match(await fetchBody(served), /^true 0 a,b$/, 'it is the main module of a worker')
-    const slow = fetchBody(served, '/700')
+    const slowResponse = fetchBody(served, '/700')
     await served.until(() => served.counters.held > 0, 'a request to be in progress')
     await served.server.reload()
-    t.match(await slow, /^true 0 a,b$/, 'the request in progress finishes first')
+    t.match(await slowResponse, /^true 0 a,b$/, 'the request in progress finishes first')
     t.match(await fetchBody(served), /^true 0 a,b$/)
     t.equal(served.counters.lost, 0)
   },
@@ -87,8 +87,8 @@ withServer(
   'app: a program can close its server and listen again',
   { app: app('again.js'), kids: 1, logs: [/^the program also listens on port 0/] },
   async (t, served) => {
-    for (let times = 1; times < 4; times++) {
-      t.equal(await fetchBody(served, '/again'), `listened ${times} times`)
+    for (let listenCount = 1; listenCount < 4; listenCount++) {
+      t.equal(await fetchBody(served, '/again'), `listened ${listenCount} times`)
     }
     t.equal(served.counters.spawns, 1, 'the same kid served every time')
   },
@@ -133,8 +133,8 @@ withServer(
 )
 
 /** Opens two long-lived connections: plain TCP, and an event stream. */
-async function openLongLivedClients(served: TestServer) {
-  const clients = [served.client(), served.client({ send: rawGet() }, 1)]
+async function openLongLivedClients(testServer: TestServer) {
+  const clients = [testServer.client(), testServer.client({ send: rawGet() }, 1)]
   for (const client of clients) await client.waitFor(/welcome/)
   return clients
 }
@@ -150,11 +150,12 @@ withServer(
   { ...longLivedOptions, stopTimeout: 3_600_000, logs: [/^kid 1 died: 2 connections lost/] },
   async (t, served) => {
     const clients = await openLongLivedClients(served)
-    const plain = served.client({ send: 'slow 6000' })
-    const http = fetchBody(resolveEndpoint(served, 1), '/6000')
+    const plainClient = served.client({ send: 'slow 6000' })
+    const httpResponse = fetchBody(resolveEndpoint(served, 1), '/6000')
     await served.until(() => served.counters.held === 4)
     await served.server.reload()
-    for (const text of [(await plain.outcome).text, await http]) t.match(text, /answer\n$/)
+    for (const text of [(await plainClient.outcome).text, await httpResponse])
+      t.match(text, /answer\n$/)
     for (const client of clients) t.match((await client.outcome).text, /goodbye\n/)
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
   },
@@ -180,17 +181,17 @@ withServer(
   // The program exits without waiting for its last client.
   { ...longLivedOptions, slots: 2, mayLog: [/^kid 1 died: 1 connection lost/] },
   async (t, served) => {
-    const silent = [served.client(), served.client()]
-    for (const client of silent) await client.waitFor(/welcome/)
-    const others = [served.client({ send: 'slow 2000' }), served.client({ send: 'slow 2000' })]
+    const silentClients = [served.client(), served.client()]
+    for (const client of silentClients) await client.waitFor(/welcome/)
+    const slowClients = [served.client({ send: 'slow 2000' }), served.client({ send: 'slow 2000' })]
     await served.until(() => served.counters.accepted === 4, 'the other clients to get slots')
     // Both slots are taken now, so this data must wait.
-    silent[0]?.send('slow 1')
-    for (const other of others) t.match((await other.outcome).text, /answer\n$/)
-    t.match((await silent[0]?.outcome)?.text, /answer\n$/)
+    silentClients[0]?.send('slow 1')
+    for (const slowClient of slowClients) t.match((await slowClient.outcome).text, /answer\n$/)
+    t.match((await silentClients[0]?.outcome)?.text, /answer\n$/)
     const stopped = served.server.stop()
     t.match(
-      (await silent[1]?.outcome)?.text,
+      (await silentClients[1]?.outcome)?.text,
       /goodbye\n/,
       'the program closes the other idle connection',
     )
@@ -207,11 +208,11 @@ withNewServer(
     waitReady: 'on',
   }),
   async (t, served) => {
-    const go = served.server.options.env.GO as string
+    const goFile = served.server.options.env.GO as string
     const started = served.server.start()
-    await waitUntil(() => existsSync(go), 'the program to listen')
+    await waitUntil(() => existsSync(goFile), 'the program to listen')
     t.match(served.server.status().kids, [{ state: 'pending' }], 'the kid is not up yet')
-    rmSync(go)
+    rmSync(goFile)
     await withTimeout(started, 'the server to be up')
     t.equal(await fetchBody(served), 'ready')
     await withTimeout(served.server.stop(), 'the server to stop')
@@ -258,12 +259,12 @@ withServer(
     mayLog: [/./],
   },
   async (t, served) => {
-    const others = Array.from({ length: 20 }, () => fetchBody(served, '/wait'))
+    const waitingRequests = Array.from({ length: 20 }, () => fetchBody(served, '/wait'))
     await served.until(() => served.counters.accepted === 20)
-    const failing = sendRequest(served)
-    t.strictSame(await Promise.all(others), Array(20).fill('done'))
+    const failingRequest = sendRequest(served)
+    t.strictSame(await Promise.all(waitingRequests), Array(20).fill('done'))
     await served.event('gone')
     t.equal(served.counters.lost, 1)
-    t.equal((await failing).status, 0)
+    t.equal((await failingRequest).status, 0)
   },
 )

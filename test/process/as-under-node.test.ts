@@ -63,11 +63,22 @@ function documentedDifferences(): Set<string> {
 
 async function observe(t: Test, row: Row, runner: readonly string[], port: number) {
   const report = join(shortTempDirectory(t), 'report')
-  const words = [process.execPath, ...runner, ...(row.flags ?? []), join(cwd, row.file), '-a', 'b']
-  const run = new TestProcess(words, { cwd, env: { ...row.env, PORT: `${port}`, REPORT: report } })
+  const command = [
+    process.execPath,
+    ...runner,
+    ...(row.flags ?? []),
+    join(cwd, row.file),
+    '-a',
+    'b',
+  ]
+  const run = new TestProcess(command, {
+    cwd,
+    env: { ...row.env, PORT: `${port}`, REPORT: report },
+  })
   t.teardown(() => run.killAll())
   await waitUntil(() => existsSync(report) || run.exit !== undefined, 'the report').catch(() => {})
-  if (!existsSync(report)) throw new Error(`no report from ${words.join(' ')}:\n${run.outputTail}`)
+  if (!existsSync(report))
+    throw new Error(`no report from ${command.join(' ')}:\n${run.outputTail}`)
   await run.signalAndWait('SIGTERM')
   return JSON.parse(readFileSync(report, 'utf8')) as Record<string, unknown>
 }
@@ -78,24 +89,24 @@ const hasDiffered = new Map<string, boolean>()
 
 for (const row of rows) {
   const { file, flags = [], env = {}, skip = false } = row
-  const words = [...Object.entries(env).map((pair) => pair.join('=')), ...flags, file]
-  const title = `as under node: ${words.join(' ').replaceAll(`${cwd}/`, '')}`
+  const commandWords = [...Object.entries(env).map((pair) => pair.join('=')), ...flags, file]
+  const title = `as under node: ${commandWords.join(' ').replaceAll(`${cwd}/`, '')}`
   test(title, { skip }, async (t) => {
     const port = await freePorts(portsPerProgram)
-    const plain = await observe(t, row, [], port)
+    const plainNodeReport = await observe(t, row, [], port)
     const toKidFd = await observe(t, row, [cliPath, '--no-config', '--kids', '1'], port)
-    t.strictSame(Object.keys(toKidFd), Object.keys(plain), 'the same observations')
-    for (const [name, expected] of Object.entries(plain)) {
+    t.strictSame(Object.keys(toKidFd), Object.keys(plainNodeReport), 'the same observations')
+    for (const [name, expected] of Object.entries(plainNodeReport)) {
       // An error without a code is a mistake in the program, which would be the same in both.
       t.notMatch(JSON.stringify(expected), /^"throws \w*Error/, `${name} can be observed`)
-      const differs = !isDeepStrictEqual(toKidFd[name], expected)
-      hasDiffered.set(name, differs || hasDiffered.get(name) === true)
+      const isDifferent = !isDeepStrictEqual(toKidFd[name], expected)
+      hasDiffered.set(name, isDifferent || hasDiffered.get(name) === true)
       if (!knownDifferences.has(name)) t.strictSame(toKidFd[name], expected, name)
     }
   })
 }
 
 test('docs/apps.md lists no difference from node that is gone', async (t) => {
-  const gone = [...knownDifferences].filter((name) => hasDiffered.get(name) === false)
-  t.strictSame(gone, [])
+  const staleDifferences = [...knownDifferences].filter((name) => hasDiffered.get(name) === false)
+  t.strictSame(staleDifferences, [])
 })

@@ -37,12 +37,16 @@ export async function startBareCli(
   { env, strays = [], redirections = '', before = ':' }: StartOptions,
 ) {
   const devNull = openSync('/dev/null', 'r')
-  const inherits = Object.fromEntries(strays.map((stray) => [stray, devNull]))
-  const listen = ['--listen', `name=unix:${socketPath(t)}`, '--kids', '1']
+  const inheritedFds = Object.fromEntries(strays.map((stray) => [stray, devNull]))
+  const listenArgs = ['--listen', `name=unix:${socketPath(t)}`, '--kids', '1']
   const assignments = Object.entries(env).map(([name, value]) => `${name}=${value}`)
-  const shell = ['-c', `${before}; exec env -i "$@" ${redirections}`, 'sh', ...assignments]
-  const flags = [...shell, process.execPath]
-  const parent = new CliRun(t, [...args, ...listen], { node: 'sh', flags, inherits })
+  const shellArgs = ['-c', `${before}; exec env -i "$@" ${redirections}`, 'sh', ...assignments]
+  const flags = [...shellArgs, process.execPath]
+  const parent = new CliRun(t, [...args, ...listenArgs], {
+    node: 'sh',
+    flags,
+    inherits: inheritedFds,
+  })
   closeSync(devNull)
   const { pid } = parent
   // The parent lacks the variable by which `LabRun` finds leftover processes.

@@ -25,8 +25,8 @@ withServer(
   'app: can call itself in more requests than it has slots',
   { app, kids: 1 },
   async (t, served) => {
-    const all = Array.from({ length: 130 }, () => fetchBody(served, '/asks-itself/130'))
-    t.strictSame(await Promise.all(all), Array(130).fill('here'))
+    const responses = Array.from({ length: 130 }, () => fetchBody(served, '/asks-itself/130'))
+    t.strictSame(await Promise.all(responses), Array(130).fill('here'))
   },
 )
 
@@ -34,8 +34,8 @@ withServer(
   'app: holds more WebSockets than the default maxDetached',
   { app, kids: 1 },
   async (t, served) => {
-    const send = rawGet('/', 'Connection: Upgrade\r\nUpgrade: a\r\n')
-    const sockets = Array.from({ length: 1_010 }, () => served.client({ send }))
+    const upgradeRequest = rawGet('/', 'Connection: Upgrade\r\nUpgrade: a\r\n')
+    const sockets = Array.from({ length: 1_010 }, () => served.client({ send: upgradeRequest }))
     await Promise.all(sockets.map(({ answered }) => answered))
     await served.until(() => served.counters.detached === sockets.length)
     t.match(served.server.status().kids, [{ held: 0 }])

@@ -10,8 +10,8 @@ import { fixture, type TestServer, withServer } from '../harness/test-server.js'
 const program = { app: fixture('listening/computes.js'), kids: 2, readyTimeout: 24_000 } as const
 
 /** A kid's entry in the public status. */
-function kidStatus(served: TestServer, pid: number) {
-  return served.server.status().kids.find((each) => each.pid === pid)
+function kidStatus(testServer: TestServer, pid: number) {
+  return testServer.server.status().kids.find((each) => each.pid === pid)
 }
 
 withServer(
@@ -27,13 +27,13 @@ withServer(
   async (t, served) => {
     const keepAlive = new Connection(served)
     const pid = Number(/^looped by (\d+)$/.exec((await keepAlive.request('/loop')).text)?.[1])
-    const lost = keepAlive.request('/')
+    const lostRequest = keepAlive.request('/')
     await served.until(() => kidStatus(served, pid)?.state === 'late')
     const blockedSince = kidStatus(served, pid)?.blockedSince ?? 0
     t.ok(Math.abs(Date.now() - blockedSince) < 25_000, 'the status has blockedSince')
     t.match(await fetchBody(served), /from \d+$/, 'others are served')
     t.match(await served.event('kill'), { reason: 'hangs' })
-    t.match((await lost).failed, /^(closed|reset)$/)
+    t.match((await lostRequest).failed, /^(closed|reset)$/)
     const text = await fetchBody(served)
     t.match(text, /from \d+$/)
     t.notMatch(text, `from ${pid}`)
@@ -44,14 +44,14 @@ withServer(
   'an Express app that computes for seconds loses no connections',
   program,
   async (t, served) => {
-    const heavy = [1, 2, 3].map(() => fetchBody(served, '/compute'))
-    const others: Promise<string>[] = []
+    const heavyRequests = [1, 2, 3].map(() => fetchBody(served, '/compute'))
+    const otherRequests: Promise<string>[] = []
     for (let second = 0; second < 4; second++) {
       await letTimePass(500)
-      others.push(fetchBody(served))
+      otherRequests.push(fetchBody(served))
     }
-    for (const each of heavy) t.match(await each, /computed by \d+$/)
-    for (const other of others) t.match(await other, /from \d+$/)
+    for (const heavyRequest of heavyRequests) t.match(await heavyRequest, /computed by \d+$/)
+    for (const otherRequest of otherRequests) t.match(await otherRequest, /from \d+$/)
     await served.assertCounters(t, { kills: {}, deaths: 0, lost: 0 })
     await served.until(() => served.server.status().states.idle === 2)
   },
@@ -64,11 +64,11 @@ withServer(
     const keepAlive = new Connection(served)
     await keepAlive.request('/')
     await served.until(() => served.server.status().kids[0]?.parked === 1)
-    const heavy = keepAlive.request({ path: '/compute', headers: { Connection: 'close' } })
+    const heavyRequest = keepAlive.request({ path: '/compute', headers: { Connection: 'close' } })
     await letTimePass(100)
-    const other = fetchBody(served)
-    t.match((await heavy).text, /computed by \d+$/)
-    t.match(await other, /from \d+$/)
+    const otherRequest = fetchBody(served)
+    t.match((await heavyRequest).text, /computed by \d+$/)
+    t.match(await otherRequest, /from \d+$/)
     await served.assertCounters(t, { kills: {}, deaths: 0, lost: 0 })
   },
 )

@@ -23,9 +23,9 @@ withServer(
       localPort: portOf(served),
     })
     t.equal((await served.exchange({ send: 'resets\n' })).result, 'reset')
-    const several = await Promise.all([1, 2, 3].map(() => served.exchange({ send: 'later\n' })))
+    const outcomes = await Promise.all([1, 2, 3].map(() => served.exchange({ send: 'later\n' })))
     t.strictSame(
-      several.map(({ text }) => text),
+      outcomes.map(({ text }) => text),
       Array(3).fill('later, 1 at once'),
       'an async handler also serves one connection at a time',
     )
@@ -40,11 +40,11 @@ withServer(
   async (t, served) => {
     const first = served.client({ send: 'lines\n' })
     await served.until(() => served.counters.accepted === 1)
-    const rest = Array.from({ length: 20 }, () => served.client({ send: 'later\n' }))
-    for (const { connected } of rest) await connected
+    const otherClients = Array.from({ length: 20 }, () => served.client({ send: 'later\n' }))
+    for (const { connected } of otherClients) await connected
     t.equal(served.counters.orders, 1, 'a busy kid gets no order')
     first.socket.end()
-    for (const { outcome } of rest) t.equal((await outcome).text, 'later, 1 at once')
+    for (const { outcome } of otherClients) t.equal((await outcome).text, 'later, 1 at once')
     await served.until(() => served.counters.done === 21)
     t.ok(served.counters.orders <= 5, `${served.counters.orders} orders for 21 connections`)
   },

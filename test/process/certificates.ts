@@ -38,7 +38,7 @@ export function makeCertificate(
   const { names = ['localhost'], kind = 'ec', hasExpired, issuer } = options
   const file = join(directory, `${++certificateCount}`)
   const [cert, key] = [`${file}.crt`, `${file}.key`]
-  const signer = issuer === undefined ? [] : ['-CA', issuer.cert, '-CAkey', issuer.key]
+  const signerArgs = issuer === undefined ? [] : ['-CA', issuer.cert, '-CAkey', issuer.key]
   execFileSync(
     'openssl',
     [
@@ -52,7 +52,7 @@ export function makeCertificate(
       '-addext',
       `subjectAltName=${names.map((name) => `DNS:${name}`).join(',')}`,
       ...keyArguments[kind],
-      ...signer,
+      ...signerArgs,
       '-out',
       cert,
       '-keyout',
@@ -70,9 +70,9 @@ export function makeCertificate(
  */
 function expire(file: string): void {
   const { raw } = new X509Certificate(readFileSync(file))
-  const time = Buffer.from([0x17, 13])
-  const from = raw.indexOf(time)
-  raw.write('200101000000Z', raw.indexOf(time, from + 1) + time.length)
+  const utcTimeHeader = Buffer.from([0x17, 13])
+  const timeOffset = raw.indexOf(utcTimeHeader)
+  raw.write('200101000000Z', raw.indexOf(utcTimeHeader, timeOffset + 1) + utcTimeHeader.length)
   const lines = raw.toString('base64').replace(/.{64}/g, '$&\n')
   writeFileSync(file, `-----BEGIN CERTIFICATE-----\n${lines}\n-----END CERTIFICATE-----\n`)
 }

@@ -30,23 +30,23 @@ const concurrency = 40
 
 /** Runs all clients, and settles when the server has ended each connection. */
 export async function runClientMix(
-  served: TestServer,
+  testServer: TestServer,
   options: ClientMixOptions,
 ): Promise<ClientMixResult> {
   const failures: string[] = []
   const leftOpen: Socket[] = []
-  let next = 0
+  let nextNumber = 0
   const runClients = async () => {
-    while (next < options.count) {
-      const number = next++
-      const way = closeModes[number % closeModes.length] as CloseMode
-      const { socket, failure } = await runClient(served, way, options)
-      if (failure !== undefined) failures.push(`client ${number}, which ${way}: ${failure}`)
-      if (way === 'stays') leftOpen.push(socket)
+    while (nextNumber < options.count) {
+      const number = nextNumber++
+      const closeMode = closeModes[number % closeModes.length] as CloseMode
+      const { socket, failure } = await runClient(testServer, closeMode, options)
+      if (failure !== undefined) failures.push(`client ${number}, which ${closeMode}: ${failure}`)
+      if (closeMode === 'stays') leftOpen.push(socket)
     }
   }
-  const all = Promise.all(Array.from({ length: concurrency }, runClients))
-  await withTimeout(all, 'all clients to be served', 25_000)
+  const clientsFinished = Promise.all(Array.from({ length: concurrency }, runClients))
+  await withTimeout(clientsFinished, 'all clients to be served', 25_000)
   return {
     failures,
     closeRemaining() {
@@ -56,12 +56,12 @@ export async function runClientMix(
 }
 
 async function runClient(
-  served: TestServer,
+  testServer: TestServer,
   way: CloseMode,
   { request, response }: ClientMixOptions,
 ): Promise<{ socket: Socket; failure: string | undefined }> {
   // allowHalfOpen, so that a client ends its side only when its close mode says so.
-  const socket = connectTo(resolveEndpoint(served), { allowHalfOpen: true })
+  const socket = connectTo(resolveEndpoint(testServer), { allowHalfOpen: true })
   let text = ''
   let error: string | undefined
   const ended = new Promise<void>((resolve) => socket.once('end', resolve).once('close', resolve))

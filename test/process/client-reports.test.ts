@@ -11,8 +11,8 @@ withServer(
   httpApp('repeats'),
   async (t, served) => {
     await served.client({ send: rawGet('/') }).waitFor(/\[\]$/)
-    const busy = served.client()
-    busy.send('POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n')
+    const busyClient = served.client()
+    busyClient.send('POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n')
     await served.logged(/^listens to the socket$/)
     await served.until(
       () => served.server.status().kids[0]?.held === 1,
@@ -21,8 +21,8 @@ withServer(
     // The public types omit methods that only the admin interface calls.
     const report = await (served.server as unknown as Preforker).connectionsOf(1, defaultTimeoutMs)
     const addresses = report?.clients.map(({ text }) => text)
-    t.strictSame(addresses, [`127.0.0.1:${busy.socket.localPort}`])
-    busy.send('.')
-    await busy.waitFor(/heard \.$/)
+    t.strictSame(addresses, [`127.0.0.1:${busyClient.socket.localPort}`])
+    busyClient.send('.')
+    await busyClient.waitFor(/heard \.$/)
   },
 )

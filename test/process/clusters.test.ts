@@ -17,11 +17,11 @@ interface WorkerState {
 const ask = (served: TestServer, path = '') => fetchJson<WorkerState>(served, `/${path}`)
 
 /** The state of each serving kid, sorted by worker id. */
-async function askAll(served: TestServer, kids: number): Promise<WorkerState[]> {
+async function askAll(testServer: TestServer, kids: number): Promise<WorkerState[]> {
   const states = new Map<number, WorkerState>()
   // With `pick: fair`, the kids take turns.
   for (let i = 0; i < kids * 2; i++) {
-    const state = await ask(served)
+    const state = await ask(testServer)
     states.set(state.id, state)
   }
   return [...states.values()].sort((a, b) => a.id - b.id)
@@ -29,13 +29,13 @@ async function askAll(served: TestServer, kids: number): Promise<WorkerState[]> 
 
 /** Repeats `askAll` until every kid has received a relayed message. */
 async function askUntil(
-  served: TestServer,
+  testServer: TestServer,
   kids: number,
   hasReceived: (kid: WorkerState) => boolean,
 ): Promise<WorkerState[]> {
   let states: WorkerState[] = []
   await waitUntil(async () => {
-    states = await askAll(served, kids)
+    states = await askAll(testServer, kids)
     return states.length === kids && states.every(hasReceived)
   }, 'all kids to receive the message')
   return states

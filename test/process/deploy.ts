@@ -47,8 +47,8 @@ export class ServerUnderLoad {
   readonly clients: Clients
 
   constructor(t: Test, args: readonly string[], socket?: string, runOptions?: RunOptions) {
-    const listen = socket === undefined ? '127.0.0.1:0' : `unix:${socket}`
-    this.run = new CliRun(t, ['--listen', listen, ...args], runOptions)
+    const listenAddress = socket === undefined ? '127.0.0.1:0' : `unix:${socket}`
+    this.run = new CliRun(t, ['--listen', listenAddress, ...args], runOptions)
     this.clients = new Clients(() => resolveEndpoint(socket ?? this.run))
     // A failing test may never stop them itself.
     t.teardown(() => this.clients.stop())
@@ -108,8 +108,8 @@ export class ServerUnderLoad {
    * is left.
    */
   async end(t: Test, files: readonly string[] = []): Promise<void> {
-    const failed = await this.clients.stop()
-    t.same(failed, [], 'no client has failed')
+    const failures = await this.clients.stop()
+    t.same(failures, [], 'no client has failed')
     if (isAlive(this.parent)) this.signal('SIGTERM')
     t.equal(await this.run.end(t), 0, 'exit code')
     t.same(files.filter(existsSync), [], 'no file is left')
@@ -143,9 +143,10 @@ export class Clients {
 
   /** Waits until `count` more connections have ended. */
   async waitForMore(count: number): Promise<void> {
-    const ended = () => this.ledger.entries.filter(({ outcome }) => outcome !== undefined).length
-    const goal = ended() + count
-    await waitUntil(() => ended() >= goal, `${count} more connections`)
+    const countEnded = () =>
+      this.ledger.entries.filter(({ outcome }) => outcome !== undefined).length
+    const targetCount = countEnded() + count
+    await waitUntil(() => countEnded() >= targetCount, `${count} more connections`)
   }
 
   /** Stops the clients and returns their failures. */

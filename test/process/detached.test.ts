@@ -5,13 +5,13 @@ import { handlerOptions, type TestServer, withServer } from '../harness/test-ser
 const baseOptions = { ...handlerOptions('detaches'), kids: 1 }
 
 /** Opens a connection and has the handler detach it under a name. */
-async function detach(served: TestServer, name: string) {
-  const client = served.client()
-  const { detached } = served.counters
+async function detach(testServer: TestServer, name: string) {
+  const client = testServer.client()
+  const { detached } = testServer.counters
   client.send(`detach ${name}\n`)
   await client.waitFor(/^ok/)
   // The client gets the reply before the parent learns of the detach.
-  await served.until(() => served.counters.detached > detached)
+  await testServer.until(() => testServer.counters.detached > detached)
   return client
 }
 

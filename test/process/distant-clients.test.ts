@@ -27,18 +27,18 @@ function networkSkipReason(): string | false {
 
 /** Creates two network namespaces, linked with a one-way delay in milliseconds. */
 async function createNetworks(t: Test, delayMs: number) {
-  const distance = ['-n', 'python3', fixture('distance.py'), `${delayMs}`]
-  const network = spawn('unshare', distance, { stdio: ['pipe', 'pipe', 'inherit'] })
+  const unshareArgs = ['-n', 'python3', fixture('distance.py'), `${delayMs}`]
+  const network = spawn('unshare', unshareArgs, { stdio: ['pipe', 'pipe', 'inherit'] })
   const end = once(network, 'exit')
   t.teardown(() => network.stdin.end())
   const [far] = await withTimeout(
     once(createInterface(network.stdout), 'line'),
     'the network to start',
   )
-  const at = (pid: unknown) => ['-t', `${pid}`, '-n']
+  const nsenterArgs = (pid: unknown) => ['-t', `${pid}`, '-n']
   return {
-    near: at(network.pid),
-    far: at(far),
+    near: nsenterArgs(network.pid),
+    far: nsenterArgs(far),
     async close() {
       network.stdin.end()
       t.strictSame(await withTimeout(end, 'the network to stop'), [0, null])

@@ -22,9 +22,9 @@ for (const [what, path] of [
       const session = connect(`http://${served.server.status().listeners[0]?.address}`)
       const stream = session.request({ ':path': path })
       await withTimeout(once(stream, 'response'), 'the response to start')
-      const all = text(stream)
+      const fullBody = text(stream)
       const stopped = served.server.stop()
-      t.equal(await withTimeout(all, 'the shutdown notice'), 'SERVING NOT_SERVING')
+      t.equal(await withTimeout(fullBody, 'the shutdown notice'), 'SERVING NOT_SERVING')
       session.close()
       await withTimeout(stopped, 'the server to stop')
     },

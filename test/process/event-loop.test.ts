@@ -74,12 +74,12 @@ withServer(
       await pollUntil(controlPath, '/samples', (samples) => samples.length >= length + count)
     }
     // An idle kid's ping and V8's garbage collector may each spoil one attempt.
-    let woken = 1
-    for (let attempt = 0; attempt < 4 && woken > 0; attempt++) {
+    let wakeUpCount = 1
+    for (let attempt = 0; attempt < 4 && wakeUpCount > 0; attempt++) {
       const before = wakeUps()
       await afterSamples(3)
-      woken = wakeUps() - before
+      wakeUpCount = wakeUps() - before
     }
-    t.equal(woken, 0)
+    t.equal(wakeUpCount, 0)
   },
 )

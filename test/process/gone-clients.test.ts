@@ -21,13 +21,13 @@ for (const reads of ['no', 'yes']) {
     `kid.gone: aborts on a reset but not a half-close, for a handler that ${reads === 'yes' ? 'reads' : 'does not read'}`,
     { ...handlerOptions('stops-for-nobody'), kids: 1, env: { READS: reads } },
     async (t, served) => {
-      const stopped = () => served.log.filter(({ msg }) => msg === 'stopped: client gone true')
+      const stopRecords = () => served.log.filter(({ msg }) => msg === 'stopped: client gone true')
       const client = served.client({ send: 'hello' })
       await client.waitFor(/at work/)
       // The handler's promise is pending, so a half-close only means that the request is complete.
       client.socket.end()
       await letTimePass(2_200)
-      t.strictSame(stopped(), [])
+      t.strictSame(stopRecords(), [])
       await reset(client)
       await withTimeout(served.logged(/^stopped: client gone true$/), 'the handler to stop')
       await served.until(() => served.counters.done === 1)
@@ -62,8 +62,8 @@ for (const [whom, options, clientOptions, disconnect] of [
 const giveUpAfterMs = 1_200
 
 /** A client that sends a request and gives up after a while. */
-async function impatientClient(served: TestServer, send: string): Promise<Client> {
-  const client = served.client({ send })
+async function impatientClient(testServer: TestServer, send: string): Promise<Client> {
+  const client = testServer.client({ send })
   await client.connected
   await letTimePass(giveUpAfterMs)
   await once(client.socket.end(), 'finish')
@@ -77,18 +77,18 @@ withServer(
   'skipGone: HTTP clients that reset or gave up in the backlog are skipped, and the rest are served',
   { ...httpApp('says-what-it-serves'), mayLog: [/^overload /] },
   async (t, served) => {
-    const slow = served.client({ send: slowRequest })
+    const slowClient = served.client({ send: slowRequest })
     await served.logged(/^serves \/slow$/)
-    const resets = served.client({ send: rawGet('/reset') })
-    await resets.connected
-    await reset(resets)
-    const ends = served.exchange({ send: rawGet('/ended'), halfClose: true })
+    const resettingClient = served.client({ send: rawGet('/reset') })
+    await resettingClient.connected
+    await reset(resettingClient)
+    const halfClosedExchange = served.exchange({ send: rawGet('/ended'), halfClose: true })
     const givesUp = await impatientClient(served, rawGet('/given-up'))
-    const waits = fetchBody(served, '/waits')
-    slow.send('y')
-    await slow.waitFor(/slow$/)
-    t.match((await ends).text, /quick$/)
-    t.match(await waits, /quick$/)
+    const waitingRequest = fetchBody(served, '/waits')
+    slowClient.send('y')
+    await slowClient.waitFor(/slow$/)
+    t.match((await halfClosedExchange).text, /quick$/)
+    t.match(await waitingRequest, /quick$/)
     t.equal((await givesUp.outcome).text, '', 'the connection is closed without a response')
     await served.until(() => served.counters.skipped === 2)
     t.equal(
@@ -98,30 +98,36 @@ withServer(
     )
     const paths = served.log.flatMap(({ msg }) => /^serves (.*)$/.exec(msg)?.[1] ?? [])
     t.strictSame(paths, ['/slow', '/ended', '/waits'], 'the app saw no other request')
-    await slow.drop()
+    await slowClient.drop()
     await served.until(() => served.counters.done === 3)
     await served.assertCounters(t, { accepted: 5, done: 3, skipped: 2, cut: 0, held: 0, lost: 0 })
   },
 )
 
 for (const skipGone of ['on', 'off'] as const) {
-  const skipped = skipGone === 'on' ? 1 : 0
+  const skippedCount = skipGone === 'on' ? 1 : 0
   withServer(
-    `skipGone ${skipGone}: a TCP client that has reset is ${skipped ? '' : 'not '}skipped, and a half-closed one never is`,
+    `skipGone ${skipGone}: a TCP client that has reset is ${skippedCount ? '' : 'not '}skipped, and a half-closed one never is`,
     { ...handlerOptions('holds'), kids: 1, skipGone, mayLog: [/^overload /] },
     async (t, served) => {
       const first = served.client()
       await first.answered
-      const resets = served.client({ send: 'hello' })
-      await resets.connected
-      await reset(resets)
-      const ends = served.client({ send: 'hello', halfClose: true })
-      await ends.connected
+      const resettingClient = served.client({ send: 'hello' })
+      await resettingClient.connected
+      await reset(resettingClient)
+      const halfClosingClient = served.client({ send: 'hello', halfClose: true })
+      await halfClosingClient.connected
       await letTimePass(giveUpAfterMs)
       await first.end()
-      t.match(await ends.outcome, { result: 'ok', text: /^\d+\nhello$/ })
+      t.match(await halfClosingClient.outcome, { result: 'ok', text: /^\d+\nhello$/ })
       await served.until(() => isIdle(served))
-      await served.assertCounters(t, { accepted: 3, done: 3 - skipped, skipped, cut: 0, lost: 0 })
+      await served.assertCounters(t, {
+        accepted: 3,
+        done: 3 - skippedCount,
+        skipped: skippedCount,
+        cut: 0,
+        lost: 0,
+      })
     },
   )
 }

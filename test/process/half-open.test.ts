@@ -11,13 +11,13 @@ const expectedResponse = /^heard hello$/
  * Tests a client that half-closes right after its request, against a handler that responds a moment
  * later.
  */
-function testHalfClose(title: string, options: ServerOptions, answered: boolean): void {
+function testHalfClose(title: string, options: ServerOptions, isAnswered: boolean): void {
   withServer(
-    `half-close with ${title}: the response ${answered ? 'reaches the client' : 'is lost and logged'}`,
+    `half-close with ${title}: the response ${isAnswered ? 'reaches the client' : 'is lost and logged'}`,
     { kids: 1, ...options },
     async (t, served) => {
       const { text } = await served.exchange({ send: 'hello', halfClose: true })
-      if (answered) t.match(text, expectedResponse)
+      if (isAnswered) t.match(text, expectedResponse)
       else {
         t.equal(text, '')
         const line = await served.logged(/a response was lost: the connection was already closed/)

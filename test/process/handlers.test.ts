@@ -84,11 +84,11 @@ withNewServer(
     await served.server.start()
     const first = served.client()
     await served.event('order')
-    const queued = served.client({ send: 'please' })
-    await queued.connected
+    const queuedClient = served.client({ send: 'please' })
+    await queuedClient.connected
     first.send('please')
     t.match(await first.outcome, { result: 'ok', text: 'asked\n' })
-    t.match(await queued.outcome, { result: 'ok', text: 'asked\n' })
+    t.match(await queuedClient.outcome, { result: 'ok', text: 'asked\n' })
     await withTimeout(served.server.closed, 'the server to stop')
     t.ok(served.log.some(({ msg }) => msg === 'kid 1 asks the server to stop gracefully'))
     t.equal((await served.exchange()).result, 'refused')
@@ -100,10 +100,10 @@ withServer(
   'kid.shutdown: with now, the server stops immediately',
   { ...handlerOptions('shuts-down'), kids: 2 },
   async (t, served) => {
-    const held = served.client()
+    const heldClient = served.client()
     await served.event('order')
     await served.exchange({ send: 'now' })
-    t.ok(['closed', 'reset'].includes((await held.outcome).result))
+    t.ok(['closed', 'reset'].includes((await heldClient.outcome).result))
     await withTimeout(served.server.closed, 'the server to stop')
     t.strictSame(served.counters.kills, {})
     // The connection that requested the stop may or may not have completed.

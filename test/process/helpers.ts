@@ -27,8 +27,8 @@ export function isIdle({ server }: TestServer): boolean {
 }
 
 /** Opens `count` clients that have had a response and still hold their slots. */
-export async function openHoldingClients(served: TestServer, count: number): Promise<Client[]> {
-  const clients = Array.from({ length: count }, () => served.client())
+export async function openHoldingClients(testServer: TestServer, count: number): Promise<Client[]> {
+  const clients = Array.from({ length: count }, () => testServer.client())
   await Promise.all(clients.map(({ answered }) => answered))
   return clients
 }

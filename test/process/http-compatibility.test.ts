@@ -50,8 +50,8 @@ withServer(
         () => served.server.status().kids[0]?.held === 1,
         'the request to take a slot',
       )
-      for (const bit of ['the', ' bo', 'dy']) {
-        client.send(bit)
+      for (const chunk of ['the', ' bo', 'dy']) {
+        client.send(chunk)
         await letTimePass(10)
       }
       await client.waitFor(expectedResponse)
@@ -71,13 +71,14 @@ withServer(
       const { text } = await client.outcome
       t.match(text, expectedResponse)
       // Either every request is answered, or `Connection: close` makes the client resend the rest.
-      const all = /\[the body\].*GET \/lost .*GET \/next /s
-      const one = /^HTTP\/1\.1 200 OK\r\n([^\r]+\r\n)*Connection: close\r\n.*\[the body\]$/s
-      t.match(text, parsesBodies ? one : all)
+      const allResponses = /\[the body\].*GET \/lost .*GET \/next /s
+      const singleResponse =
+        /^HTTP\/1\.1 200 OK\r\n([^\r]+\r\n)*Connection: close\r\n.*\[the body\]$/s
+      t.match(text, parsesBodies ? singleResponse : allResponses)
     })
     await t.test('h2c Upgrade: chunked body', async (t) => {
-      const chunked = head.replace('Content-Length: 8', 'Transfer-Encoding: chunked')
-      const client = served.client({ send: chunked })
+      const chunkedHead = head.replace('Content-Length: 8', 'Transfer-Encoding: chunked')
+      const client = served.client({ send: chunkedHead })
       client.send('4\r\nthe \r\n')
       client.send('4\r\nbody\r\n0\r\n\r\n')
       await client.waitFor(expectedResponse)
@@ -97,11 +98,11 @@ withServer(
       client.send(rawGet('/again', connectionClose))
       t.match((await client.outcome).text, /GET \/again /)
     }
-    const accepted = served.client({
+    const upgradedClient = served.client({
       send: `${rawGet('/', 'Connection: Upgrade\r\nUpgrade: echo\r\n')}hi`,
     })
-    await accepted.waitFor(/^HTTP\/1\.1 101 .*\r\n\r\nhi$/s)
-    t.equal((await accepted.end()).result, 'ok')
+    await upgradedClient.waitFor(/^HTTP\/1\.1 101 .*\r\n\r\nhi$/s)
+    t.equal((await upgradedClient.end()).result, 'ok')
   },
 )
 

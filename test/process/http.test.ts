@@ -28,17 +28,25 @@ function hasListener(pid: number | undefined): boolean {
 }
 
 /** Opens `count` keep-alive connections that have each had one response. */
-async function openKeepAliveConnections(served: TestServer, count: number): Promise<Connection[]> {
-  const connections = Array.from({ length: count }, () => new Connection(served))
+async function openKeepAliveConnections(
+  testServer: TestServer,
+  count: number,
+): Promise<Connection[]> {
+  const connections = Array.from({ length: count }, () => new Connection(testServer))
   await Promise.all(connections.map((connection) => connection.request()))
-  await served.until(() => served.counters.accepted === count)
+  await testServer.until(() => testServer.counters.accepted === count)
   return connections
 }
 
 /** Asserts that the connection's next request is answered with `Connection: close`. */
 async function assertLastResponse(t: Test, connection: Connection): Promise<void> {
-  const last = { status: 200, headers: { connection: 'close' }, text: /./, failed: undefined }
-  t.match(await connection.request(), last)
+  const lastResponse = {
+    status: 200,
+    headers: { connection: 'close' },
+    text: /./,
+    failed: undefined,
+  }
+  t.match(await connection.request(), lastResponse)
   await withTimeout(connection.closed, 'the server to end the connection')
 }
 
@@ -51,19 +59,19 @@ async function run(t: Test, name: string, ...args: string[]): Promise<string> {
 }
 
 /** Starts nginx with keep-alive to the server, and returns the path of its socket. */
-async function startNginx(t: Test, served: TestServer): Promise<string> {
+async function startNginx(t: Test, testServer: TestServer): Promise<string> {
   const directory = shortTempDirectory(t)
-  const front = join(directory, 'front')
+  const nginxSocket = join(directory, 'front')
   const config = join(directory, 'nginx.conf')
-  const http = `upstream app { server 127.0.0.1:${portOf(served)}; keepalive 4; }
+  const httpConfig = `upstream app { server 127.0.0.1:${portOf(testServer)}; keepalive 4; }
     server {
-      listen unix:${front};
+      listen unix:${nginxSocket};
       location / { proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection ""; }
     }`
-  writeFileSync(config, nginxConfig(directory, http))
+  writeFileSync(config, nginxConfig(directory, httpConfig))
   const peer = startPeer(t, 'nginx', ['-p', directory, '-c', config, '-e', 'stderr'])
-  await peer.waitUntilListening(front)
-  return front
+  await peer.waitUntilListening(nginxSocket)
+  return nginxSocket
 }
 
 withServer(
@@ -126,18 +134,18 @@ withServer(
       'Express: nginx reuses its upstream connections',
       { skip: skipIfMissing('nginx', 'curl') },
       async (t) => {
-        const front = await startNginx(t, served)
+        const nginxSocket = await startNginx(t, served)
         const before = served.counters.accepted
-        const args = ['-s', '-S', '-m', '10', '--unix-socket', front, '-w', '|%{http_code}|']
+        const args = ['-s', '-S', '-m', '10', '--unix-socket', nginxSocket, '-w', '|%{http_code}|']
         const output = await run(t, 'curl', ...args, ...Array<string>(20).fill('http://a/'))
         t.match(output, /^(express of kid \d\|200\|){20}$/)
         // Connections that wrk left in the backlog may still be accepted.
         t.ok(served.counters.accepted - before < 15, 'fewer connections than requests')
-        const many = Array.from({ length: 6 }, () =>
+        const curlRuns = Array.from({ length: 6 }, () =>
           run(t, 'curl', ...args, ...Array<string>(10).fill('http://a/')),
         )
-        for (const each of await Promise.all(many))
-          t.match(each, /^(express of kid \d\|200\|){10}$/)
+        for (const curlResult of await Promise.all(curlRuns))
+          t.match(curlResult, /^(express of kid \d\|200\|){10}$/)
       },
     )
     t.equal(served.counters.deaths, 0)
@@ -151,10 +159,10 @@ for (const [who, options] of [
     { app: fixture('listening/closes.cjs'), env: { PORT: '8000' } },
   ],
 ] as const) {
-  for (const signals of [false, true]) {
-    const how = signals ? ', even if its kids get SIGTERM directly' : ''
+  for (const shouldSignalKids of [false, true]) {
+    const titleSuffix = shouldSignalKids ? ', even if its kids get SIGTERM directly' : ''
     withServer(
-      `stop of ${who}: a request in flight is served${how}`,
+      `stop of ${who}: a request in flight is served${titleSuffix}`,
       // A signalled kid is replaced, and on a loaded machine its replacement may still be starting.
       { ...options, kids: 1, mayLog: [/^killed kid 2: stop timeout/] },
       async (t, served) => {
@@ -167,7 +175,7 @@ for (const [who, options] of [
         )
         const pid = served.pid(1) as number
         const stopped = served.server.stop()
-        if (signals) process.kill(pid, 'SIGTERM')
+        if (shouldSignalKids) process.kill(pid, 'SIGTERM')
         await waitUntil(() => !hasListener(pid), 'the kid to close its listener')
         await Promise.all(connections.map((connection) => assertLastResponse(t, connection)))
         await withTimeout(stopped, 'the server to stop')
@@ -179,15 +187,18 @@ for (const [who, options] of [
     `stop of ${who}: waits 1 s for idle connections`,
     { ...options, kids: undefined },
     async (t, served) => {
-      const idle = await openKeepAliveConnections(served, 10)
+      const idleConnections = await openKeepAliveConnections(served, 10)
       const startedAt = adjustedNow()
       await served.server.stop()
-      const lasted = adjustedNow() - startedAt
+      const elapsedMs = adjustedNow() - startedAt
       // Any other grace period would be at least 5 s.
-      t.ok(lasted < 4_000, `the stop lasted ${lasted.toFixed()} ms`)
-      await withTimeout(Promise.all(idle.map(({ closed }) => closed)), 'the connections to close')
+      t.ok(elapsedMs < 4_000, `the stop lasted ${elapsedMs.toFixed()} ms`)
+      await withTimeout(
+        Promise.all(idleConnections.map(({ closed }) => closed)),
+        'the connections to close',
+      )
       t.ok(
-        idle.every(({ socket }) => socket.errored === null),
+        idleConnections.every(({ socket }) => socket.errored === null),
         'none was reset',
       )
       await served.assertCounters(t, { accepted: 10, done: 10, lost: 0, kills: {} })
@@ -199,11 +210,11 @@ withServer(
   'reload: an idle connection stays open until its next response, while new kids serve',
   { ...httpApp('whence'), ...longKeepAlive },
   async (t, served) => {
-    const idle = new Connection(served)
-    await idle.request()
+    const idleConnection = new Connection(served)
+    await idleConnection.request()
     await served.server.reload()
     t.equal(served.server.status().kids.length, 2, 'the old kid is still there')
-    await assertLastResponse(t, idle)
+    await assertLastResponse(t, idleConnection)
     await served.event('gone', ({ kid }) => kid === 1)
     await served.assertCounters(t, { lost: 0 })
   },
@@ -231,21 +242,21 @@ withServer(
   { ...httpApp('fastify'), ...longKeepAlive },
   async (t, served) => {
     let requestCount = 0
-    let stopped = false
+    let isStopped = false
     // Sends back-to-back requests, and reconnects whenever its connection is closed.
-    const greedy = (async () => {
-      while (!stopped && requestCount < 100_000) {
+    const requestLoop = (async () => {
+      while (!isStopped && requestCount < 100_000) {
         const connection = new Connection(served)
-        while (!stopped && connection.isReusable && (await connection.request()).status === 200)
+        while (!isStopped && connection.isReusable && (await connection.request()).status === 200)
           requestCount++
         await connection.disconnect()
       }
     })()
     await served.event('order')
     for (let i = 0; i < 5; i++) t.equal(await fetchBody(served), 'fastify of kid 1')
-    stopped = true
+    isStopped = true
     await served.server.stop()
-    await withTimeout(greedy, 'the last greedy client to end')
+    await withTimeout(requestLoop, 'the last greedy client to end')
     t.ok(requestCount > 0)
   },
 )
@@ -255,8 +266,8 @@ withServer(
   httpApp('detaches'),
   async (t, served) => {
     const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n'
-    const send = rawGet('/chat', `Connection: Upgrade\r\nUpgrade: websocket\r\n${key}`)
-    const client = served.client({ send })
+    const upgradeRequest = rawGet('/chat', `Connection: Upgrade\r\nUpgrade: websocket\r\n${key}`)
+    const client = served.client({ send: upgradeRequest })
     await client.waitFor(/^HTTP\/1\.1 101 .*s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/s)
     t.match(await fetchBody(served), /plain$/)
     client.send('still here')
@@ -302,12 +313,12 @@ withServer(
     mayLog: [/./],
   },
   async (t, served) => {
-    const waiting = Array.from({ length: 20 }, () => sendRequest(served, '/wait'))
+    const waitingRequests = Array.from({ length: 20 }, () => sendRequest(served, '/wait'))
     await served.until(() => served.counters.accepted === 20)
     // Throw in the second request of a connection.
     const connection = new Connection(served)
     await connection.request('/')
-    await Promise.all([connection.request('/throw'), served.event('gone'), ...waiting])
+    await Promise.all([connection.request('/throw'), served.event('gone'), ...waitingRequests])
     t.equal(served.counters.lost, 21)
   },
 )

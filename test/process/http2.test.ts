@@ -29,28 +29,31 @@ withServer(
     const kid = () => served.server.status().kids[0]
     const [busy, other] = [connect(served.server.url), connect(served.server.url)]
     const order: string[] = []
-    const first = [busy.request({ ':path': '/never' }), busy.request({ ':path': '/never' })]
+    const firstStreams = [busy.request({ ':path': '/never' }), busy.request({ ':path': '/never' })]
     await served.until(() => kid()?.held === 1, 'the first requests to start')
-    const all = Array.from({ length: 8 }, async () => order.push(await ask(busy, '/30')))
-    all.push(ask(other, '/29').then((path) => order.push(path)))
+    const busyRequests = Array.from({ length: 8 }, async () => order.push(await ask(busy, '/30')))
+    busyRequests.push(ask(other, '/29').then((path) => order.push(path)))
     await served.until(() => kid()?.waiting === 1, 'the other client to wait')
     const before = order.length
-    for (const stream of first) stream.close()
-    await Promise.all(all)
+    for (const stream of firstStreams) stream.close()
+    await Promise.all(busyRequests)
     t.equal(await ask(other, '/most'), '2')
     t.ok(order.indexOf('/29') < before + 4, `the other client is answered in its turn: ${order}`)
 
-    const endless = [busy.request({ ':path': '/never' }), busy.request({ ':path': '/never' })]
-    const withdrawn = busy.request({ ':path': '/0' })
+    const endlessStreams = [
+      busy.request({ ':path': '/never' }),
+      busy.request({ ':path': '/never' }),
+    ]
+    const withdrawnStream = busy.request({ ':path': '/0' })
     await served.until(() => kid()?.held === 1, 'the requests to start')
-    const next = ask(other, '/1')
-    const newcomer = connect(served.server.url)
-    const newest = ask(newcomer, '/2')
+    const nextResponse = ask(other, '/1')
+    const newSession = connect(served.server.url)
+    const newestResponse = ask(newSession, '/2')
     await served.until(() => kid()?.parked === 2 && kid()?.waiting !== 0, 'both clients to wait')
-    withdrawn.close()
-    for (const stream of endless) stream.close()
+    withdrawnStream.close()
+    for (const stream of endlessStreams) stream.close()
     t.strictSame(
-      await Promise.all([next, newest]),
+      await Promise.all([nextResponse, newestResponse]),
       ['/1', '/2'],
       'both are served although the kid was full',
     )
@@ -59,11 +62,11 @@ withServer(
 
     for (let i = 0; i < 3; i++) busy.request({ ':path': '/never' }).on('error', () => {})
     await served.until(() => kid()?.held === 1, 'the requests to start')
-    const late = ask(other, '/3')
+    const lateResponse = ask(other, '/3')
     await served.until(() => kid()?.waiting === 1, 'the request to wait')
     busy.destroy()
-    t.equal(await late, '/3', 'a client that disconnects releases all its slots')
-    for (const session of [other, newcomer]) session.destroy()
+    t.equal(await lateResponse, '/3', 'a client that disconnects releases all its slots')
+    for (const session of [other, newSession]) session.destroy()
   },
 )
 
@@ -72,9 +75,9 @@ withServer(
   { ...options, slots: 4, requestTimeout: 200, sendTimeout: 200, connectionTimeout: 2000 },
   async (t, { server }) => {
     const session = connect(server.url)
-    const stuck = session.request({ ':path': '/much' })
+    const stuckStream = session.request({ ':path': '/much' })
     const [error] = await Promise.all([
-      withTimeout(once(stuck, 'error'), 'the unread response to be reset'),
+      withTimeout(once(stuckStream, 'error'), 'the unread response to be reset'),
       ask(session, '/body', 'POST').then((answer) => t.equal(answer, '408')),
       ask(session, '/never').then((answer) => t.equal(answer, '503')),
     ])
@@ -88,18 +91,18 @@ withServer(
   'HTTP/2: a client gets GOAWAY when the kid is at maxParked',
   { ...options, maxParked: 1, keepAliveTimeout: '10m' },
   async (t, served) => {
-    const parked = connect(served.server.url)
-    await ask(parked, '/0')
+    const parkedSession = connect(served.server.url)
+    await ask(parkedSession, '/0')
     await served.until(
       () => served.server.status().kids[0]?.parked === 1,
       'the connection to be parked',
     )
-    const next = connect(served.server.url)
-    const goaway = once(next, 'goaway')
+    const nextSession = connect(served.server.url)
+    const goaway = once(nextSession, 'goaway')
     // An active connection does not count against the limit.
-    const stream = next.request({ ':path': '/never' })
+    const stream = nextSession.request({ ':path': '/never' })
     await withTimeout(goaway, 'the GOAWAY frame')
     t.notOk(stream.closed, 'the running request continues')
-    for (const session of [parked, next]) session.destroy()
+    for (const session of [parkedSession, nextSession]) session.destroy()
   },
 )

@@ -63,8 +63,8 @@ function assertPrivilegesDropped(t: Test, status: string): void {
   t.strictSame(statusFields(status, 'NoNewPrivs'), ['1'], 'no new privileges')
 }
 
-async function ask(served: TestServer): Promise<ProcessReport> {
-  const { text } = await served.exchange()
+async function ask(testServer: TestServer): Promise<ProcessReport> {
+  const { text } = await testServer.exchange()
   return JSON.parse(text) as ProcessReport
 }
 
@@ -77,8 +77,13 @@ withRootServer(
     const { status, tries, program } = await ask(served)
     assertPrivilegesDropped(t, status)
     assertPrivilegesDropped(t, program.status)
-    const refused = 'EPERM'
-    t.strictSame(tries, { setuid: refused, seteuid: refused, setgid: refused, setgroups: refused })
+    const refusalCode = 'EPERM'
+    t.strictSame(tries, {
+      setuid: refusalCode,
+      seteuid: refusalCode,
+      setgid: refusalCode,
+      setgroups: refusalCode,
+    })
   },
 )
 
@@ -108,7 +113,7 @@ withRootServer(
     logs: [/^kid \d asks the server to stop/, /125$/, /^kid 1 died: 1 conn/],
   },
   async (t, served) => {
-    for (const how of ['now', 'gracefully', 'now']) await served.exchange({ send: how })
+    for (const exitMode of ['now', 'gracefully', 'now']) await served.exchange({ send: exitMode })
     await served.logged(
       /^kid 1 asks the server to stop at once, which kids may not: see kidShutdown$/,
     )

@@ -80,8 +80,8 @@ withServer(
   async (t, served) => {
     const { program } = JSON.parse((await served.exchange()).text)
     t.strictSame(program.descriptors.sort(), ['0', '1', '2'])
-    const leaked = program.env.filter((entry: string) => /^(PREFORKD|LISTEN)_/.test(entry))
-    t.strictSame(leaked, [])
+    const leakedVariables = program.env.filter((entry: string) => /^(PREFORKD|LISTEN)_/.test(entry))
+    t.strictSame(leakedVariables, [])
   },
 )
 
@@ -110,10 +110,10 @@ for (const [title, redirections, user] of [
 ] as const) {
   const skip = user.length > 0 && noOtherUser
   void test(title, { skip }, async (t) => {
-    const strays = [20, 251]
+    const strayFds = [20, 251]
     const run = await startBareCli(t, ['--kid', 'sleep 60', ...user], {
       env: userVariables,
-      strays,
+      strays: strayFds,
       redirections,
     })
     // Wait for the exec, because the intermediate shell may briefly have descriptors of its own.
@@ -121,9 +121,9 @@ for (const [title, redirections, user] of [
       () => readFileSync(`/proc/${run.kid}/comm`, 'latin1') === 'sleep\n',
       'its program',
     )
-    const open = listOpenFds(run.pid)
-    for (const stray of strays)
-      t.ok(open.includes(`${stray} -> /dev/null`), `the parent has ${stray}`)
+    const openFds = listOpenFds(run.pid)
+    for (const strayFd of strayFds)
+      t.ok(openFds.includes(`${strayFd} -> /dev/null`), `the parent has ${strayFd}`)
     t.match(listOpenFds(run.kid), idleKidFds)
     t.equal(listOpenFds(run.kid).length, idleKidFds.length)
     await killBareCli(run)

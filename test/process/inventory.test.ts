@@ -86,8 +86,8 @@ void test('inventory: a kid of another user has only what is listed here', {
     }
     for (const [name, value] of Object.entries(statusOf(kid))) {
       if (statisticFields.test(name)) continue
-      const wanted = inheritedFields.test(name) ? parentStatus[name] : expected[name]
-      t.equal(value.trim(), wanted ?? 'no such line: decide what a kid may have', name)
+      const expectedValue = inheritedFields.test(name) ? parentStatus[name] : expected[name]
+      t.equal(value.trim(), expectedValue ?? 'no such line: decide what a kid may have', name)
     }
   })
 

@@ -58,12 +58,12 @@ const kids: Record<string, Kid> = {
     needs: 'cc',
     command(t) {
       const { before, kid } = commandOf('examples/kid-c/kid.c')
-      const built = join(t.testdir({}), 'kid')
-      execFileSync('/bin/sh', ['-c', `${before} -Wextra -Werror`.replace(kid, built)], {
+      const binaryPath = join(t.testdir({}), 'kid')
+      execFileSync('/bin/sh', ['-c', `${before} -Wextra -Werror`.replace(kid, binaryPath)], {
         cwd: root,
         stdio: 'pipe',
       })
-      return built
+      return binaryPath
     },
     request: 'hello\n',
     response: /^hello\n$/,
@@ -71,8 +71,9 @@ const kids: Record<string, Kid> = {
   'the kid on docs/protocol.md': {
     needs: 'python3',
     command(t) {
-      const marked = readRepoFile('docs/protocol.md').split('<!-- file: kid.py -->\n')[1] ?? ''
-      const code = /^```python\n(.*?)^```$/ms.exec(marked)?.[1] ?? ''
+      const textAfterMarker =
+        readRepoFile('docs/protocol.md').split('<!-- file: kid.py -->\n')[1] ?? ''
+      const code = /^```python\n(.*?)^```$/ms.exec(textAfterMarker)?.[1] ?? ''
       return `python3 ${join(t.testdir({ 'kid.py': code }), 'kid.py')}`
     },
     response: /^hello from Python\n$/,

@@ -15,10 +15,10 @@ for (const [what, serves] of Object.entries({
     { ...serves, ...timeouts },
     async (t, served) => {
       const streams: Promise<string>[] = []
-      for (const milliseconds of [4_000, 2_000, 2_000, 2_000]) {
+      for (const durationMs of [4_000, 2_000, 2_000, 2_000]) {
         if (streams.length > 0) await served.server.reload()
         const started = new Promise((begun) => {
-          streams.push(fetchBody(served, { path: `/${milliseconds}`, onHeaders: begun }))
+          streams.push(fetchBody(served, { path: `/${durationMs}`, onHeaders: begun }))
         })
         await withTimeout(started, 'a stream to begin')
       }

@@ -67,8 +67,8 @@ withServer(
     ])
     t.strictSame(all.missing, [])
     const blocked = server.ask(1, 'block', 1_000)
-    const some = await server.askAll('type', 'x', { timeout: 700 })
-    t.strictSame(some, { answers: new Map([[2, 'string']]), missing: [1] })
+    const partialReplies = await server.askAll('type', 'x', { timeout: 700 })
+    t.strictSame(partialReplies, { answers: new Map([[2, 'string']]), missing: [1] })
     await blocked
   },
 )
@@ -199,9 +199,9 @@ for (const [when, leaves] of [
       const flood = served.server.ask(1, 'flood', { count: 40, bytes: 1_000_000 })
       if (leaves) await Promise.all([flood, served.server.reload()])
       const { lost } = (await served.logged(/were lost/)) as unknown as { lost: number }
-      const arrived = () => received.filter(({ type }) => type === 'flood').length
+      const floodCount = () => received.filter(({ type }) => type === 'flood').length
       await waitUntil(
-        () => arrived() + lost === 40,
+        () => floodCount() + lost === 40,
         'every message to arrive or be counted as lost',
       )
       t.ok(lost > 10)

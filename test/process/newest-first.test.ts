@@ -29,10 +29,10 @@ const releaseFiles = new WeakMap<Test, string>()
 function serverOptions(options: ServerOptions | ((directory: string) => ServerOptions)) {
   return (t: Test): ServerOptions => {
     const directory = shortTempDirectory(t)
-    const resolved = typeof options === 'function' ? options(directory) : options
+    const resolvedOptions = typeof options === 'function' ? options(directory) : options
     const RELEASE = join(directory, 'release')
     releaseFiles.set(t, RELEASE)
-    return { kids: 1, mayLog, ...resolved, env: { RELEASE, ...resolved.env } }
+    return { kids: 1, mayLog, ...resolvedOptions, env: { RELEASE, ...resolvedOptions.env } }
   }
 }
 
@@ -44,8 +44,8 @@ function waitForQueued(served: TestServer, count: number): Promise<void> {
 }
 
 /** Occupies the slot and lets clients give up behind it. `/oldest` keeps waiting. */
-async function causeOverload(served: TestServer, where: Target = served) {
-  const connections = Array.from({ length: 12 }, () => new Connection(where))
+async function causeOverload(served: TestServer, target: Target = served) {
+  const connections = Array.from({ length: 12 }, () => new Connection(target))
   await Promise.all(connections.map((connection) => connection.request('/')))
   const [holder, oldest, ...impatient] = connections as [Connection, Connection, ...Connection[]]
   const answers = [holder.request({ path: '/hold', headers: { Connection: 'close' } })]
@@ -61,8 +61,8 @@ async function causeOverload(served: TestServer, where: Target = served) {
   return answers
 }
 
-async function enterNewestFirst(served: TestServer, where: Target = served, left = 1) {
-  const answers = await causeOverload(served, where)
+async function enterNewestFirst(served: TestServer, target: Target = served, left = 1) {
+  const answers = await causeOverload(served, target)
   await served.until(() => served.server.status().newestFirst, 'newest first')
   await waitForQueued(served, left)
   return answers
@@ -87,9 +87,9 @@ for (const [way, options] of Object.entries(setups)) {
     `newest first, ${way}: waiting clients run first, then webhooks; an abandoned GET never runs`,
     (t) => ({ ...serverOptions(options)(t), logs: expectedLogs }),
     async (t, served) => {
-      const where = { ...resolveEndpoint(served), secure: way.includes('TLS') }
-      const answers = await enterNewestFirst(served, where)
-      const [webhook, gone, pipeline] = [1, 2, 3].map(() => new Connection(where)) as [
+      const target = { ...resolveEndpoint(served), secure: way.includes('TLS') }
+      const answers = await enterNewestFirst(served, target)
+      const [webhook, gone, pipeline] = [1, 2, 3].map(() => new Connection(target)) as [
         Connection,
         Connection,
         Connection,
@@ -99,7 +99,7 @@ for (const [way, options] of Object.entries(setups)) {
       await waitForQueued(served, 2)
       answers.push(pipeline.request('/p1'), pipeline.request({ path: '/p2', body: 'x' }))
       await waitForQueued(served, 3)
-      answers.push(sendRequest(where, '/newest'))
+      answers.push(sendRequest(target, '/newest'))
       await waitForQueued(served, 4)
       void gone.request('/gone')
       await waitForQueued(served, 5)
@@ -111,7 +111,7 @@ for (const [way, options] of Object.entries(setups)) {
       t.strictSame(statuses, Array(5).fill(200))
       await Promise.all([pipeline.disconnect(), webhook.closed])
       await served.until(() => !served.server.status().newestFirst, 'the queue to have drained')
-      t.equal(await fetchBody(where, '/started'), 'hold newest p1 p2=x oldest webhook=paid')
+      t.equal(await fetchBody(target, '/started'), 'hold newest p1 p2=x oldest webhook=paid')
       t.equal(served.counters.gaveUp, 11)
     },
   )
@@ -179,8 +179,8 @@ for (const [way, options] of Object.entries(timeouts)) {
     async (t, served) => {
       const answers = await enterNewestFirst(served)
       answers.push(sendRequest(served, { path: '/upload', body: Buffer.alloc(2_000_000, 'x') }))
-      const slow = new Connection(served)
-      const stalled = slow.request({
+      const slowConnection = new Connection(served)
+      const stalledRequest = slowConnection.request({
         method: 'POST',
         path: '/slow',
         headers: { 'Content-Length': '9' },
@@ -191,9 +191,9 @@ for (const [way, options] of Object.entries(timeouts)) {
       writeReleaseFile(t)
       const statuses = (await Promise.all(answers)).map(({ status }) => status)
       t.strictSame(statuses, [200, 200, 200])
-      t.not((await stalled).status, 200)
-      t.not((await stalled).failed, 'timeout')
-      await slow.disconnect()
+      t.not((await stalledRequest).status, 200)
+      t.not((await stalledRequest).failed, 'timeout')
+      await slowConnection.disconnect()
     },
   )
 }
@@ -276,13 +276,13 @@ withServer(
   })),
   async (t, served) => {
     const answers = await enterNewestFirst(served)
-    const plain = served.client({}, 1)
+    const plainClient = served.client({}, 1)
     await served.until(() => served.server.status().listeners[1]?.waiting === 1)
     answers.push(sendRequest(served, '/newest'))
     await waitForQueued(served, 2)
     t.equal(served.server.status().listeners[1]?.accepted, 0, 'it waits for a slot in the kernel')
     writeReleaseFile(t)
-    t.match(await plain.outcome, { text: 'plain' })
+    t.match(await plainClient.outcome, { text: 'plain' })
     await Promise.all(answers)
   },
 )
@@ -327,32 +327,41 @@ withServer(
         void stream.request({ path: '/events', onHeaders: resolve, timeout: 120_000 }).then(reject)
       })
     await Promise.all(Array.from({ length: 120 }, openStream))
-    const patient: Promise<unknown>[] = []
-    const impatient: Promise<boolean>[] = []
+    const patientRequests: Promise<unknown>[] = []
+    const impatientRequests: Promise<boolean>[] = []
     let reloaded: Promise<unknown> | undefined
     // Send twice what the kid can serve, until it has been overloaded for 300 requests.
-    for (let sent = 0, left = 300; sent < 6_000 && left > 0; sent++) {
+    for (
+      let sentCount = 0, remainingCount = 300;
+      sentCount < 6_000 && remainingCount > 0;
+      sentCount++
+    ) {
       await delay(10)
-      if (isOverloaded()) left--
-      if (left <= 250) reloaded ??= served.server.reload()
-      if (left < 290 && sent % 30 === 0) {
-        patient.push(fetchBody(served, { path: '/calls-itself', timeout: 120_000 }))
-        patient.push(openStream().then(() => 'page'))
+      if (isOverloaded()) remainingCount--
+      if (remainingCount <= 250) reloaded ??= served.server.reload()
+      if (remainingCount < 290 && sentCount % 30 === 0) {
+        patientRequests.push(fetchBody(served, { path: '/calls-itself', timeout: 120_000 }))
+        patientRequests.push(openStream().then(() => 'page'))
       }
-      if (sent % 5 === 0) patient.push(fetchBody(served, { path: '/', timeout: 120_000 }))
+      if (sentCount % 5 === 0)
+        patientRequests.push(fetchBody(served, { path: '/', timeout: 120_000 }))
       else {
         const connection = new Connection(served)
         const answer = connection.request('/')
         void Promise.race([answer, delay(800)]).then(() => connection.disconnect())
-        if (left < 150) impatient.push(answer.then(({ status }) => status === 200))
+        if (remainingCount < 150)
+          impatientRequests.push(answer.then(({ status }) => status === 200))
       }
     }
     t.strictSame(
-      new Set(await Promise.all(patient)),
+      new Set(await Promise.all(patientRequests)),
       new Set(['page']),
       'every patient client is served',
     )
-    t.ok((await Promise.all(impatient)).includes(true), 'some impatient clients are served too')
+    t.ok(
+      (await Promise.all(impatientRequests)).includes(true),
+      'some impatient clients are served too',
+    )
     await Promise.all(streams.map((stream) => stream.disconnect()))
     await reloaded
     await served.until(() => !isOverloaded(), 'the overload to end')

@@ -24,15 +24,17 @@ async function ask(
   body?: Buffer,
   agent: Agent | false = false,
 ) {
-  const sent = request({ host: '127.0.0.1', port: portOf(served), method, agent }).end(body)
+  const clientRequest = request({ host: '127.0.0.1', port: portOf(served), method, agent }).end(
+    body,
+  )
   const result: { status?: number | undefined; retryAfter?: string | undefined; error?: string } =
     {}
-  sent.on('error', ({ message }) => Object.assign(result, { error: message }))
-  sent.on('response', ({ statusCode, headers }: IncomingMessage) => {
+  clientRequest.on('error', ({ message }) => Object.assign(result, { error: message }))
+  clientRequest.on('response', ({ statusCode, headers }: IncomingMessage) => {
     Object.assign(result, { status: statusCode, retryAfter: headers['retry-after'] })
   })
-  sent.on('response', (response) => response.resume())
-  await new Promise((resolve) => sent.on('close', resolve))
+  clientRequest.on('response', (response) => response.resume())
+  await new Promise((resolve) => clientRequest.on('close', resolve))
   return result
 }
 
@@ -53,15 +55,15 @@ withServer(
     const uploads = await Promise.all([1, 2, 3, 4].map(() => ask(served, 'POST', uploadBody)))
     t.strictSame(uploads, Array(4).fill(busyResponse), 'POST')
 
-    const late = served.client()
+    const lateClient = served.client()
     await served.assertCounters(t, { shed: 7 })
-    late.send('GET / HTTP/1.1\r\n\r\n')
-    t.match(await late.outcome, { result: 'ok', text: /^HTTP\/1.1 503 / }, 'a late request')
+    lateClient.send('GET / HTTP/1.1\r\n\r\n')
+    t.match(await lateClient.outcome, { result: 'ok', text: /^HTTP\/1.1 503 / }, 'a late request')
 
-    const secure = new Client({ ...resolveEndpoint(served), secure: true })
-    const [error] = await once(secure.socket, 'error')
+    const secureClient = new Client({ ...resolveEndpoint(served), secure: true })
+    const [error] = await once(secureClient.socket, 'error')
     t.match(error.message, /disconnected before secure TLS/, 'TLS sees a close, not plain text')
-    await secure.outcome
+    await secureClient.outcome
   },
 )
 
@@ -86,8 +88,8 @@ withServer(
     const clients = Array.from({ length: 540 }, () => served.client())
     await served.assertCounters(t, { shed: 540 })
     // Clients and parent share this process.
-    const open = clients.filter(({ socket }) => !socket.destroyed).length
-    t.ok(listOpenFds().length - before - open <= 512, 'the descriptors are limited')
+    const openCount = clients.filter(({ socket }) => !socket.destroyed).length
+    t.ok(listOpenFds().length - before - openCount <= 512, 'the descriptors are limited')
     const outcomes = await Promise.all(clients.map(({ outcome }) => outcome))
     t.strictSame([...new Set(outcomes.map(({ result }) => result))], ['closed'])
     await waitUntil(() => listOpenFds().length <= before, 'the descriptors to be closed')

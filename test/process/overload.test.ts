@@ -16,14 +16,14 @@ withServer(
   'graceful overload: clients wait at no cost to the parent, and are served in order',
   { ...handlerOptions('holds'), kids: 2, logs: overloadLogs },
   async (t, served) => {
-    const busy = await openHoldingClients(served, 2)
+    const busyClients = await openHoldingClients(served, 2)
     const order: number[] = []
-    const waiting: Client[] = []
+    const waitingClients: Client[] = []
     for (let i = 0; i < 20; i++) {
       const client = served.client()
       await client.connected
       void client.answered.then(() => order.push(i))
-      waiting.push(client)
+      waitingClients.push(client)
     }
     await served.event('overload', ({ on }) => on)
     t.match(served.server.status().listeners, [{ waiting: 20 }])
@@ -38,7 +38,7 @@ withServer(
     t.ok(rounds < 50, `${rounds} rounds in 300 ms of waiting`)
 
     // Each finished client frees a slot for the next.
-    for (const client of [...busy, ...waiting]) {
+    for (const client of [...busyClients, ...waitingClients]) {
       await client.answered
       t.equal((await client.end()).result, 'ok')
     }
@@ -63,12 +63,12 @@ withServer(
     logs: [...overloadLogs, shedLog],
   },
   async (t, served) => {
-    const busy = await openHoldingClients(served, 2)
+    const busyClients = await openHoldingClients(served, 2)
     const reply = { result: 'ok', text: 'HTTP/1.1 503 Busy\r\n\r\n' }
     t.match(await served.exchange({ send: 'GET / HTTP/1.1\r\n\r\n' }), reply)
-    const silent = await Promise.all(Array.from({ length: 49 }, () => served.exchange()))
-    t.match(silent, Array(49).fill(reply))
-    for (const client of busy) {
+    const silentOutcomes = await Promise.all(Array.from({ length: 49 }, () => served.exchange()))
+    t.match(silentOutcomes, Array(49).fill(reply))
+    for (const client of busyClients) {
       client.send('still here?')
       await client.waitFor(/still here\?/)
     }
@@ -77,7 +77,7 @@ withServer(
       served.seen('shed').reduce((sum, { count }) => sum + count, 0),
       50,
     )
-    await busy[0]?.end()
+    await busyClients[0]?.end()
     await served.until(() => served.counters.done === 1)
     t.match(
       await served.client().answered,
@@ -104,9 +104,9 @@ withServer(
       t.ok(endedAfter > 450, `after ${endedAfter.toFixed()} ms`)
     }
     await served.assertCounters(t, { shed: 5, held: 1 })
-    const patient = served.client()
-    await patient.connected
+    const patientClient = served.client()
+    await patientClient.connected
     await busy?.end()
-    t.match(await patient.answered, /^\d+\n$/, 'a client whose turn comes in time is served')
+    t.match(await patientClient.answered, /^\d+\n$/, 'a client whose turn comes in time is served')
   },
 )

@@ -23,8 +23,8 @@ export function findProgram(name: string): string | undefined {
 
 /** A `skip` reason if any of the programs is missing, otherwise false. */
 export function skipIfMissing(...names: string[]): string | false {
-  const missing = names.filter((name) => findProgram(name) === undefined)
-  return missing.length > 0 && `${missing.join(' and ')} not installed`
+  const missingPrograms = names.filter((name) => findProgram(name) === undefined)
+  return missingPrograms.length > 0 && `${missingPrograms.join(' and ')} not installed`
 }
 
 /** Whether a transitive dependency can be imported. */
@@ -42,7 +42,7 @@ export function isInstalled(name: string): boolean {
  * http block.
  */
 export function nginxConfig(directory: string, http: string): string {
-  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+  const tempPathKinds = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   return `daemon off;
     master_process off;
     pid ${directory}/pid;
@@ -50,7 +50,7 @@ export function nginxConfig(directory: string, http: string): string {
     events {}
     http {
       access_log off;
-      ${temporary.map((name) => `${name}_temp_path ${directory}/${name};`).join('\n')}
+      ${tempPathKinds.map((name) => `${name}_temp_path ${directory}/${name};`).join('\n')}
       ${http}
     }`
 }
@@ -67,8 +67,8 @@ export function startPeer(
 ): TestProcess {
   const path = findProgram(name)
   if (path === undefined) throw new Error(`${name} is not installed`)
-  const inherits = Object.fromEntries(listeners.map((fd, i) => [3 + i, fd]))
-  const peer = new TestProcess([path, ...args], { inherits })
+  const inheritedFds = Object.fromEntries(listeners.map((fd, i) => [3 + i, fd]))
+  const peer = new TestProcess([path, ...args], { inherits: inheritedFds })
   t.teardown(() => peer.signalAndWait('SIGKILL'))
   return peer
 }

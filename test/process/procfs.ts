@@ -21,11 +21,11 @@ export function tcpSockets() {
 /** The ports on which a process listens; empty if it has just exited. */
 export function listeningPorts(pid: number): number[] {
   try {
-    const open = listOpenFds(pid).join()
-    const own = tcpSockets().filter(
-      ({ listens, inode }) => listens && open.includes(`socket:[${inode}]`),
+    const openFds = listOpenFds(pid).join()
+    const ownListeners = tcpSockets().filter(
+      ({ listens, inode }) => listens && openFds.includes(`socket:[${inode}]`),
     )
-    return own.map(({ port }) => port)
+    return ownListeners.map(({ port }) => port)
   } catch {
     return []
   }

@@ -79,10 +79,10 @@ withServer(
     await served.until(() => served.counters.done === 1)
     const { level } = await served.logged(/^the program for 127.0.0.1:\d+ ended: exit status 0$/)
     t.equal(level, 20)
-    const again = served.client()
-    again.send('a slot is free')
-    await again.answered
-    await again.end()
+    const nextClient = served.client()
+    nextClient.send('a slot is free')
+    await nextClient.answered
+    await nextClient.end()
     await served.until(() => served.counters.done === 2)
     // The parent death signal must kill the other program with its kid.
     const [last = 0] = childPids(served.pid(1))
@@ -112,9 +112,9 @@ withServer(
       const lines = (await client.outcome).text.trimEnd().split('\n')
       const env = Object.fromEntries(lines.map((line) => line.split(/=(.*)/s, 2)))
       t.equal(env.GIVEN, 'yes')
-      const others = /^(PREFORKD_|LISTEN_)/
+      const otherVariables = /^(PREFORKD_|LISTEN_)/
       t.strictSame(
-        Object.keys(env).filter((name) => others.test(name)),
+        Object.keys(env).filter((name) => otherVariables.test(name)),
         [],
       )
       const ucspi = /^(PROTO$|TCP|UNIX)/
@@ -129,8 +129,13 @@ withServer(
       ['::1', six, 1],
     ] as const) {
       const port = portOf(served, number)
-      const remote = { TCPREMOTEIP: ip, TCPREMOTEPORT: /^\d+$/ }
-      t.matchStrict(env, { PROTO: 'TCP', TCPLOCALIP: ip, TCPLOCALPORT: `${port}`, ...remote })
+      const remoteVariables = { TCPREMOTEIP: ip, TCPREMOTEPORT: /^\d+$/ }
+      t.matchStrict(env, {
+        PROTO: 'TCP',
+        TCPLOCALIP: ip,
+        TCPLOCALPORT: `${port}`,
+        ...remoteVariables,
+      })
       t.equal(Object.keys(env ?? {}).length, 5)
     }
     t.strictSame(unix, {

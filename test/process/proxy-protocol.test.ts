@@ -51,9 +51,9 @@ withServerUnless(
       // Connect from a different address than HAProxy's, so that the two cannot be confused.
       const socket = connectTo(resolveEndpoint(port), { localAddress: '127.0.0.2' }).end('hello')
       await once(socket, 'connect')
-      const from = socket.localPort
+      const clientPort = socket.localPort
       const answer = await withTimeout(text(socket), 'a response through HAProxy')
-      t.equal(answer, `127.0.0.2 ${from} 127.0.0.1 ${port} hello`)
+      t.equal(answer, `127.0.0.2 ${clientPort} 127.0.0.1 ${port} hello`)
     }
     await stop()
   },
@@ -67,8 +67,8 @@ withServer(
     trustedProxies: '10.0.0.0/8 unix',
   },
   async (t, served) => {
-    const send = 'PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\nhello'
-    t.match(await served.exchange({ send }), { text: '', result: /^(closed|reset)$/ })
+    const payload = 'PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\nhello'
+    t.match(await served.exchange({ send: payload }), { text: '', result: /^(closed|reset)$/ })
     await served.logged(/^the connection of 127.0.0.1 was closed: it is not in trustedProxies/)
   },
 )

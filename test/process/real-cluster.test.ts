@@ -9,15 +9,19 @@ const program = fixture('listening/observes-cluster.cjs')
 for (const policy of ['rr', 'none']) {
   test(`node:cluster behaves as under node, with the scheduling policy ${policy}`, async (t) => {
     const env = { PORT: String(await freePorts(2)), NODE_CLUSTER_SCHED_POLICY: policy }
-    const plain = new CliRun(t, [], { program, env })
-    await waitUntil(() => plain.stdout.endsWith('\n'), 'the program to finish under node')
-    await plain.signalAndWait('SIGTERM')
+    const plainRun = new CliRun(t, [], { program, env })
+    await waitUntil(() => plainRun.stdout.endsWith('\n'), 'the program to finish under node')
+    await plainRun.signalAndWait('SIGTERM')
 
     const run = new CliRun(t, ['--control', 'off', program], { env })
     const { msg } = await run.logged(/^observed /)
-    const parse = (line: string) => JSON.parse(line.slice('observed '.length))
-    t.strictSame(parse(msg), parse(plain.stdout))
-    t.match(parse(msg), { status: 200, crashed: [[7, null], false] }, 'it has run to its end')
+    const parseObservation = (line: string) => JSON.parse(line.slice('observed '.length))
+    t.strictSame(parseObservation(msg), parseObservation(plainRun.stdout))
+    t.match(
+      parseObservation(msg),
+      { status: 200, crashed: [[7, null], false] },
+      'it has run to its end',
+    )
     await run.stop(t)
   })
 }

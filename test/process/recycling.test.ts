@@ -29,11 +29,11 @@ for (const pick of ['warm', 'fair'] as const) {
     },
     async (t, served) => {
       const answers = await countByPid(served, 24)
-      const gone = new Set(served.seen('gone').map(({ pid }) => String(pid)))
-      const complete = [...answers].filter(([pid]) => gone.has(pid))
-      t.ok(complete.length >= 5, `${complete.length} kids have gone`)
+      const gonePids = new Set(served.seen('gone').map(({ pid }) => String(pid)))
+      const completeCounts = [...answers].filter(([pid]) => gonePids.has(pid))
+      t.ok(completeCounts.length >= 5, `${completeCounts.length} kids have gone`)
       t.same(
-        complete.filter(([, count]) => count !== 3),
+        completeCounts.filter(([, count]) => count !== 3),
         [],
       )
       t.notOk([...answers.values()].some((count) => count > 3))
@@ -82,8 +82,8 @@ withServer(
   async (t, served) => {
     t.equal(served.livePids.length, 0, 'no kid runs before the first client')
     const { env } = served.server.options
-    const broken = { ...handlerOptions('throws-on-import'), minSpare: 0, maxKids: 2, env }
-    await t.rejects(served.server.reload({ ...broken, listen: '127.0.0.1:0' }), {
+    const brokenOptions = { ...handlerOptions('throws-on-import'), minSpare: 0, maxKids: 2, env }
+    await t.rejects(served.server.reload({ ...brokenOptions, listen: '127.0.0.1:0' }), {
       message: /^reload failed: .*I throw on import.*; generation 1 keeps serving/,
     })
     t.equal((await served.exchange()).result, 'ok')

@@ -63,10 +63,10 @@ withServer(
     ],
   }),
   async (t, served) => {
-    const waiting = sendRequest(served, '/wait/long?secret')
+    const waitingRequest = sendRequest(served, '/wait/long?secret')
     await served.until(() => served.server.status().kids[0]?.label === 'GET /wait/long')
     await sendRequest(served, '/die/SIGSEGV')
-    await waiting
+    await waitingRequest
     const { label } = await served.event('lost')
     t.equal(label, 'GET /wait/long, GET /die/SIGSEGV')
   },
@@ -139,11 +139,11 @@ withServer(
     unfinished: true,
   }),
   async (t, served) => {
-    const waiting = new Connection(served)
-    void waiting.request('/wait?for=ever')
+    const waitingConnection = new Connection(served)
+    void waitingConnection.request('/wait?for=ever')
     const line = await served.logged(/has served GET \/wait/)
     t.match(line, { kid: 1, request: 'GET /wait', others: 0 })
-    await waiting.disconnect()
+    await waitingConnection.disconnect()
     await sendRequest(served, '/block/6000')
     t.equal(served.log.filter(({ msg }) => /GET \/wait/.test(msg)).length, 1, 'once')
   },

@@ -32,34 +32,38 @@ async function send(served: TestServer, bytes: Buffer, end = false): Promise<str
 const pidRequest = request('', { REQUEST_URI: '/pid' })
 
 for (const [how, options] of handlerKinds) {
-  const failing = { ...options, logs: [/^the SCGI handler failed$/] }
-  withServer(`${how}: the kid survives every bad request`, failing, assertSurvivesBadRequests)
+  const failingOptions = { ...options, logs: [/^the SCGI handler failed$/] }
+  withServer(
+    `${how}: the kid survives every bad request`,
+    failingOptions,
+    assertSurvivesBadRequests,
+  )
 }
 
 async function assertSurvivesBadRequests(t: Test, served: TestServer): Promise<void> {
   const pid = served.pid(1)
-  const refused = /^Status: 400 Bad Request\r\n/
+  const badRequestPattern = /^Status: 400 Bad Request\r\n/
   for (const { title, bytes } of badRequests) {
-    t.match(await send(served, bytes), refused, title)
+    t.match(await send(served, bytes), badRequestPattern, title)
   }
   const body = request('a body', { REQUEST_URI: '/hash' })
-  t.match(await send(served, body.subarray(0, 20), true), refused, 'a header cut off')
-  t.match(await send(served, body.subarray(0, -1), true), refused, 'a body cut off')
+  t.match(await send(served, body.subarray(0, 20), true), badRequestPattern, 'a header cut off')
+  t.match(await send(served, body.subarray(0, -1), true), badRequestPattern, 'a body cut off')
   t.match(
     await send(served, Buffer.concat([body, body])),
     / 200 OK.*\r\n\r\n6 /s,
     'a body too long',
   )
-  const throwing = await send(served, request('', { REQUEST_URI: '/throws' }))
-  t.match(throwing, /^Status: 500 Internal Server Error\r\n/, 'a handler that throws')
-  const gone = served.client()
+  const throwResponse = await send(served, request('', { REQUEST_URI: '/throws' }))
+  t.match(throwResponse, /^Status: 500 Internal Server Error\r\n/, 'a handler that throws')
+  const goneClient = served.client()
   // Earlier requests have logged this line too.
   const bodyCount = () => served.log.filter(({ msg }) => msg === 'the body begins').length
   const before = bodyCount()
-  gone.socket.write(body.subarray(0, -1))
+  goneClient.socket.write(body.subarray(0, -1))
   await waitUntil(() => bodyCount() > before, 'its request to be served')
-  gone.socket.resetAndDestroy()
-  await gone.outcome
+  goneClient.socket.resetAndDestroy()
+  await goneClient.outcome
   t.equal((await send(served, pidRequest)).split('\r\n\r\n')[1], `${pid}`, 'the same kid serves')
   t.equal(served.counters.deaths, 0)
   const { accepted, done, cut, skipped, held, lost } = served.counters
@@ -154,38 +158,38 @@ async function testThroughWebServer(
 ): Promise<void> {
   const pid = `${served.pid(1)}`
   const pidOfKid = () => fetchBody(socket, `${prefix}/pid`)
-  const bodies = () => served.log.filter(({ msg }) => msg === 'the body begins').length
-  const large = randomBytes(10_000_000)
+  const countBodies = () => served.log.filter(({ msg }) => msg === 'the body begins').length
+  const largeBody = randomBytes(10_000_000)
   /**
    * Sends half of a 200 kB body, and waits until the handler or the buffering web server has it.
    */
   const sendHalf = async () => {
-    const before = bodies()
+    const before = countBodies()
     const connection = new Connection(socket)
     const headers = { 'Content-Length': '200000' }
     const answer = connection.request({
       path: `${prefix}/hash`,
       headers,
-      body: large.subarray(0, 100_000),
+      body: largeBody.subarray(0, 100_000),
     })
     const { socket: own } = connection
     const isSent = () => own.bytesWritten > 100_000 && own.writableLength === 0
-    await waitUntil(streams ? () => bodies() > before : isSent, 'half of a body to be taken')
+    await waitUntil(streams ? () => countBodies() > before : isSent, 'half of a body to be taken')
     return { connection, answer }
   }
 
   const list = await fetchBody(socket, `${prefix}/list?b=c`)
   t.match(list, /^QUERY_STRING: "b=c"$.*^REQUEST_METHOD: "GET"$.*^SCGI: "1"$/ms, prefix)
 
-  const post = await fetchBody(socket, { path: `${prefix}/hash`, body: large })
-  t.equal(post, `10000000 ${hashOf(large)}`, 'a body of 10 MB')
+  const post = await fetchBody(socket, { path: `${prefix}/hash`, body: largeBody })
+  t.equal(post, `10000000 ${hashOf(largeBody)}`, 'a body of 10 MB')
 
-  const slow = await sendHalf()
+  const slowUpload = await sendHalf()
   if (!streams) t.equal(await pidOfKid(), pid, 'a slow client holds no slot')
-  slow.connection.socket.write(large.subarray(100_000, 200_000))
-  const text = `200000 ${hashOf(large.subarray(0, 200_000))}`
-  t.match(await slow.answer, { status: 200, text }, 'a slow body')
-  await slow.connection.disconnect()
+  slowUpload.connection.socket.write(largeBody.subarray(100_000, 200_000))
+  const text = `200000 ${hashOf(largeBody.subarray(0, 200_000))}`
+  t.match(await slowUpload.answer, { status: 200, text }, 'a slow body')
+  await slowUpload.connection.disconnect()
 
   await (await sendHalf()).connection.disconnect()
   t.equal(await pidOfKid(), pid, 'a client that disconnects while sending')

@@ -36,29 +36,34 @@ withServer(
   { ...options, kids: 1, slots: 1, logs: [/the app failed/] },
   async (t, served) => {
     const first = openTlsConnection(served)
-    const secure = connect(`https://127.0.0.1:${portOf(served, 1)}`, { rejectUnauthorized: false })
-    const plain = connect(`http://127.0.0.1:${portOf(served, 2)}`)
-    const held = (count: number) =>
+    const secureSession = connect(`https://127.0.0.1:${portOf(served, 1)}`, {
+      rejectUnauthorized: false,
+    })
+    const plainSession = connect(`http://127.0.0.1:${portOf(served, 2)}`)
+    const waitForHeld = (count: number) =>
       served.until(
         () => served.server.status().kids[0]?.held === count,
         `${count} slots to be held`,
       )
     for (const round of ['first', 'second']) {
       t.equal((await first.request('/0')).text, 'HTTP/1.1', round)
-      t.equal(await requestOverHttp2(secure, '/0'), 'HTTP/2.0', round)
-      t.equal(await requestOverHttp2(plain, '/0'), 'HTTP/2.0', round)
+      t.equal(await requestOverHttp2(secureSession, '/0'), 'HTTP/2.0', round)
+      t.equal(await requestOverHttp2(plainSession, '/0'), 'HTTP/2.0', round)
     }
 
     const fallback = openTlsConnection(served, 1)
     t.equal((await fallback.request('/0')).text, 'HTTP/1.1')
     t.match((await fallback.request('/fail')).text, /^Internal Server Error/)
-    t.match(await requestOverHttp2(secure, '/fail'), /^Internal Server Error/)
-    await held(0)
+    t.match(await requestOverHttp2(secureSession, '/fail'), /^Internal Server Error/)
+    await waitForHeld(0)
 
     const order: string[] = []
-    const slow = requestOverHttp2(secure, '/200').then(() => order.push('slow'))
-    await held(1)
-    await Promise.all([slow, requestOverHttp2(plain, '/0').then(() => order.push('waited'))])
+    const slowRequest = requestOverHttp2(secureSession, '/200').then(() => order.push('slow'))
+    await waitForHeld(1)
+    await Promise.all([
+      slowRequest,
+      requestOverHttp2(plainSession, '/0').then(() => order.push('waited')),
+    ])
     t.strictSame(order, ['slow', 'waited'], 'a stream waits for the slot')
 
     const chat = connectTo({ ...resolveEndpoint(served), secure: true })
@@ -69,7 +74,8 @@ withServer(
       'the upgraded connection to release its slot',
     )
     t.equal((await first.request('/0')).text, 'HTTP/1.1')
-    for (const each of [first.socket, fallback.socket, chat, secure, plain]) each.destroy()
+    for (const connection of [first.socket, fallback.socket, chat, secureSession, plainSession])
+      connection.destroy()
   },
 )
 
@@ -81,9 +87,12 @@ async function handshake(served: TestServer, session?: Buffer) {
   const connection = openTlsConnection(served, 0, { session, maxVersion: 'TLSv1.2' })
   const socket = connection.socket as TLSSocket
   if ((await connection.request('/0')).status !== 200) throw new Error('no answer')
-  const seen = { isResumed: socket.isSessionReused(), session: socket.getSession() as Buffer }
+  const sessionInfo = {
+    isResumed: socket.isSessionReused(),
+    session: socket.getSession() as Buffer,
+  }
   await connection.disconnect()
-  return seen
+  return sessionInfo
 }
 
 for (const keys of [undefined, 'own']) {

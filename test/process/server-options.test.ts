@@ -104,8 +104,10 @@ const commonRow: Row = {
 
 /** The kernel's active timer for the server side of a connection. */
 function timerOf(server: number, client: number): string {
-  const found = tcpSockets().find(({ port, otherPort }) => port === server && otherPort === client)
-  return found?.timer ?? 'none'
+  const socketEntry = tcpSockets().find(
+    ({ port, otherPort }) => port === server && otherPort === client,
+  )
+  return socketEntry?.timer ?? 'none'
 }
 
 const rows: Record<string, Row> = {
@@ -137,9 +139,9 @@ const rows: Record<string, Row> = {
       'settings and timeout': async (port) => {
         const session = connectHttp2(`http://127.0.0.1:${port}`)
         const [settings] = await withTimeout(once(session, 'remoteSettings'), 'the settings')
-        const begun = performance.now()
+        const startedAt = performance.now()
         await withTimeout(once(session, 'close'), 'the session to end')
-        return { text: JSON.stringify(settings), closedAfter: performance.now() - begun }
+        return { text: JSON.stringify(settings), closedAfter: performance.now() - startedAt }
       },
     },
   },
@@ -152,7 +154,8 @@ const setups: Record<string, PreforkerOptions> = {
 
 for (const [name, { settings, asks }] of Object.entries(rows)) {
   const env = { SETTINGS: JSON.stringify(settings) }
-  const open = (port: number) => connectTo({ ...resolveEndpoint(port), secure: name === 'https' })
+  const openConnection = (port: number) =>
+    connectTo({ ...resolveEndpoint(port), secure: name === 'https' })
   for (const [way, options] of Object.entries(setups)) {
     // An HTTPS server cannot be exported, because preforkd terminates TLS itself (tlsCert).
     if (name === 'https' && way === 'an exported app') continue
@@ -161,15 +164,15 @@ for (const [name, { settings, asks }] of Object.entries(rows)) {
       { ...options, kids: 1, env: { ...options.env, ...env }, listen: '127.0.0.1:0' },
       async (t, served) => {
         const port = portOf(served)
-        const plain = new CliRun(t, [], { program: app, env: { LISTENS: '1', ...env } })
-        await waitUntil(() => plain.stdout !== '', 'the program to listen without preforkd')
+        const plainRun = new CliRun(t, [], { program: app, env: { LISTENS: '1', ...env } })
+        await waitUntil(() => plainRun.stdout !== '', 'the program to listen without preforkd')
         try {
           const all = Object.entries(asks).map(async ([setting, ask]) => {
             const times: string[] = []
             for (let isSame = false; !isSame && times.length < tries; ) {
               const [withPreforkd, withNode] = await Promise.all([
-                ask(port, open),
-                ask(Number(plain.stdout), open),
+                ask(port, openConnection),
+                ask(Number(plainRun.stdout), openConnection),
               ])
               t.equal(withPreforkd.text, withNode.text, setting)
               isSame = Math.abs(withPreforkd.closedAfter - withNode.closedAfter) < toleranceMs
@@ -180,8 +183,8 @@ for (const [name, { settings, asks }] of Object.entries(rows)) {
           })
           await Promise.all(all)
         } finally {
-          plain.signal('SIGTERM')
-          await plain.ended
+          plainRun.signal('SIGTERM')
+          await plainRun.ended
         }
       },
     )

@@ -65,16 +65,16 @@ withServer(
     server: [process.execPath, takesFd, '--fd', '((preforkd.sockets.WEB))'],
   }),
   async (t, served) => {
-    const held = served.client({}, 1)
-    await held.connected
+    const heldClient = served.client({}, 1)
+    await heldClient.connected
     // Clients are served throughout, by either generation.
     const reloaded = served.server.reload()
     while (served.server.status().kids.every(({ generation }) => generation < 2)) {
       t.equal((await served.exchange({ send: 'hello' }, 1)).result, 'ok')
     }
     await reloaded
-    held.send('hello')
-    t.match(await held.outcome, { result: 'ok' })
+    heldClient.send('hello')
+    t.match(await heldClient.outcome, { result: 'ok' })
     await served.event('gone', ({ kid }) => kid === 1)
     t.match((await served.exchange({ send: 'hello' }, 1)).text, new RegExp(`^${served.pid(2)} `))
     await served.assertCounters(t, { deaths: 1, kills: {} })
@@ -88,9 +88,9 @@ withNewServer(
     const startedAt = performance.now()
     await served.server.start()
     // An event may be late, but never early.
-    const after = served.seen('spawn').map(({ at }) => at - startedAt)
-    t.equal(after.length, 3)
-    for (const [i, time] of after.entries()) t.ok(time >= 200 * i - 1, `after ${time} ms`)
+    const spawnDelaysMs = served.seen('spawn').map(({ at }) => at - startedAt)
+    t.equal(spawnDelaysMs.length, 3)
+    for (const [i, time] of spawnDelaysMs.entries()) t.ok(time >= 200 * i - 1, `after ${time} ms`)
   },
 )
 

@@ -11,8 +11,11 @@ withServer(
     const results = new Map<string, number>()
     for (let i = 0; i < 100; i++) {
       const { result, text } = await served.exchange()
-      const known = result === 'ok' && served.livePids.includes(Number(text))
-      results.set(known ? 'served' : result, (results.get(known ? 'served' : result) ?? 0) + 1)
+      const isKnownPid = result === 'ok' && served.livePids.includes(Number(text))
+      results.set(
+        isKnownPid ? 'served' : result,
+        (results.get(isKnownPid ? 'served' : result) ?? 0) + 1,
+      )
     }
     t.strictSame([...results], [['served', 100]])
     await served.until(() => served.counters.done === 100)

@@ -34,8 +34,8 @@ function testNoSlotLeak(title: string, options: ServerOptions, mix: ClientMixOpt
     closeRemaining()
     const startedAt = adjustedNow()
     await withTimeout(served.server.stop(), 'a graceful stop')
-    const lasted = adjustedNow() - startedAt
-    t.ok(lasted < limitMs, `the stop lasted ${lasted.toFixed()} ms`)
+    const elapsedMs = adjustedNow() - startedAt
+    t.ok(elapsedMs < limitMs, `the stop lasted ${elapsedMs.toFixed()} ms`)
     await served.assertCounters(t, {
       accepted: count,
       cut: 0,

@@ -82,9 +82,9 @@ withServer(
   { ...app, kids: 1 },
   async (t, served) => {
     t.equal(countPorts(served.pid(1)), 1, 'only the server listens')
-    const brief = fetchBody(served, '/brief')
+    const briefResponse = fetchBody(served, '/brief')
     await waitUntil(() => countPorts(served.pid(1)) === 2, 'the inspector to be opened')
-    t.match(await brief, /from \d+$/)
+    t.match(await briefResponse, /from \d+$/)
     await waitUntil(() => countPorts(served.pid(1)) === 1, 'the inspector to be closed')
     t.match(await fetchBody(served), /from \d+$/)
     t.strictSame(served.counters.kills, {})

@@ -23,10 +23,10 @@ const setups: Record<string, ServerOptions> = {
 
 /** Fills every slot and adds waiting clients, until the kid has a standing order. */
 async function fillSlots(served: TestServer, slots: number, waitingCount: number) {
-  const send = 'lines\n'
-  const clients = [served.client({ send })]
+  const payload = 'lines\n'
+  const clients = [served.client({ send: payload })]
   await served.until(() => served.counters.accepted === 1)
-  for (let i = 1; i < slots + waitingCount; i++) clients.push(served.client({ send }))
+  for (let i = 1; i < slots + waitingCount; i++) clients.push(served.client({ send: payload }))
   await served.until(() => served.server.status().kids[0]?.booked === true, 'a standing order')
   for (const { connected } of clients) await connected
   return clients

@@ -111,8 +111,8 @@ withServer(
   'stop: a quick stop overtakes a graceful one, and both calls resolve',
   { ...handlerOptions('never-ends'), kids: 1 },
   async (t, served) => {
-    const held = served.client()
-    await held.answered
+    const heldClient = served.client()
+    await heldClient.answered
     const gracefulStop = served.server.stop()
     await served.until(() => served.server.status().phase === 'leaving')
     const quickStop = served.server.stop({ graceful: false })
@@ -203,9 +203,9 @@ test('start: in a worker thread, rejects with a one-line UsageError', async (t) 
 })
 
 test('an address in use rejects with a ListenError, and kids are never spawned', async (t) => {
-  const other = createServer()
-  await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve))
-  const { port } = other.address() as { port: number }
+  const otherServer = createServer()
+  await new Promise<void>((resolve) => otherServer.listen(0, '127.0.0.1', resolve))
+  const { port } = otherServer.address() as { port: number }
   const server = createPreforker({
     ...handlerOptions('says-its-pid'),
     listen: `${port}`,
@@ -214,19 +214,19 @@ test('an address in use rejects with a ListenError, and kids are never spawned',
   server.on('spawn', () => t.fail('a kid was spawned'))
   await t.rejects(server.start(), ListenError)
   await t.rejects(server.closed, ListenError)
-  await new Promise((resolve) => other.close(resolve))
+  await new Promise((resolve) => otherServer.close(resolve))
 })
 
 withServer(
   'stop: a slow one logs what it is waiting for',
   { ...handlerOptions('holds'), kids: 2 },
   async (t, served) => {
-    const held = served.client()
-    await held.answered
+    const heldClient = served.client()
+    await heldClient.answered
     const stopped = served.server.stop()
     const { msg } = await served.logged(/^waits for/)
     t.match(msg, /^waits for 1 kid to finish; the oldest connections: kid \d, \d+ s: holds \d+$/)
-    await held.end()
+    await heldClient.end()
     await withTimeout(stopped, 'the server to stop')
   },
 )
@@ -237,8 +237,8 @@ withServer(
   async (t, { server, log }) => {
     const message =
       'a reload cannot change name, from "shop" to "none": that requires a restart or an upgrade'
-    const nameless = { ...handlerOptions('says-its-pid'), listen: '127.0.0.1:0', kids: 1 }
-    await t.rejects(server.reload(nameless), { message })
+    const namelessOptions = { ...handlerOptions('says-its-pid'), listen: '127.0.0.1:0', kids: 1 }
+    await t.rejects(server.reload(namelessOptions), { message })
     await server.stop()
     t.ok(log.length > 1 && log.every(({ name }) => name === 'shop'))
   },

@@ -54,12 +54,12 @@ for (const [protocol, served, loop, other] of [
       ],
     },
     async (t, served) => {
-      const looping = served.client({ send: loop })
+      const loopingClient = served.client({ send: loop })
       await served.logged(/^loops$/)
       const { result, text } = await served.exchange({ send: other })
       t.equal(result, 'ok')
       t.match(text, /\/other$/)
-      t.match((await looping.outcome).result, /^(closed|reset)$/)
+      t.match((await loopingClient.outcome).result, /^(closed|reset)$/)
       t.strictSame(served.counters.kills, { hangs: 1 })
     },
   )
@@ -83,15 +83,15 @@ withServer(
   { ...handlerOptions('holds'), kids: 2, acceptTimeout: 1_000 },
   async (t, served) => {
     const first = served.client()
-    const busy = Number(await first.answered)
-    const idle = served.livePids.find((pid) => pid !== busy) as number
-    await signal(idle, 'SIGSTOP')
+    const busyPid = Number(await first.answered)
+    const idlePid = served.livePids.find((pid) => pid !== busyPid) as number
+    await signal(idlePid, 'SIGSTOP')
     const second = served.client()
     await served.event('order', undefined, 2)
     // All in one turn: a status arrives and schedules a round, then the other kid answers while the
     // parent is blocked.
     served.server.once('done', () => {
-      process.kill(idle, 'SIGCONT')
+      process.kill(idlePid, 'SIGCONT')
       blockEventLoop(1_500)
     })
     await first.end()
@@ -122,12 +122,12 @@ withServer(
     logs: [/^killed kid 1: stop timeout/],
   },
   async (t, served) => {
-    const held = served.client()
-    await held.answered
+    const heldClient = served.client()
+    await heldClient.answered
     const startedAt = performance.now()
     await withTimeout(served.server.stop(), 'a graceful stop')
-    const lasted = performance.now() - startedAt
-    t.ok(lasted > 450, `it lasted ${lasted.toFixed()} ms`)
+    const elapsedMs = performance.now() - startedAt
+    t.ok(elapsedMs > 450, `it lasted ${elapsedMs.toFixed()} ms`)
     t.match(await served.logged(/^kid 1 died: 1 connection lost, at: never ends$/), { level: 30 })
   },
 )

@@ -48,8 +48,8 @@ function withTls(
       makeCertificate(directory, certificate),
     ) as CertificatePairs
     const files = { tlsCert: pairs.map(({ cert }) => cert), tlsKey: pairs.map(({ key }) => key) }
-    const others = typeof options === 'function' ? options(...pairs) : options
-    return { listen: '127.0.0.1:0?tls', ...files, ...others }
+    const resolvedOptions = typeof options === 'function' ? options(...pairs) : options
+    return { listen: '127.0.0.1:0?tls', ...files, ...resolvedOptions }
   }
   withServerUnless(noOpenssl || skip, title, make, (t, served) => body(t, served, ...pairs))
 }
@@ -68,8 +68,8 @@ function withAndWithoutSni(
 
 /** The server's address with these TLS options. Any certificate is trusted unless `ca` is given. */
 function tlsAddress(served: TestServer, options: ConnectionOptions = {}): Endpoint {
-  const trust = { rejectUnauthorized: options.ca !== undefined, servername: 'localhost' }
-  return { ...resolveEndpoint(served), secure: true, handshake: { ...trust, ...options } }
+  const trustOptions = { rejectUnauthorized: options.ca !== undefined, servername: 'localhost' }
+  return { ...resolveEndpoint(served), secure: true, handshake: { ...trustOptions, ...options } }
 }
 
 /** Returns the app's description of the connection. */
@@ -137,8 +137,12 @@ withTls(
     })
     t.match(await ask(served, { maxVersion: 'TLSv1.2' }), { protocol: 'TLSv1.2' })
     t.equal(served.server.url, `https://127.0.0.1:${portOf(served)}`)
-    const old = { maxVersion: 'TLSv1.1', minVersion: 'TLSv1', ciphers: 'ALL@SECLEVEL=0' } as const
-    await t.rejects(ask(served, old), 'TLS 1.1 is rejected')
+    const oldTlsOptions = {
+      maxVersion: 'TLSv1.1',
+      minVersion: 'TLSv1',
+      ciphers: 'ALL@SECLEVEL=0',
+    } as const
+    await t.rejects(ask(served, oldTlsOptions), 'TLS 1.1 is rejected')
   },
 )
 
@@ -185,12 +189,12 @@ withTls(
     const expectedPairs = { 'a.test': { ec: aEc, rsa: aRsa }, 'B.test': { ec: bEc, rsa: bRsa } }
     for (const [servername, pairs] of Object.entries(expectedPairs)) {
       for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
-        for (const kind of keyTypes) {
-          const options = { servername, maxVersion, sigalgs: sigalgsByKeyType[kind] }
-          const title = `${servername} ${maxVersion} ${kind}`
+        for (const keyType of keyTypes) {
+          const options = { servername, maxVersion, sigalgs: sigalgsByKeyType[keyType] }
+          const title = `${servername} ${maxVersion} ${keyType}`
           t.equal(
             await certificateFor(served, options),
-            fingerprint(pairs[kind] as CertificatePair),
+            fingerprint(pairs[keyType] as CertificatePair),
             title,
           )
         }
@@ -251,8 +255,8 @@ withTls(
   { ...httpOptions, kids: 2, pick: 'fair' },
   async (t, served) => {
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
-      const trust = { rejectUnauthorized: false, servername: 'localhost' }
-      const first = connect({ port: portOf(served), maxVersion, ...trust })
+      const trustOptions = { rejectUnauthorized: false, servername: 'localhost' }
+      const first = connect({ port: portOf(served), maxVersion, ...trustOptions })
       const [session] = await withTimeout(once(first, 'session'), 'a ticket')
       first.destroy()
       const pids = new Set<unknown>()
@@ -287,17 +291,17 @@ withAndWithoutSni(
         'logged at debug level, because any client can cause it',
       )
     }
-    const silent = served.client()
-    await withTimeout(silent.connected, 'a connection')
+    const silentClient = served.client()
+    await withTimeout(silentClient.connected, 'a connection')
     // A pending handshake holds no slot, so the only slot is free for others.
     t.match(await ask(served), { encrypted: true })
-    t.equal((await silent.outcome).result, 'closed')
+    t.equal((await silentClient.outcome).result, 'closed')
     await served.logged(/the handshake did not finish within handshakeTimeout$/)
-    const parked = () => served.server.status().kids[0]?.parked
-    await served.until(() => parked() === 0, 'the others to end')
-    const gone = served.client({ send: '\x16\x03\x01' })
-    await served.until(() => parked() === 1, 'TLS to begin')
-    gone.socket.resetAndDestroy()
+    const parkedCount = () => served.server.status().kids[0]?.parked
+    await served.until(() => parkedCount() === 0, 'the others to end')
+    const goneClient = served.client({ send: '\x16\x03\x01' })
+    await served.until(() => parkedCount() === 1, 'TLS to begin')
+    goneClient.socket.resetAndDestroy()
     await served.logged(/no TLS with a client: it disconnected$/)
     t.match(await ask(served), { encrypted: true })
     await served.until(() => served.counters.held === 0)
@@ -321,9 +325,9 @@ withTls(
   [{}],
   { ...httpOptions, proxyProtocol: 'required' },
   async (t, served) => {
-    const plain = connectPlain({ port: portOf(served), host: '127.0.0.1' })
-    plain.write('PROXY TCP4 192.0.2.1 192.0.2.2 1000 443\r\n')
-    t.match(await ask(served, { socket: plain }), { remoteAddress: '192.0.2.1' })
+    const plainSocket = connectPlain({ port: portOf(served), host: '127.0.0.1' })
+    plainSocket.write('PROXY TCP4 192.0.2.1 192.0.2.2 1000 443\r\n')
+    t.match(await ask(served, { socket: plainSocket }), { remoteAddress: '192.0.2.1' })
   },
 )
 
@@ -365,7 +369,7 @@ withTls(
   async (t, served, before, other) => {
     const { server } = served
     const [cert = '', key = ''] = [server.options.tlsCert?.[0], server.options.tlsKey?.[0]]
-    const old = fingerprint(before)
+    const oldFingerprint = fingerprint(before)
     for (const [corrupt, expectedMessage] of [
       [
         () => copyFileSync(other.key, key),
@@ -381,14 +385,14 @@ withTls(
     ] as const) {
       corrupt()
       await t.rejects(server.reload(), { name: 'UsageError', message: expectedMessage })
-      t.equal((await ask(served)).certificate, old, 'the old certificate serves')
+      t.equal((await ask(served)).certificate, oldFingerprint, 'the old certificate serves')
     }
-    const renewed = makeCertificate(shortTempDirectory(t))
+    const renewedPair = makeCertificate(shortTempDirectory(t))
     // Some editors add a byte order mark.
-    writeFileSync(cert, `\ufeff${readFileSync(renewed.cert, 'utf8')}`)
-    writeFileSync(key, `\ufeff${readFileSync(renewed.key, 'utf8')}`)
+    writeFileSync(cert, `\ufeff${readFileSync(renewedPair.cert, 'utf8')}`)
+    writeFileSync(key, `\ufeff${readFileSync(renewedPair.key, 'utf8')}`)
     await server.reload()
-    t.equal((await ask(served)).certificate, fingerprint(renewed))
+    t.equal((await ask(served)).certificate, fingerprint(renewedPair))
   },
 )
 

@@ -62,11 +62,14 @@ test('a worker that crashes at its start fails the reload, although the primary 
 })
 
 test('--check fails if a worker crashes, and passes with one that never listens', async (t) => {
-  const bad = new ForkingServer(t, { workers: ['broken'], stays: true }, ['--check', ...anyPort])
-  t.equal(await bad.run.end(t), 3)
-  t.match(bad.run.stderr, /no kid can start: Error: a broken worker/)
-  const good = new ForkingServer(t, { workers: ['web', 'job'] }, ['--check', ...anyPort])
-  t.equal(await good.run.end(t), 0, good.run.stderr)
+  const badServer = new ForkingServer(t, { workers: ['broken'], stays: true }, [
+    '--check',
+    ...anyPort,
+  ])
+  t.equal(await badServer.run.end(t), 3)
+  t.match(badServer.run.stderr, /no kid can start: Error: a broken worker/)
+  const goodServer = new ForkingServer(t, { workers: ['web', 'job'] }, ['--check', ...anyPort])
+  t.equal(await goodServer.run.end(t), 0, goodServer.run.stderr)
 })
 
 for (const exclusive of [false, true]) {
@@ -74,13 +77,13 @@ for (const exclusive of [false, true]) {
     const plan = { workers: ['web'], handlesSigterm: true, exclusive } as const
     const server = await ForkingServer.ready(t, plan, anyPort)
     const { pid } = await server.ask()
-    const held = server.ask('/hold')
+    const heldRequest = server.ask('/hold')
     await server.run.logged(/^one: holds a request/)
     t.match(await server.reload({ release: 'two' }), /^reloaded/)
     await server.meet(1, ofRelease('two'))
     t.same(server.run.lines(/got SIGTERM/), [])
     process.kill(pid, 'SIGUSR2')
-    t.match(await held, { release: 'one' })
+    t.match(await heldRequest, { release: 'one' })
     await server.run.logged(/^one: the primary got SIGTERM/)
     await untilGone(pid)
     await server.run.stop(t)
@@ -150,18 +153,18 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   const accessLog = () => readFileSync(server.deploy.path('access.log'), 'utf8')
   await waitUntil(() => /^192\.0\.2\.7 .*GET \/first/.test(accessLog()), 'the access log')
   const metrics = () => fetchBody(server.deploy.path('control'), '/metrics')
-  const counted = /^preforkd_http_requests_total\{code="2xx"\} 1$/m
-  await waitUntil(async () => counted.test(await metrics()), 'the request to be counted')
+  const counterPattern = /^preforkd_http_requests_total\{code="2xx"\} 1$/m
+  await waitUntil(async () => counterPattern.test(await metrics()), 'the request to be counted')
   t.match(await server.ctl('kids'), new RegExp(`^ +[23] +${pid} `, 'm'))
 
   await server.ctl('stack', '1')
-  const spinning = get('/spin')
+  const spinningRequest = get('/spin')
   const findKid = async () => /^ +([23]) .*GET \/spin/m.exec(await server.ctl('kids'))?.[1]
   await waitUntil(async () => (await findKid()) !== undefined, 'a worker to spin')
   const kid = await findKid()
   t.match(await server.ctl('stack', String(kid)), /spinForever/)
   await server.ctl('kill', String(kid))
-  await spinning.outcome
+  await spinningRequest.outcome
   await server.run.logged(new RegExp(`^kid ${kid} died: 1 connection lost`))
   await server.run.stop(t)
   t.same(server.run.lines(/Debugger/), [], 'the stack of the primary has opened no other inspector')
@@ -213,13 +216,13 @@ test('a late first fork drains the other kids, and the primary keeps its port', 
 for (const step of ['0', 'all']) {
   test(`with reloadStep ${step}, a unit is replaced without losing a request`, async (t) => {
     const server = await ForkingServer.ready(t, {}, [...anyPort, '--reload-step', step])
-    const old = await server.meet(2)
+    const oldResponders = await server.meet(2)
     await server.startTraffic()
     t.match(await server.reload({ release: 'two' }), /^reloaded/)
     await server.meet(2, ofRelease('two'))
     if (step === '0')
       t.same(
-        old.filter(({ pid }) => isAlive(pid)),
+        oldResponders.filter(({ pid }) => isAlive(pid)),
         [],
         'the old unit ended first',
       )

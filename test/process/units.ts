@@ -76,11 +76,11 @@ export class ForkingServer {
 
   /** Settles with the line that says how the reload has ended. */
   async reload(changes: ForkPlan): Promise<string> {
-    const outcome = /^reload(ed:| failed)/
-    const count = this.run.lines(outcome).length
+    const outcomePattern = /^reload(ed:| failed)/
+    const count = this.run.lines(outcomePattern).length
     this.release(changes)
     this.run.signal('SIGHUP')
-    return (await this.run.logged(outcome, count + 1, 60_000)).msg
+    return (await this.run.logged(outcomePattern, count + 1, 60_000)).msg
   }
 
   ask(path = '/'): Promise<ResponderIdentity> {
@@ -92,13 +92,13 @@ export class ForkingServer {
     count: number,
     matches = (_: ResponderIdentity) => true,
   ): Promise<ResponderIdentity[]> {
-    const met = new Map<number, ResponderIdentity>()
+    const responders = new Map<number, ResponderIdentity>()
     await waitUntil(async () => {
       const identity = await this.ask()
-      if (matches(identity)) met.set(identity.pid, identity)
-      return met.size === count
+      if (matches(identity)) responders.set(identity.pid, identity)
+      return responders.size === count
     }, `${count} processes to answer`)
-    return [...met.values()].sort((a, b) => a.instance.localeCompare(b.instance))
+    return [...responders.values()].sort((a, b) => a.instance.localeCompare(b.instance))
   }
 
   ctl(...words: string[]): Promise<string> {

@@ -37,7 +37,7 @@ function withTwoConnections(
       }
       await served.until(() => isIdle(served), 'all to be parked')
       await body(t, served, { first, second, kid })
-      for (const each of [second, ...byKid.values()]) await each.disconnect()
+      for (const connection of [second, ...byKid.values()]) await connection.disconnect()
       return
     }
   })
@@ -88,11 +88,14 @@ for (const how of ['slow', 'block']) {
       await withTimeout(second.closed, 'its connection to end')
       // A client that reconnects while that kid is busy reaches the other one.
       await served.until(() => isIdle(served), 'both to be idle')
-      const long = first.request(`/${how}/2000`)
+      const longRequest = first.request(`/${how}/2000`)
       await served.logged(new RegExp(`^serves /${how}/2000$`))
-      const kept = { path: '/again', headers: { Connection: 'keep-alive' } }
-      t.match(await sendRequest(served, kept), expectedResponse('/again', 3 - kid, 'keep-alive'))
-      t.match(await long, expectedResponse(`/${how}/2000`, kid))
+      const keepAliveRequest = { path: '/again', headers: { Connection: 'keep-alive' } }
+      t.match(
+        await sendRequest(served, keepAliveRequest),
+        expectedResponse('/again', 3 - kid, 'keep-alive'),
+      )
+      t.match(await longRequest, expectedResponse(`/${how}/2000`, kid))
     },
   )
 }
@@ -141,8 +144,8 @@ withTwoConnections(
   async (t, served, { first, second }) => {
     const [long, shed] = await sendOneBehindOther(served, first, second, '/slow/1000', '/waits')
     t.match(shed, { status: 503, headers: { connection: 'close' }, failed: undefined })
-    const waited = shed.endedAt - shed.askedAt
-    t.ok(waited > 280, `after ${waited.toFixed()} ms`)
+    const waitedMs = shed.endedAt - shed.askedAt
+    t.ok(waitedMs > 280, `after ${waitedMs.toFixed()} ms`)
     await withTimeout(second.closed, 'its connection to end')
     t.match(long, expectedResponse('/slow/1000', 1, 'keep-alive'))
     t.strictSame(kidsThatServed(served, '/waits'), [])

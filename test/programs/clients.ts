@@ -95,11 +95,11 @@ const clientFactories: Readonly<
       const connection = new Connection(resolveEndpoint(port))
       let events = 0
       // The program may end the stream early, but the stream must start.
-      const taking = () => (++events > 5 ? connection.disconnect() : undefined)
+      const onEvent = () => (++events > 5 ? connection.disconnect() : undefined)
       const answer = await connection.request({
         path: '/events',
         headers: connectionClose,
-        onBodyPart: taking,
+        onBodyPart: onEvent,
       })
       await connection.disconnect()
       assertHttpServed(answer.failed === 'left' ? { ...answer, failed: undefined } : answer)
@@ -154,9 +154,9 @@ const clientFactories: Readonly<
     return {
       ask: () =>
         new Promise((resolve, reject) => {
-          const answered = (error: Error | null, answer: string) =>
+          const onAnswer = (error: Error | null, answer: string) =>
             error === null ? resolve(assertServed(answer)) : reject(error)
-          client.makeUnaryRequest('/test.Test/Say', Buffer.from, String, 'hello', answered)
+          client.makeUnaryRequest('/test.Test/Say', Buffer.from, String, 'hello', onAnswer)
         }),
       end: () => client.close(),
     }

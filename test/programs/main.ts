@@ -83,13 +83,15 @@ for (const program of programs) {
     folder,
     reloads ?? (program.forks ? 10 : 2),
   )
-  const served = latenciesMs.length
-  const result = warning === undefined ? `${served} of ${sent} served` : 'named in a sentence'
-  const wait = [0.5, 0.99, 1].map((part) => Math.round(percentile(latenciesMs, part))).join(' / ')
+  const servedCount = latenciesMs.length
+  const result = warning === undefined ? `${servedCount} of ${sent} served` : 'named in a sentence'
+  const latencySummary = [0.5, 0.99, 1]
+    .map((part) => Math.round(percentile(latenciesMs, part)))
+    .join(' / ')
   console.log(`${problems.length === 0 ? 'ok     ' : 'FAILED '} ${name}: ${result}`)
   for (const problem of new Set(problems)) console.log(`        ${problem}`)
   tableRows.push(
-    `| ${name} | ${versions} | ${problems.length === 0 ? result : 'FAILED'} | ${wait} |`,
+    `| ${name} | ${versions} | ${problems.length === 0 ? result : 'FAILED'} | ${latencySummary} |`,
   )
   if (problems.length > 0) process.exitCode = 1
 }

@@ -131,11 +131,11 @@ async function reloadUnderLoad(
   const addresses = programAddresses(server.address(), folder, ports)
   // The program may open its additional ports later.
   for (const address of addresses) await server.waitUntilListening(address)
-  const load = createRequire(join(folder, 'package.json'))
+  const requireInFolder = createRequire(join(folder, 'package.json'))
   let isOver = false
   const runClientLoop = async (clientProtocol: Protocol, address: Endpoint, i: number) => {
     const keepAlive = i % 2 === 0
-    const client = createClient(clientProtocol, address, load, {
+    const client = createClient(clientProtocol, address, requireInFolder, {
       keepAlive,
       posts: posts && i % 4 > 1,
     })
@@ -168,9 +168,9 @@ async function reloadUnderLoad(
     if (prints === undefined) return
     const { pattern, perClient } = prints
     const goal = generations * (perClient ? clientsPerTarget : 1)
-    const printed = () => new Set(`${server.stdout}${server.stderr}`.match(pattern)).size
+    const countPrinted = () => new Set(`${server.stdout}${server.stderr}`.match(pattern)).size
     await waitUntil(
-      () => printed() >= goal,
+      () => countPrinted() >= goal,
       `generation ${generations} to print ${pattern}`,
       stepTimeoutMs,
     )

@@ -32,16 +32,19 @@ const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 function referenceSplit(whole: Buffer): { lines: string[]; tooLong: number } {
   const parts = whole.toString('latin1').split('\n')
   const rest = parts.pop() as string
-  const long = parts.findIndex((line) => line.length >= MAX_LINE_BYTES)
-  if (long !== -1) return { lines: parts.slice(0, long), tooLong: 1 }
+  const longLineIndex = parts.findIndex((line) => line.length >= MAX_LINE_BYTES)
+  if (longLineIndex !== -1) return { lines: parts.slice(0, longLineIndex), tooLong: 1 }
   return { lines: parts, tooLong: rest.length >= MAX_LINE_BYTES ? 1 : 0 }
 }
 
 t.test('LineSplitter: accepts a line of 64 bytes including its newline, but not 65', async (t) => {
-  const fits = 'x'.repeat(MAX_LINE_BYTES - 1)
-  t.strictSame(split([bytes(`${fits}\n`)]), { lines: [fits], tooLong: 0 })
-  t.strictSame(split([bytes(fits), bytes('\n')]), { lines: [fits], tooLong: 0 })
-  t.strictSame(split([bytes(`a\n${fits}x\nb\n`), bytes('c\n')]), { lines: ['a'], tooLong: 1 })
+  const longestLine = 'x'.repeat(MAX_LINE_BYTES - 1)
+  t.strictSame(split([bytes(`${longestLine}\n`)]), { lines: [longestLine], tooLong: 0 })
+  t.strictSame(split([bytes(longestLine), bytes('\n')]), { lines: [longestLine], tooLong: 0 })
+  t.strictSame(split([bytes(`a\n${longestLine}x\nb\n`), bytes('c\n')]), {
+    lines: ['a'],
+    tooLong: 1,
+  })
 })
 
 t.test('LineSplitter: reports an unterminated line once, as soon as it cannot fit', async (t) => {
@@ -69,14 +72,14 @@ t.test(
 
 t.test('LineSplitter: any chunking of any bytes gives the same lines, none too long', async () => {
   const line = fc.string({ unit: 'binary-ascii', maxLength: 70 })
-  const whole = fc.oneof(
+  const inputArbitrary = fc.oneof(
     fc.array(line, { maxLength: 12 }).map((lines) => bytes(lines.join('\n'))),
     fc.uint8Array({ maxLength: 400 }).map((array) => Buffer.from(array)),
   )
   const byByte = bytes('idle 8\naccepted 1 1\n\n\0\xff\nhalf a li')
   const cuts = fc.array(fc.nat({ max: 400 }), { maxLength: 20 })
   fc.assert(
-    fc.property(whole, cuts, (whole, cuts) => {
+    fc.property(inputArbitrary, cuts, (whole, cuts) => {
       const edges = [0, ...cuts.filter((cut) => cut < whole.length), whole.length]
       edges.sort((a, b) => a - b)
       const chunks = edges.slice(1).map((edge, i) => whole.subarray(edges[i], edge))

@@ -123,8 +123,8 @@ t.test('formatStatus: writes every status as documented', async (t) => {
     'failed 17 2 EMFILE\n',
   )
   t.equal(formatStatus({ type: 'done', seq: 17, count: 3 }), 'done 17 3\n')
-  for (const what of ['cut', 'skip', 'park', 'resume', 'detach'] as const) {
-    t.equal(formatStatus({ type: what, seq: 17, count: 3 }), `${what} 17 3\n`)
+  for (const statusType of ['cut', 'skip', 'park', 'resume', 'detach'] as const) {
+    t.equal(formatStatus({ type: statusType, seq: 17, count: 3 }), `${statusType} 17 3\n`)
   }
   t.equal(formatStatus({ type: 'done', seq: PARKED_SEQ, count: 2 }), 'done 0 2\n')
   t.equal(formatStatus({ type: 'waiting', count: 0 }), 'waiting 0\n')
@@ -288,15 +288,15 @@ t.test('parseCommand: returns `unknown` for an unknown or malformed command', as
 })
 
 t.test('protocol lines: a mutated line is either rejected or canonical', async (t) => {
-  let accepted = 0
+  let acceptedCount = 0
   fc.assert(
     fc.property(
       arbitraryMutatedLine(arbitraryStatus.map((sent) => withoutNewline(formatStatus(sent)))),
       (line) => {
-        const read = parseStatus(line)
-        if (typeof read === 'string') return /^[ -~]{1,400}$/.test(read)
-        accepted++
-        return withoutNewline(formatStatus(read)) === line
+        const parsedStatus = parseStatus(line)
+        if (typeof parsedStatus === 'string') return /^[ -~]{1,400}$/.test(parsedStatus)
+        acceptedCount++
+        return withoutNewline(formatStatus(parsedStatus)) === line
       },
     ),
     { numRuns: 5_000 },
@@ -305,13 +305,15 @@ t.test('protocol lines: a mutated line is either rejected or canonical', async (
     fc.property(
       arbitraryMutatedLine(arbitraryCommand.map((sent) => withoutNewline(formatCommand(sent)))),
       (line) => {
-        const read = parseCommand(line)
-        return read.type === 'unknown' || withoutNewline(formatCommand(read)) === line
+        const parsedCommand = parseCommand(line)
+        return (
+          parsedCommand.type === 'unknown' || withoutNewline(formatCommand(parsedCommand)) === line
+        )
       },
     ),
     { numRuns: 5_000 },
   )
-  t.ok(accepted > 500, 'enough mutated lines were valid')
+  t.ok(acceptedCount > 500, 'enough mutated lines were valid')
 })
 
 t.test('formatStatus: makes any reason or label fit into a line', async (t) => {
@@ -329,8 +331,8 @@ t.test('formatStatus: makes any reason or label fit into a line', async (t) => {
         formatStatus({ type: 'label', seq, text: free }),
         formatStatus({ type: 'leaving', reason: free }),
       ]) {
-        const read = parseStatus(withoutNewline(line))
-        if (typeof read === 'string' || formatStatus(read) !== line) return false
+        const parsedStatus = parseStatus(withoutNewline(line))
+        if (typeof parsedStatus === 'string' || formatStatus(parsedStatus) !== line) return false
       }
       return true
     }),

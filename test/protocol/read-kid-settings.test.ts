@@ -54,26 +54,36 @@ test('kid settings: those of the first release get a value for every current key
   const options = parseOptions({ handler: '/h.js', protocol: 'http' })
   const numbers = { number: 1, index: 0, generation: 1 }
   const kid = { options, listeners: [], numbers, files: [] }
-  const current = JSON.parse(encodeKidSettings(buildKidSettings(kid, options.serves as OwnServes)))
-  const read = decodeKidSettings(JSON.stringify(firstReleaseSettings))
-  t.match(read, firstReleaseSettings)
-  const missing = Object.keys(current).filter((name) => name !== 'version' && !(name in read))
-  t.same(missing, [])
+  const currentSettings = JSON.parse(
+    encodeKidSettings(buildKidSettings(kid, options.serves as OwnServes)),
+  )
+  const decodedSettings = decodeKidSettings(JSON.stringify(firstReleaseSettings))
+  t.match(decodedSettings, firstReleaseSettings)
+  const missingKeys = Object.keys(currentSettings).filter(
+    (name) => name !== 'version' && !(name in decodedSettings),
+  )
+  t.same(missingKeys, [])
 })
 
 const timeoutNames = ['headersTimeout', 'requestTimeout', 'sendTimeout']
 
 test('kid settings: without `given`, all request limits count as explicitly set', async (t) => {
-  const given = (settings: object) =>
+  const decodeGiven = (settings: object) =>
     decodeKidSettings(JSON.stringify({ serves: { kind: 'handler' }, ...settings })).given
-  t.strictSame(given({ keepAliveGiven: false }), timeoutNames)
-  t.strictSame(given({ keepAliveGiven: true }), [...timeoutNames, 'keepAliveTimeout'])
+  t.strictSame(decodeGiven({ keepAliveGiven: false }), timeoutNames)
+  t.strictSame(decodeGiven({ keepAliveGiven: true }), [...timeoutNames, 'keepAliveTimeout'])
 })
 
 test('kid settings: the format of November 2026 is converted', async (t) => {
-  const common = { protocol: 'http', slots: 2, maxDetached: 9, undumpable: false, yields: true }
+  const commonSettings = {
+    protocol: 'http',
+    slots: 2,
+    maxDetached: 9,
+    undumpable: false,
+    yields: true,
+  }
   const decode = (more: object) =>
-    decodeKidSettings(JSON.stringify({ ...common, logLevel: 'warn', parent: 7, ...more }))
+    decodeKidSettings(JSON.stringify({ ...commonSettings, logLevel: 'warn', parent: 7, ...more }))
   t.match(decode({ handler: '/srv/h.js', headersTimeout: 500 }), {
     serves: { kind: 'handler', path: '/srv/h.js', protocol: 'http' },
     slots: 2,
@@ -99,15 +109,20 @@ test('kid settings: fds that the parent does not name are inferred from their or
     PREFORKD_MESSAGES_IN_FD: '9',
     PREFORKD_MESSAGES_OUT_FD: '10',
   }
-  const read = (settings: object) =>
+  const readSettings = (settings: object) =>
     decodeKidSettings(JSON.stringify({ serves: { kind: 'handler' }, ...settings }), env)
-  const watched = { accessLog: '/a', watch: [] }
-  t.match(read(watched), { accessFd: 6, loadedFd: 7, certificatesFd: undefined })
-  t.match(read({ watch: [], tlsListeners: [0] }), { loadedFd: 6, certificatesFd: 7 })
-  const all = { ...watched, cardFd: 8, messages: 'on', tlsListeners: [0] }
-  t.match(read(all), { cardFd: 8, messagesInFd: 9, messagesOutFd: 10, certificatesFd: 11 })
+  const watchSettings = { accessLog: '/a', watch: [] }
+  t.match(readSettings(watchSettings), { accessFd: 6, loadedFd: 7, certificatesFd: undefined })
+  t.match(readSettings({ watch: [], tlsListeners: [0] }), { loadedFd: 6, certificatesFd: 7 })
+  const allSettings = { ...watchSettings, cardFd: 8, messages: 'on', tlsListeners: [0] }
+  t.match(readSettings(allSettings), {
+    cardFd: 8,
+    messagesInFd: 9,
+    messagesOutFd: 10,
+    certificatesFd: 11,
+  })
   t.match(
-    read({ ...all, certificatesFd: 20 }),
+    readSettings({ ...allSettings, certificatesFd: 20 }),
     { certificatesFd: 20 },
     'an explicit fd takes precedence',
   )

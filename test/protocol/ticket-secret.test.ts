@@ -14,12 +14,12 @@ const firstSecret = { hour: 10, secret: Buffer.alloc(32, 7).toString('base64') }
 const hoursToMs = (hours: number) => hours * ticketKeyLifetimeMs
 
 t.test('session tickets: kids that start at different hours derive the same key', async (t) => {
-  const early = advanceSecret(advanceSecret(firstSecret, hoursToMs(11)), hoursToMs(14.5))
-  const late = advanceSecret(firstSecret, hoursToMs(14))
-  t.strictSame(early, late)
-  t.equal(late.hour, 14)
-  t.strictSame(deriveTicketKey(early, 'a'), deriveTicketKey(late, 'a'))
-  t.equal(deriveTicketKey(late, 'a').length, 48, 'the length that Node.js requires')
+  const earlySecret = advanceSecret(advanceSecret(firstSecret, hoursToMs(11)), hoursToMs(14.5))
+  const lateSecret = advanceSecret(firstSecret, hoursToMs(14))
+  t.strictSame(earlySecret, lateSecret)
+  t.equal(lateSecret.hour, 14)
+  t.strictSame(deriveTicketKey(earlySecret, 'a'), deriveTicketKey(lateSecret, 'a'))
+  t.equal(deriveTicketKey(lateSecret, 'a').length, 48, 'the length that Node.js requires')
 })
 
 t.test('session tickets: each hour and each purpose has its own key', async (t) => {

@@ -43,17 +43,19 @@ test('compatibility: the public surface of every release still exists, except fo
   skip: skipWithoutHistory,
 }, async (t) => {
   // Compare with all strings, because a message may be built in one place and logged in another.
-  const current = new Set([
+  const currentSurface = new Set([
     ...(await listPublicSurface(t, currentCheckout)),
     ...listStrings(currentCheckout),
   ])
   for (const commit of releases) {
     const folder = buildRelease(commit)
-    const offers = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
-    t.ok(offers.length > 2_000, `${commit} offers ${offers.length} things`)
-    const missing = offers.filter((line) => !current.has(line) && !removedNames.has(line))
-    t.same(missing, [], `nothing from the surface of ${commit} is missing`)
+    const releaseSurface = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
+    t.ok(releaseSurface.length > 2_000, `${commit} offers ${releaseSurface.length} things`)
+    const missingLines = releaseSurface.filter(
+      (line) => !currentSurface.has(line) && !removedNames.has(line),
+    )
+    t.same(missingLines, [], `nothing from the surface of ${commit} is missing`)
   }
-  const reappeared = [...removedNames].filter((line) => current.has(line))
-  t.same(reappeared, [], 'every intentional removal is still removed')
+  const reappearedNames = [...removedNames].filter((line) => currentSurface.has(line))
+  t.same(reappearedNames, [], 'every intentional removal is still removed')
 })

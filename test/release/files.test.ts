@@ -78,10 +78,10 @@ for (const commit of releases) {
   test(`replaced installation: ${commit} and this release can overwrite each other while one is running`, {
     skip: skipWithoutHistory,
   }, async (t) => {
-    const old = buildRelease(commit)
+    const oldRelease = buildRelease(commit)
     for (const [running, installed] of [
-      [old, currentCheckout],
-      [currentCheckout, old],
+      [oldRelease, currentCheckout],
+      [currentCheckout, oldRelease],
     ] as const) {
       const deploy = new DeployDirectory(t)
       const folder = deploy.path('release')
@@ -102,12 +102,12 @@ for (const commit of releases) {
 test('removed installation: a 0.1.0 server keeps serving when ctl, list or another server probes it', {
   skip: skipWithoutHistory,
 }, async (t) => {
-  const old = buildRelease('ed51a5a')
+  const oldRelease = buildRelease('ed51a5a')
   const deploy = new DeployDirectory(t)
   const env = { XDG_RUNTIME_DIR: deploy.path('.') }
   for (const [at, control] of ['on', deploy.path('control')].entries()) {
     const folder = deploy.path(`release${at}`)
-    install(old, folder)
+    install(oldRelease, folder)
     const args = ['--handler', deploy.handler, '--kids', '1', '--control', control]
     const program = cliPathOf(folder)
     const server = new ServerUnderLoad(t, args, undefined, {
@@ -123,22 +123,22 @@ test('removed installation: a 0.1.0 server keeps serving when ctl, list or anoth
       ctl.stderr,
       `the server with pid ${server.parent} runs preforkd 0.1.0 from deleted files`,
     )
-    const list = new CliRun(t, ['list'], { env })
-    await list.end(t)
+    const listRun = new CliRun(t, ['list'], { env })
+    await listRun.end(t)
     const sameNamedSocket = join(shortTempDirectory(t), 'control')
     const addressArgs = [
       '--listen',
       '127.0.0.1:0',
       ...(at === 0 ? [] : ['--control', sameNamedSocket]),
     ]
-    const next = new CliRun(t, ['--handler', deploy.handler, ...addressArgs], { env })
-    await next.ready()
+    const nextRun = new CliRun(t, ['--handler', deploy.handler, ...addressArgs], { env })
+    await nextRun.ready()
     if (at > 0) {
-      const other = new CliRun(t, ['ctl', 'status', '--control', sameNamedSocket], { env })
-      t.equal(await other.end(t), 0, `a socket of the same name may be asked ${other.stderr}`)
+      const otherRun = new CliRun(t, ['ctl', 'status', '--control', sameNamedSocket], { env })
+      t.equal(await otherRun.end(t), 0, `a socket of the same name may be asked ${otherRun.stderr}`)
     }
-    next.signal('SIGTERM')
-    await next.end(t)
+    nextRun.signal('SIGTERM')
+    await nextRun.end(t)
     await server.waitForVersion('one')
     await server.end(t)
   }
@@ -163,8 +163,8 @@ test("removed installation: a kid's socket is not mistaken for such a server's c
 
 test('symlinked directory: a reload and an upgrade follow the symlink', async (t) => {
   const deploy = new DeployDirectory(t)
-  const current = deploy.path('current')
-  const use = (name: string) => {
+  const currentPath = deploy.path('current')
+  const useRelease = (name: string) => {
     install(currentCheckout, join(deploy.path(name), 'node_modules/preforkd'))
     deploy.write(
       `import { readFileSync } from 'node:fs'
@@ -173,22 +173,22 @@ test('symlinked directory: a reload and an upgrade follow the symlink', async (t
     )
     deploy.write(name, `${name}/name`)
     symlinkSync(name, deploy.path('next'))
-    renameSync(deploy.path('next'), current)
+    renameSync(deploy.path('next'), currentPath)
   }
-  use('one')
+  useRelease('one')
   const server = new ServerUnderLoad(t, ['--handler', 'h.mjs', '--kids', '1'], undefined, {
     program: 'node_modules/preforkd/dist/cli/main.js',
-    cwd: current,
-    env: { PWD: current },
+    cwd: currentPath,
+    env: { PWD: currentPath },
   })
   await server.waitForLog(/^ready: /)
   t.match(await server.ask(), /^one /)
-  use('two')
+  useRelease('two')
   rmSync(deploy.path('one'), { recursive: true })
   server.signal('SIGHUP')
   await server.waitForLog(/^reloaded: /)
   t.match(await server.ask(), /^two /)
-  use('three')
+  useRelease('three')
   rmSync(deploy.path('two'), { recursive: true })
   server.signal('SIGUSR2')
   await server.waitForLog(/^ready: /, 2)

@@ -31,12 +31,12 @@ test('a forking server upgrades from 22686495, and once more, and no request fai
   renameSync(path('next'), path('current'))
   let parent = run.pid
   for (const count of [2, 3]) {
-    const old = parent
-    process.kill(old, 'SIGUSR2')
+    const oldParent = parent
+    process.kill(oldParent, 'SIGUSR2')
     const { msg } = await run.logged(/^(ready: |upgrade failed)/, count)
     t.match(msg, /^ready: 2 kids/)
     parent = Number(/pid (\d+)/.exec(msg)?.[1])
-    await waitUntil(() => !isAlive(old), 'the old parent to end')
+    await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
     t.match(await server.meet(2), [{ id: 1 }, { id: 2 }], 'the workers are those of Node.js')
   }
   await server.stopTraffic()

@@ -40,9 +40,9 @@ function findMissing(lines: readonly string[], present: readonly string[]): Map<
 
 test('frozen names: a lost name or member is reported, an added one is not', async (t) => {
   const lines = ['flag --kids', 'status { pid, state }']
-  const check = (...present: string[]) => [...findMissing(lines, present).values()]
-  t.same(check('flag --kids', 'flag --new', 'status { age, pid, state }'), [])
-  t.same(check('flag --workers', 'status { pid }', 'status { phase }'), [
+  const listMissing = (...present: string[]) => [...findMissing(lines, present).values()]
+  t.same(listMissing('flag --kids', 'flag --new', 'status { age, pid, state }'), [])
+  t.same(listMissing('flag --workers', 'status { pid }', 'status { phase }'), [
     'flag --kids',
     'status { state }',
   ])
@@ -50,19 +50,23 @@ test('frozen names: a lost name or member is reported, an added one is not', asy
 
 test('frozen names: everything in frozen.txt still exists', async (t) => {
   const text = readFileSync(listFile, 'utf8')
-  const frozen = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
-  const found = [...new Set([...(await listNamesInBuild()), ...listKeysInSource()])]
+  const frozenLines = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
+  const currentNames = [...new Set([...(await listNamesInBuild()), ...listKeysInSource()])]
   const code = readBundles()
-  const fragments = frozen.filter(
+  const fragments = frozenLines.filter(
     (line) => line.startsWith('text ') && code.includes(line.slice(6, -1)),
   )
   // A log line may be built in one place and logged in another, so any string counts.
-  const missing = findMissing(frozen, [...found, ...listStrings(currentCheckout), ...fragments])
-  t.same([...missing.values()], [], 'no frozen name is missing')
+  const missingLines = findMissing(frozenLines, [
+    ...currentNames,
+    ...listStrings(currentCheckout),
+    ...fragments,
+  ])
+  t.same([...missingLines.values()], [], 'no frozen name is missing')
   if (process.env.FREEZE === '1') {
-    const added = [
-      ...findMissing([...found, ...listLogLines(currentCheckout)], frozen).keys(),
+    const addedLines = [
+      ...findMissing([...currentNames, ...listLogLines(currentCheckout)], frozenLines).keys(),
     ].sort()
-    writeFileSync(listFile, text + added.map((line) => `${line}\n`).join(''))
+    writeFileSync(listFile, text + addedLines.map((line) => `${line}\n`).join(''))
   }
 })

@@ -92,11 +92,11 @@ for (const [title, testCase] of Object.entries(cases)) {
     const { readFd, writeFd } = openPipe()
     const fds = [listener.fd, writeFd]
     const inodes = fds.map((fd) => String(fstatSync(fd, { bigint: true }).ino))
-    const encoded = JSON.stringify(expected.handover(listener, `127.0.0.1:${port}`, inodes))
+    const handoverJson = JSON.stringify(expected.handover(listener, `127.0.0.1:${port}`, inodes))
     const args = ['--no-config', '--handler', handler, '--kids', '1']
     if (expected.listen !== undefined) args.push('--listen', expected.listen.replace('PORT', port))
     const newParent = new CliRun(t, args, {
-      env: { ...expected.env, PREFORKD_BEQUEST: encoded },
+      env: { ...expected.env, PREFORKD_BEQUEST: handoverJson },
       inherits: { 3: listener.fd, 4: writeFd },
     })
     close(writeFd)

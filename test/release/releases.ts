@@ -52,8 +52,8 @@ export function buildRelease(commit: (typeof releases)[number]): string {
     symlinkSync(join(currentCheckout, 'node_modules'), join(staging, 'node_modules'))
     // The build of ed51a5a ends with tsc, which would fail on the types of a package that we no
     // longer have.
-    const unchecked = commit === 'ed51a5a' ? ['--', '--noCheck'] : []
-    execFileSync('npm', ['run', 'build', ...unchecked], {
+    const noCheckArgs = commit === 'ed51a5a' ? ['--', '--noCheck'] : []
+    execFileSync('npm', ['run', 'build', ...noCheckArgs], {
       cwd: staging,
       stdio: 'pipe',
       encoding: 'utf8',

@@ -52,8 +52,12 @@ for (const commit of releases) {
   test(`upgrade: from ${commit} to this release and back, without a failed client`, {
     skip: skipWithoutHistory,
   }, async (t) => {
-    const old = buildRelease(commit)
-    const deploy = new ReleaseDirectory(t, { old, today: currentCheckout }, storeHandler)
+    const oldRelease = buildRelease(commit)
+    const deploy = new ReleaseDirectory(
+      t,
+      { old: oldRelease, today: currentCheckout },
+      storeHandler,
+    )
     deploy.use('old')
     const pidFile = deploy.path('pid')
     const args = ['--handler', deploy.handler, '--kids', '2', '--messages', 'on']
@@ -131,11 +135,13 @@ for (const commit of releases) {
       ] as const) {
         const deploy = new DeployDirectory(t, text)
         install(app, deploy.path('node_modules/preforkd'))
-        const control = ['--control', deploy.path('control')]
-        const args = ['--handler', deploy.handler, ...flags, ...control]
+        const controlArgs = ['--control', deploy.path('control')]
+        const args = ['--handler', deploy.handler, ...flags, ...controlArgs]
         const run = await startServer(t, args, { program: cliPathOf(server) })
         t.match(await ask(run), 'hello')
-        const kids = await runForStdout(t, ['ctl', 'kids', ...control], { program: cliPathOf(app) })
+        const kids = await runForStdout(t, ['ctl', 'kids', ...controlArgs], {
+          program: cliPathOf(app),
+        })
         t.match(kids, /^kid +pid .*\n +1 /, 'preforkd ctl of the other release finds the first kid')
         await run.stop(t)
         t.strictSame(unexpectedWarnings(run.log), [])

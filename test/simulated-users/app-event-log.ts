@@ -76,7 +76,7 @@ export class Journal {
     blocks: Map<number, number>,
   ): void {
     const { pid } = kid
-    const served = this.served.get(number)
+    const servedRecord = this.served.get(number)
     if (event === 'up') kid.upAt = at
     else if (event === 'born') kid.bornAt = at
     else if (event === 'exits') kid.exitsAt = at
@@ -102,7 +102,7 @@ export class Journal {
         begins: at,
         ...(isMessage ? { works: at, answers: at } : {}),
       })
-    } else if (served !== undefined) served[event as 'works' | 'answers' | 'ends'] = at
+    } else if (servedRecord !== undefined) servedRecord[event as 'works' | 'answers' | 'ends'] = at
   }
 
   /** The accept of the connection from a client port, between two times. */

@@ -8,15 +8,15 @@ import { CpuMonitor } from './cpu-monitor.js'
 
 test('CpuMonitor: includes the time since its last sample, which may be seconds on a busy machine', async (t) => {
   const monitor = new CpuMonitor()
-  const busy = new TestProcess([process.execPath, '-e', 'console.log("spins"); for (;;);'])
+  const busyProcess = new TestProcess([process.execPath, '-e', 'console.log("spins"); for (;;);'])
   t.teardown(async () => {
     monitor.stop()
-    await busy.signalAndWait('SIGKILL')
+    await busyProcess.signalAndWait('SIGKILL')
   })
-  await busy.waitForOutput('spins')
-  monitor.watch(busy.pid)
+  await busyProcess.waitForOutput('spins')
+  monitor.watch(busyProcess.pid)
   // No timer fires while the event loop is blocked.
-  const from = now()
+  const startedAt = now()
   blockEventLoop(20)
-  t.match(monitor.describeProcess(busy.pid, from, now()), /ran for [1-9]/)
+  t.match(monitor.describeProcess(busyProcess.pid, startedAt, now()), /ran for [1-9]/)
 })

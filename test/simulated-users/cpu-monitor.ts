@@ -41,11 +41,11 @@ export class CpuMonitor {
    */
   readonly #ownDelay = newSeries(now())
   readonly #ownTimer = setInterval(() => {
-    const at = now()
+    const sampledAt = now()
     appendSample(
       this.#ownDelay,
-      at,
-      Math.max(0, at - (this.#ownDelay.at.at(-1) ?? at) - ownSampleIntervalMs),
+      sampledAt,
+      Math.max(0, sampledAt - (this.#ownDelay.at.at(-1) ?? sampledAt) - ownSampleIntervalMs),
     )
   }, ownSampleIntervalMs)
   /**
@@ -76,9 +76,12 @@ export class CpuMonitor {
   /** For how long these processes together were delayed between two times. */
   starvedMs(from: number, to: number, pids: readonly number[]): number {
     this.#sampleUntil(to)
-    const own = pids.reduce((sum, pid) => sum + increaseBetween(this.#waitsOf(pid), from, to), 0)
+    const ownWait = pids.reduce(
+      (sum, pid) => sum + increaseBetween(this.#waitsOf(pid), from, to),
+      0,
+    )
     return (
-      Math.max(own, increaseBetween(this.#machineDelay, from, to)) +
+      Math.max(ownWait, increaseBetween(this.#machineDelay, from, to)) +
       increaseBetween(this.#stealTime, from, to)
     )
   }
@@ -114,38 +117,42 @@ export class CpuMonitor {
   }
 
   #sample(): void {
-    const at = now()
+    const sampledAt = now()
     const last = this.#lastSampleAt
-    this.#lastSampleAt = at
+    this.#lastSampleAt = sampledAt
     const fair = adjustedNow()
-    appendSample(this.#machineDelay, at, Math.max(0, at - last - (fair - this.#lastAdjustedNow)))
+    appendSample(
+      this.#machineDelay,
+      sampledAt,
+      Math.max(0, sampledAt - last - (fair - this.#lastAdjustedNow)),
+    )
     this.#lastAdjustedNow = fair
     const before = this.#lastStolen
     this.#lastStolen = readStealTimes()
     appendSample(
       this.#stealTime,
-      at,
+      sampledAt,
       Math.max(0, ...this.#lastStolen.map((time, i) => time - (before[i] ?? 0))),
     )
     for (const pid of this.#watchedPids) {
       // The process may have started since the last sample.
-      const watched = this.#processes.get(pid) ?? {
+      const watchedProcess = this.#processes.get(pid) ?? {
         waited: newSeries(last),
         ran: newSeries(last),
         threads: new Map(),
       }
-      this.#processes.set(pid, watched)
-      const more = readTimeDeltas(pid, watched.threads)
-      if (more === undefined) {
+      this.#processes.set(pid, watchedProcess)
+      const timeDeltas = readTimeDeltas(pid, watchedProcess.threads)
+      if (timeDeltas === undefined) {
         // The process has exited, so its wait since the last sample is unknown. Count the whole
         // interval.
-        appendSample(watched.waited, at, at - last)
+        appendSample(watchedProcess.waited, sampledAt, sampledAt - last)
         this.#watchedPids.delete(pid)
         continue
       }
       for (const child of childrenOf(pid)) this.#watchedPids.add(child)
-      appendSample(watched.ran, at, more[0])
-      appendSample(watched.waited, at, more[1])
+      appendSample(watchedProcess.ran, sampledAt, timeDeltas[0])
+      appendSample(watchedProcess.waited, sampledAt, timeDeltas[1])
     }
   }
 }
@@ -190,21 +197,21 @@ function readTimeDeltas(
   pid: number,
   threads: Map<string, SchedulerTimes>,
 ): SchedulerTimes | undefined {
-  const more: SchedulerTimes = [0, 0]
+  const timeDeltas: SchedulerTimes = [0, 0]
   try {
     for (const thread of readdirSync(`/proc/${pid}/task`)) {
       const text = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')
       const times = text
         .split(' ')
         .map((nanoseconds) => Number(nanoseconds) / 1e6) as SchedulerTimes
-      for (const i of [0, 1] as const) more[i] += times[i] - (threads.get(thread)?.[i] ?? 0)
+      for (const i of [0, 1] as const) timeDeltas[i] += times[i] - (threads.get(thread)?.[i] ?? 0)
       threads.set(thread, times)
     }
   } catch {
     // A thread has just ended, or the whole process has.
     if (readProcStat(pid) === undefined) return undefined
   }
-  return more
+  return timeDeltas
 }
 
 /** The steal time of each CPU since boot, in milliseconds: see proc(5). */

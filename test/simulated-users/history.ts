@@ -61,24 +61,24 @@ export class History {
   }: RequestEntry): AcceptedConnection | undefined {
     const { answer, port } = data
     if (answer === undefined) return this.journal.acceptedFrom(port, 0, sentAt)
-    const opened = this.byConnection.get(answer.connection)?.[0]?.sentAt
-    return this.journal.acceptedFrom(port, opened ?? sentAt, endedAt)
+    const openedAt = this.byConnection.get(answer.connection)?.[0]?.sentAt
+    return this.journal.acceptedFrom(port, openedAt ?? sentAt, endedAt)
   }
 
   /** The other requests on the same connection. */
   othersOnConnection(request: UserRequest): UserRequest[] {
-    const all = this.byConnection.get(request.answer?.connection ?? 0) ?? []
-    return all.flatMap((other) => (other.data === request ? [] : other.data))
+    const connectionRequests = this.byConnection.get(request.answer?.connection ?? 0) ?? []
+    return connectionRequests.flatMap((other) => (other.data === request ? [] : other.data))
   }
 
   /** How many requests were sent later, but started earlier by the same kid. */
   countOvertakers({ data, sentAt }: RequestEntry): number {
     const { served, kids } = this.journal
-    const own = served.get(data.id)
-    const begun = kids.get(own?.pid ?? 0)?.begun ?? []
+    const servedRecord = served.get(data.id)
+    const begunRequests = kids.get(servedRecord?.pid ?? 0)?.begun ?? []
     let count = 0
-    for (let i = (own?.position ?? 0) - 1; i >= 0; i--) {
-      const id = begun[i] as number
+    for (let i = (servedRecord?.position ?? 0) - 1; i >= 0; i--) {
+      const id = begunRequests[i] as number
       if ((served.get(id)?.begins ?? 0) < sentAt) break
       if ((this.#sentAtById.get(id) ?? 0) > sentAt) count++
     }
@@ -93,17 +93,18 @@ export class History {
   /** When connections occupied slots, by pid. */
   #slotSpans(until: number): Map<number, Span[]> {
     const holds = new Map<number, Span[]>()
-    const hold = (pid: number, from: number, to = this.deaths.get(pid) ?? until) =>
+    const addHold = (pid: number, from: number, to = this.deaths.get(pid) ?? until) =>
       void holds.set(pid, [...(holds.get(pid) ?? []), [from, to]])
     if (this.pool.byConnection) {
       for (const { pid, at, closed } of [...this.journal.accepted.values()].flat())
-        hold(pid, at, closed)
+        addHold(pid, at, closed)
       return holds
     }
     for (const { data } of this.visits) {
-      const served = this.journal.served.get(data.id)
+      const servedRecord = this.journal.served.get(data.id)
       // A pipelined request shares the slot of the previous one.
-      if (served !== undefined && !data.pipelined) hold(served.pid, served.begins, served.ends)
+      if (servedRecord !== undefined && !data.pipelined)
+        addHold(servedRecord.pid, servedRecord.begins, servedRecord.ends)
     }
     return holds
   }
@@ -118,7 +119,7 @@ export class History {
       (bornAt < to &&
         [...this.deaths.values()].some((at) => at > from - replacementWindowMs && at < to))
     const reload = this.server.reloads.find((each) => isOld(each))
-    const leaves = Math.max(lastAccept, reload?.[0] ?? until)
-    return [upAt + startupSlackMs, Math.min(leaves, this.deaths.get(pid) ?? until)]
+    const leavesAt = Math.max(lastAccept, reload?.[0] ?? until)
+    return [upAt + startupSlackMs, Math.min(leavesAt, this.deaths.get(pid) ?? until)]
   }
 }

@@ -53,8 +53,10 @@ export function checkTotals(
   const { accepted, cut, lost, unanswered, shed, abandoned, kills } = counters
   const killed = Object.keys(kills)
   const duplicates = findDuplicates([...journal.kids.values()].flatMap(({ begun }) => begun))
-  const dead = visits.filter(({ reason }) => reason === kidDied || reason === diedBeforeAccept)
-  const lostByUsers = new Set(dead.map(({ data }) => data.port)).size
+  const deadKidVisits = visits.filter(
+    ({ reason }) => reason === kidDied || reason === diedBeforeAccept,
+  )
+  const lostByUsers = new Set(deadKidVisits.map(({ data }) => data.port)).size
   return failedChecks([
     [cut + shed + abandoned === 0, `it has cut ${cut}, shed ${shed} and abandoned ${abandoned}`],
     [killed.length === 0, `it has killed kids: ${killed}`],

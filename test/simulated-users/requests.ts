@@ -55,9 +55,9 @@ export function requestPath(
   id: number,
   { blocks = 0, waits = 0, size = 0, parts = 1, exits }: RequestSpec,
 ) {
-  const words = { blocks, waits, size, parts }
-  const some = Object.entries(words).filter(([, value]) => value > 0)
-  return `/${id}?${some.map((pair) => pair.join('=')).join('&')}${exits ? '&exits' : ''}`
+  const specFields = { blocks, waits, size, parts }
+  const nonzeroFields = Object.entries(specFields).filter(([, value]) => value > 0)
+  return `/${id}?${nonzeroFields.map((pair) => pair.join('=')).join('&')}${exits ? '&exits' : ''}`
 }
 
 const sha1 = (data: Buffer) => createHash('sha1').update(data).digest('hex')
@@ -69,9 +69,9 @@ export function requestBodyParts(id: number, { sends = [] }: RequestSpec): Buffe
 
 /** The checksum of the correct response. */
 export function expectedChecksum(id: number, spec: RequestSpec): string {
-  const sent = sha1(Buffer.concat(requestBodyParts(id, spec)))
+  const bodyHash = sha1(Buffer.concat(requestBodyParts(id, spec)))
   return sha1(
-    Buffer.concat([Buffer.from(`${id} ${sent}\n`), Buffer.alloc(spec.size ?? 0, `${id} `)]),
+    Buffer.concat([Buffer.from(`${id} ${bodyHash}\n`), Buffer.alloc(spec.size ?? 0, `${id} `)]),
   )
 }
 
@@ -79,22 +79,27 @@ const kib = 1024
 
 /** Picks a random request from a weighted mix. */
 export function randomRequestSpec(random: () => number): RequestSpec {
-  const between = (min: number, max: number) => Math.round(min + random() * (max - min))
+  const randomBetween = (min: number, max: number) => Math.round(min + random() * (max - min))
   const weightedSpecs: readonly [share: number, make: () => RequestSpec][] = [
     [15, () => ({})],
-    [25, () => ({ blocks: between(10, 50) })],
-    [25, () => ({ waits: between(5, 80) })],
-    [8, () => ({ sends: [between(1, 200) * kib], waits: between(0, 20) })],
-    [7, () => ({ sends: Array.from({ length: between(2, 5) }, () => between(1, 20 * kib)) })],
-    [8, () => ({ parts: between(2, 8), size: between(1, 50) * kib })],
-    [4, () => ({ size: between(300, 1_000) * kib, readsSlowly: true })],
-    [4, () => ({ waits: between(20, 100), leavesAfter: between(0, 60) })],
-    [4, () => ({ blocks: between(10, 50), leavesAfter: between(0, 60) })],
+    [25, () => ({ blocks: randomBetween(10, 50) })],
+    [25, () => ({ waits: randomBetween(5, 80) })],
+    [8, () => ({ sends: [randomBetween(1, 200) * kib], waits: randomBetween(0, 20) })],
+    [
+      7,
+      () => ({
+        sends: Array.from({ length: randomBetween(2, 5) }, () => randomBetween(1, 20 * kib)),
+      }),
+    ],
+    [8, () => ({ parts: randomBetween(2, 8), size: randomBetween(1, 50) * kib })],
+    [4, () => ({ size: randomBetween(300, 1_000) * kib, readsSlowly: true })],
+    [4, () => ({ waits: randomBetween(20, 100), leavesAfter: randomBetween(0, 60) })],
+    [4, () => ({ blocks: randomBetween(10, 50), leavesAfter: randomBetween(0, 60) })],
   ]
-  let left = random() * weightedSpecs.reduce((sum, [weight]) => sum + weight, 0)
+  let remainingWeight = random() * weightedSpecs.reduce((sum, [weight]) => sum + weight, 0)
   for (const [weight, make] of weightedSpecs) {
-    left -= weight
-    if (left < 0) return make()
+    remainingWeight -= weight
+    if (remainingWeight < 0) return make()
   }
   return {}
 }

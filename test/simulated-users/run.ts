@@ -78,22 +78,25 @@ async function runClients(
     }
     await withTimeout(users.end(), 'the last answers', drainTimeoutMs)
     const { counters, wrong: idleProblems } = await server.waitUntilIdle()
-    const wrong = [...idleProblems, ...(await server.stop())]
+    const problems = [...idleProblems, ...(await server.stop())]
     const history = new History(pool, server, ledger, now())
     explainLosses(history, ledger)
     const waits = new WaitAnalysis(history, cpuMonitor)
-    const idle = waits.findSlowPhases(0).sort((a, b) => b.idle - a.idle)
-    const bad = [...ledger.unexplained, ...waits.findSlowPhases().map(({ visited }) => visited)]
+    const idlePhases = waits.findSlowPhases(0).sort((a, b) => b.idle - a.idle)
+    const badRequests = [
+      ...ledger.unexplained,
+      ...waits.findSlowPhases().map(({ visited }) => visited),
+    ]
     return {
       problems: [
-        ...wrong,
+        ...problems,
         ...checkTotals(history, counters, users.connections),
-        ...bad
+        ...badRequests
           .slice(0, maxTimelines)
-          .map((visited) => formatTimeline(visited, history, idle, startedAt)),
+          .map((visited) => formatTimeline(visited, history, idlePhases, startedAt)),
       ],
       sums: ledger.sums,
-      idle: idle.slice(0, 10).map(({ idle }) => Math.round(idle)),
+      idle: idlePhases.slice(0, 10).map(({ idle }) => Math.round(idle)),
       took: [0.5, 0.99, 1].map((part) => Math.round(percentile(ledger.waits, part))),
       overtaken: Math.max(...history.visits.map((visited) => history.countOvertakers(visited))),
       reloads: server.reloads.length,
@@ -106,9 +109,9 @@ async function runClients(
 
 /** Causes a reload, a death, or a death during a reload. */
 async function disrupt(server: Server, users: Users, random: () => number): Promise<void> {
-  const die = () => (random() < 0.5 ? server.killOne(random) : users.poison())
+  const causeKidDeath = () => (random() < 0.5 ? server.killOne(random) : users.poison())
   const kind = random()
   if (kind < 0.6) await server.reload()
-  else if (kind < 0.85) await die()
-  else await Promise.all([server.reload(), letTimePass(500 * random()).then(die)])
+  else if (kind < 0.85) await causeKidDeath()
+  else await Promise.all([server.reload(), letTimePass(500 * random()).then(causeKidDeath)])
 }

@@ -61,8 +61,8 @@ export class Server {
 
   /** The server's log, with times converted to the clock of `now()`. */
   get lines(): { readonly msg: string; readonly at: number }[] {
-    const ahead = Date.now() - now()
-    return this.#process.log.map(({ msg, time }) => ({ msg, at: time - ahead }))
+    const clockOffsetMs = Date.now() - now()
+    return this.#process.log.map(({ msg, time }) => ({ msg, at: time - clockOffsetMs }))
   }
 
   async ready(): Promise<Endpoint> {
@@ -73,17 +73,17 @@ export class Server {
   }
 
   async reload(): Promise<void> {
-    const from = now()
+    const startedAt = now()
     this.#process.signal('SIGHUP')
     await this.#process.logged(new RegExp(`^reloaded: generation ${this.reloads.length + 2}`))
-    this.reloads.push([from, now()])
+    this.reloads.push([startedAt, now()])
   }
 
   /** Kills one of the kids that are up. */
   async killOne(random: () => number): Promise<void> {
     const { kids } = await this.#status()
-    const up = kids.filter(({ state }) => !['pending', 'killed', 'gone'].includes(state))
-    const { pid } = up[Math.floor(random() * up.length)] ?? {}
+    const liveKids = kids.filter(({ state }) => !['pending', 'killed', 'gone'].includes(state))
+    const { pid } = liveKids[Math.floor(random() * liveKids.length)] ?? {}
     if (pid === undefined) return
     this.killed.push({ pid, at: now() })
     try {
@@ -101,30 +101,30 @@ export class Server {
   async waitUntilIdle(): Promise<{ counters: StatusCounters; wrong: string[] }> {
     const findProblems = async () => {
       const { counters, states } = await this.#status()
-      const open = listOpenFds(this.pid).length
-      const own = failedChecks([
+      const openFdCount = listOpenFds(this.pid).length
+      const ownProblems = failedChecks([
         [states.idle === kidsPerPool, `not all kids are idle: ${JSON.stringify(states)}`],
         [counters.spawns - counters.deaths === kidsPerPool, 'kids are missing, or too many'],
         [
-          open <= this.#fdCountAtReady,
-          `the parent has ${open} descriptors, not ${this.#fdCountAtReady}`,
+          openFdCount <= this.#fdCountAtReady,
+          `the parent has ${openFdCount} descriptors, not ${this.#fdCountAtReady}`,
         ],
       ])
-      return [...checkCounters(counters), ...own]
+      return [...checkCounters(counters), ...ownProblems]
     }
-    const wrong = [
+    const problems = [
       ...(await pollUntilEmpty(findProblems, operationTimeoutMs)),
       ...(await findUnreaped(this.pid)),
     ]
-    return { counters: (await this.#status()).counters, wrong }
+    return { counters: (await this.#status()).counters, wrong: problems }
   }
 
   /** Stops the server. Returns a message per problem. */
   async stop(): Promise<string[]> {
-    const wrong = await stopAndCheck(this.#process, expectedWarnings)
-    if (existsSync(this.#controlPath)) wrong.push('its control socket is left')
+    const problems = await stopAndCheck(this.#process, expectedWarnings)
+    if (existsSync(this.#controlPath)) problems.push('its control socket is left')
     const nonJsonLines = this.#process.stderr.split('\n').filter((line) => /^[^{]/.test(line))
-    return [...wrong, ...nonJsonLines]
+    return [...problems, ...nonJsonLines]
   }
 
   /** Kills any remaining processes, in case the test has failed. */
@@ -133,8 +133,8 @@ export class Server {
   }
 
   async #status(): Promise<ServerStatus> {
-    const control = resolveEndpoint(`unix:${this.#controlPath}`)
-    const { failed, text } = await sendRequest(control, {
+    const controlEndpoint = resolveEndpoint(`unix:${this.#controlPath}`)
+    const { failed, text } = await sendRequest(controlEndpoint, {
       path: '/status',
       timeout: operationTimeoutMs,
     })

@@ -4,28 +4,28 @@ export type Span = readonly [from: number, to: number]
 
 /** Merges spans that touch or overlap, and sorts them. */
 export function mergeSpans(spans: readonly Span[]): Span[] {
-  const all: [number, number][] = []
+  const mergedSpans: [number, number][] = []
   for (const [from, to] of [...spans].sort((a, b) => a[0] - b[0])) {
-    const last = all.at(-1)
+    const last = mergedSpans.at(-1)
     if (last !== undefined && from <= last[1]) last[1] = Math.max(last[1], to)
-    else all.push([from, to])
+    else mergedSpans.push([from, to])
   }
-  return all
+  return mergedSpans
 }
 
 /** The sorted spans in which at least `count` of the given spans overlap. */
 export function whereAtLeast(count: number, spans: readonly Span[]): Span[] {
   const edges = spans.flatMap(([from, to]) => [[from, 1] as const, [to, -1] as const])
   edges.sort(([a, up], [b, down]) => a - b || up - down)
-  const all: Span[] = []
+  const resultSpans: Span[] = []
   let depth = 0
   let since = 0
   for (const [at, change] of edges) {
     if (depth < count && depth + change >= count) since = at
-    if (depth >= count && depth + change < count && at > since) all.push([since, at])
+    if (depth >= count && depth + change < count && at > since) resultSpans.push([since, at])
     depth += change
   }
-  return all
+  return resultSpans
 }
 
 /**
@@ -39,16 +39,16 @@ export function gaps(span: Span, ...lists: readonly (readonly Span[])[]): Span[]
 }
 
 function subtractSpans([from, to]: Span, spans: readonly Span[]): Span[] {
-  const all: Span[] = []
-  let at = from
+  const resultSpans: Span[] = []
+  let cursor = from
   for (let i = firstAfter(spans, from); i < spans.length; i++) {
     const [begin, end] = spans[i] as Span
     if (begin >= to) break
-    if (begin > at) all.push([at, begin])
-    at = Math.max(at, end)
+    if (begin > cursor) resultSpans.push([cursor, begin])
+    cursor = Math.max(cursor, end)
   }
-  if (at < to) all.push([at, to])
-  return all
+  if (cursor < to) resultSpans.push([cursor, to])
+  return resultSpans
 }
 
 /** Binary search: the index of the first span that ends after `time`. */

@@ -20,35 +20,35 @@ export function formatTimeline(
   const { journal, server, deaths, pool } = history
   const { data, sentAt, endedAt = sentAt, outcome, how } = entry
   const { answer, id, spec, port } = data
-  const at = (time: number | undefined) =>
+  const formatTime = (time: number | undefined) =>
     time === undefined ? 'never' : (time - startedAt).toFixed(0)
-  const wait = slowPhases.find((each) => each.visited === entry)
-  const accepted = history.findAccept(entry)
-  const served = journal.served.get(id)
+  const slowPhase = slowPhases.find((each) => each.visited === entry)
+  const acceptRecord = history.findAccept(entry)
+  const servedRecord = journal.served.get(id)
   const lines: [time: number | undefined, line: string][] = [
     [
       sentAt,
       `asked for on connection ${answer?.connection} (port ${port}) after ${answer?.before} others`,
     ],
-    [accepted?.at, `kid ${accepted?.pid} accepted the connection`],
+    [acceptRecord?.at, `kid ${acceptRecord?.pid} accepted the connection`],
     [answer?.sentAt, 'its first byte was sent'],
     [answer?.wholeAt, 'its last byte was sent'],
-    [served?.begins, `kid ${served?.pid} began`],
-    [served?.works, 'the kid had all of it'],
-    [served?.answers, 'the kid answered'],
+    [servedRecord?.begins, `kid ${servedRecord?.pid} began`],
+    [servedRecord?.works, 'the kid had all of it'],
+    [servedRecord?.answers, 'the kid answered'],
     [answer?.answeredAt, 'the first byte of the answer came'],
     [endedAt, `over: ${outcome} ${how}`],
   ]
   const isNear = (from: number, to: number) => to > sentAt - 20 && from < endedAt + 20
   for (const [from, to] of server.reloads) {
-    if (isNear(from, to)) lines.push([from, `a reload, until ${at(to)}`])
+    if (isNear(from, to)) lines.push([from, `a reload, until ${formatTime(to)}`])
   }
   for (const [pid, time] of deaths) if (isNear(time, time)) lines.push([time, `kid ${pid} died`])
   for (const { msg, at } of server.lines) if (isNear(at, at)) lines.push([at, `the log: ${msg}`])
-  const before = (history.byConnection.get(answer?.connection ?? 0) ?? []).filter(
+  const earlierRequests = (history.byConnection.get(answer?.connection ?? 0) ?? []).filter(
     (other) => other.sentAt < sentAt,
   )
-  const last = before.at(-1)
+  const last = earlierRequests.at(-1)
   if (last !== undefined) lines.push([last.endedAt, `the one before on its connection was over`])
   for (const { pid, upAt } of journal.kids.values()) {
     if (isNear(upAt, upAt)) lines.push([upAt, `kid ${pid} was up`])
@@ -61,19 +61,21 @@ export function formatTimeline(
       !isNear(otherServed.begins, otherServed.ends ?? otherServed.begins)
     )
       continue
-    const words = JSON.stringify(other.data.spec)
+    const specJson = JSON.stringify(other.data.spec)
     lines.push([
       otherServed.begins,
-      `  kid ${otherServed.pid} served ${other.data.id} ${words} until ${at(otherServed.ends)}`,
+      `  kid ${otherServed.pid} served ${other.data.id} ${specJson} until ${formatTime(otherServed.ends)}`,
     ])
   }
   const timeline = lines.filter(([time]) => time !== undefined).sort(([a = 0], [b = 0]) => a - b)
   return [
     `${pool.name}, request ${id} ${JSON.stringify(spec)}: ${outcome} ${how}`,
-    ...(wait === undefined
+    ...(slowPhase === undefined
       ? []
-      : [`${wait.what} for ${wait.idle.toFixed(0)} ms between ${wait.span.map(at).join(' and ')}`]),
-    ...(wait?.describeProcesses() ?? []),
-    ...timeline.slice(0, maxLines).map(([time, line]) => `${at(time).padStart(8)} ${line}`),
+      : [
+          `${slowPhase.what} for ${slowPhase.idle.toFixed(0)} ms between ${slowPhase.span.map(formatTime).join(' and ')}`,
+        ]),
+    ...(slowPhase?.describeProcesses() ?? []),
+    ...timeline.slice(0, maxLines).map(([time, line]) => `${formatTime(time).padStart(8)} ${line}`),
   ].join('\n')
 }

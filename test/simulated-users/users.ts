@@ -100,21 +100,28 @@ export class Users {
     connection: Connection,
     spec: RequestSpec,
     keepAlive: boolean,
-    pipelined: boolean,
+    isPipelined: boolean,
   ): Promise<void> {
     const id = ++lastId
-    const entry = this.#record({ id, pool: this.#pool.name, spec, pipelined, port: 0, pauses: [] })
+    const entry = this.#record({
+      id,
+      pool: this.#pool.name,
+      spec,
+      pipelined: isPipelined,
+      port: 0,
+      pauses: [],
+    })
     const { pauses } = entry.data
     const { socket } = connection
-    let leaving: NodeJS.Timeout | undefined
-    const connected = () => {
+    let leaveTimer: NodeJS.Timeout | undefined
+    const onConnect = () => {
       entry.data.port = socket.localPort ?? 0
       if (spec.leavesAfter === undefined) return
       const leave = () => connection.disconnect(id % 2 === 0 ? 'reset' : 'close')
-      leaving = setTimeout(leave, spec.leavesAfter)
+      leaveTimer = setTimeout(leave, spec.leavesAfter)
     }
-    if (socket.connecting) socket.once('connect', connected)
-    else connected()
+    if (socket.connecting) socket.once('connect', onConnect)
+    else onConnect()
     const parts = requestBodyParts(id, spec)
     async function* slowly() {
       for (const part of parts) {
@@ -122,22 +129,22 @@ export class Users {
         yield part
       }
     }
-    let read = 0
-    const taking = (part: Buffer) => {
-      read += part.length
-      if (!spec.readsSlowly || read < 200_000) return undefined
-      read = 0
-      const from = now()
-      return sleep(slowPauseMs).then(() => void pauses.push([from, now()]))
+    let bytesRead = 0
+    const onBodyPart = (part: Buffer) => {
+      bytesRead += part.length
+      if (!spec.readsSlowly || bytesRead < 200_000) return undefined
+      bytesRead = 0
+      const startedAt = now()
+      return sleep(slowPauseMs).then(() => void pauses.push([startedAt, now()]))
     }
-    const answering = connection.request({
+    const pendingAnswer = connection.request({
       path: requestPath(id, spec),
       ...(parts.length === 0 ? {} : { body: parts.length === 1 ? (parts[0] as Buffer) : slowly() }),
       headers: keepAlive ? {} : { Connection: 'close' },
-      onBodyPart: taking,
+      onBodyPart,
     })
-    const { text, headers, ...answer } = await answering
-    clearTimeout(leaving)
+    const { text, headers, ...answer } = await pendingAnswer
+    clearTimeout(leaveTimer)
     entry.data.answer = answer
     entry.data.wasLast = headers.connection === 'close'
     recordOutcome(entry, answer)

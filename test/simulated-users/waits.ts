@@ -50,14 +50,14 @@ export class WaitAnalysis {
   /** The slowest phase of each request, if its unexplained time exceeds `maxMs`. */
   findSlowPhases(maxMs = maxUnexplainedMs): SlowPhase[] {
     return this.#history.visits.flatMap((visited) => {
-      const all = [...this.#phasesOf(visited)].map((phase) => {
+      const phases = [...this.#phasesOf(visited)].map((phase) => {
         const { what, span, by } = phase
         const describeProcesses = () =>
           by.map((pid) => this.#cpuMonitor.describeProcess(pid, ...span))
         return { visited, what, span, idle: this.#unexplainedMs(phase), describeProcesses }
       })
-      const worst = all.sort((a, b) => b.idle - a.idle)[0]
-      return worst !== undefined && worst.idle > maxMs ? [worst] : []
+      const worstPhase = phases.sort((a, b) => b.idle - a.idle)[0]
+      return worstPhase !== undefined && worstPhase.idle > maxMs ? [worstPhase] : []
     })
   }
 
@@ -66,23 +66,23 @@ export class WaitAnalysis {
    * no CPU.
    */
   #unexplainedMs({ span, by, reasons, wanted = 0 }: RequestPhase): number {
-    const idle = gaps(span, ...reasons).map(
+    const idleGapsMs = gaps(span, ...reasons).map(
       ([from, to]) => to - from - this.#cpuMonitor.starvedMs(from, to, by),
     )
-    return Math.max(0, ...idle) - wanted
+    return Math.max(0, ...idleGapsMs) - wanted
   }
 
-  *#phasesOf(visited: RequestEntry): Generator<RequestPhase> {
+  *#phasesOf(visit: RequestEntry): Generator<RequestPhase> {
     const { pool, journal, deaths, available, server } = this.#history
     const client = process.pid
-    const { data } = visited
+    const { data } = visit
     const { answer, pauses, spec, id } = data
-    const { endedAt = visited.sentAt } = visited
-    const accepted = this.#history.findAccept(visited)
-    const kid = journal.kids.get(accepted?.pid ?? 0)
+    const { endedAt = visit.sentAt } = visit
+    const acceptRecord = this.#history.findAccept(visit)
+    const kid = journal.kids.get(acceptRecord?.pid ?? 0)
     if (answer === undefined) {
-      if (kid === undefined || visited.outcome !== 'answered') return
-      const span = [visited.sentAt, endedAt] as const
+      if (kid === undefined || visit.outcome !== 'answered') return
+      const span = [visit.sentAt, endedAt] as const
       yield { what: 'a word had no answer', span, by: [kid.pid, client], reasons: [kid.blocked] }
       return
     }
@@ -90,64 +90,64 @@ export class WaitAnalysis {
     // A TLS handshake needs a kid, so count from the start of the request.
     const sentAt = isNew && pool.secure ? answer.askedAt : answer.sentAt
     if (sentAt === undefined) return
-    const acceptedAt = Math.max(sentAt, accepted?.at ?? endedAt)
+    const acceptedAt = Math.max(sentAt, acceptRecord?.at ?? endedAt)
     // The parent blocks in spawn until the new process has called exec().
     const startingKids = [...journal.kids.values()]
       .filter(({ bornAt }) => bornAt > sentAt && bornAt < acceptedAt + spawnSlackMs)
       .map(({ pid }) => pid)
     for (const [{ pid, busy }, [from, to]] of isNew ? available : []) {
       const span = [Math.max(from, sentAt), Math.min(to, acceptedAt)] as const
-      const what = `it was not accepted while kid ${pid} was idle`
-      yield { what, span, by: [server.pid, pid, ...startingKids], reasons: [busy] }
+      const description = `it was not accepted while kid ${pid} was idle`
+      yield { what: description, span, by: [server.pid, pid, ...startingKids], reasons: [busy] }
     }
     const isAfterLastResponse =
       data.pipelined && this.#history.othersOnConnection(data).some((each) => each.wasLast)
-    if (kid === undefined || (isAfterLastResponse && visited.outcome === 'lost')) return
+    if (kid === undefined || (isAfterLastResponse && visit.outcome === 'lost')) return
     const { pid, busy, blocked } = kid
-    const death = deaths.get(pid) ?? Number.POSITIVE_INFINITY
-    const over = Math.min(endedAt, death)
-    const others = this.#othersOn(visited)
+    const diedAt = deaths.get(pid) ?? Number.POSITIVE_INFINITY
+    const overAt = Math.min(endedAt, diedAt)
+    const otherRequests = this.#othersOn(visit)
     // With TLS, the client needs a CPU to send what it has encrypted.
     const readers = pool.secure ? [pid, client] : [pid]
-    const { begins = over, works = over, answers = over } = journal.served.get(id) ?? {}
+    const { begins = overAt, works = overAt, answers = overAt } = journal.served.get(id) ?? {}
     yield {
       what: 'it was not begun',
-      span: [acceptedAt, Math.min(begins, over)],
+      span: [acceptedAt, Math.min(begins, overAt)],
       by: readers,
-      reasons: [busy, others],
+      reasons: [busy, otherRequests],
     }
-    const whole = Math.max(begins, answer.wholeAt ?? over)
+    const completeAt = Math.max(begins, answer.wholeAt ?? overAt)
     yield {
       what: 'what it had sent was not read',
-      span: [whole, Math.min(works, over)],
+      span: [completeAt, Math.min(works, overAt)],
       by: readers,
       reasons: [blocked],
     }
     yield {
       what: 'its work took long',
-      span: [works, Math.min(answers, over)],
+      span: [works, Math.min(answers, overAt)],
       by: [pid],
       reasons: [blocked],
       wanted: workDurationMs(spec) - (spec.blocks ?? 0) + (spec.parts ?? 1) * timerSlackMs,
     }
-    if (visited.outcome !== 'left') {
+    if (visit.outcome !== 'left') {
       yield {
         what: 'its answer did not come',
-        span: [answers, over],
+        span: [answers, overAt],
         by: [pid, client],
-        reasons: [blocked, pauses, others],
+        reasons: [blocked, pauses, otherRequests],
       }
     }
-    if (endedAt > death) {
-      const span = [death, endedAt] as const
+    if (endedAt > diedAt) {
+      const span = [diedAt, endedAt] as const
       yield { what: 'it did not hear of a death', span, by: [pid, client], reasons: [] }
     }
   }
 
   /** When other requests on the same connection were in flight, if either was pipelined. */
   #othersOn({ data }: RequestEntry): Span[] {
-    const all = this.#history.byConnection.get(data.answer?.connection ?? 0) ?? []
-    const spans = all
+    const connectionRequests = this.#history.byConnection.get(data.answer?.connection ?? 0) ?? []
+    const spans = connectionRequests
       .filter(({ data: other }) => other !== data && (other.pipelined || data.pipelined))
       .map(({ sentAt, endedAt = sentAt }): Span => [sentAt, endedAt])
     return mergeSpans(spans)

@@ -22,17 +22,17 @@ const preamble = `
 /** Runs a program, and waits until it has exited and its output is closed. */
 function run(program: string): Promise<object> {
   const args = ['--expose-gc', '-e', preamble + program]
-  const started = spawn(process.execPath, args, { cwd: root })
-  const ended = Promise.all([once(started, 'close'), text(started.stdout), text(started.stderr)])
+  const child = spawn(process.execPath, args, { cwd: root })
+  const ended = Promise.all([once(child, 'close'), text(child.stdout), text(child.stderr)])
   return withDefaultTimeout(ended)
     .then(([[code, signal], out, err]) => ({ code, signal, out, err }))
-    .finally(() => started.kill('SIGKILL'))
+    .finally(() => child.kill('SIGKILL'))
 }
 
 const cleanExit = { code: 0, signal: null, err: '' }
 
 t.test("watch: a stopped or unref'd one does not keep the process alive", async (t) => {
-  const ended = await run(`
+  const result = await run(`
     addon.watchOpen(writeFd, () => {})
     const watch = addon.watchOpen(readFd, (status, events) => {
       addon.read(readFd, Buffer.alloc(9))
@@ -42,13 +42,13 @@ t.test("watch: a stopped or unref'd one does not keep the process alive", async 
     addon.watchStart(watch)
     setImmediate(() => setImmediate(() => {}))
   `)
-  t.match(ended, { ...cleanExit, out: 'called 0 1\n' })
+  t.match(result, { ...cleanExit, out: 'called 0 1\n' })
 })
 
 t.test(
   "watch: a ref'd one keeps the process alive until it is closed in its callback",
   async (t) => {
-    const ended = await run(`
+    const result = await run(`
     addon.read(readFd, Buffer.alloc(9))
     const watch = addon.watchOpen(readFd, () => {
       console.log('called')
@@ -59,17 +59,17 @@ t.test(
     addon.watchStart(watch)
     setTimeout(() => addon.writeText(writeFd, 'x'), 20).unref()
   `)
-    t.match(ended, { ...cleanExit, out: 'called\n' })
+    t.match(result, { ...cleanExit, out: 'called\n' })
   },
 )
 
 t.test('watch: process.exit is safe inside a callback, with other watches open', async (t) => {
-  const ended = await run(`
+  const result = await run(`
     for (let n = 0; n < 10; n++) addon.watchOpen(writeFd, () => {})
     const watch = addon.watchOpen(readFd, () => process.exit(7))
     addon.watchStart(watch)
   `)
-  t.match(ended, { ...cleanExit, code: 7 })
+  t.match(result, { ...cleanExit, code: 7 })
 })
 
 t.test('watch: an exception in a callback is an uncaught exception', async (t) => {
@@ -77,19 +77,19 @@ t.test('watch: an exception in a callback is an uncaught exception', async (t) =
     const watch = addon.watchOpen(readFd, () => { throw new Error('oops') })
     addon.watchStart(watch)
   `
-  const ended = await run(program)
-  t.match(ended, { code: 1, err: /Error: oops/ })
-  const caught = await run(`${program}
+  const result = await run(program)
+  t.match(result, { code: 1, err: /Error: oops/ })
+  const caughtResult = await run(`${program}
     process.on('uncaughtException', (error) => {
       console.log(error.message)
       addon.watchClose(watch)
     })
   `)
-  t.match(caught, { ...cleanExit, out: 'oops\n' })
+  t.match(caughtResult, { ...cleanExit, out: 'oops\n' })
 })
 
 t.test('watch: a worker thread can end with watches open, started or closing', async (t) => {
-  const ended = await run(`
+  const result = await run(`
     const { Worker } = require('node:worker_threads')
     const source = ${JSON.stringify(`${preamble}
       const idle = addon.pipe()
@@ -108,11 +108,11 @@ t.test('watch: a worker thread can end with watches open, started or closing', a
       console.log(message, await worker.terminate())
     })
   `)
-  t.match(ended, { ...cleanExit, out: 'up 1\n' })
+  t.match(result, { ...cleanExit, out: 'up 1\n' })
 })
 
 t.test('watch: a closed one is freed, even if it never fired', async (t) => {
-  const ended = await run(`
+  const result = await run(`
     const open = () => {
       const watch = addon.watchOpen(readFd, () => {})
       addon.watchStart(watch)
@@ -128,5 +128,5 @@ t.test('watch: a closed one is freed, even if it never fired', async (t) => {
     }
     round()
   `)
-  t.match(ended, { ...cleanExit, out: '0\n' })
+  t.match(result, { ...cleanExit, out: '0\n' })
 })

@@ -18,7 +18,7 @@ function createAlarm(t: Test) {
 
 t.test('Alarm: fires once, for the last deadline that was set, and not early', async (t) => {
   const { firedAt, alarm } = createAlarm(t)
-  const later = createAlarm(t)
+  const laterAlarm = createAlarm(t)
   for (const times of [
     [1],
     [1],
@@ -35,8 +35,8 @@ t.test('Alarm: fires once, for the last deadline that was set, and not early', a
     for (const time of times) alarm.set(deadlineAfter(time))
     if (shouldFire) await until(() => firedAt.length > 0)
     else {
-      later.alarm.set(deadlineAfter(20))
-      await until(() => later.firedAt.pop() !== undefined)
+      laterAlarm.alarm.set(deadlineAfter(20))
+      await until(() => laterAlarm.firedAt.pop() !== undefined)
     }
     const inTime = firedAt.splice(0).map((at) => at - start >= last - 1)
     t.strictSame(inTime, shouldFire ? [true] : [], `set to ${times}`)

@@ -82,16 +82,16 @@ t.test('writeText: a full pipe returns EAGAIN and takes no partial text', async 
   const { readFd, writeFd } = openPipe()
   setNonBlocking(writeFd, true)
   const line = `${'x'.repeat(63)}\n`
-  let written = 0
+  let bytesWritten = 0
   for (;;) {
     const result = writeText(writeFd, line)
     if (result === negatedErrno('EAGAIN')) break
     t.equal(result, line.length)
-    written += result
+    bytesWritten += result
   }
   t.equal(write(writeFd, Buffer.from('x')), negatedErrno('EAGAIN'))
-  const buffer = Buffer.alloc(written + 1)
-  t.equal(read(readFd, buffer), written)
+  const buffer = Buffer.alloc(bytesWritten + 1)
+  t.equal(read(readFd, buffer), bytesWritten)
   t.equal(writeText(writeFd, line), line.length)
   close(readFd)
   t.equal(writeText(writeFd, line), negatedErrno('EPIPE'))
@@ -138,10 +138,10 @@ t.test('setParentDeathSignal: accepts a valid signal and throws for an invalid o
 
 t.test('nativeFile: prefers a local build to a prebuilt binary', async (t) => {
   const folder = shortTempDirectory(t)
-  const built = join(folder, 'src/native/build/Release')
-  const shipped = join(folder, 'prebuilds', `${process.platform}-${process.arch}`)
+  const buildFolder = join(folder, 'src/native/build/Release')
+  const prebuildFolder = join(folder, 'prebuilds', `${process.platform}-${process.arch}`)
   t.match(nativeFile('launch'), /\/src\/native\/build\/Release\/launch$/)
-  for (const directory of [shipped, built]) {
+  for (const directory of [prebuildFolder, buildFolder]) {
     mkdirSync(directory, { recursive: true })
     writeFileSync(join(directory, 'launch'), '')
     t.equal(nativeFile('launch', folder), join(directory, 'launch'))
@@ -158,20 +158,24 @@ t.test(
   async (t) => {
     const folder = shortTempDirectory(t)
     const machine = `${process.platform}-${process.arch}`
-    const load = () => loadAddon<Binding>('preforkd', folder).pageSize()
-    t.throws(load, {
+    const loadPageSize = () => loadAddon<Binding>('preforkd', folder).pageSize()
+    t.throws(loadPageSize, {
       message: `loading native code for ${machine} failed with no build found (preforkd cannot find its files: if it was bundled, mark it as external, as in \`esbuild --external:preforkd\`)`,
     })
-    t.equal(withAddonFallback(load, 4_096), 4_096, 'commands that start no server get the fallback')
+    t.equal(
+      withAddonFallback(loadPageSize, 4_096),
+      4_096,
+      'commands that start no server get the fallback',
+    )
     const remedy = `(build it with \`npx --yes node-gyp rebuild -C ${folder}/src/native\`, which needs a C compiler, make and python3)`
     const release = join(folder, 'src/native/build/Release')
     mkdirSync(release, { recursive: true })
-    t.throws(load, {
+    t.throws(loadPageSize, {
       message: `loading native code for ${machine} failed with no build found ${remedy}`,
       exitCode: 1,
     })
     writeFileSync(join(release, 'preforkd.node'), 'not a library')
-    const error = t.throws(load, SystemError) as SystemError
+    const error = t.throws(loadPageSize, SystemError) as SystemError
     t.equal(
       error.message,
       `loading native code for ${machine} failed with ERR_DLOPEN_FAILED ${remedy}`,

@@ -10,8 +10,8 @@ test('dropping privileges: clears every capability set', {
   skip: skipUnlessCanRun('setpriv', '--inh-caps', '+chown', 'true'),
 }, async (t) => {
   const command = ['grep', '^Cap', '/proc/self/status']
-  const by = ['setpriv', '--inh-caps', '+chown']
-  const { out } = launch({ identity: unknownUser }, command, { by })
+  const wrapperCommand = ['setpriv', '--inh-caps', '+chown']
+  const { out } = launch({ identity: unknownUser }, command, { by: wrapperCommand })
   t.strictSame(
     out.trim().split('\n'),
     ['Inh', 'Prm', 'Eff', 'Bnd', 'Amb'].map((set) => `Cap${set}:\t${'0'.repeat(16)}`),
@@ -50,8 +50,12 @@ test("dropping privileges: root's OOM protection is not inherited", {
     ['-500', '0\n'],
     ['300', '300\n'],
   ] as const) {
-    const by = ['choom', '-n', inherited, '--']
-    t.equal(launch({ identity: unknownUser }, command, { by }).out, expected)
-    t.equal(launch({}, command, { by }).out, `${inherited}\n`, 'the same user keeps it')
+    const wrapperCommand = ['choom', '-n', inherited, '--']
+    t.equal(launch({ identity: unknownUser }, command, { by: wrapperCommand }).out, expected)
+    t.equal(
+      launch({}, command, { by: wrapperCommand }).out,
+      `${inherited}\n`,
+      'the same user keeps it',
+    )
   }
 })

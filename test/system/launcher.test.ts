@@ -100,8 +100,14 @@ test('launcher: names a file that the user cannot read', { skip: skipUnlessRoot 
   const directory = shortTempDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '')
-  const missing = launch({ reads: ['/', '/no-such-file'], identity: unknownUser }, ['true'])
-  t.match(missing, { code: 0, said: '' }, 'a missing file is left for the program to report')
+  const missingPathResult = launch({ reads: ['/', '/no-such-file'], identity: unknownUser }, [
+    'true',
+  ])
+  t.match(
+    missingPathResult,
+    { code: 0, said: '' },
+    'a missing file is left for the program to report',
+  )
   const { code, said } = launch({ reads: ['/', file], identity: unknownUser }, ['true'])
   t.equal(code, 126)
   t.match(
@@ -156,7 +162,7 @@ test('launcher: accepts pid 1 of a container as its parent', {
 })
 
 test('launcher: rejects arguments that could leave the program as root', async (t) => {
-  const rest = ['-p', String(process.pid), '-k', '3', '--', 'echo', 'started']
+  const remainingArgs = ['-p', String(process.pid), '-k', '3', '--', 'echo', 'started']
   for (const args of [
     ['-u', '0', '-g', '1', '-G', '1'],
     ['-u', '4294967295', '-g', '1', '-G', '1'],
@@ -176,7 +182,7 @@ test('launcher: rejects arguments that could leave the program as root', async (
     ['-x'],
   ]) {
     // The last occurrence of a flag wins, so put the invalid one last.
-    const line = [...rest.slice(0, 4), ...args, ...rest.slice(4)]
+    const line = [...remainingArgs.slice(0, 4), ...args, ...remainingArgs.slice(4)]
     const { status, stdout, stderr } = spawnSync(launcher, line, { encoding: 'utf8' })
     t.match({ status, stdout }, { status: 126, stdout: '' }, args.join(' '))
     t.match(stderr, /^\S.*\n$/, 'one line')
@@ -211,18 +217,18 @@ for (const [title, by, expectedError] of [
 }
 
 test('splitCommand: a line runs as in a shell, and a single program replaces the shell', async (t) => {
-  const run = (line: string) => {
+  const runLine = (line: string) => {
     const [program, args] = splitCommand(line)
     return launch({}, [program, ...args]).out.trimEnd()
   }
-  t.equal(run('echo one; echo two'), 'one\ntwo')
-  t.equal(run('cd / && pwd'), '/')
+  t.equal(runLine('echo one; echo two'), 'one\ntwo')
+  t.equal(runLine('cd / && pwd'), '/')
   for (const line of ["perl -e 'a; b'", 'serve "a & \\" b" 2>&1', 'find . -exec true \\;']) {
     t.strictSame(splitCommand(line), ['/bin/sh', ['-c', `exec ${line}`]])
   }
   // The line may start with exec or with variable assignments.
-  for (const before of ['', 'exec ', 'A=1 ', ' exec A="1 2" B= ']) {
-    const value = /A="?([\d ]+)\b/.exec(before)?.[1] ?? ''
-    t.equal(run(`${before}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, before)
+  for (const prefix of ['', 'exec ', 'A=1 ', ' exec A="1 2" B= ']) {
+    const value = /A="?([\d ]+)\b/.exec(prefix)?.[1] ?? ''
+    t.equal(runLine(`${prefix}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, prefix)
   }
 })

@@ -49,8 +49,8 @@ t.test(
   'backlogLength: is the exact length, or 0 or 1 if that is unknown, or an errno',
   async (t) => {
     const listener = await openListener(anyPort, 128)
-    const unknown = { ...listener, depthKnown: false }
-    const depths = () => [backlogLength(listener), backlogLength(unknown)]
+    const unknownDepthListener = { ...listener, depthKnown: false }
+    const depths = () => [backlogLength(listener), backlogLength(unknownDepthListener)]
     t.equal(listener.depthKnown, process.platform === 'linux')
     t.strictSame(depths(), [0, 0])
     const sockets = []
@@ -105,22 +105,22 @@ for (const host of ['127.0.0.1', '::']) {
         host: host === '::' ? '127.0.0.1' : host,
         port: portOf(listener),
       }
-      const early = await connectQueued(t, listener, address)
+      const earlyClient = await connectQueued(t, listener, address)
       t.equal(refuseNewClients(listener), true)
-      const late = connectClient(address).then(
+      const lateClient = connectClient(address).then(
         (socket) => void socket.destroy(),
         (error) => error.code,
       )
       // By then it has sent its SYN, which loopback delivers inside connect().
       await setImmediate()
-      early.write('x')
+      earlyClient.write('x')
       const fd = accept(listener.fd)
       await until(() => binding.peek(fd, Buffer.alloc(1)) === 1)
       t.equal(backlogLength(listener), 0, 'the late client is not in the backlog')
       close(fd)
       // If its SYN was dropped, the retransmission is refused.
       binding.shutdownRead(listener.fd)
-      t.equal(await late, 'ECONNREFUSED')
+      t.equal(await lateClient, 'ECONNREFUSED')
     },
   )
 }
@@ -165,9 +165,12 @@ t.test('bare port: fails if another server has it on ::1', async (t) => {
  * have that IPv4 port.
  */
 async function openBothFamilies(t: Test, tries = 10): Promise<[six: Listener, four: Listener]> {
-  const six = await openTestListener(t, { ...anyPort, host: '::', ipv6Only: true })
+  const ipv6Listener = await openTestListener(t, { ...anyPort, host: '::', ipv6Only: true })
   try {
-    return [six, await openTestListener(t, { ...anyPort, host: '0.0.0.0', port: portOf(six) })]
+    return [
+      ipv6Listener,
+      await openTestListener(t, { ...anyPort, host: '0.0.0.0', port: portOf(ipv6Listener) }),
+    ]
   } catch (error) {
     if (tries === 1) throw error
     return openBothFamilies(t, tries - 1)

@@ -242,9 +242,11 @@ t.test(
       // Leave room in the backlog for the losers' probe connections.
       const tries = Array.from({ length: 20 }, () => openListener(unixAddress(path), 64))
       const results = await withDefaultTimeout(Promise.allSettled(tries))
-      const won = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
-      t.equal(won.length, 1)
-      for (const listener of won) {
+      const winners = results.flatMap((result) =>
+        result.status === 'fulfilled' ? [result.value] : [],
+      )
+      t.equal(winners.length, 1)
+      for (const listener of winners) {
         await hangUp(await connectClient({ path }))
         closeListener(listener)
       }

@@ -15,14 +15,14 @@ t.test(
   { skip: skipUnlessLinux },
   async (t) => {
     const child = spawn('sleep', ['60'], { stdio: 'ignore' })
-    const ended = once(child, 'exit')
+    const exited = once(child, 'exit')
     let calls = 0
     const handle = ProcessHandle.open(child.pid as number, () => calls++)
     t.teardown(() => handle?.close())
     await waitSomeTurns()
     t.equal(calls, 0)
     t.ok(handle?.signal('SIGKILL'))
-    await ended
+    await exited
     await waitUntil(() => calls > 0, 'the death callback')
     await waitSomeTurns()
     t.equal(calls, 1)

@@ -96,9 +96,9 @@ const isFiltered = isLinux && !/^Seccomp:\t0$/m.test(readFileSync('/proc/self/st
 test('seccomp off: none of these calls is denied', {
   skip: skip || (isFiltered && 'needs an environment without a seccomp filter'),
 }, async (t) => {
-  const found = parseResults(launch({ identity, seccomp: false }, [build(t)]).out)
-  t.match(found, allowedCalls)
-  t.notOk(Object.values(found).includes('EPERM'), 'every denial above comes from our filter', {
-    found,
+  const results = parseResults(launch({ identity, seccomp: false }, [build(t)]).out)
+  t.match(results, allowedCalls)
+  t.notOk(Object.values(results).includes('EPERM'), 'every denial above comes from our filter', {
+    found: results,
   })
 })

@@ -47,12 +47,12 @@ export async function connectQueued(
 /** Returns an accepted descriptor, which the caller must close, and its client. */
 export async function acceptConnection(t: Test, address: Address = anyPort) {
   const listener = await openTestListener(t, address)
-  const theirs = await connectQueued(t, listener)
-  return { listener, theirs, fd: accept(listener.fd) }
+  const clientSocket = await connectQueued(t, listener)
+  return { listener, theirs: clientSocket, fd: accept(listener.fd) }
 }
 
 export function openTestPipe(t: Test): { readFd: number; writeFd: number } {
-  const ends = openPipe()
-  t.teardown(() => Object.values(ends).forEach(close))
-  return ends
+  const pipeEnds = openPipe()
+  t.teardown(() => Object.values(pipeEnds).forEach(close))
+  return pipeEnds
 }

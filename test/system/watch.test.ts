@@ -23,14 +23,14 @@ const buffer = Buffer.alloc(64)
 
 /** A pipe whose read end has a watch that counts its callbacks. */
 function watchedPipe(t: Test, onCall = () => {}) {
-  const ends = openTestPipe(t)
-  const seen = { calls: 0 }
-  const watch = new Watch(ends.readFd, () => {
-    seen.calls++
+  const pipeEnds = openTestPipe(t)
+  const counter = { calls: 0 }
+  const watch = new Watch(pipeEnds.readFd, () => {
+    counter.calls++
     onCall()
   })
   t.teardown(() => watch.close())
-  return { seen, watch, ...ends }
+  return { seen: counter, watch, ...pipeEnds }
 }
 
 t.test('Watch: calls back while it is started and readable, until it is closed', async (t) => {
@@ -74,14 +74,14 @@ t.test('Watch: can be closed, with its descriptor, inside its own callback', asy
 
 t.test('Watch: can close another watch that is ready in the same turn', async (t) => {
   const closeAll = () => {
-    for (const { watch } of all) watch.close()
+    for (const { watch } of pipes) watch.close()
   }
-  const all = [watchedPipe(t, closeAll), watchedPipe(t, closeAll)]
-  for (const { watch } of all) watch.start()
-  for (const { writeFd } of all) writeText(writeFd, 'idle 1\n')
-  await until(() => all.some(({ seen }) => seen.calls > 0))
+  const pipes = [watchedPipe(t, closeAll), watchedPipe(t, closeAll)]
+  for (const { watch } of pipes) watch.start()
+  for (const { writeFd } of pipes) writeText(writeFd, 'idle 1\n')
+  await until(() => pipes.some(({ seen }) => seen.calls > 0))
   await waitSomeTurns()
-  t.strictSame(all.map(({ seen }) => seen.calls).sort(), [0, 1])
+  t.strictSame(pipes.map(({ seen }) => seen.calls).sort(), [0, 1])
 })
 
 t.test('Watch: reports an error once and stops', async (t) => {
@@ -104,11 +104,13 @@ t.test('Watch: throws for a descriptor that cannot be watched, and leaks no hand
   t.throws(() => new Watch(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
   await withDefaultTimeout(new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)))
-  const listening = listOpenFds().filter(
+  const newSocketFds = listOpenFds().filter(
     (line) => !initialFds.includes(line) && /socket/.test(line),
   )
-  t.equal(listening.length, 1)
-  t.throws(() => new Watch(Number.parseInt(listening[0] ?? '', 10), () => {}), { code: 'EEXIST' })
+  t.equal(newSocketFds.length, 1)
+  t.throws(() => new Watch(Number.parseInt(newSocketFds[0] ?? '', 10), () => {}), {
+    code: 'EEXIST',
+  })
   await withDefaultTimeout(new Promise((resolve) => server.close(resolve)))
   t.equal(countPollHandles(), handlesBefore)
 })

@@ -55,8 +55,8 @@ export function startServer(
     recordEarlyDeath(budget, now)
     // The backoff may be over already, or a reload may have started the server during it.
     const delayMs = Math.max(0, budget.backoffUntil - now)
-    const when = delayMs === 0 ? 'immediately' : `in ${Math.ceil(delayMs / 1_000)} s`
-    log.error(`${name} has ${outcome}: restarting it ${when}`)
+    const delayText = delayMs === 0 ? 'immediately' : `in ${Math.ceil(delayMs / 1_000)} s`
+    log.error(`${name} has ${outcome}: restarting it ${delayText}`)
     restartTimer = setTimeout(start, delayMs)
     setState('resting')
   }

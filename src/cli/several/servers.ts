@@ -29,35 +29,35 @@ export async function runServers(
   process.title = `preforkd: ${names.length} servers`
   const log = logFactory.open({ logLevel: 'info' })
   const { logger } = log
-  const notify = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
+  const notifier = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
     logger.warn(text),
   )
-  notify?.startWatchdog()
+  notifier?.startWatchdog()
   const servers = new Map<string, ServerProcess>()
   let isReady = false
   let isStopping = false
-  let finish: (code: number) => void = () => {}
-  const finished = new Promise<number>((resolve) => {
-    finish = resolve
+  let resolveExitCode: (code: number) => void = () => {}
+  const exitCodePromise = new Promise<number>((resolve) => {
+    resolveExitCode = resolve
   })
 
   /** Runs after any server has changed state. */
   const onStateChange = () => {
-    const all = [...servers.values()]
-    notify?.status(all.map(({ name, state }) => `${name}: ${state}`).join(', '))
+    const allServers = [...servers.values()]
+    notifier?.status(allServers.map(({ name, state }) => `${name}: ${state}`).join(', '))
     // A server that fails to start must not delay readiness for the others.
-    if (!isReady && !isStopping && all.every(({ isSettled }) => isSettled)) {
+    if (!isReady && !isStopping && allServers.every(({ isSettled }) => isSettled)) {
       isReady = true
       const namesByState = (isUp: boolean) =>
-        all.filter(({ state }) => (state === 'up') === isUp).map(({ name }) => name)
+        allServers.filter(({ state }) => (state === 'up') === isUp).map(({ name }) => name)
       const notUp = namesByState(false)
       const suffix = notUp.length === 0 ? '' : `; not up: ${notUp.join(', ')}`
       logger.info(`up: ${namesByState(true).join(', ') || 'none'}${suffix}`)
-      notify?.ready()
+      notifier?.ready()
     }
-    if (!all.every(({ state }) => state === 'ended' || state === 'failed')) return
-    const failed = all.find(({ code }) => code !== exitCodes.stopped)
-    finish(failed?.code ?? exitCodes.stopped)
+    if (!allServers.every(({ state }) => state === 'ended' || state === 'failed')) return
+    const failedServer = allServers.find(({ code }) => code !== exitCodes.stopped)
+    resolveExitCode(failedServer?.code ?? exitCodes.stopped)
   }
   const start = (name: string) => {
     // Deferred, so that it first runs after all servers have been started.
@@ -66,25 +66,25 @@ export async function runServers(
   }
   const stopAll = (signal: NodeJS.Signals) => {
     isStopping = true
-    notify?.stopping()
+    notifier?.stopping()
     for (const server of servers.values()) server.end(signal)
   }
   /**
    * Starts servers that were added to the file, stops those that were removed, and reloads the
    * others.
    */
-  const reload = async () => {
-    notify?.reloading()
+  const reloadServers = async () => {
+    notifier?.reloading()
     try {
-      const wanted = await reread()
+      const wantedServers = await reread()
       if (isStopping) return
       for (const [name, server] of servers) {
-        if (wanted.includes(name)) continue
+        if (wantedServers.includes(name)) continue
         server.end()
         // Earlier failures of a removed server no longer affect the exit code.
         server.code = exitCodes.stopped
       }
-      for (const name of wanted) {
+      for (const name of wantedServers) {
         const server = servers.get(name)
         if (server === undefined) start(name)
         else server.signal('SIGHUP')
@@ -93,7 +93,7 @@ export async function runServers(
       logger.error(`no reload: ${reasonOf(error)}`)
     } finally {
       // Each server logs the result of its own reload.
-      if (!isStopping) notify?.ready()
+      if (!isStopping) notifier?.ready()
     }
   }
 
@@ -108,15 +108,15 @@ export async function runServers(
   const onSighup = () => {
     // The servers see the terminal hangup too and stop, so a reload must not restart them.
     if (isTerminalHangup(terminal.recordSighup())) stopAll('SIGTERM')
-    else void reload()
+    else void reloadServers()
   }
   const terminal = new TerminalWatcher(onSighup)
   process.on('SIGHUP', onSighup)
   for (const name of names) start(name)
   // Replay the signals that arrived while the configuration file was loading.
   for (const signal of takeBufferedSignals()) process.emit(signal, signal)
-  const code = await finished
-  notify?.close()
+  const code = await exitCodePromise
+  notifier?.close()
   await log.close()
   return code
 }

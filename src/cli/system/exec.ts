@@ -17,14 +17,14 @@ export type OpenFd = readonly [fd: number, target: string]
  */
 export function findInheritedFds(
   openFds: readonly OpenFd[],
-  watched: ReadonlySet<number>,
+  watchedFds: ReadonlySet<number>,
 ): number[] {
   const countByTarget = new Map<string, number>()
   for (const [fd, target] of openFds)
     if (fd > 2) countByTarget.set(target, (countByTarget.get(target) ?? 0) + 1)
   return openFds.flatMap(([fd, target]) => {
     const isOwn =
-      watched.has(fd) ||
+      watchedFds.has(fd) ||
       /^(anon_inode:|\/dev\/null$)/.test(target) ||
       // A pipe with both ends open in this process is internal to it.
       (target.startsWith('pipe:') && countByTarget.get(target) === 2)
@@ -33,8 +33,8 @@ export function findInheritedFds(
 }
 
 function readEpollFds(openFds: readonly OpenFd[]): Set<number> {
-  const loops = openFds.filter(([, target]) => target === 'anon_inode:[eventpoll]')
-  const lines = loops.flatMap(([fd]) => [
+  const epollFds = openFds.filter(([, target]) => target === 'anon_inode:[eventpoll]')
+  const lines = epollFds.flatMap(([fd]) => [
     ...readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8').matchAll(/^tfd:\s*(\d+)/gm),
   ])
   return new Set(lines.map(([, fd]) => Number(fd)))

@@ -114,10 +114,10 @@ export function updateCanaryOnKidUp(step: Step, kid: Kid): void {
   const { state, now, effects } = step
   const { canary } = state.generations
   if (canary?.generation !== kid.generation || kid.stage !== 'up') return
-  for (const other of canaryKids(state, canary)) {
+  for (const otherKid of canaryKids(state, canary)) {
     const isRecycled =
-      other.isCanary && other !== kid && other.replaceReason !== '' && !isWorker(other)
-    if (isRecycled && !isExiting(other)) drainKid(step, other, other.replaceReason)
+      otherKid.isCanary && otherKid !== kid && otherKid.replaceReason !== '' && !isWorker(otherKid)
+    if (isRecycled && !isExiting(otherKid)) drainKid(step, otherKid, otherKid.replaceReason)
   }
   canary.shareBaseline = { fresh: canary.fresh.requests, old: canary.old.requests }
   canary.attempt ??= newAttempt(canary, now)
@@ -192,8 +192,8 @@ export function reviewCanary(step: Step): void {
     canary.pingedAt = undefined
     const attemptEnd = (canary.attempt?.upAt ?? 0) + checkDurationMs
     const quietAt = state.traffic.lastAt + quietAfterMs
-    for (const at of [canary.upAt + canary.durationMs, attemptEnd, quietAt]) {
-      if (at > now) scheduleTurn(step, at)
+    for (const wakeAt of [canary.upAt + canary.durationMs, attemptEnd, quietAt]) {
+      if (wakeAt > now) scheduleTurn(step, wakeAt)
     }
   }
 }
@@ -214,7 +214,7 @@ function collectVerdictInput(
   const attempt = canary.attempt ?? (isVacant ? newAttempt(canary, now) : undefined)
   const { lastAt, responses } = state.traffic
   // A connection is counted when it starts, but counts as good only once it has ended.
-  const unfinished = canary.countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)
+  const unfinishedCount = canary.countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)
   const isManualTest =
     lastAt <= canary.beganAt && Math.max(responses, state.counters.accepted) < minTrafficRequests
   return {
@@ -224,7 +224,7 @@ function collectVerdictInput(
     ageMs: now - upAt,
     attempt: attempt && {
       ageMs: now - attempt.upAt,
-      goodResponses: fresh.requests - fresh.status500 - unfinished - attempt.goodBefore,
+      goodResponses: fresh.requests - fresh.status500 - unfinishedCount - attempt.goodBefore,
     },
     isQuiet: isManualTest || now >= lastAt + quietAfterMs,
   }
@@ -234,15 +234,15 @@ function collectVerdictInput(
 function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean {
   canary.pingedAt ??= step.now
   const { pingedAt } = canary
-  const silent = kids.filter((kid) => {
+  const silentKids = kids.filter((kid) => {
     const { supportsPing, timeouts, inspectedAt } = kid
     // Skip kids without a hang timeout: nothing would end the wait for their pong.
     const hasLimit = !timeouts.mayHang && Number.isFinite(timeouts.hangMs)
     const canAnswer = isServing(kid) && supportsPing && inspectedAt === undefined
     return hasLimit && canAnswer && kid.upAt <= pingedAt && kid.answeredPing < pingedAt
   })
-  for (const kid of silent) ping(step, kid)
-  return silent.length === 0 && !kids.some(isCrashing)
+  for (const kid of silentKids) ping(step, kid)
+  return silentKids.length === 0 && !kids.some(isCrashing)
 }
 
 function passCanary(step: Step, canary: Canary): void {
@@ -254,7 +254,7 @@ function passCanary(step: Step, canary: Canary): void {
 }
 
 /** Ends a canary without a verdict. `why` completes the sentence "it ends because". */
-export function abortCanary(step: Step, why: string): void {
+export function abortCanary(step: Step, reason: string): void {
   const { canary, reload } = step.state.generations
   if (canary === undefined) return
   if (reload?.up === false) {
@@ -262,14 +262,14 @@ export function abortCanary(step: Step, why: string): void {
     step.state.generations.canary = undefined
     return
   }
-  dropCanary(step, canary, why)
-  step.effects.push({ type: 'canaryAborted', generation: canary.generation, why })
+  dropCanary(step, canary, reason)
+  step.effects.push({ type: 'canaryAborted', generation: canary.generation, why: reason })
 }
 
 /**
  * Drains the kids of a side-by-side canary. Otherwise there is no rollback, so it halts the reload.
  */
-function dropCanary(step: Step, canary: Canary, why: string): void {
+function dropCanary(step: Step, canary: Canary, reason: string): void {
   step.state.generations.canary = undefined
   if (!canary.isSideBySide) {
     haltReload(step)
@@ -277,7 +277,7 @@ function dropCanary(step: Step, canary: Canary, why: string): void {
   }
   for (const kid of canaryKids(step.state, canary)) {
     if (isExiting(kid)) continue
-    step.effects.push({ type: 'leaving', kid: kid.number, reason: why })
+    step.effects.push({ type: 'leaving', kid: kid.number, reason })
     drainKidPromptly(step, kid)
   }
 }

@@ -57,11 +57,11 @@ export function rebalanceKeepAliveClients(
   busiestOld: KidNumber | undefined,
 ): void {
   const { state, effects } = step
-  const fresh = canaryKids(state, canary).find(isServing)
-  if (fresh === undefined || countOldKids(state, canary) === 0) return
+  const servingCanaryKid = canaryKids(state, canary).find(isServing)
+  if (servingCanaryKid === undefined || countOldKids(state, canary) === 0) return
   const deficit = trafficDeficit(state, canary)
   if (Math.abs(deficit) < 1) return
-  const kid = deficit < 0 ? fresh : busiestOld && state.kids.get(busiestOld)
+  const kid = deficit < 0 ? servingCanaryKid : busiestOld && state.kids.get(busiestOld)
   if (!kid || !isServing(kid) || kid.parked + kid.held === 0 || !tryReserveNotice(kid)) return
   effects.push({ type: 'rebalance', kid: kid.number })
 }

@@ -72,11 +72,11 @@ export function judgeRelease(input: VerdictInput): Verdict {
 
 function crashesMoreOften(fresh: ReleaseStats, old: ReleaseStats): boolean {
   if (fresh.crashes < minCrashes) return false
-  const trials = ({ crashes, requests }: ReleaseStats): TrialCounts => ({
+  const toTrialCounts = ({ crashes, requests }: ReleaseStats): TrialCounts => ({
     failed: crashes,
     total: requests + crashes,
   })
-  return old.crashes === 0 || fisherExact(trials(fresh), trials(old)) < maxCrashPValue
+  return old.crashes === 0 || fisherExact(toTrialCounts(fresh), toTrialCounts(old)) < maxCrashPValue
 }
 
 function mostlyAnswers500(fresh: ResponseCounts, old: ResponseCounts): boolean {
@@ -118,17 +118,19 @@ const maxTerms = 10_000
  */
 export function fisherExact(suspect: TrialCounts, baseline: TrialCounts): number {
   if (suspect.failed * baseline.total <= baseline.failed * suspect.total) return 1
-  const failed = suspect.failed + baseline.failed
+  const totalFailures = suspect.failed + baseline.failed
   // The upper tail of the hypergeometric distribution. Each term follows from the one before.
   let term = Math.exp(
     logChoose(suspect.total, suspect.failed) +
       logChoose(baseline.total, baseline.failed) -
-      logChoose(suspect.total + baseline.total, failed),
+      logChoose(suspect.total + baseline.total, totalFailures),
   )
   let sum = term
-  const last = Math.min(suspect.total, failed, suspect.failed + maxTerms)
+  const last = Math.min(suspect.total, totalFailures, suspect.failed + maxTerms)
   for (let k = suspect.failed; k < last && term > sum * Number.EPSILON; k++) {
-    term *= ((suspect.total - k) * (failed - k)) / ((k + 1) * (baseline.total - failed + k + 1))
+    term *=
+      ((suspect.total - k) * (totalFailures - k)) /
+      ((k + 1) * (baseline.total - totalFailures + k + 1))
     sum += term
   }
   return Math.min(1, sum)

@@ -35,10 +35,13 @@ export function beginReload(step: Step, settings: CoreSettings): void {
 /** Makes a generation the current one, and marks the kids of the pool for replacement. */
 function beginGeneration(step: Step, generation: number, settings: CoreSettings): Reload {
   const { state, now } = step
-  const pool = [...state.kids.values()].filter((kid) => !kid.isCanary && !isWorker(kid))
-  const old = pool.filter((kid) => !isExiting(kid)).length
+  const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary && !isWorker(kid))
+  const oldKidCount = poolKids.filter((kid) => !isExiting(kid)).length
   // Start at least one kid, even in an on-demand pool, to prove that the new handler loads.
-  state.pool.initialKidsLeft = Math.min(settings.maxKids, Math.max(1, settings.startKids, old))
+  state.pool.initialKidsLeft = Math.min(
+    settings.maxKids,
+    Math.max(1, settings.startKids, oldKidCount),
+  )
   const reload: Reload = {
     from: state.generations.current,
     settings: state.settings,
@@ -56,7 +59,7 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
     budget.backoffMs = 0
     budget.backoffUntil = now
   }
-  for (const kid of pool) markForReplacement(kid, 'reload')
+  for (const kid of poolKids) markForReplacement(kid, 'reload')
   step.census = undefined
   return reload
 }
@@ -68,16 +71,17 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
 export function adoptCanary(step: Step, { generation, settings, durationMs }: Canary): void {
   const { kids, pool } = step.state
   beginGeneration(step, generation, settings).up = true
-  const adopted = [...kids.values()].filter((kid) => kid.generation === generation)
-  for (const kid of adopted) {
+  const adoptedKids = [...kids.values()].filter((kid) => kid.generation === generation)
+  for (const kid of adoptedKids) {
     kid.isCanary = false
     if (isWorker(kid)) continue
     // A long canary's index is outside the pool, so its kid is replaced like an old one.
     if (durationMs > 0) markForReplacement(kid, 'reload')
     else if (isPoolMember(kid)) pool.initialKidsLeft--
   }
-  if (adopted.some(({ unit }) => unit !== undefined)) markForking(step.state, generation)
-  for (const kid of adopted) if (isPoolMember(kid) && kid.stage === 'up') onSuccessorUp(step, kid)
+  if (adoptedKids.some(({ unit }) => unit !== undefined)) markForking(step.state, generation)
+  for (const kid of adoptedKids)
+    if (isPoolMember(kid) && kid.stage === 'up') onSuccessorUp(step, kid)
 }
 
 /** Whether old kids must stay, because an in-place reload awaits its verdict or has failed. */
@@ -127,8 +131,8 @@ export function onSuccessorUp(step: Step, successor: Kid): void {
 export function drainOneReplacedKid(step: Step): void {
   const candidates = replaceableKids(step)
   // A promoted canary already runs the new release, so it goes last.
-  const rank = (kid: Kid) => Number(isPromotedCanary(step.state, kid))
-  const [first] = candidates.sort((a, b) => rank(a) - rank(b) || compareLoad(a, b))
+  const rankKid = (kid: Kid) => Number(isPromotedCanary(step.state, kid))
+  const [first] = candidates.sort((a, b) => rankKid(a) - rankKid(b) || compareLoad(a, b))
   if (first !== undefined) drainReplacedKid(step, first)
 }
 
@@ -188,17 +192,17 @@ export function cancelReload(state: State): void {
 export function failReload(step: Step, dead: Kid): void {
   const { state, effects } = step
   const { reload } = state.generations
-  const failed = state.generations.current
-  if (reload === undefined || dead.generation !== failed) return
+  const failedGeneration = state.generations.current
+  if (reload === undefined || dead.generation !== failedGeneration) return
   if (reload.up || reload.switchAt !== undefined) {
     if (++reload.failures !== maxStartFailures || reload.isHalted) return
     state.generations.canary = undefined
-    effects.push({ type: 'reloadStuck', generation: failed, kid: dead.number })
+    effects.push({ type: 'reloadStuck', generation: failedGeneration, kid: dead.number })
     return
   }
   cancelReload(state)
   for (const kid of state.kids.values()) {
-    if (kid.generation === failed) {
+    if (kid.generation === failedGeneration) {
       const detail = 'another kid of its generation failed to start'
       if (!isExiting(kid)) killKid(step, kid, 'failed reload', detail)
     } else if (kid.replaceReason === 'reload' && kid.generation === state.generations.current) {
@@ -207,7 +211,7 @@ export function failReload(step: Step, dead: Kid): void {
       if (kid.taken >= kid.recycleThreshold) markForReplacement(kid, 'maxConnections')
     }
   }
-  effects.push({ type: 'reloadFailed', generation: failed, kid: dead.number })
+  effects.push({ type: 'reloadFailed', generation: failedGeneration, kid: dead.number })
 }
 
 /**

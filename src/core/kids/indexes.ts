@@ -16,12 +16,12 @@ export function isPoolMember(kid: Kid): boolean {
 
 /** The lowest index, at least `min`, that is used by neither a pool member nor a long canary. */
 export function lowestFreeIndex(kids: Iterable<Kid>, min = 0): number {
-  const taken = new Set<number>()
+  const takenIndexes = new Set<number>()
   for (const kid of kids) {
     const isLongCanary = kid.isCanary && kid.index > 0 && !isExiting(kid)
-    if (isPoolMember(kid) || isLongCanary) taken.add(kid.index)
+    if (isPoolMember(kid) || isLongCanary) takenIndexes.add(kid.index)
   }
   let index = min
-  while (taken.has(index)) index++
+  while (takenIndexes.has(index)) index++
   return index
 }

@@ -54,12 +54,12 @@ function sendRoomNotices(step: Step): void {
     if (kidState === 'ordered' || kidState === 'late' || (!isFull(kid) && kid.waiting === 0))
       continue
     const fullFor = kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since + roomNoticeDelayMs
-    const at = Math.max(
+    const dueAt = Math.max(
       fullFor,
       idleSince + roomNoticeDelayMs,
       kid.roomSentAt + roomNoticeIntervalMs,
     )
-    if (at > now) scheduleTurn(step, at)
+    if (dueAt > now) scheduleTurn(step, dueAt)
     else if (tryReserveNotice(kid)) {
       kid.roomSentAt = now
       scheduleTurn(step, now + roomNoticeIntervalMs)
@@ -77,8 +77,8 @@ function limitKidsInGrace(step: Step): void {
   const { kids, settings } = step.state
   if (census(step).leaving <= settings.maxKids) return
   const inGrace = [...kids.values()].filter(hasOnlyParked)
-  const excess = Math.max(0, inGrace.length - settings.maxKids)
-  for (const kid of inGrace.slice(0, excess)) sendUnpark(step, kid, 'too many')
+  const excessCount = Math.max(0, inGrace.length - settings.maxKids)
+  for (const kid of inGrace.slice(0, excessCount)) sendUnpark(step, kid, 'too many')
 }
 
 /**
@@ -94,8 +94,8 @@ function isGraceShort({ phase, ending, settings }: State): boolean {
 function unparkAfterGrace(step: Step): void {
   for (const kid of step.state.kids.values()) {
     if (kid.stage !== 'leaving' || kid.parked === 0 || kid.unparkSent) continue
-    const at = kid.since + stopGraceMs
-    if (at > step.now) scheduleTurn(step, at)
+    const graceEndsAt = kid.since + stopGraceMs
+    if (graceEndsAt > step.now) scheduleTurn(step, graceEndsAt)
     else sendUnpark(step, kid, 'stop')
   }
 }

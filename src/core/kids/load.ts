@@ -16,6 +16,6 @@ export function compareLoad(a: Kid, b: Kid): number {
  * Buckets the number of parked connections in steps of about 20%. So no kid collects them all, yet
  * a difference of one does not send the next client to a cold kid.
  */
-function parkedBucket(parked: number): number {
-  return parked === 0 ? 0 : 1 + Math.floor(Math.log2(parked) * 4)
+function parkedBucket(parkedCount: number): number {
+  return parkedCount === 0 ? 0 : 1 + Math.floor(Math.log2(parkedCount) * 4)
 }

@@ -57,26 +57,26 @@ export function freeSlots(
   { type, seq, count }: { type: string; seq: number; count: number },
 ): string | undefined {
   const { holds } = kid
-  let held = 0
-  for (const hold of holds) if (hold.seq === seq) held += hold.count
-  if (count > held) {
+  let heldCount = 0
+  for (const hold of holds) if (hold.seq === seq) heldCount += hold.count
+  if (count > heldCount) {
     const verb = statusParticiples[type] ?? type
-    return held === 0
+    return heldCount === 0
       ? `reported ${verb} for order ${seq}, but holds no connection from it`
-      : `reported ${count} ${verb} for order ${seq}, but holds only ${held}`
+      : `reported ${count} ${verb} for order ${seq}, but holds only ${heldCount}`
   }
-  let left = count
-  for (let at = 0; left > 0; ) {
-    const hold = holds[at] as ActiveConnectionBatch
+  let remainingCount = count
+  for (let holdIndex = 0; remainingCount > 0; ) {
+    const hold = holds[holdIndex] as ActiveConnectionBatch
     if (hold.seq !== seq) {
-      at++
+      holdIndex++
       continue
     }
-    const part = Math.min(left, hold.count)
+    const countFromHold = Math.min(remainingCount, hold.count)
     kid.isQuick = now - hold.since < QUICK_CONNECTION_MS
-    hold.count -= part
-    left -= part
-    if (hold.count === 0) holds.splice(at, 1)
+    hold.count -= countFromHold
+    remainingCount -= countFromHold
+    if (hold.count === 0) holds.splice(holdIndex, 1)
     else if (state.settings.isSequential) {
       hold.since = now
       hold.due = now + kid.timeouts.connectionMs

@@ -24,27 +24,30 @@ export function switchOver(step: Step): void {
   const { generations, pool, settings } = state
   const { reload, current } = generations
   if (settings.reloadStep !== 'all' || reload === undefined || reload.up) return
-  const fresh = [...state.kids.values()].filter(
+  const newKids = [...state.kids.values()].filter(
     (kid) => kid.generation === current && kid.stage === 'pending' && !isWorker(kid),
   )
-  const ready = fresh.filter(({ readySlots, unit }) => readySlots > 0 && unit?.hasStarted !== false)
+  const readyKids = newKids.filter(
+    ({ readySlots, unit }) => readySlots > 0 && unit?.hasStarted !== false,
+  )
   if (reload.switchAt === undefined) {
-    if (pool.initialKidsLeft > 0 || ready.length === 0 || ready.length < fresh.length) return
-    const old = [...state.kids.values()].filter(({ stage }) => stage === 'up')
-    for (const { number } of old) effects.push({ type: 'closing', kid: number })
-    reload.switchAt = old.length === 0 ? now : now + closeNoticeMs
+    if (pool.initialKidsLeft > 0 || readyKids.length === 0 || readyKids.length < newKids.length)
+      return
+    const oldKids = [...state.kids.values()].filter(({ stage }) => stage === 'up')
+    for (const { number } of oldKids) effects.push({ type: 'closing', kid: number })
+    reload.switchAt = oldKids.length === 0 ? now : now + closeNoticeMs
   }
   if (now < reload.switchAt) {
     scheduleTurn(step, reload.switchAt)
     return
   }
-  if (ready.length === 0) {
+  if (readyKids.length === 0) {
     // All new kids have died in the meantime. Wait for their replacements.
     reload.switchAt = undefined
     return
   }
   reload.up = true
-  for (const kid of ready) markKidUp(step, kid, kid.readySlots)
+  for (const kid of readyKids) markKidUp(step, kid, kid.readySlots)
   for (const kid of state.kids.values()) {
     if (kid.replaceReason === 'reload') drainReplacedKid(step, kid)
     if (kid.generation === current || kid.stage !== 'leaving' || kid.parked === 0) continue

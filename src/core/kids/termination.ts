@@ -121,10 +121,10 @@ export function oldestDrainingKid({ kids, settings }: State, now: number): Kid |
 
 /** Frees memory by quitting the kid that has been draining longest, one kid at a time. */
 export function quitOldestDrainingKid(step: Step): void {
-  const oldest = oldestDrainingKid(step.state, step.now)
-  if (oldest === undefined || oldest.deadlineReason === 'quick stop') return
-  step.effects.push({ type: 'leaving', kid: oldest.number, reason: 'memory is short' })
-  quitKid(step, oldest)
+  const oldestKid = oldestDrainingKid(step.state, step.now)
+  if (oldestKid === undefined || oldestKid.deadlineReason === 'quick stop') return
+  step.effects.push({ type: 'leaving', kid: oldestKid.number, reason: 'memory is short' })
+  quitKid(step, oldestKid)
 }
 
 /**
@@ -147,35 +147,43 @@ export function drainAllKids(step: Step): void {
 export function removeDeadKid(step: Step, kid: Kid): void {
   const { state, now, effects } = step
   const { counters, pool } = state
-  const early = kid.slots === 0
-  const unanswered = unansweredByKid(kid)
+  const isEarly = kid.slots === 0
+  const unansweredCount = unansweredByKid(kid)
   if (kid.order !== undefined) {
-    getListener(state, kid.order.listener).taken += unanswered
+    getListener(state, kid.order.listener).taken += unansweredCount
     endOrder(state, kid, kid.order)
   }
   counters.deaths++
-  counters.unanswered += unanswered
-  const lost = kid.held + kid.parked + kid.detached
-  counters.lost += lost
+  counters.unanswered += unansweredCount
+  const lostCount = kid.held + kid.parked + kid.detached
+  counters.lost += lostCount
   // A queued request is on a parked connection, but its client is not idle.
-  const idle = Math.max(0, kid.parked - kid.queued)
-  counters.lostIdle += idle
-  if (lost + unanswered > 0) {
+  const idleCount = Math.max(0, kid.parked - kid.queued)
+  counters.lostIdle += idleCount
+  if (lostCount + unansweredCount > 0) {
     const label = kid.holds.map((hold) => hold.label).find((text) => text !== '') ?? ''
-    effects.push({ type: 'lost', kid: kid.number, lost, idle, unanswered, label })
+    effects.push({
+      type: 'lost',
+      kid: kid.number,
+      lost: lostCount,
+      idle: idleCount,
+      unanswered: unansweredCount,
+      label,
+    })
   }
   state.kids.delete(kid.number)
   for (const worker of workersOf(state, kid)) drainKid(step, worker)
-  effects.push({ type: 'gone', kid: kid.number, early })
+  effects.push({ type: 'gone', kid: kid.number, early: isEarly })
   // A death in an old or abandoned generation does not count against the current one.
   if (state.phase !== 'running' || kid.generation !== state.generations.current) return
-  if (isWorker(kid) || (!early && !kid.atFault)) return
+  if (isWorker(kid) || (!isEarly && !kid.atFault)) return
   // An in-place reload has left no kid serving, so retry every second instead of backing off
   // further.
   const maxBackoffMs =
     replacesInPlace(state.settings) && state.kids.size === 0 ? minSpawnBackoffMs : undefined
-  const backoffMs = early
+  const backoffMs = isEarly
     ? recordEarlyDeath(pool.budget, now, maxBackoffMs)
     : recordFault(pool.faults, state.numbers.nextKid, now)
-  if (backoffMs > 0 && pool.everUp) effects.push({ type: 'spawnsRest', rest: backoffMs, early })
+  if (backoffMs > 0 && pool.everUp)
+    effects.push({ type: 'spawnsRest', rest: backoffMs, early: isEarly })
 }

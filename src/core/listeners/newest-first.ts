@@ -74,8 +74,8 @@ export function onOverloadStatus(
  */
 function extendDrainDeadline({ settings, ending }: State, kid: Kid, now: number): void {
   if (kid.deadlineReason !== 'stop timeout') return
-  const latest = Math.min(ending.stopBy, kid.since + 10 * settings.leaveTimeout)
-  kid.deadline = Math.max(kid.deadline, Math.min(latest, now + settings.leaveTimeout))
+  const latestAt = Math.min(ending.stopBy, kid.since + 10 * settings.leaveTimeout)
+  kid.deadline = Math.max(kid.deadline, Math.min(latestAt, now + settings.leaveTimeout))
 }
 
 /**
@@ -129,36 +129,36 @@ export function isQueuedInKids(state: State, listener: ListenerNumber): boolean 
 export function assignToQueues(
   { state, now }: Step,
   { number, attempt }: ListenerState,
-  waiting: number,
+  waitingCount: number,
   minKids: number,
   maxKids: number,
 ): ConnectionAssignment[] {
-  const all = [...state.kids.values()]
-  const queueing = all.filter((kid) => queuesForListener(kid, number))
+  const allKids = [...state.kids.values()]
+  const queueingKids = allKids.filter((kid) => queuesForListener(kid, number))
   let room = state.settings.backlog - queuedInKids(state)
-  for (const kid of all) if (kid.order?.isForQueue) room -= unansweredByKid(kid)
+  for (const kid of allKids) if (kid.order?.isForQueue) room -= unansweredByKid(kid)
   // Split the room evenly, so that one blocked kid cannot reserve all of it.
-  const batch = Math.min(maxBatch, Math.ceil(room / queueing.length))
-  const areAllStuck = queueing.every((kid) => isStuck(kid, now))
+  const batchSize = Math.min(maxBatch, Math.ceil(room / queueingKids.length))
+  const areAllStuck = queueingKids.every((kid) => isStuck(kid, now))
   const isEligible = (kid: Kid) => {
     if (kid.emptyAttempt[number] === attempt) return false
     // A kid from an earlier release has no queue, and takes connections only into free slots.
-    if (!queueing.includes(kid)) return isIdle(kid) && listensAt(kid, number)
+    if (!queueingKids.includes(kid)) return isIdle(kid) && listensAt(kid, number)
     return kid.order === undefined && !isBlocked(kid) && (areAllStuck || !isStuck(kid, now))
   }
   const { canary } = state.generations
   const loadOf = (kid: Kid) => kid.queued + Number(isFull(kid))
-  const compare = (a: Kid, b: Kid) =>
+  const compareKids = (a: Kid, b: Kid) =>
     (canary && canaryRank(canary, a) - canaryRank(canary, b)) || loadOf(a) - loadOf(b)
   const shares: ConnectionAssignment[] = []
-  let left = waiting
-  for (const kid of all.filter(isEligible).sort(compare)) {
-    if (shares.length >= maxKids || (left <= 0 && shares.length >= minKids)) break
-    const isForQueue = queueing.includes(kid)
-    const count = isForQueue ? Math.min(batch, room) : 1
+  let remainingCount = waitingCount
+  for (const kid of allKids.filter(isEligible).sort(compareKids)) {
+    if (shares.length >= maxKids || (remainingCount <= 0 && shares.length >= minKids)) break
+    const isForQueue = queueingKids.includes(kid)
+    const count = isForQueue ? Math.min(batchSize, room) : 1
     if (count <= 0) continue
     shares.push({ kid, count, isForQueue })
-    left -= count
+    remainingCount -= count
     if (isForQueue) room -= count
   }
   return shares

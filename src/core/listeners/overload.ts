@@ -37,10 +37,10 @@ export function updateOverload(
     overload.lastSeen = now
     overload.hadRoom = false
     sendPressure(step)
-    const due = overload.began + (settings.overload === 'abrupt' ? 0 : reportDelayMs)
+    const reportDueAt = overload.began + (settings.overload === 'abrupt' ? 0 : reportDelayMs)
     if (overload.announced !== undefined) return
-    if (now < due) {
-      scheduleTurn(step, due)
+    if (now < reportDueAt) {
+      scheduleTurn(step, reportDueAt)
       return
     }
     overload.announced = overload.began
@@ -75,16 +75,16 @@ function sendPressure(step: Step): void {
   const { state, now, effects } = step
   const { overload, settings } = state
   if (!settings.pressure || overload.pressureSent) return
-  const due = overload.pressureSentAt + pressureIntervalMs
-  if (now < due) {
-    scheduleTurn(step, due)
+  const pressureDueAt = overload.pressureSentAt + pressureIntervalMs
+  if (now < pressureDueAt) {
+    scheduleTurn(step, pressureDueAt)
     return
   }
   overload.pressureSent = true
   overload.pressureSentAt = now
   for (const kid of state.kids.values()) {
-    const holds = kid.held > 0 || kid.parked > 0
-    if (holds && kid.stage !== 'killed' && tryReserveNotice(kid))
+    const hasConnections = kid.held > 0 || kid.parked > 0
+    if (hasConnections && kid.stage !== 'killed' && tryReserveNotice(kid))
       effects.push({ type: 'pressure', kid: kid.number })
   }
 }
@@ -115,19 +115,22 @@ export function countExpiredConnections(
     return 0
   }
   const sampleIntervalMs = shedAfter / 10
-  const last = arrivals.at(-1)
-  if (last === undefined || now - last.at >= sampleIntervalMs) {
+  const lastArrival = arrivals.at(-1)
+  if (lastArrival === undefined || now - lastArrival.at >= sampleIntervalMs) {
     arrivals.push({ at: now, arrived: listener.taken + depth })
   }
   scheduleTurn(step, (arrivals.at(-1)?.at ?? now) + sampleIntervalMs)
   while (arrivals[1] !== undefined && arrivals[1].at <= now - shedAfter) arrivals.shift()
-  const oldest = arrivals[0]
-  if (oldest === undefined) return 0
-  if (oldest.at > now - shedAfter) {
-    scheduleTurn(step, oldest.at + shedAfter)
+  const oldestArrival = arrivals[0]
+  if (oldestArrival === undefined) return 0
+  if (oldestArrival.at > now - shedAfter) {
+    scheduleTurn(step, oldestArrival.at + shedAfter)
     return 0
   }
-  return Math.max(0, oldest.arrived - listener.taken - unansweredAtListener(state, listener.number))
+  return Math.max(
+    0,
+    oldestArrival.arrived - listener.taken - unansweredAtListener(state, listener.number),
+  )
 }
 
 /** The few connections that have occupied a slot longest. */

@@ -69,19 +69,19 @@ export function shutUnservedListeners(step: Step): void {
   const kids = [...step.state.kids.values()].filter((kid) => !isExiting(kid))
   for (const listener of step.state.listeners) {
     if (!listener.open || kids.some((kid) => listensAt(kid, listener.number))) continue
-    const at = shutTime(kids, listener)
-    if (step.now >= at) shutListener(step, listener)
-    else scheduleTurn(step, at)
+    const shutAt = shutTime(kids, listener)
+    if (step.now >= shutAt) shutListener(step, listener)
+    else scheduleTurn(step, shutAt)
   }
 }
 
 /** When to shut a listener that none of these kids serves. */
 function shutTime(kids: readonly Kid[], listener: ListenerState): number {
   const { closedBy } = listener
-  const closer = kids.find(({ number }) => number === closedBy?.kid)
-  if (closedBy !== undefined && closer?.stage === 'up') {
+  const closingKid = kids.find(({ number }) => number === closedBy?.kid)
+  if (closedBy !== undefined && closingKid?.stage === 'up') {
     // A program that has closed all its servers is about to exit or to be replaced.
-    const keepsRunning = closer.unit !== undefined || closer.listensAt?.size !== 0
+    const keepsRunning = closingKid.unit !== undefined || closingKid.listensAt?.size !== 0
     return keepsRunning ? closedBy.at + graceMs : Number.POSITIVE_INFINITY
   }
   if (kids.length === 0 || kids.some(({ stage }) => stage === 'pending')) {

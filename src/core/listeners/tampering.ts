@@ -26,12 +26,12 @@ export type ListenerSnapshot = Readonly<Record<ListenerTampering, number>>
 export function detectTampering(
   found: ListenerSnapshot,
   expected: ListenerSnapshot,
-  commanded: boolean,
+  isCommanded: boolean,
 ): ListenerTampering[] {
   return (Object.keys(found) as ListenerTampering[]).filter((property) => {
     if (found[property] === expected[property]) return false
     // A server that calls accept() itself may change the other settings: no other process accepts.
-    if (!commanded) return property === 'shut'
+    if (!isCommanded) return property === 'shut'
     // A listener that is shut down has no backlog. The next listen() restores it.
     return property !== 'backlog' || found.backlog >= 0
   })

@@ -36,43 +36,45 @@ export interface ConnectionAssignment {
 export function assignConnections(
   step: Step,
   listener: ListenerState,
-  waiting: number,
+  waitingCount: number,
   minKids: number,
   maxKids: number,
 ): ConnectionAssignment[] {
   const { kids } = step.state
   const { number, attempt } = listener
-  const wanted = Math.min(maxKids, Math.max(waiting, minKids))
-  if (wanted <= 0) return []
-  const idle: Kid[] = []
-  const full: Kid[] = []
+  const wantedKidCount = Math.min(maxKids, Math.max(waitingCount, minKids))
+  if (wantedKidCount <= 0) return []
+  const idleKids: Kid[] = []
+  const fullKids: Kid[] = []
   for (const kid of kids.values()) {
     if (kid.emptyAttempt[number] === attempt) continue
     if (!listensAt(kid, number)) continue
     const state = getKidState(kid)
-    if (state === 'idle') idle.push(kid)
-    else if (state === 'busy' && kid.canOvercommit) full.push(kid)
+    if (state === 'idle') idleKids.push(kid)
+    else if (state === 'busy' && kid.canOvercommit) fullKids.push(kid)
   }
-  const candidates = idle.length > 0 ? idle : full
-  let best = candidates[0]
-  if (best === undefined) return []
-  if (wanted === 1) {
+  const candidates = idleKids.length > 0 ? idleKids : fullKids
+  let bestKid = candidates[0]
+  if (bestKid === undefined) return []
+  if (wantedKidCount === 1) {
     // Fast path for a single connection: sorting 256 kids would cost more than the order itself.
-    for (let at = 1; at < candidates.length; at++) {
-      const kid = candidates[at] as Kid
-      if (comparePriority(kid, best, number, step.state) < 0) best = kid
+    for (let index = 1; index < candidates.length; index++) {
+      const kid = candidates[index] as Kid
+      if (comparePriority(kid, bestKid, number, step.state) < 0) bestKid = kid
     }
-    return [{ kid: best, count: 1 }]
+    return [{ kid: bestKid, count: 1 }]
   }
   candidates.sort((a, b) => comparePriority(a, b, number, step.state))
   // Distribute over all candidates, even if fewer may be ordered at once. The rest are ordered
   // next.
-  const shares = candidates.slice(0, Math.max(waiting, minKids)).map((kid) => ({ kid, count: 1 }))
+  const shares = candidates
+    .slice(0, Math.max(waitingCount, minKids))
+    .map((kid) => ({ kid, count: 1 }))
   // While orders are late, each kid gets only one connection: a kid that has just recovered may
   // block again, and the late kids take their part when they recover. (4 kids x 8 slots, a fifth of
   // connections blocking: p99 -37%.)
-  if (census(step).late === 0 && candidates === idle)
-    distributeRemaining(shares, waiting - shares.length)
+  if (census(step).late === 0 && candidates === idleKids)
+    distributeRemaining(shares, waitingCount - shares.length)
   return shares.slice(0, maxKids)
 }
 
@@ -96,15 +98,19 @@ function isSuspected(kid: Kid, listener: ListenerNumber): boolean {
 /**
  * Gives the remaining connections to the least loaded kids, level by level, while slots are free.
  */
-function distributeRemaining(shares: ConnectionAssignment[], remaining: number): void {
-  const level = ({ kid, count }: ConnectionAssignment) => kid.held + count
-  const top = Math.max(...shares.map(({ kid }) => kid.slots))
-  for (let at = Math.min(...shares.map(level)); remaining > 0 && at < top; at++) {
+function distributeRemaining(shares: ConnectionAssignment[], remainingCount: number): void {
+  const levelOf = ({ kid, count }: ConnectionAssignment) => kid.held + count
+  const maxSlots = Math.max(...shares.map(({ kid }) => kid.slots))
+  for (
+    let currentLevel = Math.min(...shares.map(levelOf));
+    remainingCount > 0 && currentLevel < maxSlots;
+    currentLevel++
+  ) {
     for (const share of shares) {
-      if (remaining === 0) return
-      if (level(share) !== at || share.count >= remainingCapacity(share.kid)) continue
+      if (remainingCount === 0) return
+      if (levelOf(share) !== currentLevel || share.count >= remainingCapacity(share.kid)) continue
       share.count++
-      remaining--
+      remainingCount--
     }
   }
 }

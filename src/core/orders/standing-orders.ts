@@ -37,8 +37,8 @@ export const QUICK_CONNECTION_MS = 5
 function allowsStandingOrders({ phase, settings, isNewestFirst }: State): boolean {
   if (isNewestFirst) return false
   const { standingOrders, maxOrders, overload, shedAfter } = settings
-  const sheds = overload === 'abrupt' || shedAfter !== Number.POSITIVE_INFINITY
-  return standingOrders === 'on' && maxOrders > 1 && !sheds && phase === 'running'
+  const canShed = overload === 'abrupt' || shedAfter !== Number.POSITIVE_INFINITY
+  return standingOrders === 'on' && maxOrders > 1 && !canShed && phase === 'running'
 }
 
 /**
@@ -50,10 +50,10 @@ export function standingCountForIdleKid(
   state: State,
   kid: Kid,
   fairShare: number,
-  uncovered: number,
+  uncoveredCount: number,
 ): number {
   return kid.isQuick && canTakeStandingOrder(kid) && allowsStandingOrders(state)
-    ? standingOrderSize(kid, fairShare, uncovered)
+    ? standingOrderSize(kid, fairShare, uncoveredCount)
     : 0
 }
 
@@ -64,29 +64,31 @@ export function standingCountForIdleKid(
  * Each kid gets an equal share, rounded down. So with fewer connections than kids it gets none:
  * another kid would probably be faster, and it would find nothing.
  */
-export function giveStandingOrders(step: Step, unserved: readonly number[]): void {
+export function giveStandingOrders(step: Step, unservedCounts: readonly number[]): void {
   const { state } = step
   const { idle, overcommittable, staying, orders } = census(step)
   if (idle + overcommittable > 0 || !allowsStandingOrders(state)) return
-  if (unserved.every((waiting) => waiting < staying)) return
+  if (unservedCounts.every((waiting) => waiting < staying)) return
   // Kids that always have a standing order are never idle, so a listener with a short backlog would
   // starve.
-  if (unserved.some((waiting) => waiting > 0 && waiting < staying)) return
-  const uncovered = unserved.map((waiting, number) => waiting - (orders[number]?.standing ?? 0))
+  if (unservedCounts.some((waiting) => waiting > 0 && waiting < staying)) return
+  const uncoveredCounts = unservedCounts.map(
+    (waiting, number) => waiting - (orders[number]?.standing ?? 0),
+  )
   let listener = state.nextListener
   for (const kid of state.kids.values()) {
     if (getKidState(kid) !== 'busy' || !canTakeStandingOrder(kid)) continue
-    for (let tried = 0; tried < uncovered.length; tried++) {
+    for (let triedCount = 0; triedCount < uncoveredCounts.length; triedCount++) {
       const number = listener
-      listener = (listener + 1) % uncovered.length
+      listener = (listener + 1) % uncoveredCounts.length
       if (!listensAt(kid, number)) continue
       const count = standingOrderSize(
         kid,
-        Math.floor((unserved[number] ?? 0) / staying),
-        uncovered[number] ?? 0,
+        Math.floor((unservedCounts[number] ?? 0) / staying),
+        uncoveredCounts[number] ?? 0,
       )
       if (count <= 0) continue
-      uncovered[number] = (uncovered[number] ?? 0) - count
+      uncoveredCounts[number] = (uncoveredCounts[number] ?? 0) - count
       giveOrder(step, kid, number, count, 'standing')
       break
     }
@@ -98,12 +100,12 @@ export function giveStandingOrders(step: Step, unserved: readonly number[]): voi
  * connections that have no standing order yet. A quick kid gets half its share, because idle kids
  * accept too, so the backlog empties sooner than it seems.
  */
-function standingOrderSize(kid: Kid, fairShare: number, uncovered: number): number {
+function standingOrderSize(kid: Kid, fairShare: number, uncoveredCount: number): number {
   const { isQuick, slots, connectionLimit, taken } = kid
   const max = isQuick
     ? Math.max(slots, Math.min(maxStandingCount, Math.floor(fairShare / 2)))
     : slots
-  return Math.min(fairShare, uncovered, max, connectionLimit - taken)
+  return Math.min(fairShare, uncoveredCount, max, connectionLimit - taken)
 }
 
 /**

@@ -72,7 +72,7 @@ export function recordIdleKids(lowWater: IdleLowWater, idle: number, now: number
  */
 export interface SpawnRate extends ReturnType<typeof newSpawnRate> {}
 
-/** Creates the spawn rate of a pool that is not growing. */
+/** Returns the initial spawn-rate state, used while the pool is not growing. */
 export function newSpawnRate() {
   return {
     /** When the current interval ends. */

@@ -14,22 +14,25 @@ export function replacesInPlace({ reloadStep }: Pick<CoreSettings, 'reloadStep'>
 }
 
 /** Whether another process may start, because an old one has exited or the pool may grow. */
-export function hasRoomForProcess(step: Step, unserved: number): boolean {
+export function hasRoomForProcess(step: Step, unservedCount: number): boolean {
   const { settings, pool, kids, generations } = step.state
   const { kept, staying, pending, idle } = census(step)
-  const all = [...kids.values()].filter((kid) => !kid.isCanary)
+  const nonCanaryKids = [...kids.values()].filter((kid) => !kid.isCanary)
   // A unit is the whole pool, so nothing may start next to it.
-  if (all.some(isInUnit)) return false
-  if (isForking(step.state)) return all.length === 0
-  const old = all.filter(({ generation }) => generation !== generations.current)
-  const processes = {
+  if (nonCanaryKids.some(isInUnit)) return false
+  if (isForking(step.state)) return nonCanaryKids.length === 0
+  const oldKids = nonCanaryKids.filter(({ generation }) => generation !== generations.current)
+  const processCounts = {
     ...kept,
-    staying: all.length,
+    staying: nonCanaryKids.length,
     // Each draining kid counts as the pending kid that will replace it.
-    pending: pending + all.length - staying,
+    pending: pending + nonCanaryKids.length - staying,
     idle,
-    hasIndexZero: all.some(({ index }) => index === 0),
+    hasIndexZero: nonCanaryKids.some(({ index }) => index === 0),
   }
-  const demand = { unserved, initial: Math.max(0, pool.initialKidsLeft - old.length) }
-  return getPoolNeed(settings, processes, demand, pool.spawnRate) === 'kid'
+  const demand = {
+    unserved: unservedCount,
+    initial: Math.max(0, pool.initialKidsLeft - oldKids.length),
+  }
+  return getPoolNeed(settings, processCounts, demand, pool.spawnRate) === 'kid'
 }

@@ -42,39 +42,39 @@ const never = Number.POSITIVE_INFINITY
 export function sizeAndShed(
   step: Step,
   depths: readonly number[],
-  unserved: readonly number[],
+  unservedCounts: readonly number[],
 ): void {
   const { settings, pool } = step.state
   const { idle, ordered, overcommittable, waiting: waitingInKids } = census(step)
   // Requests waiting inside kids cannot be ordered elsewhere, but another kid still relieves them.
-  let waiting = waitingInKids
-  for (const left of unserved) waiting += left
-  const queued = step.state.isNewestFirst ? queuedInKids(step.state) : 0
-  if (queued > 0) {
+  let waitingCount = waitingInKids
+  for (const unservedCount of unservedCounts) waitingCount += unservedCount
+  const queuedCount = step.state.isNewestFirst ? queuedInKids(step.state) : 0
+  if (queuedCount > 0) {
     // Kids have free slots and take orders, but requests wait for their event loops. Grow by one
     // kid at a time, because each may use up the remaining CPU.
     pool.excess = 0
     sizePool(step, depths, Number(canGrowForQueues(step.state)))
     updateOverload(step, { full: true, overloaded: true })
-    if (settings.shedAfter !== never) shedConnections(step, depths, unserved, waiting)
+    if (settings.shedAfter !== never) shedConnections(step, depths, unservedCounts, waitingCount)
     return
   }
   // A kid that is idle or about to answer may soon take the remaining connections.
   const hasCapacitySoon = idle + ordered + overcommittable > 0
-  if (hasCapacitySoon) waiting = 0
+  if (hasCapacitySoon) waitingCount = 0
   // Overcommitted connections are not waiting, but they show that the pool needs another kid.
   const excess = idle > 0 ? 0 : pool.excess
   pool.excess = 0
-  const grows = sizePool(step, depths, waiting + excess)
+  const isGrowing = sizePool(step, depths, waitingCount + excess)
   const { pending, lateFreeSlots } = census(step)
-  const isFull = !hasCapacitySoon && pending === 0 && !grows
+  const isFull = !hasCapacitySoon && pending === 0 && !isGrowing
   const { overload } = step.state
-  if (isFull && waiting > 0) overload.unattendedSince ??= step.now
+  if (isFull && waitingCount > 0) overload.unattendedSince ??= step.now
   else overload.unattendedSince = undefined
-  const overCapacity = isFull ? waiting - lateFreeSlots : 0
+  const overCapacity = isFull ? waitingCount - lateFreeSlots : 0
   updateOverload(step, { full: isFull && lateFreeSlots === 0, overloaded: overCapacity > 0 })
   if (overCapacity > 0 || settings.shedAfter !== never)
-    shedConnections(step, depths, unserved, overCapacity)
+    shedConnections(step, depths, unservedCounts, overCapacity)
 }
 
 /**
@@ -84,19 +84,19 @@ export function sizeAndShed(
 function shedConnections(
   step: Step,
   depths: readonly number[],
-  unserved: readonly number[],
+  unservedCounts: readonly number[],
   overCapacity: number,
 ): void {
   const { state, now, effects } = step
-  let left = Math.max(0, overCapacity)
+  let remainingCount = Math.max(0, overCapacity)
   state.listeners.forEach((listener, number) => {
     if (!needsBacklogDepth(state, number, now)) return
-    const max = Math.min(left, unserved[number] ?? 0)
-    const expired = countExpiredConnections(step, listener, Math.max(0, depths[number] ?? 0))
-    const wanted = state.settings.overload === 'abrupt' ? max : Math.min(expired, max)
-    const count = Math.min(wanted, maxShedPerTurn)
+    const max = Math.min(remainingCount, unservedCounts[number] ?? 0)
+    const expiredCount = countExpiredConnections(step, listener, Math.max(0, depths[number] ?? 0))
+    const wantedCount = state.settings.overload === 'abrupt' ? max : Math.min(expiredCount, max)
+    const count = Math.min(wantedCount, maxShedPerTurn)
     if (count <= 0) return
-    left -= count
+    remainingCount -= count
     effects.push({ type: 'turnAway', listener: number, count }, { type: 'again' })
   })
 }
@@ -105,7 +105,7 @@ function shedConnections(
  * Spawns or retires at most one kid per turn, because a spawn blocks the parent. Returns whether
  * the pool can still grow.
  */
-function sizePool(step: Step, depths: readonly number[], unserved: number): boolean {
+function sizePool(step: Step, depths: readonly number[], unservedCount: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
   const { spawnRate, idleLowWater } = pool
@@ -123,7 +123,7 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   if (isNewInterval) beginSizingInterval(settings, kept, spawnRate, now)
   const maxSize =
     pool.memory === undefined ? settings.maxKids : maxKidsForMemory(settings, pool.memory)
-  const demand = { unserved, initial: pool.initialKidsLeft }
+  const demand = { unserved: unservedCount, initial: pool.initialKidsLeft }
   // The memory-based limit is only a guess until a kid is up.
   const isComplete = kept.staying >= maxSize && pool.memory?.kidAverage !== 0
   if (pool.memory !== undefined && !pool.memoryShortReported && isComplete) {
@@ -143,8 +143,8 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
     scheduleTurn(step, backoffEndsAt)
     return awaitsSuccessor(step)
   }
-  const need = currentPoolNeed(step, unserved)
-  if (need === 'kid') return trySpawnKid(step, unserved)
+  const need = currentPoolNeed(step, unservedCount)
+  if (need === 'kid') return trySpawnKid(step, unservedCount)
   if (need === 'patience') {
     if (replacesInPlace(settings)) makeRoomForSuccessor(step)
     scheduleTurn(step, spawnRate.endsAt)
@@ -214,7 +214,7 @@ function spawnBackoffEnd(step: Step): number {
 /**
  * Spawns a kid, unless the minimum spawn interval or memory prevents it. Returns whether it did.
  */
-function trySpawnKid(step: Step, unserved: number): boolean {
+function trySpawnKid(step: Step, unservedCount: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
   const { spawnRate } = pool
@@ -228,7 +228,7 @@ function trySpawnKid(step: Step, unserved: number): boolean {
   else if (spawnRate.left > 0) spawnRate.left--
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary })
   scheduleTurn(step, spawnRate.endsAt)
-  if (currentPoolNeed(step, unserved) === 'kid') effects.push({ type: 'again' })
+  if (currentPoolNeed(step, unservedCount) === 'kid') effects.push({ type: 'again' })
   return true
 }
 
@@ -249,19 +249,19 @@ function spawnCanary(step: Step): boolean {
 /** What the pool needs now. `patience` means that it needs a kid, but the spawn is throttled. */
 function currentPoolNeed(
   step: Step,
-  unserved: number,
+  unservedCount: number,
 ): ReturnType<typeof getPoolNeed> | 'patience' {
   const { settings, pool } = step.state
   if (isForking(step.state)) {
     // The pool is one unit, and the program decides how many workers that has.
     if (census(step).kept.staying > 0) return 'nothing'
-    return mustDelaySpawn(step, unserved) ? 'patience' : 'kid'
+    return mustDelaySpawn(step, unservedCount) ? 'patience' : 'kid'
   }
   if (needsOldKid(step.state) && census(step).kept.staying === 0) return 'kid'
-  const demand = { unserved, initial: pool.initialKidsLeft }
+  const demand = { unserved: unservedCount, initial: pool.initialKidsLeft }
   const maxSize = pool.memory && maxKidsForMemory(settings, pool.memory)
   const need = getPoolNeed(settings, census(step).kept, demand, pool.spawnRate, maxSize)
-  return need === 'kid' && mustDelaySpawn(step, unserved) ? 'patience' : need
+  return need === 'kid' && mustDelaySpawn(step, unservedCount) ? 'patience' : need
 }
 
 /** Drains one kid if the pool is too large or a marked kid is not needed. Runs once per second. */

@@ -32,14 +32,16 @@ export function hasExhaustedStarts({ state }: Step): boolean {
  * Whether the next spawn must wait: for a generation's first kid that starts alone, for the kids
  * that a reload is already starting, or for an old kid to exit.
  */
-export function mustDelaySpawn(step: Step, unserved: number): boolean {
+export function mustDelaySpawn(step: Step, unservedCount: number): boolean {
   const { generations, settings } = step.state
   const { reload, proven, current } = generations
   const { pending } = census(step).kept
   if (settings.startsAlone && proven < current && pending > 0) return true
-  if (replacesInPlace(settings)) return !hasRoomForProcess(step, unserved)
+  if (replacesInPlace(settings)) return !hasRoomForProcess(step, unservedCount)
   return (
-    reload !== undefined && pending >= reload.maxStarting && !needsKidDespiteOldOnes(step, unserved)
+    reload !== undefined &&
+    pending >= reload.maxStarting &&
+    !needsKidDespiteOldOnes(step, unservedCount)
   )
 }
 
@@ -47,9 +49,12 @@ export function mustDelaySpawn(step: Step, unserved: number): boolean {
  * Whether the pool would need a kid even if all old kids stayed, because some died or connections
  * wait.
  */
-function needsKidDespiteOldOnes(step: Step, unserved: number): boolean {
+function needsKidDespiteOldOnes(step: Step, unservedCount: number): boolean {
   const { settings, pool } = step.state
   const { kept, staying, pending, idle } = census(step)
-  const all = { ...kept, staying, pending, idle, hasIndexZero: true }
-  return getPoolNeed(settings, all, { unserved, initial: 0 }, pool.spawnRate) === 'kid'
+  const allCounts = { ...kept, staying, pending, idle, hasIndexZero: true }
+  return (
+    getPoolNeed(settings, allCounts, { unserved: unservedCount, initial: 0 }, pool.spawnRate) ===
+    'kid'
+  )
 }

@@ -19,39 +19,42 @@ export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
   const workers = liveWorkersOf(state, primary)
   // If the workers send 'ready' instead of the primary, wait for each of them.
   const isEachAwaited = rules.awaitsReady && !saidReady.includes(primary.number)
-  const serving = workers.filter(
+  const servingWorkers = workers.filter(
     (worker) =>
       canServe(worker) &&
       worker.readySlots > 0 &&
       (!isEachAwaited || saidReady.includes(worker.number)),
   )
   const hasReportedReady = primary.readySlots > 0 && (!rules.awaitsReady || saidReady.length > 0)
-  const listens = !rules.hasClients || [primary, ...workers].some(canServe)
-  if (!hasReportedReady || !listens) return Number.POSITIVE_INFINITY
+  const isListening = !rules.hasClients || [primary, ...workers].some(canServe)
+  if (!hasReportedReady || !isListening) return Number.POSITIVE_INFINITY
 
-  const old = [...state.kids.values()].filter(
+  const oldKids = [...state.kids.values()].filter(
     (kid) => kid.stage === 'up' && leaderOf(state, kid) !== primary,
   )
   // In a trial the old kids are unknown, but the listeners that they serve are open.
   const lacksPort = state.listeners.some(
     ({ number, open }) =>
       open &&
-      (old.length > 0
-        ? old.some((kid) => listensAt(kid, number))
+      (oldKids.length > 0
+        ? oldKids.some((kid) => listensAt(kid, number))
         : rules.isTrial || state.settings.programsListen) &&
-      ![primary, ...serving].some((kid) => listensAt(kid, number)),
+      ![primary, ...servingWorkers].some((kid) => listensAt(kid, number)),
   )
-  const oldWorkers = Math.max(0, ...old.map((kid) => workersOf(state, kid).filter(canServe).length))
+  const oldWorkers = Math.max(
+    0,
+    ...oldKids.map((kid) => workersOf(state, kid).filter(canServe).length),
+  )
   const isLoading = workers.some(({ readySlots }) => readySlots === 0)
 
   const areAllSlow = lacksPort && workers.length > 0 && !workers.some(canServe)
-  const oldStartupMs = Math.max(0, ...old.map((kid) => kid.unit?.startupMs ?? 0))
+  const oldStartupMs = Math.max(0, ...oldKids.map((kid) => kid.unit?.startupMs ?? 0))
   const maxWaitMs = (areAllSlow ? slowWorkersMs : minPortWaitMs) + oldStartupMs
   // A release that drops a port or a worker must still be up within `readyTimeout`.
-  const latest = listenedAt + Math.min(maxWaitMs, (primary.deadline - listenedAt) / 2)
+  const latestAt = listenedAt + Math.min(maxWaitMs, (primary.deadline - listenedAt) / 2)
   // If nobody else serves, a long wait for one port would hold up the clients of all the others.
-  const awaitsPort = lacksPort && (old.length > 0 || rules.isTrial || areAllSlow)
-  if (awaitsPort || isLoading || serving.length < oldWorkers) return latest
-  const waitMs = serving.length === workers.length && !lacksPort ? quietMs : settleMs
-  return Math.min(latest, Math.max(listenedAt, loadedAt) + waitMs)
+  const awaitsPort = lacksPort && (oldKids.length > 0 || rules.isTrial || areAllSlow)
+  if (awaitsPort || isLoading || servingWorkers.length < oldWorkers) return latestAt
+  const waitMs = servingWorkers.length === workers.length && !lacksPort ? quietMs : settleMs
+  return Math.min(latestAt, Math.max(listenedAt, loadedAt) + waitMs)
 }

@@ -27,7 +27,7 @@ const never = Number.POSITIVE_INFINITY
 
 /** How long the primary may take to fork a replacement for a worker that has crashed. */
 const reforkTimeoutMs = 5_000
-/** If no other kid serves, startup tolerates this many crashes per worker, as under `node`. */
+/** Crashes allowed per worker during startup if no other kid serves, as `node` survives them. */
 const maxStartCrashes = 3
 
 /** Handles `cluster.fork()` by adding a record for the new worker. */
@@ -95,11 +95,13 @@ export function onWorkerExit(step: Step, event: Extract<Event, { type: 'workerEx
   if (canServe(worker)) unit.vacatedAt = now
   if (!event.isCrash) return
   // The primary may have forked the replacement in advance.
-  const remaining = liveWorkersOf(state, primary).filter((other) => other !== worker)
-  if (!event.isReplaced && remaining.length < unit.fullStrength) unit.crashedAt.push(now)
+  const remainingWorkers = liveWorkersOf(state, primary).filter((other) => other !== worker)
+  if (!event.isReplaced && remainingWorkers.length < unit.fullStrength) unit.crashedAt.push(now)
   if (primary.stage !== 'pending') return
-  const allowed = isOnTrial(state, unit) ? 0 : maxStartCrashes * workersOf(state, primary).length
-  if (++unit.startCrashes > allowed) failStart(step, primary, unit, worker)
+  const allowedCrashes = isOnTrial(state, unit)
+    ? 0
+    : maxStartCrashes * workersOf(state, primary).length
+  if (++unit.startCrashes > allowedCrashes) failStart(step, primary, unit, worker)
 }
 
 /** Whether one worker crash rejects the unit, because another release or kid can serve instead. */

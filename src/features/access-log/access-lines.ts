@@ -32,14 +32,14 @@ export interface RequestTiming {
  * write.
  */
 export function formatAccessLine(
-  completed: CompletedRequest,
+  completedRequest: CompletedRequest,
   timing: RequestTiming,
   format: KidSettings['accessLogFormat'],
 ): string {
   const formatLine = format === 'json' ? formatJson : formatCombined
   // Nearly every line fits on the first try. Otherwise truncate the client's strings until it does.
   for (let maxFieldLength = 2_048; ; maxFieldLength /= 2) {
-    const line = formatLine(completed, timing, (text) =>
+    const line = formatLine(completedRequest, timing, (text) =>
       text.length > maxFieldLength ? `${text.slice(0, maxFieldLength)}...` : text,
     )
     if (line.length <= maxAtomicWriteBytes) return line
@@ -49,16 +49,16 @@ export function formatAccessLine(
 type Truncate = (text: string) => string
 
 /**
- * Apache's `combined` fields, followed by the duration in seconds, the kid and the request number.
- * Log parsers ignore extra fields.
+ * Apache's `combinedPlot` fields, followed by the duration in seconds, the kid and the request
+ * number. Log parsers ignore extra fields.
  */
 function formatCombined(
-  completed: CompletedRequest,
+  completedRequest: CompletedRequest,
   { at, duration }: RequestTiming,
   truncate: Truncate,
 ): string {
-  const { address, method, url, protocol, status, bytes, kid, request } = completed
-  const { referer = '-', userAgent = '-' } = completed
+  const { address, method, url, protocol, status, bytes, kid, request } = completedRequest
+  const { referer = '-', userAgent = '-' } = completedRequest
   const client = address === '' ? '-' : escapeField(truncate(address))
   const requestLine = escapeField(`${truncate(method)} ${truncate(url)} ${truncate(protocol)}`)
   const refererAndAgent = `"${escapeField(truncate(referer))}" "${escapeField(truncate(userAgent))}"`
@@ -68,25 +68,25 @@ function formatCombined(
 
 /** Lists each field explicitly, because spreading the object would cost 4 us more. */
 function formatJson(
-  completed: CompletedRequest,
+  completedRequest: CompletedRequest,
   { at, duration }: RequestTiming,
   truncate: Truncate,
 ): string {
-  const { referer, userAgent } = completed
+  const { referer, userAgent } = completedRequest
   const text = JSON.stringify({
     time: new Date(at).toISOString(),
-    address: truncate(completed.address),
-    method: truncate(completed.method),
-    url: truncate(completed.url),
-    protocol: truncate(completed.protocol),
-    status: completed.status,
-    bytes: completed.bytes,
+    address: truncate(completedRequest.address),
+    method: truncate(completedRequest.method),
+    url: truncate(completedRequest.url),
+    protocol: truncate(completedRequest.protocol),
+    status: completedRequest.status,
+    bytes: completedRequest.bytes,
     referer: referer && truncate(referer),
     userAgent: userAgent && truncate(userAgent),
     duration: Math.round(duration * 1_000) / 1_000,
-    waited: completed.waited,
-    kid: completed.kid,
-    request: completed.request,
+    waited: completedRequest.waited,
+    kid: completedRequest.kid,
+    request: completedRequest.request,
   })
   const ascii = text.replace(
     /[^ -~]/g,

@@ -25,8 +25,8 @@ const requestPaths: Kind<string | readonly string[], readonly string[]> = {
   placeholder: 'PATH',
   isList: true,
   read(input, label) {
-    const all: unknown[] = Array.isArray(input) ? input : [input]
-    return all.map((item) =>
+    const inputs: unknown[] = Array.isArray(input) ? input : [input]
+    return inputs.map((item) =>
       typeof item === 'string' && /^\/[^\s?#]*$/.test(item)
         ? item
         : rejectValue(label, 'request paths such as /healthz, without a query string', item),

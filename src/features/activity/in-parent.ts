@@ -27,8 +27,8 @@ attachToServers((server) => {
     const pid = server.parent?.pidOf(kid)
     const stat = pid === undefined ? undefined : readProcessStat(pid)
     if (stat === undefined) return
-    const previous = samples.get(kid) ?? []
-    samples.set(kid, [{ at: performance.now(), ...stat }, ...previous.slice(0, 1)])
+    const previousSamples = samples.get(kid) ?? []
+    samples.set(kid, [{ at: performance.now(), ...stat }, ...previousSamples.slice(0, 1)])
   }
   return {
     onTick() {

@@ -65,13 +65,13 @@ export function createAcceptor(
 
   const pauseFor = (delayMs: number) => {
     watch.stop()
-    resumeTimer = setTimeout(resume, delayMs).unref()
+    resumeTimer = setTimeout(resumeAccepting, delayMs).unref()
   }
-  const resume = () => {
+  const resumeAccepting = () => {
     clearTimeout(resumeTimer)
     watch.start()
   }
-  const drop = (client: AdminClient) => {
+  const dropClient = (client: AdminClient) => {
     counts.dropped++
     // Remove it now rather than on 'close', so that the next client can be accepted immediately.
     clients.delete(client)
@@ -83,18 +83,18 @@ export function createAcceptor(
    */
   const makeRoom = () => {
     const cutoff = performance.now() - contendedIdleTimeoutMs
-    const idle = [...clients].filter(
+    const idleClients = [...clients].filter(
       ({ hasActiveRequest, lastProgressAt }) => !hasActiveRequest && lastProgressAt <= cutoff,
     )
-    const [first] = idle.sort((one, other) => one.lastProgressAt - other.lastProgressAt)
+    const [first] = idleClients.sort((one, other) => one.lastProgressAt - other.lastProgressAt)
     if (first === undefined) return false
-    drop(first)
+    dropClient(first)
     return true
   }
 
   const admitClient = (fd: number) => {
-    const ends = connectionEnds(fd)
-    const { uid, pid } = (ends === 'gone' ? undefined : ends.credentials) ?? {}
+    const endpoints = connectionEnds(fd)
+    const { uid, pid } = (endpoints === 'gone' ? undefined : endpoints.credentials) ?? {}
     if (ownerOnly && uid !== 0 && uid !== process.geteuid?.()) {
       counts.refused++
       // Nothing is read from an unauthorized client.
@@ -119,7 +119,7 @@ export function createAcceptor(
     socket.on('error', () => {})
     socket.on('close', () => {
       clients.delete(client)
-      resume()
+      resumeAccepting()
     })
     onClient(client)
   }
@@ -154,12 +154,12 @@ export function createAcceptor(
       const now = performance.now()
       for (const client of clients) {
         const { socket, hasActiveRequest, bytesDelivered } = client
-        const unread = socket.writableLength
-        client.bytesDelivered = socket.bytesWritten - unread
+        const unreadBytes = socket.writableLength
+        client.bytesDelivered = socket.bytesWritten - unreadBytes
         // A client that waits for us is not stalled: a reload takes time, and events may be rare.
-        if (client.bytesDelivered > bytesDelivered || (hasActiveRequest && unread === 0))
+        if (client.bytesDelivered > bytesDelivered || (hasActiveRequest && unreadBytes === 0))
           client.lastProgressAt = now
-        if (now - client.lastProgressAt > clientTimeoutMs) drop(client)
+        if (now - client.lastProgressAt > clientTimeoutMs) dropClient(client)
       }
     },
     /** Stops accepting and leaves the address to another process. */
@@ -172,10 +172,10 @@ export function createAcceptor(
      */
     async drain(timeoutMs: number) {
       for (const client of clients) if (!client.hasActiveRequest) client.socket.destroy()
-      const closed = [...clients].map(
+      const closePromises = [...clients].map(
         ({ socket }) => new Promise((end) => socket.once('close', end)),
       )
-      await pTimeout(Promise.all(closed), { milliseconds: timeoutMs, fallback: () => {} })
+      await pTimeout(Promise.all(closePromises), { milliseconds: timeoutMs, fallback: () => {} })
       for (const { socket } of clients) socket.destroy()
     },
   }

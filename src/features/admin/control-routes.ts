@@ -39,8 +39,8 @@ export function createControlRoutes(server: Preforker, onChange: () => void): Ro
       const mode = parseReloadMode(query)
       await conflictOnFailure(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
       const { generation, warnings } = server.unapplied ?? {}
-      const applies = generation === server.parent?.state.generations.current
-      return { body: { ok: true, ...(applies && { warnings }) } }
+      const isCurrentGeneration = generation === server.parent?.state.generations.current
+      return { body: { ok: true, ...(isCurrentGeneration && { warnings }) } }
     },
     '/promote': () => conflictOnFailure(() => server.promote()),
     '/rollback': async () => ({
@@ -48,12 +48,12 @@ export function createControlRoutes(server: Preforker, onChange: () => void): Ro
     }),
     // ?graceful=no drops all connections. Responds when the server has stopped.
     '/stop': async ({ query }) => {
-      const graceful = queryChoice(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
-      const stopped = new Promise<void>((resolve) => server.once('stop', resolve))
+      const isGraceful = queryChoice(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
+      const stopPromise = new Promise<void>((resolve) => server.once('stop', resolve))
       target()
-        .stop({ graceful })
+        .stop({ graceful: isGraceful })
         .catch(() => {})
-      await stopped
+      await stopPromise
     },
     // Responds when the new parent is up.
     '/upgrade': () => {
@@ -70,9 +70,9 @@ export function createControlRoutes(server: Preforker, onChange: () => void): Ro
       return conflictOnFailure(() => server.reload())
     },
     '/resize': ({ query }) => {
-      const by = queryChoice(query, 'by', ['1', '+1', '-1'])
+      const deltaText = queryChoice(query, 'by', ['1', '+1', '-1'])
       requirePhase(server, 'running')
-      server.resize(by === '-1' ? -1 : 1)
+      server.resize(deltaText === '-1' ? -1 : 1)
       return { body: { ok: true, maxKids: server.parent?.state.settings.maxKids } }
     },
     '/kids/N/recycle': ({ number }) => {
@@ -129,8 +129,8 @@ export function createControlRoutes(server: Preforker, onChange: () => void): Ro
 }
 
 function parseReloadMode(query: URLSearchParams): ReloadMode {
-  const force = queryChoice(query, 'force', ['yes', 'no'], 'no') === 'yes'
-  const mode = { force, canary: query.get('canary') ?? undefined }
+  const isForced = queryChoice(query, 'force', ['yes', 'no'], 'no') === 'yes'
+  const mode = { force: isForced, canary: query.get('canary') ?? undefined }
   try {
     validateReloadMode(mode)
   } catch (error) {
@@ -142,20 +142,21 @@ function parseReloadMode(query: URLSearchParams): ReloadMode {
 /** Sheds as many connections as are waiting now. Connections that arrive meanwhile are kept. */
 async function shedAll(server: Preforker, listener: number): Promise<number> {
   const { parent } = server
-  const waiting = parent?.depths()[listener] ?? 0
-  let shed = 0
-  while (shed < waiting) {
+  const waitingCount = parent?.depths()[listener] ?? 0
+  let shedCount = 0
+  while (shedCount < waitingCount) {
     const count = parent?.shed(listener) ?? 0
     if (count === 0) break
-    shed += count
+    shedCount += count
     await setImmediate()
   }
-  return shed
+  return shedCount
 }
 
 function requirePhase(server: Preforker, phase: 'running' | 'parked'): void {
-  const actual = server.parent?.state.phase ?? 'new'
-  if (actual !== phase) throw new HttpError(409, `the server is not ${phase}, but ${actual}`)
+  const actualPhase = server.parent?.state.phase ?? 'new'
+  if (actualPhase !== phase)
+    throw new HttpError(409, `the server is not ${phase}, but ${actualPhase}`)
 }
 
 /** Awaits an operation, and turns its failure into a 409 with the reason. */

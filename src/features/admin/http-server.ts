@@ -87,8 +87,8 @@ export class AdminHttpServer {
     rejectLargeBody(request, response)
     // Browsers cannot connect to a Unix socket, so it needs no Host check.
     if (status !== undefined && status.kind !== 'unix') {
-      const own = status.kind === 'tcp' ? [status.host.toLowerCase()] : []
-      rejectUnknownHost(request.headers.host, [...own, ...statusHosts])
+      const ownHosts = status.kind === 'tcp' ? [status.host.toLowerCase()] : []
+      rejectUnknownHost(request.headers.host, [...ownHosts, ...statusHosts])
     }
     rejectCrossOrigin(request)
     // The path is not normalized, so `/../stop` does not stop the server.

@@ -31,7 +31,7 @@ attachToServers((server) => {
   const collector = new StatusCollector(server)
   const acceptors: Acceptor[] = []
   /** Listeners with a fixed address, which an upgrade hands over to the new parent. */
-  const left: (KeyedListener & { readonly acceptor: Acceptor })[] = []
+  const leftListeners: (KeyedListener & { readonly acceptor: Acceptor })[] = []
   let sampleTimer: NodeJS.Timeout | undefined
   let weightTimer: NodeJS.Timeout | undefined
   /** Undefined if neither `control` nor `status` is set. */
@@ -84,15 +84,21 @@ attachToServers((server) => {
   }
 
   return {
-    handoverListeners: left,
+    handoverListeners: leftListeners,
     async open(handover) {
       /** Opens an address, or claims its listeners from the old parent. */
-      const open = async (option: Parameters<typeof startAccepting>[0], address: ListenAddress) => {
+      const openListener = async (
+        option: Parameters<typeof startAccepting>[0],
+        address: ListenAddress,
+      ) => {
         const key = `${option} ${formatListenAddress(address)}`
-        const inherited = handover?.claim(key) ?? []
-        const listeners = inherited.length > 0 ? inherited : await openListeners([address], backlog)
+        const inheritedListeners = handover?.claim(key) ?? []
+        const listeners =
+          inheritedListeners.length > 0
+            ? inheritedListeners
+            : await openListeners([address], backlog)
         for (const listener of listeners) {
-          left.push({ key, listener, acceptor: startAccepting(option, address, listener) })
+          leftListeners.push({ key, listener, acceptor: startAccepting(option, address, listener) })
           if (option === 'control') continue
           server.log.info(`${option} at ${formatListenAddress(listener.address)}`)
         }
@@ -102,10 +108,10 @@ attachToServers((server) => {
         // Load it now, because a deploy may remove these files while the server runs.
         if (control !== undefined || status !== undefined) httpServer = await createHttpServer()
         if (control === 'on') await openDefaultControlSocket()
-        else if (control !== undefined) await open('control', controlAddress(control))
-        if (status !== undefined) await open('status', status)
+        else if (control !== undefined) await openListener('control', controlAddress(control))
+        if (status !== undefined) await openListener('status', status)
         if (agent !== undefined) {
-          await open('agent', agent)
+          await openListener('agent', agent)
           weightTimer = setInterval(() => collector.updateWeight(), weightUpdateIntervalMs).unref()
         }
       } catch (error) {
@@ -125,7 +131,7 @@ attachToServers((server) => {
       collector.crashes.recordExit(kid, end, mayExit, actions?.processOf(kid)?.output)
     },
     handOver() {
-      for (const { acceptor } of left) acceptor.handOver()
+      for (const { acceptor } of leftListeners) acceptor.handOver()
     },
     async close() {
       clearInterval(sampleTimer)

@@ -32,9 +32,9 @@ const controlSocketKind: Kind<string, string | undefined> = {
     if (typeof input !== 'string' || input.trim() === '' || input.includes('\0')) {
       return rejectValue(label, 'on, off or the path of a socket', input)
     }
-    const absolute = absolutePath(input)
-    if (Buffer.byteLength(absolute) <= maxSocketPathBytes) return absolute
-    return rejectValue(label, `a path of at most ${maxSocketPathBytes} bytes`, absolute)
+    const resolvedPath = absolutePath(input)
+    if (Buffer.byteLength(resolvedPath) <= maxSocketPathBytes) return resolvedPath
+    return rejectValue(label, `a path of at most ${maxSocketPathBytes} bytes`, resolvedPath)
   },
   write: (value) => (value === 'on' ? value : JSON.stringify(value)),
 }

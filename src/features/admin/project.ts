@@ -57,20 +57,25 @@ export function findServerProjects({ options, service }: Preforker): Project[] {
 /**
  * Whether a server with these projects is known to belong to a different project than `own`. Pure.
  */
-export function isOtherProject(own: Project, serverProjects: readonly Project[]): boolean {
-  return serverProjects.length > 0 && !serverProjects.some((project) => isSameProject(own, project))
+export function isOtherProject(ownProject: Project, serverProjects: readonly Project[]): boolean {
+  return (
+    serverProjects.length > 0 &&
+    !serverProjects.some((project) => isSameProject(ownProject, project))
+  )
 }
 
-function isSameProject(own: Project, other: Project): boolean {
+function isSameProject(ownProject: Project, otherProject: Project): boolean {
   const somePaths = (test: (own: string, other: string) => boolean): boolean =>
-    [own.path, own.realPath].some((path) => test(path, other.path) || test(path, other.realPath))
+    [ownProject.path, ownProject.realPath].some(
+      (path) => test(path, otherProject.path) || test(path, otherProject.realPath),
+    )
   if (somePaths((one, two) => one === two)) return true
   // The same name alone proves nothing: many packages are called "backend" or "app".
-  const areNamed = own.packageName !== '' && other.packageName !== ''
-  const hasSameName = areNamed && own.packageName === other.packageName
+  const areNamed = ownProject.packageName !== '' && otherProject.packageName !== ''
+  const hasSameName = areNamed && ownProject.packageName === otherProject.packageName
   const hasOtherName = areNamed && !hasSameName
   // A monorepo contains its apps, and an app contains its build output.
-  const mayContain = hasSameName || !(own.hasConfiguration && other.hasConfiguration)
+  const mayContain = hasSameName || !(ownProject.hasConfiguration && otherProject.hasConfiguration)
   if (mayContain && somePaths((outer, inner) => inner.startsWith(`${outer}/`))) return true
   const pattern = hasSameName ? sameNameReleaseRegExp : releaseRegExp
   const areReleases = somePaths((one, two) => {
@@ -81,8 +86,12 @@ function isSameProject(own: Project, other: Project): boolean {
   })
   // Under releases/, a new release may rename its package. Elsewhere, different names mean
   // different apps.
-  if (areReleases && (!hasOtherName || own.realPath.includes('/releases/'))) return true
-  return !hasOtherName && (isSiblingOfLinkTarget(own, other) || isSiblingOfLinkTarget(other, own))
+  if (areReleases && (!hasOtherName || ownProject.realPath.includes('/releases/'))) return true
+  return (
+    !hasOtherName &&
+    (isSiblingOfLinkTarget(ownProject, otherProject) ||
+      isSiblingOfLinkTarget(otherProject, ownProject))
+  )
 }
 
 /** Patterns for the part of a path that changes from one release to the next. */
@@ -117,11 +126,18 @@ function matchAtSegmentEnd(patterns: readonly string[]): RegExp {
  * If /srv/shop/live links to /srv/shop/blue, then /srv/shop/green is another release of the same
  * project.
  */
-function isSiblingOfLinkTarget({ realPath }: Project, linked: Project): boolean {
-  const releases = dirname(linked.realPath)
-  const isLink = linked.path !== linked.realPath
-  const isNearby = [releases, dirname(releases)].includes(dirname(linked.path))
-  return isLink && isNearby && dirname(linked.path) !== '/' && dirname(realPath) === releases
+function isSiblingOfLinkTarget({ realPath }: Project, linkedProject: Project): boolean {
+  const releasesDirectory = dirname(linkedProject.realPath)
+  const isLink = linkedProject.path !== linkedProject.realPath
+  const isNearby = [releasesDirectory, dirname(releasesDirectory)].includes(
+    dirname(linkedProject.path),
+  )
+  return (
+    isLink &&
+    isNearby &&
+    dirname(linkedProject.path) !== '/' &&
+    dirname(realPath) === releasesDirectory
+  )
 }
 
 function readProject(path: string): Project {

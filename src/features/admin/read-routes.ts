@@ -26,8 +26,8 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
     async ({ path, full }: AdminRequest) => {
       // Ping the kids first, so that a blocked kid is never reported as idle.
       await server.parent?.probeKids()
-      const write = (report: ServerReport) => `${JSON.stringify(build(report, full))}\n`
-      return { body: reports.cachedText(`${path} ${full}`, write) }
+      const serializeReport = (report: ServerReport) => `${JSON.stringify(build(report, full))}\n`
+      return { body: reports.cachedText(`${path} ${full}`, serializeReport) }
     }
   const page = readPage()
   return {

@@ -70,13 +70,13 @@ export function requireKid({ parent }: Preforker, number: number): Parent {
 export function queryChoice<Choice extends string>(
   query: URLSearchParams,
   name: string,
-  allowed: readonly Choice[],
+  allowedChoices: readonly Choice[],
   defaultValue?: Choice,
 ): Choice {
   // A plus sign in a query string is decoded as a space.
   const value = query.get(name)?.replace(' ', '+') ?? defaultValue
-  const found = allowed.find((choice) => choice === value)
-  if (found !== undefined) return found
-  const actual = value === undefined ? '' : `, not ${JSON.stringify(value.slice(0, 40))}`
-  throw new HttpError(400, `${name} must be ${allowed.join(' or ')}${actual}`)
+  const matchedChoice = allowedChoices.find((choice) => choice === value)
+  if (matchedChoice !== undefined) return matchedChoice
+  const actualText = value === undefined ? '' : `, not ${JSON.stringify(value.slice(0, 40))}`
+  throw new HttpError(400, `${name} must be ${allowedChoices.join(' or ')}${actualText}`)
 }

@@ -59,9 +59,9 @@ const maxStaleRemovals = 64
  * skipped.
  */
 export async function removeStaleSockets(directory: string): Promise<void> {
-  const dead = listSocketPids(directory).filter((pid) => readProcessStat(pid) === undefined)
-  for (const pid of dead.slice(0, maxStaleRemovals)) {
-    const found = await probePath(controlSocketPath(directory, pid))
-    if (found.kind === 'stale') unlinkIfSame(found.file)
+  const deadPids = listSocketPids(directory).filter((pid) => readProcessStat(pid) === undefined)
+  for (const pid of deadPids.slice(0, maxStaleRemovals)) {
+    const probeResult = await probePath(controlSocketPath(directory, pid))
+    if (probeResult.kind === 'stale') unlinkIfSame(probeResult.file)
   }
 }

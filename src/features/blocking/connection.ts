@@ -63,19 +63,19 @@ export class BlockingConnection {
   readExactly(count: number): Buffer {
     const deadline = this.#deadline
     const result = Buffer.allocUnsafe(count)
-    let filled = this.#unreadBytes.copy(result)
-    this.#unreadBytes = this.#unreadBytes.subarray(filled)
-    while (filled < count) {
+    let filledBytes = this.#unreadBytes.copy(result)
+    this.#unreadBytes = this.#unreadBytes.subarray(filledBytes)
+    while (filledBytes < count) {
       const chunk = this.#receive(deadline)
       if (chunk.length === 0) {
         throw new ConnectionError(
           'ENDED',
-          `the client closed its side after ${filled} of ${count} bytes`,
+          `the client closed its side after ${filledBytes} of ${count} bytes`,
         )
       }
-      const copied = chunk.copy(result, filled)
-      filled += copied
-      this.#unreadBytes = chunk.subarray(copied)
+      const copiedBytes = chunk.copy(result, filledBytes)
+      filledBytes += copiedBytes
+      this.#unreadBytes = chunk.subarray(copiedBytes)
     }
     return result
   }
@@ -87,8 +87,8 @@ export class BlockingConnection {
    */
   readLine({ most = defaultMaxLineBytes }: { most?: number } = {}): string | undefined {
     const deadline = this.#deadline
-    for (let searched = 0; ; ) {
-      const end = this.#unreadBytes.indexOf(newline, searched)
+    for (let searchedBytes = 0; ; ) {
+      const end = this.#unreadBytes.indexOf(newline, searchedBytes)
       if (end > most || (end === -1 && this.#unreadBytes.length > most)) {
         throw new ConnectionError('TOO_LONG', `the client sent a line longer than ${most} bytes`)
       }
@@ -96,11 +96,11 @@ export class BlockingConnection {
         const line = this.#takeBytes(end + 1)
         return line.toString('utf8', 0, line[end - 1] === 0x0d ? end - 1 : end)
       }
-      searched = this.#unreadBytes.length
+      searchedBytes = this.#unreadBytes.length
       const chunk = this.#receive(deadline)
       if (chunk.length === 0)
-        return searched === 0 ? undefined : this.#takeBytes(searched).toString()
-      this.#unreadBytes = searched === 0 ? chunk : Buffer.concat([this.#unreadBytes, chunk])
+        return searchedBytes === 0 ? undefined : this.#takeBytes(searchedBytes).toString()
+      this.#unreadBytes = searchedBytes === 0 ? chunk : Buffer.concat([this.#unreadBytes, chunk])
     }
   }
 
@@ -112,9 +112,9 @@ export class BlockingConnection {
     const deadline = this.#deadline
     let bytes = typeof data === 'string' ? Buffer.from(data) : data
     while (bytes.length > 0) {
-      const written = write(this.#fd, bytes)
-      if (written >= 0) bytes = bytes.subarray(written)
-      else this.#waitOrThrow(written, 'writable', deadline)
+      const writtenBytes = write(this.#fd, bytes)
+      if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
+      else this.#waitOrThrow(writtenBytes, 'writable', deadline)
     }
   }
 
@@ -200,9 +200,9 @@ export class BlockingConnection {
   }
 
   #takeBytes(maxBytes: number): Buffer {
-    const taken = this.#unreadBytes.subarray(0, maxBytes)
+    const takenBytes = this.#unreadBytes.subarray(0, maxBytes)
     this.#unreadBytes = this.#unreadBytes.subarray(maxBytes)
-    return taken
+    return takenBytes
   }
 
   /** Blocks until the socket has data. Returns an empty Buffer at EOF. */

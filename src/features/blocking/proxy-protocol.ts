@@ -16,34 +16,34 @@ import type { BlockingHandler } from './serve-sequentially.js'
  */
 export function withProxyHeader(
   handler: BlockingHandler,
-  trusted: TrustedProxies,
+  trustedProxies: TrustedProxies,
 ): BlockingHandler {
   return (connection, kid) => {
-    receiveHeader(connection, trusted)
+    receiveHeader(connection, trustedProxies)
     return handler(connection, kid)
   }
 }
 
-function receiveHeader(connection: BlockingConnection, trusted: TrustedProxies): void {
-  if (!isTrusted(trusted, connection)) {
+function receiveHeader(connection: BlockingConnection, trustedProxies: TrustedProxies): void {
+  if (!isTrusted(trustedProxies, connection)) {
     rejectConnection(connection, `${connection.remoteAddress} is not in trustedProxies`)
   }
   const { timeout } = connection
   const deadline = performance.now() + headerTimeoutMs
-  let buffered: Buffer = Buffer.alloc(0)
+  let bufferedBytes: Buffer = Buffer.alloc(0)
   for (;;) {
     connection.timeout = Math.max(0, deadline - performance.now())
     const chunk = connection.read()
     if (chunk.length === 0)
       rejectConnection(connection, 'it closed before sending a complete PROXY header')
-    buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk])
-    const parsed = parseProxyHeader(buffered)
-    if (parsed === 'more') continue
-    if ('error' in parsed)
-      rejectConnection(connection, `it did not send a valid PROXY header: ${parsed.error}`)
+    bufferedBytes = bufferedBytes.length === 0 ? chunk : Buffer.concat([bufferedBytes, chunk])
+    const parsedHeader = parseProxyHeader(bufferedBytes)
+    if (parsedHeader === 'more') continue
+    if ('error' in parsedHeader)
+      rejectConnection(connection, `it did not send a valid PROXY header: ${parsedHeader.error}`)
     connection.timeout = timeout
-    connection.unshift(buffered.subarray(parsed.length))
-    applyProxiedAddresses(connection, parsed.proxied)
+    connection.unshift(bufferedBytes.subarray(parsedHeader.length))
+    applyProxiedAddresses(connection, parsedHeader.proxied)
     return
   }
 }

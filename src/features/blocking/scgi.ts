@@ -82,9 +82,9 @@ export class RequestInput {
       length += chunk.length
       chunks.push(chunk)
     }
-    const joined = chunks.length === 1 ? this.#unreadBytes : Buffer.concat(chunks)
-    this.#unreadBytes = joined.subarray(Math.min(size, length))
-    return joined.subarray(0, Math.min(size, length))
+    const joinedBytes = chunks.length === 1 ? this.#unreadBytes : Buffer.concat(chunks)
+    this.#unreadBytes = joinedBytes.subarray(Math.min(size, length))
+    return joinedBytes.subarray(0, Math.min(size, length))
   }
 }
 
@@ -157,19 +157,20 @@ export function createBlockingScgiHandler(
   return (connection, kid) => {
     const startedAt = performance.now()
     const output = new ResponseOutput(connection, limits.sendTimeout)
-    const fail = (error: unknown) => failRequest(error, connection, output, kid)
+    const handleError = (error: unknown) => failRequest(error, connection, output, kid)
     try {
       const header = readHeader(connection, limits, startedAt)
       if (header === undefined) return undefined
       const { env, contentLength, rest } = header
       const input = new RequestInput(connection, contentLength, rest, startedAt, limits)
-      const returned = produce(env, contentLength, input, output, kid)
+      const returnValue = produce(env, contentLength, input, output, kid)
       // Most handlers are synchronous, and then the next connection need not wait for the event
       // loop.
-      if (isPromise(returned)) return returned.then(() => output.flush()).then(undefined, fail)
+      if (isPromise(returnValue))
+        return returnValue.then(() => output.flush()).then(undefined, handleError)
       output.flush()
     } catch (error) {
-      fail(error)
+      handleError(error)
     }
     return undefined
   }

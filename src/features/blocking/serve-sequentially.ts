@@ -25,12 +25,12 @@ const lingeringClose: HandlerConfig = {
 
 /** Runs the handler for one connection at a time, even if it is asynchronous. */
 export function serveSequentially(handler: BlockingHandler): Serve {
-  const waiting: (() => void)[] = []
+  const waitingStarts: (() => void)[] = []
   let isBusy = false
   const startNext = () => {
-    const begin = waiting.shift()
-    if (begin === undefined) isBusy = false
-    else begin()
+    const beginNext = waitingStarts.shift()
+    if (beginNext === undefined) isBusy = false
+    else beginNext()
   }
   return (fd, kid) => {
     const connection = new BlockingConnection(fd)
@@ -42,19 +42,19 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       const mustDrain = connection.complete()
       if (!mustDrain) close(fd)
       events?.complete()
-      const closed = () => events?.closed()
-      if (!mustDrain) closed()
+      const notifyClosed = () => events?.closed()
+      if (!mustDrain) notifyClosed()
       else
         new SocketConnection(fd, kid, lingeringClose).start({
           complete() {},
           clientGone() {},
-          closed,
+          closed: notifyClosed,
         })
-      const queueIndex = waiting.indexOf(begin)
+      const queueIndex = waitingStarts.indexOf(runHandler)
       if (queueIndex < 0) startNext()
-      else waiting.splice(queueIndex, 1)
+      else waitingStarts.splice(queueIndex, 1)
     }
-    const fail = (error: unknown) => {
+    const handleError = (error: unknown) => {
       const { log } = kid
       if (hasEnded) return
       // Any client can cause this, so log it at debug level only.
@@ -63,15 +63,15 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       } else log.error({ err: error }, 'the handler failed; its connection is closed')
       end()
     }
-    const begin = () => {
+    const runHandler = () => {
       try {
-        const returned = handler(connection, kid)
-        if (isPromise(returned)) {
-          returned.then(end, fail)
+        const returnValue = handler(connection, kid)
+        if (isPromise(returnValue)) {
+          returnValue.then(end, handleError)
           return
         }
       } catch (error) {
-        fail(error)
+        handleError(error)
         return
       }
       end()
@@ -79,10 +79,10 @@ export function serveSequentially(handler: BlockingHandler): Serve {
     return {
       start(listeners) {
         events = listeners
-        if (isBusy) waiting.push(begin)
+        if (isBusy) waitingStarts.push(runHandler)
         else {
           isBusy = true
-          begin()
+          runHandler()
         }
       },
       get client() {

@@ -42,28 +42,28 @@ interface RunningProgram {
  */
 export function prepareProgram(command: ProgramCommand): KidService {
   findLauncher()
-  const running = new Set<RunningProgram>()
+  const runningPrograms = new Set<RunningProgram>()
   // Kill the programs however the kid exits. Only SIGKILL skips this handler, and then Linux sends
   // them the parent death signal.
   process.once('exit', () => {
-    for (const program of running) program.kill()
+    for (const program of runningPrograms) program.kill()
   })
   return {
-    serve: createProgramServer(command, running),
+    serve: createProgramServer(command, runningPrograms),
     // After a quick stop the kid exits as soon as this settles, so wait until every program has
     // exited or been killed.
-    hooks: { teardown: () => Promise.all([...running].map((program) => program.ended)) },
+    hooks: { teardown: () => Promise.all([...runningPrograms].map((program) => program.ended)) },
   }
 }
 
-function createProgramServer(command: ProgramCommand, running: Set<RunningProgram>): Serve {
+function createProgramServer(command: ProgramCommand, runningPrograms: Set<RunningProgram>): Serve {
   const env = commonEnvironment(process.env)
   const commandText = JSON.stringify(typeof command === 'string' ? command : command.join(' '))
   return (fd, kid) => {
     let child: ChildProcess | undefined
     let client = 'a client'
     let killTimer: NodeJS.Timeout | undefined
-    const kill = () => signalGroup(child?.pid, 'SIGKILL')
+    const killGroup = () => signalGroup(child?.pid, 'SIGKILL')
     const logStartFailure = (reason: string) => {
       kid.log.error(`the program ${commandText} cannot be started for ${client}: ${reason}`)
     }
@@ -85,26 +85,29 @@ function createProgramServer(command: ProgramCommand, running: Set<RunningProgra
       kid.log[level](`the program for ${client} ended: ${outcome}`)
     }
     /** Spawns the program synchronously. Settles when it has exited. */
-    const run = async () => {
-      const ends = connectionEnds(fd)
-      if (ends === 'gone') return
-      client = describeClient(ends)
+    const runProgram = async () => {
+      const endpoints = connectionEnds(fd)
+      if (endpoints === 'gone') return
+      client = describeClient(endpoints)
       // Programs expect blocking I/O. O_NONBLOCK is shared by all copies of the descriptor.
       setNonBlocking(fd, false)
-      const launch = { descriptors: 3, umask: undefined, chdir: undefined, reads: [] }
-      const args = launchArguments({ ...launch, identity: undefined }, ...splitCommand(command))
-      const started = startProcess(findLauncher(), args, {
-        env: launchEnvironment({ ...env, ...connectionEnvironment(ends) }),
+      const launchOptions = { descriptors: 3, umask: undefined, chdir: undefined, reads: [] }
+      const args = launchArguments(
+        { ...launchOptions, identity: undefined },
+        ...splitCommand(command),
+      )
+      const startedProcess = startProcess(findLauncher(), args, {
+        env: launchEnvironment({ ...env, ...connectionEnvironment(endpoints) }),
         stdio: [fd, fd, 2],
         // A new session, so that the whole process group can be signalled.
         detached: true,
       })
-      child = started
+      child = startedProcess
       await new Promise<void>((resolve, reject) => {
-        onSpawnError(started, reject)
-        started.once('exit', (code, signal) => {
+        onSpawnError(startedProcess, reject)
+        startedProcess.once('exit', (code, signal) => {
           // Kill the rest of the group now, before its id can be reused.
-          if (killTimer !== undefined) kill()
+          if (killTimer !== undefined) killGroup()
           logExit(code, signal)
           resolve()
         })
@@ -113,15 +116,15 @@ function createProgramServer(command: ProgramCommand, running: Set<RunningProgra
 
     return {
       start(events) {
-        const ended = run().catch((error) => logStartFailure(reasonOf(error)))
+        const endPromise = runProgram().catch((error) => logStartFailure(reasonOf(error)))
         // Only the program holds the socket from here on, so the connection closes when the program
         // exits.
         close(fd)
-        const program = { ended, kill }
-        running.add(program)
-        void ended.then(() => {
+        const program = { ended: endPromise, kill: killGroup }
+        runningPrograms.add(program)
+        void endPromise.then(() => {
           clearTimeout(killTimer)
-          running.delete(program)
+          runningPrograms.delete(program)
           events.complete()
           events.closed()
         })
@@ -132,7 +135,7 @@ function createProgramServer(command: ProgramCommand, running: Set<RunningProgra
       /** Sends SIGTERM, then SIGKILL after a grace period. */
       destroy() {
         if (killTimer !== undefined) return
-        killTimer = setTimeout(kill, killGraceMs)
+        killTimer = setTimeout(killGroup, killGraceMs)
         signalGroup(child?.pid, 'SIGTERM')
       },
     }

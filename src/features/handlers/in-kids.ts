@@ -36,9 +36,9 @@ async function serveModule(kid: KidProcess, { path, protocol }: ServesModule): P
     logDebug: createDebugLogger(logLevel),
     tcpKeepAlive,
   } as const
-  const serve = (fd: number, kid: Kid) => new SocketConnection(fd, kid, handling, server)
+  const serveConnection = (fd: number, kid: Kid) => new SocketConnection(fd, kid, handling, server)
   const { httpKindAt } = protocolHandler
-  return { serve, end, hooks: module, ...(httpKindAt && { httpKindAt }) }
+  return { serve: serveConnection, end, hooks: module, ...(httpKindAt && { httpKindAt }) }
 }
 
 /** For plain TCP, the module's `allowHalfOpen` export overrides the option. */

@@ -32,8 +32,8 @@ export function explainLoadError(error: unknown): string | undefined {
 }
 
 /** Returns `:LINE` for the import statement, or an empty string if it cannot be found. */
-function lineOfImport(missing: string, importer: string): string {
-  const name = missing.slice(missing.lastIndexOf('/') + 1)
+function lineOfImport(missingModule: string, importer: string): string {
+  const name = missingModule.slice(missingModule.lastIndexOf('/') + 1)
   try {
     const lines = readFileSync(importer, 'utf8').split('\n')
     const line = lines.findIndex(

@@ -13,21 +13,21 @@ import { explainLoadError } from './load-errors.js'
  * protocol. Throws a KidError that names the file and the problem.
  */
 export async function loadModule(path: string): Promise<LoadedModule> {
-  const exported = unwrapExports(await importHandler(path))
-  if (!('default' in exported)) {
+  const handlerExports = unwrapExports(await importHandler(path))
+  if (!('default' in handlerExports)) {
     throw new KidError(
-      `handler ${path} has no default export; it exports ${formatExportNames(exported)}`,
+      `handler ${path} has no default export; it exports ${formatExportNames(handlerExports)}`,
     )
   }
   for (const name of ['preload', 'warm', 'afterFork', 'setup', 'teardown']) {
-    const hook = exported[name]
+    const hook = handlerExports[name]
     if (hook !== undefined && typeof hook !== 'function') {
       throw new KidError(
         `handler ${path} exports ${name}, but it is not a function: ${typeof hook}`,
       )
     }
   }
-  const { allowHalfOpen, warmRequests } = exported
+  const { allowHalfOpen, warmRequests } = handlerExports
   if (warmRequests !== undefined && !isRequestList(warmRequests)) {
     throw new KidError(
       `handler ${path} exports warmRequests, but it is not a list of requests such as "GET /"`,
@@ -38,7 +38,7 @@ export async function loadModule(path: string): Promise<LoadedModule> {
       `handler ${path} exports allowHalfOpen, but it is neither true nor false: ${typeof allowHalfOpen}`,
     )
   }
-  return exported as unknown as LoadedModule
+  return handlerExports as unknown as LoadedModule
 }
 
 /** Whether the value is a list of strings such as `GET /path`. */
@@ -69,20 +69,24 @@ export function requireDefaultFunction(
 }
 
 /** A CommonJS module without exports is imported as an empty object. */
-function isEmpty(exported: unknown): boolean {
-  return typeof exported === 'object' && exported !== null && Object.keys(exported).length === 0
+function isEmpty(handlerExports: unknown): boolean {
+  return (
+    typeof handlerExports === 'object' &&
+    handlerExports !== null &&
+    Object.keys(handlerExports).length === 0
+  )
 }
 
 /** Guesses the protocol from a default export. Returns undefined if it cannot be served. */
-export function detectProtocol(exported: unknown): Protocol | undefined {
-  if (isApp(exported)) return 'http'
-  if (typeof exported !== 'function') return undefined
-  return isHttpHandler(exported as () => unknown) ? 'http' : 'tcp'
+export function detectProtocol(handlerExports: unknown): Protocol | undefined {
+  if (isApp(handlerExports)) return 'http'
+  if (typeof handlerExports !== 'function') return undefined
+  return isHttpHandler(handlerExports as () => unknown) ? 'http' : 'tcp'
 }
 
 /** Express, Fastify and Koa apps and node:http servers have `listen`; Hono apps have `fetch`. */
-function isApp(exported: unknown): boolean {
-  const { listen, fetch, callback } = (exported ?? {}) as Record<string, unknown>
+function isApp(handlerExports: unknown): boolean {
+  const { listen, fetch, callback } = (handlerExports ?? {}) as Record<string, unknown>
   return [listen, fetch, callback].some((method) => typeof method === 'function')
 }
 
@@ -93,10 +97,11 @@ async function importHandler(path: string): Promise<unknown> {
   } catch (error) {
     // Checked only after the import fails, because a custom loader may resolve the path to another
     // file.
-    const unreadable = whyUnreadable(path)
-    if (unreadable !== undefined) throw new KidError(`handler ${path} ${unreadable}`)
-    const explained = explainLoadError(error)
-    if (explained !== undefined) throw new KidError(`handler ${path} failed to load: ${explained}`)
+    const unreadableReason = whyUnreadable(path)
+    if (unreadableReason !== undefined) throw new KidError(`handler ${path} ${unreadableReason}`)
+    const explanation = explainLoadError(error)
+    if (explanation !== undefined)
+      throw new KidError(`handler ${path} failed to load: ${explanation}`)
     throw new KidError(`handler ${path} failed to load: ${summarizeError(error)}`, { cause: error })
   }
 }
@@ -106,16 +111,17 @@ async function importHandler(path: string): Promise<unknown> {
  */
 export function unwrapExports(module: unknown): Record<string, unknown> {
   const namespace = module as Record<string, unknown>
-  const inner = namespace.default
-  if (typeof inner === 'object' && inner !== null && 'default' in inner) {
-    return inner as Record<string, unknown>
+  const defaultExport = namespace.default
+  if (typeof defaultExport === 'object' && defaultExport !== null && 'default' in defaultExport) {
+    return defaultExport as Record<string, unknown>
   }
   // CommonJS: `module.exports = function handle () {}`, with hooks such as `handle.setup`.
-  if (typeof inner === 'function') return { ...inner, ...namespace, default: inner }
+  if (typeof defaultExport === 'function')
+    return { ...defaultExport, ...namespace, default: defaultExport }
   return namespace
 }
 
-function formatExportNames(exported: Record<string, unknown>): string {
-  const names = Object.keys(exported).filter((name) => name !== 'module.exports')
+function formatExportNames(handlerExports: Record<string, unknown>): string {
+  const names = Object.keys(handlerExports).filter((name) => name !== 'module.exports')
   return names.length === 0 ? 'nothing' : names.join(', ')
 }

@@ -27,7 +27,7 @@ attachToServers((server) => {
  * them, for a reload that changes the hooks.
  */
 export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: Logger): () => void {
-  const attached: [event: string, listener: (payload?: unknown) => void][] = []
+  const attachedListeners: [event: string, listener: (payload?: unknown) => void][] = []
   for (const [name, hook] of Object.entries(hooks) as [string, (payload?: unknown) => unknown][]) {
     const listener = async (payload?: unknown) => {
       try {
@@ -38,9 +38,9 @@ export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: Logger): (
     }
     const event = name.slice('on'.length).toLowerCase()
     emitter.on(event, listener)
-    attached.push([event, listener])
+    attachedListeners.push([event, listener])
   }
   return () => {
-    for (const [event, listener] of attached) emitter.off(event, listener)
+    for (const [event, listener] of attachedListeners) emitter.off(event, listener)
   }
 }

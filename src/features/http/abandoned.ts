@@ -45,9 +45,11 @@ export function onResponseClose(response: TrackedResponse, callback: () => void)
 
 /** The number of `close` listeners on a response, excluding ours. */
 export function countCloseListeners(response: TrackedResponse): number {
-  const ours = Number(response[ownListener] !== undefined)
+  const ownListenerCount = Number(response[ownListener] !== undefined)
   return (
-    response.listenerCount('close') + (http2StreamOf(response)?.listenerCount('close') ?? 0) - ours
+    response.listenerCount('close') +
+    (http2StreamOf(response)?.listenerCount('close') ?? 0) -
+    ownListenerCount
   )
 }
 
@@ -58,10 +60,10 @@ export function countCloseListeners(response: TrackedResponse): number {
 export function trackPendingResponse(
   response: TrackedResponse,
   before: number,
-  returned: unknown,
+  returnValue: unknown,
 ): void {
   response[listenersBefore] ??= before
-  if (isPromise(returned)) response[appPromise] = returned
+  if (isPromise(returnValue)) response[appPromise] = returnValue
 }
 
 /**
@@ -137,8 +139,8 @@ export class AbandonedRequest {
 }
 
 function listenersFor(response: TrackedResponse, event: string): unknown[] {
-  const own = response.listeners(event)
-  return [...own, ...(http2StreamOf(response)?.listeners(event) ?? [])]
+  const responseListeners = response.listeners(event)
+  return [...responseListeners, ...(http2StreamOf(response)?.listeners(event) ?? [])]
 }
 
 /**

@@ -109,10 +109,10 @@ export class HttpConnection extends ClientProgress implements Work {
   /** The status to log for requests that get no response. */
   #fallbackStatus = clientClosedStatus
 
-  constructor(socket: Socket, kid: Kid, shared: SharedServerState) {
-    super(socket, shared.limits)
+  constructor(socket: Socket, kid: Kid, serverState: SharedServerState) {
+    super(socket, serverState.limits)
     this.kid = kid
-    this.#serverState = shared
+    this.#serverState = serverState
     this.#slot = slotOf(kid)
     if (this.#slot === undefined) return
     this.#slot.isAtWork = this.#isAppWorking
@@ -130,9 +130,10 @@ export class HttpConnection extends ClientProgress implements Work {
 
   /** Whether a response with `Connection: close` has been sent. */
   get isClosing(): boolean {
-    const latest = this.#latestResponse
+    const latestResponse = this.#latestResponse
     // The connection closes even if the app sets `Connection: keep-alive` itself.
-    const isLast = latest?._last === true || (this.#forcedClose && latest?.headersSent === true)
+    const isLast =
+      latestResponse?._last === true || (this.#forcedClose && latestResponse?.headersSent === true)
     if (this.phase === 'busy' && isLast) this.phase = 'over'
     return this.phase === 'over'
   }
@@ -165,10 +166,10 @@ export class HttpConnection extends ClientProgress implements Work {
     const { clientHasEnded = true } = this.socket
     if (clientHasEnded && this.#hasClientGivenUp) this.#slot?.countAbandoned?.(this)
     const isNotified = !clientHasEnded || this.#slot?.tellsOfEnd === true
-    const unfinished = [...(this.#openResponses ?? [])].filter(
+    const unfinishedResponses = [...(this.#openResponses ?? [])].filter(
       ({ writableEnded }) => !writableEnded,
     )
-    this.#abandonedRequests = unfinished.map(
+    this.#abandonedRequests = unfinishedResponses.map(
       (each) => new AbandonedRequest(each, isNotified || each.destroyed),
     )
   }
@@ -288,9 +289,10 @@ export class HttpConnection extends ClientProgress implements Work {
 
   /** Handles a declined Upgrade. Calls `reparse` once all earlier responses have been sent. */
   reparseAfterResponses(reparse: () => void): void {
-    const latest = this.#latestResponse
+    const latestResponse = this.#latestResponse
     // A response may be fully sent before Node.js emits its `close`, so wait for that event.
-    if (latest?.destroyed === false) latest.once('close', () => this.reparseAfterResponses(reparse))
+    if (latestResponse?.destroyed === false)
+      latestResponse.once('close', () => this.reparseAfterResponses(reparse))
     else if (!this.isClosing && !this.socket.destroyed) {
       this.awaitNext('head', performance.now())
       reparse()
@@ -374,10 +376,10 @@ export class HttpConnection extends ClientProgress implements Work {
    * earlier ones are flushed too. The request body may still be arriving.
    */
   #releaseSlotIfFlushed(now: number): void {
-    const latest = this.#latestResponse
-    if (this.phase !== 'busy' || latest?.writableFinished !== true || this.isClosing) return
+    const latestResponse = this.#latestResponse
+    if (this.phase !== 'busy' || latestResponse?.writableFinished !== true || this.isClosing) return
     this.#slot?.end(this)
-    if (isRequestComplete(latest.req)) this.awaitNext('idle', now)
+    if (isRequestComplete(latestResponse.req)) this.awaitNext('idle', now)
   }
 
   #trackResponse(response: ServerResponse, record: RequestRecord | undefined): void {
@@ -463,8 +465,8 @@ export class HttpConnection extends ClientProgress implements Work {
     // Otherwise everything that the app attached to the last request would live as long as the
     // connection.
     if (this.phase === 'idle') this.#latestResponse = undefined
-    const latest = this.#latestResponse
-    if (!this.hasTimedOut(now, tickMs, latest?.req)) return
+    const latestResponse = this.#latestResponse
+    if (!this.hasTimedOut(now, tickMs, latestResponse?.req)) return
     if (this.phase === 'idle') {
       this.#endIfStillIdle()
       return
@@ -472,7 +474,7 @@ export class HttpConnection extends ClientProgress implements Work {
     // The client timed out. As in Node.js, it gets a 408 or whatever a `clientError` listener
     // sends, unless it already has its response.
     this.#slot?.cut()
-    const isAnswered = this.phase === 'busy' && latest?.writableFinished === true
+    const isAnswered = this.phase === 'busy' && latestResponse?.writableFinished === true
     if (!isAnswered) this.socket.emit('error', timeoutError())
     this.#end()
   }

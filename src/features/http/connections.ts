@@ -76,9 +76,9 @@ export class HttpConnections implements SharedServerState {
   #add(socket: Socket, kid: Kid): HttpConnection {
     this.#subscribeToKid(kid)
     const connection = new HttpConnection(socket, kid, this)
-    const tagged = socket as TaggedSocket
-    tagged[connectionOfSocket] = connection
-    tagged[kidOfSocket] = kid
+    const taggedSocket = socket as TaggedSocket
+    taggedSocket[connectionOfSocket] = connection
+    taggedSocket[kidOfSocket] = kid
     this.#openConnections.add(connection)
     socket.once('close', () => {
       connection.onClose()
@@ -89,34 +89,34 @@ export class HttpConnections implements SharedServerState {
   }
 
   /** Moves a connection from its TCP socket to the TLS socket that now wraps it. */
-  switchToTls(encrypted: TlsSocketWithParent): void {
-    const { _parent: accepted } = encrypted
-    const previous = connectionOf(accepted)
-    if (accepted === undefined || previous === undefined) return
-    adoptTlsSocket(encrypted, accepted, encrypted.allowHalfOpen)
-    this.#add(encrypted, previous.kid)
-    this.#forget(previous)
+  switchToTls(tlsSocket: TlsSocketWithParent): void {
+    const { _parent: accepted } = tlsSocket
+    const previousConnection = connectionOf(accepted)
+    if (accepted === undefined || previousConnection === undefined) return
+    adoptTlsSocket(tlsSocket, accepted, tlsSocket.allowHalfOpen)
+    this.#add(tlsSocket, previousConnection.kid)
+    this.#forget(previousConnection)
   }
 
   /** Switches a connection to HTTP/2. Returns undefined if preforkd did not accept its socket. */
   switchToHttp2(session: ServerHttp2Session): Http2Connection | undefined {
-    const previous = connectionOf(session.socket)
-    if (previous === undefined) return undefined
-    const { socket, kid } = previous
+    const previousConnection = connectionOf(session.socket)
+    if (previousConnection === undefined) return undefined
+    const { socket, kid } = previousConnection
     ;(socket as TaggedSocket)[connectionOfSocket] = undefined
     const connection = new Http2Connection(session, socket, kid, this.limits)
     this.#openConnections.add(connection)
     socket.once('close', () => this.#forget(connection))
-    this.#forget(previous)
+    this.#forget(previousConnection)
     return connection
   }
 
   #forget(connection: Connection): void {
-    const tagged = connection.socket as TaggedSocket
+    const taggedSocket = connection.socket as TaggedSocket
     // Drop the reference, because V8 may retain a closed socket: see `closed` in
     // kid/runtime/loop/connection.ts.
-    if (connection.socket.destroyed && tagged[connectionOfSocket] === connection) {
-      tagged[connectionOfSocket] = undefined
+    if (connection.socket.destroyed && taggedSocket[connectionOfSocket] === connection) {
+      taggedSocket[connectionOfSocket] = undefined
     }
     if (this.#openConnections.delete(connection) && this.#openConnections.size === 0) this.onEmpty()
   }
@@ -131,14 +131,14 @@ export class HttpConnections implements SharedServerState {
     slot?.onCrowd(this.#closeExcess)
     if (this.kid !== undefined) return
     this.kid = kid
-    const begin = () => {
+    const beginDrain = () => {
       for (const connection of this.#openConnections) connection.onDrain()
       // During the grace period, each client's next response can carry `Connection: close`, so that
       // no request is lost. The timer is unref'd: without connections there is nothing to wait for.
       this.#drainTimer = setTimeout(this.#endIdle, this.limits.drainGrace).unref()
     }
-    if (kid.signal.aborted) begin()
-    else kid.signal.addEventListener('abort', begin, { once: true })
+    if (kid.signal.aborted) beginDrain()
+    else kid.signal.addEventListener('abort', beginDrain, { once: true })
   }
 
   /**
@@ -158,13 +158,17 @@ export class HttpConnections implements SharedServerState {
    */
   readonly #closeExcess = (excess: number): void => {
     const now = performance.now()
-    const silent = [...this.#openConnections].filter((connection) => connection.isSilentAt(now))
-    for (const connection of silent.slice(0, excess)) connection.drop()
-    const remaining = excess - silent.length
-    if (remaining <= 0) return
-    const idle = [...this.#openConnections].filter(({ idleSince }) => idleSince !== undefined)
-    idle.sort((a, b) => (a.idleSince ?? 0) - (b.idleSince ?? 0))
-    for (const connection of idle.slice(0, remaining)) connection.endIfIdle()
+    const silentConnections = [...this.#openConnections].filter((connection) =>
+      connection.isSilentAt(now),
+    )
+    for (const connection of silentConnections.slice(0, excess)) connection.drop()
+    const remainingExcess = excess - silentConnections.length
+    if (remainingExcess <= 0) return
+    const idleConnections = [...this.#openConnections].filter(
+      ({ idleSince }) => idleSince !== undefined,
+    )
+    idleConnections.sort((a, b) => (a.idleSince ?? 0) - (b.idleSince ?? 0))
+    for (const connection of idleConnections.slice(0, remainingExcess)) connection.endIfIdle()
   }
 
   #scheduleTick(): void {

@@ -90,10 +90,10 @@ export class Http2Request implements Work {
    */
   #countBytes(): void {
     const stream = this.#stream
-    const push = stream.push.bind(stream)
+    const originalPush = stream.push.bind(stream)
     const countingPush = (chunk: Uint8Array | null, ...rest: []) => {
       this.#newBytes += chunk?.length ?? 0
-      return push(chunk, ...rest)
+      return originalPush(chunk, ...rest)
     }
     stream.push = countingPush
   }
@@ -167,8 +167,8 @@ export class Http2Request implements Work {
       stream.close(internalError)
       return
     }
-    const retry = status === 503 ? { 'retry-after': `${retryAfterSeconds}` } : {}
-    stream.respond({ ':status': status, ...retry }, { endStream: true })
+    const retryHeaders = status === 503 ? { 'retry-after': `${retryAfterSeconds}` } : {}
+    stream.respond({ ':status': status, ...retryHeaders }, { endStream: true })
     // Stop the client from sending the rest of the body.
     stream.close()
   }

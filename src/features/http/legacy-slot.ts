@@ -42,8 +42,8 @@ export function createVersion1Slot(slot: Slot, patience: number | undefined) {
     expire: () => boolean,
   ) => {
     let isQueued = false
-    const existing = workByRequest.get(request)
-    if (existing?.state === 'runs') return true
+    const existingWork = workByRequest.get(request)
+    if (existingWork?.state === 'runs') return true
     const work = new Work(
       () => isQueued && begin(),
       (hasSlot) => hasSlot && expire(),
@@ -53,20 +53,20 @@ export function createVersion1Slot(slot: Slot, patience: number | undefined) {
     isQueued = true
     return work.state !== 'waits'
   }
-  const park = () => slot.end(workByRequest.get(undefined))
+  const parkConnection = () => slot.end(workByRequest.get(undefined))
   const adapter = {
     patience,
     /** Set by the older copy. Responds to a request that has held its slot for too long. */
     refuse: undefined as (() => boolean) | undefined,
     resume: (begin: () => void) => requestSlot(undefined, begin, () => adapter.refuse?.() === true),
-    park,
-    giveUp: park,
+    park: parkConnection,
+    giveUp: parkConnection,
     beginRequest(request: LegacyHttp2Request) {
-      const expire = () => {
+      const expireRequest = () => {
         request.expire()
         return true
       }
-      return requestSlot(request, () => request.begin(), expire)
+      return requestSlot(request, () => request.begin(), expireRequest)
     },
     endRequest(request: LegacyHttp2Request) {
       const work = workByRequest.get(request)

@@ -14,12 +14,12 @@ export function validateRequestHead({
   rawHeaders,
 }: IncomingMessage): Error | undefined {
   if (httpVersionMajor < 1) return parseError('HPE_INVALID_VERSION', 'Invalid HTTP version')
-  let hosts = 0
+  let hostCount = 0
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] as string
-    if (name.length === 4 && name.toLowerCase() === 'host') hosts++
+    if (name.length === 4 && name.toLowerCase() === 'host') hostCount++
   }
-  if (hosts < 2) return undefined
+  if (hostCount < 2) return undefined
   return parseError('HPE_UNEXPECTED_HEADER', 'More than one Host header')
 }
 
@@ -47,7 +47,7 @@ export function isSafeMethod(method: string | undefined): boolean {
 
 /** Returns `rawHeaders` without the headers that request an Upgrade. */
 export function withoutUpgradeHeaders(rawHeaders: readonly string[]): string[] {
-  const kept: string[] = []
+  const keptHeaders: string[] = []
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] as string
     let value = rawHeaders[i + 1] as string
@@ -56,9 +56,9 @@ export function withoutUpgradeHeaders(rawHeaders: readonly string[]): string[] {
       value = withoutUpgradeTokens(value)
       if (value === '') continue
     }
-    kept.push(name, value)
+    keptHeaders.push(name, value)
   }
-  return kept
+  return keptHeaders
 }
 
 /** Removes the Upgrade tokens from a `Connection` header value. */

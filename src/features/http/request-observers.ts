@@ -44,9 +44,10 @@ export class RequestObservers {
   begin(request: IncomingMessage, begun: number, kid: Kid): RequestRecord | undefined {
     if (this.#observers.length === 0) return undefined
     const { method = '', url = '' } = request
-    const kept: unknown[] = []
-    for (const observer of this.#observers) kept.push(observer.onRequest(request, begun, kid))
-    return { begun, method, url, ended: 0, status: 0, kept }
+    const observerResults: unknown[] = []
+    for (const observer of this.#observers)
+      observerResults.push(observer.onRequest(request, begun, kid))
+    return { begun, method, url, ended: 0, status: 0, kept: observerResults }
   }
 
   /** Reports the end of a response. `fallbackStatus` is used if no headers were sent. */

@@ -74,11 +74,11 @@ export function trackListenerPromises(server: Server): void {
       const [request, response] = args
       // Programs may emit server events themselves, with their own objects.
       if (!isPreforkdRequest(request)) return Reflect.apply(listener, this, args)
-      const before = countCloseListeners(response)
-      const returned = Reflect.apply(listener, this, args)
+      const closeListenersBefore = countCloseListeners(response)
+      const returnValue = Reflect.apply(listener, this, args)
       // Most requests are answered synchronously.
-      if (!response.writableEnded) trackPendingResponse(response, before, returned)
-      return returned
+      if (!response.writableEnded) trackPendingResponse(response, closeListenersBefore, returnValue)
+      return returnValue
     }
     // Node.js uses the `listener` property to find the original function in `listeners()` and
     // `off()`. Wrappers made by `once` already have it.

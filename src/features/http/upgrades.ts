@@ -38,10 +38,10 @@ const parsesBodies = Number.parseInt(process.versions.node, 10) >= 26
 export function declineHttpVersionUpgrades(
   server: Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean },
 ): void {
-  const original = server.shouldUpgradeCallback
-  if (!parsesBodies || original === undefined) return
+  const originalCallback = server.shouldUpgradeCallback
+  if (!parsesBodies || originalCallback === undefined) return
   server.shouldUpgradeCallback = (request) => {
-    if (!original.call(server, request)) return false
+    if (!originalCallback.call(server, request)) return false
     const connection = connectionOf(request.socket)
     if (connection === undefined || !isHttpVersionUpgrade(request) || isRequestComplete(request))
       return true
@@ -59,10 +59,10 @@ export function addUpgradeListener(server: Server, upgrade: Upgrade): void {
   server.on('upgrade', async (request: IncomingMessage, socket: Socket, head: Buffer) => {
     const kid = connectionOf(socket)?.kid
     if (kid === undefined) return
-    const written = socket.bytesWritten
+    const writtenBytes = socket.bytesWritten
     try {
-      const accepted = await upgrade(request, socket, head, kid)
-      if (accepted === false && socket.bytesWritten === written)
+      const upgradeResult = await upgrade(request, socket, head, kid)
+      if (upgradeResult === false && socket.bytesWritten === writtenBytes)
         reparseWithoutUpgrade(server, request, socket, head)
     } catch (error) {
       kid.log.error({ err: error }, 'the upgrade failed; its connection is closed')
@@ -101,8 +101,8 @@ export function handleUpgrade(
 }
 
 function isHttpVersionUpgrade({ headers }: IncomingMessage): boolean {
-  const offered = (headers.upgrade ?? '').split(',').map((name) => name.trim())
-  return offered.every((name) => httpVersionPattern.test(name))
+  const offeredProtocols = (headers.upgrade ?? '').split(',').map((name) => name.trim())
+  return offeredProtocols.every((name) => httpVersionPattern.test(name))
 }
 
 /** Makes the server parse the request again, without its Upgrade headers. */
@@ -115,11 +115,11 @@ function reparseWithoutUpgrade(
   const connection = connectionOf(socket)
   if (connection === undefined || socket.destroyed) return
   connection.reparseAfterResponses(() => {
-    const plain = Buffer.from(
+    const plainRequestHead = Buffer.from(
       serializeHead(request, withoutUpgradeHeaders(request.rawHeaders)),
       'latin1',
     )
-    socket.unshift(Buffer.concat([plain, parsedBody(request), head]))
+    socket.unshift(Buffer.concat([plainRequestHead, parsedBody(request), head]))
     server.emit(connectionEventName(server, socket), socket)
   })
 }

@@ -25,9 +25,9 @@ attachToServers((server) => {
     onEvent(event) {
       if (event.type !== 'shutdownAsked') return
       const { kid, graceful } = event
-      const previous = requests.get(kid) ?? []
-      if (previous.includes(graceful)) return
-      requests.set(kid, [...previous, graceful])
+      const previousRequests = requests.get(kid) ?? []
+      if (previousRequests.includes(graceful)) return
+      requests.set(kid, [...previousRequests, graceful])
       const message = `kid ${kid} asks the server to stop ${graceful ? 'gracefully' : 'at once'}`
       if (!kidsMayStop(server.options)) {
         server.log.warn({ kid }, `${message}, which kids may not: see kidShutdown`)

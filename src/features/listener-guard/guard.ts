@@ -54,21 +54,21 @@ export class ListenerGuard {
       if (!isOpen(number)) return []
       const { listener, expected } = guarded
       const actual = readListenerState(listener)
-      const done = detectTampering(actual, expected, commanded)
-      if (done.length === 0) {
+      const changes = detectTampering(actual, expected, commanded)
+      if (changes.length === 0) {
         // If the backlog cannot be read, set it again on every check, but only on sockets that we
         // opened.
         const isBacklogUnreadable = commanded && actual.backlog < 0 && listener.file !== undefined
         if (isBacklogUnreadable) repairListener(listener, 'backlog', expected)
         return []
       }
-      const codes = done.map((change) => repairListener(listener, change, expected))
+      const codes = changes.map((change) => repairListener(listener, change, expected))
       const code = codes.find((each) => each !== undefined)
       if (code !== undefined) delete this.#guardedListeners[number]
       // The system limit may have dropped since startup. Accept the new value, or it would be
       // reported every second.
       guarded.expected = { ...expected, backlog: effectiveBacklog(listener, expected.backlog) }
-      return [{ listener: number, done, code }]
+      return [{ listener: number, done: changes, code }]
     })
   }
 }

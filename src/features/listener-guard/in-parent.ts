@@ -21,10 +21,10 @@ attachToServers((server) => {
     opened: (number, listener) => guard?.opened(number, listener),
     onTick() {
       const { parent } = server
-      const found = guard?.checkAndRepair(
+      const tamperings = guard?.checkAndRepair(
         (number) => parent?.state.listeners[number]?.open === true,
       )
-      for (const each of found ?? []) parent?.dispatch({ type: 'meddled', ...each })
+      for (const tampering of tamperings ?? []) parent?.dispatch({ type: 'meddled', ...tampering })
     },
     onEvent(event) {
       if (event.type !== 'meddled') return

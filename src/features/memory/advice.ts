@@ -38,9 +38,9 @@ export function memoryAdvice(pid: number, options: Options): string {
   const kids = kidsThatFit(memory)
   const fewerNote = kids < maxKids ? `, fewer than maxKids (${maxKids})` : ''
   // A pool that is limited by memory still starts `startKids` kids.
-  const started = isLimitedByMemory(options) ? startKids : maxKids
-  const fitting = `memory is enough for ${formatKidCount(kids)}${fewerNote}: ${describeMemory(memory)}\n`
-  return `${fitting}${heapWarning(memory, started, probeHeapLimit(options))}`
+  const startedKidCount = isLimitedByMemory(options) ? startKids : maxKids
+  const fitText = `memory is enough for ${formatKidCount(kids)}${fewerNote}: ${describeMemory(memory)}\n`
+  return `${fitText}${heapWarning(memory, startedKidCount, probeHeapLimit(options))}`
 }
 
 /**
@@ -51,12 +51,16 @@ export function heapWarning(
   kids: number,
   heapLimit: number | undefined,
 ): string {
-  const fits = heapLimit === undefined ? undefined : oldSpaceThatFits(memory, kids, heapLimit)
-  if (heapLimit === undefined || fits === undefined) return ''
+  const fittingOldSpaceMib =
+    heapLimit === undefined ? undefined : oldSpaceThatFits(memory, kids, heapLimit)
+  if (heapLimit === undefined || fittingOldSpaceMib === undefined) return ''
   const [heap, all] = [heapLimit, memory.limit].map((bytes) => `${Math.round(bytes / 1e6)} MB`)
-  const grown = `the heaps of ${kids} kids may each grow to ${heap}, but total memory is ${all}`
-  const remedy = fits < minOldSpaceMib ? 'start fewer kids' : `pass --max-old-space-size=${fits}`
-  return `${grown}: ${remedy}, or the kernel may kill kids\n`
+  const heapGrowthText = `the heaps of ${kids} kids may each grow to ${heap}, but total memory is ${all}`
+  const remedy =
+    fittingOldSpaceMib < minOldSpaceMib
+      ? 'start fewer kids'
+      : `pass --max-old-space-size=${fittingOldSpaceMib}`
+  return `${heapGrowthText}: ${remedy}, or the kernel may kill kids\n`
 }
 
 /** Describes the figures that determine how many kids fit. */

@@ -52,10 +52,10 @@ function checkMemory(parent: Parent): void {
  * memory.
  */
 function requireMemoryForReload(parent: Parent, { startKids, maxKids }: Options): void {
-  const wanted = Math.min(maxKids, Math.max(startKids, parent.state.kids.size))
+  const wantedKidCount = Math.min(maxKids, Math.max(startKids, parent.state.kids.size))
   const room = roomForKids(parent)
-  if (room >= wanted) return
+  if (room >= wantedKidCount) return
   throw new UsageError(
-    `reloadStep all needs memory for ${wanted} more kids, but there is only room for ${room}: set it to a number`,
+    `reloadStep all needs memory for ${wantedKidCount} more kids, but there is only room for ${room}: set it to a number`,
   )
 }

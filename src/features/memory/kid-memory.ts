@@ -15,8 +15,10 @@ export function measureKidMemory(
   privateOnly: boolean,
   limit: number,
 ): number | undefined {
-  const resident = readProcessStat(pid)?.rss
-  return privateOnly && resident !== undefined && resident > limit ? privateBytes(pid) : resident
+  const residentBytes = readProcessStat(pid)?.rss
+  return privateOnly && residentBytes !== undefined && residentBytes > limit
+    ? privateBytes(pid)
+    : residentBytes
 }
 
 /**

@@ -18,9 +18,9 @@ export interface MemoryLimit {
 export function tightestMemoryLimit(root = ''): MemoryLimit | undefined {
   const info = readOrEmpty(`${root}/proc/meminfo`)
   const total = parseField(info, 'MemTotal:') * 1_024
-  const available = parseField(info, 'MemAvailable:') * 1_024
-  const found: MemoryLimit[] = []
-  if (available > 0) found.push({ limit: total, used: total - available })
+  const availableBytes = parseField(info, 'MemAvailable:') * 1_024
+  const memoryLimits: MemoryLimit[] = []
+  if (availableBytes > 0) memoryLimits.push({ limit: total, used: total - availableBytes })
   for (const folder of cgroupDirectories('memory', root)) {
     // Above memory.high, the kernel throttles processes until they hardly run.
     const limits = ['memory.max', 'memory.high', 'memory.limit_in_bytes']
@@ -29,10 +29,10 @@ export function tightestMemoryLimit(root = ''): MemoryLimit | undefined {
     const limit = Math.min(...limits)
     // An unlimited cgroup reports "max", or in v1 a number larger than any machine's memory.
     if (limit < (total || Number.POSITIVE_INFINITY)) {
-      found.push({ limit, used: cgroupUsage(folder) })
+      memoryLimits.push({ limit, used: cgroupUsage(folder) })
     }
   }
-  return found.sort((a, b) => a.limit - a.used - (b.limit - b.used))[0]
+  return memoryLimits.sort((a, b) => a.limit - a.used - (b.limit - b.used))[0]
 }
 
 /**
@@ -45,11 +45,11 @@ function cgroupUsage(folder: string): number {
   const stat = readOrEmpty(`${folder}/memory.stat`)
   // In cgroup v1, only the total_ fields include child groups.
   const statField = (name: string) => parseField(stat, `total_${name}`) || parseField(stat, name)
-  const reclaimable =
+  const reclaimableBytes =
     statField('active_file') +
     statField('inactive_file') -
     statField(v1Usage === '' ? 'file_mapped' : 'mapped_file')
-  return Number(v2Usage || v1Usage) - Math.max(0, reclaimable)
+  return Number(v2Usage || v1Usage) - Math.max(0, reclaimableBytes)
 }
 
 /** The number after `name` at the start of a line; 0 if there is none. */

@@ -21,8 +21,8 @@ export function measureMemory(
   kids: readonly KidProcess[],
   lastBytesPerKid = 0,
 ): MemoryReading | undefined {
-  const nearest = tightestMemoryLimit()
-  if (nearest === undefined) return undefined
+  const tightestLimit = tightestMemoryLimit()
+  if (tightestLimit === undefined) return undefined
   let ofKids = 0
   let bytesOfUpKids = 0
   let upCount = 0
@@ -36,7 +36,7 @@ export function measureMemory(
   const ofKid = upCount === 0 ? lastBytesPerKid : bytesOfUpKids / upCount
   // Some systems hide other users' processes, even from their parent.
   if (ofKid === 0 && kids.some(({ isUp }) => isUp)) return undefined
-  return { ...nearest, kidsTotal: ofKids, kidAverage: ofKid }
+  return { ...tightestLimit, kidsTotal: ofKids, kidAverage: ofKid }
 }
 
 type ParentView = Pick<Parent, 'state' | 'pidOf'>

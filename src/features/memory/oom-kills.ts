@@ -16,13 +16,13 @@ const maxKernelMessages = 50_000
  */
 export function createOomKillDetector(): (pid: number) => boolean {
   /** The OOM kill counts of the machine and of this process's cgroup. */
-  let last = { machine: machineOomKills(), group: cgroupOomKills() }
+  let lastKillCounts = { machine: machineOomKills(), group: cgroupOomKills() }
   return (pid) => {
-    const before = last
-    const machine = machineOomKills()
-    if (machine === before.machine) return false
-    last = { machine, group: cgroupOomKills() }
-    return isKillInKernelLog(pid) ?? last.group > before.group
+    const previousKillCounts = lastKillCounts
+    const machineKills = machineOomKills()
+    if (machineKills === previousKillCounts.machine) return false
+    lastKillCounts = { machine: machineKills, group: cgroupOomKills() }
+    return isKillInKernelLog(pid) ?? lastKillCounts.group > previousKillCounts.group
   }
 }
 

@@ -17,15 +17,15 @@ export let channel: Channel | undefined
 
 export function attach({ inheritance, parts }: KidProcess): KidFeature {
   const { serves, messagesInFd, messagesOutFd } = inheritance.settings
-  const open = () => {
+  const openChannel = () => {
     if (messagesInFd === undefined || messagesOutFd === undefined) return
     channel = new Channel({ in: messagesInFd, out: messagesOutFd }).unref()
     parts.exitHooks.add(reportDroppedMessages(channel))
   }
   // A program starts running now. A handler's channel opens later, because messages that arrive
   // before `setup` adds listeners would be lost.
-  if (serves.kind === 'app') open()
-  return { loaded: () => channel ?? open(), close: () => channel?.close() }
+  if (serves.kind === 'app') openChannel()
+  return { loaded: () => channel ?? openChannel(), close: () => channel?.close() }
 }
 
 /** Returns the channel. Throws if there is none, or if the kid may not use it yet. */

@@ -63,20 +63,20 @@ export class AggregatedMetrics {
   }
 
   /** Merges a kid's report. @throws TypeError if it is not an array */
-  merge(kid: number, reported: unknown): void {
-    if (!Array.isArray(reported)) throw new TypeError('metrics must be sent as an array')
+  merge(kid: number, reportedMetrics: unknown): void {
+    if (!Array.isArray(reportedMetrics)) throw new TypeError('metrics must be sent as an array')
     if (this.#isFull) this.#removeUnreported()
-    const previous = this.#lastReports.get(kid)
-    const current = new Map<string, Series>()
-    for (const each of reported as unknown[]) {
-      const metric = isMetric(each) ? this.#resolveMetric(kid, each) : undefined
+    const previousReport = this.#lastReports.get(kid)
+    const currentReport = new Map<string, Series>()
+    for (const reportedMetric of reportedMetrics as unknown[]) {
+      const metric = isMetric(reportedMetric) ? this.#resolveMetric(kid, reportedMetric) : undefined
       if (metric === undefined) this.refused++
       else {
-        const { name, series } = each as ReportedMetric
-        current.set(name, this.#addSeries(metric, series, previous?.get(name)))
+        const { name, series } = reportedMetric as ReportedMetric
+        currentReport.set(name, this.#addSeries(metric, series, previousReport?.get(name)))
       }
     }
-    this.#lastReports.set(kid, current)
+    this.#lastReports.set(kid, currentReport)
   }
 
   /** Forgets an exited kid. Its counts stay in the totals. */
@@ -98,16 +98,16 @@ export class AggregatedMetrics {
    * Finds or creates a reported metric. If its definition differs, a newer kid resets the metric
    * and an older kid is rejected.
    */
-  #resolveMetric(kid: number, reported: ReportedMetric): Metric | undefined {
-    const { name, help, type, aggregator = 'sum', bounds = [] } = reported
-    const known = this.#metrics.get(name)
-    if (known !== undefined) {
-      if (type === known.head.type && isDeepStrictEqual(bounds, known.head.bounds)) {
-        known.kid = Math.max(known.kid, kid)
-        return known
+  #resolveMetric(kid: number, reportedMetric: ReportedMetric): Metric | undefined {
+    const { name, help, type, aggregator = 'sum', bounds = [] } = reportedMetric
+    const knownMetric = this.#metrics.get(name)
+    if (knownMetric !== undefined) {
+      if (type === knownMetric.head.type && isDeepStrictEqual(bounds, knownMetric.head.bounds)) {
+        knownMetric.kid = Math.max(knownMetric.kid, kid)
+        return knownMetric
       }
-      if (kid < known.kid) return undefined
-      this.#remove(known)
+      if (kid < knownMetric.kid) return undefined
+      this.#remove(knownMetric)
     }
     if (!this.#reserveValues(1 + bounds.length)) return undefined
     // Copy only the known fields, because a kid may have sent more.
@@ -120,22 +120,22 @@ export class AggregatedMetrics {
   /** Adds the increase since `previous`. Returns the series that were accepted. */
   #addSeries(
     metric: Metric,
-    reported: ReportedMetric['series'],
+    reportedSeries: ReportedMetric['series'],
     previous: Series | undefined,
   ): Series {
     const { head, totals } = metric
-    const accepted = new Map<string, readonly number[]>()
-    for (const [labels, each] of Object.entries(reported)) {
+    const acceptedSeries = new Map<string, readonly number[]>()
+    for (const [labels, each] of Object.entries(reportedSeries)) {
       const numbers = parseSeriesValues(each, head)
       const total = numbers && (totals.get(labels) ?? this.#createTotal(metric, labels))
       if (numbers === undefined || total === undefined) {
         this.refused++
         continue
       }
-      accepted.set(labels, numbers)
+      acceptedSeries.set(labels, numbers)
       if (!coversOnlyLiveKids(head)) addIncrease(total, numbers, previous?.get(labels))
     }
-    return accepted
+    return acceptedSeries
   }
 
   /**
@@ -184,24 +184,24 @@ export class AggregatedMetrics {
     this.#valueCount -= 1 + (head.bounds?.length ?? 0) + totals.size * valuesPerSeries(head)
     totals.clear()
     this.#metrics.delete(head.name)
-    for (const reported of this.#lastReports.values()) reported.delete(head.name)
+    for (const kidReport of this.#lastReports.values()) kidReport.delete(head.name)
   }
 
   /** Aggregates a metric over the live kids. */
   #aggregateLive({ name, aggregator = 'sum' }: MetricDefinition): Series {
-    const reported = new Map<string, (readonly number[])[]>()
+    const valuesByLabels = new Map<string, (readonly number[])[]>()
     for (const series of this.#lastReports.values()) {
       for (const [labels, numbers] of series.get(name) ?? []) {
-        const all = reported.get(labels) ?? []
-        all.push(numbers)
-        reported.set(labels, all)
+        const kidValues = valuesByLabels.get(labels) ?? []
+        kidValues.push(numbers)
+        valuesByLabels.set(labels, kidValues)
       }
     }
     const aggregate = (all: (readonly number[])[]) =>
       (all[0] as readonly number[]).map((_, index) =>
         aggregateFunctions[aggregator](all.map((numbers) => numbers[index] as number)),
       )
-    return new Map([...reported].map(([labels, all]) => [labels, aggregate(all)]))
+    return new Map([...valuesByLabels].map(([labels, all]) => [labels, aggregate(all)]))
   }
 }
 
@@ -211,8 +211,8 @@ function addIncrease(
   current: readonly number[],
   previous: readonly number[] = [],
 ): void {
-  const last = (current[0] as number) >= (previous[0] ?? 0) ? previous : []
+  const baselineValues = (current[0] as number) >= (previous[0] ?? 0) ? previous : []
   current.forEach((number, index) => {
-    total[index] = (total[index] as number) + number - (last[index] ?? 0)
+    total[index] = (total[index] as number) + number - (baselineValues[index] ?? 0)
   })
 }

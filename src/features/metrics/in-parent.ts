@@ -25,11 +25,11 @@ export class KidMetrics {
       this.#resolvePendingReport(kid)
     })
     messages.onConnected.push((kid, channel) => {
-      const forget = () => {
+      const forgetKid = () => {
         this.#aggregatedMetrics.forget(kid)
         this.#resolvePendingReport(kid)
       }
-      channel.closed.then(forget, forget)
+      channel.closed.then(forgetKid, forgetKid)
     })
   }
 

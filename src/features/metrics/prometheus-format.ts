@@ -11,20 +11,20 @@ export function formatMetric(
   series: Iterable<readonly [labels: string, numbers: readonly number[]]>,
 ): string {
   let text = `# HELP ${name} ${escapeText(help)}\n# TYPE ${name} ${type}\n`
-  const add = (suffix: string, labels: string, number: number) => {
+  const addSample = (suffix: string, labels: string, number: number) => {
     text += `${name}${suffix}${labels === '' ? '' : `{${labels}}`} ${encodeNumber(number)}\n`
   }
   const upperBounds = type === 'histogram' ? [...bounds, '+Inf'] : []
   for (const [labels, [first = 0, sum = 0, ...buckets]] of series) {
     if (type === 'counter' || type === 'gauge') {
-      add('', labels, first)
+      addSample('', labels, first)
       continue
     }
     const labelPrefix = labels === '' ? '' : `${labels},`
     for (const [index, bound] of upperBounds.entries())
-      add('_bucket', `${labelPrefix}le="${bound}"`, buckets[index] ?? first)
-    add('_sum', labels, sum)
-    add('_count', labels, first)
+      addSample('_bucket', `${labelPrefix}le="${bound}"`, buckets[index] ?? first)
+    addSample('_sum', labels, sum)
+    addSample('_count', labels, first)
   }
   return text
 }

@@ -56,18 +56,18 @@ export async function shareMetrics(
 }
 
 async function startReporting(kid: Kid, registry: MetricsRegistry): Promise<void> {
-  let last: Promise<unknown> = Promise.resolve()
+  let lastReport: Promise<unknown> = Promise.resolve()
   let isQueued = false
   // Send reports one at a time: a count that arrives after a later one would look like a counter
   // reset.
   const report = () => {
-    const reported = last.then(async () => {
+    const reportPromise = lastReport.then(async () => {
       isQueued = false
       const metrics = (await registry.getMetricsAsJSON()) as readonly RegistryMetric[]
       await kid.ask(metricsMessageType, toReportedMetrics(metrics))
     })
-    last = reported.catch(() => {})
-    return reported
+    lastReport = reportPromise.catch(() => {})
+    return reportPromise
   }
   kid.on(metricsMessageType, () => {
     // A report that is still queued will contain the newest values anyway.
@@ -84,7 +84,7 @@ async function startReporting(kid: Kid, registry: MetricsRegistry): Promise<void
  * kids.
  */
 export function toReportedMetrics(metrics: readonly RegistryMetric[]): ReportedMetric[] {
-  const reported: ReportedMetric[] = []
+  const reportedMetrics: ReportedMetric[] = []
   for (const metric of metrics) {
     const { name, help, type, aggregator, values = [] } = metric
     const head = { name, help, ...(aggregator && { aggregator: aggregator as Aggregator }) }
@@ -95,16 +95,17 @@ export function toReportedMetrics(metrics: readonly RegistryMetric[]): ReportedM
         typeof labels?.le === 'number' ? labels.le : [],
       )
       const bounds = [...new Set(upperBounds)]
-      reported.push({ ...head, type, bounds, series: groupSeries(metric, bounds) })
-    } else if (type === 'summary') reported.push({ ...head, type, series: groupSeries(metric, []) })
+      reportedMetrics.push({ ...head, type, bounds, series: groupSeries(metric, bounds) })
+    } else if (type === 'summary')
+      reportedMetrics.push({ ...head, type, series: groupSeries(metric, []) })
     else if (type === 'counter' || type === 'gauge') {
       const series = Object.fromEntries(
         values.map((each) => [formatLabels(each.labels ?? {}), [encodeNumber(each.value)]]),
       )
-      reported.push({ ...head, type, series })
+      reportedMetrics.push({ ...head, type, series })
     }
   }
-  return reported
+  return reportedMetrics
 }
 
 /** Groups the values of a histogram or summary, which prom-client lists one by one, into series. */

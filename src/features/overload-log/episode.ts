@@ -38,12 +38,16 @@ export function advanceEpisode(
   { reported, sheds }: OverloadSample,
   now: number,
 ): OverloadEpisode | undefined {
-  const previous = episode ?? (reported && { ...reported, isLogged: false })
+  const previousEpisode = episode ?? (reported && { ...reported, isLogged: false })
   // After a long gap between samples, end this episode. The next sample starts a new one.
-  if (previous === undefined || (reported?.since ?? now) - previous.last >= episodeGapMs)
+  if (
+    previousEpisode === undefined ||
+    (reported?.since ?? now) - previousEpisode.last >= episodeGapMs
+  )
     return undefined
-  const { since, last } = reported ?? previous
-  const hasRecurred = since > previous.last
-  const isLogged = previous.isLogged || sheds || hasRecurred || last - since >= minLoggedDurationMs
-  return { since: previous.since, last: Math.max(previous.last, last), isLogged }
+  const { since, last } = reported ?? previousEpisode
+  const hasRecurred = since > previousEpisode.last
+  const isLogged =
+    previousEpisode.isLogged || sheds || hasRecurred || last - since >= minLoggedDurationMs
+  return { since: previousEpisode.since, last: Math.max(previousEpisode.last, last), isLogged }
 }

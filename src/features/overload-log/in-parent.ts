@@ -47,8 +47,8 @@ export class OverloadLog implements Attached {
     const { overload, counters } = state
     const { announced: since } = overload
     const now = performance.now()
-    const previous = this.#episode
-    if (previous === undefined) {
+    const previousEpisode = this.#episode
+    if (previousEpisode === undefined) {
       if (since === undefined) return
       this.#baselineCounters = {
         shed: counters.shed,
@@ -63,18 +63,22 @@ export class OverloadLog implements Attached {
       this.#oldestHeldConnections = withActivityLabels(parent, oldestConnections(state, now))
       this.#sampleActivity(parent)
     }
-    const last = isWaiting && state.phase === 'running' ? now : overload.lastSeen
-    const reported = since === undefined ? undefined : { since, last }
-    const sheds = counters.shed > this.#baselineCounters.shed || state.isNewestFirst
-    this.#episode = advanceEpisode(previous, { reported, sheds }, now)
-    if (this.#episode?.isLogged && !previous?.isLogged) {
+    const lastSeenAt = isWaiting && state.phase === 'running' ? now : overload.lastSeen
+    const reportedEpisode = since === undefined ? undefined : { since, last: lastSeenAt }
+    const isShedding = counters.shed > this.#baselineCounters.shed || state.isNewestFirst
+    this.#episode = advanceEpisode(
+      previousEpisode,
+      { reported: reportedEpisode, sheds: isShedding },
+      now,
+    )
+    if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
       this.#server.reporter.write(overloadStartLine(this.#oldestHeldConnections))
     }
     if (this.#episode !== undefined && state.isNewestFirst && !this.#hasLoggedGivingUp) {
       this.#hasLoggedGivingUp = true
       this.#server.reporter.write(givingUpLine)
     }
-    if (this.#episode === undefined && previous?.isLogged) this.#logSummary(previous)
+    if (this.#episode === undefined && previousEpisode?.isLogged) this.#logSummary(previousEpisode)
   }
 
   /** Logs the summary of an open episode when the server stops. */

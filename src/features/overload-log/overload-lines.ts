@@ -6,13 +6,17 @@ import { countsLongerThan, percentile } from '../timings/histogram.js'
 
 /** The line for the start of an overload, with the connections that have been held the longest. */
 export function overloadStartLine(held: readonly HeldConnection[]): LogLine {
-  const oldest = held.map(({ kid, age, label }) => ({ kid, age: Math.round(age), label }))
-  const [first] = oldest
-  const doing = first?.label ? ` (${first.label})` : ''
+  const oldestConnections = held.map(({ kid, age, label }) => ({
+    kid,
+    age: Math.round(age),
+    label,
+  }))
+  const [first] = oldestConnections
+  const labelSuffix = first?.label ? ` (${first.label})` : ''
   const detail =
-    first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${doing}`
+    first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${labelSuffix}`
   const text = `overload begins: all slots are in use and connections are waiting${detail ?? ''}`
-  return ['warn', { oldest }, text]
+  return ['warn', { oldest: oldestConnections }, text]
 }
 
 /** Logged once per overload, when kids start to serve the newest requests first. */
@@ -43,24 +47,30 @@ const minNamedShare = 0.1
 /** The line that summarizes a finished overload. */
 export function overloadEndLine({ lasted, waits, seen, gaveUp = 0 }: OverloadSummary): LogLine {
   const longWaits = countsLongerThan(waits, minWaitMs)
-  const waited = sum(longWaits)
+  const longWaitCount = sum(longWaits)
   const p99 = percentile(0.99, longWaits)
   const percentileText = p99 === undefined ? '' : `, 99 % of them for at most ${p99} ms`
-  const waitText = waited === 0 ? '' : `: ${waited} waited${percentileText}`
+  const waitText = longWaitCount === 0 ? '' : `: ${longWaitCount} waited${percentileText}`
   const sampleCount = sum([...seen.values()])
-  const doing = [...seen]
+  const activities = [...seen]
     .map(([text, count]) => ({ text, share: Math.round((100 * count) / sampleCount) / 100 }))
     .filter(({ share }) => share >= minNamedShare)
     .sort((one, other) => other.share - one.share)
     .slice(0, maxNamedRequests)
-  const parts = doing.map(({ text, share }) => `${Math.round(100 * share)} % on ${text}`)
-  const spent = parts.length === 0 ? '' : `; kids spent ${parts.join(', ')}`
-  const abandoned = gaveUp === 0 ? '' : `; clients gave up on ${gaveUp} of their requests`
-  const fields = { lasted: Math.round(lasted), waited, p99, doing, ...(gaveUp > 0 && { gaveUp }) }
+  const parts = activities.map(({ text, share }) => `${Math.round(100 * share)} % on ${text}`)
+  const timeSpentText = parts.length === 0 ? '' : `; kids spent ${parts.join(', ')}`
+  const abandonedText = gaveUp === 0 ? '' : `; clients gave up on ${gaveUp} of their requests`
+  const fields = {
+    lasted: Math.round(lasted),
+    waited: longWaitCount,
+    p99,
+    doing: activities,
+    ...(gaveUp > 0 && { gaveUp }),
+  }
   return [
     'warn',
     fields,
-    `overload is over, after ${fields.lasted} ms${waitText}${abandoned}${spent}`,
+    `overload is over, after ${fields.lasted} ms${waitText}${abandonedText}${timeSpentText}`,
   ]
 }
 

@@ -15,12 +15,12 @@ function findPreforkdOnPort(port: number): number | undefined {
   const sockets = socketsOnPort(port)
   if (sockets.size === 0) return undefined
   const pids = listOrEmpty('/proc').filter((name) => /^\d+$/.test(name))
-  const found = pids.find((pid) => {
+  const matchingPid = pids.find((pid) => {
     const title = readOrEmpty(`/proc/${pid}/cmdline`)
     if (!/^preforkd\b.*: parent/.test(title)) return false
     return openFilesOf(Number(pid)).some(([, file]) => sockets.has(file))
   })
-  return found === undefined ? undefined : Number(found)
+  return matchingPid === undefined ? undefined : Number(matchingPid)
 }
 
 /** The /proc/PID/fd link targets of all listeners on `port`. */

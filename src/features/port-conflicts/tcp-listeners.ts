@@ -23,16 +23,16 @@ export function parseUdpPorts(table: string): TcpListener[] {
 }
 
 function parseSocketTable(table: string, wantedState: string): TcpListener[] {
-  const found: TcpListener[] = []
+  const tcpListeners: TcpListener[] = []
   for (const line of table.split('\n').slice(1)) {
     const [, local = '', , state, queues = '', , , , , inode] = line.trim().split(/\s+/)
     if (state !== wantedState) continue
     const address = parseHexAddress(local)
     const depth = Number.parseInt(queues.split(':')[1] ?? '', 16)
     if (address === undefined || Number.isNaN(depth) || inode === undefined) continue
-    found.push({ inode: Number(inode), address, depth })
+    tcpListeners.push({ inode: Number(inode), address, depth })
   }
-  return found
+  return tcpListeners
 }
 
 /** `0100007F:1F40` is 127.0.0.1:8000. Each group of four bytes is little-endian. */

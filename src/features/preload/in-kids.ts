@@ -29,25 +29,25 @@ export function attach({ parts }: KidProcess): KidFeature {
 async function warmUp({ serve, hooks }: KidService, parts: HandleParts): Promise<void> {
   const { warm, warmRequests = [] } = hooks ?? {}
   const { settings } = parts.inheritance
-  const finished = new AbortController()
-  const kid = createWarmUpKid(parts, finished.signal)
-  const run = async () => {
+  const finishController = new AbortController()
+  const kid = createWarmUpKid(parts, finishController.signal)
+  const runWarmUp = async () => {
     if (warmRequests.length > 0) {
       if (!isHttpHandler(settings)) throw new Error('warmRequests requires protocol http')
-      await sendWarmUpRequests(serve, warmRequests, kid, finished.signal)
+      await sendWarmUpRequests(serve, warmRequests, kid, finishController.signal)
     }
     await warm?.(kid)
   }
   try {
     // The other half is left for loading the handler and for the other hooks.
-    await pTimeout(Promise.race([run(), rejectOnUncaught(finished.signal)]), {
+    await pTimeout(Promise.race([runWarmUp(), rejectOnUncaught(finishController.signal)]), {
       milliseconds: settings.readyTimeout / 2,
       message: 'warming up the handler took longer than half of readyTimeout',
     })
   } catch (err) {
     kid.log.warn({ err }, `its first requests may be slow: ${reasonOf(err)}`)
   } finally {
-    finished.abort()
+    finishController.abort()
   }
 }
 
@@ -69,9 +69,9 @@ async function rejectOnUncaught(signal: AbortSignal): Promise<never> {
  * cannot stop the kid or affect other processes. Afterwards it works normally, because the app may
  * keep it.
  */
-function createWarmUpKid(parts: HandleParts, finished: AbortSignal): Kid {
+function createWarmUpKid(parts: HandleParts, finishSignal: AbortSignal): Kid {
   const refuseIfWarmed = (action: string) => {
-    if (finished.aborted) return
+    if (finishSignal.aborted) return
     throw new Error(`a kid cannot ${action} during warm-up: do it in afterFork or setup`)
   }
   const afterWarmUp =
@@ -102,14 +102,14 @@ async function sendWarmUpRequests(
   for (let i = 0; i < maxWarmUpRequests && performance.now() < deadline; i++) {
     const [clientFd, serverFd] = openSocketPair()
     const connection = serve(serverFd, kid)
-    const closed = new Promise<void>((resolve) => {
+    const closePromise = new Promise<void>((resolve) => {
       connection.start({ complete: () => {}, clientGone: () => {}, closed: resolve })
     })
     const client = addAbortSignal(signal, new Socket({ fd: clientFd }))
     client.resume()
     const request = requests[i % requests.length]
     client.write(`${request} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)
-    await Promise.all([once(client, 'close'), closed])
+    await Promise.all([once(client, 'close'), closePromise])
     if (client.bytesRead === 0) throw new Error(`${request} got no response`)
   }
 }

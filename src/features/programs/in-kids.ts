@@ -34,10 +34,10 @@ export function attach(kid: KidProcess): KidFeature {
   const stopReportingFailures = isWorker ? () => {} : reportStartupFailures(program)
   const { listeners } = inheritance
   // `DynamicListeners` empties the list.
-  const inherited = [...listeners]
+  const inheritedListeners = [...listeners]
   const claims = createListenerClaims(inheritance)
   const role = isWorker ? { id: 0, isPrimary: false, channel } : takeRole(env, inheritance)
-  const app = new App(kid, claims, role, inherited)
+  const app = new App(kid, claims, role, inheritedListeners)
   // The program starts running after this function returns.
   Object.defineProperty(process, kidOfProgram, { value: Promise.resolve(kid.handle) })
   return {

@@ -57,9 +57,9 @@ export function checkProgramFile(path: string, flags: readonly string[]): string
       ? undefined
       : `${path} is a ${language} script, not a Node.js script: pass the file that it runs, which is listed under "bin" in its package.json`
   } catch (error) {
-    const unreadable = whyUnreadable(path)
-    if (unreadable !== undefined && unreadable !== isDirectoryMessage)
-      return `${path} ${unreadable}`
+    const unreadableReason = whyUnreadable(path)
+    if (unreadableReason !== undefined && unreadableReason !== isDirectoryMessage)
+      return `${path} ${unreadableReason}`
     const reason = reasonOf(error)
     const isEmpty = reason === `Cannot find module '${realPath}'`
     return isEmpty

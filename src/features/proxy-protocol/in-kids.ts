@@ -9,10 +9,10 @@ import { receiveProxyHeader } from './receive.js'
 import { parseTrustedProxies } from './trusted-networks.js'
 
 export function attach({ inheritance }: KidProcess): KidFeature {
-  const trusted = parseTrustedProxies(inheritance.settings.trustedProxies)
+  const trustedProxies = parseTrustedProxies(inheritance.settings.trustedProxies)
   return {
     wrapHandler: async (handler) => async (socket, kid) => {
-      const outcome = await receiveProxyHeader(socket, trusted)
+      const outcome = await receiveProxyHeader(socket, trustedProxies)
       if (outcome === 'ok') await handler(socket, kid)
       // Any client can cause this, so log it at debug level only.
       else kid.log.debug(outcome)

@@ -211,8 +211,8 @@ function validateTlvs(header: Buffer, start: number): string | undefined {
 
 /** The checksum covers the whole header, with its own field zeroed. */
 function checksumMatches(header: Buffer, offset: number): boolean {
-  const zeroed = Buffer.from(header).fill(0, offset, offset + 4)
-  return crc32c(zeroed) === header.readUInt32BE(offset)
+  const zeroedHeader = Buffer.from(header).fill(0, offset, offset + 4)
+  return crc32c(zeroedHeader) === header.readUInt32BE(offset)
 }
 
 /*

@@ -21,7 +21,7 @@ export const headerTimeoutMs = 5_000
  */
 export function receiveProxyHeader(
   socket: Socket,
-  trusted: TrustedProxies,
+  trustedProxies: TrustedProxies,
   timeoutMs = headerTimeoutMs,
 ): Promise<string> {
   const peer = socket.remoteAddress ?? 'a client'
@@ -58,7 +58,7 @@ export function receiveProxyHeader(
     const timer = setTimeout(() => {
       reject(`its PROXY header was not complete within ${timeoutMs} ms`)
     }, timeoutMs)
-    if (!isTrusted(trusted, socket)) {
+    if (!isTrusted(trustedProxies, socket)) {
       reject('it is not in trustedProxies')
       return
     }
@@ -67,9 +67,12 @@ export function receiveProxyHeader(
 }
 
 /** Overrides a connection's address properties with those from its PROXY header. */
-export function applyProxiedAddresses(connection: object, proxied: ProxiedAddresses): void {
-  if (proxied.kind === 'unknown') return
-  const { family, source, destination } = proxied
+export function applyProxiedAddresses(
+  connection: object,
+  proxiedAddresses: ProxiedAddresses,
+): void {
+  if (proxiedAddresses.kind === 'unknown') return
+  const { family, source, destination } = proxiedAddresses
   const addresses = {
     remoteFamily: family,
     remoteAddress: source?.address,
@@ -89,6 +92,6 @@ export function applyProxiedAddresses(connection: object, proxied: ProxiedAddres
  * data.
  */
 function excludeFromBytesRead(socket: Socket, length: number): void {
-  const get = () => (Reflect.get(Socket.prototype, 'bytesRead', socket) as number) - length
-  Object.defineProperty(socket, 'bytesRead', { get, configurable: true })
+  const getBytesRead = () => (Reflect.get(Socket.prototype, 'bytesRead', socket) as number) - length
+  Object.defineProperty(socket, 'bytesRead', { get: getBytesRead, configurable: true })
 }

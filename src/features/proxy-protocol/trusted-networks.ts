@@ -24,16 +24,16 @@ export function parseTrustedProxies(
   optionName = 'trustedProxies',
 ): TrustedProxies {
   const addresses = new BlockList()
-  let unix = false
+  let trustsUnix = false
   for (const entry of entries) {
     if (entry === 'loopback') {
       addresses.addSubnet('127.0.0.0', 8, 'ipv4')
       addresses.addAddress('::1', 'ipv6')
     }
-    if (entry === 'loopback' || entry === 'unix') unix = true
+    if (entry === 'loopback' || entry === 'unix') trustsUnix = true
     else addNetwork(addresses, entry, optionName)
   }
-  return { addresses, unix }
+  return { addresses, unix: trustsUnix }
 }
 
 function addNetwork(addresses: BlockList, entry: string, optionName: string): void {
@@ -62,12 +62,12 @@ interface ConnectionAddresses {
 
 /** Whether the connection's real peer is trusted. */
 export function isTrusted(
-  trusted: TrustedProxies,
+  trustedProxies: TrustedProxies,
   { remoteAddress, localAddress }: ConnectionAddresses,
 ): boolean {
   if (remoteAddress !== undefined) {
-    return trusted.addresses.check(remoteAddress, isIPv4(remoteAddress) ? 'ipv4' : 'ipv6')
+    return trustedProxies.addresses.check(remoteAddress, isIPv4(remoteAddress) ? 'ipv4' : 'ipv6')
   }
   // After a TCP reset only the remote address is missing. A Unix socket has neither address.
-  return localAddress === undefined && trusted.unix
+  return localAddress === undefined && trustedProxies.unix
 }

@@ -42,13 +42,13 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
     } else {
       const { env, contentLength } = header
       const body = new RequestBody(socket, contentLength, startedAt, limits)
-      const out = new Response(socket, limits.sendTimeout, () => slotOf(kid)?.cut())
-      reportRequest(env, startedAt, kid, socket, out)
+      const response = new Response(socket, limits.sendTimeout, () => slotOf(kid)?.cut())
+      reportRequest(env, startedAt, kid, socket, response)
       try {
-        await produce(env, body, out, kid)
-        if (!out.writableEnded) out.end()
+        await produce(env, body, response, kid)
+        if (!response.writableEnded) response.end()
       } catch (error) {
-        failRequest(error, body, out, kid)
+        failRequest(error, body, response, kid)
       }
       // Do not wait for the part of the body that the handler left unread.
       body.destroy()
@@ -108,8 +108,8 @@ export function readHeader(
       if (result.rest.length > 0) socket.unshift(result.rest)
     }
     const onEnd = () => {
-      const truncated = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header is incomplete')
-      settle(hasData ? truncated : undefined)
+      const truncationError = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header is incomplete')
+      settle(hasData ? truncationError : undefined)
     }
     const onClose = () => settle(undefined)
     const onTimeout = () => {

@@ -59,9 +59,9 @@ export class HeaderParser {
       const reason = this.#parseLengthByte(byte)
       if (reason !== undefined) return { type: 'malformed', reason }
     }
-    const copied = chunk.copy(this.#header, this.#filledBytes, offset)
-    this.#filledBytes += copied
-    offset += copied
+    const copiedBytes = chunk.copy(this.#header, this.#filledBytes, offset)
+    this.#filledBytes += copiedBytes
+    offset += copiedBytes
     if (this.#filledBytes < this.#headerLength || offset === chunk.length) return incompleteResult
     if (chunk[offset] !== COMMA)
       return { type: 'malformed', reason: 'the header does not end with a comma' }
@@ -114,9 +114,9 @@ function parseFields(
     const name = header.toString('latin1', offset, nameEnd)
     const value = header.toString('latin1', nameEnd + 1, valueEnd)
     offset = valueEnd + 1
-    const existing = env[name]
-    if (existing === undefined) env[name] = value
-    else if (name.startsWith('HTTP_')) env[name] = existing + separatorOf(name) + value
+    const existingValue = env[name]
+    if (existingValue === undefined) env[name] = value
+    else if (name.startsWith('HTTP_')) env[name] = existingValue + separatorOf(name) + value
     else return 'a name appears twice'
     if (contentLength !== undefined) continue
     if (name !== 'CONTENT_LENGTH') return 'CONTENT_LENGTH is not the first header'

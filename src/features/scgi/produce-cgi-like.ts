@@ -46,13 +46,13 @@ export function produceCgiLike(respond: CgiLike): Produce {
     if (!isBuffered && typeof body?.[Symbol.asyncIterator] !== 'function') {
       throw new TypeError('the response body must be a string, bytes or a stream')
     }
-    const existing = Object.entries(headers).filter(([, value]) => value !== undefined)
-    const present = new Set(existing.map(([name]) => name.toLowerCase()))
+    const existingHeaders = Object.entries(headers).filter(([, value]) => value !== undefined)
+    const presentNames = new Set(existingHeaders.map(([name]) => name.toLowerCase()))
     // A `Location` header without a status means a redirect (RFC 3875, 6.2.3).
-    const defaultStatus = present.has('location') ? 302 : 200
+    const defaultStatus = presentNames.has('location') ? 302 : 200
     const header = formatCgiHeader(status ?? defaultStatus, {
       ...headers,
-      ...missingHeaders(present, body),
+      ...missingHeaders(presentNames, body),
     })
     const bytes = Buffer.from(header, 'latin1')
     if (!isBuffered) {

@@ -78,8 +78,8 @@ export class RequestBody extends Readable {
   }
 
   readonly #onEarlyEnd = (): void => {
-    const received = this.#length - this.#remainingBytes
-    const message = `the body ended after ${received} of ${this.#length} bytes`
+    const receivedBytes = this.#length - this.#remainingBytes
+    const message = `the body ended after ${receivedBytes} of ${this.#length} bytes`
     this.destroy(new ScgiClientError('ERR_SCGI_SHORT_BODY', message))
   }
 

@@ -160,8 +160,12 @@ export function readEntry(bytes: Buffer) {
   const culpritSince = epoch + readNumber(fieldIndex.culprit)
   const failures = Math.floor(readNumber(fieldIndex.failures))
   const lastFailed: EndedRequest[] = []
-  for (let nth = Math.max(0, failures - failedLayout.count); nth < failures; nth++) {
-    const ringIndex = nth % failedLayout.count
+  for (
+    let failureIndex = Math.max(0, failures - failedLayout.count);
+    failureIndex < failures;
+    failureIndex++
+  ) {
+    const ringIndex = failureIndex % failedLayout.count
     const offset = failedLayout.first + ringIndex * runningLayout.size
     const [lasted, status] = [
       fieldIndex.failureTimes + ringIndex,

@@ -24,8 +24,8 @@ export function attach({ inheritance }: KidProcess): KidFeature | undefined {
   const eventLoop =
     memory.byteLength < entryFileSize ? undefined : new EventLoopRecorder(memory, entrySize)
   // Start measuring after the app has loaded, because no client waits for that.
-  const loaded = () => eventLoop?.start()
-  if (!recordsRequests(inheritance.settings)) return { loaded }
+  const startEventLoop = () => eventLoop?.start()
+  if (!recordsRequests(inheritance.settings)) return { loaded: startEventLoop }
   let entry: EntryWriter | undefined
   // Created lazily, because writing the version marks this kid as one that records requests.
   const getEntry = () => {
@@ -52,5 +52,5 @@ export function attach({ inheritance }: KidProcess): KidFeature | undefined {
       })
   })
   // Warm-up requests did not come from clients, so reset the counters.
-  return { loaded, warm: async () => resetRequestCounts(memory) }
+  return { loaded: startEventLoop, warm: async () => resetRequestCounts(memory) }
 }

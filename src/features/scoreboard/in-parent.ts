@@ -61,9 +61,9 @@ export class Scoreboard implements Attached {
   #forWorker(kid: KidNumber, primary: KidNumber): KidPart | undefined {
     const { fd } = this.#files.get(primary) ?? {}
     if (fd === undefined) return undefined
-    const taken = [...this.#files.values()].filter((file) => file.fd === fd)
+    const takenFiles = [...this.#files.values()].filter((file) => file.fd === fd)
     let offset = entryStride
-    while (taken.some((file) => file.offset === offset)) offset += entryStride
+    while (takenFiles.some((file) => file.offset === offset)) offset += entryStride
     // This extends the file, or clears the entry of an earlier worker.
     writeSync(fd, Buffer.alloc(entryFileSize), 0, entryFileSize, offset)
     this.#files.set(kid, { fd, offset })

@@ -26,7 +26,7 @@ const minLogIntervalMs = 60_000
 export function reapOrphans(log: Logger): () => void {
   /** The zombies found by the previous scan. */
   let previousZombies = new Set<number>()
-  let reaped = 0
+  let reapedCount = 0
   let loggedAt = Number.NEGATIVE_INFINITY
   let timer: NodeJS.Timeout | undefined
   let isClosed = false
@@ -34,15 +34,15 @@ export function reapOrphans(log: Logger): () => void {
     if (!isClosed) timer ??= setTimeout(scan, reapDelayMs).unref()
   }
   const scan = () => {
-    const dead = findZombies()
-    const remaining = dead.filter((pid) => !previousZombies.has(pid) || !reapChild(pid))
+    const zombies = findZombies()
+    const remaining = zombies.filter((pid) => !previousZombies.has(pid) || !reapChild(pid))
     previousZombies = new Set(remaining)
-    reaped += dead.length - remaining.length
+    reapedCount += zombies.length - remaining.length
     const now = performance.now()
-    if (reaped > 0 && now >= loggedAt + minLogIntervalMs) {
+    if (reapedCount > 0 && now >= loggedAt + minLogIntervalMs) {
       const origin = process.pid === 1 ? 'were left to process 1' : 'are no kids'
-      log.info({ reaped }, `reaped dead processes that ${origin}: ${reaped}`)
-      reaped = 0
+      log.info({ reaped: reapedCount }, `reaped dead processes that ${origin}: ${reapedCount}`)
+      reapedCount = 0
       loggedAt = now
     }
     timer = undefined

@@ -99,15 +99,15 @@ export class PidFile {
   }
 
   #rename(to: string): void {
-    const from = this.#file.path
-    if (from === to) return
+    const oldPath = this.#file.path
+    if (oldPath === to) return
     assertReplaceable(to)
     try {
       if (!isSameFileAtPath(this.#file)) throw new UsageError('it was replaced by another file')
-      renameSync(from, to)
+      renameSync(oldPath, to)
       this.#file = { ...this.#file, path: to }
     } catch (error) {
-      throw writeError(from, error)
+      throw writeError(oldPath, error)
     }
   }
 }

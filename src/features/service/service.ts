@@ -66,9 +66,9 @@ type SourceInfo = Omit<ServiceSource, 'configure' | 'watch'>
 export function createService(source: ServiceSource): Promise<Service> {
   const { watch } = source
   const watchOption = watch === undefined ? {} : { watch }
-  const read = async () =>
+  const readOptions = async () =>
     parseOptions({ ...watchOption, ...(await source.configure()) }, usableCpus())
-  return createServiceFromOptions(read, source)
+  return createServiceFromOptions(readOptions, source)
 }
 
 /** Like `createService`, for options that `read` has already parsed and validated. @internal */
@@ -265,9 +265,9 @@ export class Service {
   /** Applies the new options that affect this process. */
   #applyOptions(before: Options, after: Options): void {
     const { log } = this.server
-    const changed = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
-    if (changed.length > 0) {
-      log.warn(`a reload does not change ${changed.join(', ')}: that requires a restart`)
+    const changedNames = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
+    if (changedNames.length > 0) {
+      log.warn(`a reload does not change ${changedNames.join(', ')}: that requires a restart`)
     }
     if (after.log === undefined) log.level = after.logLevel
   }

@@ -83,7 +83,7 @@ export function handleSignals(
         ? !isDelayed && isInForeground()
         : received === 'SIGUSR2' && supervision.endsByUsr2
     const signal = meansTerm ? 'SIGTERM' : received
-    const upgrading = server.reloads.changes.isPending('upgrade')
+    const isUpgrading = server.reloads.changes.isPending('upgrade')
     const isAwaited = signal === 'SIGUSR2' && supervision.isAwaited()
     const now = performance.now()
     // During `stopDelay` the stop has not begun, so a second SIGTERM does not speed it up.
@@ -93,7 +93,7 @@ export function handleSignals(
     const times = { sinceTerm, sinceTerminal }
     const action = actionForSignal(signal, {
       doing: runState,
-      upgrading,
+      upgrading: isUpgrading,
       isAwaited,
       onTerminal,
       ...times,

@@ -88,9 +88,9 @@ export function parseInheritedSockets(env: Environment, pid: number): InheritedS
     ...fromSystemd(env, pid),
     ...fdListVariables.flatMap((list) => fromList(env, list)),
   ]
-  const seen = new Map<number, InheritedSocket>()
+  const socketsByFd = new Map<number, InheritedSocket>()
   for (const socket of sockets) {
-    const first = seen.get(socket.fd)
+    const first = socketsByFd.get(socket.fd)
     if (first !== undefined) {
       const where =
         first.source === socket.source
@@ -98,7 +98,7 @@ export function parseInheritedSockets(env: Environment, pid: number): InheritedS
           : `both in ${first.source} and in ${socket.source}`
       throw new UsageError(`descriptor ${socket.fd} is listed ${where}: pass each socket only once`)
     }
-    seen.set(socket.fd, socket)
+    socketsByFd.set(socket.fd, socket)
   }
   return sockets
 }
@@ -157,6 +157,6 @@ function readVariable(env: Environment, name: string): string | undefined {
 }
 
 function throwInvalid(name: string, must: string, text: string): never {
-  const shown = text.length > 80 ? `${text.slice(0, 80)}...` : text
-  throw new UsageError(`${name} must ${must}, not ${JSON.stringify(shown)}`)
+  const shownText = text.length > 80 ? `${text.slice(0, 80)}...` : text
+  throw new UsageError(`${name} must ${must}, not ${JSON.stringify(shownText)}`)
 }

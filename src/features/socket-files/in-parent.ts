@@ -85,10 +85,10 @@ attachToServers((server) => {
         if (file !== undefined) restoreFromBackupLink(file)
     },
     onTick() {
-      const found = listenersWithoutFile()
+      const filelessListeners = listenersWithoutFile()
       for (const listener of missCounts.keys())
-        if (!found.includes(listener)) missCounts.delete(listener)
-      for (const listener of found) {
+        if (!filelessListeners.includes(listener)) missCounts.delete(listener)
+      for (const listener of filelessListeners) {
         const misses = (missCounts.get(listener) ?? 0) + 1
         missCounts.set(listener, misses)
         // Another server may be about to take over the path, so wait for the second check.

@@ -27,20 +27,25 @@ export type ExaminationTimes = ReadonlyMap<KidNumber, number>
  * Returns the kids to examine now, and the time at which the next one becomes due (Infinity if none
  * does).
  */
-export function findSuspectedKids(kids: Iterable<Kid>, examined: ExaminationTimes, now: number) {
+export function findSuspectedKids(
+  kids: Iterable<Kid>,
+  examinationTimes: ExaminationTimes,
+  now: number,
+) {
   let budget = maxExaminationsPerWindow
-  for (const at of examined.values()) if (at > now - windowMs) budget--
-  const due: KidNumber[] = []
+  for (const examinedAt of examinationTimes.values()) if (examinedAt > now - windowMs) budget--
+  const dueKids: KidNumber[] = []
   let next = never
   for (const kid of kids) {
-    const from = suspectedFrom(kid)
-    const at = examined.get(kid.number)
+    const suspectedAt = suspectedFrom(kid)
+    const examinedAt = examinationTimes.get(kid.number)
     // A kid that has been silent since its last examination is still doing the same thing.
-    if (from === never || (at !== undefined && at > kid.lastStatusAt)) continue
-    if (from > now) next = Math.min(next, from)
-    else if (due.length < budget) due.push(kid.number)
+    if (suspectedAt === never || (examinedAt !== undefined && examinedAt > kid.lastStatusAt))
+      continue
+    if (suspectedAt > now) next = Math.min(next, suspectedAt)
+    else if (dueKids.length < budget) dueKids.push(kid.number)
   }
-  return { kids: due, next }
+  return { kids: dueKids, next }
 }
 
 /**

@@ -89,8 +89,8 @@ export class StackCapturer implements Attached {
     clearTimeout(this.#extraCheckTimer)
     const kids = [...(this.#server.parent?.state.kids.values() ?? [])]
     const now = performance.now()
-    const inspectable = kids.filter(({ number }) => this.inspections.has(number))
-    const suspected = findSuspectedKids(inspectable, this.#examinedAt, now)
+    const inspectableKids = kids.filter(({ number }) => this.inspections.has(number))
+    const suspected = findSuspectedKids(inspectableKids, this.#examinedAt, now)
     for (const kid of suspected.kids) {
       this.#examinedAt.set(kid, now)
       void this.inspections.get(kid)?.examine()

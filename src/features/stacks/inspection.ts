@@ -90,8 +90,8 @@ export class Inspection {
       () => undefined,
     )
     const { pid } = this.#kid
-    const call = frames === undefined && pid !== undefined ? describeSyscall(pid) : undefined
-    this.lastResult = { at, stack: formatFrames(frames ?? []), call: call ?? '' }
+    const syscall = frames === undefined && pid !== undefined ? describeSyscall(pid) : undefined
+    this.lastResult = { at, stack: formatFrames(frames ?? []), call: syscall ?? '' }
   }
 
   /**
@@ -105,9 +105,10 @@ export class Inspection {
   ): Promise<Result | undefined> {
     this.isBusy = true
     try {
-      const open = () => this.notices.takeTurn(() => this.#openInspector())
+      const openInspector = () => this.notices.takeTurn(() => this.#openInspector())
       const client =
-        (await this.#connect(timeoutMs)) ?? ((await open()) && (await this.#connect(timeoutMs)))
+        (await this.#connect(timeoutMs)) ??
+        ((await openInspector()) && (await this.#connect(timeoutMs)))
       if (!client) return undefined
       return await action(client).finally(() => resumeAndClose(client))
     } finally {

@@ -103,12 +103,14 @@ export class InspectorClient {
       return
     }
     const response = parseMessage(data)
-    const pending = this.#pendingCalls.get(response?.id ?? 0)
-    if (response?.id === undefined || pending === undefined) return
+    const pendingCall = this.#pendingCalls.get(response?.id ?? 0)
+    if (response?.id === undefined || pendingCall === undefined) return
     this.#pendingCalls.delete(response.id)
-    if (response.error === undefined) pending.resolve(response.result)
+    if (response.error === undefined) pendingCall.resolve(response.result)
     else
-      pending.reject(new SystemError('querying the inspector', response.error.message ?? 'failed'))
+      pendingCall.reject(
+        new SystemError('querying the inspector', response.error.message ?? 'failed'),
+      )
   }
 }
 

@@ -95,11 +95,11 @@ export class InspectorNotices {
     const text = this.#stderrTail + chunk.toString('latin1')
     this.#stderrTail = text.slice(-maxNoticeLength)
     for (const [notice, callback] of [...this.#callbacks]) {
-      const found = notice.exec(text)
-      if (found === null) continue
+      const match = notice.exec(text)
+      if (match === null) continue
       this.#callbacks.delete(notice)
       this.#stderrTail = ''
-      callback(found[1] ?? '')
+      callback(match[1] ?? '')
     }
   }
 

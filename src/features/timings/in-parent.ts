@@ -72,20 +72,20 @@ export class Timings implements Attached {
           this.#requestQueueByKid.delete(kid)
           return
         }
-        const waiting = this.#requestQueueByKid.get(kid) ?? {
+        const waitingRequests = this.#requestQueueByKid.get(kid) ?? {
           queue: new QueueTimes(this.#requestWaits),
           begun: 0,
         }
-        this.#requestQueueByKid.set(kid, waiting)
-        waiting.queue.sample(waiting.begun + status.count, now)
+        this.#requestQueueByKid.set(kid, waitingRequests)
+        waitingRequests.queue.sample(waitingRequests.begun + status.count, now)
         return
       }
       case 'resume': {
         // Most requests find a free slot.
-        const waiting = kid.waiting > 0 ? this.#requestQueueByKid.get(kid) : undefined
-        if (waiting === undefined || status.count > kid.parked) return
-        waiting.queue.accepted(status.count, waiting.begun, now)
-        waiting.begun += status.count
+        const waitingRequests = kid.waiting > 0 ? this.#requestQueueByKid.get(kid) : undefined
+        if (waitingRequests === undefined || status.count > kid.parked) return
+        waitingRequests.queue.accepted(status.count, waitingRequests.begun, now)
+        waitingRequests.begun += status.count
         return
       }
       case 'done':
@@ -133,15 +133,15 @@ export class QueueTimes {
   /**
    * Records that `arrived` connections have arrived in total, whether accepted or still waiting.
    */
-  sample(arrived: number, now: number): void {
-    if (arrived <= (this.#arrivalSamples.at(-1)?.arrived ?? 0)) return
+  sample(arrivedCount: number, now: number): void {
+    if (arrivedCount <= (this.#arrivalSamples.at(-1)?.arrived ?? 0)) return
     if (this.#arrivalSamples.length === maxSamples) this.#arrivalSamples.pop()
-    this.#arrivalSamples.push({ at: now, arrived })
+    this.#arrivalSamples.push({ at: now, arrived: arrivedCount })
   }
 
   /** Records the waits of `count` connections that were accepted after `taken` earlier ones. */
-  accepted(count: number, taken: number, now: number): void {
-    for (let number = taken + 1; number <= taken + count; number++) {
+  accepted(count: number, takenCount: number, now: number): void {
+    for (let number = takenCount + 1; number <= takenCount + count; number++) {
       while ((this.#arrivalSamples[0]?.arrived ?? number) < number) this.#arrivalSamples.shift()
       this.#waitHistogram.add(now - (this.#arrivalSamples[0]?.at ?? now))
     }

@@ -78,17 +78,17 @@ addOptions(tlsOptionDefinitions, 'trustedProxies', [
     options: ['tlsCert'],
     rule: 'requires an address with `?tls` in `listen`, and vice versa',
     findViolation({ tlsCert, listen = [], app }) {
-      const secure = (listen as Options['listen']).find(({ tls }) => tls)
-      if (secure === undefined) {
+      const tlsAddress = (listen as Options['listen']).find(({ tls }) => tls)
+      if (tlsAddress === undefined) {
         return tlsCert === undefined
           ? undefined
           : 'tlsCert requires an address like "0.0.0.0:443?tls" in listen: other addresses do not use TLS'
       }
-      const written = `listen ${describeValue(formatAddressWithTls(secure))}`
+      const optionText = `listen ${describeValue(formatAddressWithTls(tlsAddress))}`
       if (app !== undefined)
-        return `${written} and app cannot be combined: an app sets up TLS itself, for example with https.createServer`
+        return `${optionText} and app cannot be combined: an app sets up TLS itself, for example with https.createServer`
       return tlsCert === undefined
-        ? `${written} requires tlsCert: TLS needs a certificate`
+        ? `${optionText} requires tlsCert: TLS needs a certificate`
         : undefined
     },
   },

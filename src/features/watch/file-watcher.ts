@@ -61,7 +61,7 @@ export class FileWatcher {
    * Replaces the watched set with `targets` and the `loaded` files (see `add`). No change is missed
    * during the switch.
    */
-  begin(targets: WatchTargets, loaded: Iterable<Iterable<string>> = []): void {
+  begin(targets: WatchTargets, loadedFiles: Iterable<Iterable<string>> = []): void {
     const [oldWatchers, missed] = [this.#watchers, this.#missingDirectories]
     this.#watchers = new Map()
     this.#missingDirectories = new Set()
@@ -70,7 +70,7 @@ export class FileWatcher {
     this.#loadedFiles.clear()
     for (const file of this.#files) this.#watch(dirname(file))
     for (const directory of targets.directories) this.#watchTree(directory)
-    for (const files of loaded) this.add(files)
+    for (const files of loadedFiles) this.add(files)
     // The new watchers cannot see directories that were created just before they started.
     for (const directory of missed) this.#reportIfCreated(directory)
     for (const watcher of oldWatchers.values()) {
@@ -88,7 +88,11 @@ export class FileWatcher {
       this.#loadedFiles.add(file)
       let directory = dirname(file)
       let first: string | undefined
-      for (let missing = 0; missing < maxMissingAncestors && !existsSync(directory); missing++) {
+      for (
+        let missingCount = 0;
+        missingCount < maxMissingAncestors && !existsSync(directory);
+        missingCount++
+      ) {
         first = directory
         directory = dirname(directory)
       }
@@ -205,16 +209,16 @@ const maxSymlinks = 40
  */
 export function symlinkChain(path: string): string[] {
   const chain = [path]
-  let resolved = path
+  let resolvedPath = path
   /** The end of the prefix that has been checked. */
   let end = 0
-  for (let links = 0; end < resolved.length && links < maxSymlinks; ) {
-    const next = resolved.indexOf(sep, end + 1)
-    end = next === -1 ? resolved.length : next
-    const link = resolved.slice(0, end)
+  for (let links = 0; end < resolvedPath.length && links < maxSymlinks; ) {
+    const next = resolvedPath.indexOf(sep, end + 1)
+    end = next === -1 ? resolvedPath.length : next
+    const link = resolvedPath.slice(0, end)
     try {
-      resolved = resolve(dirname(link), readlinkSync(link), `.${resolved.slice(end)}`)
-      chain.push(link, resolved)
+      resolvedPath = resolve(dirname(link), readlinkSync(link), `.${resolvedPath.slice(end)}`)
+      chain.push(link, resolvedPath)
       links++
       end = 0
     } catch {

@@ -14,7 +14,7 @@ const maxFilesPerGeneration = 10_000
 
 attachToServers((server) => {
   /** The files that each generation's kids have loaded or failed to find. */
-  const loaded = new Map<number, Set<string>>()
+  const loadedByGeneration = new Map<number, Set<string>>()
   let watcher: FileWatcher | undefined
 
   const onPollingFallback = (reason: string) =>
@@ -37,31 +37,37 @@ attachToServers((server) => {
       return
     }
     const { serves, watch: added } = options
-    const served = serves.kind === 'handler' || serves.kind === 'app' ? [serves.path] : []
-    const written = filesCreatedByParent(options).flatMap(({ path }) => [path, `${path}.old`])
+    const servedPaths = serves.kind === 'handler' || serves.kind === 'app' ? [serves.path] : []
+    const writtenPaths = filesCreatedByParent(options).flatMap(({ path }) => [path, `${path}.old`])
     // stdout and stderr may be redirected to files too.
     const outputs = openFilesOf('self').filter(([fd]) => fd === 1 || fd === 2)
     const targets = {
       directories: added,
-      files: [...served, ...added, ...service.files()],
-      except: [...written, ...outputs.map(([, file]) => file)],
+      files: [...servedPaths, ...added, ...service.files()],
+      except: [...writtenPaths, ...outputs.map(([, file]) => file)],
     }
     // Also watch the latest generation's files: if it failed, those are the ones that will be
     // fixed.
     const { current, last } = parent.state.generations
-    for (const each of loaded.keys()) if (each !== current && each !== last) loaded.delete(each)
+    for (const loadedGeneration of loadedByGeneration.keys())
+      if (loadedGeneration !== current && loadedGeneration !== last)
+        loadedByGeneration.delete(loadedGeneration)
     watcher ??= new FileWatcher(onChange, onPollingFallback)
-    watcher.begin(targets, loaded.values())
+    watcher.begin(targets, loadedByGeneration.values())
   }
 
   const onLoadedFiles = (generation: number, lines: string) => {
-    const known = loaded.get(generation) ?? new Set()
-    loaded.set(generation, known)
+    const knownFiles = loadedByGeneration.get(generation) ?? new Set()
+    loadedByGeneration.set(generation, knownFiles)
     for (const line of lines.split('\n')) {
       const file = parseLoadedFile(line)
-      if (file === undefined || known.has(file.path) || known.size >= maxFilesPerGeneration)
+      if (
+        file === undefined ||
+        knownFiles.has(file.path) ||
+        knownFiles.size >= maxFilesPerGeneration
+      )
         continue
-      known.add(file.path)
+      knownFiles.add(file.path)
       watcher?.add([file.path])
       // The file may have changed after the kid read it, e.g. in the middle of a git checkout.
       const currentVersion = fileVersion(file.path)

@@ -12,9 +12,9 @@ const watchPathsKind: Kind<boolean | string | readonly string[], readonly string
   isPath: true,
   words: ['on', 'off'],
   read(input, label) {
-    const all: unknown[] = Array.isArray(input) ? input : [input]
-    if (all.length === 1 && (all[0] === false || all[0] === 'off')) return undefined
-    return all
+    const inputs: unknown[] = Array.isArray(input) ? input : [input]
+    if (inputs.length === 1 && (inputs[0] === false || inputs[0] === 'off')) return undefined
+    return inputs
       .filter((each) => each !== true && each !== 'on')
       .map((each) => pathKind('PATH', 'a file or a folder; or on or off').read(each, label))
   },

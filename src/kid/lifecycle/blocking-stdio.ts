@@ -11,15 +11,20 @@ import { setNonBlocking } from '../../system/descriptors.js'
  */
 export function makeStdioBlocking(): void {
   for (const [name, fd] of Object.entries({ stdout: 1, stderr: 2 })) {
-    const original = Object.getOwnPropertyDescriptor(process, name)
-    const create = original?.get
-    if (original === undefined || create === undefined || !original.configurable) continue
+    const originalDescriptor = Object.getOwnPropertyDescriptor(process, name)
+    const createStream = originalDescriptor?.get
+    if (
+      originalDescriptor === undefined ||
+      createStream === undefined ||
+      !originalDescriptor.configurable
+    )
+      continue
     // Node.js sets O_NONBLOCK when it creates the stream, on first use.
     Object.defineProperty(process, name, {
-      ...original,
+      ...originalDescriptor,
       get(): unknown {
-        const stream: unknown = create.call(process)
-        Object.defineProperty(process, name, original)
+        const stream: unknown = createStream.call(process)
+        Object.defineProperty(process, name, originalDescriptor)
         try {
           setNonBlocking(fd, false)
         } catch (error) {

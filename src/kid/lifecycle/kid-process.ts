@@ -162,10 +162,11 @@ export class KidProcess {
 
   /** Wraps a handler with every feature that processes connections first. */
   async wrapWithFeatures(handler: Handler, protocolHandler?: ProtocolHandler): Promise<Handler> {
-    let wrapped = handler
+    let wrappedHandler = handler
     for (const feature of this.features)
-      wrapped = (await feature.wrapHandler?.(wrapped, protocolHandler)) ?? wrapped
-    return wrapped
+      wrappedHandler =
+        (await feature.wrapHandler?.(wrappedHandler, protocolHandler)) ?? wrappedHandler
+    return wrappedHandler
   }
 
   /**
@@ -349,9 +350,9 @@ export class KidProcess {
     if (!this.#isQuickStop && (!this.#gotSigterm || (needsTime && this.#hasShutdownListeners))) {
       // Unref the command pipe, or the event loop would never be seen to be empty.
       loop.commands.unref()
-      const done = () =>
+      const shutDownApp = () =>
         this.#isJob ? this.#shutDownApp() : withListenerTimeout(this.#shutDownApp(), stopTimeout)
-      await this.#runOrLog(`a listener for ${this.#shutdownSignal.signal} failed`, done)
+      await this.#runOrLog(`a listener for ${this.#shutdownSignal.signal} failed`, shutDownApp)
       loop.commands.ref()
     }
     if (this.isSetUp)

@@ -152,9 +152,9 @@ function keepsServerOptions(): boolean {
 
 /** Only the source of the constructor shows an option that we do not know. */
 function hasNoNewServerOption(): boolean {
-  const known = [...Object.keys(serverOptions), 'keepAliveInitialDelay', 'blockList']
-  const used = [...`${loadBuiltinModule('net').Server}`.matchAll(/\boptions\??\.(\w+)/g)]
-  return used.every(([, name]) => known.includes(`${name}`))
+  const knownOptions = [...Object.keys(serverOptions), 'keepAliveInitialDelay', 'blockList']
+  const usedOptions = [...`${loadBuiltinModule('net').Server}`.matchAll(/\boptions\??\.(\w+)/g)]
+  return usedOptions.every(([, name]) => knownOptions.includes(`${name}`))
 }
 
 function readsSocketOptions(): boolean {
@@ -209,9 +209,9 @@ function hasTlsParent(): boolean {
   const socket = new (loadBuiltinModule('net').Socket)()
   // Without `ca`, Node.js would load its root certificates.
   const secureContext = createSecureContext({ ca: [] })
-  const secure = new TLSSocket(socket, { isServer: true, secureContext })
-  const hasParent = Reflect.get(secure, '_parent') === socket
-  secure.on('error', noop).destroy()
+  const tlsSocket = new TLSSocket(socket, { isServer: true, secureContext })
+  const hasParent = Reflect.get(tlsSocket, '_parent') === socket
+  tlsSocket.on('error', noop).destroy()
   return hasParent
 }
 

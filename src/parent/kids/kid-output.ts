@@ -48,11 +48,11 @@ class PartialLine {
   bytes = 0
 
   append(piece: Buffer): void {
-    const needed = Math.min(this.bytes + piece.length, maxLineBytes)
-    if (needed > this.#buffer.length) {
-      const larger = Buffer.allocUnsafe(Math.min(2 * needed, maxLineBytes))
-      this.#buffer.copy(larger)
-      this.#buffer = larger
+    const neededBytes = Math.min(this.bytes + piece.length, maxLineBytes)
+    if (neededBytes > this.#buffer.length) {
+      const largerBuffer = Buffer.allocUnsafe(Math.min(2 * neededBytes, maxLineBytes))
+      this.#buffer.copy(largerBuffer)
+      this.#buffer = largerBuffer
     }
     piece.copy(this.#buffer, Math.min(this.bytes, maxLineBytes))
     this.bytes += piece.length
@@ -180,25 +180,34 @@ export class KidOutput implements KidPart, OutputSummary {
 
   #processChunk(stream: OutputStream, chunk: Buffer): void {
     if (stream.name === 'stderr') for (const filter of this.#stderrFilters) filter.scan?.(chunk)
-    let from = 0
-    for (let at = chunk.indexOf(newline); at !== -1; at = chunk.indexOf(newline, from)) {
-      if (at > from) stream.partial.append(chunk.subarray(from, at))
+    let lineStart = 0
+    for (
+      let newlineIndex = chunk.indexOf(newline);
+      newlineIndex !== -1;
+      newlineIndex = chunk.indexOf(newline, lineStart)
+    ) {
+      if (newlineIndex > lineStart) stream.partial.append(chunk.subarray(lineStart, newlineIndex))
       if (stream.partial.bytes > 0) this.#endLine(stream)
-      from = at + 1
+      lineStart = newlineIndex + 1
     }
-    stream.partial.append(chunk.subarray(from))
+    stream.partial.append(chunk.subarray(lineStart))
   }
 
   #endLine({ name: stream, partial }: OutputStream): void {
-    const excess = partial.bytes - maxLineBytes
-    const written = partial.take().replace(/\r$/, '')
+    const excessBytes = partial.bytes - maxLineBytes
+    const writtenLine = partial.take().replace(/\r$/, '')
     const strip = (rest: string, filter: KidPart) => filter.strip?.(rest) ?? rest
-    const raw = stream === 'stderr' ? this.#stderrFilters.reduce(strip, written) : written
-    const cut = excess > 0 ? ` (truncated: ${excess} more bytes)` : ''
-    const text = sanitizeLine(raw, 'strip') + cut
+    const rawLine =
+      stream === 'stderr' ? this.#stderrFilters.reduce(strip, writtenLine) : writtenLine
+    const truncationNote = excessBytes > 0 ? ` (truncated: ${excessBytes} more bytes)` : ''
+    const text = sanitizeLine(rawLine, 'strip') + truncationNote
     if (text === '') return
-    const colored = raw.includes('\x1b[') ? sanitizeLine(raw, 'keep') + cut : text
-    this.#forwardLine(colored === text ? { stream, text } : { stream, text, colored })
+    const coloredText = rawLine.includes('\x1b[')
+      ? sanitizeLine(rawLine, 'keep') + truncationNote
+      : text
+    this.#forwardLine(
+      coloredText === text ? { stream, text } : { stream, text, colored: coloredText },
+    )
   }
 
   #forwardLine(line: OutputLine): void {

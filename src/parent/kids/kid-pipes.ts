@@ -65,10 +65,10 @@ export class KidPipes implements KidPart {
   #closed = false
 
   /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
-  constructor(on: PipeEvents, open: OpenPipe, descriptors: DescriptorOps = realDescriptorOps) {
+  constructor(on: PipeEvents, openPipe: OpenPipe, descriptors: DescriptorOps = realDescriptorOps) {
     this.#callbacks = on
     this.#descriptors = descriptors
-    const { down: command, up: status } = openPipePair(open)
+    const { down: command, up: status } = openPipePair(openPipe)
     this.#commandFd = command.writeFd
     this.#statusFd = status.readFd
     this.unnamedFds = [command.readFd, status.writeFd]

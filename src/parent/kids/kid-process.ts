@@ -98,7 +98,8 @@ export class KidProcess {
       if (kidTraits(options.serves).takesOrders) {
         this.pipes = new KidPipes(on, openPipe)
         this.#parts.push(this.pipes)
-        for (const each of factories) this.#parts.push(each.forKid?.(spec, this, openPipe) ?? {})
+        for (const factory of factories)
+          this.#parts.push(factory.forKid?.(spec, this, openPipe) ?? {})
       }
     } catch (error) {
       for (const part of this.#parts) part.abandon?.()
@@ -117,8 +118,8 @@ export class KidProcess {
     } catch (error) {
       setImmediate(() => this.#reportExit({ code: null, signal: null, spawnError: error as Error }))
     }
-    const next = this.#process === undefined ? 'abandon' : 'start'
-    for (const part of this.#parts) part[next]?.()
+    const hookName = this.#process === undefined ? 'abandon' : 'start'
+    for (const part of this.#parts) part[hookName]?.()
   }
 
   /** The pid; undefined if the kid could not be spawned. */

@@ -10,7 +10,7 @@ export interface AppError {
   /**
    * - `reported`: preforkd's own kid has explained why it cannot start;
    * - `error`: the line looks like an error;
-   * - `guess`: any other line on stderr, or a line with an error keyword on stdout.
+   * - `estimateMs`: any other line on stderr, or a line with an error keyword on stdout.
    */
   readonly kind: 'reported' | 'error' | 'guess'
   /** When the line was read, from `performance.now()`. */
@@ -51,12 +51,14 @@ export class LastErrorFinder {
 
   add(line: Line, now: number): void {
     if (this.error?.kind === 'reported') return
-    const found = this.#parseErrorLine(line)
-    if (found === undefined) return
+    const parsedError = this.#parseErrorLine(line)
+    if (parsedError === undefined) return
     const isFollowUp =
-      found.kind === 'guess' && this.error?.kind === 'error' && now - this.error.at < followUpMs
+      parsedError.kind === 'guess' &&
+      this.error?.kind === 'error' &&
+      now - this.error.at < followUpMs
     if (isFollowUp) return
-    this.error = { kind: found.kind, message: truncate(found.message), at: now }
+    this.error = { kind: parsedError.kind, message: truncate(parsedError.message), at: now }
   }
 
   #parseErrorLine({ stream, text }: Line): Omit<AppError, 'at'> | undefined {

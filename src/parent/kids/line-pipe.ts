@@ -24,8 +24,8 @@ export type OnLines = (lines: string, count: number) => void
  * Opens the pipe, whose fd the kid finds under `name` in its settings. @throws SystemError if the
  * parent is out of file descriptors
  */
-export function openLinePipe(name: string, onLines: OnLines, open: OpenPipe): KidPart {
-  const pipe = new OutputPipe(readLines(onLines), open)
+export function openLinePipe(name: string, onLines: OnLines, openPipe: OpenPipe): KidPart {
+  const pipe = new OutputPipe(readLines(onLines), openPipe)
   return {
     fds: { [name]: pipe.kidFd },
     start: () => pipe.start(),
@@ -69,12 +69,12 @@ function scanChunk(chunk: Buffer): { lines: number; end: number; isClean: boolea
   let lines = 0
   let end = 0
   let isClean = true
-  for (let at = 0; at < chunk.length; at++) {
-    const byte = chunk[at] as number
+  for (let index = 0; index < chunk.length; index++) {
+    const byte = chunk[index] as number
     if (byte === newline) {
-      if (at - end >= maxAtomicWriteBytes) isClean = false
+      if (index - end >= maxAtomicWriteBytes) isClean = false
       lines++
-      end = at + 1
+      end = index + 1
     } else if (byte < 0x20 || byte > 0x7e) isClean = false
   }
   return { lines, end, isClean }
@@ -91,8 +91,8 @@ function sanitizeLines(text: string): string {
   let length = 0
   /** The offset at which the current line is truncated. */
   let lineLimit = maxAtomicWriteBytes - 1
-  for (let at = 0; at < bytes.length; at++) {
-    const byte = bytes[at] as number
+  for (let index = 0; index < bytes.length; index++) {
+    const byte = bytes[index] as number
     if (byte === newline) {
       sanitized[length++] = newline
       lineLimit = length + maxAtomicWriteBytes - 1

@@ -63,9 +63,9 @@ export class OutputPipe {
   #isKidDead = false
 
   /** Opens the pipe. @throws SystemError if the parent is out of file descriptors */
-  constructor(on: OutputEvents, open: OpenPipe) {
+  constructor(on: OutputEvents, openPipe: OpenPipe) {
     this.#callbacks = on
-    const { readFd, writeFd } = open('readFd')
+    const { readFd, writeFd } = openPipe('readFd')
     this.#fd = readFd
     this.kidFd = writeFd
     this.#watch = new Watch(readFd, () => this.#read())
@@ -104,7 +104,7 @@ export class OutputPipe {
 
   #read(): void {
     if (!hasTurnBudget()) return
-    const began = performance.now()
+    const startedAt = performance.now()
     do {
       const buffer = this.#callbacks.isBulk?.() ? bulkBuffer : smallBuffer
       const bytes = this.#readChunk(buffer)
@@ -117,7 +117,7 @@ export class OutputPipe {
     } while (hasTurnBudget())
     // This pipe has used up the turn's budget. Without a pause, it would be first in the next turn
     // too.
-    if (!this.#isKidDead) this.#pause(Math.min(performance.now() - began, throttlePauseMs))
+    if (!this.#isKidDead) this.#pause(Math.min(performance.now() - startedAt, throttlePauseMs))
   }
 
   /** Returns the result of read(2). */

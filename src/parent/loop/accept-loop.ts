@@ -148,13 +148,13 @@ export abstract class AcceptLoop extends ActionsHost {
       this.beforeStep(event, now)
       for (const effect of this.step(this.state, event, now)) this.actions.perform(effect)
       for (
-        let next = this.#queuedEvents.shift();
-        next !== undefined;
-        next = this.#queuedEvents.shift()
+        let nextEvent = this.#queuedEvents.shift();
+        nextEvent !== undefined;
+        nextEvent = this.#queuedEvents.shift()
       ) {
         const later = this.world.now()
-        this.beforeStep(next, later)
-        for (const effect of this.step(this.state, next, later)) this.actions.perform(effect)
+        this.beforeStep(nextEvent, later)
+        for (const effect of this.step(this.state, nextEvent, later)) this.actions.perform(effect)
       }
     } finally {
       this.#isPerformingEffects = false

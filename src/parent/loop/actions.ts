@@ -79,8 +79,8 @@ export class Actions {
 
   /** Reports to the core how long a kid has waited for a CPU since the last report. */
   reportStarvation(kid: KidNumber): void {
-    const time = this.#processes.get(kid)?.starvation.takeStarvedMs() ?? 0
-    if (time > 0) this.#parent.dispatch({ type: 'starved', kid, time })
+    const starvedMs = this.#processes.get(kid)?.starvation.takeStarvedMs() ?? 0
+    if (starvedMs > 0) this.#parent.dispatch({ type: 'starved', kid, time: starvedMs })
   }
 
   /** Performs one effect, and reports it unless it failed. */
@@ -207,7 +207,7 @@ export class Actions {
   #spawn(numbers: KidNumbers): void {
     const { number } = numbers
     const parent = this.#parent
-    const on: KidEvents = {
+    const kidEvents: KidEvents = {
       status: (status) => parent.dispatch({ type: 'status', kid: number, status }),
       broke: (detail) => parent.dispatch({ type: 'broke', kid: number, detail }),
       hangup: () => parent.dispatch({ type: 'hangup', kid: number }),
@@ -217,7 +217,7 @@ export class Actions {
     }
     let process: KidProcess
     try {
-      process = this.#world.spawn(parent.prepareSpawn(numbers), on)
+      process = this.#world.spawn(parent.prepareSpawn(numbers), kidEvents)
     } catch (error) {
       // Out of file descriptors. Report it later, because the current step's effects are still
       // being performed.
@@ -231,8 +231,8 @@ export class Actions {
 
   #reap(number: KidNumber, end: KidExit): void {
     // If its kill was still deferred, report that first, so that `kill` always precedes the exit.
-    const at = this.#pendingKills.findIndex(({ kid }) => kid === number)
-    for (const effect of at < 0 ? [] : this.#pendingKills.splice(at, 1))
+    const killIndex = this.#pendingKills.findIndex(({ kid }) => kid === number)
+    for (const effect of killIndex < 0 ? [] : this.#pendingKills.splice(killIndex, 1))
       this.#callbacks.onEffect(effect)
     const { everUp } = this.#parent.state.pool
     const process = this.#processes.get(number)

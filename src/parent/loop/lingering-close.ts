@@ -117,10 +117,10 @@ function readAndReply(connection: Connection): boolean {
   const length = Math.max(0, result)
   connection.bytesRead += length
   if (firstBytes !== undefined) {
-    const received =
+    const receivedText =
       firstBytes + discardBuffer.toString('latin1', 0, Math.min(length, maxFirstBytes))
-    const reply = chooseShedReply(overloadReply, received)
-    connection.firstBytes = reply === undefined ? received : undefined
+    const reply = chooseShedReply(overloadReply, receivedText)
+    connection.firstBytes = reply === undefined ? receivedText : undefined
     if (reply !== undefined) {
       // The reply is at most 4 KiB, which fits any empty send buffer. If the client has
       // disconnected, both calls fail, and so does the next read.

@@ -48,7 +48,7 @@ export class Parent extends AcceptLoop {
     releases: Releases,
     listeners: readonly Listener[],
     on: ParentEvents,
-    attached: readonly Attached[],
+    attachedFeatures: readonly Attached[],
     firstKid = 1,
   ) {
     super(
@@ -60,8 +60,8 @@ export class Parent extends AcceptLoop {
     )
     this.#callbacks = on
     this.releases = releases
-    this.#attached = attached
-    this.#beforeStepHooks = attached.flatMap((each) => each.beforeStep?.bind(each) ?? [])
+    this.#attached = attachedFeatures
+    this.#beforeStepHooks = attachedFeatures.flatMap((each) => each.beforeStep?.bind(each) ?? [])
   }
 
   /** Starts the loop. The first turn spawns the first kid. */
@@ -79,7 +79,7 @@ export class Parent extends AcceptLoop {
   reload(release: Release, check?: CanaryCheck): void {
     const settings = buildCoreSettings(release.options, this.listeners)
     for (const generation of this.releases.prune(this.state)) {
-      for (const each of this.#attached) each.forget?.(generation)
+      for (const feature of this.#attached) feature.forget?.(generation)
     }
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.
@@ -146,7 +146,7 @@ export class Parent extends AcceptLoop {
     if (!this.listeners.includes(listener)) this.listeners.push(listener)
     const number = this.listeners.indexOf(listener)
     this.actions.addListener(number)
-    for (const each of this.#attached) each.opened?.(number, listener)
+    for (const feature of this.#attached) feature.opened?.(number, listener)
     this.dispatch({ type: 'opened', listener: number, depthKnown: listener.depthKnown })
     return number
   }
@@ -190,7 +190,7 @@ export class Parent extends AcceptLoop {
   }
 
   override beforeKill(kid: KidNumber): void {
-    for (const each of this.#attached) each.beforeKill?.(kid)
+    for (const feature of this.#attached) feature.beforeKill?.(kid)
   }
 
   isDebugged(generation: number): boolean {
@@ -222,7 +222,7 @@ export class Parent extends AcceptLoop {
   override tick(): void {
     super.tick()
     this.releases.logMovedLink(this.state)
-    for (const each of this.#attached) each.onTick?.()
+    for (const feature of this.#attached) feature.onTick?.()
     const pause = this.#detectPause()
     if (pause !== undefined) this.#callbacks.paused(pause)
   }

@@ -23,10 +23,10 @@ export interface Pause {
 export function createPauseDetector(intervalMs: number, initial = readClocks()) {
   let before = initial
   return (clocks = readClocks()): Pause | undefined => {
-    const lasted = clocks.now - before.now - intervalMs
-    const ran = clocks.cpu - before.cpu > lasted / 2
+    const pauseMs = clocks.now - before.now - intervalMs
+    const wasRunning = clocks.cpu - before.cpu > pauseMs / 2
     before = clocks
-    return lasted < minPauseMs ? undefined : { lasted, ran }
+    return pauseMs < minPauseMs ? undefined : { lasted: pauseMs, ran: wasRunning }
   }
 }
 

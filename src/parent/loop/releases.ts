@@ -74,12 +74,12 @@ export class Releases {
   /** Removes the old generations that have no kids left. Returns their numbers. */
   prune({ generations, kids }: State): number[] {
     if (generations.reload !== undefined) return []
-    const living = new Set([...kids.values()].map(({ generation }) => generation))
-    const finished = [...this.#generations.keys()].filter(
-      (generation) => generation !== generations.current && !living.has(generation),
+    const liveGenerations = new Set([...kids.values()].map(({ generation }) => generation))
+    const finishedGenerations = [...this.#generations.keys()].filter(
+      (generation) => generation !== generations.current && !liveGenerations.has(generation),
     )
-    for (const generation of finished) this.#generations.delete(generation)
-    return finished
+    for (const generation of finishedGenerations) this.#generations.delete(generation)
+    return finishedGenerations
   }
 
   /**
@@ -88,11 +88,11 @@ export class Releases {
   forKid(state: State, { number, generation }: KidNumbers): Release {
     const entry = this.#getGeneration(generation)
     const { release } = entry
-    const why = unpinnedReason(release) ?? emptyPoolFollowReason(state, entry, number)
-    if (why !== undefined && release.paths.hasMovedLink()) {
+    const reason = unpinnedReason(release) ?? emptyPoolFollowReason(state, entry, number)
+    if (reason !== undefined && release.paths.hasMovedLink()) {
       entry.release = pinRelease(release.options, release.env)
       this.#log(
-        `generation ${generation} follows ${release.link} to ${entry.release.directory}: ${why}`,
+        `generation ${generation} follows ${release.link} to ${entry.release.directory}: ${reason}`,
       )
     }
     this.logMovedLink(state)
@@ -105,8 +105,8 @@ export class Releases {
     const { release, logged, rejected, rolledBack } = entry
     if (generations.reload !== undefined || release.options.pinRelease === 'off') return
     const next = nextDirectory(release)
-    const newest = this.#generations.get(generations.last)?.release.directory
-    if (next === undefined || [logged, rejected, rolledBack, newest].includes(next)) return
+    const newestDirectory = this.#generations.get(generations.last)?.release.directory
+    if (next === undefined || [logged, rejected, rolledBack, newestDirectory].includes(next)) return
     entry.logged = next
     this.#log(
       `${release.link} now points to ${next}: a reload will deploy it, until then kids start from ${release.directory}`,
@@ -121,8 +121,8 @@ export class Releases {
     const entry = this.#getGeneration(generations.current)
     const { release } = entry
     entry.rejected = directory
-    const followed = unpinnedReason(release) && nextDirectory(release)
-    if ((followed ?? release.directory) !== directory) return false
+    const followedDirectory = unpinnedReason(release) && nextDirectory(release)
+    if ((followedDirectory ?? release.directory) !== directory) return false
     if ([...kids.values()].some(({ stage }) => stage === 'up')) {
       this.#log(
         `the code in ${directory} was rejected: no kids will be started or recycled until a reload succeeds`,
@@ -190,20 +190,20 @@ export function isRestorable(release: Release): boolean {
 
 /** @throws UsageError if no new generation could start from this release */
 export function assertRestorable(release: Release): void {
-  const why = unrestorableReason(release)
-  if (why !== undefined) throw rollbackError(why)
+  const reason = unrestorableReason(release)
+  if (reason !== undefined) throw rollbackError(reason)
 }
 
 function unrestorableReason({ directory, link, options, paths }: Release): string | undefined {
   if (!existsSync(directory) || paths.hasDeletedTarget()) {
     return `the previous release, ${directory}, has been deleted`
   }
-  const follows = options.pinRelease === 'off' && paths.hasMovedLink()
-  return follows ? `with pinRelease off, kids always follow ${link}` : undefined
+  const followsLink = options.pinRelease === 'off' && paths.hasMovedLink()
+  return followsLink ? `with pinRelease off, kids always follow ${link}` : undefined
 }
 
-function rollbackError(why: string): UsageError {
-  return new UsageError(`cannot roll back: ${why}`)
+function rollbackError(reason: string): UsageError {
+  return new UsageError(`cannot roll back: ${reason}`)
 }
 
 /** The directory that a release's symlink points to now, if that has changed. */

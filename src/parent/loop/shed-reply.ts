@@ -27,11 +27,11 @@ const scgiFirstHeader = 'CONTENT_LENGTH\0'
  * the parent does not know a program's protocol: an https.createServer listener looks like any
  * other, and plain text would look like a broken certificate setup.
  */
-export function chooseShedReply(overloadReply: string, received: string): Reply {
+export function chooseShedReply(overloadReply: string, receivedText: string): Reply {
   if (overloadReply !== 'http') return overloadReply
-  const request = skipProxyHeader(received)?.slice(0, maxRequestLineBytes)
+  const request = skipProxyHeader(receivedText)?.slice(0, maxRequestLineBytes)
   const reply = request === undefined ? undefined : replyToRequest(request)
-  return reply ?? (received.length >= maxFirstBytes ? '' : undefined)
+  return reply ?? (receivedText.length >= maxFirstBytes ? '' : undefined)
 }
 
 function replyToRequest(request: string): Reply {
@@ -50,13 +50,14 @@ function replyToRequest(request: string): Reply {
  * The data after a PROXY protocol header, if there is one. Undefined while the header is
  * incomplete.
  */
-function skipProxyHeader(received: string): string | undefined {
-  if (received.startsWith('PROXY ')) {
-    const end = received.indexOf('\n')
-    return end < 0 ? undefined : received.slice(end + 1)
+function skipProxyHeader(receivedText: string): string | undefined {
+  if (receivedText.startsWith('PROXY ')) {
+    const end = receivedText.indexOf('\n')
+    return end < 0 ? undefined : receivedText.slice(end + 1)
   }
-  if (!proxyV2Signature.startsWith(received.slice(0, proxyV2Signature.length))) return received
-  if (received.length < 16) return undefined
-  const length = 16 + 256 * received.charCodeAt(14) + received.charCodeAt(15)
-  return received.length < length ? undefined : received.slice(length)
+  if (!proxyV2Signature.startsWith(receivedText.slice(0, proxyV2Signature.length)))
+    return receivedText
+  if (receivedText.length < 16) return undefined
+  const length = 16 + 256 * receivedText.charCodeAt(14) + receivedText.charCodeAt(15)
+  return receivedText.length < length ? undefined : receivedText.slice(length)
 }

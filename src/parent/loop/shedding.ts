@@ -22,7 +22,7 @@ export interface ShedReply {
 export function shed(listener: Listener, count: number, reply: ShedReply | undefined): ShedResult {
   // A kid may have cleared O_NONBLOCK, and accept() would then block the parent.
   setNonBlocking(listener.fd, true)
-  for (let done = 0; done < count; done++) {
+  for (let shedCount = 0; shedCount < count; shedCount++) {
     const fd = accept(listener.fd)
     if (fd >= 0) {
       if (reply === undefined) closeAccepted(fd)
@@ -31,8 +31,8 @@ export function shed(listener: Listener, count: number, reply: ShedReply | undef
     }
     const code = errnoName(fd)
     // A kid was faster, or the client has disconnected. Neither is an error here.
-    if (code === 'EAGAIN' || canRetryAccept(code)) return { count: done }
-    return { count: done, code }
+    if (code === 'EAGAIN' || canRetryAccept(code)) return { count: shedCount }
+    return { count: shedCount, code }
   }
   return { count }
 }

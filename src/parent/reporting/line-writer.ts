@@ -127,11 +127,11 @@ export class LineWriter {
    * The report is itself a log line, which must not be dropped even if the buffer is still full.
    */
   #reportLosses(): void {
-    const lost = this.dropped - this.#reportedLosses
-    if (lost === 0 || this.#closePromise !== undefined) return
+    const lostLines = this.dropped - this.#reportedLosses
+    if (lostLines === 0 || this.#closePromise !== undefined) return
     this.#reportedLosses = this.dropped
     this.#isReporting = true
-    this.#onLoss?.(lost, this.#lossCause)
+    this.#onLoss?.(lostLines, this.#lossCause)
     this.#isReporting = false
   }
 

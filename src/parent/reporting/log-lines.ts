@@ -35,33 +35,33 @@ export interface KidLogInfo extends KidActivity {
 /** The log line for a kill: the reason, and what the kid was doing. */
 export function killLogLine(
   { kid, reason, detail }: ReportedEffectOf<'kill'>,
-  killed: KidLogInfo,
+  killedKid: KidLogInfo,
 ): LogLine {
-  const { pid, age, held, label, missed = '' } = killed
-  const at = label === '' || detail.includes(label) ? '' : `, at: ${label}`
-  const stuck = `${at}${describeActivity(killed)}${reason === 'hangs' ? missed : ''}`
-  const activity = stuckKillReasons.has(reason) ? stuck : at
-  const fields = { kid, kidPid: pid, reason, age, held, label, ...stackField(killed) }
+  const { pid, age, held, label, missed = '' } = killedKid
+  const labelSuffix = label === '' || detail.includes(label) ? '' : `, at: ${label}`
+  const stuckDetail = `${labelSuffix}${describeActivity(killedKid)}${reason === 'hangs' ? missed : ''}`
+  const activity = stuckKillReasons.has(reason) ? stuckDetail : labelSuffix
+  const fields = { kid, kidPid: pid, reason, age, held, label, ...stackField(killedKid) }
   // A kid that is still starting has no connections to lose, so this is not a warning.
-  const level = reason === 'stop timeout' && !killed.wasUp ? 'info' : 'warn'
+  const level = reason === 'stop timeout' && !killedKid.wasUp ? 'info' : 'warn'
   return [level, fields, `killed kid ${kid}: ${reason}: ${detail}${activity}`]
 }
 
 /** The log line for a blocked kid, with what it is doing. */
 export function blockedLogLine(
   { kid, lasted }: ReportedEffectOf<'blocked'>,
-  blocked: KidLogInfo,
+  blockedKid: KidLogInfo,
 ): LogLine {
-  const { pid, held, label } = blocked
-  const at = label === '' ? '' : `, at: ${label}`
-  const activity = `${at}${describeActivity(blocked)}`
+  const { pid, held, label } = blockedKid
+  const labelSuffix = label === '' ? '' : `, at: ${label}`
+  const activity = `${labelSuffix}${describeActivity(blockedKid)}`
   const fields = {
     kid,
     kidPid: pid,
     lasted: Math.round(lasted),
     held,
     label,
-    ...stackField(blocked),
+    ...stackField(blockedKid),
   }
   const seconds = Math.round(lasted / 1_000)
   return [
@@ -108,15 +108,16 @@ export function lostConnectionsLogLine(
 ): LogLine {
   const { kid, lost, idle, unanswered, label } = effect
   const notAnswered = 'from an unanswered order'
-  const more = unanswered === 0 ? '' : `, and possibly ${unanswered} more, ${notAnswered}`
+  const unansweredSuffix =
+    unanswered === 0 ? '' : `, and possibly ${unanswered} more, ${notAnswered}`
   const idlePart = idle === 0 ? '' : `, ${idle} of them idle`
   const losses =
     lost === 0
       ? `possibly ${formatConnections(unanswered)} lost, ${notAnswered}`
-      : `${formatConnections(lost)} lost${idlePart}${more}`
-  const at = label === '' ? '' : `, at: ${label}`
+      : `${formatConnections(lost)} lost${idlePart}${unansweredSuffix}`
+  const labelSuffix = label === '' ? '' : `, at: ${label}`
   const level = isStopping ? 'info' : 'error'
-  return [level, { kid, lost, idle, unanswered }, `kid ${kid} died: ${losses}${at}`]
+  return [level, { kid, lost, idle, unanswered }, `kid ${kid} died: ${losses}${labelSuffix}`]
 }
 
 /** Formats a count as "1 connection" or "N connections". */
@@ -163,10 +164,10 @@ export function describeExit({ code, signal, spawnError, unreaped, outOfMemory }
 }
 
 function describeUnreaped({ tracer, isAlive }: UnreapedProcess, pid: number | undefined): string {
-  const why = tracer === undefined ? '' : `: process ${tracer} is tracing it`
+  const tracerSuffix = tracer === undefined ? '' : `: process ${tracer} is tracing it`
   return isAlive === undefined
-    ? `is dead, but ${pid} stays a zombie${why}`
-    : `was killed, but process ${pid} does not end${why}; goes on without it`
+    ? `is dead, but ${pid} stays a zombie${tracerSuffix}`
+    : `was killed, but process ${pid} does not end${tracerSuffix}; goes on without it`
 }
 
 /** The log line for what a stop is waiting for. `oldest` are the longest-running connections. */
@@ -183,10 +184,10 @@ export function stopProgressLogLine(kids: number, oldest: readonly HeldConnectio
 /** The log line for a parent that resumes after a pause. */
 export function pauseLogLine({ lasted, ran }: Pause): LogLine {
   const seconds = (lasted / 1_000).toFixed(1)
-  const why = ran
+  const reason = ran
     ? 'something in this process blocked its event loop'
     : 'this process was suspended or starved of CPU'
-  return ['warn', { lasted: Math.round(lasted) }, `goes on after ${seconds} s: ${why}`]
+  return ['warn', { lasted: Math.round(lasted) }, `goes on after ${seconds} s: ${reason}`]
 }
 
 /** pino's level names by number, and its numbers by name. */

@@ -32,13 +32,13 @@ export function canaryPassedLogLine(effect: ReportedEffectOf<'canaryPassed'>): L
 /** Describes the evidence against a release. `crashed` is the last of its kids that died. */
 export function describeCanaryFailure(
   { failure, fresh, old, failingPath }: ReportedEffectOf<'canaryFailed'>,
-  crashed: ExitedKid | undefined,
+  crashedKid: ExitedKid | undefined,
   lastError: string | undefined,
 ): string {
   const error = lastError === undefined ? '' : `; last error: ${lastError}`
   if (failure === 'crashes') {
     const counts = `${fresh.crashes} new kids crashed or hung under traffic (old release: ${old.crashes})`
-    return `${counts}${crashed === undefined ? '' : `; ${describeCrash(crashed)}`}${error}`
+    return `${counts}${crashedKid === undefined ? '' : `; ${describeCrash(crashedKid)}`}${error}`
   }
   const count = failure === 'status500' ? 'status500' : 'errors'
   const counts = `${fresh[count]} of ${fresh.requests} requests failed (old release: ${old[count]} of ${old.requests})`

@@ -43,8 +43,10 @@ export class ChangeQueue {
 
   /** Whether a change of this kind is running or queued. */
   isPending(kind: 'reload' | 'upgrade'): boolean {
-    const all = [this.#currentRequest, ...this.#queuedRequests.values()]
-    return all.some((request) => (kind === 'reload' ? isReload(request) : request?.kind === kind))
+    const allRequests = [this.#currentRequest, ...this.#queuedRequests.values()]
+    return allRequests.some((request) =>
+      kind === 'reload' ? isReload(request) : request?.kind === kind,
+    )
   }
 
   /** Whether a change is queued behind the current one. */
@@ -57,18 +59,18 @@ export class ChangeQueue {
    * kind, only the last is performed, and all callers get its result.
    */
   enqueue(kind: ChangeKind, change: Change): Promise<void> {
-    const waiting = this.#queuedRequests.get(kind)
-    if (waiting !== undefined) {
-      waiting.change = change
+    const queuedRequest = this.#queuedRequests.get(kind)
+    if (queuedRequest !== undefined) {
+      queuedRequest.change = change
       // Of a reload and a rollback, the one requested last must run last.
       if (
-        isReload(waiting) &&
+        isReload(queuedRequest) &&
         this.#queuedRequests.has(kind === 'reload' ? 'rollback' : 'reload')
       ) {
         this.#queuedRequests.delete(kind)
-        this.#queuedRequests.set(kind, waiting)
+        this.#queuedRequests.set(kind, queuedRequest)
       }
-      return waiting.done.promise
+      return queuedRequest.done.promise
     }
     const request = { change, kind, done: new Deferred(), controller: new AbortController() }
     this.#queuedRequests.set(kind, request)
@@ -96,14 +98,14 @@ export class ChangeQueue {
 
   /** Cancels all reloads, including the current one. Their promises reject with `reason`. */
   cancelReloads(reason: Error): void {
-    const waiting = [...this.#queuedRequests.values()].filter(isReload)
-    for (const { kind } of waiting) this.#queuedRequests.delete(kind)
+    const queuedReloads = [...this.#queuedRequests.values()].filter(isReload)
+    for (const { kind } of queuedReloads) this.#queuedRequests.delete(kind)
     this.#afterReloadCallbacks = []
     if (this.#currentRequest !== undefined && isReload(this.#currentRequest)) {
       this.#currentRequest.controller.abort(reason)
       this.#settleRequest(this.#currentRequest, reason)
     }
-    for (const { done } of waiting) done.settle(reason)
+    for (const { done } of queuedReloads) done.settle(reason)
   }
 
   #startNextRequest(): void {

@@ -50,10 +50,10 @@ export class ConnectionReports {
     const requests = kids.map(
       ({ number }) => this.#pendingReports.get(number) ?? this.#requestReport(parent, number),
     )
-    const all = Promise.all(requests.map(({ done }) => done.promise))
-    await pTimeout(all, { milliseconds: timeoutMs, fallback: () => {} })
-    for (const each of requests)
-      if (this.#pendingReports.get(each.kid) === each) this.finish(each.kid)
+    const allDone = Promise.all(requests.map(({ done }) => done.promise))
+    await pTimeout(allDone, { milliseconds: timeoutMs, fallback: () => {} })
+    for (const request of requests)
+      if (this.#pendingReports.get(request.kid) === request) this.finish(request.kid)
     return requests.map(({ report }) => report)
   }
 
@@ -69,9 +69,9 @@ export class ConnectionReports {
   }
 
   #requestReport(parent: Parent, kid: number): PendingReport {
-    const pending = { kid, report: { detached: [], clients: [] }, done: new Deferred() }
-    this.#pendingReports.set(kid, pending)
+    const pendingRequest = { kid, report: { detached: [], clients: [] }, done: new Deferred() }
+    this.#pendingReports.set(kid, pendingRequest)
     parent.dispatch({ type: 'ask', kid })
-    return pending
+    return pendingRequest
   }
 }

@@ -74,11 +74,11 @@ export class EarlyDeaths {
    * those that have not been logged.
    */
   createStartError(options: Options, isOutputShown = false): KidError {
-    const dead =
+    const deadKid =
       this.#blamedWorkerDeath ?? this.#heldExits.find(({ isWorker }) => !isWorker) ?? noKid
     const timeoutText = this.#timedOutKids.size > 0 ? describeReadyTimeout(options) : undefined
-    const sentence = describeStartFailure(dead, timeoutText)
-    const lines = (isOutputShown ? dead.output?.heldLines : dead.output?.recentLines) ?? []
+    const sentence = describeStartFailure(deadKid, timeoutText)
+    const lines = (isOutputShown ? deadKid.output?.heldLines : deadKid.output?.recentLines) ?? []
     return new KidError(`no kid can start: ${sentence}${addressInUseHint(sentence, options)}`, {
       cause: lines.filter((text) => !text.startsWith(startFailurePrefix)).join('\n'),
     })
@@ -88,7 +88,7 @@ export class EarlyDeaths {
    * The error for a reload whose kids did not come up. `kid` is the one that made it fail, and
    * `serving` describes what is serving now.
    */
-  createReloadError(kid: number, serving: string, options: Options): KidError {
+  createReloadError(kid: number, servingText: string, options: Options): KidError {
     const timeoutText = this.#timedOutKids.has(kid) ? describeReadyTimeout(options) : undefined
     const isLocked = this.#lastEarlyDeath.output?.recentLines.some((text) =>
       lockErrorPattern.test(text),
@@ -98,7 +98,7 @@ export class EarlyDeaths {
         ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
         : ''
     return new KidError(
-      `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? this.#lastEarlyDeath, timeoutText)}${hint}; ${serving}`,
+      `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? this.#lastEarlyDeath, timeoutText)}${hint}; ${servingText}`,
     )
   }
 }
@@ -121,11 +121,11 @@ function addressInUseHint(sentence: string, { serves, listen }: Options): string
 /** Describes a kid that missed `readyTimeout`. */
 function describeReadyTimeout({ readyTimeout, serves, waitReady }: Options): string {
   const calls = waitReady === 'on' ? "listen() and process.send('ready')" : 'listen()'
-  const why =
+  const reason =
     serves.kind === 'app'
       ? `${serves.path} has not called ${calls}, or is still busy`
       : 'its setup may never finish'
-  return `did not start within readyTimeout (${readyTimeout} ms); ${why}`
+  return `did not start within readyTimeout (${readyTimeout} ms); ${reason}`
 }
 
 /**
@@ -146,9 +146,9 @@ function describeStartFailure(
   if (timeoutText !== undefined && kind !== 'reported') {
     return `kid ${kid} ${timeoutText}${kind === 'error' ? `; its last error: ${message}` : ''}`
   }
-  const ended = `kid ${kid} ended ${describeExit(end)} before it was up`
+  const exitText = `kid ${kid} ended ${describeExit(end)} before it was up`
   if (message === undefined) {
-    return `${ended}, and ${output?.recentLines.length ? 'printed no error' : 'said nothing'}`
+    return `${exitText}, and ${output?.recentLines.length ? 'printed no error' : 'said nothing'}`
   }
   const [, library] = missingLibraryPattern.exec(message) ?? []
   if (library !== undefined) {
@@ -156,5 +156,5 @@ function describeStartFailure(
   }
   // If the kid got SIGKILL from outside, that is the cause, whatever it printed.
   const wasKilled = end.signal === 'SIGKILL' && kind !== 'reported'
-  return wasKilled ? `${ended}; it last printed: ${message}` : message
+  return wasKilled ? `${exitText}; it last printed: ${message}` : message
 }

@@ -136,7 +136,7 @@ export class ServerLifecycle {
 
   /** Notifies the features that a reload has finished or was abandoned. */
   notifyReloadEnded(isUp: boolean): void {
-    for (const each of this.attached) each.reloaded?.(isUp)
+    for (const feature of this.attached) feature.reloaded?.(isUp)
   }
 
   /** Implements `Preforker.start`. The parent reports to `on`. */
@@ -150,8 +150,8 @@ export class ServerLifecycle {
     }
     this.#phase = 'starting'
     const hasStopped = () => this.#phase === 'stopped'
-    const inherited = this.attached.map((each) => each.inherit?.())
-    const handover = inherited.find((each) => each !== undefined)
+    const handovers = this.attached.map((each) => each.inherit?.())
+    const handover = handovers.find((each) => each !== undefined)
     try {
       findLauncher()
       this.check(this.options)
@@ -160,7 +160,7 @@ export class ServerLifecycle {
         handover,
         this.attached.find(({ adopt }) => adopt),
       )
-      for (const each of this.attached) await each.open?.(handover)
+      for (const feature of this.attached) await feature.open?.(handover)
       // The remaining inherited listeners were opened by programs.
       if (this.options.listen.length === 0 && handover !== undefined) {
         this.#openedListeners = handover
@@ -184,7 +184,7 @@ export class ServerLifecycle {
     handover?.answer()
     this.parent?.shutUnservedListeners()
     this.#logReady()
-    for (const each of this.attached) each.ready?.()
+    for (const feature of this.attached) feature.ready?.()
     this.reporter.emit('ready')
   }
 
@@ -253,9 +253,11 @@ export class ServerLifecycle {
 
   /** The error for a stop that leaves processes behind, if it does. */
   #survivorsError(): SystemError | undefined {
-    const alive = [...this.survivors].filter(([, isAlive]) => isAlive()).map(([name]) => name)
-    if (alive.length === 0) return undefined
-    const error = new SystemError(`killing ${alive.join(', ')}`, 'ETIMEDOUT', 'still alive')
+    const survivorNames = [...this.survivors]
+      .filter(([, isAlive]) => isAlive())
+      .map(([name]) => name)
+    if (survivorNames.length === 0) return undefined
+    const error = new SystemError(`killing ${survivorNames.join(', ')}`, 'ETIMEDOUT', 'still alive')
     this.reporter.logger.error(error.message)
     return error
   }
@@ -265,7 +267,7 @@ export class ServerLifecycle {
     const releases = new Releases(this.options, (message) => this.reporter.logger.info(message))
     const parent = new Parent(releases, this.listeners, on, this.attached, handover?.firstKid)
     this.parent = parent
-    for (const each of this.attached) each.begin?.()
+    for (const feature of this.attached) feature.begin?.()
     parent.start()
     if (this.options.startKids === 0) this.ready.settle()
     if (this.#phase !== 'starting') this.#stopParent(parent, this.#phase === 'draining')
@@ -290,10 +292,10 @@ export class ServerLifecycle {
     const isLoopbackOnly =
       addresses.length > 0 && addresses.every((address) => loopbackPattern.test(address))
     const loopbackNote = isLoopbackOnly ? ', localhost only' : ''
-    const where = hasClients(options) ? ` on ${addresses.join(', ')}` : ' without clients'
+    const addressesSuffix = hasClients(options) ? ` on ${addresses.join(', ')}` : ' without clients'
     log.info(
       { addresses, kids },
-      `ready: ${kids} ${kids === 1 ? 'kid' : 'kids'}${where}, pid ${process.pid}${loopbackNote}`,
+      `ready: ${kids} ${kids === 1 ? 'kid' : 'kids'}${addressesSuffix}, pid ${process.pid}${loopbackNote}`,
     )
     const warnings = [identityWarning(options), descriptorsWarning(options), untestedWarning()]
     for (const warning of warnings) if (warning !== undefined) log.warn(warning)
@@ -319,8 +321,11 @@ export class ServerLifecycle {
     this.#stopProgressTimer ??= setInterval(() => {
       const state = this.parent?.state
       if (state === undefined || state.kids.size === 0) return
-      const oldest = withActivityLabels(this.parent, oldestConnections(state, performance.now()))
-      this.reporter.write(stopProgressLogLine(state.kids.size, oldest))
+      const oldestConnectionList = withActivityLabels(
+        this.parent,
+        oldestConnections(state, performance.now()),
+      )
+      this.reporter.write(stopProgressLogLine(state.kids.size, oldestConnectionList))
     }, stopProgressIntervalMs).unref()
   }
 

@@ -37,52 +37,54 @@ export async function openListeners(
 ): Promise<KeyedListener[]> {
   if (!hasClients(options)) return []
   // A program that calls listen() itself also gets the activated sockets.
-  const configured =
+  const configuredAddresses =
     options.listen.length === 0 && activation?.hasActivatedSockets ? [allActivated] : options.listen
-  const listen = configured.map((address) => restrictForForeignKids(options, address))
-  const activated = listen.filter(isActivatedAddress)
-  const groups: (readonly ListenAddress[])[] = listen
+  const addresses = configuredAddresses.map((address) => restrictForForeignKids(options, address))
+  const activatedAddresses = addresses.filter(isActivatedAddress)
+  const groups: (readonly ListenAddress[])[] = addresses
     .filter((address) => !isActivatedAddress(address))
     .map((address) => [address])
   // Adopt activated sockets as one group: no fd may be used twice, and one address may match
   // several.
-  if (activated.length > 0) groups.push(activated)
+  if (activatedAddresses.length > 0) groups.push(activatedAddresses)
   const requests = groups.map((addresses) => {
     const key = addresses.map(formatListenAddress).join(' ')
     // Only the old parent knows which sockets these keys stand for. `0` is an ephemeral loopback
     // port.
-    const isUnknown = addresses === activated || key === '0'
+    const isUnknown = addresses === activatedAddresses || key === '0'
     return { key, addresses, listeners: (isUnknown && handover?.claim(key)) || [] }
   })
   const open: OpenListener = async (address, backlog) =>
     handover?.claim(formatListenAddress(address), address.name)[0] ?? openListener(address, backlog)
-  const activatedRequest = requests.find(({ addresses }) => addresses === activated)
+  const activatedRequest = requests.find(({ addresses }) => addresses === activatedAddresses)
   const adopted =
     activatedRequest?.listeners.length === 0
-      ? adoptActivatedListeners(activated, activation)
+      ? adoptActivatedListeners(activatedAddresses, activation)
       : undefined
   activatedRequest?.listeners.push(...(adopted?.listeners ?? []))
   try {
-    const unopened = requests.filter(({ listeners }) => listeners.length === 0)
-    const opened = await openListenerGroups(
-      unopened.flatMap(({ addresses }) => addresses),
+    const unopenedRequests = requests.filter(({ listeners }) => listeners.length === 0)
+    const openedGroups = await openListenerGroups(
+      unopenedRequests.flatMap(({ addresses }) => addresses),
       options.backlog,
       requests.flatMap(({ listeners }) => listeners),
       open,
     )
-    for (const [i, { listeners }] of unopened.entries()) listeners.push(...(opened[i] ?? []))
+    for (const [i, { listeners }] of unopenedRequests.entries())
+      listeners.push(...(openedGroups[i] ?? []))
     for (const { addresses, listeners } of requests) {
-      if (addresses.length === 1) for (const each of listeners) applyTlsFlag(each, addresses[0])
+      if (addresses.length === 1)
+        for (const listener of listeners) applyTlsFlag(listener, addresses[0])
     }
-    const all = requests.flatMap(({ key, listeners }) =>
+    const keyedListeners = requests.flatMap(({ key, listeners }) =>
       listeners.map((listener) => ({ key, listener })),
     )
-    assertDepthKnownForShedding(options, all)
+    assertDepthKnownForShedding(options, keyedListeners)
     adopted?.keep()
-    return all
+    return keyedListeners
   } catch (error) {
-    for (const each of requests.flatMap(({ listeners }) => listeners)) {
-      if (!each.inherited) closeListener(each)
+    for (const listener of requests.flatMap(({ listeners }) => listeners)) {
+      if (!listener.inherited) closeListener(listener)
     }
     adopted?.abandon()
     throw error
@@ -123,10 +125,13 @@ function isActivatedAddress(address: ListenAddress): address is ActivatedAddress
   return address.kind === 'fd' || address.kind === 'handed'
 }
 
-function assertDepthKnownForShedding(options: Options, opened: readonly KeyedListener[]): void {
-  const without = opened.find(({ listener }) => !listener.depthKnown)
-  if (options.shedAfter === undefined || without === undefined) return
-  const address = formatListenAddress(without.listener.address)
+function assertDepthKnownForShedding(
+  options: Options,
+  openedListeners: readonly KeyedListener[],
+): void {
+  const listenerWithoutDepth = openedListeners.find(({ listener }) => !listener.depthKnown)
+  if (options.shedAfter === undefined || listenerWithoutDepth === undefined) return
+  const address = formatListenAddress(listenerWithoutDepth.listener.address)
   throw new UsageError(
     `shedAfter cannot be enforced for ${address}: its queue length is unknown, and so are the waiting times`,
   )

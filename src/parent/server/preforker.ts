@@ -161,8 +161,8 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * `listen` has changed. Reloads that are requested during a reload are coalesced into one more.
    */
   async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {
-    const next = options === undefined ? undefined : parseOptions(options, usableCpus())
-    return this.reloads.request(next, mode)
+    const nextOptions = options === undefined ? undefined : parseOptions(options, usableCpus())
+    return this.reloads.request(nextOptions, mode)
   }
 
   /**
@@ -199,7 +199,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   /** Reopens `logFile` and `accessLog` by path, after a log rotation. */
   reopenLog(): void {
     this.reporter.log.reopen()
-    for (const each of this.lifecycle.attached) each.reopen?.()
+    for (const feature of this.lifecycle.attached) feature.reopen?.()
   }
 
   /**
@@ -282,7 +282,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * this before `start`. @internal
    */
   enableTrialMode(): void {
-    for (const each of this.lifecycle.attached) each.enableTrialMode?.()
+    for (const feature of this.lifecycle.attached) feature.enableTrialMode?.()
   }
 
   /**
@@ -291,7 +291,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    */
   handOver(): Promise<void> {
     this.log.info('hands over: draining open connections')
-    for (const each of this.lifecycle.attached) each.handOver?.()
+    for (const feature of this.lifecycle.attached) feature.handOver?.()
     this.lifecycle.parent?.dispatch({ type: 'handOver' })
     this.lifecycle.logStopProgress()
     return this.closed
@@ -300,8 +300,8 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   /** A snapshot of the kids, the listeners and the counters. */
   status(): ServerStatus {
     const { parent, listeners } = this.lifecycle
-    const lost = this.lifecycle.attached.reduce((sum, { dropped = 0 }) => sum + dropped, 0)
-    return readStatus(parent, listeners, this.reporter.log.dropped() + lost)
+    const droppedCount = this.lifecycle.attached.reduce((sum, { dropped = 0 }) => sum + dropped, 0)
+    return readStatus(parent, listeners, this.reporter.log.dropped() + droppedCount)
   }
 
   /**

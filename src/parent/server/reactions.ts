@@ -71,17 +71,21 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
   },
   unitFailed: {
     log: ({ kid, worker }) => {
-      const who = worker === undefined ? 'all its workers have' : `its worker kid ${worker} has`
-      return ['warn', { kid }, `kid ${kid} is asked to end: ${who} crashed during the start`]
+      const subject = worker === undefined ? 'all its workers have' : `its worker kid ${worker} has`
+      return ['warn', { kid }, `kid ${kid} is asked to end: ${subject} crashed during the start`]
     },
     act: ({ worker }, { lifecycle }) => lifecycle.deaths.blame(worker),
   },
   unserved: {
     log: ({ listener }, lifecycle) => {
-      const at = listenerAddress(lifecycle, listener)
+      const address = listenerAddress(lifecycle, listener)
       return lifecycle.listeners[listener]?.inherited
-        ? ['warn', {}, `nobody serves ${at}, which was handed in: the app does not use LISTEN_FDS`]
-        : ['debug', {}, `no program listens at ${at} any more`]
+        ? [
+            'warn',
+            {},
+            `nobody serves ${address}, which was handed in: the app does not use LISTEN_FDS`,
+          ]
+        : ['debug', {}, `no program listens at ${address} any more`]
     },
   },
   blocked: {
@@ -130,11 +134,11 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
   overloadEnded: { event: ['overload', { on: false }] },
   listenerRests: {
     log: ({ listener, code }, lifecycle) => {
-      const at = listenerAddress(lifecycle, listener)
+      const address = listenerAddress(lifecycle, listener)
       const message =
         code === 'EAGAIN'
-          ? `connections wait at ${at}, but no kid finds one to accept`
-          : `accepting at ${at} fails with ${code}: pausing it for 100 ms at a time`
+          ? `connections wait at ${address}, but no kid finds one to accept`
+          : `accepting at ${address} fails with ${code}: pausing it for 100 ms at a time`
       return ['warn', { code }, message]
     },
   },
@@ -188,17 +192,21 @@ export function createParentEvents(
   reports: ConnectionReports,
 ): ParentEvents {
   const { reporter, deaths, attached } = lifecycle
-  const shed = new ThrottledCounter((shed) =>
+  const shedCounter = new ThrottledCounter((shedCounter) =>
     reporter.write([
       'warn',
-      { shed },
-      `shed ${formatConnections(shed)}, because every slot was taken`,
+      { shed: shedCounter },
+      `shed ${formatConnections(shedCounter)}, because every slot was taken`,
     ]),
   )
-  const cut = new ThrottledCounter((cut) =>
-    reporter.write(['info', { cut }, `limits have ended ${formatConnections(cut)}`]),
+  const cutCounter = new ThrottledCounter((cutCounter) =>
+    reporter.write([
+      'info',
+      { cut: cutCounter },
+      `limits have ended ${formatConnections(cutCounter)}`,
+    ]),
   )
-  const components = { lifecycle, reloads, reports, shed, cut }
+  const components = { lifecycle, reloads, reports, shed: shedCounter, cut: cutCounter }
   // Collect the hooks once: there is a notification for each connection, and most features ignore
   // them.
   const eventHooks = attached.flatMap((each) => each.onEvent?.bind(each) ?? [])
@@ -220,7 +228,7 @@ export function createParentEvents(
       for (const onEvent of eventHooks) onEvent(notification)
     },
     spawned: (kid, pid) => {
-      for (const each of attached) each.spawned?.(kid, pid)
+      for (const feature of attached) feature.spawned?.(kid, pid)
       reporter.emit('spawn', { kid, pid })
     },
     ended: (kid, pid, exit) => {
@@ -228,14 +236,14 @@ export function createParentEvents(
       const outOfMemory = isKilled && attached.some((each) => each.wasOutOfMemory?.(pid))
       const end = { ...exit, outOfMemory }
       const { label, wasUp } = getKidLogInfo(lifecycle.parent, kid)
-      for (const each of attached) each.ended?.(kid, end)
+      for (const feature of attached) feature.ended?.(kid, end)
       if (end.unreaped?.isAlive !== undefined)
         lifecycle.survivors.set(`process ${pid} (kid ${kid})`, end.unreaped.isAlive)
       const output = lifecycle.parent?.actions.processOf(kid)?.output
       const isWorker = lifecycle.parent?.state.kids.get(kid)?.workerOf !== undefined
-      const dead = { kid, pid, end, label, output, isWorker }
-      reloads.onKidEnded(dead)
-      for (const each of deaths.record(dead, wasUp)) reporter.write(exitLogLine(each))
+      const deadKid = { kid, pid, end, label, output, isWorker }
+      reloads.onKidEnded(deadKid)
+      for (const exitedKid of deaths.record(deadKid, wasUp)) reporter.write(exitLogLine(exitedKid))
       reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },
     output: (kid, line) =>

@@ -3,10 +3,10 @@
 import { throwUsageErrorIf } from '../../common/errors.js'
 import type { CanaryCheck } from '../../core/events.js'
 import type { State } from '../../core/state.js'
+import { canaryUnavailableReason } from '../../options/definitions/deploys.js'
 import { type Duration, describeValue, durationOrOff } from '../../options/kinds.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
-import { canaryUnavailableReason } from '../../options/rows/deploys.js'
 
 /** How one reload tests its release. Overrides the options `reloadCheck` and `canary`. */
 export interface ReloadMode {
@@ -43,14 +43,17 @@ export function resolveCanaryCheck(
   state: State,
 ): CanaryCheck | undefined {
   if (mode.force) return undefined
-  const requested = durationOrOff.read(mode.canary ?? 'off', 'canary')
-  if (requested !== undefined) {
+  const requestedCanary = durationOrOff.read(mode.canary ?? 'off', 'canary')
+  if (requestedCanary !== undefined) {
     const acceptsItself = options.serves.kind === 'server' || !state.settings.takesOrders
-    const why =
+    const unavailableReason =
       canaryUnavailableReason({ ...options, acceptsItself }) ?? canaryBlockedByState(state)
-    throwUsageErrorIf(why !== undefined, `canary is not possible: ${why}`)
+    throwUsageErrorIf(
+      unavailableReason !== undefined,
+      `canary is not possible: ${unavailableReason}`,
+    )
   }
-  const durationMs = mode.canary === undefined ? options.canary : requested
+  const durationMs = mode.canary === undefined ? options.canary : requestedCanary
   if (durationMs !== undefined) return { durationMs }
   return options.reloadCheck === 'on' && hasClients(options) ? { durationMs: 0 } : undefined
 }

@@ -98,10 +98,10 @@ export class Reloads {
   }
 
   /** Aborts a side-by-side canary. Returns false if there is none. */
-  abortCanary(why: string): boolean {
+  abortCanary(reason: string): boolean {
     const { parent } = this.#lifecycle
     if (!parent?.state.generations.canary?.isSideBySide) return false
-    parent.dispatch({ type: 'abortCanary', why })
+    parent.dispatch({ type: 'abortCanary', why: reason })
     return true
   }
 
@@ -154,11 +154,11 @@ export class Reloads {
     const { parent, options } = this.#lifecycle
     const result = this.#reloadResult
     this.#lifecycle.notifyReloadEnded(false)
-    const serving = describeServing(parent)
+    const servingText = describeServing(parent)
     // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
     if (!this.#lifecycle.deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last)
     await parent?.actions.outputFlushed
-    this.#failReload(result, this.#lifecycle.deaths.createReloadError(kid, serving, options))
+    this.#failReload(result, this.#lifecycle.deaths.createReloadError(kid, servingText, options))
   }
 
   /** Remembers a crashed canary kid. Call this while the kid's record still exists. */
@@ -177,21 +177,22 @@ export class Reloads {
     const parent = this.#lifecycle.parent as Parent
     const result = this.#reloadResult
     const signal = this.#reloadAbortSignal
-    const dead = this.#deadCanary
-    const living = [...parent.state.kids.values()].find(
+    const deadCanary = this.#deadCanary
+    const liveKid = [...parent.state.kids.values()].find(
       ({ generation, slots }) => generation === failure.generation && slots > 0,
     )
-    const livingOutput = living && parent.actions.processOf(living.number)?.output
-    const output = failure.failure === 'crashes' ? dead?.output : (livingOutput ?? dead?.output)
+    const livingOutput = liveKid && parent.actions.processOf(liveKid.number)?.output
+    const output =
+      failure.failure === 'crashes' ? deadCanary?.output : (livingOutput ?? deadCanary?.output)
     // Unless the canary ran side by side, the new options stay in effect for now.
     this.#lifecycle.notifyReloadEnded(!failure.isSideBySide)
     parent.rejectRelease(failure.generation)
     await parent.actions.outputFlushed
-    const evidence = describeCanaryFailure(failure, dead, output?.lastError?.message)
-    const serving = failure.isSideBySide
+    const evidence = describeCanaryFailure(failure, deadCanary, output?.lastError?.message)
+    const servingText = failure.isSideBySide
       ? describeServing(parent)
       : await this.#undoSwitch(parent, signal)
-    this.#failReload(result, new KidError(`reload failed: ${evidence}; ${serving}`))
+    this.#failReload(result, new KidError(`reload failed: ${evidence}; ${servingText}`))
   }
 
   /**
@@ -200,8 +201,8 @@ export class Reloads {
   async #undoSwitch(parent: Parent, signal: AbortSignal): Promise<string> {
     const { current, reload } = parent.state.generations
     if (parent.options.reloadStep === 0) {
-      const beside = reload === undefined ? '' : ' beside the remaining old kids'
-      return `generation ${current} keeps serving${beside}: with reloadStep 0 there is no automatic rollback`
+      const oldKidsSuffix = reload === undefined ? '' : ' beside the remaining old kids'
+      return `generation ${current} keeps serving${oldKidsSuffix}: with reloadStep 0 there is no automatic rollback`
     }
     try {
       signal.throwIfAborted()
@@ -232,8 +233,8 @@ export class Reloads {
   }
 
   /** Rejects the running reload and all queued ones. */
-  abandon(why: string): void {
-    const reason = new UsageError(why)
+  abandon(abandonReason: string): void {
+    const reason = new UsageError(abandonReason)
     this.#lifecycle.notifyReloadEnded(false)
     this.changes.cancelReloads(reason)
     this.#reloadResult.settle(reason)

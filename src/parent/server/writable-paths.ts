@@ -18,10 +18,10 @@ const stickyBit = 0o1000
  */
 export function findWritableAncestor(path: string, user: Identity): string | undefined {
   try {
-    const absolute = resolve(path)
+    const absolutePath = resolve(path)
     // Check both the real path and the path as written, whose symlinks could be replaced too.
-    const real = join(realpathSync(dirname(absolute)), basename(absolute))
-    return writableDirectoryAbove(real, user) ?? writableDirectoryAbove(absolute, user)
+    const realPath = join(realpathSync(dirname(absolutePath)), basename(absolutePath))
+    return writableDirectoryAbove(realPath, user) ?? writableDirectoryAbove(absolutePath, user)
   } catch {
     return undefined
   }
@@ -29,14 +29,15 @@ export function findWritableAncestor(path: string, user: Identity): string | und
 
 function writableDirectoryAbove(path: string, user: Identity): string | undefined {
   let entry: Stats | undefined = lstatSync(path, { throwIfNoEntry: false })
-  let at = path
-  while (at !== dirname(at)) {
-    at = dirname(at)
-    const directory = statSync(at)
+  let currentPath = path
+  while (currentPath !== dirname(currentPath)) {
+    currentPath = dirname(currentPath)
+    const directory = statSync(currentPath)
     // In a sticky directory only the owner can remove a file, but anyone can create it first.
     const isProtected =
       (directory.mode & stickyBit) !== 0 && entry !== undefined && entry.uid !== user.uid
-    if (directory.uid === user.uid || (canWrite(directory, user) && !isProtected)) return at
+    if (directory.uid === user.uid || (canWrite(directory, user) && !isProtected))
+      return currentPath
     entry = directory
   }
   return undefined
@@ -62,8 +63,8 @@ export function assertNotKidWritable(options: Options): void {
       // Without an owner to set, the parent does not touch the file after bind(), so replacing it
       // is harmless.
       if (each.kind !== 'unix' || (each.user ?? each.group) === undefined) return []
-      const what = `listen ${formatListenAddress(each)}, which changes the owner of its file,`
-      return [{ what, path: each.path }]
+      const description = `listen ${formatListenAddress(each)}, which changes the owner of its file,`
+      return [{ what: description, path: each.path }]
     }),
   ]
   if (paths.length === 0) return

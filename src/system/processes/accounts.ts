@@ -27,8 +27,8 @@ export type Account = NonNullable<ReturnType<typeof parseAccount>>
 
 /** Finds a user by name or uid; undefined if there is none. */
 export function findUser(user: string | number, accounts: UserDatabase): Account | undefined {
-  const local = parseAccount(findEntry(accounts.file('passwd'), user), true)
-  if (local !== undefined || !isSafeLookupKey(user)) return local
+  const localAccount = parseAccount(findEntry(accounts.file('passwd'), user), true)
+  if (localAccount !== undefined || !isSafeLookupKey(user)) return localAccount
   const key = String(user)
   // macOS prints more fields, but the first and last ones are the same.
   const line =
@@ -40,8 +40,8 @@ export function findUser(user: string | number, accounts: UserDatabase): Account
 
 /** Finds a gid by group name; undefined if there is none. */
 export function findGroup(name: string, accounts: UserDatabase): number | undefined {
-  const local = parseId(findEntry(accounts.file('group'), name)?.[2])
-  if (local !== undefined || !isSafeLookupKey(name)) return local
+  const localGid = parseId(findEntry(accounts.file('group'), name)?.[2])
+  if (localGid !== undefined || !isSafeLookupKey(name)) return localGid
   return parseId(accounts.ask('getent', 'group', name).trim().split(':')[2])
 }
 

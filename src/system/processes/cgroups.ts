@@ -13,11 +13,11 @@ export function cgroupDirectories(controller: 'memory' | 'cpu', root = ''): stri
   const v1Match = new RegExp(`^\\d+:(?:[^:]*,)?${controller}(?:,[^:]*)?:(.*)$`, 'm').exec(groups)
   const path = v1Match?.[1] ?? /^0::(.*)$/m.exec(groups)?.[1]
   if (path === undefined) return []
-  const top = `${root}/sys/fs/cgroup${v1Match === null ? '' : `/${controller}`}`
+  const cgroupRoot = `${root}/sys/fs/cgroup${v1Match === null ? '' : `/${controller}`}`
   const names = path.split('/').filter((name) => name !== '')
   return [...names.keys(), names.length]
     .reverse()
-    .map((length) => [top, ...names.slice(0, length)].join('/'))
+    .map((length) => [cgroupRoot, ...names.slice(0, length)].join('/'))
 }
 
 /** How many CPUs this process may use, including a cgroup quota, which Node.js 20 ignores. */

@@ -89,8 +89,8 @@ export function lookUpIdentity(
   if (gid === undefined) {
     throw new UsageError(`user ${quote(user)} has no primary group on this system: set group too`)
   }
-  const supplementary = account === undefined ? [] : supplementaryGroupsOf(account, accounts)
-  return { ...userFields, gid, groups: [...new Set([gid, ...supplementary])], changes: true }
+  const supplementaryGroups = account === undefined ? [] : supplementaryGroupsOf(account, accounts)
+  return { ...userFields, gid, groups: [...new Set([gid, ...supplementaryGroups])], changes: true }
 }
 
 function refuseOtherGroup(group: string | number, accounts: UserDatabase): void {

@@ -38,8 +38,9 @@ export function installInspectorSignal(parent = process.ppid): void {
 
 /** Whether a process has a handler for the signal. */
 export function expectsInspectorSignal(pid: number): boolean {
-  const caught = /^SigCgt:\s*([\da-f]+)$/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1]
+  const caughtSignalMask = /^SigCgt:\s*([\da-f]+)$/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1]
   return (
-    caught !== undefined && ((BigInt(`0x${caught}`) >> BigInt(inspectorSignal - 1)) & 1n) === 1n
+    caughtSignalMask !== undefined &&
+    ((BigInt(`0x${caughtSignalMask}`) >> BigInt(inspectorSignal - 1)) & 1n) === 1n
   )
 }

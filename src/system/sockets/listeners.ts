@@ -85,8 +85,8 @@ export function shutListener(listener: Listener): void {
 export function reopenListener({ fd, address }: Listener, backlog: number): void {
   try {
     // A port that the kernel chose was released by the shutdown. EINVAL: the socket still has it.
-    const bound = address.kind === 'tcp' ? binding.bindTcp(fd, address.host, address.port) : 0
-    if (bound !== EINVAL) orThrow(bound, 'bind')
+    const bindResult = address.kind === 'tcp' ? binding.bindTcp(fd, address.host, address.port) : 0
+    if (bindResult !== EINVAL) orThrow(bindResult, 'bind')
     orThrow(binding.listen(fd, backlog), 'listen')
   } catch (error) {
     throw listenFailure(address, 'listening again', error)
@@ -101,9 +101,9 @@ export function reopenOnNewPort(listener: Listener, backlog: number): Listener |
   const { fd, address } = listener
   if (address.kind !== 'tcp' || listener.inherited) return undefined
   if (binding.bindTcp(fd, address.host, 0) < 0 || binding.listen(fd, backlog) < 0) return undefined
-  const bound = binding.getSocketName(fd)
-  if (typeof bound === 'number') return undefined
-  return { ...listener, address: { ...address, port: bound.port } }
+  const boundAddress = binding.getSocketName(fd)
+  if (typeof boundAddress === 'number') return undefined
+  return { ...listener, address: { ...address, port: boundAddress.port } }
 }
 
 /**

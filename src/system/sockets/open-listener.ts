@@ -75,8 +75,8 @@ function openTcpAt(address: TcpAddress, host: string, options: OpenOptions): Lis
     // Connections of an earlier server in TIME_WAIT must not block the port.
     orThrow(binding.setOption(fd, 'SO_REUSEADDR', 1), 'setsockopt')
     if (isIP(host) === 6) {
-      const only = Number(isIPv6Only({ ...address, host }))
-      orThrow(binding.setOption(fd, 'IPV6_V6ONLY', only), 'setsockopt')
+      const ipv6OnlyFlag = Number(isIPv6Only({ ...address, host }))
+      orThrow(binding.setOption(fd, 'IPV6_V6ONLY', ipv6OnlyFlag), 'setsockopt')
     }
     orThrow(binding.bindTcp(fd, host, address.port), 'bind')
     return undefined
@@ -99,11 +99,11 @@ async function openUnix(address: UnixAddress, options: OpenOptions): Promise<Lis
   const owner = resolveOwner(address)
   return withPathLock(path, async () => {
     await removeStaleSocket(address, path)
-    const bind = (fd: number) => {
+    const bindSocket = (fd: number) => {
       orThrow(bindWithMode(fd, address), 'bind')
       return identifySocketFile(path)
     }
-    return bindAndListen(address, 1, options, bind, owner)
+    return bindAndListen(address, 1, options, bindSocket, owner)
   })
 }
 
@@ -133,9 +133,9 @@ function resolveOwner(address: UnixAddress) {
   const uid = user === undefined ? keepOwnerId : (parseId(user) ?? findUser(user, accounts)?.uid)
   const gid = group === undefined ? keepOwnerId : (parseId(group) ?? findGroup(group, accounts))
   const throwUnknown = (kind: string, name: string | undefined) => {
-    const formatted = formatListenAddress(address)
+    const addressText = formatListenAddress(address)
     throw new UsageError(
-      `listen ${formatted} names the ${kind} ${name}, which does not exist on this system`,
+      `listen ${addressText} names the ${kind} ${name}, which does not exist on this system`,
     )
   }
   if (uid === undefined) return throwUnknown('user', user)

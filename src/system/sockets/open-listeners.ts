@@ -23,26 +23,26 @@ export type OpenListener = typeof openListener
 export async function openListenerGroups(
   addresses: readonly ListenAddress[],
   backlog: number,
-  existing: readonly Listener[] = [],
+  existingListeners: readonly Listener[] = [],
   open: OpenListener = openListener,
 ): Promise<Listener[][]> {
   ensureLoaded()
-  const opened: Listener[][] = addresses.map(() => [])
+  const openedListeners: Listener[][] = addresses.map(() => [])
   // Bind bare ports last: they expand to 127.0.0.1 and ::1, and skip whichever of these an explicit
   // address has already bound.
   const isLast = ([, { kind }]: [number, ListenAddress]) => Number(kind === 'loopback')
   const order = [...addresses.entries()].sort((a, b) => isLast(a) - isLast(b))
   try {
     for (const [i, address] of order) {
-      const others = [...existing, ...opened.flat()]
-      opened[i] =
+      const otherListeners = [...existingListeners, ...openedListeners.flat()]
+      openedListeners[i] =
         address.kind === 'loopback'
-          ? await openLoopback(address, backlog, others, open)
+          ? await openLoopback(address, backlog, otherListeners, open)
           : [await open(address, backlog)]
     }
-    return opened
+    return openedListeners
   } catch (error) {
-    opened.flat().forEach(closeListener)
+    openedListeners.flat().forEach(closeListener)
     throw error
   }
 }

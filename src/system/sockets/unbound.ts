@@ -76,9 +76,9 @@ export class UnboundSockets implements SocketSource {
    * pool.
    */
   take(fd: number): number | undefined {
-    const taken = this.#freeSockets.find((socket) => socket.fd === fd)
-    this.#freeSockets = this.#freeSockets.filter((socket) => socket !== taken)
-    return taken?.id
+    const takenSocket = this.#freeSockets.find((socket) => socket.fd === fd)
+    this.#freeSockets = this.#freeSockets.filter((socket) => socket !== takenSocket)
+    return takenSocket?.id
   }
 
   close(): void {

@@ -61,10 +61,10 @@ const orderCases: readonly Case[] = [
     async run(harness) {
       const count = Math.min(harness.kid.slots, maxTestConnections)
       for (let i = 0; i < count + 1; i++) await harness.connect()
-      for (let served = 0; served < count + 1; ) {
+      for (let servedCount = 0; servedCount < count + 1; ) {
         const order = await harness.order({ count })
         await harness.finish(order)
-        served += order.clients.length
+        servedCount += order.clients.length
       }
       return undefined
     },
@@ -73,10 +73,10 @@ const orderCases: readonly Case[] = [
     title: 'orders while connections are open',
     skip: skipIfOneSlot,
     async run(harness) {
-      const held = []
-      while (held.length < Math.min(harness.kid.slots, maxTestConnections))
-        held.push(await acceptSilentClient(harness))
-      for (const order of held.reverse()) await harness.finish(order)
+      const heldClients = []
+      while (heldClients.length < Math.min(harness.kid.slots, maxTestConnections))
+        heldClients.push(await acceptSilentClient(harness))
+      for (const order of heldClients.reverse()) await harness.finish(order)
       return undefined
     },
   },
@@ -107,8 +107,8 @@ const parsingCases: readonly Case[] = [
       // Split the line in the middle of the order's sequence number.
       const seq = 1_234_567
       const order = harness.order({ seq }, async (line) => {
-        const half = line.indexOf('4567')
-        for (const piece of [line.slice(0, 3), line.slice(3, half), line.slice(half)]) {
+        const splitIndex = line.indexOf('4567')
+        for (const piece of [line.slice(0, 3), line.slice(3, splitIndex), line.slice(splitIndex)]) {
           await harness.kid.send(piece)
           await sleep(fragmentDelayMs)
         }
@@ -180,26 +180,26 @@ const keepAliveCases: readonly Case[] = [
   {
     title: 'a request on a parked connection crosses an order',
     async run(harness) {
-      const parked = await acceptSilentClient(harness)
+      const parkedClient = await acceptSilentClient(harness)
       if (!(await harness.parksConnections())) {
-        await harness.finish(parked)
+        await harness.finish(parkedClient)
         return 'it does not park connections'
       }
       await harness.connect()
       const sendRequests = () => {
-        for (const client of parked.clients) client.sendAndEnd(harness.limits.send)
+        for (const client of parkedClient.clients) client.sendAndEnd(harness.limits.send)
       }
       const order = await harness.order({ minAccepted: 0 }, async (line) => {
         sendRequests()
         await harness.kid.send(line)
       })
       if (order.clients.length > 0) {
-        await Promise.all([harness.finish(order), harness.finish(parked)])
+        await Promise.all([harness.finish(order), harness.finish(parkedClient)])
         return undefined
       }
       // The kid had no free slot, so it served the parked connection first. It must still accept
       // the waiting connection afterwards.
-      await harness.finish(parked)
+      await harness.finish(parkedClient)
       await harness.finish(await harness.order())
       return undefined
     },

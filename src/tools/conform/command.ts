@@ -7,11 +7,11 @@ import { parseOptionText } from '../../cli/configuration.js'
 import { flagName } from '../../cli/flag-names.js'
 import type { OptionTexts } from '../../cli/flags.js'
 import { exitCodes, UsageError } from '../../common/errors.js'
+import { decodeEscapes } from '../../options/definitions/accepting.js'
 import { parseDuration } from '../../options/durations.js'
 import { describeValue } from '../../options/kinds.js'
 import { checkOption, parseOptions } from '../../options/parse.js'
 import type { Options } from '../../options/registry.js'
-import { decodeEscapes } from '../../options/rows/accepting.js'
 import { conformDefaults } from './flags.js'
 import { type CaseResult, caseTitles, type HarnessSettings, runConformanceCases } from './run.js'
 
@@ -42,9 +42,9 @@ export async function runConform(flagValues: OptionTexts): Promise<number> {
 
 /** Formats the result of one case, followed by the kid's output if the case failed. */
 function formatResult({ title, outcome, remark, output }: CaseResult): string {
-  const first = `${outcome.padEnd(4)} ${title}`
+  const firstLine = `${outcome.padEnd(4)} ${title}`
   const suffix = remark === undefined ? '' : outcome === 'ok' ? ` (${remark})` : `: ${remark}`
-  return [first + suffix, ...output.map((line) => `     the kid wrote: ${line}`), ''].join('\n')
+  return [firstLine + suffix, ...output.map((line) => `     the kid wrote: ${line}`), ''].join('\n')
 }
 
 /** Flags that `conform` shares with the server. */
@@ -67,15 +67,15 @@ function parseConformFlags(flagValues: OptionTexts): ConformSettings {
   }
   // Only hard timeouts matter here, so turn off the detection of late orders.
   const options = parseOptions({ ...input, kids: 1, lateAfter: 'never' })
-  const done = flagValue('doneTimeout') ?? conformDefaults.doneTimeout
+  const doneTimeoutMs = flagValue('doneTimeout') ?? conformDefaults.doneTimeout
   // --done-timeout is not a server option, so validate it with the rules of stopTimeout.
-  checkOption('stopTimeout', done, '--done-timeout')
+  checkOption('stopTimeout', doneTimeoutMs, '--done-timeout')
   return {
     options,
     limits: {
       ready: options.readyTimeout,
       accept: options.acceptTimeout,
-      done: parseDuration(done),
+      done: parseDuration(doneTimeoutMs),
       send: decodeEscapes(flagValue('send') ?? conformDefaults.send),
     },
     only: flagValue('only') ?? '',
@@ -92,8 +92,8 @@ function validateFlags(flagValues: OptionTexts): void {
       `--kid and --${name} cannot be combined: --${name} is for preforkd's own kid`,
     )
   }
-  const only = (flagValues.get('only') as string | undefined) ?? ''
-  if (!caseTitles.some((title) => title.includes(only))) {
-    throw new UsageError(`--only must be part of a case's title, not ${describeValue(only)}`)
+  const onlyFilter = (flagValues.get('only') as string | undefined) ?? ''
+  if (!caseTitles.some((title) => title.includes(onlyFilter))) {
+    throw new UsageError(`--only must be part of a case's title, not ${describeValue(onlyFilter)}`)
   }
 }

@@ -42,12 +42,12 @@ export class EndedConnections {
    * ended while parked, so that no other order counts them.
    */
   haveAllEnded(seq: number, count: number): boolean {
-    const missing = count - (this.#endedCountByOrder.get(seq) ?? 0)
+    const missingCount = count - (this.#endedCountByOrder.get(seq) ?? 0)
     const fromParked = Math.min(this.#endedParked, this.#parkedCountByOrder.get(seq) ?? 0)
-    if (missing > fromParked || missing < 0) return false
-    this.#endedParked -= missing
-    addCount(this.#parkedCountByOrder, seq, -missing)
-    addCount(this.#endedCountByOrder, seq, missing)
+    if (missingCount > fromParked || missingCount < 0) return false
+    this.#endedParked -= missingCount
+    addCount(this.#parkedCountByOrder, seq, -missingCount)
+    addCount(this.#endedCountByOrder, seq, missingCount)
     return true
   }
 }

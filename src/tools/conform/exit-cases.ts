@@ -73,15 +73,15 @@ export const exitCases: readonly Case[] = [
     endsKid: true,
     async run(harness) {
       const order = await acceptSilentClient(harness)
-      const parks = await harness.parksConnections()
+      const canPark = await harness.parksConnections()
       harness.closeListeners()
       // A real parent sends `unpark` only to a kid whose connections are all parked; other kids
       // treat it as an unknown command. Send both commands in one write, because a kid without
       // connections may exit right after `leave`.
       await harness.kid.send(harness.kid.leaveLine() + formatCommand({ type: 'unpark' }))
-      if (!parks) await harness.finish(order)
+      if (!canPark) await harness.finish(order)
       await expectCleanExit(harness)
-      return parks ? undefined : 'it does not park connections'
+      return canPark ? undefined : 'it does not park connections'
     },
   },
   {

@@ -60,10 +60,10 @@ Exit codes: 0 all cases passed, 1 a case failed, 2 usage error.`,
     .action((flagValues: Record<string, string>, { args }: Command) => {
       const [extraArgument] = args
       if (extraArgument === undefined) return onFlags(flagValues)
-      const quoted =
+      const suggestedCommand =
         flagValues.kid === undefined ? 'COMMAND' : `${flagValues.kid} ${args.join(' ')}`
       throw new UsageError(
-        `unexpected argument ${JSON.stringify(extraArgument)}: a command with arguments needs quotes, as in --kid '${quoted}'`,
+        `unexpected argument ${JSON.stringify(extraArgument)}: a command with arguments needs quotes, as in --kid '${suggestedCommand}'`,
       )
     })
 }

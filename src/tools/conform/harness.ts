@@ -117,9 +117,9 @@ export class Harness {
         : `"accepted ${seq} ${maxAccepted}"${minAccepted < maxAccepted ? ' or 0' : ''}`
     await sendLine(this.kid.orderLine(seq, number, count, standing))
     const poll = () => {
-      const found = this.kid.answers.get(seq)
-      if (found === undefined) this.#assertNotServedYet(expected)
-      return found
+      const receivedAnswer = this.kid.answers.get(seq)
+      if (receivedAnswer === undefined) this.#assertNotServedYet(expected)
+      return receivedAnswer
     }
     const answer = await this.kid.waitFor(poll, this.limits.accept, expected)
     if (answer.type === 'failed') {
@@ -127,10 +127,10 @@ export class Harness {
         `expected ${expected}, but its accept failed with ${answer.code}`,
       )
     }
-    const dequeued = listener.depthKnown ? before - backlogLength(listener) : answer.count
-    if (answer.count !== dequeued) {
+    const dequeuedCount = listener.depthKnown ? before - backlogLength(listener) : answer.count
+    if (answer.count !== dequeuedCount) {
       throw new ConformanceFailure(
-        `expected accepted connections to leave the queue, but it sent "accepted ${seq} ${answer.count}", and ${dequeued} of ${before} are gone`,
+        `expected accepted connections to leave the queue, but it sent "accepted ${seq} ${answer.count}", and ${dequeuedCount} of ${before} are gone`,
       )
     }
     if (answer.count < Math.min(minAccepted, maxAccepted)) {
@@ -155,11 +155,11 @@ export class Harness {
    */
   async finish({ seq, clients }: AnsweredOrder): Promise<void> {
     for (const client of clients) client.sendAndEnd(this.limits.send)
-    const closed = () => (clients.every((client) => client.closed) ? true : undefined)
+    const pollAllClosed = () => (clients.every((client) => client.closed) ? true : undefined)
     const expected = `the connection to be closed after its client had sent ${JSON.stringify(this.limits.send)} and closed its side`
     const hint = '; if it expects other input from a client, specify that with --send'
     // The kid's exit may be noticed before the close of its last connection.
-    await this.kid.waitFor(closed, this.limits.done, expected, { mayEnd: true, hint })
+    await this.kid.waitFor(pollAllClosed, this.limits.done, expected, { mayEnd: true, hint })
     await this.waitUntilDone({ seq, clients })
   }
 
@@ -219,8 +219,10 @@ export class Harness {
         if (client.error === 'ECONNREFUSED') break
         client.destroy()
         if (performance.now() > deadline) {
-          const still = `a process is still listening after ${formatDuration(this.limits.done)}`
-          throw new ConformanceFailure(`expected the listeners to be closed ${when}, but ${still}`)
+          const stillListeningMessage = `a process is still listening after ${formatDuration(this.limits.done)}`
+          throw new ConformanceFailure(
+            `expected the listeners to be closed ${when}, but ${stillListeningMessage}`,
+          )
         }
         await new Promise((resolve) => setTimeout(resolve, retryIntervalMs))
       }

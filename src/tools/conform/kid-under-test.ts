@@ -132,9 +132,9 @@ export class KidUnderTest {
   }
 
   /** Records a normal or standing order as sent, and returns its command line. */
-  orderLine(seq: number, listener: number, count: number, standing: boolean): string {
-    this.#checker.recordOrder(seq, listener, count, standing)
-    return formatCommand({ type: standing ? 'next' : 'accept', seq, listener, count })
+  orderLine(seq: number, listener: number, count: number, isStanding: boolean): string {
+    this.#checker.recordOrder(seq, listener, count, isStanding)
+    return formatCommand({ type: isStanding ? 'next' : 'accept', seq, listener, count })
   }
 
   /** Records the `leave` command as sent, and returns its command line. */
@@ -191,18 +191,18 @@ export class KidUnderTest {
     expected: string,
     { mayEnd = false, hint = '' } = {},
   ): Promise<T> {
-    const find = () => {
+    const pollOrThrow = () => {
       if (this.#protocolViolation !== undefined) throw this.#createFailure(expected)
-      const found = poll()
-      if (found === undefined && this.end !== undefined && !mayEnd)
+      const pollResult = poll()
+      if (pollResult === undefined && this.end !== undefined && !mayEnd)
         throw this.#createFailure(expected)
-      return found
+      return pollResult
     }
     let watcher = () => {}
-    const found = new Promise<T>((resolve, reject) => {
+    const resultPromise = new Promise<T>((resolve, reject) => {
       watcher = () => {
         try {
-          const result = find()
+          const result = pollOrThrow()
           if (result !== undefined) resolve(result)
         } catch (error) {
           reject(error)
@@ -214,14 +214,14 @@ export class KidUnderTest {
       // Our own event loop may have been blocked, in which case a timely reply is still in the
       // pipe.
       this.drainStatusPipe()
-      const result = find()
+      const result = pollOrThrow()
       if (result !== undefined) return result
       throw this.#createFailure(`${expected} within ${formatDuration(timeoutMs)}`, hint)
     }
     this.#watchers.add(watcher)
     const timer = setInterval(watcher, pollIntervalMs)
     try {
-      return await pTimeout(found, { milliseconds: timeoutMs, fallback })
+      return await pTimeout(resultPromise, { milliseconds: timeoutMs, fallback })
     } finally {
       clearInterval(timer)
       this.#watchers.delete(watcher)
@@ -249,11 +249,11 @@ export class KidUnderTest {
     this.#process.ignore()
     this.#process.signal('SIGKILL')
     await new Promise<void>((resolve) => {
-      const ended = () => {
+      const resolveIfEnded = () => {
         if (this.end !== undefined) resolve()
       }
-      this.#watchers.add(ended)
-      ended()
+      this.#watchers.add(resolveIfEnded)
+      resolveIfEnded()
     })
     await this.#process.output.end()
   }
@@ -283,13 +283,15 @@ export class KidUnderTest {
       this.#protocolViolation === undefined
         ? ''
         : `violated the protocol: ${this.#protocolViolation}`
-    const received =
+    const receivedText =
       lines.length > 0 ? `sent ${lines.join(', ')}` : violation === '' && 'sent nothing'
-    const ended =
+    const endedText =
       this.end === undefined
         ? this.#statusPipeClosed && 'closed its status pipe'
         : describeExit(this.end)
-    const events = [received, this.#commandPipeProblem, ended].filter(Boolean).join(', and ')
+    const events = [receivedText, this.#commandPipeProblem, endedText]
+      .filter(Boolean)
+      .join(', and ')
     const details = [violation, events].filter((part) => part !== '').join('; it ')
     return new ConformanceFailure(`expected ${expected}, but it ${details}${hint}`)
   }

@@ -57,14 +57,14 @@ export async function* runConformanceCases(
       harness ??= await Harness.begin(caseOptions, ++number, limits)
       const { kid } = harness
       const result = await runCase(testCase, harness)
-      const failed = result.outcome === 'FAIL'
-      if (failed || (endsKid && result.outcome === 'ok')) {
+      const hasFailed = result.outcome === 'FAIL'
+      if (hasFailed || (endsKid && result.outcome === 'ok')) {
         await harness.dispose()
         harness = undefined
       }
-      yield { title, ...result, output: failed ? [...kid.output] : [] }
+      yield { title, ...result, output: hasFailed ? [...kid.output] : [] }
       // The next kids would not come up either, and each would cost the full ready timeout.
-      if (failed && kid.slots === 0 && !(start && endsKid)) return
+      if (hasFailed && kid.slots === 0 && !(start && endsKid)) return
     }
   } finally {
     await harness?.dispose()

@@ -24,20 +24,20 @@ async function sendStandingOrder(
   harness: Harness,
   { waiting = 0, count = 1, after = (): string => '' } = {},
 ): Promise<AnsweredOrder | undefined> {
-  const held = [await acceptSilentClient(harness)]
-  const parks = await harness.parksConnections()
-  while (!parks && !harness.kid.isBusy) held.push(await acceptSilentClient(harness))
-  if (!parks) for (let i = 0; i < waiting; i++) await harness.connect()
-  const finish = async () => {
-    for (const each of held) await harness.finish(each)
+  const heldClients = [await acceptSilentClient(harness)]
+  const canPark = await harness.parksConnections()
+  while (!canPark && !harness.kid.isBusy) heldClients.push(await acceptSilentClient(harness))
+  if (!canPark) for (let i = 0; i < waiting; i++) await harness.connect()
+  const finishHeldClients = async () => {
+    for (const heldClient of heldClients) await harness.finish(heldClient)
   }
-  if (!parks) {
+  if (!canPark) {
     return harness.order({ standing: true, count }, async (line) => {
       await harness.kid.send(line + after())
-      await finish()
+      await finishHeldClients()
     })
   }
-  await finish()
+  await finishHeldClients()
   return undefined
 }
 
@@ -48,8 +48,8 @@ export const standingOrderCases: readonly Case[] = [
     title: 'a standing order waits for a free slot',
     skip: skipWithoutStandingOrders,
     async run(harness) {
-      const empty = await sendStandingOrder(harness)
-      if (empty === undefined) return neverFullRemark
+      const emptyQueueOrder = await sendStandingOrder(harness)
+      if (emptyQueueOrder === undefined) return neverFullRemark
       const order = await sendStandingOrder(harness, { waiting: 1 })
       if (order !== undefined) await harness.finish(order)
       if (order === undefined || harness.kid.slots > 1) return undefined

@@ -25,13 +25,13 @@ export async function runHerd(flagValues: HerdFlags): Promise<number> {
   checkSystemLimits(options)
   const records = flagValues.out === undefined ? undefined : createResultsFile(flagValues.out)
   const lines: ResultLine[] = []
-  const interrupted = new AbortController()
-  const interrupt = () => {
+  const interruptController = new AbortController()
+  const onInterrupt = () => {
     // A second signal exits immediately. The lab's child processes exit with this one.
-    if (interrupted.signal.aborted) process.exit(exitCodes.failed)
-    interrupted.abort()
+    if (interruptController.signal.aborted) process.exit(exitCodes.failed)
+    interruptController.abort()
   }
-  process.on('SIGINT', interrupt).on('SIGTERM', interrupt)
+  process.on('SIGINT', onInterrupt).on('SIGTERM', onInterrupt)
   const progress = new ProgressLine()
   try {
     await runLab(
@@ -43,12 +43,12 @@ export async function runHerd(flagValues: HerdFlags): Promise<number> {
         },
         progress: (now) => progress.show(now),
       },
-      interrupted.signal,
+      interruptController.signal,
     )
   } finally {
     progress.end()
-    process.off('SIGINT', interrupt).off('SIGTERM', interrupt)
-    outputResults(lines, flagValues.out, interrupted.signal.aborted)
+    process.off('SIGINT', onInterrupt).off('SIGTERM', onInterrupt)
+    outputResults(lines, flagValues.out, interruptController.signal.aborted)
   }
   return exitCodes.stopped
 }
@@ -57,15 +57,15 @@ export async function runHerd(flagValues: HerdFlags): Promise<number> {
 function outputResults(
   lines: readonly ResultLine[],
   out: string | undefined,
-  interrupted: boolean,
+  isInterrupted: boolean,
 ): void {
   const [run, ...others] = lines
   if (run?.type !== 'run') return
   process.stdout.write(`${formatTables(lines)}\n`)
-  if (interrupted) process.stderr.write('preforkd herd: interrupted; the results are partial\n')
+  if (isInterrupted) process.stderr.write('preforkd herd: interrupted; the results are partial\n')
   if (out === undefined) return
-  const all: [RunLine, ...ResultLine[]] = [run, ...others]
-  process.stderr.write(`preforkd herd: report written to ${writeReport(out, all)}\n`)
+  const allLines: [RunLine, ...ResultLine[]] = [run, ...others]
+  process.stderr.write(`preforkd herd: report written to ${writeReport(out, allLines)}\n`)
 }
 
 /** Creates an empty results.jsonl and returns its path. */

@@ -48,8 +48,8 @@ export function readListenDrops(pid: number | 'self' = 'self'): {
     .split('\n')
     .filter((line) => line.startsWith('TcpExt:'))
     .map((line) => line.split(' '))
-  const counter = (name: string) => Number(values[names.indexOf(name)] ?? 0)
-  return { overflows: counter('ListenOverflows'), drops: counter('ListenDrops') }
+  const readCounter = (name: string) => Number(values[names.indexOf(name)] ?? 0)
+  return { overflows: readCounter('ListenOverflows'), drops: readCounter('ListenDrops') }
 }
 
 /** System-wide busy time of all CPUs, from /proc/stat. The resolution is 10 ms. */
@@ -66,12 +66,12 @@ export function busySeconds(): number {
 function costOfTask(path: string): SchedulingCost {
   const status = readOrEmpty(`${path}/status`)
   const [cpu, delay] = readOrEmpty(`${path}/schedstat`).split(' ')
-  const known = delay !== undefined || status === ''
+  const hasSchedStats = delay !== undefined || status === ''
   return {
     voluntary: matchNumber(status, /^voluntary_ctxt_switches:\s+(\d+)/m),
     involuntary: matchNumber(status, /^nonvoluntary_ctxt_switches:\s+(\d+)/m),
-    cpuNs: known ? Number(cpu) : null,
-    delayNs: known ? Number(delay ?? 0) : null,
+    cpuNs: hasSchedStats ? Number(cpu) : null,
+    delayNs: hasSchedStats ? Number(delay ?? 0) : null,
   }
 }
 

@@ -24,7 +24,7 @@ export const herdSubcommand: Subcommand = {
     const viewCommands = createViewCommands((request) =>
       run(async () => (await import('../all.js')).runViewCommand(request)),
     )
-    for (const each of viewCommands) herd.addCommand(each)
+    for (const viewCommand of viewCommands) herd.addCommand(viewCommand)
     return [herd]
   },
 }

@@ -108,9 +108,9 @@ class HerdBuilder {
   }
 
   #launch(file: string, args: readonly string[], fds: readonly number[]): LabProcess {
-    const launched = new LabProcess(file, args, fds, { HERD_MEMORY: this.#sharedCounters.path })
-    this.#processes.push(launched)
-    return launched
+    const labProcess = new LabProcess(file, args, fds, { HERD_MEMORY: this.#sharedCounters.path })
+    this.#processes.push(labProcess)
+    return labProcess
   }
 
   /** Returns the listener that all kids share, and opens it on first use. */
@@ -150,13 +150,13 @@ class HerdBuilder {
       this.#childFds.push(pipe.readFd, pipe.writeFd)
       return pipe
     }
-    const statuses = openChildPipe()
-    const commands = Array.from({ length: this.#kidCount }, openChildPipe)
-    this.#startKids((kid) => [listener, commands[kid]?.readFd as number, statuses.writeFd])
+    const statusPipe = openChildPipe()
+    const commandPipes = Array.from({ length: this.#kidCount }, openChildPipe)
+    this.#startKids((kid) => [listener, commandPipes[kid]?.readFd as number, statusPipe.writeFd])
     this.#parent = this.#launch(
       'herd/lab-parent.js',
       [this.#strategy],
-      [listener, statuses.readFd, ...commands.map(({ writeFd }) => writeFd)],
+      [listener, statusPipe.readFd, ...commandPipes.map(({ writeFd }) => writeFd)],
     )
   }
 
@@ -195,8 +195,8 @@ class HerdBuilder {
   /** The pids of all kids that have started. */
   #pids(): number[] {
     const { counts } = this.#sharedCounters
-    const all = Array.from({ length: this.#kidCount }, (_, kid) => counts.get(kid, 'pid'))
-    return all.filter((pid) => pid !== 0)
+    const allPids = Array.from({ length: this.#kidCount }, (_, kid) => counts.get(kid, 'pid'))
+    return allPids.filter((pid) => pid !== 0)
   }
 
   #checkProcesses(): void {
@@ -227,8 +227,8 @@ class HerdBuilder {
   async #stop(): Promise<void> {
     // A real server reaps its own kids, so send it SIGTERM first. The lab's own processes have
     // nothing to clean up.
-    const graceful = strategyByName(this.#strategy).kind === 'server'
-    for (const child of this.#processes) child.kill(graceful ? 'SIGTERM' : 'SIGKILL')
+    const isGraceful = strategyByName(this.#strategy).kind === 'server'
+    for (const child of this.#processes) child.kill(isGraceful ? 'SIGTERM' : 'SIGKILL')
     const killTimer = setTimeout(() => {
       for (const child of this.#processes) child.kill('SIGKILL')
     }, herdTimeoutMs / 6)

@@ -39,14 +39,14 @@ export async function runLab(
   callbacks: LabCallbacks,
   signal: AbortSignal,
 ): Promise<void> {
-  const missing = new Map<StrategyName, string>()
+  const unavailableReasons = new Map<StrategyName, string>()
   for (const strategy of options.strategies) {
     const reason = whyUnavailable(strategy)
-    if (reason !== undefined) missing.set(strategy, reason)
+    if (reason !== undefined) unavailableReasons.set(strategy, reason)
   }
-  const strategies = options.strategies.filter((name) => !missing.has(name))
+  const strategies = options.strategies.filter((name) => !unavailableReasons.has(name))
   callbacks.line(describeRun({ ...options, strategies }))
-  for (const [strategy, reason] of missing)
+  for (const [strategy, reason] of unavailableReasons)
     callbacks.line({ type: 'unavailable', strategy, reason })
   const client = new ClientProcess()
   try {

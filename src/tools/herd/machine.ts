@@ -38,11 +38,11 @@ function currentCommit(): string | null {
   // An installed package has no .git, and an enclosing repository would be another project's.
   const root = packageFolder()
   if (!existsSync(join(root, '.git'))) return null
-  const git = (...args: string[]) =>
+  const runGit = (...args: string[]) =>
     execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })
   try {
-    const isDirty = git('status', '--porcelain', '--untracked-files=no') !== ''
-    return git('rev-parse', '--short', 'HEAD').trim() + (isDirty ? '+' : '')
+    const isDirty = runGit('status', '--porcelain', '--untracked-files=no') !== ''
+    return runGit('rev-parse', '--short', 'HEAD').trim() + (isDirty ? '+' : '')
   } catch {
     return null
   }

@@ -98,13 +98,23 @@ export async function measure(
   await pause(settleMs)
   herd.check()
   const after = takeSnapshot(herd, threads)
-  const accepted = after.accepted.map((count, kid) => count - (before.accepted[kid] as number))
+  const acceptedPerKid = after.accepted.map(
+    (count, kid) => count - (before.accepted[kid] as number),
+  )
   const overflows = after.overflows - before.overflows
   const drops = after.drops - before.drops
-  const saturated = result.busy > clientSaturationThreshold
+  const isSaturated = result.busy > clientSaturationThreshold
   const { answered, failed } = result
-  const others = otherProcessesCpuShare(before, after, result.cpuUs / 1e6)
-  const stats = { overflows, drops, saturated, answered, failed, accepted, others }
+  const otherCpuShare = otherProcessesCpuShare(before, after, result.cpuUs / 1e6)
+  const stats = {
+    overflows,
+    drops,
+    saturated: isSaturated,
+    answered,
+    failed,
+    accepted: acceptedPerKid,
+    others: otherCpuShare,
+  }
   return {
     type: 'measurement',
     round,
@@ -119,17 +129,17 @@ export async function measure(
     latencyUs: result.latencyUs,
     histogram: result.histogram,
     perConnection: perConnection(before, after, answered, threads === 'main'),
-    kidsAccepted: accepted,
-    ...measureFairness(accepted),
+    kidsAccepted: acceptedPerKid,
+    ...measureFairness(acceptedPerKid),
     drain: result.drain,
     queueDepth: downsample(queueDepth),
     overflows,
     drops,
-    others: roundTo(Math.max(0, others), 3),
+    others: roundTo(Math.max(0, otherCpuShare), 3),
     client: {
       cpuUsPerConnection: roundTo(result.cpuUs / answered, 2),
       busy: roundTo(result.busy, 3),
-      saturated,
+      saturated: isSaturated,
     },
     threads,
     warnings: collectWarnings(stats),
@@ -177,10 +187,13 @@ function otherProcessesCpuShare(
 ): number {
   const delta = (select: (snapshot: CounterSnapshot) => number | null) =>
     Number(select(after)) - Number(select(before))
-  const herd = (delta(({ kids }) => kids.cpuNs) + delta(({ parent }) => parent.cpuNs)) / 1e9
-  const others =
-    delta(({ busy }) => busy) - herd - clientSeconds - delta(({ ownCpuSeconds }) => ownCpuSeconds)
-  return others / (delta(({ at }) => at) * availableParallelism())
+  const herdSeconds = (delta(({ kids }) => kids.cpuNs) + delta(({ parent }) => parent.cpuNs)) / 1e9
+  const otherSeconds =
+    delta(({ busy }) => busy) -
+    herdSeconds -
+    clientSeconds -
+    delta(({ ownCpuSeconds }) => ownCpuSeconds)
+  return otherSeconds / (delta(({ at }) => at) * availableParallelism())
 }
 
 function sumCounterOverKids(
@@ -201,19 +214,21 @@ function perConnection(
 ): PerConnection {
   const kids = costBetween(before.kids, after.kids)
   const parent = costBetween(before.parent, after.parent)
-  const average = (value: number) => (connections === 0 ? 0 : roundTo(value / connections, 4))
-  const micros = (ns: number | null) => (ns === null ? null : average(ns / 1000))
+  const averagePerConnection = (value: number) =>
+    connections === 0 ? 0 : roundTo(value / connections, 4)
+  const toAverageMicros = (ns: number | null) =>
+    ns === null ? null : averagePerConnection(ns / 1000)
   return {
-    emptyAccepts: hasKidCounters ? average(after.empty - before.empty) : null,
-    waits: hasKidCounters ? average(after.waits - before.waits) : null,
-    kidSwitchesVoluntary: average(kids.voluntary),
-    kidSwitchesInvoluntary: average(kids.involuntary),
-    parentSwitchesVoluntary: average(parent.voluntary),
-    parentSwitchesInvoluntary: average(parent.involuntary),
-    kidCpuUs: micros(kids.cpuNs),
-    parentCpuUs: micros(parent.cpuNs),
-    kidRunDelayUs: micros(kids.delayNs),
-    parentRunDelayUs: micros(parent.delayNs),
+    emptyAccepts: hasKidCounters ? averagePerConnection(after.empty - before.empty) : null,
+    waits: hasKidCounters ? averagePerConnection(after.waits - before.waits) : null,
+    kidSwitchesVoluntary: averagePerConnection(kids.voluntary),
+    kidSwitchesInvoluntary: averagePerConnection(kids.involuntary),
+    parentSwitchesVoluntary: averagePerConnection(parent.voluntary),
+    parentSwitchesInvoluntary: averagePerConnection(parent.involuntary),
+    kidCpuUs: toAverageMicros(kids.cpuNs),
+    parentCpuUs: toAverageMicros(parent.cpuNs),
+    kidRunDelayUs: toAverageMicros(kids.delayNs),
+    parentRunDelayUs: toAverageMicros(parent.delayNs),
   }
 }
 

@@ -48,11 +48,11 @@ function prioritizeStrategies(strategies: readonly StrategyName[], essentialFirs
 
 function shapesByKids({ kids, shapes }: PlanOptions): [number, ShapeName[]][] {
   const sizes = new Map<number, ShapeName[]>()
-  const add = (count: number, shape: ShapeName) => {
+  const addShape = (count: number, shape: ShapeName) => {
     sizes.set(count, [...(sizes.get(count) ?? []), shape])
   }
   for (const shape of shapes) {
-    for (const count of shape === 'sweep' ? sweepKidCounts : kids) add(count, shape)
+    for (const count of shape === 'sweep' ? sweepKidCounts : kids) addShape(count, shape)
   }
   return [...sizes].sort(([a], [b]) => a - b)
 }
@@ -69,13 +69,13 @@ export function estimateDurationMs({ kids, shapes }: MeasurementUnit, seconds: n
 /** Estimates the remaining time, scaled by how long the finished units actually took. */
 export function estimateRemainingMs(
   done: readonly MeasurementUnit[],
-  remaining: readonly MeasurementUnit[],
+  remainingUnits: readonly MeasurementUnit[],
   seconds: number,
   elapsedMs: number,
 ): number {
-  const estimate = (units: readonly MeasurementUnit[]) =>
+  const estimateTotalMs = (units: readonly MeasurementUnit[]) =>
     units.reduce((sum, unit) => sum + estimateDurationMs(unit, seconds), 0)
   return done.length === 0
-    ? estimate(remaining)
-    : (estimate(remaining) * elapsedMs) / estimate(done)
+    ? estimateTotalMs(remainingUnits)
+    : (estimateTotalMs(remainingUnits) * elapsedMs) / estimateTotalMs(done)
 }

@@ -15,11 +15,11 @@ export function downsample(
   maxSamples = MAX_SAMPLES,
 ): QueueSample[] {
   const groupSize = Math.max(1, Math.ceil(samples.length / maxSamples))
-  const kept: QueueSample[] = []
-  for (let from = 0; from < samples.length; from += groupSize) {
-    const group = samples.slice(from, from + groupSize)
+  const keptSamples: QueueSample[] = []
+  for (let groupStart = 0; groupStart < samples.length; groupStart += groupSize) {
+    const group = samples.slice(groupStart, groupStart + groupSize)
     const [ms] = group[0] as QueueSample
-    kept.push([ms, Math.max(...group.map(([, depth]) => depth))])
+    keptSamples.push([ms, Math.max(...group.map(([, depth]) => depth))])
   }
-  return kept
+  return keptSamples
 }

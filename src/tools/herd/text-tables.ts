@@ -57,9 +57,9 @@ export function formatTables(lines: readonly ResultLine[]): string {
     group[0]?.shape === 'sweep' ? formatSweep(group) : formatGroup(group, cells),
   )
   const timelines = formatTimelines(lines)
-  const busy = noisyMachineWarning(lines)
+  const noiseWarning = noisyMachineWarning(lines)
   return [
-    ...(busy === undefined ? [] : [busy]),
+    ...(noiseWarning === undefined ? [] : [noiseWarning]),
     ...(run === undefined ? [] : [formatRun(run)]),
     ...tables,
     ...(timelines === undefined ? [] : [timelines]),
@@ -110,15 +110,17 @@ function buildColumns(
 ): Column[] {
   const [{ shape, kind }] = group as [MeasurementGroup]
   const headline = headlinesByShape[shape]
-  const base = group.map((cell) => findBaseline(cell, cells)).find((found) => found !== undefined)
-  const lab = kind === 'lab'
+  const baselineCell = group
+    .map((cell) => findBaseline(cell, cells))
+    .find((found) => found !== undefined)
+  const isLab = kind === 'lab'
   return [
-    { title: lab ? 'lab' : 'server', text: ({ strategy }) => strategy },
+    { title: isLab ? 'lab' : 'server', text: ({ strategy }) => strategy },
     { title: 'switches', text: kidsAndParentText('kidSwitches', 'parentSwitches') },
-    ...(lab
+    ...(isLab
       ? [{ title: 'empty', text: medianText((line) => line.perConnection.emptyAccepts) }]
       : []),
-    ...(lab ? [{ title: 'waits', text: medianText((line) => line.perConnection.waits) }] : []),
+    ...(isLab ? [{ title: 'waits', text: medianText((line) => line.perConnection.waits) }] : []),
     { title: 'CPU us', text: formatCpu },
     // In a closed loop, p50 is just clients divided by conn/s. For a burst, the last reply is more
     // telling.
@@ -133,12 +135,12 @@ function buildColumns(
     },
     { title: 'unused', text: medianText((line) => line.neverUsed) },
     { title: headline.title, text: (cell) => formatRange(summarizeMetric(cell, headline.metric)) },
-    ...(base === undefined
+    ...(baselineCell === undefined
       ? []
       : [
           {
-            title: `x ${base.strategy}`,
-            text: (cell: MeasurementGroup) => formatRatio(cell, base, headline.metric),
+            title: `x ${baselineCell.strategy}`,
+            text: (cell: MeasurementGroup) => formatRatio(cell, baselineCell, headline.metric),
           },
         ]),
     { title: 'each kid', text: sparkline },
@@ -149,24 +151,24 @@ function buildColumns(
 function formatSweep(group: readonly MeasurementGroup[]): string {
   const sizes = [...new Set(group.map(({ kids }) => kids))].sort((a, b) => a - b)
   const rows = [...new Set(group.map(({ strategy }) => strategy))]
-  const at = (strategy: string, kids: number) =>
+  const findCell = (strategy: string, kids: number) =>
     group.find((cell) => cell.strategy === strategy && cell.kids === kids)
   const columns: Column[] = [
     { title: 'kids', text: ({ strategy }) => strategy },
     ...sizes.map((kids) => ({
       title: `${kids}`,
       text: ({ strategy }: MeasurementGroup) => {
-        const cell = at(strategy, kids)
+        const cell = findCell(strategy, kids)
         return cell === undefined
           ? ''
           : formatValue(summarizeMetric(cell, metrics.switches)?.median)
       },
     })),
   ]
-  const first = rows.map(
+  const firstCells = rows.map(
     (strategy) => group.find((cell) => cell.strategy === strategy) as MeasurementGroup,
   )
-  return `sweep: switches per connection, kids and parent together, one connection at a time\n${formatTable(columns, first)}`
+  return `sweep: switches per connection, kids and parent together, one connection at a time\n${formatTable(columns, firstCells)}`
 }
 
 function formatTable(columns: readonly Column[], cells: readonly MeasurementGroup[]): string {
@@ -209,9 +211,9 @@ function withParent(kids: number | undefined, parent: number | undefined): strin
 }
 
 function formatJainIndex(cell: MeasurementGroup): string {
-  const found = summarizeMetric(cell, (line) => line.jain)?.median ?? 1
-  const expected = summarizeMetric(cell, (line) => line.jainExpected)?.median ?? 1
-  return `${found.toFixed(2)} (${expected.toFixed(2)})`
+  const measuredJain = summarizeMetric(cell, (line) => line.jain)?.median ?? 1
+  const expectedJain = summarizeMetric(cell, (line) => line.jainExpected)?.median ?? 1
+  return `${measuredJain.toFixed(2)} (${expectedJain.toFixed(2)})`
 }
 
 function formatRatio(cell: MeasurementGroup, base: MeasurementGroup, metric: Metric): string {
@@ -259,20 +261,21 @@ const maxLocationsListed = 6
  * their numbers are merged.
  */
 function formatWarnings(lines: readonly ResultLine[]): string[] {
-  const found = new Map<string, { warning: string; locations: string[] }>()
-  const measured = lines.filter((line) => line.type === 'measurement')
-  for (const { strategy, shape, kids, warnings } of measured) {
+  const notesByKey = new Map<string, { warning: string; locations: string[] }>()
+  const measurements = lines.filter((line) => line.type === 'measurement')
+  for (const { strategy, shape, kids, warnings } of measurements) {
     for (const warning of warnings) {
       const key = warning.replace(/\d+/g, '')
-      const note = found.get(key) ?? { warning, locations: [] }
-      found.set(key, note)
+      const note = notesByKey.get(key) ?? { warning, locations: [] }
+      notesByKey.set(key, note)
       note.locations.push(`${strategy} (${shape}, ${kids})`)
     }
   }
-  return [...found.values()].map(({ warning, locations }) => {
-    const distinct = [...new Set(locations)]
-    const where = distinct.length > maxLocationsListed ? '' : `: ${distinct.join(', ')}`
-    return `Note: ${warning} Similar warnings apply to ${locations.length} of ${measured.length} measurements${where}.`
+  return [...notesByKey.values()].map(({ warning, locations }) => {
+    const distinctLocations = [...new Set(locations)]
+    const locationSuffix =
+      distinctLocations.length > maxLocationsListed ? '' : `: ${distinctLocations.join(', ')}`
+    return `Note: ${warning} Similar warnings apply to ${locations.length} of ${measurements.length} measurements${locationSuffix}.`
   })
 }
 

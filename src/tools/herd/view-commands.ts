@@ -27,8 +27,8 @@ async function watchServer(pid: number, seconds: number): Promise<void> {
       `herd watch requires the /proc of Linux, which ${process.platform} does not have`,
     )
   }
-  const ended = new AbortController()
-  const end = () => ended.abort()
+  const endController = new AbortController()
+  const end = () => endController.abort()
   process.on('SIGINT', end).on('SIGTERM', end)
   const { stdout } = process
   // EPIPE: the reader has closed the pipe, as `head` does.
@@ -37,7 +37,7 @@ async function watchServer(pid: number, seconds: number): Promise<void> {
     await watch(pid, {
       seconds,
       write: (text) => void stdout.write(text),
-      signal: ended.signal,
+      signal: endController.signal,
       rows: stdout.isTTY ? stdout.rows : undefined,
     })
   } finally {

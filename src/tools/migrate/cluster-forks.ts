@@ -25,8 +25,8 @@ export function callsClusterFork(entry: string): boolean {
     const text = readSource(file).replaceAll(commentLine, '')
     if (forkCalls.some((call) => call.test(text))) return true
     for (const [, specifier = ''] of text.matchAll(relativeImport)) {
-      const imported = findModule(resolve(dirname(file), specifier))
-      if (imported !== undefined && files.size < maxFiles) files.add(imported)
+      const importedFile = findModule(resolve(dirname(file), specifier))
+      if (importedFile !== undefined && files.size < maxFiles) files.add(importedFile)
     }
   }
   return false

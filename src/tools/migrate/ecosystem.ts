@@ -30,13 +30,13 @@ const evalTimeoutMs = 1_000
 export async function readEcosystem(path: string): Promise<Ecosystem> {
   const file = resolve(path)
   const envVarsRead = new Set<string>()
-  const exported = await loadEcosystemModule(file, envVarsRead)
-  const { apps, pm2, deploy } = exported as Pm2App
-  const found = [apps ?? pm2 ?? exported].flat()
-  if (found.length === 0 || !found.every(isApp)) {
+  const exportedConfig = await loadEcosystemModule(file, envVarsRead)
+  const { apps, pm2, deploy } = exportedConfig as Pm2App
+  const appEntries = [apps ?? pm2 ?? exportedConfig].flat()
+  if (appEntries.length === 0 || !appEntries.every(isApp)) {
     throw new UsageError(`${file} must define apps as for pm2, each an object with a script`)
   }
-  return { file, apps: found, envVarsRead, hasDeploySection: deploy !== undefined }
+  return { file, apps: appEntries, envVarsRead, hasDeploySection: deploy !== undefined }
 }
 
 function isApp(app: unknown): app is Pm2App {
@@ -54,8 +54,9 @@ async function loadEcosystemModule(file: string, envVarsRead: Set<string>): Prom
   const reason = whyUnreadable(file)
   if (reason !== undefined) throw new UsageError(`${file} ${reason}`)
   try {
-    const exported = type === '.json' ? readJson(file) : await importTrackingEnv(file, envVarsRead)
-    if (typeof exported === 'object' && exported !== null) return exported
+    const exportedConfig =
+      type === '.json' ? readJson(file) : await importTrackingEnv(file, envVarsRead)
+    if (typeof exportedConfig === 'object' && exportedConfig !== null) return exportedConfig
   } catch (error) {
     throw new UsageError(`${file} failed to load: ${summarizeError(error)}`)
   }

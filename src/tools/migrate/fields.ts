@@ -36,11 +36,11 @@ const pm2FieldAliases: Readonly<Record<string, string>> = {
 
 /** Returns an app's fields under their canonical names, without those that are unset or false. */
 export function normalizeFields(app: Readonly<Record<string, unknown>>): Map<string, unknown> {
-  const enabled = Object.entries(app).filter(
+  const enabledFields = Object.entries(app).filter(
     ([name, value]) =>
       ![undefined, null, '', false].includes(value as null) || name === 'autorestart',
   )
-  return new Map(enabled.map(([name, value]) => [pm2FieldAliases[name] ?? name, value]))
+  return new Map(enabledFields.map(([name, value]) => [pm2FieldAliases[name] ?? name, value]))
 }
 
 /** The environment variable that holds the instance number, in preforkd and by default in pm2. */

@@ -51,8 +51,9 @@ function serverLines({ settings, notes }: MigratedApp, indent: string): string[]
 
 function formatSetting({ option, value, code }: OptionSetting, indent: string): string {
   if (code !== undefined) return code
-  const short = formatLiteral(value, ' ', '')
-  if (indent.length + option.length + short.length + 3 <= maxLineLength) return short
+  const oneLineLiteral = formatLiteral(value, ' ', '')
+  if (indent.length + option.length + oneLineLiteral.length + 3 <= maxLineLength)
+    return oneLineLiteral
   return formatLiteral(value, `\n${indent}  `, `,\n${indent}`)
 }
 

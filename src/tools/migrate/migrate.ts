@@ -23,16 +23,24 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
   if (env !== undefined && !apps.some((app) => `env_${env}` in app)) {
     throw new UsageError(`no app in ${file} has env_${env}`)
   }
-  const all = apps.map((app) => translateApp(app, context))
-  const chosen = all.filter(({ name }) => only === undefined || name === only)
-  if (chosen.length === 0) {
-    const names = all.map(({ name }) => name).join(', ')
+  const allTranslations = apps.map((app) => translateApp(app, context))
+  const chosenTranslations = allTranslations.filter(
+    ({ name }) => only === undefined || name === only,
+  )
+  if (chosenTranslations.length === 0) {
+    const names = allTranslations.map(({ name }) => name).join(', ')
     throw new UsageError(`${file} has no app ${JSON.stringify(only)}, only ${names}`)
   }
-  const [first] = chosen
-  if (first !== undefined && chosen.every(({ skipReason }) => skipReason !== undefined)) {
-    const more = chosen.length === 1 ? '' : `, nor can the ${chosen.length - 1} others`
-    throw new UsageError(`${first.name} cannot run under preforkd${more}: ${first.skipReason}`)
+  const [first] = chosenTranslations
+  if (
+    first !== undefined &&
+    chosenTranslations.every(({ skipReason }) => skipReason !== undefined)
+  ) {
+    const othersSuffix =
+      chosenTranslations.length === 1 ? '' : `, nor can the ${chosenTranslations.length - 1} others`
+    throw new UsageError(
+      `${first.name} cannot run under preforkd${othersSuffix}: ${first.skipReason}`,
+    )
   }
-  return generateConfig(chosen, { file, hasDeploySection })
+  return generateConfig(chosenTranslations, { file, hasDeploySection })
 }

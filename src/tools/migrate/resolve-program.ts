@@ -80,11 +80,17 @@ export function resolveProgram(
 }
 
 function parseNodeCommand(words: readonly string[], cwd: string): NodeProgram | string {
-  let at = 0
-  while (words[at]?.startsWith('-')) at += flagsWithValue.test(words[at] as string) ? 2 : 1
-  const [file, ...args] = words.slice(at)
+  let wordIndex = 0
+  while (words[wordIndex]?.startsWith('-'))
+    wordIndex += flagsWithValue.test(words[wordIndex] as string) ? 2 : 1
+  const [file, ...args] = words.slice(wordIndex)
   if (file === undefined) return 'node is called without a script'
-  return { path: resolveEntryPath(resolve(cwd, file)), args, nodeArgs: words.slice(0, at), env: {} }
+  return {
+    path: resolveEntryPath(resolve(cwd, file)),
+    args,
+    nodeArgs: words.slice(0, wordIndex),
+    env: {},
+  }
 }
 
 /**

@@ -189,10 +189,10 @@ function findProgram(fields: Pm2Fields, cwd: string): NodeProgram | string {
     return 'pm2 itself serves these files, so use nginx or another web server instead'
   }
   const interpreter = String(fields.get('interpreter') ?? 'node')
-  const before = /^(none|(.*\/)?node(@.*)?)$/.test(interpreter) ? [] : [interpreter]
+  const interpreterPrefix = /^(none|(.*\/)?node(@.*)?)$/.test(interpreter) ? [] : [interpreter]
   // pm2 runs a `script` that contains arguments through a shell, so split it.
   const program = resolveProgram(
-    [...before, ...splitArgs(script), ...toArgList(fields.get('args'))],
+    [...interpreterPrefix, ...splitArgs(script), ...toArgList(fields.get('args'))],
     cwd,
   )
   return typeof program === 'string' ? `${program}, so run it with systemd` : program
@@ -205,9 +205,9 @@ function toArgList(input: unknown): string[] {
 
 /** Makes a path relative to the ecosystem file's directory, if it is inside that directory. */
 function toConfigPath(path: string, { directory }: MigrationContext): string {
-  const from = relative(directory, path)
-  if (from === '') return '.'
-  return from.startsWith('..') || isAbsolute(from) ? path : `./${from}`
+  const relativePath = relative(directory, path)
+  if (relativePath === '') return '.'
+  return relativePath.startsWith('..') || isAbsolute(relativePath) ? path : `./${relativePath}`
 }
 
 /**
@@ -220,7 +220,7 @@ function collectVariables(
   { environment, envVarsRead }: MigrationContext,
 ): { env: Record<string, string>; inherited: string[] } {
   const port = fields.get('port')
-  const all: Record<string, unknown> = {
+  const mergedEnv: Record<string, unknown> = {
     ...toObject(fields.get('env')),
     ...(port === undefined ? {} : { PORT: port }),
     // Users rename instance_var because some package must not see NODE_APP_INSTANCE, so clear it.
@@ -230,15 +230,17 @@ function collectVariables(
     ...toObject(fields.get(`env_${environment}`)),
     ...program.env,
   }
-  const inherited = Object.keys(all).filter(
-    (name) => all[name] === undefined || (envVarsRead.has(name) && all[name] === process.env[name]),
+  const inheritedNames = Object.keys(mergedEnv).filter(
+    (name) =>
+      mergedEnv[name] === undefined ||
+      (envVarsRead.has(name) && mergedEnv[name] === process.env[name]),
   )
-  const explicit = Object.entries(all).filter(
-    ([name, value]) => !inherited.includes(name) && value !== null,
+  const explicitEntries = Object.entries(mergedEnv).filter(
+    ([name, value]) => !inheritedNames.includes(name) && value !== null,
   )
   return {
-    env: Object.fromEntries(explicit.map(([name, value]) => [name, String(value)])),
-    inherited,
+    env: Object.fromEntries(explicitEntries.map(([name, value]) => [name, String(value)])),
+    inherited: inheritedNames,
   }
 }
 

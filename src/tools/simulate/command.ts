@@ -67,21 +67,21 @@ async function searchPoolSize(
     )
   }
   const meetsTarget = parseTarget(target)
-  const found = new Map<number, SimulationResult>()
+  const resultsByKidCount = new Map<number, SimulationResult>()
   const rowFor = (kids: number) => ({
     name: `${name}${name && ', '}kids ${kids}`,
-    result: found.get(kids) as SimulationResult,
+    result: resultsByKidCount.get(kids) as SimulationResult,
   })
   const kids = await findSmallestPool(async (kids) => {
     const result = await simulate({ name, flagValues: { ...flagValues, kids: `${kids}` } })
-    found.set(kids, result)
+    resultsByKidCount.set(kids, result)
     return meetsTarget(result)
       ? 'enough'
       : result.cores >= saturationThreshold
         ? 'hopeless'
         : 'too few'
   })
-  return { row: rowFor(kids ?? Math.max(...found.keys())), kids }
+  return { row: rowFor(kids ?? Math.max(...resultsByKidCount.keys())), kids }
 }
 
 function describePoolSize(kids: number, size: number | undefined, hosts: number): string {

@@ -114,12 +114,13 @@ export class KidWorld implements World {
   }
 
   accept(fd: number): number {
-    const found = this.#kernel.accept(this.#kidNumber, fd - fds.listeners)
-    if (found === undefined) return wouldBlock
-    if (typeof found === 'string') return negatedErrno(found as Parameters<typeof negatedErrno>[0])
-    const accepted = fds.connections + found.number
-    this.clients.set(accepted, found)
-    return accepted
+    const acceptResult = this.#kernel.accept(this.#kidNumber, fd - fds.listeners)
+    if (acceptResult === undefined) return wouldBlock
+    if (typeof acceptResult === 'string')
+      return negatedErrno(acceptResult as Parameters<typeof negatedErrno>[0])
+    const acceptedFd = fds.connections + acceptResult.number
+    this.clients.set(acceptedFd, acceptResult)
+    return acceptedFd
   }
 
   read(_fd: number, buffer: Buffer): number {
@@ -183,8 +184,8 @@ export class KidWorld implements World {
   }
 
   tcpAgesOf(fd: number): TcpAges {
-    const received = this.now() - (this.clients.get(fd)?.lastSentAt ?? Number.POSITIVE_INFINITY)
-    return { sent: received, received }
+    const sinceSentMs = this.now() - (this.clients.get(fd)?.lastSentAt ?? Number.POSITIVE_INFINITY)
+    return { sent: sinceSentMs, received: sinceSentMs }
   }
 
   isNear(): boolean {

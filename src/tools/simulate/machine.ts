@@ -86,13 +86,13 @@ export class Machine {
   }
 
   #schedule(): void {
-    for (let at = 0; this.#freeCpus > 0 && at < this.#runQueue.length; ) {
-      const process = this.#runQueue[at] as Process
+    for (let queueIndex = 0; this.#freeCpus > 0 && queueIndex < this.#runQueue.length; ) {
+      const process = this.#runQueue[queueIndex] as Process
       if (process.isStopped) {
-        at++
+        queueIndex++
         continue
       }
-      this.#runQueue.splice(at, 1)
+      this.#runQueue.splice(queueIndex, 1)
       if (process.state === 'gone') continue
       this.#freeCpus--
       process.hasCpu = true
@@ -134,11 +134,11 @@ export class Machine {
       }
       process.remainingCpuMs = cpuMs
     }
-    const part = Math.min(process.remainingCpuMs, timeSliceMs)
-    process.remainingCpuMs -= part
-    this.usedCpuMs += part
-    process.sliceUsedMs = this.#runQueue.length === 0 ? 0 : process.sliceUsedMs + part
-    this.#clock.after(part, process.resume)
+    const sliceMs = Math.min(process.remainingCpuMs, timeSliceMs)
+    process.remainingCpuMs -= sliceMs
+    this.usedCpuMs += sliceMs
+    process.sliceUsedMs = this.#runQueue.length === 0 ? 0 : process.sliceUsedMs + sliceMs
+    this.#clock.after(sliceMs, process.resume)
   }
 
   /** Takes the CPU away from a process and gives it to the next. */
@@ -159,6 +159,6 @@ export class Machine {
 function coldStartDelayMs(slept: number): number {
   const [low, high] = coldStartPenalties
   if (slept < low.slept) return 0
-  const part = Math.min(1, (slept - low.slept) / (high.slept - low.slept))
-  return low.delayMs + part * (high.delayMs - low.delayMs)
+  const fraction = Math.min(1, (slept - low.slept) / (high.slept - low.slept))
+  return low.delayMs + fraction * (high.delayMs - low.delayMs)
 }

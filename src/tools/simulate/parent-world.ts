@@ -121,17 +121,17 @@ export class ParentWorld implements World, DescriptorOps {
 
   alarm(onTime: () => void): ReturnType<World['alarm']> {
     this.#onAlarm = onTime
-    const set = (at: number) => {
+    const setAlarm = (at: number) => {
       this.alarmAt = at
       this.#kernel.wakeParentAt(at)
     }
-    return { set, close: () => set(never) }
+    return { set: setAlarm, close: () => setAlarm(never) }
   }
 
   watch(fd: number, onReadable: (status: number) => void): FakeWatcher {
-    const watched = new FakeWatcher(() => onReadable(0))
-    this.#watches.set(fd, watched)
-    return watched
+    const watcher = new FakeWatcher(() => onReadable(0))
+    this.#watches.set(fd, watcher)
+    return watcher
   }
 
   waiting({ fd, depthKnown }: Listener): number {
@@ -169,9 +169,9 @@ export class ParentWorld implements World, DescriptorOps {
   }
 
   #dropBacklog(listener: number, outcome: ConnectionOutcome, maxCount = never): number {
-    const dropped = this.#kernel.backlogs[listener]?.splice(0, maxCount) ?? []
-    for (const client of dropped) this.#kernel.ended(client, outcome)
-    return dropped.length
+    const droppedClients = this.#kernel.backlogs[listener]?.splice(0, maxCount) ?? []
+    for (const client of droppedClients) this.#kernel.ended(client, outcome)
+    return droppedClients.length
   }
 
   setNonBlocking(): void {}
@@ -197,17 +197,17 @@ export class ParentWorld implements World, DescriptorOps {
   spawn({ kid: { numbers } }: SpawnRequest, on: KidEvents): KidProcess {
     const { number } = numbers
     this.#kernel.spawn(number)
-    const spawned = new FakeKidProcess(number, on, this, this.#kernel)
-    this.spawned.set(number, spawned)
-    return spawned as unknown as KidProcess
+    const kidProcess = new FakeKidProcess(number, on, this, this.#kernel)
+    this.spawned.set(number, kidProcess)
+    return kidProcess as unknown as KidProcess
   }
 
   /** Reaps a kid that has exited. The status lines still in its pipe are read first. */
   reap(kid: KidNumber): void {
-    const spawned = this.spawned.get(kid)
+    const kidProcess = this.spawned.get(kid)
     this.spawned.delete(kid)
     this.readableKids.delete(kid)
-    spawned?.end()
+    kidProcess?.end()
   }
 }
 
@@ -228,12 +228,12 @@ class FakeKidProcess {
     this.#callbacks = on
     this.#kernel = kernel
     const ends = { writeFd: firstPipeFd + 2 * kid, readFd: firstPipeFd + 2 * kid + 1 }
-    const open = (parentEnd: keyof typeof ends) => ({
+    const openPipe = (parentEnd: keyof typeof ends) => ({
       readFd: -1,
       writeFd: -1,
       [parentEnd]: ends[parentEnd],
     })
-    this.pipes = new KidPipes(on, open, world)
+    this.pipes = new KidPipes(on, openPipe, world)
     this.pipes.start()
     this.starvation = {
       takeStarvedMs: () => kernel.takeStarvedMs(kid),

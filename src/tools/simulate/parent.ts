@@ -28,12 +28,12 @@ export class Parent extends AcceptLoop {
   readonly simulatedWorld: ParentWorld
   readonly overloadReply = undefined
 
-  constructor(settings: CoreSettings, kernel: Kernel, observed: Step = step) {
+  constructor(settings: CoreSettings, kernel: Kernel, observedStep: Step = step) {
     const world = new ParentWorld(kernel)
     const listeners = settings.depthKnown.map((depthKnown, fd) => ({ fd, depthKnown }) as Listener)
     super(world, settings, listeners, ignoredEvents)
     this.simulatedWorld = world
-    this.step = observed
+    this.step = observedStep
   }
 
   prepareSpawn(numbers: KidNumbers): SpawnRequest {

@@ -116,7 +116,7 @@ export class KidProcess extends Process {
       if (world.immediates.length > 0) {
         const callbacks = world.immediates
         world.immediates = []
-        for (const act of callbacks) act()
+        for (const callback of callbacks) callback()
         return tickMs
       }
     }

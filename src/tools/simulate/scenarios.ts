@@ -110,8 +110,8 @@ export function parseHostCount(flagValues: FlagValues): number {
 }
 
 function parseBalanceAlgorithm({ balance = 'round-robin' }: FlagValues): BalanceAlgorithm {
-  const found = balanceAlgorithms.find((name) => name === balance.toLowerCase())
-  if (found !== undefined) return found
+  const algorithm = balanceAlgorithms.find((name) => name === balance.toLowerCase())
+  if (algorithm !== undefined) return algorithm
   throw new UsageError(
     `--balance must be ${balanceAlgorithms.join(', ')}, not ${JSON.stringify(balance)}`,
   )
@@ -120,9 +120,11 @@ function parseBalanceAlgorithm({ balance = 'round-robin' }: FlagValues): Balance
 function parseLoad(flagValues: FlagValues): Load {
   const { from, rate, service, block } = flagValues
   if (from !== undefined) {
-    const other = [...loadNames, 'clients'].find((name) => flagValues[name] !== undefined)
-    if (other === undefined) return readRecordedLoad(from)
-    throw new UsageError(`--from and --${other} cannot be combined: the file defines the load`)
+    const otherLoadFlag = [...loadNames, 'clients'].find((name) => flagValues[name] !== undefined)
+    if (otherLoadFlag === undefined) return readRecordedLoad(from)
+    throw new UsageError(
+      `--from and --${otherLoadFlag} cannot be combined: the file defines the load`,
+    )
   }
   if (rate === undefined || service === undefined) {
     throw new UsageError(
@@ -149,20 +151,20 @@ function parseLoad(flagValues: FlagValues): Load {
 
 async function resolveOptions(flagValues: FlagValues, cwd: string): Promise<Options> {
   const { config = false, only } = flagValues
-  const explicit = Object.entries(flagValues).filter(([name]) =>
+  const explicitFlags = Object.entries(flagValues).filter(([name]) =>
     simulatedOptions.some((one) => one === name),
   )
   // The options require something to serve, so name a dummy handler. It is never loaded.
-  const served = config === false ? [['handler', 'simulated'] as const] : []
-  const all = {
+  const handlerEntries = config === false ? [['handler', 'simulated'] as const] : []
+  const serverFlags = {
     action: 'serve',
     watch: false,
     config,
     only,
     envFiles: [],
-    texts: new Map([...served, ...explicit]),
+    texts: new Map([...handlerEntries, ...explicitFlags]),
   } as const
-  return (await readConfiguration(all, {}, cwd)).options
+  return (await readConfiguration(serverFlags, {}, cwd)).options
 }
 
 function parseIntegerFlag(

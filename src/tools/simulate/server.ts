@@ -197,14 +197,14 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     const process = new KidProcess(this.machine, kid)
     this.kids.set(number, kid)
     this.processes.set(kid, process)
-    const load = this.environment.startupCpuMs(number)
-    if (load === undefined) return
+    const startupCpuMs = this.environment.startupCpuMs(number)
+    if (startupCpuMs === undefined) return
     this.scheduleEvent(kid, 0, () => {
       process.calls.push(() => {
         kid.comeUp()
         return tickMs
       })
-      return load
+      return startupCpuMs
     })
   }
 
@@ -284,8 +284,8 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   }
 
   scheduleTimer(kid: number, timer: Timer, milliseconds: number): void {
-    const after = Math.max(0, milliseconds + this.environment.timerDriftMs())
-    this.clock.after(after, () => this.kids.get(kid)?.world.fireTimer(timer))
+    const delayMs = Math.max(0, milliseconds + this.environment.timerDriftMs())
+    this.clock.after(delayMs, () => this.kids.get(kid)?.world.fireTimer(timer))
   }
 
   onKidExit(number: number): void {
@@ -293,8 +293,9 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     const process = kid && this.processes.get(kid)
     if (kid === undefined || process === undefined) return
     process.state = 'gone'
-    const all = [...[...kid.connections].map(({ served }) => served), ...kid.detached]
-    for (const held of all) this.ended((held as SimulatedConnection).peer, 'lost')
+    const allConnections = [...[...kid.connections].map(({ served }) => served), ...kid.detached]
+    for (const heldConnection of allConnections)
+      this.ended((heldConnection as SimulatedConnection).peer, 'lost')
     kid.connections.clear()
     kid.detached.clear()
     this.process.dead.add(number)

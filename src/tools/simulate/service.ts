@@ -75,11 +75,11 @@ export class Service {
   }
 
   unpark(kid: Kid, maxConnections = never): void {
-    let remaining = maxConnections
+    let remainingConnections = maxConnections
     for (const { served } of kid.connections) {
-      if (remaining === 0) break
+      if (remainingConnections === 0) break
       if (!(served as SimulatedConnection).isIdle) continue
-      remaining--
+      remainingConnections--
       served?.destroy()
     }
   }
@@ -190,14 +190,14 @@ export class SimulatedConnection implements ServedConnection {
   /** Schedules the next request of a keep-alive connection, and any that are concurrent with it. */
   #scheduleNextRequests(): void {
     const { requests } = this.peer
-    const next = requests.shift()
-    if (next === undefined) {
+    const nextRequest = requests.shift()
+    if (nextRequest === undefined) {
       this.destroy()
       return
     }
     this.since = this.#service.host.now
-    this.#nextRequestAt = this.since + next.after
-    this.#scheduleRequest(next)
+    this.#nextRequestAt = this.since + nextRequest.after
+    this.#scheduleRequest(nextRequest)
     while (requests[0]?.isSideBySide) this.#scheduleRequest(requests.shift() as Request)
   }
 
@@ -251,11 +251,11 @@ export class SimulatedConnection implements ServedConnection {
       this.#respond(request, work)
       return
     }
-    const begin = () => {
+    const beginRequest = () => {
       host.environment.onRequestStart(request as Request)
       return this.#runPhase(request as Request, work, 0)
     }
-    host.queueContinuation(this.kid, begin, false)
+    host.queueContinuation(this.kid, beginRequest, false)
   }
 
   /** Whether to close after this response, by the HTTP keep-alive policy for a local proxy. */
@@ -263,12 +263,12 @@ export class SimulatedConnection implements ServedConnection {
     const { now } = this.#service.host
     const { connections, keepAlivePolicy } = this.kid
     const hasWaited = this.isAnswered && (this.#slot.waitedAt?.(now) ?? 0) > 0
-    const idle = () =>
+    const countIdle = () =>
       [...connections].filter(({ served }) => (served as SimulatedConnection).isIdle).length
     return shouldCloseAfterResponse(keepAlivePolicy, {
       now,
       hasWaited,
-      idle,
+      idle: countIdle,
       kids: this.#slot.mostKids ?? 1,
     })
   }

@@ -77,12 +77,14 @@ export function readArguments(args: readonly string[]) {
     flag: 'servers' | 'pages' | 'routes',
     names: Record<Key, string>,
   ) => {
-    const requested = values[flag]?.split(',')
-    const unknown = requested?.find((key) => !Object.hasOwn(names, key))
-    if (unknown === undefined) return requested as Key[] | undefined
-    throw new Error(`--${flag} must be a list of ${Object.keys(names).join(', ')}, not ${unknown}`)
+    const requestedKeys = values[flag]?.split(',')
+    const unknownKey = requestedKeys?.find((key) => !Object.hasOwn(names, key))
+    if (unknownKey === undefined) return requestedKeys as Key[] | undefined
+    throw new Error(
+      `--${flag} must be a list of ${Object.keys(names).join(', ')}, not ${unknownKey}`,
+    )
   }
-  const seconds = (flag: 'seconds' | 'recovery', min: number) => {
+  const parseSeconds = (flag: 'seconds' | 'recovery', min: number) => {
     const number = Number(values[flag])
     if (Number.isInteger(number) && number >= min) return number
     throw new Error(`--${flag} must be a whole number of at least ${min}, not ${values[flag]}`)
@@ -103,8 +105,8 @@ export function readArguments(args: readonly string[]) {
       routes: parseList('routes', routeNames),
       loads: loads?.sort((a, b) => a - b),
     },
-    seconds: seconds('seconds', settleSeconds + 1),
-    recoverySeconds: seconds('recovery', 2),
+    seconds: parseSeconds('seconds', settleSeconds + 1),
+    recoverySeconds: parseSeconds('recovery', 2),
     dist: findDist(values.dist),
     baseline: baseline === undefined ? undefined : findDist(baseline),
     flags: values.preforkd.split(/\s+/).filter(Boolean),
@@ -116,9 +118,9 @@ export function readArguments(args: readonly string[]) {
 
 /** Accepts either a checkout or its `dist` folder. */
 function findDist(folder: string): string {
-  const found = [resolve(folder, 'dist'), resolve(folder)].find((dist) =>
+  const distFolder = [resolve(folder, 'dist'), resolve(folder)].find((dist) =>
     existsSync(join(dist, 'cli/main.js')),
   )
-  if (found === undefined) throw new Error(`there is no built preforkd in ${folder}`)
-  return found
+  if (distFolder === undefined) throw new Error(`there is no built preforkd in ${folder}`)
+  return distFolder
 }

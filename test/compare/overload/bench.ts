@@ -51,12 +51,12 @@ export async function benchOverload(args: readonly string[]): Promise<void> {
     return
   }
   const { results, draw, svg, lists } = options
-  const all = results !== undefined && existsSync(results) ? readResults(results) : []
-  if (!draw) await measure(options, all)
+  const allResults = results !== undefined && existsSync(results) ? readResults(results) : []
+  if (!draw) await measure(options, allResults)
 
   // A later result replaces an earlier one.
-  const latest = new Map(
-    all.map((cell) => [[cell.server, cell.page, cell.route, cell.load].join(), cell]),
+  const latestCells = new Map(
+    allResults.map((cell) => [[cell.server, cell.page, cell.route, cell.load].join(), cell]),
   )
   const isChosen = ({ server, page, route, load }: SpikeResult) =>
     [
@@ -65,7 +65,7 @@ export async function benchOverload(args: readonly string[]): Promise<void> {
       lists.routes?.includes(route),
       lists.loads?.includes(load),
     ].every((isIn) => isIn !== false)
-  const cells = [...latest.values()].filter((cell) => !draw || isChosen(cell))
+  const cells = [...latestCells.values()].filter((cell) => !draw || isChosen(cell))
   if (cells.length === 0) throw new Error('there are no results to show')
   mkdirSync(dirname(svg), { recursive: true })
   writeFileSync(svg, plot(cells))
@@ -85,25 +85,25 @@ function readResults(file: string): SpikeResult[] {
 }
 
 /** Appends new cells to `all`. If `all` already has a capacity for a page, that is reused. */
-async function measure(options: OverloadArguments, all: SpikeResult[]): Promise<void> {
+async function measure(options: OverloadArguments, allResults: SpikeResult[]): Promise<void> {
   const { lists, results, baseline } = options
   console.log(describeMachine())
   process.env.NEXT_TELEMETRY_DISABLED = '1'
   const folder = installPackages()
   if (results !== undefined) mkdirSync(dirname(results), { recursive: true })
-  const record = (cell: SpikeResult) => {
-    all.push(cell)
+  const recordCell = (cell: SpikeResult) => {
+    allResults.push(cell)
     if (results !== undefined) appendFileSync(results, `${JSON.stringify(cell)}\n`)
     const label = `${pageNames[cell.page]}, ${routeNames[cell.route]}, ${cell.load}x`
     console.log(`${label}, ${serverNames[cell.server]}: ${formatCell(cell)}`)
   }
-  const known = Object.keys(serverNames) as Server[]
+  const knownServers = Object.keys(serverNames) as Server[]
   const selectedServers =
-    lists.servers ?? known.filter((name) => name !== 'baseline' || baseline !== undefined)
+    lists.servers ?? knownServers.filter((name) => name !== 'baseline' || baseline !== undefined)
 
   for (const page of lists.pages ?? (['synthetic', 'next'] as const)) {
     const capacity =
-      all.find((cell) => cell.page === page)?.capacity ??
+      allResults.find((cell) => cell.page === page)?.capacity ??
       (await measureCapacity(options, folder, page))
     console.log(`${pageNames[page]}: capacity ${capacity.toFixed(1)} requests/s`)
     for (const route of lists.routes ?? (['direct', 'nginx'] as const)) {
@@ -115,7 +115,7 @@ async function measure(options: OverloadArguments, all: SpikeResult[]): Promise<
       // The synthetic page needs hardly any CPU, so all its servers run side by side.
       const groups = page === 'synthetic' ? [servers] : servers.map((server) => [server])
       for (const group of groups)
-        await measureTogether({ options, folder, page, route, capacity, record }, group)
+        await measureTogether({ options, folder, page, route, capacity, record: recordCell }, group)
     }
   }
 }
@@ -138,10 +138,10 @@ async function measureTogether(setup: BenchConditions, servers: readonly Server[
   const targets = new Map<Server, Target>()
   try {
     for (const load of options.lists.loads ?? [0.5, 1, 2, 5]) {
-      const missing = servers.filter((server) => !targets.has(server))
-      for (const server of missing)
+      const missingServers = servers.filter((server) => !targets.has(server))
+      for (const server of missingServers)
         targets.set(server, await startTarget(options, folder, { server, page, route }))
-      if (missing.length > 0) await sleep(cooldownMs)
+      if (missingServers.length > 0) await sleep(cooldownMs)
 
       const recoverySeconds = load > 0.5 ? options.recoverySeconds : 0
       const spike = { capacity, load, seconds: options.seconds, recoverySeconds }

@@ -27,9 +27,9 @@ function get(address: Address): Promise<string | undefined> {
       head ??= buffer.toString('latin1', 0, Math.min(length, 512))
       return true
     }
-    const to =
+    const connectOptions =
       typeof address === 'number' ? { host: '127.0.0.1', port: address } : { path: address }
-    const socket = connect({ ...to, onread: { buffer, callback } })
+    const socket = connect({ ...connectOptions, onread: { buffer, callback } })
     const finish = (result?: string) => {
       clearTimeout(timer)
       socket.destroy()
@@ -86,13 +86,13 @@ export async function warmUp(
   workers: number,
   requestsEach: number,
 ): Promise<void> {
-  const served = new Map<string, number>()
+  const servedCounts = new Map<string, number>()
   const isWarm = () =>
-    [...served.values()].filter((count) => count >= requestsEach).length >= workers
+    [...servedCounts.values()].filter((count) => count >= requestsEach).length >= workers
   const deadline = performance.now() + 60_000
   await closedLoop(address, 2 * workers, (head) => {
     const worker = /^x-worker: (\S+)/im.exec(head ?? '')?.[1]
-    if (worker !== undefined) served.set(worker, (served.get(worker) ?? 0) + 1)
+    if (worker !== undefined) servedCounts.set(worker, (servedCounts.get(worker) ?? 0) + 1)
     return !isWarm() && performance.now() < deadline
   })
   if (!isWarm()) throw new Error(`not all ${workers} workers have served requests after a minute`)
@@ -103,13 +103,13 @@ export async function warmUp(
  * s.
  */
 export async function saturationRate(port: number, seconds: number): Promise<number> {
-  const from = performance.now() + 2_000
-  const to = from + 1_000 * seconds
-  let served = 0
+  const windowStart = performance.now() + 2_000
+  const windowEnd = windowStart + 1_000 * seconds
+  let servedCount = 0
   await closedLoop(port, 12, (head) => {
     const now = performance.now()
-    if (head !== undefined && now >= from && now < to) served++
-    return now < to
+    if (head !== undefined && now >= windowStart && now < windowEnd) servedCount++
+    return now < windowEnd
   })
-  return served / seconds
+  return servedCount / seconds
 }

@@ -69,7 +69,7 @@ export function plot(cells: readonly SpikeResult[]): string {
           ),
     ),
   )
-  const middle = 'text-anchor="middle"'
+  const middleAnchor = 'text-anchor="middle"'
   return `${[
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" font-family="system-ui, sans-serif" font-size="13" fill="${textColor}">`,
     '<title>Goodput against offered load</title>',
@@ -79,13 +79,13 @@ export function plot(cells: readonly SpikeResult[]): string {
       (width + margin) / 2,
       height - 8,
       'offered load, as a multiple of the capacity',
-      middle,
+      middleAnchor,
     ),
     svgText(
       -(top + height - margin) / 2,
       14,
       'goodput, share of the capacity',
-      `${middle} transform="rotate(-90)"`,
+      `${middleAnchor} transform="rotate(-90)"`,
     ),
     '</svg>',
   ].join('\n')}\n`
@@ -107,11 +107,11 @@ function drawPanel(
     bottom - ((bottom - panel.top) * Math.min(goodput, 1.15)) / maxGoodput
   const lines = servers.map((server, at) => {
     // Equal results would overlap, so each series after the first is shifted sideways a little.
-    const dodge = 3 * Math.ceil(at / 2) * (at % 2 === 0 ? -1 : 1)
+    const dodgeOffset = 3 * Math.ceil(at / 2) * (at % 2 === 0 ? -1 : 1)
     const points = cells
       .filter((cell) => cell.server === server)
       .sort((a, b) => a.load - b.load)
-      .map(({ load, goodput }): Point => [x(load) + dodge, y(goodput)])
+      .map(({ load, goodput }): Point => [x(load) + dodgeOffset, y(goodput)])
     return svgSeries(server, points, points)
   })
   return [
@@ -139,9 +139,13 @@ function drawPanel(
 
 function svgSeries(server: Server, points: readonly Point[], markers: readonly Point[]): string {
   const { color, marker } = styles[server]
-  const drawn = markers.map(([x, y]) => translate(x, y, `<path d="${marker}" fill="${color}"/>`))
+  const markerElements = markers.map(([x, y]) =>
+    translate(x, y, `<path d="${marker}" fill="${color}"/>`),
+  )
   const strokeWidth = server === 'preforkd' ? 3 : 1.5
-  return svgLine(points, `stroke="${color}" stroke-width="${strokeWidth}"`) + drawn.join('')
+  return (
+    svgLine(points, `stroke="${color}" stroke-width="${strokeWidth}"`) + markerElements.join('')
+  )
 }
 
 function idealLine(points: readonly Point[]): string {
@@ -149,8 +153,8 @@ function idealLine(points: readonly Point[]): string {
 }
 
 function svgLine(points: readonly Point[], attributes: string): string {
-  const list = points.map(([x, y]) => `${round(x)},${round(y)}`).join(' ')
-  return `<polyline points="${list}" fill="none" stroke-linejoin="round" ${attributes}/>`
+  const pointList = points.map(([x, y]) => `${round(x)},${round(y)}`).join(' ')
+  return `<polyline points="${pointList}" fill="none" stroke-linejoin="round" ${attributes}/>`
 }
 
 function svgText(x: number, y: number, content: string, attributes = ''): string {

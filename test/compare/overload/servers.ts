@@ -56,9 +56,9 @@ export async function startTarget(
 ): Promise<Target> {
   if (page === 'next') buildNext(folder)
   const runFolder = mkdtempSync(join(folder, 'run-'))
-  const running: RunningServer[] = []
-  const kill = async () => {
-    for (const each of running.splice(0)) await each.kill()
+  const runningServers: RunningServer[] = []
+  const killServers = async () => {
+    for (const runningServer of runningServers.splice(0)) await runningServer.kill()
     rmSync(runFolder, { recursive: true, force: true })
   }
   try {
@@ -78,14 +78,14 @@ export async function startTarget(
       await started.waitUntilListening(address)
       return typeof address === 'number' ? address : 0
     })
-    running.push(app)
+    runningServers.push(app)
     // Bypass nginx, whose keep-alive connections could all end up in one worker.
     await warmUp(address, workerCount, page === 'next' ? 30 : 5)
-    const front = route === 'direct' ? app : await startProxy('nginx', [address])
-    if (front !== app) running.push(front)
-    return { port: front.port, kill }
+    const frontServer = route === 'direct' ? app : await startProxy('nginx', [address])
+    if (frontServer !== app) runningServers.push(frontServer)
+    return { port: frontServer.port, kill: killServers }
   } catch (error) {
-    await kill()
+    await killServers()
     throw new Error(`${server}: ${(error as Error).message}`)
   }
 }
@@ -96,28 +96,28 @@ function buildCommand(
   { folder, runFolder, address }: { folder: string; runFolder: string; address: Address },
 ): string[] {
   const program = siblingPath('./overload/served/listens.mjs')
-  const preforkd = (built: string) => [
+  const buildPreforkdArgs = (built: string) => [
     join(built, 'cli/main.js'),
     '--no-config',
     '--kids',
     `${workerCount}`,
   ]
-  const cluster = (policy: string) => [
+  const buildClusterArgs = (policy: string) => [
     siblingPath('./served/cluster.mjs'),
     policy,
     `${workerCount}`,
   ]
   switch (server) {
     case 'preforkd':
-      return [...preforkd(dist), ...flags, program]
+      return [...buildPreforkdArgs(dist), ...flags, program]
     case 'baseline':
-      return [...preforkd(baseline), program]
+      return [...buildPreforkdArgs(baseline), program]
     case 'cluster-rr':
-      return [...cluster('rr'), program]
+      return [...buildClusterArgs('rr'), program]
     case 'cluster-none':
-      return [...cluster('none'), program]
+      return [...buildClusterArgs('none'), program]
     case 'fastify':
-      return [...cluster('rr'), siblingPath('./overload/served/fastify.mjs')]
+      return [...buildClusterArgs('rr'), siblingPath('./overload/served/fastify.mjs')]
     case 'pm2':
       return [
         join(folder, 'node_modules/pm2/bin/pm2-runtime'),

@@ -47,19 +47,19 @@ export interface SpikeResult extends Spike, SpikeStats {
  */
 export function generateArrivals(spike: Spike, random: () => number): number[] {
   const arrivals: number[] = []
-  let owed = 0
+  let owedArrivals = 0
   for (let second = 0; second < spike.seconds + spike.recoverySeconds; second++) {
-    owed += spike.capacity * (second < spike.seconds ? spike.load : 0.5)
-    for (; owed >= 1; owed--) arrivals.push(1_000 * (second + random()))
+    owedArrivals += spike.capacity * (second < spike.seconds ? spike.load : 0.5)
+    for (; owedArrivals >= 1; owedArrivals--) arrivals.push(1_000 * (second + random()))
   }
   return arrivals.sort((a, b) => a - b)
 }
 
 export function computeStats(spike: Spike, outcomes: readonly RequestOutcome[]) {
-  const from = 1_000 * settleSeconds
+  const windowStartMs = 1_000 * settleSeconds
   const end = 1_000 * spike.seconds
   const latencies = outcomes.flatMap(({ sentAt, servedAt }) =>
-    servedAt !== undefined && servedAt >= from && servedAt < end ? servedAt - sentAt : [],
+    servedAt !== undefined && servedAt >= windowStartMs && servedAt < end ? servedAt - sentAt : [],
   )
   const lastFailure = outcomes.reduce(
     (last, { dueAt, servedAt }) => (servedAt === undefined ? Math.max(last, dueAt) : last),
@@ -101,10 +101,10 @@ export function formatCell({
   lagMs,
 }: SpikeResult): string {
   const p50 = p50Ms === null ? '-' : p50Ms.toFixed(0)
-  const recovered =
+  const recoveryText =
     recoveryMs === null ? `>${recoverySeconds - 1}` : (recoveryMs / 1_000).toFixed(1)
-  const recovery = recoverySeconds === 0 ? '-' : recovered
-  return `${goodput.toFixed(2)} / ${p50} / ${recovery}${lagMs > maxLagMs ? ' !' : ''}`
+  const recoveryCell = recoverySeconds === 0 ? '-' : recoveryText
+  return `${goodput.toFixed(2)} / ${p50} / ${recoveryCell}${lagMs > maxLagMs ? ' !' : ''}`
 }
 
 /** The keys of `names` that occur in `found`, in the order of `names`. */
@@ -136,8 +136,8 @@ export function distinctLoads(cells: readonly SpikeResult[]): number[] {
   return [...new Set(cells.map(({ load }) => load))].sort((a, b) => a - b)
 }
 
-export function formatTables(all: readonly SpikeResult[]): string {
-  const panels = groupIntoPanels(all)
+export function formatTables(allResults: readonly SpikeResult[]): string {
+  const panels = groupIntoPanels(allResults)
     .flat()
     .filter(({ cells }) => cells.length > 0)
   const tables = panels.map(({ title, cells }) => {
@@ -162,7 +162,7 @@ export function formatTables(all: readonly SpikeResult[]): string {
     `goodput from ${settleSeconds} s on, as a share of the capacity / p50 of the served requests, ms /`,
     'seconds after the spike until all new requests are served',
   ]
-  if (all.some(({ lagMs }) => lagMs > maxLagMs)) {
+  if (allResults.some(({ lagMs }) => lagMs > maxLagMs)) {
     legend.push(`!: the clients were more than ${maxLagMs} ms late, so the machine was too busy`)
   }
   return `${tables.join('\n')}\n${legend.join('\n')}`

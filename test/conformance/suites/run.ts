@@ -25,70 +25,74 @@ export async function runSuites(folder: string | undefined, by?: string): Promis
     console.log(`skipped: the suites of ${names}: --suites DIR says where they are`)
     return 0
   }
-  let unexplained = 0
+  let unexplainedCount = 0
   for (const suite of suites) {
     if (by !== undefined && suite.by !== by) continue
     const checkout = resolve(folder, suite.name)
     if (existsSync(join(checkout, suite.name === 'node' ? 'test/parallel' : 'node_modules'))) {
-      unexplained += await compareSuite(suite, realpathSync(checkout))
+      unexplainedCount += await compareSuite(suite, realpathSync(checkout))
     } else {
       console.log(`skipped: the suite of ${suite.name}: not in ${folder} with all it needs`)
     }
   }
-  return unexplained
+  return unexplainedCount
 }
 
 async function compareSuite(suite: Suite, checkout: string): Promise<number> {
   const preloadEnv = environmentFor(suite)
   const files = suite.files(checkout)
   const startedAt = performance.now()
-  const plain = await suite.run(checkout, files, {})
-  if (plain.size === 0) {
+  const plainResults = await suite.run(checkout, files, {})
+  if (plainResults.size === 0) {
     console.log(`suite of ${suite.name}: not one test of it has run in ${checkout}`)
     return 1
   }
-  const served = await suite.run(checkout, files, preloadEnv)
+  const servedResults = await suite.run(checkout, files, preloadEnv)
   const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0)
   console.log(
-    `suite of ${suite.name}, ${suite.by}: plain ${formatPassCount(plain)}, by preforkd ${formatPassCount(served)}, ${seconds} s`,
+    `suite of ${suite.name}, ${suite.by}: plain ${formatPassCount(plainResults)}, by preforkd ${formatPassCount(servedResults)}, ${seconds} s`,
   )
-  const suspects = differingTests(plain, served)
+  const suspects = differingTests(plainResults, servedResults)
   if (suspects.length === 0) return 0
   // Rerun the differing files, because some tests are flaky on a busy machine.
   const filesToRerun = files.filter((file) => suspects.some((test) => fileOf(test) === file))
   const plainAgain = await suite.run(checkout, filesToRerun, {})
   const servedAgain = await suite.run(checkout, filesToRerun, preloadEnv)
-  const reproduced = differingTests(plainAgain, servedAgain).filter((test) =>
+  const reproducedTests = differingTests(plainAgain, servedAgain).filter((test) =>
     suspects.includes(test),
   )
-  let unexplained = 0
+  let unexplainedCount = 0
   for (const test of suspects) {
     const reason = exceptionReason(suite, test)
-    const isReproduced = reproduced.includes(test)
-    if (isReproduced && reason === undefined) unexplained++
+    const isReproduced = reproducedTests.includes(test)
+    if (isReproduced && reason === undefined) unexplainedCount++
     const verdict = !isReproduced
       ? 'differed once'
       : reason === undefined
         ? 'differs'
         : 'on purpose'
     const result =
-      plain.get(test) === undefined ? 'is not run' : plain.get(test) ? 'passes' : 'fails'
+      plainResults.get(test) === undefined
+        ? 'is not run'
+        : plainResults.get(test)
+          ? 'passes'
+          : 'fails'
     console.log(
       `  ${verdict}: ${test} (${result} plain${reason === undefined ? '' : `; ${reason}`})`,
     )
   }
-  return unexplained
+  return unexplainedCount
 }
 
 function formatPassCount(results: Results): string {
-  const passed = [...results.values()].filter((each) => each).length
-  return `${passed} of ${results.size} pass`
+  const passedCount = [...results.values()].filter((each) => each).length
+  return `${passedCount} of ${results.size} pass`
 }
 
 /** The tests whose results differ between the two runs. */
-function differingTests(plain: Results, served: Results): string[] {
-  const names = new Set([...plain.keys(), ...served.keys()])
-  return [...names].filter((name) => plain.get(name) !== served.get(name))
+function differingTests(plain: Results, servedResults: Results): string[] {
+  const names = new Set([...plain.keys(), ...servedResults.keys()])
+  return [...names].filter((name) => plain.get(name) !== servedResults.get(name))
 }
 
 function fileOf(test: string): string {

@@ -184,11 +184,11 @@ interface ReporterLine {
 }
 
 /** Adds a result. Test names need not be unique, so duplicates get a number. */
-function addResult(results: Results, path: string, name: string, passed: boolean): void {
+function addResult(results: Results, path: string, name: string, hasPassed: boolean): void {
   for (let i = 1; ; i++) {
     const key = i === 1 ? `${path}: ${name}` : `${path}: ${name} (${i})`
     if (results.has(key)) continue
-    results.set(key, passed)
+    results.set(key, hasPassed)
     return
   }
 }

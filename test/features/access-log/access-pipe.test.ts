@@ -15,10 +15,11 @@ test('access pipe: the parent escapes control characters and truncates long line
     lines += count
   }
   const pipe = openLinePipe('accessFd', onLines, openPipe)
-  const send = (text: string) => write(pipe.fds?.accessFd as number, Buffer.from(text, 'latin1'))
-  send('good\nhalf ')
-  send('\x1b[2J\t\xff\n')
-  send(`${'x'.repeat(9_000)}\nno end`)
+  const sendText = (text: string) =>
+    write(pipe.fds?.accessFd as number, Buffer.from(text, 'latin1'))
+  sendText('good\nhalf ')
+  sendText('\x1b[2J\t\xff\n')
+  sendText(`${'x'.repeat(9_000)}\nno end`)
   pipe.start?.()
   await pipe.end?.()
   t.equal(received.join(''), `good\nhalf \\x1b[2J\\x09\\xff\n${'x'.repeat(4_095)}\n`)
@@ -29,12 +30,12 @@ test('access pipe: the parent escapes control characters and truncates long line
 })
 
 test('access pipe: every non-printable byte is escaped, even on its own', async (t) => {
-  const passed: number[] = []
+  const passedBytes: number[] = []
   for (let byte = 0; byte < 256; byte++) {
     const line = Buffer.of(byte, 0x0a)
-    readLines((text) => text === line.toString('latin1') && passed.push(byte)).bytes(line)
+    readLines((text) => text === line.toString('latin1') && passedBytes.push(byte)).bytes(line)
   }
-  t.strictSame(passed, [0x0a, ...Array.from({ length: 95 }, (_, index) => 0x20 + index)])
+  t.strictSame(passedBytes, [0x0a, ...Array.from({ length: 95 }, (_, index) => 0x20 + index)])
 })
 
 /** The kid's end of a pipe, and the drop counts that it reports. */

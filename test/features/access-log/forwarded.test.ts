@@ -39,19 +39,23 @@ test('X-Forwarded-For: the client is the last address that is not a trusted prox
 test('X-Request-Start: may be in seconds, milliseconds or microseconds', async (t) => {
   const receivedAt = Date.now() - 2_000
   const inUnit = (factor: number) => receivedAt * factor
-  const waited = (peer: string, header: string) =>
+  const queueTimeMs = (peer: string, header: string) =>
     forwardedHeaders.queueTimeMs(peer, { 'x-request-start': header })
   for (const header of [`t=${inUnit(0.001)}`, `${inUnit(1)}`, `t=${inUnit(1_000)}`]) {
-    const time = waited('127.0.0.1', header) ?? 0
-    t.ok(time >= 1_999 && time <= Date.now() - receivedAt + 1, `${header}: ${time} ms`)
+    const waitedMs = queueTimeMs('127.0.0.1', header) ?? 0
+    t.ok(waitedMs >= 1_999 && waitedMs <= Date.now() - receivedAt + 1, `${header}: ${waitedMs} ms`)
   }
   t.equal(
-    waited('192.0.2.1', `${inUnit(1)}`),
+    queueTimeMs('192.0.2.1', `${inUnit(1)}`),
     undefined,
     'the header of an untrusted peer is ignored',
   )
-  t.equal(waited('127.0.0.1', `${Date.now() + 9_000}`), 0, 'a proxy clock that is ahead gives 0')
+  t.equal(
+    queueTimeMs('127.0.0.1', `${Date.now() + 9_000}`),
+    0,
+    'a proxy clock that is ahead gives 0',
+  )
   for (const header of ['', 't=', 'soon', '1', `${Date.now() - 4e6}`]) {
-    t.equal(waited('127.0.0.1', header), undefined, header)
+    t.equal(queueTimeMs('127.0.0.1', header), undefined, header)
   }
 })

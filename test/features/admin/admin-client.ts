@@ -19,8 +19,11 @@ export interface JsonResponse extends HttpResult {
 export type RequestOptions = Omit<Request, 'path'>
 
 /** Reads the port of the `status` or `agent` address from the log. */
-export async function adminPort(served: TestServer, option: 'status' | 'agent'): Promise<number> {
-  const { msg } = await served.logged(new RegExp(`^${option} at `))
+export async function adminPort(
+  testServer: TestServer,
+  option: 'status' | 'agent',
+): Promise<number> {
+  const { msg } = await testServer.logged(new RegExp(`^${option} at `))
   return Number(/:(\d+)$/.exec(msg)?.[1])
 }
 
@@ -87,9 +90,9 @@ export class Subscription {
 
   /** Resolves with the first event of this kind, which may already have arrived. */
   async event(kind: string): Promise<ReceivedEvent> {
-    const find = () => this.received.find((event) => event.kind === kind)
-    await waitUntil(() => find() !== undefined, `an event ${kind}`)
-    return find() as ReceivedEvent
+    const findEvent = () => this.received.find((event) => event.kind === kind)
+    await waitUntil(() => findEvent() !== undefined, `an event ${kind}`)
+    return findEvent() as ReceivedEvent
   }
 
   close(): Promise<void> {

@@ -18,8 +18,8 @@ import { adminPort, ask, pollUntil, Subscription } from './admin-client.js'
 import { hasPromtool, promtoolProblems } from './promtool.js'
 
 /** Returns the server's reply to an agent-check. */
-async function readAgentCheck(served: TestServer): Promise<string> {
-  return (await new Client(await adminPort(served, 'agent')).outcome).text
+async function readAgentCheck(testServer: TestServer): Promise<string> {
+  return (await new Client(await adminPort(testServer, 'agent')).outcome).text
 }
 
 let controlPath = ''
@@ -160,35 +160,47 @@ withServer(
 
     t.comment('events, and a requested kill')
     // The client's connection dies with its kid.
-    const killed = holder.number
-    const recycled = 3 - killed
+    const killedKid = holder.number
+    const recycledKid = 3 - killedKid
     const events = new Subscription(controlPath)
-    const filtered = new Subscription(controlPath, `/events?kind=done,gone&kid=${killed}`)
+    const filteredSubscription = new Subscription(
+      controlPath,
+      `/events?kind=done,gone&kid=${killedKid}`,
+    )
     await withTimeout(new Promise((resolve) => setImmediate(resolve)), 'a turn')
-    t.equal((await ask(controlPath, `/kids/${killed}/kill`, { method: 'POST' })).status, 200)
-    t.match(await events.event('kill'), { kid: killed, reason: 'asked' })
+    t.equal((await ask(controlPath, `/kids/${killedKid}/kill`, { method: 'POST' })).status, 200)
+    t.match(await events.event('kill'), { kid: killedKid, reason: 'asked' })
     const { id } = await events.event('gone')
     t.equal(events.type, 'text/event-stream', 'browsers require this content type')
     t.match(await events.event('idle'), { kid: 3 })
-    await filtered.event('gone')
-    t.ok(filtered.received.every(({ kid, kind }) => kid === killed && kind === 'gone'))
+    await filteredSubscription.event('gone')
+    t.ok(
+      filteredSubscription.received.every(({ kid, kind }) => kid === killedKid && kind === 'gone'),
+    )
     await events.close()
-    await filtered.close()
-    const resumed = new Subscription(controlPath, '/events', {
+    await filteredSubscription.close()
+    const resumedSubscription = new Subscription(controlPath, '/events', {
       headers: { 'last-event-id': String(id) },
     })
-    t.match(await resumed.event('idle'), { kid: 3 }, 'a client that reconnects misses nothing')
-    t.ok(resumed.received.every((event) => event.id > id))
-    const untrusted = new Subscription(status, '/events?after=0')
-    t.notMatch(await untrusted.event('spawn'), { pid: Number })
-    await untrusted.close()
+    t.match(
+      await resumedSubscription.event('idle'),
+      { kid: 3 },
+      'a client that reconnects misses nothing',
+    )
+    t.ok(resumedSubscription.received.every((event) => event.id > id))
+    const untrustedSubscription = new Subscription(status, '/events?after=0')
+    t.notMatch(await untrustedSubscription.event('spawn'), { pid: Number })
+    await untrustedSubscription.close()
     t.ok(await served.logged(/^steered: \/kids\/\d\/kill, by process \d+ of user \d+$/))
 
     t.comment('control routes')
     t.match((await ask(controlPath, '/resize?by=+1', { method: 'POST' })).json, { maxKids: 3 })
     await served.until(() => served.server.status().kids.length === 3, 'a third kid')
-    t.equal((await ask(controlPath, `/kids/${recycled}/recycle`, { method: 'POST' })).status, 200)
-    await served.event('gone', ({ kid }) => kid === recycled)
+    t.equal(
+      (await ask(controlPath, `/kids/${recycledKid}/recycle`, { method: 'POST' })).status,
+      200,
+    )
+    await served.event('gone', ({ kid }) => kid === recycledKid)
     t.equal((await ask(controlPath, '/reload', { method: 'POST' })).status, 200)
     t.match((await ask(controlPath, '/status')).json, { generation: 2, reloads: [{ ok: true }] })
     t.equal((await ask(controlPath, '/park', { method: 'POST' })).status, 200)
@@ -208,27 +220,34 @@ withServer(
 
     t.comment('many clients, and bad ones')
     const responses = Array.from({ length: 100 }, () => ask(controlPath, '/kids').catch(String))
-    const unanswered = (await Promise.all(responses)).filter((each) => typeof each === 'string')
-    t.strictSame(unanswered, [], 'all of 100 concurrent requests get a response')
-    const idle = Array.from({ length: 100 }, () => connect(controlPath).on('error', () => {}))
+    const unansweredRequests = (await Promise.all(responses)).filter(
+      (each) => typeof each === 'string',
+    )
+    t.strictSame(unansweredRequests, [], 'all of 100 concurrent requests get a response')
+    const idleSockets = Array.from({ length: 100 }, () =>
+      connect(controlPath).on('error', () => {}),
+    )
     t.equal(
       (await ask(controlPath, '/kids')).status,
       200,
       'a request succeeds among 100 idle clients',
     )
-    const garbage = connect(controlPath).on('error', () => {})
-    garbage.end('\0\xff garbage\n'.repeat(1_000))
-    await withTimeout(new Promise((resolve) => garbage.resume().once('close', resolve)), 'an end')
+    const garbageSocket = connect(controlPath).on('error', () => {})
+    garbageSocket.end('\0\xff garbage\n'.repeat(1_000))
+    await withTimeout(
+      new Promise((resolve) => garbageSocket.resume().once('close', resolve)),
+      'an end',
+    )
     t.equal((await ask(controlPath, '/kids')).status, 200, 'after garbage')
     const { clients } = await pollUntil(controlPath, '/status', (json) => json.clients.dropped > 0)
     t.ok(clients.dropped >= 84, 'idle clients were dropped to make room')
-    for (const socket of idle) socket.destroy()
+    for (const socket of idleSockets) socket.destroy()
 
     t.comment('/stop responds before the server exits')
     const { status: stopped, headers: last } = await ask(controlPath, '/stop', { method: 'POST' })
     t.match([stopped, last.connection], [200, 'close'])
-    await resumed.ended
-    t.match(resumed.received.at(-1), { kind: 'stop' })
+    await resumedSubscription.ended
+    t.match(resumedSubscription.received.at(-1), { kind: 'stop' })
     await served.server.closed
     t.notOk(existsSync(controlPath), 'the control socket is removed')
   },

@@ -53,13 +53,13 @@ withServerUnless(
   { ...handlerOptions('holds'), agent: '127.0.0.1:0', kids: 2, slots: 2 },
   async (t, served) => {
     const directory = shortTempDirectory(t)
-    const stats = join(directory, 'stats')
+    const statsPath = join(directory, 'stats')
     const file = join(directory, 'haproxy.cfg')
     const agent = `agent-check agent-addr 127.0.0.1 agent-port ${await adminPort(served, 'agent')}`
     writeFileSync(
       file,
       `global
-  stats socket ${stats}
+  stats socket ${statsPath}
 defaults
   mode tcp
   timeout connect 10s
@@ -71,8 +71,8 @@ backend b
     )
     const haproxy = startPeer(t, 'haproxy', ['-db', '-f', file])
     const waitForState = async (wanted: RegExp) => {
-      const matches = async () => wanted.test(await haproxyState(stats).catch(() => ''))
-      await waitUntil(matches, `HAProxy to see ${wanted}`)
+      const hasWantedState = async () => wanted.test(await haproxyState(statsPath).catch(() => ''))
+      await waitUntil(hasWantedState, `HAProxy to see ${wanted}`)
     }
     await waitForState(/^no check 100$/)
     const clients = Array.from({ length: 4 }, () => served.client())

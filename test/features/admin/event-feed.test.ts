@@ -11,20 +11,20 @@ t.test('EventFeed: routine kid starts and exits do not evict failures', async (t
   const server = new EventEmitter()
   const feed = new EventFeed(server as unknown as Preforker, { refused: 0, dropped: 0 })
   /** The events that a new subscriber receives with ?after=0. */
-  const retained = () => {
-    const received: { kind: string; kid?: number }[] = []
+  const retainedEvents = () => {
+    const receivedEvents: { kind: string; kid?: number }[] = []
     const response = Object.assign(new EventEmitter(), {
       writeHead() {},
       write: (text: string) => {
         const [, data] = /^data: (.*)$/m.exec(text) ?? []
-        if (data !== undefined) received.push(JSON.parse(data))
+        if (data !== undefined) receivedEvents.push(JSON.parse(data))
       },
       writableLength: 0,
     })
     const request = { query: new URLSearchParams('after=0'), full: true } as AdminRequest
     feed.subscribe(request).stream(response as unknown as ServerResponse)
     response.emit('close')
-    return received
+    return receivedEvents
   }
   server.emit('lost', { kid: 1, lost: 1, idle: 0, unanswered: 0, label: '' })
   for (let kid = 1; kid <= 1_000; kid++) {
@@ -32,9 +32,9 @@ t.test('EventFeed: routine kid starts and exits do not evict failures', async (t
     server.emit('idle', { kid })
     server.emit('gone', { kid, pid: kid, code: kid === 500 ? 1 : 0, signal: null })
   }
-  t.equal(retained().length, 512)
+  t.equal(retainedEvents().length, 512)
   t.strictSame(
-    retained()
+    retainedEvents()
       .slice(0, 2)
       .map(({ kind, kid }) => [kind, kid]),
     [
@@ -42,13 +42,13 @@ t.test('EventFeed: routine kid starts and exits do not evict failures', async (t
       ['gone', 500],
     ],
   )
-  const newest = retained().slice(-255)
+  const newestEvents = retainedEvents().slice(-255)
   t.ok(
-    newest.every(({ kid = 0 }) => kid > 1_000 - 255 / 3 - 1),
+    newestEvents.every(({ kid = 0 }) => kid > 1_000 - 255 / 3 - 1),
     'the newest events are all retained',
   )
 
   for (let kid = 1; kid <= 600; kid++) server.emit('kill', { kid, reason: 'asked', detail: '' })
-  t.equal(retained().length, 512)
-  t.equal(retained()[0]?.kid, 89, 'if all events are of one kind, the oldest are evicted')
+  t.equal(retainedEvents().length, 512)
+  t.equal(retainedEvents()[0]?.kid, 89, 'if all events are of one kind, the oldest are evicted')
 })

@@ -19,20 +19,26 @@ const builtInLabels = ['instance', 'job', 'le']
 
 /** The queries of the alerts and the dashboard, each with its legend. */
 function readQueries(): string[] {
-  const read = (file: string) => readFileSync(`${examplesDir}prometheus/${file}`, 'utf8')
-  const { panels } = JSON.parse(read('dashboard.json')) as {
+  const readExample = (file: string) => readFileSync(`${examplesDir}prometheus/${file}`, 'utf8')
+  const { panels } = JSON.parse(readExample('dashboard.json')) as {
     panels: { targets: { expr: string; legendFormat: string }[] }[]
   }
-  const shown = panels.flatMap(({ targets }) => targets)
-  const alerts = [...read('alerts.yml').matchAll(/^ +expr: (.*)$/gm)].map(([, expr]) => expr ?? '')
-  return [...shown.map(({ expr, legendFormat }) => `${expr} ${legendFormat}`), ...alerts]
+  const panelTargets = panels.flatMap(({ targets }) => targets)
+  const alerts = [...readExample('alerts.yml').matchAll(/^ +expr: (.*)$/gm)].map(
+    ([, expr]) => expr ?? '',
+  )
+  return [...panelTargets.map(({ expr, legendFormat }) => `${expr} ${legendFormat}`), ...alerts]
 }
 
 /** The labels that a query groups by, filters by or displays. */
 function labelsOf(query: string): string[] {
-  const lists = [...query.matchAll(/ by \(([^)]*)\)/g)].flatMap(([, list = '']) => list.split(', '))
-  const others = [...query.matchAll(/(?:\{\{|\{|,)(\w+)(?:\}\}|=)/g)].map(([, name = '']) => name)
-  return [...lists, ...others].filter((name) => !builtInLabels.includes(name))
+  const groupingLabels = [...query.matchAll(/ by \(([^)]*)\)/g)].flatMap(([, list = '']) =>
+    list.split(', '),
+  )
+  const otherLabels = [...query.matchAll(/(?:\{\{|\{|,)(\w+)(?:\}\}|=)/g)].map(
+    ([, name = '']) => name,
+  )
+  return [...groupingLabels, ...otherLabels].filter((name) => !builtInLabels.includes(name))
 }
 
 withServer(
@@ -40,7 +46,7 @@ withServer(
   (t) => ({ ...handlerOptions('holds'), kids: 1, control: `${socketPath(t)}.control` }),
   async (t, served) => {
     const { text } = await ask(served.server.options.control as string, '/metrics')
-    const known = new Set(
+    const knownMetrics = new Set(
       [...text.matchAll(/^(?:# TYPE )?(preforkd_\w+)/gm)].map(([, name]) => name),
     )
     for (const file of ['alerts.yml', 'dashboard.json']) {
@@ -48,7 +54,7 @@ withServer(
       const names = new Set([...contents.matchAll(/\b(preforkd_\w+)/g)].map(([, name]) => name))
       t.ok(names.size > 3, file)
       t.strictSame(
-        [...names].filter((name) => !known.has(name)),
+        [...names].filter((name) => !knownMetrics.has(name)),
         [],
         file,
       )
@@ -85,6 +91,6 @@ void test('docs/steering.md lists every admin route', async (t) => {
     )
   })
   t.ok(rows.length > 20, `${rows.length} resources`)
-  const missing = rows.filter((path) => !new RegExp(`\`${path}[\`?]`).test(page))
-  t.strictSame(missing, [])
+  const undocumentedPaths = rows.filter((path) => !new RegExp(`\`${path}[\`?]`).test(page))
+  t.strictSame(undocumentedPaths, [])
 })

@@ -30,17 +30,17 @@ test('isFailing: is true from the first failed start until a kid is up', async (
 })
 
 test('isFailing: a start that never finishes counts, except during an in-place reload', async (t) => {
-  const crashed = Scenario.ready(oneKid)
-  crash(crashed, 1)
-  crashed.advanceSeconds(11)
-  t.ok(isScenarioFailing(crashed))
-  const reloaded = Scenario.ready({ ...oneKid, reloadStep: 0 })
-  reloaded.dispatch({ type: 'reload', settings: reloaded.state.settings })
-  reloaded.turn()
-  crash(reloaded, 1)
-  reloaded.advanceSeconds(11)
-  t.strictSame(reloaded.states(), ['pending'])
-  t.notOk(isScenarioFailing(reloaded))
+  const crashScenario = Scenario.ready(oneKid)
+  crash(crashScenario, 1)
+  crashScenario.advanceSeconds(11)
+  t.ok(isScenarioFailing(crashScenario))
+  const reloadScenario = Scenario.ready({ ...oneKid, reloadStep: 0 })
+  reloadScenario.dispatch({ type: 'reload', settings: reloadScenario.state.settings })
+  reloadScenario.turn()
+  crash(reloadScenario, 1)
+  reloadScenario.advanceSeconds(11)
+  t.strictSame(reloadScenario.states(), ['pending'])
+  t.notOk(isScenarioFailing(reloadScenario))
 })
 
 test('isFailing: an empty on-demand pool fails only while a client is waiting', async (t) => {

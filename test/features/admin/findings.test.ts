@@ -17,7 +17,10 @@ const machine: MachineReport = {
 }
 const now = 1_000_000
 
-function requestsInput(shareOf5xx: number, failed?: RequestRecord[]): DiagnosisInput['requests'] {
+function requestsInput(
+  shareOf5xx: number,
+  failedRequests?: RequestRecord[],
+): DiagnosisInput['requests'] {
   return {
     total: 9,
     perSecond: 1,
@@ -25,7 +28,7 @@ function requestsInput(shareOf5xx: number, failed?: RequestRecord[]): DiagnosisI
     p99: 1,
     errors5xx: 1,
     shareOf5xx,
-    ...(failed && { failed }),
+    ...(failedRequests && { failed: failedRequests }),
   }
 }
 
@@ -70,12 +73,12 @@ t.test('diagnose: names the path that currently fails most', async (t) => {
   t.strictSame(findingTitles({ requests: requestsInput(0.02, [requestRecord('GET /a', 1)]) }), [
     ['warn', ''],
   ])
-  const failed = [
+  const failedRequests = [
     requestRecord('GET /once', 1),
     requestRecord('GET /old', 99, now - 20_000),
     requestRecord('GET /a', 5),
   ]
-  const [finding] = diagnose({ now, machine, requests: requestsInput(0.14, failed) })
+  const [finding] = diagnose({ now, machine, requests: requestsInput(0.14, failedRequests) })
   t.equal(finding?.title, 'Requests are failing: GET /a')
   t.match(finding?.text, /^14 % of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
   const [hidden] = diagnose({ now, machine, requests: requestsInput(0.14) })

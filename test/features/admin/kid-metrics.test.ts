@@ -83,9 +83,9 @@ withServer(
     }, 'all kids to answer')
     t.match(text, /^shop_orders(\{\})? 6$/m)
     await fetchBody(served)
-    const gone = [1, 2, 3].map((number) => served.event('gone', ({ kid }) => kid === number))
+    const goneEvents = [1, 2, 3].map((number) => served.event('gone', ({ kid }) => kid === number))
     await server.reload()
-    await Promise.all(gone)
+    await Promise.all(goneEvents)
     text = (await ask(server.options.control as string, '/metrics')).text
     t.match(text, /^shop_orders(\{\})? 7$/m, 'a kid reports once more when it exits')
   },

@@ -102,7 +102,7 @@ else {
       await Promise.all(holders.map(({ answered }) => answered))
       await waitForText('held', hostileMarkup)
       await waitForText('kids', hostileMarkup)
-      const late = served.client({ send: hostileMarkup, timeout: timeoutMs })
+      const lateClient = served.client({ send: hostileMarkup, timeout: timeoutMs })
       await waitForText('phase', 'Overloaded')
       await waitForText('troubles', 'no slot is free')
       await waitForText('events', 'Overload began')
@@ -111,7 +111,7 @@ else {
       await waitForText('phase', 'Serving')
 
       t.comment('a kid dies and is replaced')
-      await late.answered
+      await lateClient.answered
       const holder = served.server.status().kids.find(({ held }) => held === 1)
       await signal(holder?.pid as number, 'SIGKILL')
       await waitForText('events', `Kid ${holder?.number} died with 1 connection: ${hostileMarkup}`)
@@ -132,9 +132,9 @@ else {
   })
 
   test('status page: with 400 kids in trouble it names the problems, and works by keyboard', async (t) => {
-    const served = await servePage({ scene: 'trouble', kids: 400, requests: true })
-    t.teardown(() => served.close())
-    await withPage(t, served.url, async (page) => {
+    const pageServer = await servePage({ scene: 'trouble', kids: 400, requests: true })
+    t.teardown(() => pageServer.close())
+    await withPage(t, pageServer.url, async (page) => {
       const waitForText = textWaiter(t, page)
       await waitForText('phase', 'Overloaded')
       await waitForText('troubles', '21 kids are blocked')
@@ -166,7 +166,7 @@ else {
       await waitForText('charts', 'Errors (5xx), in %')
 
       t.comment('another server, which counts no requests, takes over the address')
-      served.show({ scene: 'empty', kids: 4 })
+      pageServer.show({ scene: 'empty', kids: 4 })
       await waitForText('phase', 'Serving')
       await waitForText('first', 'Connections0per second')
       await waitForText('first', 'Lost in 10 min0none since startup')
@@ -177,7 +177,7 @@ else {
       )
       t.equal(await page.locator('#kids > *').count(), 4)
 
-      await served.close()
+      await pageServer.close()
       await waitForText('phase', 'No response')
     })
   })

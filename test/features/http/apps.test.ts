@@ -50,8 +50,8 @@ t.test('prepareHttp: an export that is not an app is described in the error', as
   await t.rejects(prepare({ default: app, upgrade: 'yes' }), {
     message: `handler ${path} exports upgrade, but it is not a function: string`,
   })
-  const both = createServer(app).on('upgrade', () => {})
-  await t.rejects(prepare({ default: both, upgrade: () => {} }), {
+  const upgradeServer = createServer(app).on('upgrade', () => {})
+  await t.rejects(prepare({ default: upgradeServer, upgrade: () => {} }), {
     message: `handler ${path} exports upgrade, but its app also has an upgrade listener`,
   })
   await t.rejects(prepare({ default: http(app), upgrade: () => {} }), {
@@ -115,10 +115,10 @@ t.test('prepareHttp: a Hono app needs its Node.js adapter installed', async (t) 
 })
 
 t.test('prepareHttp: an app whose ready() fails is reported', async (t) => {
-  const ready = async () => {
+  const failingReady = async () => {
     throw new Error('no database')
   }
-  const service = await prepare({ default: { server: createServer(), ready } })
+  const service = await prepare({ default: { server: createServer(), ready: failingReady } })
   await t.rejects(service.ready(), {
     name: 'KidError',
     message: `the default export of handler ${path} failed to become ready: Error: no database`,
@@ -127,11 +127,11 @@ t.test('prepareHttp: an app whose ready() fails is reported', async (t) => {
 
 for (const name of ['express', 'fastify', 'koa', 'hono']) {
   t.test(`http: an app of ${name} is served unchanged`, async (t) => {
-    const from = fixture(`apps/${name}.js`)
-    const service = await prepare(await import(from), from)
+    const appPath = fixture(`apps/${name}.js`)
+    const service = await prepare(await import(appPath), appPath)
     await service.ready()
-    const serving = await HttpTestServer.start(t, service.handler)
-    t.equal(await fetchBody(serving.port), `${name} of kid 7`)
+    const testServer = await HttpTestServer.start(t, service.handler)
+    t.equal(await fetchBody(testServer.port), `${name} of kid 7`)
   })
 }
 
@@ -147,79 +147,80 @@ t.test('http: a server keeps its listeners, including later ones and checkContin
     seen.push(`continue of kid ${kidOf(req).number}`)
     server.emit('request', req, res)
   })
-  const serving = await serve(t, server)
+  const testServer = await serve(t, server)
   t.equal(
-    await fetchBody(serving.port, { path: '/', headers: { Expect: '100-continue' } }),
+    await fetchBody(testServer.port, { path: '/', headers: { Expect: '100-continue' } }),
     'server',
   )
   t.strictSame(seen, ['connection', 'continue of kid 7', 'first', 'second'])
   server.on('request', () => void seen.push('third'))
-  await fetchBody(serving.port)
+  await fetchBody(testServer.port)
   t.strictSame(seen.slice(4), ['connection', 'first', 'second', 'third'])
-  t.throws(() => kidOf({ socket: serving.client().socket }), {
+  t.throws(() => kidOf({ socket: testServer.client().socket }), {
     message: /not arrive on a preforkd connection/,
   })
 })
 
 t.test('http: an exception in the app fails its request, not the kid', async (t) => {
-  const thrower = (req: IncomingMessage, res: ServerResponse) => {
+  const throwingHandler = (req: IncomingMessage, res: ServerResponse) => {
     res.setHeader('Content-Length', 5)
     if (req.url === '/begun') res.write('be')
     throw new Error('I throw')
   }
-  const rejecter = async (req: IncomingMessage, res: ServerResponse) => thrower(req, res)
-  for (const failing of [thrower, rejecter, createServer(thrower)]) {
-    const serving = await serve(t, failing)
+  const rejectingHandler = async (req: IncomingMessage, res: ServerResponse) =>
+    throwingHandler(req, res)
+  for (const failingApp of [throwingHandler, rejectingHandler, createServer(throwingHandler)]) {
+    const testServer = await serve(t, failingApp)
     const failure = { status: 500, size: 22, text: 'Internal Server Error\n', failed: undefined }
-    t.match(await sendRequest(serving.port), failure)
-    const begun = await serving.ask(rawGet('/begun'))
-    t.not(begun.result, 'timeout', 'a response that has begun is cut off')
-    t.match(begun.text, /^(HTTP\/1\.1 200 .*be)?$/s)
-    t.match(serving.log, [
+    t.match(await sendRequest(testServer.port), failure)
+    const begunResponse = await testServer.ask(rawGet('/begun'))
+    t.not(begunResponse.result, 'timeout', 'a response that has begun is cut off')
+    t.match(begunResponse.text, /^(HTTP\/1\.1 200 .*be)?$/s)
+    t.match(testServer.log, [
       { level: 50, msg: 'the app failed; its request is answered with 500' },
       { level: 50, msg: 'the app failed in the middle of a response; it is cut off' },
     ])
-    t.match(serving.log[0]?.err, { message: 'I throw' })
+    t.match(testServer.log[0]?.err, { message: 'I throw' })
   }
 })
 
 t.test('http: an app may add, swap and remove its listeners while it is served', async (t) => {
   const server = createServer(app)
-  const serving = await serve(t, server, {}, { slots: 1 })
-  t.match(await fetchBody(serving.port), /app$/)
+  const testServer = await serve(t, server, {}, { slots: 1 })
+  t.match(await fetchBody(testServer.port), /app$/)
   // Hot-reloading tools do this, and so do libraries that put themselves in front of the app.
   const before = server.listeners('request')
   server.removeAllListeners('request')
-  const next = (_: IncomingMessage, res: ServerResponse) => {
-    res.end(`another, in ${serving.book.working} slot, was ${before.length}`)
+  const nextListener = (_: IncomingMessage, res: ServerResponse) => {
+    res.end(`another, in ${testServer.book.working} slot, was ${before.length}`)
   }
-  server.on('request', next)
-  t.match(await fetchBody(serving.port), /another, in 1 slot, was 1$/)
-  server.off('request', next)
-  t.match(await sendRequest(serving.port), { status: 404 })
+  server.on('request', nextListener)
+  t.match(await fetchBody(testServer.port), /another, in 1 slot, was 1$/)
+  server.off('request', nextListener)
+  t.match(await sendRequest(testServer.port), { status: 404 })
 })
 
 t.test(
   'http: tracers that wrap emit see requests, whether installed before or after serving starts',
   async (t) => {
-    const traced: string[] = []
-    const server = createServer((_, res) => res.end(`traced: ${traced}`))
+    const traceLog: string[] = []
+    const server = createServer((_, res) => res.end(`traced: ${traceLog}`))
     const trace = (when: string) => {
       const { emit } = server
       server.emit = function (this: typeof server, event: string, ...args: unknown[]) {
-        if (event === 'request') traced.push(when + (args[0] as IncomingMessage).url)
+        if (event === 'request') traceLog.push(when + (args[0] as IncomingMessage).url)
         return Reflect.apply(emit, this, [event, ...args])
       } as typeof emit
     }
     trace('before')
-    const serving = await serve(t, server, {}, { slots: 1 })
+    const testServer = await serve(t, server, {}, { slots: 1 })
     t.match(
-      await fetchBody(serving.port, '/1'),
+      await fetchBody(testServer.port, '/1'),
       /traced: before\/1$/,
       'the tracer runs in the same call as the app',
     )
     trace('after')
-    t.match(await fetchBody(serving.port, '/2'), /traced: before\/1,after\/2,before\/2$/)
+    t.match(await fetchBody(testServer.port, '/2'), /traced: before\/1,after\/2,before\/2$/)
   },
 )
 
@@ -239,17 +240,17 @@ t.test('http: events that a program emits itself reach its listeners', async (t)
 
 t.test('http: kidOf works for an HTTP/2 request after its client has disconnected', async (t) => {
   const server = createHttp2Server()
-  const begun = once(server, 'request')
+  const requestBegun = once(server, 'request')
   server.on('request', async (request) => {
     await once(request, 'close')
     throw new Error(`kid ${kidOf(request).number} was asked`)
   })
-  const serving = await serve(t, server)
-  const session = connect(`http://127.0.0.1:${serving.port}`)
+  const testServer = await serve(t, server)
+  const session = connect(`http://127.0.0.1:${testServer.port}`)
   session.on('error', () => {})
   session.request().on('error', () => {})
-  await withTimeout(begun, 'the request')
+  await withTimeout(requestBegun, 'the request')
   session.destroy()
-  await waitUntil(() => serving.log.length > 0, 'the failure to be logged')
-  t.match(serving.log[0]?.err, { message: 'kid 7 was asked' })
+  await waitUntil(() => testServer.log.length > 0, 'the failure to be logged')
+  t.match(testServer.log[0]?.err, { message: 'kid 7 was asked' })
 })

@@ -18,18 +18,18 @@ import { countMatches, rawGet, rawPost, serve } from './test-server.js'
  * insists on keep-alive.
  */
 function createApp() {
-  const late: ServerResponse[] = []
+  const lateResponses: ServerResponse[] = []
   const paths: (string | undefined)[] = []
   const app = (req: { url?: string | undefined }, res: ServerResponse) => {
     paths.push(req.url)
-    if (req.url === '/late') late.push(res)
+    if (req.url === '/late') lateResponses.push(res)
     else if (req.url === '/begun') {
-      late.push(res)
+      lateResponses.push(res)
       res.write('begun ')
     } else if (req.url === '/stubborn') res.writeHead(200, { Connection: 'keep-alive' }).end('done')
     else res.end('done')
   }
-  return { app, late, paths }
+  return { app, late: lateResponses, paths }
 }
 
 /** A long timeout, so that only the tests of timeouts hit one. */
@@ -46,44 +46,44 @@ async function waitTurns(count = 20): Promise<void> {
 }
 
 t.test('keep-alive: an idle connection closes after keepAliveTimeout', async (t) => {
-  const serving = await serve(t, createApp().app, { keepAliveTimeout: 100 })
-  const { result, text } = await serving.ask(rawGet())
+  const testServer = await serve(t, createApp().app, { keepAliveTimeout: 100 })
+  const { result, text } = await testServer.ask(rawGet())
   t.equal(result, 'ok')
   t.match(text, /Connection: keep-alive/)
-  t.equal(serving.cut, 0, 'it does not count as cut')
+  t.equal(testServer.cut, 0, 'it does not count as cut')
 })
 
 t.test('keep-alive off: each response closes its connection', async (t) => {
-  const serving = await serve(t, createApp().app, { keepAliveTimeout: 0 })
-  const { result, text } = await serving.ask(rawGet())
+  const testServer = await serve(t, createApp().app, { keepAliveTimeout: 0 })
+  const { result, text } = await testServer.ask(rawGet())
   t.equal(result, 'ok')
   t.match(text, closeHeader)
-  const stubborn = await serving.ask(rawGet('/stubborn'))
-  t.equal(stubborn.result, 'ok', 'even if the app asks for keep-alive')
+  const stubbornResponse = await testServer.ask(rawGet('/stubborn'))
+  t.equal(stubbornResponse.result, 'ok', 'even if the app asks for keep-alive')
 })
 
 t.test(
   'keep-alive: an idle connection is parked, and takes a slot again for its next request',
   async (t) => {
     const { app, late } = createApp()
-    const serving = await serve(t, app, longKeepAlive, { slots: 1 })
-    const client = serving.client(rawGet())
+    const testServer = await serve(t, app, longKeepAlive, { slots: 1 })
+    const client = testServer.client(rawGet())
     await client.waitFor(/done$/)
-    await waitUntil(() => serving.parked === 1, 'the connection to be parked')
-    t.equal(serving.freeSlots, 1)
+    await waitUntil(() => testServer.parked === 1, 'the connection to be parked')
+    t.equal(testServer.freeSlots, 1)
     client.send(rawGet('/late'))
     await waitUntil(() => late.length === 1, 'the second request')
-    t.equal(serving.parked, 0)
-    t.equal(serving.freeSlots, 0)
+    t.equal(testServer.parked, 0)
+    t.equal(testServer.freeSlots, 0)
     late[0]?.end('late')
     await client.waitFor(/late$/)
-    await waitUntil(() => serving.freeSlots === 1, 'the slot to be free')
+    await waitUntil(() => testServer.freeSlots === 1, 'the slot to be free')
   },
 )
 
 t.test('keep-alive: an idle connection retains nothing of its last request', async (t) => {
   setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc')
+  const collectGarbage = runInNewContext('gc')
   const requests: WeakRef<object>[] = []
   const server = createServer((request, response) => {
     requests.push(new WeakRef(request))
@@ -97,11 +97,11 @@ t.test('keep-alive: an idle connection retains nothing of its last request', asy
       trustedProxies: [],
     }),
   )
-  const serving = await serve(t, server, { ...longKeepAlive, sendTimeout: 40 })
-  const client = serving.client(rawGet())
+  const testServer = await serve(t, server, { ...longKeepAlive, sendTimeout: 40 })
+  const client = testServer.client(rawGet())
   await client.waitFor(/done$/)
   await waitUntil(() => {
-    collect()
+    collectGarbage()
     return requests[0]?.deref() === undefined
   }, 'the request to be collected')
   client.send(rawGet())
@@ -109,29 +109,29 @@ t.test('keep-alive: an idle connection retains nothing of its last request', asy
 })
 
 t.test('keep-alive: a client that has not sent complete headers holds no slot', async (t) => {
-  const serving = await serve(t, createApp().app, longKeepAlive, { slots: 1 })
-  const silent = serving.client()
-  const half = serving.client(rawGet().slice(0, 9))
-  await waitUntil(() => serving.parked === 2, 'both to be parked')
-  const client = serving.client(rawGet())
+  const testServer = await serve(t, createApp().app, longKeepAlive, { slots: 1 })
+  const silentClient = testServer.client()
+  const partialRequestClient = testServer.client(rawGet().slice(0, 9))
+  await waitUntil(() => testServer.parked === 2, 'both to be parked')
+  const client = testServer.client(rawGet())
   await client.waitFor(/done$/)
-  half.send(rawGet().slice(9))
-  await half.waitFor(/done$/)
-  silent.send(rawGet())
-  await silent.waitFor(/done$/)
+  partialRequestClient.send(rawGet().slice(9))
+  await partialRequestClient.waitFor(/done$/)
+  silentClient.send(rawGet())
+  await silentClient.waitFor(/done$/)
 })
 
 t.test('keep-alive: a waiting request is dropped if its client disconnects', async (t) => {
   const { app, late, paths } = createApp()
-  const serving = await serve(t, app, longKeepAlive, { slots: 1 })
-  const busy = serving.client(rawGet('/late'))
+  const testServer = await serve(t, app, longKeepAlive, { slots: 1 })
+  const busyClient = testServer.client(rawGet('/late'))
   await waitUntil(() => late.length === 1, 'the slot to be taken')
-  const waitingClient = serving.client(rawGet('/never'))
-  await waitUntil(() => serving.book.waiting === 1, 'the request to wait for a slot')
+  const waitingClient = testServer.client(rawGet('/never'))
+  await waitUntil(() => testServer.book.waiting === 1, 'the request to wait for a slot')
   await waitingClient.drop()
-  await waitUntil(() => serving.book.waiting === 0, 'the request to be dropped')
+  await waitUntil(() => testServer.book.waiting === 0, 'the request to be dropped')
   late[0]?.end('late')
-  await busy.waitFor(/late$/)
+  await busyClient.waitFor(/late$/)
   t.strictSame(paths, ['/late'])
 })
 
@@ -140,13 +140,13 @@ t.test('keep-alive: a request that was rejected while it waited is not executed'
   const server = createServer(app)
   // This handler is the one from Node's documentation.
   server.on('clientError', (_, socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'))
-  const serving = await serve(t, server, longKeepAlive, { slots: 1 })
-  const busy = serving.client(rawGet('/late'))
+  const testServer = await serve(t, server, longKeepAlive, { slots: 1 })
+  const busyClient = testServer.client(rawGet('/late'))
   await waitUntil(() => late.length === 1, 'the slot to be taken')
-  const { text } = await serving.ask(`${rawPost(0, '')}\x01junk\r\n\r\n`)
+  const { text } = await testServer.ask(`${rawPost(0, '')}\x01junk\r\n\r\n`)
   t.match(text, /^HTTP\/1.1 400 /)
   late[0]?.end('late')
-  await busy.waitFor(/late$/)
+  await busyClient.waitFor(/late$/)
   t.strictSame(paths, ['/late'])
 })
 
@@ -155,78 +155,78 @@ t.test('keep-alive: a client that disconnects just as it gets a slot blocks nobo
   const server = createServer(app)
   const sockets: Socket[] = []
   server.on('connection', (socket) => void sockets.push(socket))
-  const serving = await serve(t, server, longKeepAlive, { slots: 1 })
-  const busy = serving.client(rawGet('/late'))
+  const testServer = await serve(t, server, longKeepAlive, { slots: 1 })
+  const busyClient = testServer.client(rawGet('/late'))
   await waitUntil(() => late.length === 1, 'the slot to be taken')
-  const leavingClient = serving.client(rawGet('/never'))
-  await waitUntil(() => serving.book.waiting === 1, 'the request to wait for a slot')
+  const leavingClient = testServer.client(rawGet('/never'))
+  await waitUntil(() => testServer.book.waiting === 1, 'the request to wait for a slot')
   sockets[1]?.destroy()
   late[0]?.end('late')
-  await busy.waitFor(/late$/)
+  await busyClient.waitFor(/late$/)
   await leavingClient.outcome
-  await waitUntil(() => serving.open === 1, 'its connection to be complete')
-  t.equal(serving.workingCount, 0)
+  await waitUntil(() => testServer.open === 1, 'its connection to be complete')
+  t.equal(testServer.workingCount, 0)
   t.strictSame(paths, ['/late'])
 })
 
 t.test('keep-alive: a client that disconnects during its request is reported', async (t) => {
   const { app, late } = createApp()
-  const serving = await serve(t, app, longKeepAlive)
-  const client = serving.client(rawGet('/late'))
+  const testServer = await serve(t, app, longKeepAlive)
+  const client = testServer.client(rawGet('/late'))
   await waitUntil(() => late.length === 1, 'the request')
   await client.drop()
-  await waitUntil(() => serving.gone === 1, 'the disconnect to be reported')
-  const served = await serving.ask(rawGet('/', 'Connection: close\r\n'))
-  t.equal(served.result, 'ok')
-  await waitUntil(() => serving.open === 0, 'both to be gone')
-  t.equal(serving.gone, 1, 'a client that got its response is not reported')
+  await waitUntil(() => testServer.gone === 1, 'the disconnect to be reported')
+  const servedResponse = await testServer.ask(rawGet('/', 'Connection: close\r\n'))
+  t.equal(servedResponse.result, 'ok')
+  await waitUntil(() => testServer.open === 0, 'both to be gone')
+  t.equal(testServer.gone, 1, 'a client that got its response is not reported')
 })
 
 t.test('keep-alive: a request that waited starts with an empty AsyncLocalStorage', async (t) => {
   const { AsyncLocalStorage } = await import('node:async_hooks')
   const storage = new AsyncLocalStorage<string>()
-  const found: (string | undefined)[] = []
-  const late: ServerResponse[] = []
+  const storedValues: (string | undefined)[] = []
+  const lateResponses: ServerResponse[] = []
   const app = (req: { url?: string }, res: ServerResponse) => {
-    found.push(storage.getStore())
+    storedValues.push(storage.getStore())
     storage.enterWith(req.url ?? '')
-    late.push(res)
+    lateResponses.push(res)
   }
-  const serving = await serve(t, app, longKeepAlive, { slots: 1 })
-  const first = serving.client(rawGet('/first'))
-  await waitUntil(() => late.length === 1, 'the first request')
-  const second = serving.client(rawGet('/second'))
-  await waitUntil(() => serving.book.waiting === 1, 'the second request to wait')
+  const testServer = await serve(t, app, longKeepAlive, { slots: 1 })
+  const first = testServer.client(rawGet('/first'))
+  await waitUntil(() => lateResponses.length === 1, 'the first request')
+  const second = testServer.client(rawGet('/second'))
+  await waitUntil(() => testServer.book.waiting === 1, 'the second request to wait')
   // An app ends a response from within that request's async context.
-  storage.run('/first', () => late[0]?.end('one'))
+  storage.run('/first', () => lateResponses[0]?.end('one'))
   await first.waitFor(/one$/)
-  await waitUntil(() => late.length === 2, 'the second to begin')
-  late[1]?.end('two')
+  await waitUntil(() => lateResponses.length === 2, 'the second to begin')
+  lateResponses[1]?.end('two')
   await second.waitFor(/two$/)
-  t.strictSame(found, [undefined, undefined])
+  t.strictSame(storedValues, [undefined, undefined])
 })
 
 t.test('keep-alive: the last response has Connection: close', async (t) => {
-  const serving = await serve(t, createApp().app, longKeepAlive)
-  const client = serving.client(rawGet())
+  const testServer = await serve(t, createApp().app, longKeepAlive)
+  const client = testServer.client(rawGet())
   await client.waitFor(/done/)
-  serving.shouldEnd = true
+  testServer.shouldEnd = true
   client.send(rawGet())
   const { result, text } = await client.outcome
   t.equal(result, 'ok')
   t.match(text.split('done'), [keepAliveHeader, closeHeader, ''])
-  t.equal((await serving.ask(rawGet('/stubborn'))).result, 'ok', 'the app cannot override it')
-  t.equal((await serving.ask(`${rawGet('/', 'Connection: close\r\n')}`)).result, 'ok')
+  t.equal((await testServer.ask(rawGet('/stubborn'))).result, 'ok', 'the app cannot override it')
+  t.equal((await testServer.ask(`${rawGet('/', 'Connection: close\r\n')}`)).result, 'ok')
 })
 
 t.test(
   'keep-alive: a connection stays open if its response did not announce the close',
   async (t) => {
     const { app, late } = createApp()
-    const serving = await serve(t, app, longKeepAlive)
-    const client = serving.client(rawGet('/begun'))
+    const testServer = await serve(t, app, longKeepAlive)
+    const client = testServer.client(rawGet('/begun'))
     await client.waitFor(/begun/)
-    serving.shouldEnd = true
+    testServer.shouldEnd = true
     late[0]?.end('and ended')
     await client.waitFor(/and ended/)
     await waitTurns()
@@ -240,12 +240,12 @@ t.test(
   'keep-alive: of pipelined requests, only the last response announces the close',
   async (t) => {
     const { app, late } = createApp()
-    const serving = await serve(t, app, longKeepAlive)
+    const testServer = await serve(t, app, longKeepAlive)
     // The first request is answered last.
-    const client = serving.client(rawGet('/late') + rawGet() + rawGet())
+    const client = testServer.client(rawGet('/late') + rawGet() + rawGet())
     while (late.length === 0) await new Promise(setImmediate)
     await waitTurns()
-    serving.shouldEnd = true
+    testServer.shouldEnd = true
     late[0]?.end('late')
     await client.waitFor(/late.*done.*done$/s)
     client.send(rawGet())
@@ -257,17 +257,17 @@ t.test(
 
 t.test('keep-alive: a request that follows the last response is never started', async (t) => {
   const { app, late, paths } = createApp()
-  const serving = await serve(t, app, longKeepAlive)
-  serving.shouldEnd = true
-  const client = serving.client(rawGet('/begun'))
+  const testServer = await serve(t, app, longKeepAlive)
+  testServer.shouldEnd = true
+  const client = testServer.client(rawGet('/begun'))
   await client.waitFor(closeHeader)
   client.send(rawGet('/never'))
   await waitTurns(3)
   late[0]?.end()
   t.equal((await client.outcome).result, 'ok', 'the last response is still delivered')
   t.strictSame(paths, ['/begun'])
-  const together = await serving.ask(rawGet() + rawGet('/never'))
-  t.equal(together.result, 'ok')
+  const pipelinedResponse = await testServer.ask(rawGet() + rawGet('/never'))
+  t.equal(pipelinedResponse.result, 'ok')
   t.strictSame(paths, ['/begun', '/'])
 })
 
@@ -277,15 +277,15 @@ t.test("keep-alive: an app's own Connection: close is respected", async (t) => {
     (res) => void res.writeHead(200, { Connection: 'close' }),
     (res) => void res.writeHead(200, 'OK', ['Connection', 'close']),
   ]
-  for (const announce of announcements) {
+  for (const announceClose of announcements) {
     const paths: (string | undefined)[] = []
     const app = (req: { url?: string }, res: ServerResponse) => {
       paths.push(req.url)
-      announce(res)
+      announceClose(res)
       res.end('done')
     }
-    const serving = await serve(t, app, longKeepAlive)
-    const { text, result } = await serving.ask(rawGet() + rawGet('/never'))
+    const testServer = await serve(t, app, longKeepAlive)
+    const { text, result } = await testServer.ask(rawGet() + rawGet('/never'))
     t.equal(result, 'ok')
     t.equal(countMatches(text, /200 OK/), 1)
     t.strictSame(paths, ['/'])
@@ -293,131 +293,143 @@ t.test("keep-alive: an app's own Connection: close is respected", async (t) => {
 })
 
 t.test('keep-alive: the last response reaches a client that keeps sending', async (t) => {
-  const large = 'x'.repeat(1_000_000)
-  const serving = await serve(t, (_: unknown, res: ServerResponse) => res.end(large), longKeepAlive)
-  serving.shouldEnd = true
-  const client = serving.client(rawGet())
+  const largeBody = 'x'.repeat(1_000_000)
+  const testServer = await serve(
+    t,
+    (_: unknown, res: ServerResponse) => res.end(largeBody),
+    longKeepAlive,
+  )
+  testServer.shouldEnd = true
+  const client = testServer.client(rawGet())
   // These requests follow the last response, and are still unread when it has been sent.
   client.socket.once('data', () => client.send(rawGet('/never').repeat(10_000)))
   const { result, text } = await client.outcome
   t.equal(result, 'ok', 'no reset')
-  t.equal(countMatches(text, /x/), large.length)
+  t.equal(countMatches(text, /x/), largeBody.length)
 })
 
 t.test(
   'drainGrace: idle connections stay open until their next request or the end of the grace period',
   async (t) => {
     const { app, late } = createApp()
-    const serving = await serve(t, app, { ...longKeepAlive, drainGrace: 300 })
-    const silent = serving.client()
-    const busy = serving.client(rawGet('/late'))
-    const begun = serving.client(rawGet('/begun'))
-    const idle = serving.client(rawGet())
-    const gone = serving.client(rawGet())
-    await Promise.all([idle.waitFor(/done/), gone.waitFor(/done/), begun.waitFor(/begun/)])
-    await waitUntil(() => late.length === 2 && serving.open === 5, 'all five connections')
-    serving.drain.abort()
+    const testServer = await serve(t, app, { ...longKeepAlive, drainGrace: 300 })
+    const silentClient = testServer.client()
+    const busyClient = testServer.client(rawGet('/late'))
+    const begunClient = testServer.client(rawGet('/begun'))
+    const idleClient = testServer.client(rawGet())
+    const goneClient = testServer.client(rawGet())
+    await Promise.all([
+      idleClient.waitFor(/done/),
+      goneClient.waitFor(/done/),
+      begunClient.waitFor(/begun/),
+    ])
+    await waitUntil(() => late.length === 2 && testServer.open === 5, 'all five connections')
+    testServer.drain.abort()
     await waitTurns()
-    t.equal(serving.open, 5, 'no connection is closed at once')
-    idle.send(rawGet())
-    t.match((await idle.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
+    t.equal(testServer.open, 5, 'no connection is closed at once')
+    idleClient.send(rawGet())
+    t.match((await idleClient.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
     for (const response of late) response.end('late')
-    t.match((await busy.outcome).text, closeHeader)
+    t.match((await busyClient.outcome).text, closeHeader)
     // Its headers were sent before the drain without `Connection: close`, so it stays open too.
-    await begun.waitFor(/late/)
-    begun.send(rawGet())
-    t.match((await begun.outcome).text.split('late'), [keepAliveHeader, closeHeader])
-    t.equal((await gone.outcome).result, 'ok', 'an idle connection closes after the grace period')
-    t.equal((await silent.outcome).result, 'closed')
-    await waitUntil(() => serving.open === 0, 'all to be gone')
+    await begunClient.waitFor(/late/)
+    begunClient.send(rawGet())
+    t.match((await begunClient.outcome).text.split('late'), [keepAliveHeader, closeHeader])
+    t.equal(
+      (await goneClient.outcome).result,
+      'ok',
+      'an idle connection closes after the grace period',
+    )
+    t.equal((await silentClient.outcome).result, 'closed')
+    await waitUntil(() => testServer.open === 0, 'all to be gone')
   },
 )
 
 t.test('drainGrace 0: idle connections close when the drain begins', async (t) => {
-  const serving = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 0 })
-  const idle = serving.client(rawGet())
-  await idle.waitFor(/done/)
-  serving.drain.abort()
-  t.equal((await idle.outcome).result, 'ok')
+  const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 0 })
+  const idleClient = testServer.client(rawGet())
+  await idleClient.waitFor(/done/)
+  testServer.drain.abort()
+  t.equal((await idleClient.outcome).result, 'ok')
 })
 
 t.test('unpark: closes parked connections, but not busy ones', async (t) => {
   const { app, late } = createApp()
-  const serving = await serve(t, app, longKeepAlive)
-  const idle = serving.client(rawGet())
-  const busy = serving.client(rawGet('/late'))
-  await idle.waitFor(/done/)
+  const testServer = await serve(t, app, longKeepAlive)
+  const idleClient = testServer.client(rawGet())
+  const busyClient = testServer.client(rawGet('/late'))
+  await idleClient.waitFor(/done/)
   await waitUntil(() => late.length === 1, 'the busy request')
-  serving.unpark()
-  t.equal((await idle.outcome).result, 'ok')
+  testServer.unpark()
+  t.equal((await idleClient.outcome).result, 'ok')
   late[0]?.end('late')
-  await busy.waitFor(/late$/)
-  t.match(await busy.answered, keepAliveHeader)
+  await busyClient.waitFor(/late$/)
+  t.match(await busyClient.answered, keepAliveHeader)
 })
 
 t.test(
   'unpark: is ignored if the app has set its own drainGrace, which the parent does not know',
   async (t) => {
-    const serving = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 300 })
-    const idle = serving.client(rawGet())
-    await idle.waitFor(/done/)
-    serving.unpark()
-    serving.drain.abort()
+    const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 300 })
+    const idleClient = testServer.client(rawGet())
+    await idleClient.waitFor(/done/)
+    testServer.unpark()
+    testServer.drain.abort()
     await waitTurns()
-    idle.send(rawGet())
-    t.match((await idle.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
+    idleClient.send(rawGet())
+    t.match((await idleClient.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
   },
 )
 
 t.test('unpark: a request that was already in flight is served', async (t) => {
-  const serving = await serve(t, createApp().app, longKeepAlive)
-  const client = serving.client(rawGet())
+  const testServer = await serve(t, createApp().app, longKeepAlive)
+  const client = testServer.client(rawGet())
   await client.waitFor(/done/)
   // This is written now, but the server reads it in the next turn, after the unpark.
   client.send(rawGet())
-  serving.unpark()
+  testServer.unpark()
   await client.waitFor(/done.*done$/s)
 })
 
 t.test('unpark: a partly received request is waited for', async (t) => {
-  const serving = await serve(t, createApp().app, longKeepAlive)
-  const client = serving.client(rawGet())
+  const testServer = await serve(t, createApp().app, longKeepAlive)
+  const client = testServer.client(rawGet())
   await client.waitFor(/done/)
-  const next = rawGet()
-  client.send(next.slice(0, 9))
-  serving.unpark()
+  const nextRequest = rawGet()
+  client.send(nextRequest.slice(0, 9))
+  testServer.unpark()
   // More turns than it takes to close an idle connection.
   await waitTurns(9)
-  client.send(next.slice(9))
+  client.send(nextRequest.slice(9))
   await t.resolves(client.waitFor(/done.*done/s))
 })
 
 t.test(
   'too many parked connections: silent ones close first unless they are new, then the longest idle',
   async (t) => {
-    const serving = await serve(t, createApp().app, longKeepAlive)
-    const idle = serving.client(rawGet())
-    await idle.waitFor(/done/)
-    const silent = serving.client()
-    await waitUntil(() => serving.parked === 2, 'the silent connection to be parked')
+    const testServer = await serve(t, createApp().app, longKeepAlive)
+    const idleClient = testServer.client(rawGet())
+    await idleClient.waitFor(/done/)
+    const silentClient = testServer.client()
+    await waitUntil(() => testServer.parked === 2, 'the silent connection to be parked')
     await letTimePass(1_050)
-    const younger = serving.client()
-    await waitUntil(() => serving.parked === 3, 'the younger connection to be parked')
-    serving.crowd()
-    t.equal((await silent.outcome).result, 'closed')
-    t.equal(serving.cut, 1)
-    serving.crowd()
-    t.equal((await idle.outcome).result, 'ok')
-    younger.send(rawGet())
-    await younger.waitFor(/done$/)
+    const youngerClient = testServer.client()
+    await waitUntil(() => testServer.parked === 3, 'the younger connection to be parked')
+    testServer.crowd()
+    t.equal((await silentClient.outcome).result, 'closed')
+    t.equal(testServer.cut, 1)
+    testServer.crowd()
+    t.equal((await idleClient.outcome).result, 'ok')
+    youngerClient.send(rawGet())
+    await youngerClient.waitFor(/done$/)
   },
 )
 
 t.test('keep-alive: a response that precedes the end of its request frees the slot', async (t) => {
-  const serving = await serve(t, createApp().app, longKeepAlive, { slots: 1 })
-  const client = serving.client(rawPost(10, 'four'))
+  const testServer = await serve(t, createApp().app, longKeepAlive, { slots: 1 })
+  const client = testServer.client(rawPost(10, 'four'))
   await client.waitFor(/done/)
-  await waitUntil(() => serving.freeSlots === 1, 'the slot to be free')
+  await waitUntil(() => testServer.freeSlots === 1, 'the slot to be free')
   client.send('andsix')
   client.send(rawGet())
   await client.waitFor(/done.*done$/s)
@@ -426,9 +438,9 @@ t.test('keep-alive: a response that precedes the end of its request frees the sl
 t.test(
   'keep-alive: an early last response is not cut off by the rest of the request body',
   async (t) => {
-    const serving = await serve(t, createApp().app, longKeepAlive)
-    serving.shouldEnd = true
-    const client = serving.client(rawPost(10, 'four'))
+    const testServer = await serve(t, createApp().app, longKeepAlive)
+    testServer.shouldEnd = true
+    const client = testServer.client(rawPost(10, 'four'))
     await client.waitFor(/done/)
     t.match(await client.answered, closeHeader)
     client.send('andsix')

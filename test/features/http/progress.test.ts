@@ -54,22 +54,22 @@ test('client timeouts: each phase has its own limit', async (t) => {
     10,
     'headers that arrived with the PROXY header',
   )
-  const slow = createClient()
+  const slowClient = createClient()
   t.equal(
-    slow.secondsUntilTimeout(() => slow.socket.bytesRead++),
+    slowClient.secondsUntilTimeout(() => slowClient.socket.bytesRead++),
     11,
     'headersTimeout starts at the check that finds the first byte',
   )
-  const idle = createClient({ bytesRead: 9 })
-  idle.progress.markRequestReceived(performance.now())
-  idle.progress.awaitNext('idle', performance.now())
+  const idleClient = createClient({ bytesRead: 9 })
+  idleClient.progress.markRequestReceived(performance.now())
+  idleClient.progress.awaitNext('idle', performance.now())
   t.equal(
-    idle.secondsUntilTimeout(),
+    idleClient.secondsUntilTimeout(),
     6,
     'an idle connection lives until the first check after keepAliveTimeout',
   )
-  idle.progress.phase = 'over'
-  t.equal(idle.secondsUntilTimeout(), undefined)
+  idleClient.progress.phase = 'over'
+  t.equal(idleClient.secondsUntilTimeout(), undefined)
 })
 
 test("client timeouts: a local proxy's idle connection has none, because the proxy closes it", async (t) => {
@@ -88,24 +88,28 @@ test('client timeouts: a body may take longer while bytes arrive or the app is n
     client.progress.markRequestReceived(performance.now())
     return client
   }
-  const silent = clientInBody()
-  t.equal(silent.secondsUntilTimeout(), 60)
-  const steady = clientInBody()
-  const send = (bytes: number) => () => {
-    steady.socket.bytesRead += bytes
+  const silentClient = clientInBody()
+  t.equal(silentClient.secondsUntilTimeout(), 60)
+  const steadyClient = clientInBody()
+  const makeSender = (bytes: number) => () => {
+    steadyClient.socket.bytesRead += bytes
   }
-  t.equal(steady.secondsUntilTimeout(send(500)), undefined)
+  t.equal(steadyClient.secondsUntilTimeout(makeSender(500)), undefined)
   t.equal(
-    steady.secondsUntilTimeout(send(250)),
+    steadyClient.secondsUntilTimeout(makeSender(250)),
     120,
     'half the minimum rate earns half a second per second',
   )
-  const unread = clientInBody()
-  unread.request.readableLength = 1
-  t.equal(unread.secondsUntilTimeout(), undefined)
-  const whole = clientInBody()
-  whole.request.complete = true
-  t.equal(whole.secondsUntilTimeout(), undefined, 'a complete request has no client timeout')
+  const unreadBodyClient = clientInBody()
+  unreadBodyClient.request.readableLength = 1
+  t.equal(unreadBodyClient.secondsUntilTimeout(), undefined)
+  const wholeBodyClient = clientInBody()
+  wholeBodyClient.request.complete = true
+  t.equal(
+    wholeBodyClient.secondsUntilTimeout(),
+    undefined,
+    'a complete request has no client timeout',
+  )
 })
 
 test('client timeouts: time in which the kid was blocked does not count', async (t) => {

@@ -56,16 +56,16 @@ export function simulateLatency({
   for (const kid of kids) kid.idle = 2 * poolCount
   const backlog: SimulatedRequest[] = []
   const latencies: number[] = []
-  let opened = 0
+  let openedCount = 0
 
   const accept = () => {
     while (backlog.length > 0) {
       const [kid] = kids.filter((each) => each.queue.length === 0).sort((a, b) => a.idle - b.idle)
       if (kid === undefined) return
-      begin(kid, backlog.shift() as SimulatedRequest)
+      beginRequest(kid, backlog.shift() as SimulatedRequest)
     }
   }
-  const begin = (kid: SimulatedKid, request: SimulatedRequest) => {
+  const beginRequest = (kid: SimulatedKid, request: SimulatedRequest) => {
     if (kid.queue.push(request) === 1) serve(kid, request)
   }
   const serve = (kid: SimulatedKid, request: SimulatedRequest) => {
@@ -88,27 +88,28 @@ export function simulateLatency({
       else serve(kid, kid.queue[0])
     })
   }
-  const arrive = (remaining: number) => {
+  const scheduleArrivals = (remaining: number) => {
     const pool = pools[Math.floor(random() * poolCount)] as SimulatedKid[]
-    const kept = pool.pop()
-    const isKept = kept !== undefined
+    const keptAliveKid = pool.pop()
+    const isKept = keptAliveKid !== undefined
     const request = { cameAt: clock.now, isSlow: random() < 0.1, pool, isKept }
     if (isKept) {
-      kept.idle--
-      clock.after(transitMs, () => begin(kept, request))
+      keptAliveKid.idle--
+      clock.after(transitMs, () => beginRequest(keptAliveKid, request))
     } else {
-      opened++
+      openedCount++
       clock.after(transitMs + connectMs, () => {
         backlog.push(request)
         accept()
       })
     }
     if (remaining > 0)
-      clock.after(-Math.log(1 - random()) * arrivalGapMs, () => arrive(remaining - 1))
+      clock.after(-Math.log(1 - random()) * arrivalGapMs, () => scheduleArrivals(remaining - 1))
   }
-  arrive(requests)
+  scheduleArrivals(requests)
   clock.run()
-  const sorted = latencies.slice(latencies.length * warmUpFraction).sort((a, b) => a - b)
-  const percentile = (share: number) => sorted[Math.floor(sorted.length * share)] as number
-  return { p50: percentile(0.5), p99: percentile(0.99), opened: opened / requests }
+  const sortedLatencies = latencies.slice(latencies.length * warmUpFraction).sort((a, b) => a - b)
+  const percentile = (share: number) =>
+    sortedLatencies[Math.floor(sortedLatencies.length * share)] as number
+  return { p50: percentile(0.5), p99: percentile(0.99), opened: openedCount / requests }
 }

@@ -63,9 +63,9 @@ export class HttpTestServer {
     handler: Handler,
     options: HttpTestServerOptions = {},
   ): Promise<HttpTestServer> {
-    const serving = new HttpTestServer(options)
-    await serving.#start(t, handler)
-    return serving
+    const testServer = new HttpTestServer(options)
+    await testServer.#start(t, handler)
+    return testServer
   }
 
   async #start(t: Test, handler: Handler): Promise<void> {
@@ -87,11 +87,11 @@ export class HttpTestServer {
     const ears = () => {
       this.open++
       this.book.working++
-      const own = slot as Slot & { over(): void }
+      const ownSlot = slot as Slot & { over(): void }
       return {
         complete: () => {
           this.complete++
-          own.over()
+          ownSlot.over()
         },
         clientGone: () => {},
         closed: () => void this.open--,
@@ -133,7 +133,7 @@ export class HttpTestServer {
 
   /** Creates a slot like that of a real kid's connection. */
   #newSlot(): Slot & { over(): void } {
-    const serving = this
+    const testServer = this
     const connection = newConnection(1)
     let isFirst = true
     let isOpen = true
@@ -166,7 +166,7 @@ export class HttpTestServer {
       cut: () => void this.cut++,
       heldUp: () => {},
       get shouldEnd() {
-        return serving.shouldEnd
+        return testServer.shouldEnd
       },
       onUnpark: (listener) => void this.#unparkListeners.add(listener),
       onCrowd: (listener) => void this.#crowdListeners.add(listener),
@@ -218,9 +218,9 @@ export function serve(
   t: Test,
   app: unknown,
   options?: HttpOptions,
-  serving?: HttpTestServerOptions,
+  serverOptions?: HttpTestServerOptions,
 ): Promise<HttpTestServer> {
-  return HttpTestServer.start(t, http(app, options), serving)
+  return HttpTestServer.start(t, http(app, options), serverOptions)
 }
 
 /**

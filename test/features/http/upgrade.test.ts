@@ -19,10 +19,10 @@ const upgradeRequest = rawGet(
 
 /** Completes the WebSocket handshake and echoes everything. */
 function echo(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-  const magic = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
-  const accept = createHash('sha1').update(request.headers['sec-websocket-key'] + magic)
+  const websocketGuid = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
+  const acceptHash = createHash('sha1').update(request.headers['sec-websocket-key'] + websocketGuid)
   socket.write(
-    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ${accept.digest('base64')}\r\n\r\n`,
+    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ${acceptHash.digest('base64')}\r\n\r\n`,
   )
   socket.write(head)
   socket.pipe(socket)
@@ -40,16 +40,16 @@ t.test('HTTP upgrade: a module may export `upgrade`, which receives the kid', as
   }
   const app = { default: () => {}, upgrade }
   const { handler } = await prepareHttp(app, '/a/module.js', httpLimits(limits))
-  const serving = await HttpTestServer.start(t, handler)
-  const client = serving.client(`${upgradeRequest}and more`)
+  const testServer = await HttpTestServer.start(t, handler)
+  const client = testServer.client(`${upgradeRequest}and more`)
   await client.waitFor(/and more$/)
   t.equal((await client.end()).result, 'ok')
   t.strictSame(
     kids.map(({ number }) => number),
     [7],
   )
-  await serving.ask(upgradeRequest.replace('/', '/fails'))
-  t.match(serving.log, [{ msg: 'the upgrade failed; its connection is closed' }])
+  await testServer.ask(upgradeRequest.replace('/', '/fails'))
+  t.match(testServer.log, [{ msg: 'the upgrade failed; its connection is closed' }])
 })
 
 t.test(
@@ -58,40 +58,40 @@ t.test(
     const server = createServer((_, res) => res.end('plain'))
     const kids: number[] = []
     server.on('upgrade', (request: IncomingMessage) => void kids.push(kidOf(request).number))
-    const serving = await serve(t, server.on('upgrade', echo), limits)
-    const client = serving.client(upgradeRequest)
+    const testServer = await serve(t, server.on('upgrade', echo), limits)
+    const client = testServer.client(upgradeRequest)
     await client.waitFor(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/)
     await letTimePass(200)
-    serving.unpark()
-    serving.drain.abort()
+    testServer.unpark()
+    testServer.drain.abort()
     client.send('still here')
     await client.waitFor(/still here$/)
     t.strictSame(kids, [7])
     t.equal((await client.end()).result, 'ok')
-    const late = await serving.ask(rawGet())
-    t.match(late.text, /plain$/, 'other requests are served as usual')
+    const lateResponse = await testServer.ask(rawGet())
+    t.match(lateResponse.text, /plain$/, 'other requests are served as usual')
   },
 )
 
 t.test(
   'HTTP upgrade: a server with only an upgrade listener responds 404 to other requests',
   async (t) => {
-    const serving = await serve(t, createServer().on('upgrade', echo))
-    t.match(await sendRequest(serving.port), { status: 404 })
+    const testServer = await serve(t, createServer().on('upgrade', echo))
+    t.match(await sendRequest(testServer.port), { status: 404 })
   },
 )
 
 t.test('HTTP upgrade: a listener that is added later is used, also for CONNECT', async (t) => {
   const server = createServer((_, res) => res.end('plain'))
-  const serving = await serve(t, server, limits)
+  const testServer = await serve(t, server, limits)
   t.match(
-    (await serving.ask(upgradeRequest)).text,
+    (await testServer.ask(upgradeRequest)).text,
     /plain$/,
     'without an upgrade listener it is a normal request',
   )
-  t.match((await serving.ask('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n')).text, '')
+  t.match((await testServer.ask('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n')).text, '')
   server.on('connect', (_, socket: Duplex) => socket.pipe(socket))
-  const client = serving.client('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\nthrough')
+  const client = testServer.client('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\nthrough')
   await letTimePass(200)
   client.send(' the tunnel')
   await client.waitFor(/the tunnel$/)
@@ -101,7 +101,7 @@ t.test('HTTP upgrade: a half-closed client still receives data, as under plain n
   const server = createServer().on('upgrade', (_, socket: Duplex) => {
     socket.resume().on('end', () => setImmediate(() => socket.end('last words')))
   })
-  const serving = await serve(t, server)
-  const client = serving.client(upgradeRequest)
+  const testServer = await serve(t, server)
+  const client = testServer.client(upgradeRequest)
   t.match(await client.end(), { result: 'ok', text: 'last words' })
 })

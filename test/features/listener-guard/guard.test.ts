@@ -42,9 +42,9 @@ const skip = process.platform !== 'linux' && 'only Linux tells, and lets others 
 async function readFromSilentClient(t: Test, listener: Listener): Promise<string> {
   await connectQueued(t, listener)
   const fd = accept(listener.fd)
-  const got = read(fd, Buffer.alloc(8))
+  const readResult = read(fd, Buffer.alloc(8))
   close(fd)
-  return got < 0 ? errnoName(got) : `${got} bytes`
+  return readResult < 0 ? errnoName(readResult) : `${readResult} bytes`
 }
 
 interface Tampering {
@@ -93,9 +93,9 @@ const tamperings: readonly Tampering[] = [
   {
     title: 'bound to another port',
     async tamper({ fd }, t) {
-      const other = await openTestListener(t)
-      const port = portOf(other)
-      binding.shutdownRead(other.fd)
+      const otherListener = await openTestListener(t)
+      const port = portOf(otherListener)
+      binding.shutdownRead(otherListener.fd)
       binding.shutdownRead(fd)
       t.equal(binding.bindTcp(fd, anyPort.host, port), 0)
       binding.listen(fd, 8)
@@ -193,10 +193,10 @@ t.test(
   'repairListener: an invalid descriptor gives EBADF and never throws',
   { skip },
   async (t) => {
-    const invalid = { ...(await openTestListener(t)), fd: 987_654 }
-    const expected = readListenerState(invalid)
-    for (const done of Object.keys(expected) as (keyof typeof expected)[]) {
-      t.equal(repairListener(invalid, done, expected), 'EBADF', done)
+    const invalidListener = { ...(await openTestListener(t)), fd: 987_654 }
+    const expected = readListenerState(invalidListener)
+    for (const stateKey of Object.keys(expected) as (keyof typeof expected)[]) {
+      t.equal(repairListener(invalidListener, stateKey, expected), 'EBADF', stateKey)
     }
   },
 )

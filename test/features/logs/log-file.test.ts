@@ -40,11 +40,11 @@ test('log file: lines are appended in order, and other users cannot read it', as
   t.strictSame(lines.slice(0, 3), ['before', 'line 0', 'line 1'])
   t.equal(lines[1_000], 'line 999')
   t.equal(file.dropped, 0)
-  const fresh = join(t.testdirName, 'fresh.log')
-  checkSafely(fresh, `logFile ${fresh}`)
-  t.notOk(existsSync(fresh), 'checking creates nothing')
-  await openLogFile(fresh).close()
-  t.equal(statSync(fresh).mode & 0o007, 0)
+  const freshPath = join(t.testdirName, 'fresh.log')
+  checkSafely(freshPath, `logFile ${freshPath}`)
+  t.notOk(existsSync(freshPath), 'checking creates nothing')
+  await openLogFile(freshPath).close()
+  t.equal(statSync(freshPath).mode & 0o007, 0)
 })
 
 test('log file: anything but a regular file with one link is rejected and left unchanged', async (t) => {
@@ -97,8 +97,8 @@ test('log file: after rotation the path is a new file, and no line is lost', asy
   log.reopen()
   for (let i = 0; i < 100; i++) log.logger.info(`after ${i}`)
   await log.close()
-  const both = readFileSync(`${path}.1`, 'utf8') + readFileSync(path, 'utf8')
-  const messages = both
+  const combinedText = readFileSync(`${path}.1`, 'utf8') + readFileSync(path, 'utf8')
+  const messages = combinedText
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line).msg)
@@ -195,9 +195,9 @@ test('log file: when the disk has room again, a line reports how many were lost'
 }, async (t) => {
   // Not in tap's directory, which is removed before it could be unmounted.
   const disk = mkdtempSync(join(tmpdir(), 'preforkd-disk-'))
-  let mounted = false
+  let isMounted = false
   t.teardown(() => {
-    if (mounted) execFileSync('umount', ['-l', disk])
+    if (isMounted) execFileSync('umount', ['-l', disk])
     rmdirSync(disk)
   })
   try {
@@ -206,7 +206,7 @@ test('log file: when the disk has room again, a line reports how many were lost'
     t.comment('skipped: no tmpfs can be mounted here')
     return
   }
-  mounted = true
+  isMounted = true
   const path = join(disk, 'l.log')
   const ballast = join(disk, 'ballast')
   const fd = openSync(ballast, 'w')
@@ -218,13 +218,13 @@ test('log file: when the disk has room again, a line reports how many were lost'
     await new Promise(setImmediate)
   }
   // Wait for buffered lines too, or they would fill the disk again.
-  const written = () => readFileSync(path, 'utf8').split('\n').length - 1
-  await waitUntil(() => log.dropped() + written() === 30, 'the disk to be full')
+  const countWrittenLines = () => readFileSync(path, 'utf8').split('\n').length - 1
+  await waitUntil(() => log.dropped() + countWrittenLines() === 30, 'the disk to be full')
   unlinkSync(ballast)
   closeSync(fd)
   log.logger.info('room')
   await waitUntil(() => /can be written again/.test(readFileSync(path, 'utf8')), 'the line')
-  const dropped = log.dropped()
+  const droppedCount = log.dropped()
   await log.close()
   const lines = readFileSync(path, 'utf8').trimEnd().split('\n')
   const intactLines = lines.filter((line) => {
@@ -237,9 +237,9 @@ test('log file: when the disk has room again, a line reports how many were lost'
   t.ok(lines.length - intactLines.length <= 1, 'at most one line is torn')
   t.match(JSON.parse(lines.at(-1) as string), {
     level: 40,
-    lost: dropped,
-    msg: `log lines can be written again: ${dropped} were lost (ENOSPC)`,
+    lost: droppedCount,
+    msg: `log lines can be written again: ${droppedCount} were lost (ENOSPC)`,
   })
   t.match(JSON.parse(lines.at(-2) as string), { msg: 'room' })
-  t.equal(intactLines.length - 2 + dropped, 30, 'each line is written or counted')
+  t.equal(intactLines.length - 2 + droppedCount, 30, 'each line is written or counted')
 })

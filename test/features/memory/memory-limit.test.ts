@@ -51,15 +51,19 @@ t.test('cgroup v2: memory.high and ancestor groups count too', async (t) => {
     'sys/fs/cgroup/all/memory.max': 'max',
   }
   const root = fakeRoot(t, files)
-  const top = `${root}/sys/fs/cgroup`
-  t.same(cgroupDirectories('memory', root), [`${top}/all/app`, `${top}/all`, top])
+  const cgroupRoot = `${root}/sys/fs/cgroup`
+  t.same(cgroupDirectories('memory', root), [
+    `${cgroupRoot}/all/app`,
+    `${cgroupRoot}/all`,
+    cgroupRoot,
+  ])
   t.same(tightestMemoryLimit(root), { limit: 600_000_000, used: 100_000_000 })
   const parentGroup = {
     'sys/fs/cgroup/all/memory.max': '900000000',
     'sys/fs/cgroup/all/memory.current': '800000000',
   }
-  const nearest = tightestMemoryLimit(fakeRoot(t, { ...files, ...parentGroup }))
-  t.same(nearest, { limit: 900_000_000, used: 800_000_000 })
+  const nearestLimit = tightestMemoryLimit(fakeRoot(t, { ...files, ...parentGroup }))
+  t.same(nearestLimit, { limit: 900_000_000, used: 800_000_000 })
 })
 
 t.test(
@@ -91,14 +95,14 @@ t.test('cgroup v1: the huge limit of an unlimited group is ignored', async (t) =
 })
 
 t.test('cgroup CPU quota: the smallest one counts, rounded up to a whole CPU', async (t) => {
-  const quotas = (own: string, parentGroup: string) =>
+  const rootWithQuotas = (own: string, parentGroup: string) =>
     fakeRoot(t, {
       'proc/self/cgroup': '0::/all/app',
       'sys/fs/cgroup/all/app/cpu.max': own,
       'sys/fs/cgroup/all/cpu.max': parentGroup,
     })
-  t.equal(usableCpus(quotas('max 100000', '20000 100000')), 1)
-  t.equal(usableCpus(quotas('100000 100000', 'max 100000')), 1)
-  t.equal(usableCpus(quotas('max 100000', 'max 100000')), availableParallelism())
-  t.equal(usableCpus(quotas('99900000 100000', 'max 100000')), availableParallelism())
+  t.equal(usableCpus(rootWithQuotas('max 100000', '20000 100000')), 1)
+  t.equal(usableCpus(rootWithQuotas('100000 100000', 'max 100000')), 1)
+  t.equal(usableCpus(rootWithQuotas('max 100000', 'max 100000')), availableParallelism())
+  t.equal(usableCpus(rootWithQuotas('99900000 100000', 'max 100000')), availableParallelism())
 })

@@ -32,13 +32,15 @@ t.test(
   'measureMemory: starting kids count in the total, but not in the size per kid',
   { skip },
   async (t) => {
-    const one = measureMemory([thisProcess])
-    const two = measureMemory([thisProcess, { ...thisProcess, isUp: false }])
+    const oneProcessUsage = measureMemory([thisProcess])
+    const twoProcessUsage = measureMemory([thisProcess, { ...thisProcess, isUp: false }])
     t.ok(
-      one && one.kidAverage > 10e6 && one.kidAverage === one.kidsTotal,
+      oneProcessUsage &&
+        oneProcessUsage.kidAverage > 10e6 &&
+        oneProcessUsage.kidAverage === oneProcessUsage.kidsTotal,
       'this process has anonymous memory',
     )
-    t.ok(two && two.kidsTotal > 1.5 * two.kidAverage)
+    t.ok(twoProcessUsage && twoProcessUsage.kidsTotal > 1.5 * twoProcessUsage.kidAverage)
   },
 )
 

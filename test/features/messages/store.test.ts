@@ -17,8 +17,12 @@ t.test('Store: sets, gets, compares and deletes values', async (t) => {
   t.strictSame(store.get('a'), { list: [1] }, 'mutating a returned value does not change the store')
   t.equal(store.compareAndSet('a', { list: [2] }, 0), false)
   t.equal(store.compareAndSet('a', new Uint8Array(1), 0), false)
-  const bare = Object.assign(Object.create(null), { list: [1], left: undefined })
-  t.equal(store.compareAndSet('a', bare, bare), true, 'only what JSON keeps is compared')
+  const nullProtoObject = Object.assign(Object.create(null), { list: [1], left: undefined })
+  t.equal(
+    store.compareAndSet('a', nullProtoObject, nullProtoObject),
+    true,
+    'only what JSON keeps is compared',
+  )
   t.equal(store.compareAndSet('a', { list: [1] }, null), true)
   t.equal(store.compareAndSet('a', undefined, 1), false)
   t.equal(store.compareAndSet('b', undefined, 1), true)
@@ -52,7 +56,7 @@ t.test('Store: a full store rejects writes and keeps its values', async (t) => {
   store.set('b', 2, { expires: 1 })
   while (store.get('b') !== undefined) await new Promise(setImmediate)
   store.set('b', 2, { expires: 1 })
-  for (const until = performance.now() + 2; performance.now() < until; );
+  for (const deadline = performance.now() + 2; performance.now() < deadline; );
   store.set('c', 3)
   t.equal(store.get('c'), 3, 'an expired value makes room')
   t.throws(() => store.set('d', 4), /the store is full/)
@@ -87,11 +91,11 @@ t.test('Store: questions() copies the values with their remaining lifetime', asy
 })
 
 t.test('store handover: the new parent takes what fits, and counts the rest', async (t) => {
-  const old = new Store()
-  for (const key of ['a', 'b', 'c']) old.set(key, { is: key })
+  const oldStore = new Store()
+  for (const key of ['a', 'b', 'c']) oldStore.set(key, { is: key })
   const successor = new Store({ entries: 2, bytes: 1_000 })
   const [ours, theirs] = openSocketPair()
-  const sent = sendStoreToNewParent(old, new Socket({ fd: ours }))
+  const sent = sendStoreToNewParent(oldStore, new Socket({ fd: ours }))
   t.equal(await inheritStore(successor, theirs), 1)
   await sent
   t.strictSame(

@@ -14,8 +14,8 @@ function parseSamples(page: string): Map<string, unknown> {
   return new Map(
     lines.map((line) => {
       const [, name = '', , labels = '', value] = /^([\w:]+)(\{(.*)\})? (\S+)$/.exec(line) ?? []
-      const sorted = labels.match(/\w+="(?:[^"\\]|\\.)*"/g)?.sort() ?? []
-      return [`${name}{${sorted}}`, value === 'Nan' ? 'NaN' : value]
+      const sortedLabels = labels.match(/\w+="(?:[^"\\]|\\.)*"/g)?.sort() ?? []
+      return [`${name}{${sortedLabels}}`, value === 'Nan' ? 'NaN' : value]
     }),
   )
 }
@@ -26,13 +26,14 @@ const specialValues = [undefined, Number.NaN, Infinity, -Infinity]
 /** Creates one kid's registry from observations, each a label and a number. */
 function createRegistry(observations: readonly (readonly [string, number])[]) {
   const registers = [new prom.Registry()]
-  const common = { help: 'a\\b\nc', labelNames: ['z', 'a'], registers }
+  const commonOptions = { help: 'a\\b\nc', labelNames: ['z', 'a'], registers }
   const counters = ['sum', 'first', 'max'].map(
-    (aggregator) => new prom.Counter({ ...common, name: `calls_${aggregator}_total`, aggregator }),
+    (aggregator) =>
+      new prom.Counter({ ...commonOptions, name: `calls_${aggregator}_total`, aggregator }),
   )
-  const histogram = new prom.Histogram({ ...common, name: 'seconds', buckets: [0.1, 1, 5] })
+  const histogram = new prom.Histogram({ ...commonOptions, name: 'seconds', buckets: [0.1, 1, 5] })
   const gauges = ['sum', 'first', 'min', 'max', 'average', 'omit'].map(
-    (aggregator) => new prom.Gauge({ ...common, name: `gauge_${aggregator}`, aggregator }),
+    (aggregator) => new prom.Gauge({ ...commonOptions, name: `gauge_${aggregator}`, aggregator }),
   )
   for (const [z, number] of observations) {
     for (const counter of counters) counter.inc({ z, a: 1 }, number)
@@ -73,7 +74,7 @@ t.test('AggregatedMetrics: validates and bounds what kids report', async (t) => 
   const aggregated = new AggregatedMetrics()
   const calls = { name: 'calls', help: '', type: 'counter' }
   t.throws(() => aggregated.merge(1, { calls }), TypeError)
-  const bad = [
+  const invalidMetrics = [
     null,
     { ...calls, series: null },
     { ...calls, series: { '': [-1] } },
@@ -85,18 +86,18 @@ t.test('AggregatedMetrics: validates and bounds what kids report', async (t) => 
     { ...calls, name: 'two words', series: { '': [1] } },
     { ...calls, type: 'histogram', bounds: [2, 1], series: { '': [1, 1, 1, 1] } },
   ]
-  for (const each of bad) aggregated.merge(1, [each])
-  t.equal(aggregated.refused, bad.length)
+  for (const invalidMetric of invalidMetrics) aggregated.merge(1, [invalidMetric])
+  t.equal(aggregated.refused, invalidMetrics.length)
   t.equal(aggregated.text(), '')
 
-  const series = (from: number, count: number) =>
+  const makeSeries = (from: number, count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, i) => [`n="${from + i}"`, [1]]))
-  aggregated.merge(1, [{ ...calls, series: series(0, 30_000) }])
+  aggregated.merge(1, [{ ...calls, series: makeSeries(0, 30_000) }])
   const lines = aggregated.text().split('\n').length
   t.ok(lines > 19_000 && lines < 20_010)
   t.comment('the series of exited kids make room for those of live ones')
   aggregated.forget(1)
-  aggregated.merge(2, [{ ...calls, series: series(50_000, 1) }])
+  aggregated.merge(2, [{ ...calls, series: makeSeries(50_000, 1) }])
   t.match(aggregated.text(), 'calls{n="50000"} 1\n')
 })
 

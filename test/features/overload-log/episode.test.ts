@@ -12,15 +12,22 @@ import { durationBucketsMs } from '../../../src/protocol/duration-buckets.js'
 function loggedLines(overloads: readonly (readonly [from: number, to: number])[], shedAt?: number) {
   const logged: string[] = []
   let episode: OverloadEpisode | undefined
-  for (let at = 0; at < 60; at++) {
+  for (let second = 0; second < 60; second++) {
     // The core reports an overload until one second after its end.
-    const found = overloads.find(([from, to]) => from <= at && at < to + 1)
-    const reported = found && { since: 1_000 * found[0], last: 1_000 * Math.min(at, found[1]) }
+    const activeOverload = overloads.find(([from, to]) => from <= second && second < to + 1)
+    const reportedOverload = activeOverload && {
+      since: 1_000 * activeOverload[0],
+      last: 1_000 * Math.min(second, activeOverload[1]),
+    }
     const before = episode
-    episode = advanceEpisode(before, { reported, sheds: at === shedAt }, 1_000 * at)
-    if (episode?.isLogged && !before?.isLogged) logged.push(`begins at ${at}`)
+    episode = advanceEpisode(
+      before,
+      { reported: reportedOverload, sheds: second === shedAt },
+      1_000 * second,
+    )
+    if (episode?.isLogged && !before?.isLogged) logged.push(`begins at ${second}`)
     if (before?.isLogged && episode === undefined) {
-      logged.push(`over at ${at}, after ${(before.last - before.since) / 1_000}`)
+      logged.push(`over at ${second}, after ${(before.last - before.since) / 1_000}`)
     }
   }
   return logged
@@ -30,34 +37,34 @@ t.test('overload log: an overload is logged if it lasts, recurs or sheds clients
   t.strictSame(loggedLines([[2, 2.5]]), [])
   t.strictSame(loggedLines([[2, 5]]), ['begins at 3', 'over at 15, after 3'])
   t.strictSame(loggedLines([[2, 2.5]], 3), ['begins at 3', 'over at 13, after 0.5'])
-  const twice = [
+  const twoOverloads = [
     [2, 2.5],
     [9, 9.5],
   ] as const
-  t.strictSame(loggedLines(twice), ['begins at 9', 'over at 20, after 7.5'])
-  const rare = [2, 14, 26, 38].map((from) => [from, from + 0.5] as const)
-  t.strictSame(loggedLines(rare), [], 'short overloads with long gaps are not logged')
+  t.strictSame(loggedLines(twoOverloads), ['begins at 9', 'over at 20, after 7.5'])
+  const rareOverloads = [2, 14, 26, 38].map((from) => [from, from + 0.5] as const)
+  t.strictSame(loggedLines(rareOverloads), [], 'short overloads with long gaps are not logged')
 })
 
 t.test('overload log: consecutive overloads form one episode', async (t) => {
-  const row = [2, 6, 10, 14, 18, 22, 26].map((from) => [from, from + 0.5] as const)
-  t.strictSame(loggedLines(row), ['begins at 6', 'over at 37, after 24.5'])
+  const frequentOverloads = [2, 6, 10, 14, 18, 22, 26].map((from) => [from, from + 0.5] as const)
+  t.strictSame(loggedLines(frequentOverloads), ['begins at 6', 'over at 37, after 24.5'])
 })
 
 t.test(
   'overload log: after a long gap between samples, one episode ends before the next begins',
   async (t) => {
     const before = { since: 0, last: 5_000, isLogged: true }
-    const seen = { reported: { since: 90_000, last: 99_000 }, sheds: false }
-    t.equal(advanceEpisode(before, seen, 99_000), undefined)
-    t.match(advanceEpisode(undefined, seen, 99_000), { since: 90_000, isLogged: true })
+    const observation = { reported: { since: 90_000, last: 99_000 }, sheds: false }
+    t.equal(advanceEpisode(before, observation, 99_000), undefined)
+    t.match(advanceEpisode(undefined, observation, 99_000), { since: 90_000, isLogged: true })
   },
 )
 
 t.test("overload log: an episode's end never moves backwards", async (t) => {
   const before = { since: 0, last: 5_000, isLogged: true }
-  const seen = { reported: { since: 0, last: 4_200 }, sheds: false }
-  t.strictSame(advanceEpisode(before, seen, 6_000), before)
+  const observation = { reported: { since: 0, last: 4_200 }, sheds: false }
+  t.strictSame(advanceEpisode(before, observation, 6_000), before)
 })
 
 t.test(

@@ -38,9 +38,9 @@ test('listen(): its arguments are parsed as Node.js documents them', async (t) =
   ]
   for (const [args, request] of forms) {
     const [options] = args
-    const all =
+    const fullRequest =
       request !== undefined && typeof options === 'object' ? { ...request, options } : request
-    t.strictSame(parseListenArguments(args), all, JSON.stringify(args))
+    t.strictSame(parseListenArguments(args), fullRequest, JSON.stringify(args))
   }
 })
 
@@ -52,9 +52,9 @@ const listeners: ListenerAddress[] = [
 ]
 
 test('listen(): gets the listeners of its port or path, or else the next unclaimed ones', async (t) => {
-  const numbers = (claims: StaticListeners, request: object) => {
-    const claimed = claims.claim(request)
-    return claimed === 'alone' ? undefined : claimed.map(({ number }) => number)
+  const claimNumbers = (claims: StaticListeners, request: object) => {
+    const claimedListeners = claims.claim(request)
+    return claimedListeners === 'alone' ? undefined : claimedListeners.map(({ number }) => number)
   }
   const cases: readonly [what: string, ...steps: [object, number[] | undefined][]][] = [
     ['one server for both families', [{ port: 80 }, [0, 1]], [{ port: 81 }, [2]]],
@@ -83,12 +83,17 @@ test('listen(): gets the listeners of its port or path, or else the next unclaim
   ]
   for (const [title, ...steps] of cases) {
     const claims = new StaticListeners(listeners)
-    for (const [request, expected] of steps) t.strictSame(numbers(claims, request), expected, title)
+    for (const [request, expected] of steps)
+      t.strictSame(claimNumbers(claims, request), expected, title)
   }
   const claims = new StaticListeners(listeners)
-  const claimed = claims.claim({ port: 80 }) as readonly ListenerAddress[]
-  claims.release(claimed)
-  t.strictSame(claims.claim({ port: 80 }), claimed, 'a closed server makes room for the next')
+  const claimedListeners = claims.claim({ port: 80 }) as readonly ListenerAddress[]
+  claims.release(claimedListeners)
+  t.strictSame(
+    claims.claim({ port: 80 }),
+    claimedListeners,
+    'a closed server makes room for the next',
+  )
   claims.claim({ port: 81 })
   t.notOk(claims.isComplete)
   claims.claim({ path: '/run/a' })

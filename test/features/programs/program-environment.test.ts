@@ -51,28 +51,35 @@ t.test(
 t.test(
   "connectionEnvironment: a Unix socket has its path and the client's credentials",
   async (t) => {
-    const bare = { local: unixAddress('/s'), remote: unixAddress(''), credentials: undefined }
-    t.strictSame(connectionEnvironment(bare), { PROTO: 'UNIX', UNIXLOCALPATH: '/s' })
-    t.equal(describeClient(bare), 'a client of /s')
-    const known = {
+    const endsWithoutCredentials = {
+      local: unixAddress('/s'),
+      remote: unixAddress(''),
+      credentials: undefined,
+    }
+    t.strictSame(connectionEnvironment(endsWithoutCredentials), {
+      PROTO: 'UNIX',
+      UNIXLOCALPATH: '/s',
+    })
+    t.equal(describeClient(endsWithoutCredentials), 'a client of /s')
+    const endsWithCredentials = {
       local: unixAddress('\0abstract\0name'),
       remote: unixAddress('/of/the/client'),
       credentials: { pid: 0, uid: 7, gid: 8 },
     }
-    t.strictSame(connectionEnvironment(known), {
+    t.strictSame(connectionEnvironment(endsWithCredentials), {
       PROTO: 'UNIX',
       UNIXLOCALPATH: '@abstract@name',
       UNIXREMOTEPATH: '/of/the/client',
       UNIXREMOTEEUID: '7',
       UNIXREMOTEEGID: '8',
     })
-    t.equal(describeClient(known), 'a client of @abstract@name (uid 7)')
+    t.equal(describeClient(endsWithCredentials), 'a client of @abstract@name (uid 7)')
   },
 )
 
 t.test("commonEnvironment: removes stale connection variables and preforkd's own", async (t) => {
-  const kept = { PATH: '/bin', TCPDUMP: 'x', UNIX: 'x', PROTOCOL: 'x', MY_PREFORKD_: 'x' }
-  const removed = {
+  const keptVariables = { PATH: '/bin', TCPDUMP: 'x', UNIX: 'x', PROTOCOL: 'x', MY_PREFORKD_: 'x' }
+  const removedVariables = {
     PREFORKD_HANDLER: 'x',
     LISTEN_PID: '1',
     LISTEN_FDS: '1',
@@ -84,5 +91,5 @@ t.test("commonEnvironment: removes stale connection variables and preforkd's own
     UNIXREMOTEPID: '1',
     UNIXLOCALPATH: 'x',
   }
-  t.strictSame(commonEnvironment({ ...kept, ...removed }), kept)
+  t.strictSame(commonEnvironment({ ...keptVariables, ...removedVariables }), keptVariables)
 })

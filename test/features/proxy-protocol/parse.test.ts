@@ -34,13 +34,13 @@ t.test(
     for (const [name, bytes, expectedError] of invalidHeaders) {
       const parsed = parseProxyHeader(bytes)
       t.match(parsed, { error: expectedError }, name)
-      let refused = false
+      let isRefused = false
       for (let length = 0; length <= bytes.length; length++) {
         const now = typeof parseProxyHeader(bytes.subarray(0, length)) === 'object'
-        assert.ok(now || !refused, `${name}: ${length} bytes are good again`)
-        refused = now
+        assert.ok(now || !isRefused, `${name}: ${length} bytes are good again`)
+        isRefused = now
       }
-      assert.ok(refused, name)
+      assert.ok(isRefused, name)
     }
   },
 )
@@ -59,13 +59,13 @@ t.test(
 
 t.test('PROXY header: the checksum covers every byte', async (t) => {
   const { length } = withChecksum()
-  const checksum = withChecksum().indexOf(Buffer.from([3, 0, 4]))
+  const checksumOffset = withChecksum().indexOf(Buffer.from([3, 0, 4]))
   for (let index = 0; index < length; index++) {
     const parsed = parseProxyHeader(withChecksum(index))
     // These two flips yield LOCAL and "no transport", which carry no address that would be trusted.
     if (index === 12 || index === 13) t.match(parsed, { proxied: { kind: 'unknown' } })
     // With another type the TLV is not a checksum, and the checksum is optional.
-    else if (index === checksum) t.match(parsed, { proxied: { kind: 'tcp' } })
+    else if (index === checksumOffset) t.match(parsed, { proxied: { kind: 'tcp' } })
     // A larger length makes the parser wait for more bytes.
     else if (parsed !== 'more') assert.ok('error' in parsed, `byte ${index}`)
   }
@@ -101,11 +101,11 @@ t.test(
       const [before, parsed] = [parseProxyHeader(bytes.subarray(0, cut)), parseProxyHeader(bytes)]
       if (parsed === 'more') return before === 'more' && bytes.length < 4096
       if ('error' in parsed) return parsed.error !== '' && (before === 'more' || 'error' in before)
-      const agree = before === 'more' || isDeepStrictEqual(before, parsed)
-      return agree && parsed.length <= Math.min(bytes.length, 4096)
+      const isConsistent = before === 'more' || isDeepStrictEqual(before, parsed)
+      return isConsistent && parsed.length <= Math.min(bytes.length, 4096)
     }
     fc.assert(fc.property(almostValid, fc.nat(300), check), { numRuns })
-    const any = fc.uint8Array({ maxLength: 200 })
-    fc.assert(fc.property(any, fc.nat(200), check), { numRuns: numRuns / 10 })
+    const anyBytes = fc.uint8Array({ maxLength: 200 })
+    fc.assert(fc.property(anyBytes, fc.nat(200), check), { numRuns: numRuns / 10 })
   },
 )

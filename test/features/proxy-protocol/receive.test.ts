@@ -29,10 +29,10 @@ interface Options {
  */
 async function serve(t: Test, after: (socket: Socket) => void, options: Options = {}) {
   const { trusted = ['loopback'], timeout, path } = options
-  let arrived: Socket | undefined
+  let arrivedSocket: Socket | undefined
   let outcome = Promise.resolve('')
   const server = createServer((socket) => {
-    arrived = socket
+    arrivedSocket = socket
     outcome = receiveProxyHeader(socket, parseTrustedProxies(trusted), timeout)
     void outcome.then((result) => {
       if (result === 'ok') after(socket)
@@ -57,19 +57,19 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
     })
     client.on('error', () => {})
     const closed = new Promise((resolve) => client.once('close', resolve))
-    arrived = undefined
+    arrivedSocket = undefined
     await once(client, 'connect')
-    await waitUntil(() => arrived !== undefined, 'the connection to arrive')
-    const socket = arrived as unknown as Socket
+    await waitUntil(() => arrivedSocket !== undefined, 'the connection to arrive')
+    const socket = arrivedSocket as unknown as Socket
     const clientPort = client.localPort as number
     let sent = 0
     for (const [number, piece] of pieces.entries()) {
       if (number === pieces.length - 1 && end === 'end') client.end(piece)
       else client.write(piece)
       sent += piece.length
-      const read = () => Reflect.get(Socket.prototype, 'bytesRead', socket) as number
+      const bytesRead = () => Reflect.get(Socket.prototype, 'bytesRead', socket) as number
       if (number < pieces.length - 1 || end === 'reset') {
-        await waitUntil(() => socket.destroyed || read() >= sent, 'the bytes to be read')
+        await waitUntil(() => socket.destroyed || bytesRead() >= sent, 'the bytes to be read')
       }
     }
     if (end === 'reset') client.resetAndDestroy()
@@ -80,9 +80,11 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
 
 /** The bytes whole, split in two at every position, and byte by byte. */
 function allSplits(bytes: Buffer): Buffer[][] {
-  const all = [...bytes].map((byte) => Buffer.from([byte]))
-  const two = all.slice(1).map((_, at) => [bytes.subarray(0, at + 1), bytes.subarray(at + 1)])
-  return [[bytes], ...two, all]
+  const singleByteChunks = [...bytes].map((byte) => Buffer.from([byte]))
+  const twoWaySplits = singleByteChunks
+    .slice(1)
+    .map((_, at) => [bytes.subarray(0, at + 1), bytes.subarray(at + 1)])
+  return [[bytes], ...twoWaySplits, singleByteChunks]
 }
 
 function addresses(socket: Socket): unknown[] {
@@ -95,16 +97,16 @@ const proxiedAddresses = ['IPv4', '192.168.0.1', 56324, 'IPv4', '192.168.0.11', 
 t.test(
   'PROXY protocol: an HTTP server sees its requests, however the bytes are split',
   async (t) => {
-    const seen: string[] = []
-    const http = createHttpServer(async (request: IncomingMessage, response) => {
+    const seenRequests: string[] = []
+    const httpServer = createHttpServer(async (request: IncomingMessage, response) => {
       let body = ''
       for await (const chunk of request) body += chunk
-      seen.push(
+      seenRequests.push(
         `${request.url} ${body} ${request.socket.remoteAddress}:${request.socket.remotePort}`,
       )
       response.end(`${request.url};`)
     })
-    const ask = await serve(t, (socket) => http.emit('connection', socket))
+    const ask = await serve(t, (socket) => httpServer.emit('connection', socket))
     const requests =
       'POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello' +
       'GET /b HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n'
@@ -114,7 +116,7 @@ t.test(
         const label = `cut at ${pieces[0]?.length}`
         if (outcome !== 'ok' || !text.endsWith('/b;')) t.fail(`${label}: ${outcome}, ${text}`)
         // Both requests may be in progress at once.
-        const requested = seen.splice(0).sort().join()
+        const requested = seenRequests.splice(0).sort().join()
         if (requested !== '/a hello 192.168.0.1:56324,/b  192.168.0.1:56324') {
           t.fail(`${label}: ${requested}`)
         }
@@ -159,12 +161,12 @@ for (const [name, read] of Object.entries(readers)) {
         socket.allowHalfOpen = true
         read(socket, (text) => socket.end(text))
       })
-      const before = (rest: string) => Buffer.concat([tcp4Header, Buffer.from(rest)])
+      const withHeader = (rest: string) => Buffer.concat([tcp4Header, Buffer.from(rest)])
       // With a large payload, only its beginning is read together with the header.
       for (const pieces of [
-        ...allSplits(before('hello')),
+        ...allSplits(withHeader('hello')),
         [tcp4Header],
-        [before('x'.repeat(3_000_000))],
+        [withHeader('x'.repeat(3_000_000))],
       ]) {
         const { text, socket } = await ask(pieces)
         const expected = Buffer.concat(pieces).toString('latin1', tcp4Header.length)
@@ -194,16 +196,16 @@ t.test(
       addresses((await ask([version2Header(0x21, 0x11, ipv4Bytes)])).socket),
       proxiedAddresses,
     )
-    const unix = version2Header(0x21, 0x31, Array(216).fill(0))
-    t.strictSame(addresses((await ask([unix])).socket), Array(6).fill(undefined))
+    const unixHeader = version2Header(0x21, 0x31, Array(216).fill(0))
+    t.strictSame(addresses((await ask([unixHeader])).socket), Array(6).fill(undefined))
     for (const header of [unknownHeader, version2Header(0x20, 0x11, ipv4Bytes)]) {
-      const seen: unknown[] = []
+      const seenAddresses: unknown[] = []
       const ask = await serve(t, (socket) => {
-        seen.push(...addresses(socket))
+        seenAddresses.push(...addresses(socket))
         socket.end()
       })
       const { clientPort } = await ask([header])
-      t.match(seen, ['IPv4', '127.0.0.1', clientPort, 'IPv4', '127.0.0.1', Number])
+      t.match(seenAddresses, ['IPv4', '127.0.0.1', clientPort, 'IPv4', '127.0.0.1', Number])
     }
   },
 )
@@ -212,40 +214,40 @@ t.test(
   'PROXY protocol: an invalid or late header closes the connection before the handler sees it',
   async (t) => {
     const ask = await serve(t, (socket) => t.fail(`seen: ${socket.read()}`), { timeout: 200 })
-    const closed = 'the connection of 127.0.0.1 was closed: '
-    const garbage = await ask([Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'stay')
+    const closedPrefix = 'the connection of 127.0.0.1 was closed: '
+    const garbageResult = await ask([Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'stay')
     t.equal(
-      garbage.outcome,
-      `${closed}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
+      garbageResult.outcome,
+      `${closedPrefix}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
     )
     t.equal((await ask([Buffer.from('PROXY TCP4 x')], 'stay')).text, '')
-    const timeoutMessage = `${closed}its PROXY header was not complete within 200 ms`
+    const timeoutMessage = `${closedPrefix}its PROXY header was not complete within 200 ms`
     t.equal((await ask([], 'stay')).outcome, timeoutMessage)
     t.equal((await ask([tcp4Header.subarray(0, -1)], 'stay')).outcome, timeoutMessage)
-    const ended = `${closed}it closed before sending a complete PROXY header`
-    t.equal((await ask([tcp4Header.subarray(0, -1)])).outcome, ended)
-    t.equal((await ask([tcp4Header.subarray(0, -1)], 'reset')).outcome, ended)
+    const endedMessage = `${closedPrefix}it closed before sending a complete PROXY header`
+    t.equal((await ask([tcp4Header.subarray(0, -1)])).outcome, endedMessage)
+    t.equal((await ask([tcp4Header.subarray(0, -1)], 'reset')).outcome, endedMessage)
   },
 )
 
 t.test('PROXY protocol: an untrusted peer is closed without being read', async (t) => {
-  const untrusted = await serve(t, () => t.fail('believed'), { trusted: ['10.0.0.0/8', 'unix'] })
-  const { outcome, socket } = await untrusted([tcp4Header], 'stay')
+  const askUntrusted = await serve(t, () => t.fail('believed'), { trusted: ['10.0.0.0/8', 'unix'] })
+  const { outcome, socket } = await askUntrusted([tcp4Header], 'stay')
   t.equal(outcome, 'the connection of 127.0.0.1 was closed: it is not in trustedProxies')
   t.equal(socket.destroyed, true)
 })
 
 t.test('PROXY protocol: Unix socket peers are trusted if unix or loopback is', async (t) => {
   const path = socketPath(t)
-  const trusting = await serve(t, (socket) => socket.end(`${socket.remoteAddress}`), { path })
-  t.equal((await trusting([tcp4Header])).text, '192.168.0.1')
-  const other = `${path}2`
-  const distrusting = await serve(t, () => t.fail('believed'), {
-    path: other,
+  const askTrusting = await serve(t, (socket) => socket.end(`${socket.remoteAddress}`), { path })
+  t.equal((await askTrusting([tcp4Header])).text, '192.168.0.1')
+  const otherPath = `${path}2`
+  const askDistrusting = await serve(t, () => t.fail('believed'), {
+    path: otherPath,
     trusted: ['127.0.0.1'],
   })
   t.equal(
-    (await distrusting([tcp4Header], 'stay')).outcome,
+    (await askDistrusting([tcp4Header], 'stay')).outcome,
     'the connection of a client was closed: it is not in trustedProxies',
   )
 })

@@ -18,9 +18,9 @@ const status500Line = 'Status: 500 Internal Server Error\r\n'
 
 /** Serves one request with `respond`, and returns the client's text and the log. */
 async function serveOnce(t: Test, respond: CgiLike) {
-  const serving = await ScgiTestServer.start(t, scgi(produceCgiLike(respond)))
-  const { text } = await serving.ask(request('body', { REQUEST_URI: '/a' }))
-  return { text, log: serving.log }
+  const testServer = await ScgiTestServer.start(t, scgi(produceCgiLike(respond)))
+  const { text } = await testServer.ask(request('body', { REQUEST_URI: '/a' }))
+  return { text, log: testServer.log }
 }
 
 t.test('formatCgiHeader: formats the status and headers as lines', async (t) => {
@@ -49,21 +49,25 @@ t.test('formatCgiHeader: formats the status and headers as lines', async (t) => 
 
 t.test('formatCgiHeader: no name, value or status can inject a line', async (t) => {
   // U+010A and U+0100 would become a line feed and a NUL in latin1.
-  const bad = ['\n', '\r', '\0', '\x7f', '\x1b', '\u010a', '\u0100', '\ud83d\ude00']
-  for (const each of bad) {
-    const value = `a${each}Set-Cookie: evil=1`
-    const shown = JSON.stringify(value)
+  const invalidChars = ['\n', '\r', '\0', '\x7f', '\x1b', '\u010a', '\u0100', '\ud83d\ude00']
+  for (const invalidChar of invalidChars) {
+    const value = `a${invalidChar}Set-Cookie: evil=1`
+    const quotedValue = JSON.stringify(value)
     t.throws(
       () => formatCgiHeader(200, { A: value }),
       /^invalid value for response header A$/,
-      shown,
+      quotedValue,
     )
-    t.throws(() => formatCgiHeader(200, { A: ['good', value] }), /^invalid value/, shown)
-    t.throws(() => formatCgiHeader(200, { [value]: '' }), /^invalid response header name/, shown)
+    t.throws(() => formatCgiHeader(200, { A: ['good', value] }), /^invalid value/, quotedValue)
+    t.throws(
+      () => formatCgiHeader(200, { [value]: '' }),
+      /^invalid response header name/,
+      quotedValue,
+    )
     t.throws(
       () => formatCgiHeader(`200 ${value}`, {}),
       /^the response status must look like/,
-      shown,
+      quotedValue,
     )
   }
   for (const name of ['', ' ', 'A:', 'A B', '(A)', '\u00e9']) {
@@ -150,11 +154,15 @@ t.test(
 t.test(
   'CGI response: an invalid one gets a 500 and is logged, before anything is sent',
   async (t) => {
-    const missing = () => createReadStream(fileURLToPath(new URL('./missing', import.meta.url)))
+    const openMissingFile = () =>
+      createReadStream(fileURLToPath(new URL('./missing', import.meta.url)))
     const cases: [CgiLike, RegExp][] = [
       [() => ({ headers: { A: '\n' }, body: 'x' }), /^invalid value for response header A/],
-      [() => ({ headers: { A: '\n' }, body: missing() }), /^invalid value for response header A/],
-      [() => ({ body: missing() }), /ENOENT/],
+      [
+        () => ({ headers: { A: '\n' }, body: openMissingFile() }),
+        /^invalid value for response header A/,
+      ],
+      [() => ({ body: openMissingFile() }), /ENOENT/],
       [() => ({ body: 7 as never }), /^the response body must be/],
       [() => ({ body: { a: 1 } as never }), /^the response body must be/],
       [() => undefined as never, /undefined/],
@@ -176,19 +184,19 @@ t.test(
 t.test(
   'CGI response: a body stream is destroyed when the client disconnects, even while it is idle',
   async (t) => {
-    const quiet = new Readable({ read() {} })
-    quiet.push('first')
-    const serving = await ScgiTestServer.start(
+    const silentStream = new Readable({ read() {} })
+    silentStream.push('first')
+    const testServer = await ScgiTestServer.start(
       t,
-      scgi(produceCgiLike(() => ({ body: quiet }))),
+      scgi(produceCgiLike(() => ({ body: silentStream }))),
       'tcp',
     )
-    const client = serving.client()
+    const client = testServer.client()
     client.socket.write(request())
     await client.waitForText('first')
-    const closed = once(quiet, 'close')
+    const closed = once(silentStream, 'close')
     client.socket.resetAndDestroy()
     await withTimeout(closed, 'the stream to be destroyed')
-    await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
+    await withTimeout(Promise.all(testServer.complete), 'the connection to be complete')
   },
 )

@@ -34,21 +34,21 @@ function splitAt(bytes: Buffer, at: readonly number[]): Buffer[] {
 }
 
 t.test('SCGI header: repeated HTTP headers are joined into one value', async (t) => {
-  const repeated =
+  const repeatedHeaders =
     'HTTP_ACCEPT\0a\0HTTP_COOKIE\0b=1\0HTTP_ACCEPT\0\0HTTP_COOKIE\0c=2\0HTTP_ACCEPT\0d\0'
-  const result = parse([netstring(minimalHeader + repeated)])
+  const result = parse([netstring(minimalHeader + repeatedHeaders)])
   t.match(result, { type: 'complete', env: { HTTP_ACCEPT: 'a, , d', HTTP_COOKIE: 'b=1; c=2' } })
 })
 
 t.test('SCGI header: is parsed into a map, and the following bytes are the rest', async (t) => {
   // Every byte except NUL is preserved, one character per byte.
-  const all = Buffer.from(Array.from({ length: 255 }, (_, i) => i + 1)).toString('latin1')
+  const nonNulBytes = Buffer.from(Array.from({ length: 255 }, (_, i) => i + 1)).toString('latin1')
   const env = {
     REQUEST_METHOD: 'POST',
     EMPTY: '',
     ['__proto__']: 'a name like any other',
     toString: 'another',
-    [all]: all,
+    [nonNulBytes]: nonNulBytes,
   }
   const result = parse([request('What is the answer to life?', env)])
   if (result.type !== 'complete') throw new Error(result.type)
@@ -71,9 +71,9 @@ t.test('SCGI header: the largest allowed sizes are accepted', async (t) => {
   ]
   t.match(parse([netstring(encodePairs(pairs))]), { type: 'complete' }, '256 headers')
   const filler = 'x'.repeat(65_536 - encodePairs(maxPairs).length - 'FILLER'.length - 2)
-  const full = encodePairs([...maxPairs, ['FILLER', filler]])
-  t.equal(full.length, 65_536)
-  t.match(parse([netstring(full)]), { type: 'complete' }, '65536 bytes')
+  const maxSizeHeaders = encodePairs([...maxPairs, ['FILLER', filler]])
+  t.equal(maxSizeHeaders.length, 65_536)
+  t.match(parse([netstring(maxSizeHeaders)]), { type: 'complete' }, '65536 bytes')
 })
 
 for (const { title, bytes, reason } of badRequests) {
@@ -93,17 +93,17 @@ t.test('SCGI header: every prefix of a valid header is incomplete', async (t) =>
 
 t.test('SCGI header: the result is the same for any split of the bytes', async () => {
   const text = fc.string({ unit: 'binary-ascii', maxLength: 20 }).map((s) => s.replaceAll('\0', ''))
-  const good = fc
+  const validInput = fc
     .tuple(fc.string({ unit: 'binary', maxLength: 50 }), fc.dictionary(text, text, { maxKeys: 8 }))
     .map(([body, env]) => request(body, env))
-  const any = fc.oneof(
-    good,
+  const anyInput = fc.oneof(
+    validInput,
     fc.constantFrom(...badRequests.map(({ bytes }) => bytes)),
     fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),
   )
   const cuts = fc.array(fc.nat(), { maxLength: 12 })
   fc.assert(
-    fc.property(any, cuts, (bytes, at) => {
+    fc.property(anyInput, cuts, (bytes, at) => {
       assert.deepStrictEqual(parse(splitAt(bytes, at)), parse([bytes]))
     }),
     { numRuns: 300 },
@@ -119,6 +119,6 @@ t.test("SCGI header: a parser's memory is bounded, however much is sent", async 
     t.match(parser.feed(piece), { type: 'incomplete' })
     t.match(parser.feed(piece), { type: 'malformed' })
   }
-  const grown = process.memoryUsage().arrayBuffers - before
-  t.ok(grown < 50 * 65_536 + 10_000_000, `${grown} bytes`)
+  const grownBytes = process.memoryUsage().arrayBuffers - before
+  t.ok(grownBytes < 50 * 65_536 + 10_000_000, `${grownBytes} bytes`)
 })

@@ -21,18 +21,18 @@ function failingSocket(): Socket {
 t.test(
   'SCGI response: a write that fails before the socket does means that the client is gone',
   async (t) => {
-    for (const corked of [false, true]) {
-      const out = new Response(failingSocket(), noTimeout)
-      const closed = once(out, 'close')
-      if (corked) out.cork()
-      out.write('a')
-      out.write('b')
-      if (corked) out.uncork()
+    for (const isCorked of [false, true]) {
+      const response = new Response(failingSocket(), noTimeout)
+      const closed = once(response, 'close')
+      if (isCorked) response.cork()
+      response.write('a')
+      response.write('b')
+      if (isCorked) response.uncork()
       await withTimeout(
         closed.catch(() => {}),
         'the stream to close',
       )
-      t.match(out.errored, {
+      t.match(response.errored, {
         code: 'ERR_SCGI_CLIENT_GONE',
         message: 'the connection closed before the response was complete: write EPIPE',
       })
@@ -42,18 +42,18 @@ t.test(
 
 t.test('SCGI response: being destroyed by its handler is not a client error', async (t) => {
   const socket = new Duplex({ read() {}, write() {} }) as Socket
-  const out = new Response(socket, noTimeout)
-  out.write('a')
-  out.destroy()
+  const response = new Response(socket, noTimeout)
+  response.write('a')
+  response.destroy()
   await withTimeout(once(socket, 'close'), 'the socket to close')
-  t.equal(out.errored, null)
+  t.equal(response.errored, null)
 })
 
 t.test('SCGI response: fails immediately on a socket that has already closed', async (t) => {
   const socket = failingSocket()
   socket.destroy()
   await withTimeout(once(socket, 'close'), 'the socket to close')
-  const out = new Response(socket, noTimeout)
-  t.ok(out.destroyed)
-  t.match(out.errored, { code: 'ERR_SCGI_CLIENT_GONE' })
+  const response = new Response(socket, noTimeout)
+  t.ok(response.destroyed)
+  t.match(response.errored, { code: 'ERR_SCGI_CLIENT_GONE' })
 })

@@ -53,19 +53,19 @@ t.test(
       ['tcp', 'end', 0],
       ['tcp', 'write', 1_000_000],
     ] as const) {
-      const serving = await ScgiTestServer.start(t, scgi(hashingHandler), kind)
-      const { socket, answer } = serving.client()
+      const testServer = await ScgiTestServer.start(t, scgi(hashingHandler), kind)
+      const { socket, answer } = testServer.client()
       socket[send](Buffer.concat([bytes, Buffer.alloc(more, 'x')]))
       t.strictSame(await answer, { text: `${okHeader}/42 4 ${hashOf('body')}`, error: undefined })
-      t.strictSame(serving.log, [])
+      t.strictSame(testServer.log, [])
     }
   },
 )
 
 t.test('SCGI: listParameters prints the parameters sorted and escaped', async (t) => {
-  const serving = await serveOnUnix(t, listParameters)
+  const testServer = await serveOnUnix(t, listParameters)
   const env = { B: 'line\r\nX: "y"', A: '', 'a: 1\nb': 'x', ['__proto__']: 'p' }
-  const { text } = await serving.ask(request('', env))
+  const { text } = await testServer.ask(request('', env))
   t.equal(
     text,
     [
@@ -82,64 +82,64 @@ t.test('SCGI: listParameters prints the parameters sorted and escaped', async (t
 })
 
 t.test('SCGI: each invalid request gets a 400, and the next valid one is served', async (t) => {
-  const serving = await serveOnTcp(t, hashingHandler)
+  const testServer = await serveOnTcp(t, hashingHandler)
   for (const { title, bytes } of badRequests) {
-    t.strictSame(await serving.ask(bytes), badRequestAnswer, title)
+    t.strictSame(await testServer.ask(bytes), badRequestAnswer, title)
   }
-  t.equal(serving.log.length, badRequests.length)
-  t.ok(serving.log.every(({ level }) => level === 20))
-  t.match(await serving.ask(request()), { text: /^Status: 200/ })
+  t.equal(testServer.log.length, badRequests.length)
+  t.ok(testServer.log.every(({ level }) => level === 20))
+  t.match(await testServer.ask(request()), { text: /^Status: 200/ })
 })
 
 t.test('SCGI: a truncated header gets a 400, and a silent client gets nothing', async (t) => {
-  const serving = await serveOnUnix(t, hashingHandler)
-  const early = serving.client()
-  early.socket.end('24:CONTENT_LENGTH')
-  t.strictSame(await early.answer, badRequestAnswer)
-  const silent = serving.client()
-  silent.socket.end()
-  t.strictSame(await silent.answer, { text: '', error: undefined })
+  const testServer = await serveOnUnix(t, hashingHandler)
+  const earlyClient = testServer.client()
+  earlyClient.socket.end('24:CONTENT_LENGTH')
+  t.strictSame(await earlyClient.answer, badRequestAnswer)
+  const silentClient = testServer.client()
+  silentClient.socket.end()
+  t.strictSame(await silentClient.answer, { text: '', error: undefined })
   t.strictSame(
-    serving.log.map(({ reason }) => reason),
+    testServer.log.map(({ reason }) => reason),
     ['the header is incomplete'],
   )
 })
 
 t.test('SCGI: a truncated body fails the reader and gets a 400', async (t) => {
   const { produce, failures } = recordFailures(hashingHandler)
-  const serving = await serveOnUnix(t, produce)
-  const client = serving.client()
+  const testServer = await serveOnUnix(t, produce)
+  const client = testServer.client()
   client.socket.end(request('body').subarray(0, -1))
   t.strictSame(await client.answer, badRequestAnswer)
   t.match(failures, [{ code: 'ERR_SCGI_SHORT_BODY', message: 'the body ended after 3 of 4 bytes' }])
-  const gone = serving.client()
-  gone.socket.write(request('body').subarray(0, -1))
-  await once(gone.socket, 'connect')
-  gone.socket.destroy()
-  await waitUntil(() => serving.complete.length === 2, 'the connection to be accepted')
-  await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
+  const goneClient = testServer.client()
+  goneClient.socket.write(request('body').subarray(0, -1))
+  await once(goneClient.socket, 'connect')
+  goneClient.socket.destroy()
+  await waitUntil(() => testServer.complete.length === 2, 'the connection to be accepted')
+  await withTimeout(Promise.all(testServer.complete), 'the connection to be complete')
   t.equal(failures.length, 2)
   t.ok(
-    serving.log.every(({ level }) => level === 20),
+    testServer.log.every(({ level }) => level === 20),
     'client errors are logged only at debug level',
   )
 })
 
 t.test('SCGI: a disconnect does not crash a reader that has no error listener', async (t) => {
-  const serving = await serveOnUnix(t, async (_env, body) => {
+  const testServer = await serveOnUnix(t, async (_env, body) => {
     await new Promise((resolve) => body.on('data', () => {}).on('close', resolve))
   })
-  const client = serving.client()
+  const client = testServer.client()
   client.socket.end(request('body').subarray(0, -1))
   t.strictSame(await client.answer, { text: '', error: undefined })
 })
 
 t.test('SCGI: a response that has begun is reset if the body is truncated', async (t) => {
-  const serving = await serveOnTcp(t, async (_env, body, out) => {
+  const testServer = await serveOnTcp(t, async (_env, body, out) => {
     out.write(okHeader)
     await pipeline(body, out)
   })
-  const client = serving.client()
+  const client = testServer.client()
   client.socket.write(request('body').subarray(0, -1))
   // Wait first, because Node.js reports bytes and a reset that arrive together as bytes and EOF.
   await client.waitForText('bod')
@@ -148,7 +148,7 @@ t.test('SCGI: a response that has begun is reset if the body is truncated', asyn
 })
 
 t.test('SCGI: a handler that fails before writing gets a 500, and is logged', async (t) => {
-  const failing: Record<string, Produce> = {
+  const failingHandlers: Record<string, Produce> = {
     throws: () => {
       throw new Error('broken')
     },
@@ -160,22 +160,22 @@ t.test('SCGI: a handler that fails before writing gets a 500, and is logged', as
       throw new Error('broken')
     },
   }
-  for (const [name, produce] of Object.entries(failing)) {
-    const serving = await serveOnUnix(t, produce)
-    const answer = await serving.ask(request('unread'))
+  for (const [name, produce] of Object.entries(failingHandlers)) {
+    const testServer = await serveOnUnix(t, produce)
+    const answer = await testServer.ask(request('unread'))
     t.strictSame(
       answer,
       { text: errorResponse('500 Internal Server Error'), error: undefined },
       name,
     )
-    t.match(serving.log, [
+    t.match(testServer.log, [
       { level: 50, msg: 'the SCGI handler failed', err: { message: 'broken' } },
     ])
   }
 })
 
 t.test('SCGI: a handler that fails after writing has its connection reset', async (t) => {
-  const late: Produce = async (_env, body, out) => {
+  const lateHandler: Produce = async (_env, body, out) => {
     out.write(`${okHeader}half of`)
     for await (const _ of body);
     throw new Error('broken')
@@ -184,32 +184,32 @@ t.test('SCGI: a handler that fails after writing has its connection reset', asyn
     ['tcp', 'ECONNRESET'],
     ['unix', undefined],
   ] as const) {
-    const serving = await ScgiTestServer.start(t, scgi(late), kind)
-    const client = serving.client()
+    const testServer = await ScgiTestServer.start(t, scgi(lateHandler), kind)
+    const client = testServer.client()
     client.socket.write(request('body').subarray(0, -1))
     await client.waitForText('half of')
     client.socket.write('y')
     t.strictSame(await client.answer, { text: `${okHeader}half of`, error })
-    t.match(serving.log, [{ level: 50, err: { message: 'broken' } }])
+    t.match(testServer.log, [{ level: 50, err: { message: 'broken' } }])
   }
 })
 
 t.test(
   'SCGI: an ended response is delivered in full, even if the handler then throws',
   async (t) => {
-    const serving = await serveOnTcp(t, (_env, _body, out) => {
+    const testServer = await serveOnTcp(t, (_env, _body, out) => {
       out.end(`${okHeader}${'x'.repeat(300_000)}`)
       throw new Error('broken')
     })
-    const { text, error } = await serving.ask(request())
+    const { text, error } = await testServer.ask(request())
     t.strictSame([text.length, error], [okHeader.length + 300_000, undefined])
-    t.match(serving.log, [{ level: 50, err: { message: 'broken' } }])
+    t.match(testServer.log, [{ level: 50, err: { message: 'broken' } }])
   },
 )
 
 t.test('SCGI: a response ends when the handler settles, or earlier', async (t) => {
   let release = () => {}
-  const serving = await serveOnUnix(t, (env, _body, out) => {
+  const testServer = await serveOnUnix(t, (env, _body, out) => {
     out.write(okHeader)
     if (env.ENDS === undefined) return undefined
     out.end('done')
@@ -217,23 +217,23 @@ t.test('SCGI: a response ends when the handler settles, or earlier', async (t) =
       release = resolve
     })
   })
-  t.equal((await serving.ask(request())).text, okHeader)
-  const client = serving.client()
+  t.equal((await testServer.ask(request())).text, okHeader)
+  const client = testServer.client()
   client.socket.write(request('', { ENDS: 'early' }))
   await once(client.socket, 'end')
-  let complete = false
-  void serving.complete[1]?.then(() => {
-    complete = true
+  let isComplete = false
+  void testServer.complete[1]?.then(() => {
+    isComplete = true
   })
   await letTimePass(20)
-  t.notOk(complete, 'the connection is not complete while its handler is busy')
+  t.notOk(isComplete, 'the connection is not complete while its handler is busy')
   release()
-  await withTimeout(serving.complete[1] as Promise<void>, 'the connection to be complete')
+  await withTimeout(testServer.complete[1] as Promise<void>, 'the connection to be complete')
 })
 
 t.test('SCGI: an unread body does not prevent the response', async (t) => {
-  const serving = await serveOnTcp(t, (_env, _body, out) => void out.end(`${okHeader}no`))
-  const { text, error } = await serving.ask(request(Buffer.alloc(8_000_000)))
+  const testServer = await serveOnTcp(t, (_env, _body, out) => void out.end(`${okHeader}no`))
+  const { text, error } = await testServer.ask(request(Buffer.alloc(8_000_000)))
   t.strictSame({ text, error }, { text: `${okHeader}no`, error: undefined })
 })
 
@@ -242,13 +242,13 @@ t.test('SCGI: a client that sends faster than the handler reads gets backpressur
   const released = new Promise<void>((resolve) => {
     release = resolve
   })
-  const serving = await serveOnUnix(t, async (env, body, out, kid) => {
+  const testServer = await serveOnUnix(t, async (env, body, out, kid) => {
     await once(body, 'readable')
     await released
     await hashingHandler(env, body, out, kid)
   })
   const content = Buffer.alloc(8_000_000, 'x')
-  const client = serving.client()
+  const client = testServer.client()
   client.socket.write(request(content, { REQUEST_URI: '/' }))
   await once(client.socket, 'connect')
   await letTimePass(100)
@@ -259,7 +259,7 @@ t.test('SCGI: a client that sends faster than the handler reads gets backpressur
 
 t.test('SCGI: a handler that writes faster than the client reads gets backpressure', async (t) => {
   let taken = 0
-  const serving = await serveOnUnix(t, async (_env, _body, out) => {
+  const testServer = await serveOnUnix(t, async (_env, _body, out) => {
     const piece = Buffer.alloc(100_000, 'x')
     async function* endless() {
       yield okHeader
@@ -270,7 +270,7 @@ t.test('SCGI: a handler that writes faster than the client reads gets backpressu
     }
     await pipeline(endless, out)
   })
-  const client = serving.client()
+  const client = testServer.client()
   client.socket.pause()
   client.socket.write(request())
   await waitUntil(() => taken > 0, 'the handler to write')
@@ -283,21 +283,21 @@ t.test('SCGI: a handler that writes faster than the client reads gets backpressu
 t.test('SCGI: a client that reads nothing hits sendTimeout', async (t) => {
   for (const end of [true, false]) {
     const { produce, failures } = recordFailures(async (_env, _body, out) => {
-      const large = Buffer.alloc(64_000_000)
-      if (end) out.end(large)
-      else await new Promise((_, reject) => out.on('error', reject).write(large))
+      const largeBody = Buffer.alloc(64_000_000)
+      if (end) out.end(largeBody)
+      else await new Promise((_, reject) => out.on('error', reject).write(largeBody))
     })
-    const serving = await ScgiTestServer.start(t, scgi(produce, { sendTimeout: 50 }))
-    const client = serving.client()
+    const testServer = await ScgiTestServer.start(t, scgi(produce, { sendTimeout: 50 }))
+    const client = testServer.client()
     client.socket.pause()
     client.socket.write(request())
-    await waitUntil(() => serving.complete.length > 0, 'the connection to be accepted')
-    await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
+    await waitUntil(() => testServer.complete.length > 0, 'the connection to be accepted')
+    await withTimeout(Promise.all(testServer.complete), 'the connection to be complete')
     client.socket.resume()
     await client.answer
     if (end) continue
     t.match(failures, [{ code: 'ERR_SCGI_SEND_TIMEOUT' }])
-    t.match(serving.log, [{ level: 20, reason: 'the client read nothing for 50 ms' }])
+    t.match(testServer.log, [{ level: 20, reason: 'the client read nothing for 50 ms' }])
   }
 })
 
@@ -310,14 +310,14 @@ t.test('SCGI: a client that disconnects ends the handler that writes to it', asy
       }
       await pipeline(endless, out)
     })
-    const serving = await ScgiTestServer.start(t, scgi(produce), kind)
-    const client = serving.client()
+    const testServer = await ScgiTestServer.start(t, scgi(produce), kind)
+    const client = testServer.client()
     client.socket.write(request())
     await once(client.socket, 'data')
     client.socket.destroy()
-    await withTimeout(Promise.all(serving.complete), 'the connection to be complete')
+    await withTimeout(Promise.all(testServer.complete), 'the connection to be complete')
     t.equal(failures.length, 1, kind)
-    t.match(serving.log, [{ level: 20, reason: /^the connection closed before the response/ }])
+    t.match(testServer.log, [{ level: 20, reason: /^the connection closed before the response/ }])
   }
 })
 
@@ -326,24 +326,24 @@ t.test('SCGI: a client that disconnects ends the handler that writes to it', asy
  * the log.
  */
 async function trickle(t: Test, limits: object, bytes: Buffer, initialBytes: number) {
-  const serving = await ScgiTestServer.start(t, scgi(hashingHandler, limits))
-  const client = serving.client()
-  let sent = initialBytes
-  client.socket.write(bytes.subarray(0, sent))
-  const timer = setInterval(() => client.socket.write(bytes.subarray(sent, ++sent)), 2)
+  const testServer = await ScgiTestServer.start(t, scgi(hashingHandler, limits))
+  const client = testServer.client()
+  let sentBytes = initialBytes
+  client.socket.write(bytes.subarray(0, sentBytes))
+  const timer = setInterval(() => client.socket.write(bytes.subarray(sentBytes, ++sentBytes)), 2)
   await client.waitForText('Timeout\n')
   clearInterval(timer)
   client.socket.end()
   t.equal((await client.answer).text, errorResponse('408 Request Timeout'))
-  return serving.log
+  return testServer.log
 }
 
 t.test('SCGI: a header or body that trickles in too slowly gets a 408', async (t) => {
-  const long = 'x'.repeat(9_000)
-  t.match(await trickle(t, { headersTimeout: 100 }, request('', { X: long }), 1), [
+  const longText = 'x'.repeat(9_000)
+  t.match(await trickle(t, { headersTimeout: 100 }, request('', { X: longText }), 1), [
     { level: 20, reason: 'the header did not arrive within 100 ms' },
   ])
-  t.match(await trickle(t, { requestTimeout: 100 }, request(long), 40), [
+  t.match(await trickle(t, { requestTimeout: 100 }, request(longText), 40), [
     { level: 20, reason: /^timed out after receiving \d+ of 9000/ },
   ])
 })
@@ -351,7 +351,7 @@ t.test('SCGI: a header or body that trickles in too slowly gets a 408', async (t
 t.test(
   "SCGI: a handler that reads late or never does not use up the client's timeout",
   async (t) => {
-    const serving = await ScgiTestServer.start(
+    const testServer = await ScgiTestServer.start(
       t,
       scgi(
         async (env, body, out, kid) => {
@@ -366,8 +366,8 @@ t.test(
     )
     const content = Buffer.alloc(1_000_000)
     const [unread, read] = await Promise.all([
-      serving.ask(request(content)),
-      serving.ask(request(content, { READS: 'late', REQUEST_URI: '/' })),
+      testServer.ask(request(content)),
+      testServer.ask(request(content, { READS: 'late', REQUEST_URI: '/' })),
     ])
     t.equal(unread?.text, `${okHeader}unread`)
     t.equal(read?.text, `${okHeader}/ 1000000 ${hashOf(content)}`)
@@ -375,27 +375,27 @@ t.test(
 )
 
 t.test('SCGI: maxHeaderBytes and maxHeaders are enforced', async (t) => {
-  const serving = await ScgiTestServer.start(
+  const testServer = await ScgiTestServer.start(
     t,
     scgi(hashingHandler, { maxHeaderBytes: 30, maxHeaders: 2 }),
   )
-  t.match(await serving.ask(request()), { text: /^Status: 200/ })
-  t.strictSame(await serving.ask(request('', { A: '' })), badRequestAnswer)
-  t.strictSame(await serving.ask(request('', { LONG: 'x'.repeat(10) })), badRequestAnswer)
-  t.match(serving.log, [
+  t.match(await testServer.ask(request()), { text: /^Status: 200/ })
+  t.strictSame(await testServer.ask(request('', { A: '' })), badRequestAnswer)
+  t.strictSame(await testServer.ask(request('', { LONG: 'x'.repeat(10) })), badRequestAnswer)
+  t.match(testServer.log, [
     { reason: 'there are more than 2 headers' },
     { reason: 'the header is longer than 30 bytes' },
   ])
 })
 
 t.test('SCGI: an invalid option gets an error that names it', async (t) => {
-  const time = 'must be a number of milliseconds from 1 to 2073600000, or 0 for off'
+  const durationError = 'must be a number of milliseconds from 1 to 2073600000, or 0 for off'
   for (const [options, message] of [
     [{ maxHeaderBytes: 0 }, 'maxHeaderBytes must be a whole number from 1 to 16777216, not 0'],
     [{ maxHeaders: 1.5 }, 'maxHeaders must be a whole number from 2 to 1000000, not 1.5'],
-    [{ sendTimeout: -1 }, `sendTimeout ${time}, not -1`],
-    [{ requestTimeout: '1s' }, `requestTimeout ${time}, not 1s`],
-    [{ headersTimeout: Number.NaN }, `headersTimeout ${time}, not NaN`],
+    [{ sendTimeout: -1 }, `sendTimeout ${durationError}, not -1`],
+    [{ requestTimeout: '1s' }, `requestTimeout ${durationError}, not 1s`],
+    [{ headersTimeout: Number.NaN }, `headersTimeout ${durationError}, not NaN`],
     [{ bodyTimeout: 1 }, 'scgi has no option bodyTimeout'],
   ] as const) {
     t.throws(() => scgi(listParameters, options as object), { name: 'UsageError', message })

@@ -37,28 +37,30 @@ export class ScgiTestServer {
   ): Promise<ScgiTestServer> {
     const log = pino(
       { level: 'debug', base: null },
-      { write: (line) => void serving.log.push(JSON.parse(line)) },
+      { write: (line) => void testServer.log.push(JSON.parse(line)) },
     )
     const kid = { number: 1, log } as Kid
     const listenAddress = kind === 'unix' ? anyPath(t) : anyPort
-    let closed = 0
+    let closedCount = 0
     const { address, connections } = await startAccepting(t, listenAddress, {
       kid: () => kid,
       handler,
       halfOpen: 'on',
       createEvents: () => {
         let done = () => {}
-        serving.complete.push(
+        testServer.complete.push(
           new Promise((resolve) => {
             done = resolve
           }),
         )
-        return { complete: done, clientGone: () => {}, closed: () => void closed++ }
+        return { complete: done, clientGone: () => {}, closed: () => void closedCount++ }
       },
     })
-    const serving: ScgiTestServer = new ScgiTestServer(() => connect(address as NetConnectOpts))
-    t.teardown(() => waitUntil(() => closed === connections.length, 'the connections to close'))
-    return serving
+    const testServer: ScgiTestServer = new ScgiTestServer(() => connect(address as NetConnectOpts))
+    t.teardown(() =>
+      waitUntil(() => closedCount === connections.length, 'the connections to close'),
+    )
+    return testServer
   }
 
   /** Opens a connection with a timeout. It stays open until both sides have ended it. */

@@ -21,16 +21,16 @@ import fc from '../../fast-check.js'
 
 function createEntry() {
   const memory = new ArrayBuffer(entrySize)
-  const read = () => readEntry(Buffer.from(memory))
+  const readSnapshot = () => readEntry(Buffer.from(memory))
   const entry = new EntryWriter(memory)
-  const note = (text: string, begun: number, ended: number) =>
+  const recordRequest = (text: string, begun: number, ended: number) =>
     entry.onResponseEnd(entry.begin(begun, 'GET', text, undefined, 7), {
       begun,
       ended,
       status: 200,
       ...placeholderRequest,
     })
-  return { memory, read, entry, note }
+  return { memory, read: readSnapshot, entry, note: recordRequest }
 }
 
 /** A placeholder method and URL, for requests that keep their own record. */
@@ -40,10 +40,10 @@ t.test('scoreboard entry: a request is listed until it is answered', async (t) =
   const { entry, read } = createEntry()
   const first = entry.begin(100, 'GET', '/invoice/7?secret=1', undefined)
   const second = entry.begin(200, 'POST', '/b', 'abc', 50)
-  const since = (time: number) => performance.timeOrigin + time
+  const toEpochMs = (time: number) => performance.timeOrigin + time
   t.strictSame(read()?.running, [
-    { since: since(100), waited: 0, text: 'GET /invoice/7' },
-    { since: since(200), waited: 50, text: 'POST /b (abc)' },
+    { since: toEpochMs(100), waited: 0, text: 'GET /invoice/7' },
+    { since: toEpochMs(200), waited: 50, text: 'POST /b (abc)' },
   ])
   entry.onResponseEnd(first, { begun: 100, ended: 103, status: 200, ...placeholderRequest })
   entry.onResponseEnd(second, { begun: 200, ended: 230, status: 503, ...placeholderRequest })
@@ -69,32 +69,32 @@ t.test(
     const recordIndexes = Array.from({ length: 30 }, (_, at) =>
       entry.begin(at + 1, 'GET', `/${at}`, ''),
     )
-    const texts = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
-    t.equal(texts().length, 11)
-    t.equal(texts().at(-1), '/29')
+    const runningPaths = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
+    t.equal(runningPaths().length, 11)
+    t.equal(runningPaths().at(-1), '/29')
     recordIndexes.forEach((index, at) => {
       entry.onResponseEnd(index, { begun: at + 1, ended: 40, status: 999, ...placeholderRequest })
     })
-    t.strictSame(texts(), [])
+    t.strictSame(runningPaths(), [])
     t.equal(read()?.answers[4], 30)
   },
 )
 
 t.test('scoreboard entry: the slowest finished request is kept for two seconds', async (t) => {
   const { note, read } = createEntry()
-  const serve = (text: string, from: number, to: number) => {
+  const serveRequest = (text: string, from: number, to: number) => {
     note(text, from, to)
     const { text: slowest, lasted, waited } = read()?.slowest ?? {}
     return slowest && [slowest, lasted, waited]
   }
-  t.equal(serve('/quick', 100, 150), undefined)
-  t.strictSame(serve('/a', 200, 700), ['GET /a', 500, 7])
-  t.strictSame(serve('/b', 800, 1_200), ['GET /a', 500, 7])
-  t.strictSame(serve('/c', 1_200, 1_701), ['GET /c', 501, 7])
-  t.strictSame(serve('/d', 3_000, 3_600), ['GET /d', 600, 7])
-  t.strictSame(serve('/e', 5_000, 5_700), ['GET /e', 700, 7])
+  t.equal(serveRequest('/quick', 100, 150), undefined)
+  t.strictSame(serveRequest('/a', 200, 700), ['GET /a', 500, 7])
+  t.strictSame(serveRequest('/b', 800, 1_200), ['GET /a', 500, 7])
+  t.strictSame(serveRequest('/c', 1_200, 1_701), ['GET /c', 501, 7])
+  t.strictSame(serveRequest('/d', 3_000, 3_600), ['GET /d', 600, 7])
+  t.strictSame(serveRequest('/e', 5_000, 5_700), ['GET /e', 700, 7])
   t.strictSame(
-    serve('/f', 7_600, 7_800),
+    serveRequest('/f', 7_600, 7_800),
     ['GET /f', 200, 7],
     'after that, a faster request may replace it',
   )
@@ -105,9 +105,9 @@ t.test('scoreboard entry: a long text never overflows into the next record', asy
   entry.begin(1, 'GET', '/a', undefined)
   entry.begin(2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
   entry.begin(3, 'GET', '/d', undefined)
-  const texts = read()?.running.map(({ text }) => text) ?? []
-  t.match(texts, ['GET /a', /^GET \/b+$/, 'GET /d'])
-  t.equal(texts[1]?.length, 239)
+  const runningTexts = read()?.running.map(({ text }) => text) ?? []
+  t.match(runningTexts, ['GET /a', /^GET \/b+$/, 'GET /d'])
+  t.equal(runningTexts[1]?.length, 239)
 })
 
 t.test('scoreboard entry: each duration maps to exactly one sub-bucket', async () => {
@@ -120,35 +120,35 @@ t.test('scoreboard entry: each duration maps to exactly one sub-bucket', async (
   }
   fc.assert(
     fc.property(fc.double({ min: 0, max: 1e6, noNaN: true }), (duration) => {
-      const part = subBucketIndex(duration)
-      const slack = 1e-9 * duration
+      const subBucket = subBucketIndex(duration)
+      const toleranceMs = 1e-9 * duration
       return (
-        duration <= upperBound(part) + slack &&
-        (part === 0 || duration >= upperBound(part - 1) - slack)
+        duration <= upperBound(subBucket) + toleranceMs &&
+        (subBucket === 0 || duration >= upperBound(subBucket - 1) - toleranceMs)
       )
     }),
   )
 })
 
 t.test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t) => {
-  const times = fc.array(fc.double({ min: 0.01, max: 200_000, noNaN: true }), { minLength: 1 })
+  const durations = fc.array(fc.double({ min: 0.01, max: 200_000, noNaN: true }), { minLength: 1 })
   fc.assert(
-    fc.property(times, fc.constantFrom(0.5, 0.9, 0.99), (times, part) => {
+    fc.property(durations, fc.constantFrom(0.5, 0.9, 0.99), (times, part) => {
       const { note, read } = createEntry()
-      for (const time of times) note('/', 0, time)
+      for (const durationMs of times) note('/', 0, durationMs)
       const sums = new RequestSums().add(read() as NonNullable<ReturnType<typeof read>>)
-      const sorted = [...times].sort((one, other) => one - other)
-      const exact = sorted[Math.ceil(part * times.length - 1e-9) - 1] as number
+      const sortedDurations = [...times].sort((one, other) => one - other)
+      const exactPercentile = sortedDurations[Math.ceil(part * times.length - 1e-9) - 1] as number
       return (
         countResponses(sums) === times.length &&
-        subBucketIndex(percentile(part, sums) ?? 0) === subBucketIndex(exact)
+        subBucketIndex(percentile(part, sums) ?? 0) === subBucketIndex(exactPercentile)
       )
     }),
   )
   t.equal(percentile(0.5, new RequestSums()), undefined)
-  const slow = createEntry()
-  slow.note('/', 0, 1e9)
-  t.equal(percentile(0.5, slow.read() ?? new RequestSums()), 300_000)
+  const slowEntry = createEntry()
+  slowEntry.note('/', 0, 1e9)
+  t.equal(percentile(0.5, slowEntry.read() ?? new RequestSums()), 300_000)
 })
 
 t.test(
@@ -167,8 +167,14 @@ t.test(
           slowest,
           failed = [],
         } = read() ?? {}
-        const last = slowest?.lasted ?? 0
-        const numbers = [...answers, ...durations, sum, last, ...running.map(({ since }) => since)]
+        const slowestMs = slowest?.lasted ?? 0
+        const numbers = [
+          ...answers,
+          ...durations,
+          sum,
+          slowestMs,
+          ...running.map(({ since }) => since),
+        ]
         return (
           numbers.every((number) => number >= 0 && Number.isFinite(number)) &&
           [...running, ...failed].every(({ text }) => text.length < 256)

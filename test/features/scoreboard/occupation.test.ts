@@ -12,11 +12,17 @@ test('describeOccupation: names a few requests or the culprit, and counts the ot
     [1, 0, '/0, whose connection raised an error'],
     [5, 4, '/4, whose connection raised an error, and 4 more'],
   ] as const) {
-    const running = Array.from({ length: count }, (_, i) => ({
+    const runningRequests = Array.from({ length: count }, (_, i) => ({
       since: i,
       waited: 0,
       text: `/${i}`,
     }))
-    t.equal(describeOccupation({ running, culprit: running[culpritIndex] } as Entry).label, label)
+    t.equal(
+      describeOccupation({
+        running: runningRequests,
+        culprit: runningRequests[culpritIndex],
+      } as Entry).label,
+      label,
+    )
   }
 })

@@ -18,22 +18,22 @@ import {
 function newKid(size = entrySize) {
   const memory = new ArrayBuffer(size)
   const entry = new EntryWriter(memory)
-  const notable = new NotableRequests()
-  let begun = 1
-  const serve = (url: string, status: number, lasted = 1) => {
-    const request = { begun, ended: begun + lasted, status, method: 'GET', url }
-    entry.onResponseEnd(entry.begin(begun, 'GET', url, 'abc'), request)
-    begun += lasted
+  const notableRequests = new NotableRequests()
+  let begunAt = 1
+  const serveRequest = (url: string, status: number, lasted = 1) => {
+    const request = { begun: begunAt, ended: begunAt + lasted, status, method: 'GET', url }
+    entry.onResponseEnd(entry.begin(begunAt, 'GET', url, 'abc'), request)
+    begunAt += lasted
   }
   const readRecords = () => {
-    const read = readEntry(Buffer.from(memory))
-    if (read !== undefined) notable.read(7, read, performance.timeOrigin + begun)
-    return notable.records
+    const snapshot = readEntry(Buffer.from(memory))
+    if (snapshot !== undefined) notableRequests.read(7, snapshot, performance.timeOrigin + begunAt)
+    return notableRequests.records
   }
   const advanceTime = (time: number) => {
-    begun += time
+    begunAt += time
   }
-  return { entry, serve, readRecords, advanceTime }
+  return { entry, serve: serveRequest, readRecords, advanceTime }
 }
 
 t.test('NotableRequests: failed requests are grouped by path', async (t) => {

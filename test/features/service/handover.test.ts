@@ -11,7 +11,7 @@ const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd
 t.test(
   'Handover.take: rejects a variable that lists other descriptors, and touches none',
   async (t) => {
-    const inode = (fd: number) => {
+    const inodeOf = (fd: number) => {
       try {
         return String(fstatSync(fd).ino)
       } catch {
@@ -28,7 +28,7 @@ t.test(
       '{}',
       '{"inodes":[],"left":[]}',
       JSON.stringify({ inodes: ['1', '2'], left: [{ key: 'a', fd: 0 }] }),
-      JSON.stringify({ inodes: [inode(3)], left: [{ key: 'a', fd: 0 }] }),
+      JSON.stringify({ inodes: [inodeOf(3)], left: [{ key: 'a', fd: 0 }] }),
       JSON.stringify({ inodes: ['none', 'none'], left: [{ key: 'a', fd: 0 }] }),
     ]) {
       const env = { PREFORKD_BEQUEST: value }

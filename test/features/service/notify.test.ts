@@ -17,17 +17,17 @@ import { fakeServiceManager } from './service-manager.js'
 const assertNoLeakedFds = createDescriptorLeakCheck()
 
 function createNotifier(socket: string): ServiceNotifier {
-  const notify = ServiceNotifier.fromEnvironment({ NOTIFY_SOCKET: socket })
-  if (notify === undefined) throw new Error('nobody to tell')
-  return notify
+  const notifier = ServiceNotifier.fromEnvironment({ NOTIFY_SOCKET: socket })
+  if (notifier === undefined) throw new Error('nobody to tell')
+  return notifier
 }
 
 /** A socket path, and a notifier for it that is closed after the test. */
 function setUp(t: Test) {
   const path = join(shortTempDirectory(t), 'notify')
-  const notify = createNotifier(path)
-  t.teardown(() => notify.close())
-  return { path, notify }
+  const notifier = createNotifier(path)
+  t.teardown(() => notifier.close())
+  return { path, notify: notifier }
 }
 
 t.test('sd_notify: each call sends one message, until the notifier is closed', async (t) => {
@@ -46,15 +46,15 @@ t.test('sd_notify: each call sends one message, until the notifier is closed', a
   t.equal(systemd.next(), 'WATCHDOG=1')
   notify.status('all well')
   t.equal(systemd.next(), 'STATUS=all well')
-  const earliest = process.hrtime.bigint() / 1000n
+  const earliestMicros = process.hrtime.bigint() / 1000n
   notify.reloading()
   const [, at = ''] = /^RELOADING=1\nMONOTONIC_USEC=(\d+)$/.exec(systemd.next() ?? '') ?? []
-  t.ok(BigInt(at) >= earliest && BigInt(at) <= process.hrtime.bigint() / 1000n)
+  t.ok(BigInt(at) >= earliestMicros && BigInt(at) <= process.hrtime.bigint() / 1000n)
   t.equal(notify.lastFailure, '')
-  const open = listOpenFds().length
+  const openFdCount = listOpenFds().length
   // The teardown closes it a second time.
   notify.close()
-  t.equal(listOpenFds().length, open - 1)
+  t.equal(listOpenFds().length, openFdCount - 1)
   t.equal(notify.stopping(), false)
   t.equal(systemd.next(), undefined)
   systemd.close()
@@ -168,10 +168,10 @@ t.test(
 
     // The socket is back, e.g. after systemd has re-executed itself.
     unlinkSync(path)
-    const again = fakeServiceManager(path)
+    const restartedSystemd = fakeServiceManager(path)
     t.equal(notify.stopping(), true)
-    t.equal(again.next(), 'STOPPING=1')
-    again.close()
+    t.equal(restartedSystemd.next(), 'STOPPING=1')
+    restartedSystemd.close()
   },
 )
 
@@ -180,12 +180,12 @@ t.test(
   async (t) => {
     const { path, notify } = setUp(t)
     const systemd = fakeServiceManager(path)
-    let sent = 0
-    while (sent < 100_000 && notify.watchdog()) sent++
-    t.ok(sent > 0 && sent < 100_000, `full after ${sent}`)
+    let sentCount = 0
+    while (sentCount < 100_000 && notify.watchdog()) sentCount++
+    t.ok(sentCount > 0 && sentCount < 100_000, `full after ${sentCount}`)
     t.equal(notify.lastFailure, 'EAGAIN')
     t.equal(notify.status('x'), false)
-    for (let i = 0; i < sent; i++) t.equal(systemd.next(), 'WATCHDOG=1')
+    for (let i = 0; i < sentCount; i++) t.equal(systemd.next(), 'WATCHDOG=1')
     t.equal(systemd.next(), undefined)
     t.equal(notify.ready(), true)
     t.equal(systemd.next(), 'READY=1')
@@ -209,19 +209,19 @@ print(s.recv(8192).decode(), flush=True)
 `
   const receiver = spawn('python3', ['-c', program], { stdio: ['ignore', 'pipe', 'inherit'] })
   t.teardown(() => receiver.kill('SIGKILL'))
-  let out = ''
+  let output = ''
   receiver.stdout.on('data', (bytes) => {
-    out += bytes
+    output += bytes
   })
   const closed = new Promise((resolve) => receiver.once('close', resolve))
-  await until(() => out === 'bound\n')
-  const notify = createNotifier(`@${name}`)
-  t.equal(notify.ready(), true)
+  await until(() => output === 'bound\n')
+  const notifier = createNotifier(`@${name}`)
+  t.equal(notifier.ready(), true)
   await withDefaultTimeout(closed)
-  t.equal(out, 'bound\nREADY=1\n')
-  t.equal(notify.ready(), false)
-  t.equal(notify.lastFailure, 'ECONNREFUSED')
-  notify.close()
+  t.equal(output, 'bound\nREADY=1\n')
+  t.equal(notifier.ready(), false)
+  t.equal(notifier.lastFailure, 'ECONNREFUSED')
+  notifier.close()
 })
 
 t.test('sd_notify: no descriptor is leaked', assertNoLeakedFds)

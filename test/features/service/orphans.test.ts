@@ -16,8 +16,10 @@ test('reapOrphans: reaps zombies that nobody else waits for', {
   skip: process.platform !== 'linux' ? 'only Linux has such' : skipIfMissing('python3'),
 }, async (t) => {
   const lines: string[] = []
-  const close = reapOrphans(pino({}, { write: (line) => void lines.push(JSON.parse(line).msg) }))
-  t.teardown(close)
+  const stopReaping = reapOrphans(
+    pino({}, { write: (line) => void lines.push(JSON.parse(line).msg) }),
+  )
+  t.teardown(stopReaping)
   const createOrphans = (count: number) => {
     const program = spawn('python3', [fixture('programs/leaves-siblings.py'), String(count)])
     return once(program, 'exit')

@@ -27,8 +27,8 @@ test('PidFile: replaces a stale file, and holds our pid until it is removed', as
   for (const staleContents of [undefined, '1\n', '']) {
     if (staleContents !== undefined) writeFileSync(path, staleContents)
     const file = await PidFile.take(path)
-    const held = `pidFile ${path} is locked by a running server, whose pid is ${process.pid}`
-    await t.rejects(PidFile.take(path), new UsageError(held))
+    const lockedMessage = `pidFile ${path} is locked by a running server, whose pid is ${process.pid}`
+    await t.rejects(PidFile.take(path), new UsageError(lockedMessage))
     t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), '--check works while it is held')
     t.equal(readFileSync(file.path, 'utf8'), ownPidLine)
     t.equal(statSync(path).mode & 0o777, 0o644, 'others may read it, and nobody else may write it')
@@ -76,13 +76,13 @@ async function startLocker(args: string[]) {
 
 test("PidFile: respects another process's lock until it exits, and that process sees ours", async (t) => {
   const path = join(t.testdir(), 'p.pid')
-  for (const locks of [
+  for (const lockCall of [
     'lockf(file, LOCK_EX | LOCK_NB)',
     // A server from before the first release.
     'flock(file, LOCK_EX | LOCK_NB); file.truncate(); file.write(str(os.getpid())); file.flush()',
   ]) {
     writeFileSync(path, ownPidLine)
-    const args = lockerArgs(path, 'r+', locks)
+    const args = lockerArgs(path, 'r+', lockCall)
     const end = await startLocker(args)
     await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
     await end()
@@ -104,9 +104,9 @@ test('PidFile: a process that can only read it cannot block a server', async (t)
 test('PidFile: of many concurrent takers, exactly one succeeds', async (t) => {
   const path = join(t.testdir(), 'p.pid')
   const results = await Promise.allSettled(Array.from({ length: 20 }, () => PidFile.take(path)))
-  const won = results.filter(({ status }) => status === 'fulfilled')
-  t.equal(won.length, 1)
-  for (const result of won) if (result.status === 'fulfilled') result.value.remove()
+  const winners = results.filter(({ status }) => status === 'fulfilled')
+  t.equal(winners.length, 1)
+  for (const result of winners) if (result.status === 'fulfilled') result.value.remove()
 })
 
 test('PidFile: never overwrites a file that is not a pid file', async (t) => {
@@ -146,54 +146,54 @@ test('PidFile: remove() leaves a file that has replaced it', async (t) => {
   writeFileSync(path, '1\n')
   file.remove()
   t.equal(readFileSync(path, 'utf8'), '1\n')
-  const other = await PidFile.take(path)
+  const otherPidFile = await PidFile.take(path)
   unlinkSync(path)
-  t.doesNotThrow(() => other.remove(), 'a missing file is not an error')
+  t.doesNotThrow(() => otherPidFile.remove(), 'a missing file is not an error')
 })
 
 test('PidFile: handOver() renames it for the new parent, and each parent removes its own', async (t) => {
   const cwd = t.testdir({ 'p.pid.old': '1\n' })
   const path = join(cwd, 'p.pid')
-  const old = await PidFile.take(path)
-  old.handOver()
+  const oldPidFile = await PidFile.take(path)
+  oldPidFile.handOver()
   t.strictSame(readdirSync(cwd), ['p.pid.old'])
-  old.handOver()
-  const next = await PidFile.take(path)
+  oldPidFile.handOver()
+  const nextPidFile = await PidFile.take(path)
   t.strictSame(readdirSync(cwd), ['p.pid', 'p.pid.old'])
   t.throws(
-    () => next.handOver(),
+    () => nextPidFile.handOver(),
     new UsageError(
       `pidFile ${path}.old is locked by a running server, whose pid is ${process.pid}`,
     ),
     'one upgrade at a time',
   )
-  old.remove()
+  oldPidFile.remove()
   t.strictSame(readdirSync(cwd), ['p.pid'])
-  next.handOver()
-  next.remove()
+  nextPidFile.handOver()
+  nextPidFile.remove()
   t.strictSame(readdirSync(cwd), [])
 })
 
 test('PidFile: takeBack() restores the name after the new parent has failed', async (t) => {
   const cwd = t.testdir()
   const path = join(cwd, 'p.pid')
-  const old = await PidFile.take(path)
-  old.takeBack()
+  const oldPidFile = await PidFile.take(path)
+  oldPidFile.takeBack()
   t.strictSame(readdirSync(cwd), ['p.pid'], 'takeBack() without handOver() does nothing')
-  old.handOver()
-  old.takeBack()
+  oldPidFile.handOver()
+  oldPidFile.takeBack()
   t.strictSame(readdirSync(cwd), ['p.pid'])
-  old.handOver()
-  const next = await PidFile.take(path)
-  old.takeBack()
+  oldPidFile.handOver()
+  const nextPidFile = await PidFile.take(path)
+  oldPidFile.takeBack()
   t.strictSame(readdirSync(cwd), ['p.pid', 'p.pid.old'], 'not while the new parent holds the name')
-  next.remove()
-  old.handOver()
+  nextPidFile.remove()
+  oldPidFile.handOver()
   writeFileSync(path, `${process.pid}\n`)
-  old.takeBack()
+  oldPidFile.takeBack()
   t.strictSame(readdirSync(cwd), ['p.pid'], "a dead parent's file is replaced")
   await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
-  old.remove()
+  oldPidFile.remove()
   t.notOk(existsSync(path))
 })
 

@@ -33,9 +33,9 @@ async function createTestService(t: Test) {
 /** Runs the service and resolves once it is up. `over` settles when it has stopped. */
 async function runUntilReady(service: Service): Promise<{ over: Promise<void> }> {
   const ready = new Promise<void>((resolve) => service.server.once('ready', resolve))
-  const over = service.run()
-  await Promise.race([ready, over])
-  return { over }
+  const runFinished = service.run()
+  await Promise.race([ready, runFinished])
+  return { over: runFinished }
 }
 
 test('Service: handles signals only while it runs, and reload() reports its result', async (t) => {
@@ -70,8 +70,8 @@ test('Service: an embedding program reloads on SIGHUP and upgrades on SIGUSR2', 
     program: new URL('../../fixtures/runs-a-service.js', import.meta.url).pathname,
   })
   await run.ready()
-  const old = readPidFile(pidFile)
-  t.equal(old, run.pid)
+  const oldPid = readPidFile(pidFile)
+  t.equal(oldPid, run.pid)
   configure(2)
   deploy.write(handlerSource('two'))
   run.signal('SIGHUP')
@@ -80,12 +80,12 @@ test('Service: an embedding program reloads on SIGHUP and upgrades on SIGUSR2', 
   await waitUntil(() => run.kids.length === 2, 'two kids, without the old one')
 
   run.signal('SIGUSR2')
-  await waitUntil(() => run.stdout.includes(`the service of ${old} is over`), 'the hand-over')
+  await waitUntil(() => run.stdout.includes(`the service of ${oldPid} is over`), 'the hand-over')
   const newParentPid = readPidFile(pidFile)
-  t.not(newParentPid, old)
+  t.not(newParentPid, oldPid)
   t.match((await run.client().outcome).text, /^two /)
-  t.equal(isAlive(old), true, 'the embedding program keeps running')
-  process.kill(old, 'SIGTERM')
+  t.equal(isAlive(oldPid), true, 'the embedding program keeps running')
+  process.kill(oldPid, 'SIGTERM')
 
   process.kill(newParentPid, 'SIGTERM')
   await waitUntil(() => run.stdout.includes(`the service of ${newParentPid} is over`), 'the stop')
@@ -100,8 +100,12 @@ test('Service: after an upgrade, the new parent notifies the same service manage
   let notifications: string[] = []
   const waitForNotification = (pattern: RegExp) =>
     waitUntil(() => {
-      for (let next = systemd.next(); next !== undefined; next = systemd.next())
-        notifications.push(next)
+      for (
+        let notification = systemd.next();
+        notification !== undefined;
+        notification = systemd.next()
+      )
+        notifications.push(notification)
       return notifications.some((each) => pattern.test(each))
     }, `${pattern}`)
   // Both variables name the server's process, as under systemd.

@@ -32,11 +32,11 @@ const stopRankByState: Record<RunState, number> = {
 }
 
 function allContexts(): SignalContext[] {
-  const both = [false, true]
+  const booleans = [false, true]
   return allStates.flatMap((doing) =>
-    both.flatMap((upgrading) =>
-      both.flatMap((isAwaited) =>
-        both.map((onTerminal) => {
+    booleans.flatMap((upgrading) =>
+      booleans.flatMap((isAwaited) =>
+        booleans.map((onTerminal) => {
           return { ...baseContext, doing, upgrading, isAwaited, onTerminal }
         }),
       ),
@@ -62,8 +62,8 @@ function simulate(first: SignalContext, sequence: readonly Signal[], pause: numb
     context = { ...context, sinceTerm: termAt === undefined ? undefined : now - termAt }
     if (signal === 'SIGTERM') termAt ??= now
     const action = actionForSignal(signal, context)
-    const upgrading = context.upgrading || action === 'upgrade'
-    context = { ...context, upgrading, doing: stateAfterAction(action, context.doing) }
+    const isUpgrading = context.upgrading || action === 'upgrade'
+    context = { ...context, upgrading: isUpgrading, doing: stateAfterAction(action, context.doing) }
     return action
   })
   return { actions, end: context.doing }
@@ -75,17 +75,18 @@ function documentedState(
   sequence: readonly Signal[],
   pause: number,
 ): RunState {
-  let doing = first.doing
+  let runState = first.doing
   for (const [i, signal] of sequence.entries()) {
     const isAgain = pause >= 1_000 && sequence.slice(0, i).includes('SIGTERM')
-    const serves = doing === 'running' || doing === 'parked'
-    if (signal === 'SIGINT' || signal === 'SIGQUIT') doing = 'quitting'
-    else if (signal === 'SIGTERM' && stopRankByState[doing] === 0) doing = 'draining'
-    else if (signal === 'SIGTERM' && isAgain) doing = 'quitting'
-    else if (signal === 'SIGHUP' && serves) doing = 'running'
-    else if (signal === 'SIGWINCH' && doing === 'running' && !first.onTerminal) doing = 'parked'
+    const isServing = runState === 'running' || runState === 'parked'
+    if (signal === 'SIGINT' || signal === 'SIGQUIT') runState = 'quitting'
+    else if (signal === 'SIGTERM' && stopRankByState[runState] === 0) runState = 'draining'
+    else if (signal === 'SIGTERM' && isAgain) runState = 'quitting'
+    else if (signal === 'SIGHUP' && isServing) runState = 'running'
+    else if (signal === 'SIGWINCH' && runState === 'running' && !first.onTerminal)
+      runState = 'parked'
   }
-  return doing
+  return runState
 }
 
 t.test(
@@ -94,18 +95,18 @@ t.test(
     const mismatches: string[] = []
     for (const context of allContexts()) {
       for (const triple of signalTriples) {
-        for (const pause of pausesMs) {
-          const { actions, end } = simulate(context, triple as Signal[], pause)
-          const expected = documentedState(context, triple as Signal[], pause)
+        for (const pauseMs of pausesMs) {
+          const { actions, end } = simulate(context, triple as Signal[], pauseMs)
+          const expected = documentedState(context, triple as Signal[], pauseMs)
           if (end !== expected)
             mismatches.push(
-              `${JSON.stringify(context)} ${triple} ${pause}: ${end}, not ${expected}`,
+              `${JSON.stringify(context)} ${triple} ${pauseMs}: ${end}, not ${expected}`,
             )
           // There is never a second upgrade, nor one during a stop.
           const isUpgradeForbidden =
             context.upgrading || context.isAwaited || stopRankByState[context.doing] > 0
-          const upgrades = actions.filter((action) => action === 'upgrade').length
-          if (upgrades > (isUpgradeForbidden ? 0 : 1))
+          const upgradeCount = actions.filter((action) => action === 'upgrade').length
+          if (upgradeCount > (isUpgradeForbidden ? 0 : 1))
             mismatches.push(`${JSON.stringify(context)} ${triple}`)
         }
       }
@@ -118,12 +119,20 @@ t.test(
 t.test(
   'actionForSignal: a duplicated SIGTERM counts once, and a later one makes the stop quick',
   async (t) => {
-    const terms: Signal[] = ['SIGTERM', 'SIGTERM', 'SIGTERM']
-    for (const doing of ['starting', 'running', 'parked', 'draining'] as const) {
+    const sigterms: Signal[] = ['SIGTERM', 'SIGTERM', 'SIGTERM']
+    for (const runState of ['starting', 'running', 'parked', 'draining'] as const) {
       // The first SIGTERM does not speed up a stop that began in another way.
-      const first = doing === 'draining' ? 'nothing' : 'stop'
-      t.same(simulate({ doing, ...baseContext }, terms, 499).actions, [first, 'nothing', 'nothing'])
-      t.same(simulate({ doing, ...baseContext }, terms, 1_000).actions, [first, 'quit', 'nothing'])
+      const firstAction = runState === 'draining' ? 'nothing' : 'stop'
+      t.same(simulate({ doing: runState, ...baseContext }, sigterms, 499).actions, [
+        firstAction,
+        'nothing',
+        'nothing',
+      ])
+      t.same(simulate({ doing: runState, ...baseContext }, sigterms, 1_000).actions, [
+        firstAction,
+        'quit',
+        'nothing',
+      ])
     }
   },
 )
@@ -133,11 +142,11 @@ t.test(
   async (t) => {
     const context = { ...baseContext, doing: 'starting' } as const
     for (const onTerminal of [false, true]) {
-      const later = handledSignals.filter(
+      const deferredSignals = handledSignals.filter(
         (signal) => actionForSignal(signal, { ...context, onTerminal }) === 'later',
       )
-      const window = onTerminal ? [] : ['SIGWINCH']
-      t.same(later, ['SIGHUP', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', ...window])
+      const windowSignals = onTerminal ? [] : ['SIGWINCH']
+      t.same(deferredSignals, ['SIGHUP', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', ...windowSignals])
     }
   },
 )
@@ -145,10 +154,10 @@ t.test(
 t.test(
   'actionForSignal: an upgrade is refused if a supervisor waits for this process',
   async (t) => {
-    for (const doing of ['running', 'parked'] as const) {
-      const context = { ...baseContext, doing, isAwaited: true }
+    for (const runState of ['running', 'parked'] as const) {
+      const context = { ...baseContext, doing: runState, isAwaited: true }
       t.equal(actionForSignal('SIGUSR2', context), 'refuseUpgrade')
-      t.equal(simulate(context, ['SIGUSR2', 'SIGUSR2'], 1).end, doing)
+      t.equal(simulate(context, ['SIGUSR2', 'SIGUSR2'], 1).end, runState)
     }
   },
 )
@@ -160,11 +169,14 @@ t.test('actionForSignal: SIGUSR1 reopens the log in every state', async (t) => {
 t.test(
   'actionForSignal: SIGHUP from a terminal hangup stops the server, and a later one reloads',
   async (t) => {
-    for (const doing of allStates) {
-      const hup = (sinceTerminal: number) =>
-        actionForSignal('SIGHUP', { ...baseContext, doing, sinceTerminal })
-      t.equal(hup(1_999), stopRankByState[doing] === 0 ? 'stop' : 'nothing')
-      t.equal(hup(2_000), actionForSignal('SIGHUP', { ...baseContext, doing }))
+    for (const runState of allStates) {
+      const actionForSighup = (sinceTerminal: number) =>
+        actionForSignal('SIGHUP', { ...baseContext, doing: runState, sinceTerminal })
+      t.equal(actionForSighup(1_999), stopRankByState[runState] === 0 ? 'stop' : 'nothing')
+      t.equal(
+        actionForSighup(2_000),
+        actionForSignal('SIGHUP', { ...baseContext, doing: runState }),
+      )
     }
   },
 )

@@ -6,7 +6,7 @@
 import type { SignalAction } from '../../../src/features/service/signal-actions.js'
 import type { RunState } from '../../../src/parent/server/lifecycle.js'
 
-export function stateAfterAction(action: SignalAction, doing: RunState): RunState {
+export function stateAfterAction(action: SignalAction, runState: RunState): RunState {
   switch (action) {
     case 'stop':
       return 'draining'
@@ -17,6 +17,6 @@ export function stateAfterAction(action: SignalAction, doing: RunState): RunStat
     case 'reload':
       return 'running'
     default:
-      return doing
+      return runState
   }
 }

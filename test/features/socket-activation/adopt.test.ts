@@ -69,12 +69,12 @@ function singleListener(listeners: readonly Listener[]): Listener {
 
 /** Opens listeners like a server that has inherited `sockets`. */
 async function openWithInherited(
-  listen: readonly ListenAddress[],
+  listenAddresses: readonly ListenAddress[],
   sockets?: readonly InheritedSocket[],
 ): Promise<Listener[]> {
-  const options = { ...parseOptions({ handler: 'none' }), listen, backlog: 8 }
-  const all = await openListeners(options, undefined, socketActivation(sockets))
-  return all.map(({ listener }) => listener)
+  const options = { ...parseOptions({ handler: 'none' }), listen: listenAddresses, backlog: 8 }
+  const listeners = await openListeners(options, undefined, socketActivation(sockets))
+  return listeners.map(({ listener }) => listener)
 }
 
 function adopt(address: string, sockets: readonly InheritedSocket[] = []): Promise<Listener[]> {
@@ -87,12 +87,12 @@ async function listenErrorMessage(
   address: string,
   sockets: readonly InheritedSocket[] = [],
 ): Promise<string> {
-  const open = listOpenFds()
+  const openFds = listOpenFds()
   try {
     await adopt(address, sockets)
   } catch (error) {
     if (!(error instanceof ListenError)) throw error
-    t.same(listOpenFds(), open, 'nothing was opened or closed')
+    t.same(listOpenFds(), openFds, 'nothing was opened or closed')
     return error.message
   }
   return 'not refused'
@@ -120,13 +120,19 @@ t.test(
 )
 
 t.test('socket activation: the family and address come from the socket', async (t) => {
-  const six = singleListener(await adopt(`fd:${openTcpListener('::1')}`))
-  t.equal(formatListenAddress(six.address), `[::1]:${portOf(six)}`)
-  closeListener(six)
+  const ipv6Listener = singleListener(await adopt(`fd:${openTcpListener('::1')}`))
+  t.equal(formatListenAddress(ipv6Listener.address), `[::1]:${portOf(ipv6Listener)}`)
+  closeListener(ipv6Listener)
   const path = join(shortTempDirectory(t), 's')
-  const local = singleListener(await adopt('systemd', inheritedSockets([openUnixListener(path)])))
-  t.match(local, { name: `unix:${path}`, address: { kind: 'unix', path }, depthKnown: false })
-  closeListener(local)
+  const unixListener = singleListener(
+    await adopt('systemd', inheritedSockets([openUnixListener(path)])),
+  )
+  t.match(unixListener, {
+    name: `unix:${path}`,
+    address: { kind: 'unix', path },
+    depthKnown: false,
+  })
+  closeListener(unixListener)
 })
 
 t.test(
@@ -134,9 +140,9 @@ t.test(
   async (t) => {
     const [a, b, c] = [openTcpListener(), openTcpListener(), openTcpListener()]
     const sockets = inheritedSockets([a, 'web'], [b], [c, 'web'])
-    const fds = async (text: string) => (await adopt(text, sockets)).map(({ fd }) => fd)
-    t.same(await fds('systemd:web'), [a, c], 'all sockets with that name, in order')
-    t.same(await fds('systemd'), [a, b, c])
+    const adoptFds = async (text: string) => (await adopt(text, sockets)).map(({ fd }) => fd)
+    t.same(await adoptFds('systemd:web'), [a, c], 'all sockets with that name, in order')
+    t.same(await adoptFds('systemd'), [a, b, c])
     const names = async (text: string) => (await adopt(text, sockets)).map(({ name }) => name)
     t.same(await names('systemd:web'), ['web', 'web'])
     t.same(await names('api=systemd:web'), ['api', 'api'])
@@ -165,9 +171,9 @@ t.test(
       await listenErrorMessage(t, 'systemd:web', inheritedSockets([3, 'api'], [4])),
       'cannot listen on systemd:web: no socket with that name was passed in, only "api", descriptor 4 without a name; correct the name or the socket unit',
     )
-    const many = Array.from({ length: 9 }, (_, i) => [i + 3, `n${i}`] as const)
+    const manySockets = Array.from({ length: 9 }, (_, i) => [i + 3, `n${i}`] as const)
     t.match(
-      await listenErrorMessage(t, 'systemd:web', inheritedSockets(...many)),
+      await listenErrorMessage(t, 'systemd:web', inheritedSockets(...manySockets)),
       /only "n0", .*"n7", \.\.\.; /,
     )
   },
@@ -180,10 +186,10 @@ t.test(
     const pipe = openPipe()
     const file = openSync(join(directory, 'f'), 'w')
     const folder = openSync(directory, 'r')
-    const device = openSync('/dev/null', 'r')
-    const bound = binding.socket(4)
-    binding.bindTcp(bound, '127.0.0.1', 0)
-    const datagrams = binding.datagramSocket()
+    const deviceFd = openSync('/dev/null', 'r')
+    const boundSocket = binding.socket(4)
+    binding.bindTcp(boundSocket, '127.0.0.1', 0)
+    const datagramSocket = binding.datagramSocket()
     const listener = openTcpListener()
     const { port } = binding.getSocketName(listener) as { port: number }
     const peer = await connectClient({ port })
@@ -200,9 +206,12 @@ t.test(
       [file, 'is a file and not a socket; pass a listening socket'],
       [pipe.readFd, 'is a pipe and not a socket; pass a listening socket'],
       [folder, 'is a directory and not a socket; pass a listening socket'],
-      [device, 'is a device and not a socket; pass a listening socket'],
-      [datagrams, 'is a datagram socket; pass a stream socket (ListenStream= in a socket unit)'],
-      [bound, 'is not listening; call listen on it before passing it to preforkd'],
+      [deviceFd, 'is a device and not a socket; pass a listening socket'],
+      [
+        datagramSocket,
+        'is a datagram socket; pass a stream socket (ListenStream= in a socket unit)',
+      ],
+      [boundSocket, 'is not listening; call listen on it before passing it to preforkd'],
       [
         connection,
         'is a connection, not a listening socket; pass the listener (Accept=no in a socket unit, wait for inetd)',
@@ -219,7 +228,16 @@ t.test(
       )
     }
     await hangUp(peer)
-    for (const fd of [pipe.readFd, pipe.writeFd, file, folder, device, bound, datagrams]) close(fd)
+    for (const fd of [
+      pipe.readFd,
+      pipe.writeFd,
+      file,
+      folder,
+      deviceFd,
+      boundSocket,
+      datagramSocket,
+    ])
+      close(fd)
     for (const fd of [listener, connection]) close(fd)
   },
 )
@@ -227,17 +245,17 @@ t.test(
 t.test('socket activation: an inherited socket is never unlinked or shut down', async (t) => {
   const path = join(shortTempDirectory(t), 's')
   for (const end of [closeListener, retireListener]) {
-    for (const open of [() => openTcpListener(), () => openUnixListener(path)]) {
+    for (const openListener of [() => openTcpListener(), () => openUnixListener(path)]) {
       // Two descriptors for one listener, as with the process that passed it in.
-      const theirs = open()
-      const listener = singleListener(await adopt(`fd:${binding.duplicate(theirs, 3)}`))
+      const theirFd = openListener()
+      const listener = singleListener(await adopt(`fd:${binding.duplicate(theirFd, 3)}`))
       const { address } = listener
       end(listener)
       const socket = await connectClient(address)
-      await until(() => binding.pollIn(theirs) === binding.POLLIN)
-      close(accept(theirs))
+      await until(() => binding.pollIn(theirFd) === binding.POLLIN)
+      close(accept(theirFd))
       await hangUp(socket)
-      close(theirs)
+      close(theirFd)
       if (address.kind === 'unix') {
         t.ok(existsSync(path))
         unlinkSync(path)
@@ -279,7 +297,7 @@ t.test(
   async (t) => {
     const path = join(shortTempDirectory(t), 's')
     const fd = openTcpListener()
-    const open = listOpenFds()
+    const openFds = listOpenFds()
     for (const [texts, message] of [
       [['0', `unix:${path}`, `fd:${fd}`, 'fd:1048575'], /descriptor 1048575 is not open/],
       [['0', `unix:${path}`, 'systemd', 'unix:/nowhere/s'], /its directory does not exist/],
@@ -293,7 +311,7 @@ t.test(
       )
       t.type(error, ListenError)
       t.match((error as Error).message, message)
-      t.same(listOpenFds(), open)
+      t.same(listOpenFds(), openFds)
       t.notOk(existsSync(path))
     }
     close(fd)
@@ -326,14 +344,14 @@ t.test(
   `
     const fd = openTcpListener()
     const { port } = binding.getSocketName(fd) as { port: number }
-    const started = spawn(process.execPath, ['--input-type=module', '-e', program], {
+    const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
       cwd: new URL('../../..', import.meta.url),
       env: {},
       stdio: [fd, 'pipe', 'pipe'],
     })
-    const outputs = [started.stdout, started.stderr].map((stream) => text(stream as Readable))
+    const outputs = [child.stdout, child.stderr].map((stream) => text(stream as Readable))
     const [out = '', err] = await withDefaultTimeout(Promise.all(outputs)).finally(() =>
-      started.kill('SIGKILL'),
+      child.kill('SIGKILL'),
     )
     t.equal(err, '')
     const { before, after, listener } = JSON.parse(out)

@@ -101,15 +101,18 @@ t.test(
     const fds = ['x', '3,4', '3 -1', '1048576', '3\n']
     assertMust('UPSTART_FDS', 'have descriptors from 0 to 1048575, separated by spaces', fds)
     const pairs = ['80', '80=', '=3', '80=x', '80=-1', '80=1048576', '80=3;x', '80=3\n']
-    const form = 'have ADDRESS=DESCRIPTOR for each socket, separated by semicolons'
-    assertMust('SERVER_STARTER_PORT', form, pairs)
-    const once = 'pass each socket only once'
+    const formatMessage = 'have ADDRESS=DESCRIPTOR for each socket, separated by semicolons'
+    assertMust('SERVER_STARTER_PORT', formatMessage, pairs)
+    const duplicateMessage = 'pass each socket only once'
     t.equal(
       errorFor({ UPSTART_FDS: '3 3' }),
-      `descriptor 3 is listed twice in UPSTART_FDS: ${once}`,
+      `descriptor 3 is listed twice in UPSTART_FDS: ${duplicateMessage}`,
     )
-    const both = errorFor({ ...ownListenPid, LISTEN_FDS: '1', UPSTART_FDS: '3' })
-    t.equal(both, `descriptor 3 is listed both in LISTEN_FDS and in UPSTART_FDS: ${once}`)
+    const conflictError = errorFor({ ...ownListenPid, LISTEN_FDS: '1', UPSTART_FDS: '3' })
+    t.equal(
+      conflictError,
+      `descriptor 3 is listed both in LISTEN_FDS and in UPSTART_FDS: ${duplicateMessage}`,
+    )
     for (const [name, text, pattern] of [
       ['LISTEN_FDNAMES', 'x'.repeat(256), /^LISTEN_FDNAMES must have printable ASCII names /],
       ['UPSTART_FDS', '3 '.repeat(1025), /^UPSTART_FDS must have at most 1024 sockets, not "3 3/],
@@ -129,10 +132,10 @@ t.test(
       fc.string(),
       fc.array(fc.constantFrom('3', '=', ';', ':', ' ', '-', 'a', '9')).map((all) => all.join('')),
     )
-    const some = { requiredKeys: [] }
+    const optionalKeys = { requiredKeys: [] }
     const record = fc.record(
       { LISTEN_FDS: text, LISTEN_FDNAMES: text, UPSTART_FDS: text, SERVER_STARTER_PORT: text },
-      some,
+      optionalKeys,
     )
     fc.assert(
       fc.property(record, (env) => {
@@ -152,8 +155,8 @@ t.test(
 t.test(
   'takeInheritedSockets: deletes the variables, even if invalid or meant for another process',
   async (t) => {
-    const rest = { PATH: '/bin', LISTEN: 'x' }
-    const all = {
+    const otherVariables = { PATH: '/bin', LISTEN: 'x' }
+    const activationVariables = {
       LISTEN_FDS: '1',
       LISTEN_PIDFDID: '5',
       LISTEN_FDNAMES: 'a',
@@ -164,12 +167,12 @@ t.test(
       [String(process.pid), 3],
       ['1', 2],
     ] as const) {
-      const env: NodeJS.ProcessEnv = { ...rest, ...all, LISTEN_PID }
+      const env: NodeJS.ProcessEnv = { ...otherVariables, ...activationVariables, LISTEN_PID }
       t.equal(takeInheritedSockets(env).length, count)
-      t.strictSame(env, rest)
+      t.strictSame(env, otherVariables)
     }
-    const env: NodeJS.ProcessEnv = { ...rest, ...all, UPSTART_FDS: 'x' }
+    const env: NodeJS.ProcessEnv = { ...otherVariables, ...activationVariables, UPSTART_FDS: 'x' }
     t.throws(() => takeInheritedSockets(env), UsageError)
-    t.strictSame(env, rest)
+    t.strictSame(env, otherVariables)
   },
 )

@@ -32,13 +32,17 @@ t.test('blocked kids: a kid is suspected by half of its timeout', async (t) => {
     scene.advanceSeconds(1, 1)
   }
   t.equal(suspectedFrom(scene.kid(1)) - (scene.kid(1).ping?.since ?? 0), 300)
-  const starting = new Scenario({ ...fiveKids, readyTimeout: 8_000 })
-  starting.turn()
-  t.equal(suspectedFrom(starting.kid(1)) - starting.kid(1).since, 4_000)
-  const { kids, next } = findSuspectedKids(starting.state.kids.values(), new Map(), starting.now)
+  const startingScene = new Scenario({ ...fiveKids, readyTimeout: 8_000 })
+  startingScene.turn()
+  t.equal(suspectedFrom(startingScene.kid(1)) - startingScene.kid(1).since, 4_000)
+  const { kids, next } = findSuspectedKids(
+    startingScene.state.kids.values(),
+    new Map(),
+    startingScene.now,
+  )
   t.strictSame(
     [kids, next],
-    [[], suspectedFrom(starting.kid(1))],
+    [[], suspectedFrom(startingScene.kid(1))],
     'the next check is scheduled for that time',
   )
 })
@@ -47,10 +51,10 @@ t.test('blocked kids: if many block at once, three are examined per ten seconds'
   const scene = Scenario.ready({ ...fiveKids, hangTimeout: 60_000 }, ' pings')
   scene.advanceSeconds(13, 1, 2, 3, 4, 5)
   t.strictSame(dueKids(scene), [1, 2, 3])
-  const examined = new Map([1, 2, 3].map((kid) => [kid, scene.now]))
-  t.strictSame(dueKids(scene, examined), [])
+  const examinedAtByKid = new Map([1, 2, 3].map((kid) => [kid, scene.now]))
+  t.strictSame(dueKids(scene, examinedAtByKid), [])
   scene.advanceSeconds(10, 1, 2, 3, 4, 5)
-  t.strictSame(dueKids(scene, examined), [4, 5])
+  t.strictSame(dueKids(scene, examinedAtByKid), [4, 5])
 })
 
 t.test(

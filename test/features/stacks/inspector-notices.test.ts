@@ -28,14 +28,14 @@ t.test(
   'InspectorNotices: finds the address across chunks, and after an unterminated line',
   async (t) => {
     const text = `${'x'.repeat(5_000)}${listeningNotice(validAddress)}`
-    for (const at of [1, 4_990, 5_010, 5_060, text.length - 1]) {
-      t.equal(findAddress(text.slice(0, at), text.slice(at)), validAddress)
+    for (const splitOffset of [1, 4_990, 5_010, 5_060, text.length - 1]) {
+      t.equal(findAddress(text.slice(0, splitOffset), text.slice(splitOffset)), validAddress)
     }
   },
 )
 
 t.test('InspectorNotices: accepts only a loopback address with a port and a UUID', async (t) => {
-  const others = [
+  const otherAddresses = [
     `ws://192.0.2.1:40123/${uuid}`,
     `ws://127.0.0.1.example:40123/${uuid}`,
     `wss://127.0.0.1:40123/${uuid}`,
@@ -43,7 +43,8 @@ t.test('InspectorNotices: accepts only a loopback address with a port and a UUID
     `ws://127.0.0.1:40123/stop?${uuid}`,
     `ws://127.0.0.1:40123/${uuid}/../x`,
   ]
-  for (const address of others) t.equal(findAddress(listeningNotice(address)), undefined, address)
+  for (const address of otherAddresses)
+    t.equal(findAddress(listeningNotice(address)), undefined, address)
 })
 
 t.test('InspectorNotices: keeps app output and unexpected notices in the log', async (t) => {

@@ -59,17 +59,17 @@ t.test(
 /** Creates Timings that observe kid 1's status lines before the core handles them. */
 function attachTimings(scene: Scenario) {
   const timings = new Timings()
-  const see = (line: string, kid = 1) =>
+  const observeLine = (line: string, kid = 1) =>
     timings.beforeStep(
       scene.state,
       { type: 'status', kid, status: parseStatus(line) as Status },
       scene.now,
     )
   const says = (line: string) => {
-    see(line)
+    observeLine(line)
     scene.receiveLine(1, line)
   }
-  return { timings, see, says }
+  return { timings, see: observeLine, says }
 }
 
 t.test('Timings: measures answers, connections, waits and starts from events', async (t) => {

@@ -36,8 +36,10 @@ t.test('SNI: the name is known once the ClientHello is complete, and not before'
       name,
       'with more bytes after it',
     )
-    const known = Array.from(bytes, (_, length) => parseServerName(bytes.subarray(0, length)))
-    t.same(new Set(known), new Set([undefined]), `${bytes.length} bytes`)
+    const resultsByLength = Array.from(bytes, (_, length) =>
+      parseServerName(bytes.subarray(0, length)),
+    )
+    t.same(new Set(resultsByLength), new Set([undefined]), `${bytes.length} bytes`)
   }
 })
 
@@ -66,8 +68,8 @@ t.test('SNI: only the beginning of a very long ClientHello is read', async (t) =
 })
 
 t.test('SNI: anything but a ClientHello has no name, without waiting for more bytes', async (t) => {
-  const others = ['GET / HTTP/1.1\r\n', 'SSH-2.0-OpenSSH_9.2p1\r\n', '\x16\x03\x01\x00\x05hello']
-  for (const text of [...others, '\x16\x02\x01\x00\x05', '\x16\x03\x01\xff\xff\x01']) {
+  const nonHellos = ['GET / HTTP/1.1\r\n', 'SSH-2.0-OpenSSH_9.2p1\r\n', '\x16\x03\x01\x00\x05hello']
+  for (const text of [...nonHellos, '\x16\x02\x01\x00\x05', '\x16\x03\x01\xff\xff\x01']) {
     t.equal(parseServerName(Buffer.from(text, 'latin1')), '', JSON.stringify(text))
   }
 })
@@ -80,9 +82,12 @@ t.test('SNI: any input is decided within the size limit', async (t) => {
   const damages = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 })
   fc.assert(
     fc.property(anyHello, damages, fc.boolean(), ({ bytes }, damages, isLong) => {
-      const damaged = Buffer.concat([bytes, Buffer.alloc(isLong ? maxClientHelloBytes : 0, bytes)])
-      for (const [at, byte] of damages) damaged[at % bytes.length] = byte
-      return isDecided(damaged)
+      const damagedHello = Buffer.concat([
+        bytes,
+        Buffer.alloc(isLong ? maxClientHelloBytes : 0, bytes),
+      ])
+      for (const [at, byte] of damages) damagedHello[at % bytes.length] = byte
+      return isDecided(damagedHello)
     }),
   )
   fc.assert(

@@ -23,21 +23,25 @@ function createWatcher(t: Test, targets: Partial<WatchTargets> = {}) {
     'c.mjs': '',
     'other.js': '',
   })
-  const at = (name: string) => join(cwd, name)
+  const pathOf = (name: string) => join(cwd, name)
   const changes: string[] = []
-  const all = { directories: [at('app')], files: [at('c.mjs')], except: [at('app/l.log')] }
-  const it = new FileWatcher((path) => changes.push(path))
-  it.begin({ ...all, ...targets })
-  t.teardown(() => it.close())
-  const write = (...names: string[]) => {
-    for (const name of names) writeFileSync(at(name), `${Math.random()}`)
+  const allTargets = {
+    directories: [pathOf('app')],
+    files: [pathOf('c.mjs')],
+    except: [pathOf('app/l.log')],
+  }
+  const watcher = new FileWatcher((path) => changes.push(path))
+  watcher.begin({ ...allTargets, ...targets })
+  t.teardown(() => watcher.close())
+  const writeFiles = (...names: string[]) => {
+    for (const name of names) writeFileSync(pathOf(name), `${Math.random()}`)
   }
   /** Waits for a change, then returns all changes since the last call. */
-  const next = async () => {
+  const nextChanges = async () => {
     await waitUntil(() => changes.length > 0, 'a change')
     return changes.splice(0).map((path) => path.slice(cwd.length + 1))
   }
-  return { at, it, write, next, changes }
+  return { at: pathOf, it: watcher, write: writeFiles, next: nextChanges, changes }
 }
 
 test('FileWatcher: reports a change in a watched directory or a named file', async (t) => {
@@ -117,9 +121,9 @@ test("FileWatcher: reports a switched symlink anywhere on a file's path", async 
   switchLink('config/c.json', '..data/c.json')
   const targets = { directories: [], files: [at('current/c.json'), at('config/c.json')] }
   const changes: string[] = []
-  const it = new FileWatcher((path) => changes.push(path))
-  it.begin({ ...targets, except: [] })
-  t.teardown(() => it.close())
+  const watcher = new FileWatcher((path) => changes.push(path))
+  watcher.begin({ ...targets, except: [] })
+  t.teardown(() => watcher.close())
   for (const [link, target] of [
     ['current', 'two'],
     ['config/..data', '../two'],
@@ -165,8 +169,8 @@ test('FileWatcher: a missing directory is not an error', async (t) => {
 test('pollDirectory: detects changes without inotify', async (t) => {
   const cwd = t.testdir({ 'a.js': '', 'gone.js': '', same: '', lib: {} })
   const changes = new Set<string>()
-  const polled = pollDirectory(cwd, (name) => changes.add(name))
-  t.teardown(() => polled.close())
+  const poller = pollDirectory(cwd, (name) => changes.add(name))
+  t.teardown(() => poller.close())
   writeFileSync(join(cwd, 'a.js'), 'longer')
   writeFileSync(join(cwd, 'new.js'), '')
   writeFileSync(join(cwd, 'lib/l.js'), '')
@@ -174,7 +178,7 @@ test('pollDirectory: detects changes without inotify', async (t) => {
   await waitUntil(() => changes.size > 0, 'a change')
   t.strictSame([...changes].sort(), ['a.js', 'gone.js', 'new.js'])
   writeFileSync(join(cwd, 'last.js'), '')
-  polled.pollNow()
+  poller.pollNow()
   t.ok(changes.has('last.js'), 'pollNow() does not wait for the interval')
   t.equal(isRemote(cwd), false)
 })

@@ -37,16 +37,16 @@ export interface AcceptingOptions {
 function deduplicateEvents(events: ConnectionEvents): ConnectionEvents {
   let isComplete = false
   let hasClosed = false
-  const complete = () => {
+  const completeOnce = () => {
     if (!isComplete) events.complete()
     isComplete = true
   }
-  const closed = () => {
-    complete()
+  const onClosed = () => {
+    completeOnce()
     if (!hasClosed) events.closed()
     hasClosed = true
   }
-  return { complete, closed, clientGone: () => events.clientGone() }
+  return { complete: completeOnce, closed: onClosed, clientGone: () => events.clientGone() }
 }
 
 /** Listens until the test ends. */

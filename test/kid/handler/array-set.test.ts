@@ -42,14 +42,14 @@ t.test('ArraySet: members can be added and deleted during iteration', async (t) 
   const [a, b, c, d] = [{ a: 1 }, { b: 1 }, { c: 1 }, { d: 1 }]
   const arraySet = new ArraySet<object>()
   for (const member of [a, b, c]) arraySet.add(member)
-  const seen: object[] = []
+  const visitedMembers: object[] = []
   for (const member of arraySet) {
-    seen.push(member)
+    visitedMembers.push(member)
     arraySet.delete(member)
     arraySet.delete(b)
     arraySet.add(d)
   }
-  t.strictSame(seen, [a, c])
+  t.strictSame(visitedMembers, [a, c])
   t.strictSame([...arraySet], [d])
 })
 
@@ -58,19 +58,19 @@ t.test('ArraySet: members can be added and deleted during iteration', async (t) 
  * and deleted.
  */
 function oldGenerationGrowth(arraySet: ArraySet<object>): number {
-  const present: object[] = []
-  const change = (times: number) => {
+  const presentMembers: object[] = []
+  const churnMembers = (times: number) => {
     for (let i = 0; i < times; i++) {
       const member = { bytes: new Array(128).fill(i) }
       arraySet.add(member)
-      present.push(member)
-      if (present.length > 8) arraySet.delete(present.shift() as object)
+      presentMembers.push(member)
+      if (presentMembers.length > 8) arraySet.delete(presentMembers.shift() as object)
     }
   }
-  change(1_000)
+  churnMembers(1_000)
   collectGarbage()
   const before = oldGenerationBytes()
-  change(20_000)
+  churnMembers(20_000)
   return oldGenerationBytes() - before
 }
 
@@ -80,14 +80,14 @@ function oldGenerationBytes(): number {
 }
 
 t.test('ArraySet: deleted members are not promoted to the old generation', async (t) => {
-  const grown = oldGenerationGrowth(new ArraySet())
-  t.ok(grown < 2e6, `${grown} bytes`)
+  const growthBytes = oldGenerationGrowth(new ArraySet())
+  t.ok(growthBytes < 2e6, `${growthBytes} bytes`)
 })
 
 t.test('ArraySet: a million adds and deletes do not grow the array', async (t) => {
   const arraySet = new ArraySet<object>()
-  const permanent = {}
-  arraySet.add(permanent)
+  const permanentMember = {}
+  arraySet.add(permanentMember)
   collectGarbage()
   const before = process.memoryUsage().heapUsed
   for (let i = 0; i < 1e6; i++) {
@@ -96,7 +96,7 @@ t.test('ArraySet: a million adds and deletes do not grow the array', async (t) =
     arraySet.delete(member)
   }
   collectGarbage()
-  const grown = process.memoryUsage().heapUsed - before
-  t.ok(grown < 2e6, `${grown} bytes`)
-  t.equal(arraySet.first, permanent)
+  const growthBytes = process.memoryUsage().heapUsed - before
+  t.ok(growthBytes < 2e6, `${growthBytes} bytes`)
+  t.equal(arraySet.first, permanentMember)
 })

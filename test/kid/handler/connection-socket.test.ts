@@ -13,7 +13,11 @@ import { acceptConnection } from '../../system/sockets.js'
 t.test('ConnectionSocket: has the same properties as a net.Socket on a descriptor', async (t) => {
   const { fd } = await acceptConnection(t)
   const socketUnderTest = new ConnectionSocket(fd)
-  const plain = new Socket({ fd: (await acceptConnection(t)).fd, readable: true, writable: true })
+  const plainSocket = new Socket({
+    fd: (await acceptConnection(t)).fd,
+    readable: true,
+    writable: true,
+  })
   t.ok(socketUnderTest instanceof Socket, 'is an instance of net.Socket')
   const propertiesOf = (socket: Socket) => ({
     allowHalfOpen: socket.allowHalfOpen,
@@ -29,10 +33,10 @@ t.test('ConnectionSocket: has the same properties as a net.Socket on a descripto
     timeout: socket.timeout,
     listeners: socket.eventNames(),
   })
-  t.strictSame(propertiesOf(socketUnderTest), propertiesOf(plain))
-  for (const socket of [socketUnderTest, plain]) socket.destroy()
+  t.strictSame(propertiesOf(socketUnderTest), propertiesOf(plainSocket))
+  for (const socket of [socketUnderTest, plainSocket]) socket.destroy()
   await withDefaultTimeout(
-    Promise.all([socketUnderTest, plain].map((socket) => once(socket, 'close'))),
+    Promise.all([socketUnderTest, plainSocket].map((socket) => once(socket, 'close'))),
   )
 })
 

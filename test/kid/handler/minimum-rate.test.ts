@@ -36,15 +36,15 @@ function respondAfterBody(request: IncomingMessage, response: ServerResponse): v
 
 function httpHandler(server: unknown): Handler {
   const limits = { ...httpLimits(), requestTimeout, leastRate: minRate }
-  const attached = attachServer(server as Parameters<typeof attachServer>[0], limits, false)
-  return (socket, kid) => attached.begin(socket, kid)
+  const attachedServer = attachServer(server as Parameters<typeof attachServer>[0], limits, false)
+  return (socket, kid) => attachedServer.begin(socket, kid)
 }
 
 /** Sends the body in pieces until it is complete or the stream closes. */
 function sendSlowly(stream: Writable, { piece, pieces }: UploadPattern): void {
-  let left = pieces
+  let piecesLeft = pieces
   const timer = setInterval(() => {
-    if (left-- > 0 && stream.writable) stream.write('x'.repeat(piece))
+    if (piecesLeft-- > 0 && stream.writable) stream.write('x'.repeat(piece))
     else clearInterval(timer)
   }, 50)
   stream.once('close', () => clearInterval(timer))
@@ -130,13 +130,13 @@ t.test('blocking SCGI: received bytes extend the request timeout', async (t) => 
     read: () => Buffer.alloc(5_000),
   }
   // One of the 60 seconds is left, and each chunk earns ten more.
-  const since = performance.now() - 59_000
+  const startedAt = performance.now() - 59_000
   const input = (limits = {}) =>
     new RequestInput(
       connection as unknown as BlockingConnection,
       15_000,
       Buffer.alloc(0),
-      since,
+      startedAt,
       scgiLimits(limits),
     )
   t.equal(input().read().length, 15_000)

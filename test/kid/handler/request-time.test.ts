@@ -57,28 +57,31 @@ test('minimum rate: a client that keeps up the rate never times out', async () =
   )
   fc.assert(
     fc.property(pieces, (all) => {
-      const steady = all.map(({ pause, more }) => ({
+      const steadyPieces = all.map(({ pause, more }) => ({
         pause,
         bytes: Math.ceil((pause / 1_000) * minRequestBytesPerSecond) + more,
       }))
-      return timeoutAt(steady) === undefined
+      return timeoutAt(steadyPieces) === undefined
     }),
   )
 })
 
 test('minimum rate: a slower client times out in bounded time, whatever it sent before', async () => {
-  const slow = fc.record({
+  const slowClient = fc.record({
     before: fc.integer({ min: 0, max: 1e9 }),
     pause: fc.integer({ min: 1, max: 10_000 }),
     share: fc.double({ min: 0, max: 0.9, noNaN: true }),
   })
   fc.assert(
-    fc.property(slow, ({ before, pause, share }) => {
+    fc.property(slowClient, ({ before, pause, share }) => {
       const bytes = Math.floor((pause / 1_000) * minRequestBytesPerSecond * share)
-      const bound = requestTimeout / (1 - share) + pause + 2 * tickMs
-      const drips = Array.from({ length: Math.ceil(bound / pause) + 1 }, () => ({ pause, bytes }))
-      const cut = timeoutAt([{ pause: 1, bytes: before }, ...drips])
-      return cut !== undefined && cut <= bound + 1
+      const upperBoundMs = requestTimeout / (1 - share) + pause + 2 * tickMs
+      const drips = Array.from({ length: Math.ceil(upperBoundMs / pause) + 1 }, () => ({
+        pause,
+        bytes,
+      }))
+      const timedOutAt = timeoutAt([{ pause: 1, bytes: before }, ...drips])
+      return timedOutAt !== undefined && timedOutAt <= upperBoundMs + 1
     }),
   )
 })

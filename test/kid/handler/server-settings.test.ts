@@ -25,6 +25,6 @@ test('maxConnections: an excess connection is dropped and the server emits drop'
 
 test('socketSettingsOf: returns options only if the server has non-default ones', async (t) => {
   t.equal(socketSettingsOf(new Server()), undefined)
-  const special = new Server({ pauseOnConnect: true, highWaterMark: 1_000 })
-  t.strictSame(socketSettingsOf(special), { pauseOnCreate: true, highWaterMark: 1_000 })
+  const customServer = new Server({ pauseOnConnect: true, highWaterMark: 1_000 })
+  t.strictSame(socketSettingsOf(customServer), { pauseOnCreate: true, highWaterMark: 1_000 })
 })

@@ -25,8 +25,8 @@ class Client {
   error: string | undefined
   readonly ended: Promise<void>
 
-  constructor(where: { port?: number; path?: string }) {
-    this.socket = connect({ ...(where as { port: number }), allowHalfOpen: true })
+  constructor(endpoint: { port?: number; path?: string }) {
+    this.socket = connect({ ...(endpoint as { port: number }), allowHalfOpen: true })
     this.socket.setEncoding('latin1')
     this.socket.on('data', (text: string) => {
       this.text += text
@@ -44,7 +44,7 @@ async function startTestServer(
   t: Test,
   handler: Handler,
   halfOpen: HalfOpen = 'auto',
-  where: ListenAddress = anyPort,
+  listenAddress: ListenAddress = anyPort,
 ) {
   const failures: unknown[] = []
   const log = { error: ({ err }: { err: unknown }) => void failures.push(err) }
@@ -54,7 +54,7 @@ async function startTestServer(
     clientGone: () => void state.gone++,
     closed: () => void state.closed++,
   })
-  const { address, connections, debugLog } = await startAccepting(t, where, {
+  const { address, connections, debugLog } = await startAccepting(t, listenAddress, {
     kid: () => kid,
     handler,
     halfOpen,
@@ -154,8 +154,8 @@ t.test('lingering close: reads a bounded amount from a client that keeps sending
   const state = await startTestServer(t, (socket) => void socket.end('bye'))
   const client = state.client()
   const piece = Buffer.alloc(1_000_000)
-  const more = () => client.socket.write(piece, (error) => error ?? more())
-  more()
+  const writeMore = () => client.socket.write(piece, (error) => error ?? writeMore())
+  writeMore()
   await waitUntil(() => state.closed === 1, 'the connection to close')
   const bytesRead = state.connections[0]?.socket.bytesRead ?? Number.NaN
   t.ok(bytesRead <= LINGER_BYTES + 1_000_000, `${bytesRead} bytes`)
@@ -164,26 +164,26 @@ t.test('lingering close: reads a bounded amount from a client that keeps sending
 t.test(
   'lingering close: stops reading at the timeout while the response is still being sent',
   async (t) => {
-    const large = Buffer.alloc(8_000_000)
-    const state = await startTestServer(t, (socket) => void socket.end(large))
+    const largeBuffer = Buffer.alloc(8_000_000)
+    const state = await startTestServer(t, (socket) => void socket.end(largeBuffer))
     const client = state.client()
     client.socket.pause()
-    const more = () => client.socket.write('x', (error) => error ?? setImmediate(more))
-    more()
+    const writeMore = () => client.socket.write('x', (error) => error ?? setImmediate(writeMore))
+    writeMore()
     await waitUntil(() => state.connections[0]?.socket.isPaused() === true, 'reading to stop')
     t.equal(state.complete, 0, 'the connection is not complete yet')
     t.ok((state.connections[0]?.socket.writableLength ?? 0) > 0)
     client.socket.resume()
     await withTimeout(client.ended, 'the whole response')
-    t.equal(client.text.length, large.length)
+    t.equal(client.text.length, largeBuffer.length)
   },
 )
 
 t.test('lingering close: the oldest socket closes first when there are too many', async (t) => {
   const order: number[] = []
-  let accepted = 0
+  let acceptedCount = 0
   const state = await startTestServer(t, (socket) => {
-    const number = accepted++
+    const number = acceptedCount++
     socket.once('close', () => order.push(number))
     socket.end('bye')
   })
@@ -194,8 +194,8 @@ t.test('lingering close: the oldest socket closes first when there are too many'
   }
   await waitUntil(() => order.length > 0, 'a socket to close')
   // On a loaded machine several may expire at once, and libuv then reports the last one first.
-  const closed = [...order].sort((a, b) => a - b)
-  t.strictSame(closed, [...closed.keys()], 'only the oldest sockets have closed')
+  const sortedOrder = [...order].sort((a, b) => a - b)
+  t.strictSame(sortedOrder, [...sortedOrder.keys()], 'only the oldest sockets have closed')
   t.ok(state.connections[0]?.socket.destroyed)
 })
 
@@ -233,7 +233,7 @@ t.test('a handler that reads after end() stays active until the client ends', as
 
 t.test('halfOpen: each mode decides whether a late response survives a half-close', async (t) => {
   // Reads to EOF and responds a moment later.
-  const query: Handler = async (socket) => {
+  const queryHandler: Handler = async (socket) => {
     for await (const _ of socket.iterator({ destroyOnReturn: false }));
     await letTimePass(20)
     socket.end('late')
@@ -241,10 +241,10 @@ t.test('halfOpen: each mode decides whether a late response survives a half-clos
   const byEvents: Handler = (socket) => {
     socket.resume().once('end', () => setTimeout(() => socket.end('late'), 20))
   }
-  const echo: Handler = (socket) => {
+  const echoHandler: Handler = (socket) => {
     socket.on('data', (piece) => socket.write(piece))
   }
-  const piped: Handler = async (socket) => {
+  const pipeHandler: Handler = async (socket) => {
     const { PassThrough } = await import('node:stream')
     const source = new PassThrough()
     source.pipe(socket.resume())
@@ -253,15 +253,15 @@ t.test('halfOpen: each mode decides whether a late response survives a half-clos
   // Waits for `close`, which would never come unless our side is ended for it.
   const waitsForClose: Handler = async (socket) => void (await once(socket.resume(), 'close'))
   const cases: [Handler, HalfOpen, string][] = [
-    [query, 'auto', 'late'],
-    [query, 'on', 'late'],
-    [query, 'off', ''],
+    [queryHandler, 'auto', 'late'],
+    [queryHandler, 'on', 'late'],
+    [queryHandler, 'off', ''],
     // As in plain Node.js, our side ends with the client's.
     [byEvents, 'auto', ''],
     [byEvents, 'on', 'late'],
-    [echo, 'auto', 'hello'],
-    [echo, 'off', 'hello'],
-    [piped, 'auto', 'piped'],
+    [echoHandler, 'auto', 'hello'],
+    [echoHandler, 'off', 'hello'],
+    [pipeHandler, 'auto', 'piped'],
     [waitsForClose, 'auto', ''],
   ]
   for (const [handler, halfOpen, answer] of cases) {
@@ -281,13 +281,13 @@ t.test('halfOpen: each mode decides whether a late response survives a half-clos
 })
 
 t.test('a client reset is detected although the handler does not read', async (t) => {
-  const full = Buffer.alloc(1_000_000)
+  const largeBuffer = Buffer.alloc(1_000_000)
   const state = await startTestServer(t, async (socket) => {
     socket.pause()
     await once(socket, 'close')
   })
   const client = state.client()
-  client.socket.write(full)
+  client.socket.write(largeBuffer)
   await waitUntil(
     () => (state.connections[0]?.socket.readableLength ?? 0) > 0,
     'the read buffer to fill',
@@ -334,17 +334,17 @@ t.test(
 t.test(
   'a socket error closes only its connection, and is logged if it has no listener',
   async (t) => {
-    for (const listens of [false, true]) {
+    for (const hasListener of [false, true]) {
       const errors: string[] = []
       const state = await startTestServer(t, (socket) => {
-        if (listens) socket.on('error', ({ message }) => errors.push(message))
+        if (hasListener) socket.on('error', ({ message }) => errors.push(message))
         else socket.removeAllListeners()
         socket.destroy(new Error('on purpose'))
       })
       state.client()
       await waitUntil(() => state.closed === 1, 'the connection to close')
-      t.strictSame(errors, listens ? ['on purpose'] : [])
-      t.strictSame(state.told, listens ? [] : ['the connection failed: on purpose'])
+      t.strictSame(errors, hasListener ? ['on purpose'] : [])
+      t.strictSame(state.told, hasListener ? [] : ['the connection failed: on purpose'])
     }
   },
 )

@@ -68,11 +68,11 @@ const rows: readonly (readonly [under: string, asked: string, happens: string])[
 for (const [situation, steps, expected] of rows) {
   t.test(`ChangeQueue: while ${situation} is running: ${steps}`, async (t) => {
     const queue = new ChangeQueue()
-    const happened: string[] = []
+    const events: string[] = []
     let number = 0
     let end = (_?: Error) => {}
-    const change = (name: string) => () => {
-      happened.push(name)
+    const createChange = (name: string) => () => {
+      events.push(name)
       return new Promise<void>((resolve, reject) => {
         end = (error) => (error === undefined ? resolve() : reject(error))
       })
@@ -84,20 +84,20 @@ for (const [situation, steps, expected] of rows) {
       else if (word === 'park') queue.cancelReloads(new Error('parked'))
       else {
         const name = `${word}${++number}`
-        if (word === 'more') queue.afterReloads(() => happened.push(name))
-        else void queue.enqueue(word as 'reload' | 'rollback' | 'upgrade', change(name))
+        if (word === 'more') queue.afterReloads(() => events.push(name))
+        else void queue.enqueue(word as 'reload' | 'rollback' | 'upgrade', createChange(name))
       }
       await flushMicrotasks()
     }
-    t.equal(happened.join(' '), expected)
+    t.equal(events.join(' '), expected)
   })
 }
 
 t.test('ChangeQueue: a change starts synchronously if nothing is running', async (t) => {
   const queue = new ChangeQueue()
-  const started: string[] = []
-  const result = queue.enqueue('reload', async () => void started.push('it'))
-  t.same(started, ['it'])
+  const startedChanges: string[] = []
+  const result = queue.enqueue('reload', async () => void startedChanges.push('it'))
+  t.same(startedChanges, ['it'])
   t.equal(queue.isPending('reload'), true)
   t.equal(await promiseState(result), 'done')
   t.equal(queue.isPending('reload'), false)
@@ -107,15 +107,15 @@ t.test(
   'ChangeQueue: each caller gets the result of the change that ran for its request',
   async (t) => {
     const queue = new ChangeQueue()
-    let fail = (_: Error) => {}
-    const failing = () => new Promise<void>((_, reject) => (fail = reject))
-    const first = queue.enqueue('reload', failing)
-    const others = Array.from({ length: 100 }, () => queue.enqueue('reload', async () => {}))
+    let rejectChange = (_: Error) => {}
+    const failingChange = () => new Promise<void>((_, reject) => (rejectChange = reject))
+    const first = queue.enqueue('reload', failingChange)
+    const laterReloads = Array.from({ length: 100 }, () => queue.enqueue('reload', async () => {}))
     t.equal(await promiseState(first), 'pending')
-    t.equal(await promiseState(others[0] as Promise<void>), 'pending')
-    fail(new Error('no'))
+    t.equal(await promiseState(laterReloads[0] as Promise<void>), 'pending')
+    rejectChange(new Error('no'))
     t.equal(await promiseState(first), 'no')
-    for (const other of others) t.equal(await promiseState(other), 'done')
+    for (const laterReload of laterReloads) t.equal(await promiseState(laterReload), 'done')
   },
 )
 
@@ -123,11 +123,11 @@ t.test(
   'ChangeQueue: a canceled change is aborted, and its late completion is ignored',
   async (t) => {
     const queue = new ChangeQueue()
-    const ends: (() => void)[] = []
+    const changeFinishers: (() => void)[] = []
     const signals: AbortSignal[] = []
     const change = (signal: AbortSignal) => {
       signals.push(signal)
-      return new Promise<void>((resolve) => ends.push(resolve))
+      return new Promise<void>((resolve) => changeFinishers.push(resolve))
     }
     const [first, waiting] = [queue.enqueue('reload', change), queue.enqueue('reload', change)]
     t.equal(signals[0]?.aborted, false)
@@ -135,11 +135,11 @@ t.test(
     t.equal(await promiseState(first), 'parked')
     t.equal(await promiseState(waiting), 'parked')
     t.equal(signals[0]?.aborted, true)
-    const next = queue.enqueue('reload', change)
-    ends[0]?.()
-    t.equal(await promiseState(next), 'pending')
+    const nextReload = queue.enqueue('reload', change)
+    changeFinishers[0]?.()
+    t.equal(await promiseState(nextReload), 'pending')
     t.equal(queue.isPending('reload'), true)
-    ends[1]?.()
-    t.equal(await promiseState(next), 'done')
+    changeFinishers[1]?.()
+    t.equal(await promiseState(nextReload), 'done')
   },
 )

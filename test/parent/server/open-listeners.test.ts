@@ -23,10 +23,10 @@ const handlerOptions: PreforkerOptions = { handler: 'h.js' }
 type AddressTemplates = readonly string[]
 
 function optionsFor(templates: AddressTemplates, port: number, serves = handlerOptions) {
-  const listen = templates.map((text) => text.replace('PORT', `${port}`))
+  const listenAddresses = templates.map((text) => text.replace('PORT', `${port}`))
   return parseOptions({
     ...serves,
-    listen,
+    listen: listenAddresses,
     ...(templates.join().includes('tls') && { tlsCert: 'c' }),
   })
 }
@@ -34,24 +34,27 @@ function optionsFor(templates: AddressTemplates, port: number, serves = handlerO
 /**
  * Formats the listeners as a user would write them, with any name that differs from the address.
  */
-function formatListeners(all: readonly KeyedListener[], port: number): string[] {
-  return all.map(({ listener: { name, address } }) => {
+function formatListeners(listeners: readonly KeyedListener[], port: number): string[] {
+  return listeners.map(({ listener: { name, address } }) => {
     t.equal(name, address.name)
     const text = formatListenAddress(address)
-    const formatted = `${name === text ? '' : `${name}=`}${text}${address.tls ? ' tls' : ''}`
-    return formatted.replaceAll(`:${port}`, '')
+    const formattedAddress = `${name === text ? '' : `${name}=`}${text}${address.tls ? ' tls' : ''}`
+    return formattedAddress.replaceAll(`:${port}`, '')
   })
 }
 
-function closeAll(all: readonly KeyedListener[]): void {
-  for (const { listener } of all) closeListener(listener)
+function closeAll(listeners: readonly KeyedListener[]): void {
+  for (const { listener } of listeners) closeListener(listener)
 }
 
 /** A port that is free at every address. */
 async function freePort(): Promise<number> {
-  const all = await openListeners(parseOptions({ ...handlerOptions, listen: '[::]:0' }), undefined)
-  closeAll(all)
-  const [port] = all.map(({ listener }) => (listener.address as { port: number }).port)
+  const listeners = await openListeners(
+    parseOptions({ ...handlerOptions, listen: '[::]:0' }),
+    undefined,
+  )
+  closeAll(listeners)
+  const [port] = listeners.map(({ listener }) => (listener.address as { port: number }).port)
   return port ?? 0
 }
 
@@ -83,9 +86,12 @@ for (const [templates, expected, serves = handlerOptions] of combinations) {
   if (needsMissingFeature([templates])) continue
   t.test(`listen for a ${Object.keys(serves)}: ${templates} opens ${expected}`, async (t) => {
     const port = await freePort()
-    const all = await openListeners(optionsFor(templates.split(' and '), port, serves), undefined)
-    t.equal(formatListeners(all, port).join(' and '), expected)
-    closeAll(all)
+    const listeners = await openListeners(
+      optionsFor(templates.split(' and '), port, serves),
+      undefined,
+    )
+    t.equal(formatListeners(listeners, port).join(' and '), expected)
+    closeAll(listeners)
   })
 }
 
@@ -93,23 +99,26 @@ t.test(
   'listen: a bare port plus localhost opens both loopback addresses, however localhost resolves',
   async (t) => {
     const port = await freePort()
-    const all = await openListeners(optionsFor(['PORT', 'local=localhost:PORT'], port), undefined)
+    const listeners = await openListeners(
+      optionsFor(['PORT', 'local=localhost:PORT'], port),
+      undefined,
+    )
     t.strictSame(
-      formatListeners(all, port)
+      formatListeners(listeners, port)
         .map((text) => text.replace('local=', ''))
         .sort(),
       loopbacks,
     )
-    closeAll(all)
+    closeAll(listeners)
   },
 )
 
 /** Builds the handover that a new parent would get, within this process. */
-function buildHandover(all: readonly KeyedListener[]): Handover {
-  const inherited = all.map(({ key, listener }) => {
+function buildHandover(listeners: readonly KeyedListener[]): Handover {
+  const inheritedListeners = listeners.map(({ key, listener }) => {
     return { key, listener: { ...listener, fd: binding.duplicate(listener.fd, 3) } }
   })
-  return new Handover(inherited, openSync('/dev/null', 'w'))
+  return new Handover(inheritedListeners, openSync('/dev/null', 'w'))
 }
 
 const upgrades: [AddressTemplates, AddressTemplates, string[], PreforkerOptions?][] = [
@@ -130,13 +139,13 @@ for (const [from, to, expected, serves] of upgrades) {
   const title = `upgrade: ${from.join(' and ')} becomes ${expected.join(' and ')} with listen`
   t.test(`${title} ${to.join(' and ')}${serves === undefined ? '' : ' of kids'}`, async (t) => {
     const port = await freePort()
-    const old = await openListeners(optionsFor(from, port), undefined)
-    const handover = buildHandover(old)
-    const reopened = await openListeners(optionsFor(to, port, serves), handover)
-    t.strictSame(formatListeners(reopened, port), expected)
+    const oldListeners = await openListeners(optionsFor(from, port), undefined)
+    const handover = buildHandover(oldListeners)
+    const reopenedListeners = await openListeners(optionsFor(to, port, serves), handover)
+    t.strictSame(formatListeners(reopenedListeners, port), expected)
     handover.answer()
-    closeAll(reopened)
-    closeAll(old)
+    closeAll(reopenedListeners)
+    closeAll(oldListeners)
   })
 }
 

@@ -83,19 +83,23 @@ test("writable paths: includes directories of the kids' own user and groups", {
   skip: notAsRoot,
 }, async (t) => {
   const root = protectedDirectory(t)
-  const own = makeDirectory(join(root, 'own'), 0o500, { uid, gid: 0 })
-  t.equal(findWritableAncestor(join(own, 'new'), kidUser), own, 'the owner may change the mode')
-  const group = makeDirectory(join(root, 'group'), 0o770, { uid: 0, gid: 54_323 })
-  t.equal(findWritableAncestor(join(group, 'new'), kidUser), group)
-  const without = makeDirectory(join(root, 'without'), 0o707, { uid: 0, gid: 54_323 })
+  const ownDir = makeDirectory(join(root, 'own'), 0o500, { uid, gid: 0 })
   t.equal(
-    findWritableAncestor(join(without, 'new'), kidUser),
+    findWritableAncestor(join(ownDir, 'new'), kidUser),
+    ownDir,
+    'the owner may change the mode',
+  )
+  const groupWritableDir = makeDirectory(join(root, 'group'), 0o770, { uid: 0, gid: 54_323 })
+  t.equal(findWritableAncestor(join(groupWritableDir, 'new'), kidUser), groupWritableDir)
+  const groupDeniedDir = makeDirectory(join(root, 'without'), 0o707, { uid: 0, gid: 54_323 })
+  t.equal(
+    findWritableAncestor(join(groupDeniedDir, 'new'), kidUser),
     undefined,
     'the group bits override the bits for others',
   )
-  const kept = makeDirectory(join(root, 'kept'), 0o1777)
-  const theirs = makeDirectory(join(kept, 'theirs'), 0o755, { uid, gid })
-  t.equal(findWritableAncestor(join(theirs, 'new'), kidUser), theirs)
+  const stickyDir = makeDirectory(join(root, 'kept'), 0o1777)
+  const theirDir = makeDirectory(join(stickyDir, 'theirs'), 0o755, { uid, gid })
+  t.equal(findWritableAncestor(join(theirDir, 'new'), kidUser), theirDir)
 })
 
 const handler = '/no-such-handler.js'
@@ -104,10 +108,10 @@ test('writable paths: are rejected for logFile, pidFile, control and a socket wi
   skip: notAsRoot,
 }, async (t) => {
   const root = protectedDirectory(t)
-  const open = makeDirectory(join(root, 'open'), 0o777)
+  const worldWritableDir = makeDirectory(join(root, 'open'), 0o777)
   const baseOptions = { handler, user: uid, group: gid }
-  const path = join(open, 'x')
-  const suffix = `cannot be used: kids run as user ${uid}, who can write to ${open}`
+  const path = join(worldWritableDir, 'x')
+  const suffix = `cannot be used: kids run as user ${uid}, who can write to ${worldWritableDir}`
   for (const [given, start] of [
     [{ logFile: path }, `logFile ${path} `],
     [{ pidFile: path }, `pidFile ${path} `],

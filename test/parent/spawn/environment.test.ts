@@ -12,9 +12,9 @@ import type { Identity } from '../../../src/system/processes/identity.js'
 
 /** The environment of the kid with index 2. */
 function environment(options: PreforkerOptions, identity?: Identity): NodeJS.ProcessEnv {
-  const numbers = { number: 7, index: 2, generation: 1 }
+  const kidNumbers = { number: 7, index: 2, generation: 1 }
   const release = pinRelease(parseOptions(options, 2))
-  const kid = { listeners: [], numbers, files: [], options: release.options, release }
+  const kid = { listeners: [], numbers: kidNumbers, files: [], options: release.options, release }
   const part = { env: () => ({ NODE_APP_INSTANCE: '2' }) }
   return buildKidEnvironment(kid, [part], (fd) => fd, identity)
 }

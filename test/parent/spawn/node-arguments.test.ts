@@ -25,7 +25,7 @@ function projectDirectory(t: Test): string {
 }
 
 test("Node.js flags of kids: the parent's without unsupported ones, followed by nodeArgs", async (t) => {
-  const inherited = [
+  const inheritedFlags = [
     '--enable-source-maps',
     '--inspect-port',
     '9230',
@@ -46,7 +46,7 @@ test("Node.js flags of kids: the parent's without unsupported ones, followed by 
     'y',
     '--inspect',
   ]
-  const { words, modules } = resolveNodeArguments(inherited, ['--no-warnings'], '/a', '/a')
+  const { words, modules } = resolveNodeArguments(inheritedFlags, ['--no-warnings'], '/a', '/a')
   t.strictSame(words, [
     '--enable-source-maps',
     '--max_old_space_size=200',
@@ -60,53 +60,53 @@ test("Node.js flags of kids: the parent's without unsupported ones, followed by 
 })
 
 test("Node.js flags of kids: a preload's path resolves to the same file in any directory", async (t) => {
-  const from = projectDirectory(t)
-  const url = pathToFileURL(join(from, 'load me.mjs')).href
-  for (const to of [from, '/']) {
+  const projectDir = projectDirectory(t)
+  const url = pathToFileURL(join(projectDir, 'load me.mjs')).href
+  for (const targetDir of [projectDir, '/']) {
     const { words, modules } = resolveNodeArguments(
       ['--import', './load%20me.mjs?a=1', '-r', './pre', '--require=./pre.cjs'],
       ['--loader=./load%20me.mjs', '--import', 'data:text/javascript,', '--import=node:fs'],
-      from,
-      to,
+      projectDir,
+      targetDir,
     )
     t.strictSame(words, [
       '--import',
       `${url}?a=1`,
       '-r',
-      join(from, 'pre'),
-      `--require=${join(from, 'pre.cjs')}`,
+      join(projectDir, 'pre'),
+      `--require=${join(projectDir, 'pre.cjs')}`,
       `--loader=${url}`,
       '--import',
       'data:text/javascript,',
       '--import=node:fs',
     ])
-    const files = ['load me.mjs', 'pre.cjs', 'load me.mjs'].map((file) => join(from, file))
+    const files = ['load me.mjs', 'pre.cjs', 'load me.mjs'].map((file) => join(projectDir, file))
     t.strictSame(modules, files, 'the files that can be checked before the kid starts')
-    const current = ['--require', join(from, 'current.cjs')]
+    const currentFlags = ['--require', join(projectDir, 'current.cjs')]
     t.strictSame(
-      resolveNodeArguments(current, [], from, to).words,
-      current,
+      resolveNodeArguments(currentFlags, [], projectDir, targetDir).words,
+      currentFlags,
       'a symlink is kept, because a deploy may change it',
     )
   }
 })
 
 test("Node.js flags of kids: a preloaded package resolves as in the parent's directory", async (t) => {
-  const from = projectDirectory(t)
+  const projectDir = projectDirectory(t)
   const flags = ['--import', 'both', '-r', 'both', '--import=nowhere', '--require', 'nowhere']
-  t.strictSame(resolveNodeArguments(flags, [], from, from).words, flags)
-  const at = join(from, 'node_modules/both')
-  const url = (file: string) => pathToFileURL(join(at, file)).href
-  t.strictSame(resolveNodeArguments(flags, [], from, '/').words, [
+  t.strictSame(resolveNodeArguments(flags, [], projectDir, projectDir).words, flags)
+  const packageDir = join(projectDir, 'node_modules/both')
+  const url = (file: string) => pathToFileURL(join(packageDir, file)).href
+  t.strictSame(resolveNodeArguments(flags, [], projectDir, '/').words, [
     '--import',
     url('b.mjs'),
     '-r',
-    join(at, 'b.cjs'),
+    join(packageDir, 'b.cjs'),
     '--import=nowhere',
     '--require',
     'nowhere',
   ])
-  t.strictSame(resolveNodeArguments(['-C', 'dev', '--import=both'], [], from, '/').words, [
+  t.strictSame(resolveNodeArguments(['-C', 'dev', '--import=both'], [], projectDir, '/').words, [
     '-C',
     'dev',
     `--import=${url('dev.mjs')}`,

@@ -14,10 +14,13 @@ test('kid settings: connectionTimeout is enforced by either the kid or the paren
   ] as const) {
     // Set `blocking` directly: only a feature can parse it, and this test also runs without
     // features.
-    const parsed = { ...parseOptions({ ...options, connectionTimeout: 400 }), blocking }
-    const numbers = { number: 1, index: 0, generation: 1 }
-    const kid = { options: parsed, listeners: [], numbers, files: [] }
-    const { connectionTimeout, killedAfter } = buildKidSettings(kid, parsed.serves as OwnServes)
+    const parsedOptions = { ...parseOptions({ ...options, connectionTimeout: 400 }), blocking }
+    const kidNumbers = { number: 1, index: 0, generation: 1 }
+    const kid = { options: parsedOptions, listeners: [], numbers: kidNumbers, files: [] }
+    const { connectionTimeout, killedAfter } = buildKidSettings(
+      kid,
+      parsedOptions.serves as OwnServes,
+    )
     const expected = kidEnds ? [400, undefined] : [undefined, 400]
     t.strictSame([connectionTimeout, killedAfter], expected, JSON.stringify([options, blocking]))
   }

@@ -68,8 +68,8 @@ test('pinRelease: a command has its code pinned, and nothing else', async (t) =>
 test('pinNodeOptions: only preloads behind a symlink change', async (t) => {
   const { root, link, real } = createReleaseSymlink(t)
   const { pin } = new PinnedPaths()
-  const others = '--title="a b"  -r tracer --import file://elsewhere/x'
-  t.equal(pinNodeOptions(others, root, pin), others)
+  const otherFlags = '--title="a b"  -r tracer --import file://elsewhere/x'
+  t.equal(pinNodeOptions(otherFlags, root, pin), otherFlags)
   t.equal(
     pinNodeOptions(`--no-warnings -r ./current/s.js --import=file://${link}/s.js?a`, root, pin),
     `--no-warnings -r "${real}/s.js" --import "file://${real.replace(' ', '%20')}/s.js?a"`,

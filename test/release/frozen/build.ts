@@ -12,7 +12,7 @@ const dist = join(currentCheckout, 'dist')
 /** Lists entry paths, exports, commands, flags, exit codes, variables and shared names. */
 export async function listNamesInBuild(): Promise<string[]> {
   const code = readBundles()
-  const find = (label: string, pattern: RegExp) =>
+  const findNames = (label: string, pattern: RegExp) =>
     [...code.matchAll(pattern)].map(([, name]) => `${label} ${name}`)
   return [
     ...listBundles().map((file) => `path dist/${file}`),
@@ -21,9 +21,9 @@ export async function listNamesInBuild(): Promise<string[]> {
     ...(await listClassNames()),
     ...(await listHelp(currentCheckout)).map((line) => line.replace(/ [<[].*/, '')),
     ...(await listExitCodes(currentCheckout)),
-    ...find('variable', /\b(PREFORKD_[A-Z_]*[A-Z])\b/g),
-    ...find('symbol', /Symbol\.for\("(preforkd[^"]+)"\)/g),
-    ...find('message type', / = "(preforkd\.\w+)"/g),
+    ...findNames('variable', /\b(PREFORKD_[A-Z_]*[A-Z])\b/g),
+    ...findNames('symbol', /Symbol\.for\("(preforkd[^"]+)"\)/g),
+    ...findNames('message type', / = "(preforkd\.\w+)"/g),
   ]
 }
 

@@ -24,14 +24,14 @@ export function listKeysInSource(): string[] {
     configFilePath: join(currentCheckout, 'tsconfig.json'),
   })
   const keys = new KeyCollector(program.getTypeChecker())
-  const load = (file: string) => {
+  const loadSource = (file: string) => {
     const source = program.getSourceFile(file)
     if (source === undefined) throw new Error(`${file} does not exist`)
     return source
   }
-  for (const file of entryPoints()) keys.addExports(load(file))
-  keys.addBoundaries(load(boundariesFile))
-  for (const file of files) keys.addUses(load(file))
+  for (const file of entryPoints()) keys.addExports(loadSource(file))
+  keys.addBoundaries(loadSource(boundariesFile))
+  for (const file of files) keys.addUses(loadSource(file))
   return [...keys.lines]
 }
 
@@ -55,14 +55,14 @@ class KeyCollector {
   addExports(source: ts.SourceFile): void {
     const checker = this.#checker
     const module = checker.getSymbolAtLocation(source) as ts.Symbol
-    for (const exported of checker.getExportsOfModule(module)) {
-      const isAlias = exported.flags & ts.SymbolFlags.Alias
-      const symbol = isAlias ? checker.getAliasedSymbol(exported) : exported
+    for (const exportedSymbol of checker.getExportsOfModule(module)) {
+      const isAlias = exportedSymbol.flags & ts.SymbolFlags.Alias
+      const symbol = isAlias ? checker.getAliasedSymbol(exportedSymbol) : exportedSymbol
       if (symbol.flags & ts.SymbolFlags.Type) {
-        this.#addType('public', exported.name, checker.getDeclaredTypeOfSymbol(symbol))
+        this.#addType('public', exportedSymbol.name, checker.getDeclaredTypeOfSymbol(symbol))
       }
       if (symbol.flags & ts.SymbolFlags.Value) {
-        this.#addType('public', exported.name, checker.getTypeOfSymbol(symbol))
+        this.#addType('public', exportedSymbol.name, checker.getTypeOfSymbol(symbol))
       }
     }
   }
@@ -131,10 +131,10 @@ class KeyCollector {
   }
 
   #takesAnyObject(node: ts.Expression): boolean {
-    const expected = this.#checker.getContextualType(node)
+    const contextualType = this.#checker.getContextualType(node)
     return (
-      expected !== undefined &&
-      variantsOf(expected).some(({ flags }) => flags & ts.TypeFlags.NonPrimitive)
+      contextualType !== undefined &&
+      variantsOf(contextualType).some(({ flags }) => flags & ts.TypeFlags.NonPrimitive)
     )
   }
 
@@ -163,8 +163,8 @@ class KeyCollector {
     addWords(strings.filter((word) => !word.startsWith("'SIG")))
     for (const variant of variants) {
       if (!isObject(variant)) continue
-      for (const inner of this.#containedTypes(variant))
-        this.#addType(group, key, inner, nestedGroup)
+      for (const innerType of this.#containedTypes(variant))
+        this.#addType(group, key, innerType, nestedGroup)
       if (checker.isArrayLikeType(variant)) continue
       const members = variant.getProperties().filter(isVisible)
       addWords(members.map(({ name }) => name))

@@ -10,8 +10,8 @@ const execFileAsync = promisify(execFile)
 /** Lists what `--help` shows, recursively for each subcommand. */
 export async function listHelp(folder: string, words: readonly string[] = []): Promise<string[]> {
   // At the top level, a plain `--help` shows only a summary.
-  const help = words.length === 0 ? ['--help', 'all'] : [...words, '--help']
-  const { stdout } = await execFileAsync(process.execPath, [cliPathOf(folder), ...help])
+  const helpArgs = words.length === 0 ? ['--help', 'all'] : [...words, '--help']
+  const { stdout } = await execFileAsync(process.execPath, [cliPathOf(folder), ...helpArgs])
   const name = ['preforkd', ...words].join(' ')
   const flags = stdout.matchAll(/^ {2}(?:-\w, )?(--[\w-]+(?: [<[]\S+?[\]>])?)(?= |$)/gm)
   const [, list = ''] = /^Commands:\n((?: .*\n)+)/m.exec(stdout) ?? []
@@ -45,7 +45,7 @@ export async function listCliValues(
   folder: string,
   servers: readonly OptionInput[],
 ): Promise<string[]> {
-  const print = async (given: OptionInput, byVariables: boolean) => {
+  const printConfig = async (given: OptionInput, byVariables: boolean) => {
     const args = [cliPathOf(folder), '--no-config', '--print-config']
     const env: NodeJS.ProcessEnv = {}
     for (const [option, value] of Object.entries(given)) {
@@ -61,9 +61,12 @@ export async function listCliValues(
     return [...lines].map(([, name, value, from]) => `${from}: ${name} ${value}`)
   }
   // Skip apps, which would be run to find out whether they listen.
-  const others = servers.filter((given) => !('app' in given))
-  const printed = others.flatMap((given) => [print(given, false), print(given, true)])
-  return (await Promise.all(printed)).flat()
+  const nonAppServers = servers.filter((given) => !('app' in given))
+  const printedConfigs = nonAppServers.flatMap((given) => [
+    printConfig(given, false),
+    printConfig(given, true),
+  ])
+  return (await Promise.all(printedConfigs)).flat()
 }
 
 const serverArgs = ['--no-config', '--listen', '127.0.0.1:0']

@@ -16,21 +16,21 @@ interface ExportEntry {
 /** Lists the exports of each entry point. */
 export async function listExports(folder: string): Promise<string[]> {
   const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-  const offered: string[] = []
+  const exportLines: string[] = []
   const typed = new Map<string, string>()
   for (const [path, entry] of Object.entries<ExportEntry | string>(exports)) {
     const name = `preforkd${path.slice(1)}`
     if (typeof entry === 'string') {
-      offered.push(`file ${name}`)
+      exportLines.push(`file ${name}`)
       continue
     }
     typed.set(join(folder, entry.types), name)
     const module = await import(pathToFileURL(join(folder, entry.default)).href)
     for (const [exported, value] of Object.entries(module)) {
-      offered.push(`export ${name} ${exported}: ${kindOf(value)}`)
+      exportLines.push(`export ${name} ${exported}: ${kindOf(value)}`)
     }
   }
-  return [...offered, ...listTypes(typed)]
+  return [...exportLines, ...listTypes(typed)]
 }
 
 function kindOf(value: unknown): string {
@@ -81,9 +81,9 @@ function listMembers(checker: ts.TypeChecker, type: ts.Type): string[] {
     .filter(isOwnProperty)
     .flatMap((property) => {
       const name = `.${property.name}${property.flags & ts.SymbolFlags.Optional ? '?' : ''}`
-      const carried = checker.getTypeOfSymbol(property)
-      if (!checker.isTupleType(carried)) return [name]
-      const [first] = checker.getTypeArguments(carried as ts.TypeReference)
+      const propertyType = checker.getTypeOfSymbol(property)
+      if (!checker.isTupleType(propertyType)) return [name]
+      const [first] = checker.getTypeArguments(propertyType as ts.TypeReference)
       const members = first === undefined ? [] : listMembers(checker, first)
       return [name, ...members.map((member) => `${name}${member}`)]
     })

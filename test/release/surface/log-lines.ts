@@ -6,11 +6,11 @@ import ts from 'typescript'
 
 /** Lists the prefixes of the messages that are logged. */
 export function listLogLines(folder: string): string[] {
-  const logged = findPrefixes(folder, (node) => {
+  const loggedPrefixes = findPrefixes(folder, (node) => {
     const isCall = ts.isCallExpression(node) && isLogger.test(node.expression.getText())
     return isCall ? node.arguments.at(-1) : undefined
   })
-  return [...logged, ...documentedLogLines(folder)]
+  return [...loggedPrefixes, ...documentedLogLines(folder)]
 }
 
 const isLogger = /\blog(ger)?(\.\w+|\[.*\])$/
@@ -39,11 +39,11 @@ export function listStrings(folder: string): string[] {
 }
 
 function findPrefixes(folder: string, select: (node: ts.Node) => ts.Node | undefined): string[] {
-  const found = new Set<string>()
+  const prefixes = new Set<string>()
   const visit = (node: ts.Node): void => {
     const text = select(node)
     for (const words of text === undefined ? [] : firstWordsOf(text))
-      found.add(`log line: ${words}`)
+      prefixes.add(`log line: ${words}`)
     ts.forEachChild(node, visit)
   }
   const dist = join(folder, 'dist')
@@ -52,7 +52,7 @@ function findPrefixes(folder: string, select: (node: ts.Node) => ts.Node | undef
     const text = readFileSync(join(dist, file), 'utf8')
     visit(ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true))
   }
-  return [...found]
+  return [...prefixes]
 }
 
 /** Returns the words up to the first colon, for each text that an expression may become. */
@@ -97,10 +97,10 @@ function findInitializer({ text, parent }: ts.Identifier): ts.Expression | undef
     for (const statement of block.statements) {
       if (!ts.isVariableStatement(statement)) continue
       if (statement.declarationList.flags & ts.NodeFlags.Let) continue
-      const found = statement.declarationList.declarations.find(
+      const declaration = statement.declarationList.declarations.find(
         ({ name }) => ts.isIdentifier(name) && name.text === text,
       )
-      if (found !== undefined) return found.initializer
+      if (declaration !== undefined) return declaration.initializer
     }
   }
   return undefined

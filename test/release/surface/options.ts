@@ -82,38 +82,39 @@ const codeOnlySamples: OptionInput = {
 
 /** Lists the accepted values, and the defaults. */
 export async function listOptions(folder: string, flags: readonly Flag[]): Promise<string[]> {
-  const read = await loadOptionResolver(folder)
-  const offered = new Set<string>()
+  const resolveOptions = await loadOptionResolver(folder)
+  const optionLines = new Set<string>()
   const tryAll = (name: string, value: unknown, servers: Readonly<Record<string, OptionInput>>) => {
-    const before = offered.size
+    const before = optionLines.size
     for (const [kind, given] of Object.entries(servers)) {
-      const options = read({ ...given, [name]: value })
+      const options = resolveOptions({ ...given, [name]: value })
       if (options === undefined) continue
-      offered.add(
+      optionLines.add(
         `option of ${kind}: ${name} ${formatValue(value)} is ${resolvedValue(name, options)}`,
       )
     }
-    return offered.size > before
+    return optionLines.size > before
   }
-  const given = [
+  const givenOptions = [
     ...flags.flatMap(({ name, takes }) =>
       sampleValues(name, takes).map((value) => [name, value] as const),
     ),
     ...Object.entries(codeOnlySamples),
   ]
-  const refused = given.filter(
+  const refusedOptions = givenOptions.filter(
     ([name, value]) => !tryAll(name, value, serverKinds) && !tryAll(name, value, specialServers),
   )
-  if (refused.length > 0) throw new Error(`no server takes these options: ${formatValue(refused)}`)
-  const names = new Set(given.map(([name]) => name))
+  if (refusedOptions.length > 0)
+    throw new Error(`no server takes these options: ${formatValue(refusedOptions)}`)
+  const names = new Set(givenOptions.map(([name]) => name))
   for (const [kind, given] of Object.entries(serverKinds)) {
-    for (const [name, value] of Object.entries(read(given) as Options)) {
+    for (const [name, value] of Object.entries(resolveOptions(given) as Options)) {
       // These depend on the machine.
       if (name === 'startKids' || name === 'maxKids') continue
-      if (names.has(name)) offered.add(`default of ${kind}: ${name} ${formatValue(value)}`)
+      if (names.has(name)) optionLines.add(`default of ${kind}: ${name} ${formatValue(value)}`)
     }
   }
-  return [...offered]
+  return [...optionLines]
 }
 
 /** Distributes all options over as few valid servers as possible. */
@@ -121,16 +122,17 @@ export async function serversCoveringAllOptions(
   folder: string,
   flags: readonly Flag[],
 ): Promise<OptionInput[]> {
-  const read = await loadOptionResolver(folder)
+  const resolveOptions = await loadOptionResolver(folder)
   const servers: OptionInput[] = Object.values({ ...serverKinds, ...specialServers })
   const changed = new Set<number>()
   for (const { name, takes } of flags) {
     const [value] = sampleValues(name, takes)
     const acceptsOption = (given: OptionInput) =>
-      given[name] === value || (!(name in given) && read({ ...given, [name]: value }) !== undefined)
-    const at = servers.findIndex(acceptsOption)
-    servers[at] = { ...servers[at], [name]: value }
-    changed.add(at)
+      given[name] === value ||
+      (!(name in given) && resolveOptions({ ...given, [name]: value }) !== undefined)
+    const serverIndex = servers.findIndex(acceptsOption)
+    servers[serverIndex] = { ...servers[serverIndex], [name]: value }
+    changed.add(serverIndex)
   }
   return servers.filter((_, at) => changed.has(at))
 }

@@ -29,12 +29,12 @@ const compatibleRoutes = ['/fpm', '/fpm?json&full', '/server-status?auto']
  * fields of the admin responses.
  */
 export async function listRuntimeSurface(t: Test, folder: string): Promise<string[]> {
-  const control = new DeployDirectory(t).path('control')
-  const args = ['--no-config', '--listen', 'web=127.0.0.1:0', '--control', control]
+  const controlPath = new DeployDirectory(t).path('control')
+  const args = ['--no-config', '--listen', 'web=127.0.0.1:0', '--control', controlPath]
   const kids = ['--messages', 'on', '--kids', '1', '--kid', `'${process.execPath}' '${kid}'`]
   const server = new CliRun(t, [...args, ...kids], { program: cliPathOf(folder) })
   const adminRequest = async (method: 'GET' | 'POST', path: string) => {
-    const { status, failed, text } = await sendRequest(resolveEndpoint(`unix:${control}`), {
+    const { status, failed, text } = await sendRequest(resolveEndpoint(`unix:${controlPath}`), {
       method,
       path,
     })

@@ -32,22 +32,22 @@ function replay(...lines: string[]): string | undefined {
 }
 
 t.test('ProtocolChecker: accepts valid protocol sequences', async (t) => {
-  const up = ['idle 2', '> accept 1 0 1', 'accepted 1 1']
+  const startupLines = ['idle 2', '> accept 1 0 1', 'accepted 1 1']
   for (const lines of [
     ['idle 1', '> accept 1 0 1', 'accepted 1 0', '> accept 2 1 1', 'accepted 2 1', 'done 2 1'],
-    [...up, '> accept 2 0 1', 'accepted 2 1', 'done 1 1', 'done 2 1'],
-    [...up, 'label 1 reading', 'done 1 1', 'leaving tired'],
+    [...startupLines, '> accept 2 0 1', 'accepted 2 1', 'done 1 1', 'done 2 1'],
+    [...startupLines, 'label 1 reading', 'done 1 1', 'leaving tired'],
     ['idle 1', '> accept 1 0 1', 'leaving tired', 'accepted 1 0'],
     ['idle 1', 'leaving tired', '> accept 1 0 1', 'accepted 1 1', 'done 1 1'],
     ['idle 1', '> accept 1 0 1', '> leave', 'accepted 1 1', 'leaving tired', 'done 1 1'],
     ['> leave', 'idle 1'],
-    [...up, 'detach 1 1', '> report', 'detached 1 chat', 'reported 1', 'ended 1'],
+    [...startupLines, 'detach 1 1', '> report', 'detached 1 chat', 'reported 1', 'ended 1'],
     ['idle 1', '> report'],
-    ['idle 2 clients', ...up.slice(1), '> report', 'client 1 10.0.0.2:5', 'reported 0'],
-    [...up, 'park 1 1', 'waiting 1', 'resume 1 1', 'waiting 0', 'done 1 1'],
-    [...up, 'park 1 1', 'done 0 1'],
-    [...up, 'park 1 1', '> leave', 'resume 1 1', 'cut 1 1'],
-    [...up, 'skip 1 1', '> accept 2 0 2', 'accepted 2 2', 'park 2 2', 'cut 0 2'],
+    ['idle 2 clients', ...startupLines.slice(1), '> report', 'client 1 10.0.0.2:5', 'reported 0'],
+    [...startupLines, 'park 1 1', 'waiting 1', 'resume 1 1', 'waiting 0', 'done 1 1'],
+    [...startupLines, 'park 1 1', 'done 0 1'],
+    [...startupLines, 'park 1 1', '> leave', 'resume 1 1', 'cut 1 1'],
+    [...startupLines, 'skip 1 1', '> accept 2 0 2', 'accepted 2 2', 'park 2 2', 'cut 0 2'],
     [
       'idle 1',
       '> accept 1 0 1',

@@ -33,8 +33,11 @@ t.test('herd: without flags, runs all strategies and shapes', async (t) => {
 })
 
 t.test('herd: --quick has smaller defaults, which explicit flags override', async (t) => {
-  const quick = parse({ quick: true })
-  t.ok(quick.rounds * quick.seconds < 1 && quick.shapes.length < shapeNames.length)
+  const quickOptions = parse({ quick: true })
+  t.ok(
+    quickOptions.rounds * quickOptions.seconds < 1 &&
+      quickOptions.shapes.length < shapeNames.length,
+  )
   t.match(parse({ quick: true, rounds: '9', kids: '3' }), { rounds: 9, kids: [3], quick: true })
 })
 

@@ -18,8 +18,8 @@ const timeoutMs = 120_000
 function readResultLines(out: string): ResultLine[] {
   const file = join(out, 'results.jsonl')
   if (!existsSync(file)) return []
-  const whole = readFileSync(file, 'utf8').split('\n').slice(0, -1)
-  return whole.map((line) => JSON.parse(line))
+  const completeLines = readFileSync(file, 'utf8').split('\n').slice(0, -1)
+  return completeLines.map((line) => JSON.parse(line))
 }
 
 function readMeasurements(out: string): MeasurementLine[] {
@@ -28,8 +28,12 @@ function readMeasurements(out: string): MeasurementLine[] {
 
 function assertAllServed(t: Test, lines: readonly MeasurementLine[]): void {
   for (const { connections, failed, kidsAccepted, strategy, kids } of lines) {
-    const all = kidsAccepted.reduce((sum, count) => sum + count, 0)
-    t.match({ failed, all }, { failed: 0, all: connections }, `${strategy}, ${kids}: all served`)
+    const totalAccepted = kidsAccepted.reduce((sum, count) => sum + count, 0)
+    t.match(
+      { failed, all: totalAccepted },
+      { failed: 0, all: connections },
+      `${strategy}, ${kids}: all served`,
+    )
   }
 }
 
@@ -44,75 +48,97 @@ function survivingPids(lab: number): number[] {
 t.test('herd: context switches grow with the number of kids only for poll and epoll', async (t) => {
   const herdStrategies = ['poll', 'epoll']
   const flatStrategies = ['accept', 'epollexclusive', 'reuseport', 'command', 'queue']
-  const out = join(shortTempDirectory(t), 'new')
+  const outDirectory = join(shortTempDirectory(t), 'new')
   const strategies = ['--strategies', [...herdStrategies, ...flatStrategies].join()]
   const size = ['--shapes', 'trickle', '--kids', '1,8', '--rounds', '1', '--seconds', '0.1']
-  const run = new CliRun(t, ['herd', ...strategies, ...size, '--seed', '1', '--out', out])
+  const run = new CliRun(t, ['herd', ...strategies, ...size, '--seed', '1', '--out', outDirectory])
   t.equal(await run.end(t, timeoutMs), 0)
   t.strictSame(survivingPids(run.pid), [], 'no kid is left')
-  const found = readMeasurements(out)
-  const missing = readResultLines(out).filter((line) => line.type === 'unavailable')
-  for (const { strategy, reason } of missing) t.comment(`${strategy} is not tried: ${reason}`)
-  t.equal(found.length, 2 * (herdStrategies.length + flatStrategies.length - missing.length))
-  assertAllServed(t, found)
-  for (const { connections, strategy, kids, queueDepth } of found) {
+  const measurements = readMeasurements(outDirectory)
+  const unavailableLines = readResultLines(outDirectory).filter(
+    (line) => line.type === 'unavailable',
+  )
+  for (const { strategy, reason } of unavailableLines)
+    t.comment(`${strategy} is not tried: ${reason}`)
+  t.equal(
+    measurements.length,
+    2 * (herdStrategies.length + flatStrategies.length - unavailableLines.length),
+  )
+  assertAllServed(t, measurements)
+  for (const { connections, strategy, kids, queueDepth } of measurements) {
     t.ok(connections > 0, `${strategy}, ${kids}: ${connections} connections`)
-    const known = queueDepth.length > 0 && queueDepth.length <= 200
-    t.ok(known, `${strategy}, ${kids}: ${queueDepth.length} backlog samples`)
+    const hasQueueDepth = queueDepth.length > 0 && queueDepth.length <= 200
+    t.ok(hasQueueDepth, `${strategy}, ${kids}: ${queueDepth.length} backlog samples`)
   }
-  const switches = (strategy: string, kids: number) => {
-    const line = found.find((line) => line.strategy === strategy && line.kids === kids)
+  const switchesFor = (strategy: string, kids: number) => {
+    const line = measurements.find((line) => line.strategy === strategy && line.kids === kids)
     return line?.perConnection.kidSwitchesVoluntary
   }
   for (const strategy of [...herdStrategies, ...flatStrategies]) {
-    const [one, eight] = [switches(strategy, 1), switches(strategy, 8)]
+    const [one, eight] = [switchesFor(strategy, 1), switchesFor(strategy, 8)]
     if (one === undefined || eight === undefined) continue
     const message = `${strategy}: ${one} switches per connection with 1 kid, ${eight} with 8`
     if (herdStrategies.includes(strategy)) t.ok(eight >= 4 * one, message)
     else t.ok(eight <= 2 * one + 1.5, message)
   }
   for (const strategy of ['command', 'queue']) {
-    const line = found.find((line) => line.strategy === strategy)
+    const line = measurements.find((line) => line.strategy === strategy)
     t.ok(Number(line?.perConnection.parentSwitchesVoluntary) > 0.5, `${strategy} has a parent`)
   }
   t.match(run.stdout, /\ntrickle, 8 kids: /)
-  t.ok(existsSync(join(out, 'report.html')))
+  t.ok(existsSync(join(outDirectory, 'report.html')))
 })
 
 t.test('herd: on SIGINT, prints and saves the results so far', async (t) => {
-  const out = shortTempDirectory(t)
-  const load = ['--kids', '2', '--rounds', '100', '--seconds', '0.1', '--shapes', 'trickle,burst']
-  const run = new CliRun(t, ['herd', '--strategies', 'queue,preforkd', ...load, '--out', out])
+  const outDirectory = shortTempDirectory(t)
+  const loadArgs = [
+    '--kids',
+    '2',
+    '--rounds',
+    '100',
+    '--seconds',
+    '0.1',
+    '--shapes',
+    'trickle,burst',
+  ]
+  const run = new CliRun(t, [
+    'herd',
+    '--strategies',
+    'queue,preforkd',
+    ...loadArgs,
+    '--out',
+    outDirectory,
+  ])
   let size = 0
-  const enough = () => {
-    const now = statSync(join(out, 'results.jsonl'), { throwIfNoEntry: false })?.size ?? 0
+  const hasEnoughResults = () => {
+    const now = statSync(join(outDirectory, 'results.jsonl'), { throwIfNoEntry: false })?.size ?? 0
     // This is polled a thousand times per second, so parse the file only when it has grown.
     if (now === size) return false
     size = now
-    return new Set(readMeasurements(out).map(({ strategy }) => strategy)).size === 2
+    return new Set(readMeasurements(outDirectory).map(({ strategy }) => strategy)).size === 2
   }
-  await waitUntil(() => enough() || !isAlive(run.pid), 'a measurement of each', timeoutMs)
+  await waitUntil(() => hasEnoughResults() || !isAlive(run.pid), 'a measurement of each', timeoutMs)
   run.signal('SIGINT')
   t.equal(await run.end(t, timeoutMs), 0)
   t.strictSame(survivingPids(run.pid), [], 'no kid is left')
   t.match(run.stderr, /interrupted; the results are partial/)
   t.match(run.stdout, /\ntrickle, 2 kids: /)
-  t.ok(existsSync(join(out, 'report.html')))
-  assertAllServed(t, readMeasurements(out))
-  const message = `--out ${out} already contains a results.jsonl: choose another directory`
-  await assertCliFails(t, ['herd', '--out', out], 2, message)
+  t.ok(existsSync(join(outDirectory, 'report.html')))
+  assertAllServed(t, readMeasurements(outDirectory))
+  const message = `--out ${outDirectory} already contains a results.jsonl: choose another directory`
+  await assertCliFails(t, ['herd', '--out', outDirectory], 2, message)
 })
 
 t.test('herd: on SIGKILL, its kids and its load client die with it', async (t) => {
   const size = ['--kids', '4', '--seconds', '60', '--shapes', 'saturate']
   const run = new CliRun(t, ['herd', '--strategies', 'command', ...size])
-  const processes = () => childPids(run.pid)
+  const listChildren = () => childPids(run.pid)
   // Four kids, their parent, and the client.
-  await waitUntil(() => processes().length === 6 || !isAlive(run.pid), 'all to run', timeoutMs)
-  const all = processes()
-  t.equal(all.length, 6)
+  await waitUntil(() => listChildren().length === 6 || !isAlive(run.pid), 'all to run', timeoutMs)
+  const pids = listChildren()
+  t.equal(pids.length, 6)
   run.signal('SIGKILL')
   t.equal(await run.end(t, timeoutMs), 'SIGKILL')
-  await waitUntil(() => !all.some(isAlive), 'all to end', defaultTimeoutMs)
+  await waitUntil(() => !pids.some(isAlive), 'all to end', defaultTimeoutMs)
   t.strictSame(survivingPids(run.pid), [])
 })

@@ -32,11 +32,13 @@ t.test('histogram: percentiles match the sorted values to within one bucket', as
       const latencies = new LatencyHistogram()
       for (const value of values) latencies.add(value)
       const sorted = [...values].sort((a, b) => a - b)
-      const exact = sorted[Math.min(sorted.length - 1, Math.floor(p * sorted.length))] as number
+      const exactPercentile = sorted[
+        Math.min(sorted.length - 1, Math.floor(p * sorted.length))
+      ] as number
       const { histogram, percentiles } = latencies
       const total = histogram.reduce((sum, [, count]) => sum + count, 0)
       return (
-        percentileOf(histogram, p) === bucketOf(exact) &&
+        percentileOf(histogram, p) === bucketOf(exactPercentile) &&
         total === values.length &&
         percentiles.max === sorted.at(-1)
       )
@@ -81,21 +83,26 @@ t.test(
 )
 
 t.test('Poisson arrivals: keep their rate regardless of responses', async (t) => {
-  const second = 1_000_000
-  const arrivals = createArrivals({ kind: 'poisson', rate: 1_000 }, 0, 10 * second, seededRandom(1))
+  const usPerSecond = 1_000_000
+  const arrivals = createArrivals(
+    { kind: 'poisson', rate: 1_000 },
+    0,
+    10 * usPerSecond,
+    seededRandom(1),
+  )
   let count = 0
   let last = 0
-  let backwards = 0
+  let backwardSteps = 0
   // With a fixed clock every arrival is overdue, and `take` must still return its scheduled time.
   while (arrivals.next() < Number.POSITIVE_INFINITY) {
-    const scheduledAt = arrivals.take(10 * second)
-    if (scheduledAt < last) backwards++
+    const scheduledAt = arrivals.take(10 * usPerSecond)
+    if (scheduledAt < last) backwardSteps++
     last = scheduledAt
     count++
   }
   t.ok(count > 9_500 && count < 10_500, `${count} in 10 s`)
-  t.equal(backwards, 0)
-  t.ok(last < 10 * second)
+  t.equal(backwardSteps, 0)
+  t.ok(last < 10 * usPerSecond)
 })
 
 t.test('burst arrivals: the next burst starts only when the previous one has ended', async (t) => {
@@ -169,9 +176,9 @@ t.test(
     }
     t.ok(orders.size > 10, 'orders differ')
     t.strictSame(units, planUnits(options), 'the same seed gives the same plan')
-    const shapes = (kids: number) => units.find((unit) => unit.kids === kids)?.shapes
-    t.strictSame(shapes(8), ['trickle', 'sweep'], 'one herd serves both shapes')
-    t.strictSame(shapes(4), ['sweep'])
+    const shapesFor = (kids: number) => units.find((unit) => unit.kids === kids)?.shapes
+    t.strictSame(shapesFor(8), ['trickle', 'sweep'], 'one herd serves both shapes')
+    t.strictSame(shapesFor(4), ['sweep'])
   },
 )
 
@@ -187,20 +194,20 @@ t.test('herd plan: a quick run starts with the baseline and preforkd', async (t)
 t.test('shuffle: keeps all values', async () => {
   fc.assert(
     fc.property(fc.array(fc.integer()), fc.integer(), (values, seed) => {
-      const sorted = (list: readonly number[]) => [...list].sort((a, b) => a - b).join()
-      return sorted(shuffle(values, seededRandom(seed))) === sorted(values)
+      const joinSorted = (list: readonly number[]) => [...list].sort((a, b) => a - b).join()
+      return joinSorted(shuffle(values, seededRandom(seed))) === joinSorted(values)
     }),
   )
 })
 
 t.test('herd plan: the remaining time is scaled by the actual time so far', async (t) => {
   const units = planUnits(options)
-  const guess = units.reduce((sum, unit) => sum + estimateDurationMs(unit, 1), 0)
-  t.equal(estimateRemainingMs([], units, 1, 0), guess)
+  const estimateMs = units.reduce((sum, unit) => sum + estimateDurationMs(unit, 1), 0)
+  t.equal(estimateRemainingMs([], units, 1, 0), estimateMs)
   const [first, ...rest] = units as [(typeof units)[0], ...typeof units]
-  const left = guess - estimateDurationMs(first, 1)
+  const remainingMs = estimateMs - estimateDurationMs(first, 1)
   t.equal(
     Math.round(estimateRemainingMs([first], rest, 1, 2 * estimateDurationMs(first, 1))),
-    Math.round(2 * left),
+    Math.round(2 * remainingMs),
   )
 })

@@ -56,14 +56,18 @@ t.test("migrate: an app that is named like a background job gets listen: 'off'",
 })
 
 t.test('an app in cluster mode whose own code forks gets clusterPrimary off', async (t) => {
-  const forks = 'if (cluster.isPrimary) cluster.fork()'
+  const forkingSource = 'if (cluster.isPrimary) cluster.fork()'
   for (const [fields, more, isSet] of [
-    [{ exec_mode: 'cluster' }, { 'a.js': forks }, true],
-    [{ instances: 2 }, { 'a.js': "import './b.js'", 'b.ts': forks }, true],
+    [{ exec_mode: 'cluster' }, { 'a.js': forkingSource }, true],
+    [{ instances: 2 }, { 'a.js': "import './b.js'", 'b.ts': forkingSource }, true],
     [{ instances: 2 }, { 'a.js': "const { fork } = require('node:cluster')" }, true],
-    [{ instances: 2, exec_mode: 'fork' }, { 'a.js': forks }, false],
-    [{}, { 'a.js': forks }, false],
-    [{ instances: 2 }, { 'a.js': `require('./a'); child_process.fork('b')\n// ${forks}` }, false],
+    [{ instances: 2, exec_mode: 'fork' }, { 'a.js': forkingSource }, false],
+    [{}, { 'a.js': forkingSource }, false],
+    [
+      { instances: 2 },
+      { 'a.js': `require('./a'); child_process.fork('b')\n// ${forkingSource}` },
+      false,
+    ],
     [{ instances: 2 }, {}, false],
   ] as const) {
     const written = await migrateApp(t, { script: './a.js', ...fields }, { more })
@@ -166,7 +170,7 @@ t.test('migrate: translates each pm2 field to an option or a note', async (t) =>
 })
 
 t.test('migrate: resolves npm scripts, bins and interpreters to the Node.js program', async (t) => {
-  const more = {
+  const extraFiles = {
     'package.json': JSON.stringify({
       scripts: {
         start: 'cross-env NODE_ENV=production node -r ./a.js server.js --fast',
@@ -201,7 +205,7 @@ t.test('migrate: resolves npm scripts, bins and interpreters to the Node.js prog
     [{ script: 'a', interpreter: '/usr/bin/python3' }, '/usr/bin/python3 is not a Node.js script'],
     [{ script: 'a.js', cron_restart: '@daily', autorestart: false }, 'to your crontab: @daily'],
   ] as const) {
-    t.match(await migrateApp(t, fields, { more }), written)
+    t.match(await migrateApp(t, fields, { more: extraFiles }), written)
   }
 })
 

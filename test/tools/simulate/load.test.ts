@@ -31,8 +31,12 @@ import {
 
 const arrivalsOf = (load: Load) => {
   const all = []
-  for (let next = load.arrivals(), one = next.next(); !one.done; one = next.next())
-    all.push(one.value)
+  for (
+    let iterator = load.arrivals(), arrival = iterator.next();
+    !arrival.done;
+    arrival = iterator.next()
+  )
+    all.push(arrival.value)
   return all
 }
 
@@ -45,10 +49,10 @@ t.test('simulate: ln and exp match Math.log and Math.exp', async (t) => {
 
 t.test('simulate: distributions have the requested mean, median and p99', async (t) => {
   const random = seededRandom(1)
-  const sorted = (draw: (random: () => number) => number) =>
+  const sortedDraws = (draw: (random: () => number) => number) =>
     Float64Array.from({ length: 100_000 }, () => draw(random)).sort()
-  const lognormalDraws = sorted(lognormal(20, 90))
-  const exponentialDraws = sorted(exponential(20))
+  const lognormalDraws = sortedDraws(lognormal(20, 90))
+  const exponentialDraws = sortedDraws(exponential(20))
   const mean = exponentialDraws.reduce((sum, time) => sum + time, 0) / exponentialDraws.length
   const isClose = (found = 0, expected = 0) => Math.abs(found / expected - 1) < 0.03
   t.ok(isClose(lognormalDraws[50_000], 20), `median ${lognormalDraws[50_000]}`)
@@ -106,24 +110,28 @@ t.test('simulate: arrivals have the requested rate and are reproducible', async 
   t.strictSame(['300/s', '60/m', '3600/h'].map(parseRate), [0.3, 0.001, 0.001])
   for (const text of ['300', '0/s', '/s', '3/d'])
     t.throws(() => parseRate(text), /--rate must be/, text)
-  const cheap = parseServiceModel('exp 1ms cpu')
-  const many = poissonLoad(0.3, cheap, 30_000, 1)
-  t.ok(Math.abs((arrivalsOf(many).at(-1)?.at ?? 0) / many.durationMs - 1) < 0.02)
-  const load = poissonLoad(0.3, cheap, 100, 1)
+  const cheapModel = parseServiceModel('exp 1ms cpu')
+  const largeLoad = poissonLoad(0.3, cheapModel, 30_000, 1)
+  t.ok(Math.abs((arrivalsOf(largeLoad).at(-1)?.at ?? 0) / largeLoad.durationMs - 1) < 0.02)
+  const load = poissonLoad(0.3, cheapModel, 100, 1)
   const timesOf = (each: Load) => arrivalsOf(each).map(({ at }) => at)
   t.strictSame(arrivalsOf(load), arrivalsOf(load))
-  t.notSame(timesOf(poissonLoad(0.3, cheap, 100, 2)), timesOf(load))
-  const expensive = poissonLoad(0.3, parseServiceModel('exp 9ms cpu + exp 1ms wait'), 100, 1)
-  t.strictSame(timesOf(expensive), timesOf(load), 'arrival times do not depend on the service time')
+  t.notSame(timesOf(poissonLoad(0.3, cheapModel, 100, 2)), timesOf(load))
+  const expensiveLoad = poissonLoad(0.3, parseServiceModel('exp 9ms cpu + exp 1ms wait'), 100, 1)
+  t.strictSame(
+    timesOf(expensiveLoad),
+    timesOf(load),
+    'arrival times do not depend on the service time',
+  )
 })
 
 t.test('simulate: reads a recorded load, or rejects an invalid file', async (t) => {
   const file = join(t.testdir(), 'load')
-  const read = (text: string) => {
+  const readLoadText = (text: string) => {
     writeFileSync(file, text)
     return readRecordedLoad(file)
   }
-  const load = read('preforkd-load 1\n1000.5 3 20\n1000 2 0\n')
+  const load = readLoadText('preforkd-load 1\n1000.5 3 20\n1000 2 0\n')
   t.match(load, { count: 2, durationMs: 0.5 })
   t.strictSame(arrivalsOf(load), [
     { at: 0, parts: [{ kind: 'compute', durationMs: 2 }] },
@@ -135,34 +143,37 @@ t.test('simulate: reads a recorded load, or rejects an invalid file', async (t) 
       ],
     },
   ])
-  t.throws(() => read('1 2 3\n'), /must begin with the line preforkd-load 1$/)
-  t.throws(() => read('preforkd-load 2\n'), /it was written by a later release of preforkd$/)
-  t.throws(() => read('preforkd-load 1\n'), /has no requests$/)
-  t.throws(() => read('preforkd-load 1\n1 2\n'), /^line 2 of .* must contain three numbers/)
+  t.throws(() => readLoadText('1 2 3\n'), /must begin with the line preforkd-load 1$/)
+  t.throws(
+    () => readLoadText('preforkd-load 2\n'),
+    /it was written by a later release of preforkd$/,
+  )
+  t.throws(() => readLoadText('preforkd-load 1\n'), /has no requests$/)
+  t.throws(() => readLoadText('preforkd-load 1\n1 2\n'), /^line 2 of .* must contain three numbers/)
   t.throws(() => readRecordedLoad(join(file, 'none')), /cannot be read: ENOTDIR/)
 })
 
 t.test('simulate: finds the smallest pool in a logarithmic number of attempts', async (t) => {
   for (const expected of [1, 2, 3, 5, 17, 64, 200, 256]) {
-    const tried: number[] = []
-    const found = await findSmallestPool(async (kids) => {
-      tried.push(kids)
+    const triedSizes: number[] = []
+    const smallestPool = await findSmallestPool(async (kids) => {
+      triedSizes.push(kids)
       return kids >= expected ? 'enough' : 'too few'
     })
-    t.equal(found, expected)
-    t.ok(tried.length <= 2 * Math.log2(expected) + 2, tried.join(' '))
+    t.equal(smallestPool, expected)
+    t.ok(triedSizes.length <= 2 * Math.log2(expected) + 2, triedSizes.join(' '))
   }
-  const always = (verdict: Verdict) => findSmallestPool(async () => verdict)
-  t.equal(await always('too few'), undefined)
-  t.equal(await always('hopeless'), undefined)
+  const searchWithVerdict = (verdict: Verdict) => findSmallestPool(async () => verdict)
+  t.equal(await searchWithVerdict('too few'), undefined)
+  t.equal(await searchWithVerdict('hopeless'), undefined)
 })
 
 t.test('simulate: --target checks a percentile of wait time or latency', async (t) => {
-  const times = (max: number) => Float64Array.from({ length: 100 }, (_, i) => (i * max) / 100)
-  const findings = { waits: times(10), latencies: times(100), unserved: 0 }
-  const rest = { arrived: 100, slots: 0, cores: 0, samples: [] }
+  const spreadTimes = (max: number) => Float64Array.from({ length: 100 }, (_, i) => (i * max) / 100)
+  const findings = { waits: spreadTimes(10), latencies: spreadTimes(100), unserved: 0 }
+  const otherFields = { arrived: 100, slots: 0, cores: 0, samples: [] }
   const meetsTarget = (text: string, unserved = 0) =>
-    parseTarget(text)({ ...rest, ...findings, unserved })
+    parseTarget(text)({ ...otherFields, ...findings, unserved })
   t.ok(meetsTarget('p99 wait < 10ms'))
   t.notOk(meetsTarget('p99 wait < 9ms'))
   t.ok(meetsTarget('p50 latency<51ms'))

@@ -8,15 +8,15 @@ import { Random } from '../../explore/random.js'
 t.test('Clock: runs callbacks in time order, with ties in scheduling order', async (t) => {
   const clock = new Clock()
   const random = new Random(1, 'times')
-  const happened: number[][] = []
+  const firedEvents: number[][] = []
   for (let entry = 0; entry < 1_000; entry++) {
     const at = random.upTo(50)
-    clock.after(at, () => happened.push([at, entry]))
+    clock.after(at, () => firedEvents.push([at, entry]))
   }
   while (clock.runNext());
-  const sorted = [...happened].sort(([a = 0, x = 0], [b = 0, y = 0]) => a - b || x - y)
-  t.equal(happened.length, 1_000)
-  t.strictSame(happened, sorted)
+  const sorted = [...firedEvents].sort(([a = 0, x = 0], [b = 0, y = 0]) => a - b || x - y)
+  t.equal(firedEvents.length, 1_000)
+  t.strictSame(firedEvents, sorted)
 })
 
 t.test('Clock: ignores an infinite delay, and rounds a tiny one up to one tick', async (t) => {
@@ -57,11 +57,11 @@ function doneAt(
 ) {
   const clock = new Clock()
   const machine = new Machine(clock, cores)
-  const all = cpuMs.map((each) => new BusyProcess(clock, machine, each))
-  for (const process of all) machine.wake(process)
-  during?.(all, clock)
+  const processes = cpuMs.map((each) => new BusyProcess(clock, machine, each))
+  for (const process of processes) machine.wake(process)
+  during?.(processes, clock)
   while (clock.runNext());
-  return all.map((process) => process.doneAt)
+  return processes.map((process) => process.doneAt)
 }
 
 t.test('Machine: shares the CPUs among processes', async (t) => {
@@ -75,24 +75,24 @@ t.test('Machine: shares the CPUs among processes', async (t) => {
 })
 
 t.test('Machine: a stopped, blocked or killed process gives up its CPU', async (t) => {
-  const stop = ([first]: BusyProcess[], clock: Clock) => {
+  const stopFirst = ([first]: BusyProcess[], clock: Clock) => {
     clock.after(10, () => {
       if (first) first.isStopped = true
     })
     clock.after(500, () => first?.machine.continue(first))
   }
-  const [stopped = 0, other = 0] = doneAt(1, [100, 100], stop)
+  const [stopped = 0, other = 0] = doneAt(1, [100, 100], stopFirst)
   t.ok(other < 115 && stopped > 580, `${other} and ${stopped}`)
-  const block = ([first]: BusyProcess[]) => {
+  const blockFirst = ([first]: BusyProcess[]) => {
     if (first) first.blockForMs = 50
   }
-  t.strictSame(doneAt(1, [10, 100], block), [74, 110], 'others run while it is blocked')
-  const kill = ([first]: BusyProcess[], clock: Clock) => {
+  t.strictSame(doneAt(1, [10, 100], blockFirst), [74, 110], 'others run while it is blocked')
+  const killFirst = ([first]: BusyProcess[], clock: Clock) => {
     clock.after(10, () => {
       if (first) first.state = 'gone'
     })
   }
-  const [killed, left = 0] = doneAt(1, [100, 100], kill)
+  const [killed, left = 0] = doneAt(1, [100, 100], killFirst)
   t.equal(killed, 0)
   t.ok(left < 115, `${left}`)
 })

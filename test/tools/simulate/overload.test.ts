@@ -38,9 +38,9 @@ function simulateSpike({
   meanwhile,
 }: Spike) {
   const random = seededRandom(seed)
-  const sent = new Map<Request, { at: number; isPatient: boolean; latency?: number }>()
-  const seen = { maxQueued: 0, switches: 0, faults: new Set<string>(), lost: 0 }
-  const all = {
+  const sentRequests = new Map<Request, { at: number; isPatient: boolean; latency?: number }>()
+  const observations = { maxQueued: 0, switches: 0, faults: new Set<string>(), lost: 0 }
+  const allSettings = {
     startKids: 2,
     maxKids: 2,
     ...staticPool(2),
@@ -48,31 +48,32 @@ function simulateSpike({
     pressure: true,
     ...settings,
   }
-  const server: Server = new Server(settingsWith({ kidEndsConnections: true, ...all }), {
+  const server: Server = new Server(settingsWith({ kidEndsConnections: true, ...allSettings }), {
     cores: 4,
     onRequestServed(request) {
-      const client = sent.get(request)
+      const client = sentRequests.get(request)
       if (client === undefined) return
       const latency = server.now - client.at
       if (client.isPatient || latency <= timeoutMs) client.latency = latency
     },
     ended(_, outcome) {
-      if (outcome === 'lost' || outcome === 'abandoned') seen.lost++
+      if (outcome === 'lost' || outcome === 'abandoned') observations.lost++
     },
     step(state, event, now) {
       const effects = step(state, event, now)
-      seen.maxQueued = Math.max(seen.maxQueued, queuedInKids(state))
+      observations.maxQueued = Math.max(observations.maxQueued, queuedInKids(state))
       for (const effect of effects) {
-        if (effect.type === 'newestFirst') seen.switches++
-        if (effect.type === 'kill' && effect.reason !== 'asked') seen.faults.add(effect.detail)
+        if (effect.type === 'newestFirst') observations.switches++
+        if (effect.type === 'kill' && effect.reason !== 'asked')
+          observations.faults.add(effect.detail)
       }
       if (event.type === 'reaped')
-        for (const fault of stateViolations(state)) seen.faults.add(fault)
+        for (const fault of stateViolations(state)) observations.faults.add(fault)
       return effects
     },
   })
   server.run(1_000)
-  const begin = server.now
+  const startedAt = server.now
   for (let at = 0; at < spikeMs + afterMs; ) {
     server.clock.after(at, () => {
       // A real parent admits no new clients once it is stopping.
@@ -81,29 +82,32 @@ function simulateSpike({
       const client = server.connect(0, [request])
       const isPatient = random() < patient
       if (client === undefined) return
-      sent.set(request, { at: server.now, isPatient })
+      sentRequests.set(request, { at: server.now, isPatient })
       if (!isPatient) server.clock.after(timeoutMs, () => server.hangUp(client))
     })
     at += (-Math.log(1 - random()) * 1_000) / (at < spikeMs ? rate : 20)
   }
   meanwhile?.(server)
-  server.run(begin + 120_000)
-  for (const fault of stateViolations(server.parent.state)) seen.faults.add(fault)
-  const clients = [...sent.values()].map((client) => ({ ...client, at: client.at - begin }))
+  server.run(startedAt + 120_000)
+  for (const fault of stateViolations(server.parent.state)) observations.faults.add(fault)
+  const clients = [...sentRequests.values()].map((client) => ({
+    ...client,
+    at: client.at - startedAt,
+  }))
   const latencies = clients
     .filter(({ at }) => at >= 5_000 && at < spikeMs)
     .flatMap(({ latency }) => latency ?? [])
     .sort((a, b) => a - b)
-  const failed = clients.filter(({ latency }) => latency === undefined)
+  const failedClients = clients.filter(({ latency }) => latency === undefined)
   return {
-    ...seen,
-    faults: [...seen.faults],
+    ...observations,
+    faults: [...observations.faults],
     state: server.parent.state,
     goodput: (1_000 * latencies.length) / (spikeMs - 5_000),
     p50: latencies[latencies.length >> 1] ?? Number.NaN,
-    failedLater: failed.filter(({ at }) => at >= spikeMs + 2_000).length,
-    failedPatient: failed.filter(({ isPatient }) => isPatient).length,
-    failed: failed.length,
+    failedLater: failedClients.filter(({ at }) => at >= spikeMs + 2_000).length,
+    failedPatient: failedClients.filter(({ isPatient }) => isPatient).length,
+    failed: failedClients.length,
   }
 }
 
@@ -170,13 +174,14 @@ t.test('simulated spike: every patient client is served, whatever else happens',
       }
     }
     const settings = { slots, backlog, stopTimeout: 90_000 }
-    const found = simulateSpike({ seed, rate, patient: 0.2, settings, meanwhile })
-    const kills = events.some(({ what }) => what === 'kill')
-    if (found.faults.length > 0) throw new Error(found.faults.join('; '))
-    if (found.maxQueued > backlog) throw new Error(`${found.maxQueued} were queued`)
-    if (found.state.phase === 'running' && found.state.isNewestFirst) throw new Error('never ends')
-    if (found.failedPatient > (kills ? found.lost : 0)) {
-      throw new Error(`${found.failedPatient} patient clients were not served`)
+    const result = simulateSpike({ seed, rate, patient: 0.2, settings, meanwhile })
+    const hasKills = events.some(({ what }) => what === 'kill')
+    if (result.faults.length > 0) throw new Error(result.faults.join('; '))
+    if (result.maxQueued > backlog) throw new Error(`${result.maxQueued} were queued`)
+    if (result.state.phase === 'running' && result.state.isNewestFirst)
+      throw new Error('never ends')
+    if (result.failedPatient > (hasKills ? result.lost : 0)) {
+      throw new Error(`${result.failedPatient} patient clients were not served`)
     }
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: Number(process.env.RUNS ?? 12) }))

@@ -18,9 +18,9 @@ function serve(phase: HandlerPhase, slots: number) {
     { ...settings, hasExplicitHangTimeout: false },
     {
       step: (state, event, now) => {
-        const found = step(state, event, now)
-        effects.push(...found)
-        return found
+        const stepResult = step(state, event, now)
+        effects.push(...stepResult)
+        return stepResult
       },
     },
   )

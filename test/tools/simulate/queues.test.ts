@@ -41,8 +41,15 @@ function serve(
     2,
   )
   const settings = settingsWith({ startKids: kids, maxKids: kids, slots })
-  const shared = { hosts, ...(balance !== undefined && { balance }) }
-  return runScenario({ settings, load, cores: 32, backlog: clientCount, kidStarts: 30, ...shared })
+  const balanceOptions = { hosts, ...(balance !== undefined && { balance }) }
+  return runScenario({
+    settings,
+    load,
+    cores: 32,
+    backlog: clientCount,
+    kidStarts: 30,
+    ...balanceOptions,
+  })
 }
 
 function meanOf(times: Float64Array): number {
@@ -67,8 +74,11 @@ function assertNear(
   tolerance: number,
   label: string,
 ): void {
-  const part = Math.abs(found / expected - 1)
-  t.ok(part < tolerance, `${label}: ${found.toFixed(2)}, and in theory ${expected.toFixed(2)}`)
+  const relativeError = Math.abs(found / expected - 1)
+  t.ok(
+    relativeError < tolerance,
+    `${label}: ${found.toFixed(2)}, and in theory ${expected.toFixed(2)}`,
+  )
 }
 
 t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
@@ -83,20 +93,32 @@ t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
       unserved,
       slots: taken,
     } = serve(kids, busy, `exp ${meanServiceMs}ms wait`, { slots })
-    const waiting = erlangC(servers, servers * busy)
-    const pace = (servers * (1 - busy)) / meanServiceMs
+    const waitProbability = erlangC(servers, servers * busy)
+    const drainRate = (servers * (1 - busy)) / meanServiceMs
     const label = `${kids} x ${slots}, ${busy} busy`
     t.equal(unserved, 0)
-    assertNear(t, meanOf(waits), waiting / pace, 0.1, `${label}, mean`)
-    assertNear(t, quantile(waits, 0.99), Math.log(100 * waiting) / pace, 0.1, `${label}, p99`)
+    assertNear(t, meanOf(waits), waitProbability / drainRate, 0.1, `${label}, mean`)
+    assertNear(
+      t,
+      quantile(waits, 0.99),
+      Math.log(100 * waitProbability) / drainRate,
+      0.1,
+      `${label}, p99`,
+    )
     assertNear(t, taken, busy, 0.1, `${label}, slots`)
   }
 })
 
 t.test('simulate M/D/1: the mean wait matches Pollaczek-Khinchine', async (t) => {
-  for (const busy of [0.3, 0.7]) {
-    const { waits } = serve(1, busy, `${meanServiceMs}ms cpu`)
-    assertNear(t, meanOf(waits), (busy * meanServiceMs) / (2 * (1 - busy)), 0.1, `${busy} busy`)
+  for (const utilization of [0.3, 0.7]) {
+    const { waits } = serve(1, utilization, `${meanServiceMs}ms cpu`)
+    assertNear(
+      t,
+      meanOf(waits),
+      (utilization * meanServiceMs) / (2 * (1 - utilization)),
+      0.1,
+      `${utilization} busy`,
+    )
   }
 })
 
@@ -106,21 +128,24 @@ t.test('simulate: with more kids than CPUs, the CPUs are the bottleneck', async 
   const simulateWith = (kids: number, cores: number) =>
     runScenario({ ...scene, cores, settings: settingsWith({ startKids: kids, maxKids: kids }) })
   const [few, many, wide] = [simulateWith(2, 2), simulateWith(16, 2), simulateWith(16, 16)]
-  const latency = ({ latencies }: SimulationResult) => quantile(latencies, 0.5)
-  t.ok(latency(many) > 2 * latency(wide), `${latency(many)} ms, and ${latency(wide)} with 16 cores`)
-  t.ok(latency(many) > 0.5 * latency(few), 'and more kids do not help')
+  const medianLatency = ({ latencies }: SimulationResult) => quantile(latencies, 0.5)
+  t.ok(
+    medianLatency(many) > 2 * medianLatency(wide),
+    `${medianLatency(many)} ms, and ${medianLatency(wide)} with 16 cores`,
+  )
+  t.ok(medianLatency(many) > 0.5 * medianLatency(few), 'and more kids do not help')
 })
 
 t.test('simulate: with random balancing, each host is an independent M/M/1 queue', async (t) => {
-  const busy = 0.6
-  const shared = { hosts: 3, balance: 'random' } as const
-  const { waits, unserved } = serve(1, busy, `exp ${meanServiceMs}ms wait`, shared)
+  const utilization = 0.6
+  const balanceOptions = { hosts: 3, balance: 'random' } as const
+  const { waits, unserved } = serve(1, utilization, `exp ${meanServiceMs}ms wait`, balanceOptions)
   t.equal(unserved, 0)
-  assertNear(t, meanOf(waits), (meanServiceMs * busy) / (1 - busy), 0.1, 'mean')
+  assertNear(t, meanOf(waits), (meanServiceMs * utilization) / (1 - utilization), 0.1, 'mean')
   assertNear(
     t,
     quantile(waits, 0.99),
-    (meanServiceMs * Math.log(100 * busy)) / (1 - busy),
+    (meanServiceMs * Math.log(100 * utilization)) / (1 - utilization),
     0.1,
     'p99',
   )
@@ -139,10 +164,10 @@ t.test('simulate: least-connections beats round-robin, which beats random balanc
   )
   const withAgent = simulateWith('agent')
   t.ok(withAgent < 1.1 * roundRobin, `the agent check does no harm: ${Math.round(withAgent)} ms`)
-  const one = meanOf(serve(6, 0.7, `exp ${meanServiceMs}ms wait`).waits)
+  const singleHostWaitMs = meanOf(serve(6, 0.7, `exp ${meanServiceMs}ms wait`).waits)
   t.ok(
-    leastConnections > one,
-    `one host with all the kids has the shortest wait: ${Math.round(one)} ms`,
+    leastConnections > singleHostWaitMs,
+    `one host with all the kids has the shortest wait: ${Math.round(singleHostWaitMs)} ms`,
   )
 })
 

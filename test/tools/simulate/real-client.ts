@@ -32,36 +32,36 @@ export function replayLoad(port: number, load: Load): RequestTiming[] {
   const epoll = openEpoll()
   const epolls = Int32Array.of(epoll)
   const buffer = Buffer.alloc(512)
-  const open = new Map<number, { sent: number; counts: boolean }>()
+  const openRequests = new Map<number, { sent: number; counts: boolean }>()
   const timings: RequestTiming[] = []
   const arrivals = load.arrivals()
   const startedAt = now()
   let sentCount = 0
   let next = arrivals.next()
-  while (!next.done || open.size > 0) {
-    const due = next.done ? drainTimeoutMs : startedAt + next.value.at - now()
-    if (!next.done && due <= 0 && open.size < maxOpenConnections) {
-      const sent = now()
+  while (!next.done || openRequests.size > 0) {
+    const dueInMs = next.done ? drainTimeoutMs : startedAt + next.value.at - now()
+    if (!next.done && dueInMs <= 0 && openRequests.size < maxOpenConnections) {
+      const sentAt = now()
       const fd = connect('127.0.0.1', port)
       if (fd < 0 || writeText(fd, JSON.stringify(next.value.parts)) < 0) {
         throw new Error('a request could not be sent')
       }
-      open.set(fd, { sent, counts: sentCount++ >= load.count * 0.1 })
+      openRequests.set(fd, { sent: sentAt, counts: sentCount++ >= load.count * 0.1 })
       addToEpoll(epoll, fd, false)
       next = arrivals.next()
       continue
     }
     const fd = waitOnEpoll(epoll, 0)
-    const request = open.get(fd)
+    const request = openRequests.get(fd)
     if (request === undefined) {
       if (now() - startedAt > load.durationMs + drainTimeoutMs)
-        throw new Error(`${open.size} had no answer`)
-      poll(epolls, Math.max(0, Math.min(due, 20)) * 1_000)
+        throw new Error(`${openRequests.size} had no answer`)
+      poll(epolls, Math.max(0, Math.min(dueInMs, 20)) * 1_000)
       continue
     }
     const bytes = read(fd, buffer)
     if (bytes === EAGAIN) continue
-    open.delete(fd)
+    openRequests.delete(fd)
     close(fd)
     const [began = 0, ended = 0] = buffer
       .toString('latin1', 0, Math.max(0, bytes))

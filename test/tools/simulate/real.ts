@@ -62,12 +62,12 @@ async function measure(kids: number, slots: number, load: Load): Promise<Latency
   const server = await startPreforkd('dist', [...flags, '--slots', `${slots}`])
   try {
     const pids = [server.pid, ...server.kids()]
-    const waited = () => pids.reduce((sum, pid) => sum + (cpuTimesOf(pid)?.waited ?? 0), 0)
-    const [before, startedAt] = [waited(), performance.now()]
+    const totalCpuWait = () => pids.reduce((sum, pid) => sum + (cpuTimesOf(pid)?.waited ?? 0), 0)
+    const [before, startedAt] = [totalCpuWait(), performance.now()]
     const latencies = replayLoad(server.port, load).map(({ latency }) => latency)
     const elapsedMs = performance.now() - startedAt
     const rate = (latencies.length / elapsedMs / 0.9) * 1_000
-    const cpuWaitShare = (waited() - before) / elapsedMs
+    const cpuWaitShare = (totalCpuWait() - before) / elapsedMs
     return { p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99), rate, cpuWaitShare }
   } finally {
     await server.stop()
@@ -94,15 +94,18 @@ for (let start = 1; start <= startCount; start++) {
   }
 }
 const rows = selectedConfigurations.map(({ title, kids, slots, load, measured }) => {
-  const predicted = predict(kids, slots, load)
+  const prediction = predict(kids, slots, load)
   const median = (name: keyof LatencyStats) =>
     percentile(
       measured.map((each) => each[name]),
       0.5,
     )
   const names = ['p50', 'p99', 'rate'] as const
-  const pairs = names.flatMap((name) => [formatNumber(predicted[name]), formatNumber(median(name))])
-  const errorPercent = Math.round((predicted.p99 / median('p99') - 1) * 100)
+  const pairs = names.flatMap((name) => [
+    formatNumber(prediction[name]),
+    formatNumber(median(name)),
+  ])
+  const errorPercent = Math.round((prediction.p99 / median('p99') - 1) * 100)
   return [title, ...pairs, `${errorPercent} %`, formatNumber(median('cpuWaitShare'))]
 })
 const columnTitles = [

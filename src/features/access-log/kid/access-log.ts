@@ -14,18 +14,19 @@ export function createAccessLog(
   write: (line: string) => void,
   settings: Pick<KidSettings, 'accessLogFormat' | 'accessLogExclude' | 'trustedProxies'>,
 ) {
-  const excluded = new Set(settings.accessLogExclude)
+  const exclusions = new Set(settings.accessLogExclude)
   return {
     forwarded: new ForwardedHeaders(settings.trustedProxies),
     /** Logs a request that was answered, or whose client disconnected. */
-    logRequest(completed: CompletedRequest): void {
-      const { url, status, begun } = completed
+    logRequest(completedRequest: CompletedRequest): void {
+      const { url, status, begun } = completedRequest
       // Failures are logged even for excluded paths, including clients that disconnected (499).
-      if (excluded.size > 0 && status < 400 && excluded.has(url.split('?', 1)[0] as string)) return
+      if (exclusions.size > 0 && status < 400 && exclusions.has(url.split('?', 1)[0] as string))
+        return
       const duration = performance.now() - begun
       write(
         formatAccessLine(
-          completed,
+          completedRequest,
           { at: Date.now() - duration, duration },
           settings.accessLogFormat,
         ),

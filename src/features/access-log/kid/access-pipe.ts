@@ -46,10 +46,10 @@ export class AccessPipe {
       return
     }
     this.#queuedBytes += line.length
-    const last = this.#queue.at(-1)
-    if (last === undefined || last.length + line.length > maxAtomicWriteBytes) {
+    const lastEntry = this.#queue.at(-1)
+    if (lastEntry === undefined || lastEntry.length + line.length > maxAtomicWriteBytes) {
       this.#queue.push(line)
-    } else this.#queue[this.#queue.length - 1] = last + line
+    } else this.#queue[this.#queue.length - 1] = lastEntry + line
     if (this.#retryTimer === undefined) this.#flushImmediate ??= setImmediate(this.flush)
   }
 
@@ -59,15 +59,15 @@ export class AccessPipe {
     this.#flushImmediate = undefined
     clearTimeout(this.#retryTimer)
     this.#retryTimer = undefined
-    for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
-      const result = write(this.#fd, this.#buffer, this.#buffer.write(next, 'latin1'))
+    for (let nextEntry = this.#queue[0]; nextEntry !== undefined; nextEntry = this.#queue[0]) {
+      const result = write(this.#fd, this.#buffer, this.#buffer.write(nextEntry, 'latin1'))
       if (result < 0 && errnoName(result) === 'EAGAIN') {
         this.#retryTimer = setTimeout(this.flush, retryDelayMs).unref()
         return
       }
       // Any other error means that the parent is gone, and then the kid exits too.
       this.#queue.shift()
-      this.#queuedBytes -= next.length
+      this.#queuedBytes -= nextEntry.length
     }
     this.#reportDropped()
   }
@@ -91,8 +91,8 @@ export class AccessPipe {
 
   #reportDropped(): void {
     if (this.#droppedLines === 0) return
-    const dropped = this.#droppedLines
+    const droppedCount = this.#droppedLines
     this.#droppedLines = 0
-    this.#onDropped(dropped)
+    this.#onDropped(droppedCount)
   }
 }

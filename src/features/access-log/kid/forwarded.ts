@@ -40,11 +40,11 @@ export class ForwardedHeaders {
     const header = headers['x-forwarded-for']
     if (typeof header !== 'string' || !this.#isTrustedPeer(address)) return address
     let client = address
-    for (const each of header.split(',').reverse()) {
-      const next = parseForwardedAddress(each.trim())
-      if (isIP(next) === 0) break
-      client = next
-      if (!this.#isTrustedPeer(next)) break
+    for (const headerEntry of header.split(',').reverse()) {
+      const nextAddress = parseForwardedAddress(headerEntry.trim())
+      if (isIP(nextAddress) === 0) break
+      client = nextAddress
+      if (!this.#isTrustedPeer(nextAddress)) break
     }
     return client
   }
@@ -60,8 +60,8 @@ export class ForwardedHeaders {
     if (!(time > 0)) return undefined
     // nginx writes seconds, Heroku milliseconds, and Apache microseconds.
     const receivedAt = time < 1e11 ? time * 1_000 : time < 1e14 ? time : time / 1_000
-    const waited = Date.now() - receivedAt
-    return waited > maxQueueTimeMs ? undefined : Math.max(0, Math.round(waited))
+    const waitedMs = Date.now() - receivedAt
+    return waitedMs > maxQueueTimeMs ? undefined : Math.max(0, Math.round(waitedMs))
   }
 
   #isTrustedPeer(address: string): boolean {

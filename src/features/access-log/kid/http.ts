@@ -25,16 +25,16 @@ export function logRequests(server: Server, log: AccessLog): void {
     onRequest(request, _begun, kid) {
       // With HTTP/2 the socket is no longer available when the response ends.
       const { socket, headers } = request
-      const before = totalsFor(socket)
-      const proxyQueueTimeMs = log.forwarded.queueTimeMs(before.address, headers)
-      const address = log.forwarded.clientAddress(before.address, headers)
+      const totalsBefore = totalsFor(socket)
+      const proxyQueueTimeMs = log.forwarded.queueTimeMs(totalsBefore.address, headers)
+      const address = log.forwarded.clientAddress(totalsBefore.address, headers)
       const line = {
         address,
         waited: proxyQueueTimeMs ?? kid.waited,
         kid: kid.number,
-        request: ++before.requests,
+        request: ++totalsBefore.requests,
       }
-      return { socket, before, line }
+      return { socket, before: totalsBefore, line }
     },
     onResponseEnd({ socket, before, line }, { begun, status, method, url }, { req: request }) {
       // With HTTP/2 the connection may already be closed.

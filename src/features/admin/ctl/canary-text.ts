@@ -14,8 +14,8 @@ export function canaryHeadline(canary: CanaryReport, now: number): string {
 
 /** Compares the failures of both releases in one line. */
 export function comparisonText({ new: fresh, old }: CanaryReport): string {
-  const failed = ({ errors, requests }: ReleaseReport) => `${errors} of ${requests}`
-  return `${failed(fresh)} requests failed (old release: ${failed(old)})`
+  const formatFailures = ({ errors, requests }: ReleaseReport) => `${errors} of ${requests}`
+  return `${formatFailures(fresh)} requests failed (old release: ${formatFailures(old)})`
 }
 
 /** Compares both releases as a table: a header line and one line per release. */

@@ -81,11 +81,11 @@ export class ControlClient {
    */
   async events(query: string, onEvent: (event: EventReport) => void, signal?: AbortSignal) {
     const response = await this.#request('GET', `/events${query}`, signal)
-    let buffered = ''
+    let bufferedText = ''
     try {
       for await (const chunk of response.setEncoding('utf8')) {
-        const messages = (buffered + chunk).split('\n\n')
-        buffered = messages.pop() ?? ''
+        const messages = (bufferedText + chunk).split('\n\n')
+        bufferedText = messages.pop() ?? ''
         for (const message of messages) {
           const data = /^data: (.*)$/m.exec(message)?.[1]
           if (data !== undefined) onEvent(JSON.parse(data))
@@ -123,10 +123,10 @@ export class ControlClient {
         .end()
     })
     if (response.statusCode === 200) return response
-    const refused = parseErrorResponse(await text(response))
+    const refusal = parseErrorResponse(await text(response))
     // Routes are only ever added, so an unknown route means an older server and no version number
     // is needed.
-    if (refused.message !== `there is no ${path.split('?', 1)}`) throw refused
+    if (refusal.message !== `there is no ${path.split('?', 1)}`) throw refusal
     throw new RefusedError(
       `the server at ${this.path} runs a different preforkd version, which does not support this command`,
     )
@@ -138,8 +138,10 @@ export class ControlClient {
     if (error.name === 'AbortError') {
       return new SlowServerError(`the server at ${path} did not respond within ${seconds} s`)
     }
-    const known = errorsByErrno[error.code ?? '']?.(path)
-    return known ?? new NoServerError(`the server at ${path} did not respond: ${reasonOf(error)}`)
+    const knownError = errorsByErrno[error.code ?? '']?.(path)
+    return (
+      knownError ?? new NoServerError(`the server at ${path} did not respond: ${reasonOf(error)}`)
+    )
   }
 }
 

@@ -117,10 +117,10 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
   },
   events: ({ control, args, json, signal, write }) => {
     // after=0 replays the retained events first.
-    const kinds = args.length === 0 ? '' : `&kind=${args.map(encodeURIComponent).join(',')}`
+    const kindsQuery = args.length === 0 ? '' : `&kind=${args.map(encodeURIComponent).join(',')}`
     const onEvent = (event: EventReport) =>
       write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
-    return control.events(`?after=0${kinds}`, onEvent, signal)
+    return control.events(`?after=0${kindsQuery}`, onEvent, signal)
   },
   reload: runReload,
   promote: postCommand('/promote', 'promoted', true),
@@ -145,10 +145,10 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
   'log-level': postCommand((context) => `/log-level?level=${encodedArg(context)}`, 'changed'),
 }
 
-function hasKeywordArg({ args }: CommandContext, allowed: string): boolean {
+function hasKeywordArg({ args }: CommandContext, allowedKeyword: string): boolean {
   const [arg] = args
-  if (arg === undefined || arg === allowed) return arg === allowed
-  throw new UsageError(`the only allowed argument is ${allowed}, not ${JSON.stringify(arg)}`)
+  if (arg === undefined || arg === allowedKeyword) return arg === allowedKeyword
+  throw new UsageError(`the only allowed argument is ${allowedKeyword}, not ${JSON.stringify(arg)}`)
 }
 
 /** Runs a command. @throws UsageError, NoServerError, RefusedError */
@@ -157,11 +157,11 @@ export async function runCtlCommand(name: string, context: CommandContext): Prom
   if (context.json || readOnlyCommands.has(name)) return commandHandlers[name](context)
   // Describe the server first, because the command may stop it.
   let suffix = ` (${await describeServer(context.control, name)})`
-  const write = (text: string): void => {
+  const writeWithSuffix = (text: string): void => {
     context.write(text.replace(/$/m, () => suffix))
     suffix = ''
   }
-  await commandHandlers[name]({ ...context, write })
+  await commandHandlers[name]({ ...context, write: writeWithSuffix })
 }
 
 /** All other commands append the server that they changed to their first output line. */

@@ -42,9 +42,9 @@ export async function findServers({ pid, name }: ServerSelector = {}, timeoutMs?
       ),
   )
   const answers = await Promise.all(requests)
-  const found = answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
+  const foundServers = answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
   return {
-    found: found
+    found: foundServers
       .filter(({ report }) => name === undefined || report.name === name)
       .sort((a, b) => a.report.startedAt - b.report.startedAt),
     silent: answers.flatMap((answer) => (answer && 'error' in answer ? [answer] : [])),
@@ -87,13 +87,13 @@ function mayHaveName(pid: number, name: string): boolean {
 
 /** The control socket directories to search. Root sees the servers of all users. */
 function controlDirectories(): string[] {
-  const own = controlDirectory()
-  const users = '/run/user'
-  const others =
-    process.geteuid?.() === 0 && existsSync(users)
-      ? readdirSync(users).map((uid) => join(users, uid, 'preforkd'))
+  const ownDirectory = controlDirectory()
+  const userRuntimeRoot = '/run/user'
+  const otherDirectories =
+    process.geteuid?.() === 0 && existsSync(userRuntimeRoot)
+      ? readdirSync(userRuntimeRoot).map((uid) => join(userRuntimeRoot, uid, 'preforkd'))
       : []
-  return [...(own === undefined ? [] : [own]), ...others]
+  return [...(ownDirectory === undefined ? [] : [ownDirectory]), ...otherDirectories]
 }
 
 /**
@@ -102,10 +102,10 @@ function controlDirectories(): string[] {
  */
 export async function findSupervisedServers(): Promise<readonly FoundServer[]> {
   const { found, silent } = await findServers()
-  const serving = found.filter(({ report }) => report.phase !== 'leaving')
-  const [supervisor, other] = new Set(serving.map(({ report }) => supervisorPid(report.pid)))
-  const haveOneSupervisor = serving.length > 1 && silent.length === 0 && other === undefined
-  return haveOneSupervisor && supervisor !== undefined ? serving.map(protectIfForeign) : []
+  const activeServers = found.filter(({ report }) => report.phase !== 'leaving')
+  const [supervisor, other] = new Set(activeServers.map(({ report }) => supervisorPid(report.pid)))
+  const haveOneSupervisor = activeServers.length > 1 && silent.length === 0 && other === undefined
+  return haveOneSupervisor && supervisor !== undefined ? activeServers.map(protectIfForeign) : []
 }
 
 /**
@@ -114,12 +114,12 @@ export async function findSupervisedServers(): Promise<readonly FoundServer[]> {
  */
 function protectIfForeign(found: FoundServer): FoundServer {
   const directory = workingDirectory()
-  const own = directory === undefined ? undefined : findProject(directory)
+  const ownProject = directory === undefined ? undefined : findProject(directory)
   const { pid, name, projects = [] } = found.report
-  if (own !== undefined && isOtherProject(own, projects)) {
+  if (ownProject !== undefined && isOtherProject(ownProject, projects)) {
     const server = name === '' ? `the server with pid ${pid}` : `the server ${name}`
     found.control.readOnlyError = new NoServerError(
-      `no server for ${own.path} was found: ${server} belongs to ${projects.at(-1)?.path}; to use that one, add --pid ${pid}`,
+      `no server for ${ownProject.path} was found: ${server} belongs to ${projects.at(-1)?.path}; to use that one, add --pid ${pid}`,
     )
   }
   return found
@@ -150,8 +150,8 @@ export async function chooseServer(
     return new ControlClient(control)
   }
   const { found, silent } = await findServers(selector, timeoutMs)
-  const serving = found.filter(({ report }) => report.phase !== 'leaving')
-  const candidates = pid === undefined && serving.length > 0 ? serving : found
+  const activeServers = found.filter(({ report }) => report.phase !== 'leaving')
+  const candidates = pid === undefined && activeServers.length > 0 ? activeServers : found
   const [target] = candidates
   const [unresponsive] = silent
   if (candidates.length + silent.length > 1) {

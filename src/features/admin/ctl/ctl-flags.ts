@@ -51,7 +51,7 @@ class CtlCommand extends Command {
 }
 
 function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
-  const create = (tool: AdminInvocation['tool'], description: string, usage: string) =>
+  const createToolCommand = (tool: AdminInvocation['tool'], description: string, usage: string) =>
     (tool === 'ctl' ? new CtlCommand(tool) : new Command(tool))
       .description(description)
       .usage(usage)
@@ -73,12 +73,12 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
       )
       .option('--name <NAME>', 'Select the server by name.')
       .option('--control <FILE>', 'Select the server by its control socket.')
-  const json = ['--json', "Print the server's response as JSON."] as const
+  const jsonOption = ['--json', "Print the server's response as JSON."] as const
   return [
     addSelectorOptions(
-      create('ctl', 'Inspect and control a running server.', '[COMMAND] [options]'),
+      createToolCommand('ctl', 'Inspect and control a running server.', '[COMMAND] [options]'),
     )
-      .option(...json)
+      .option(...jsonOption)
       .option('--seconds <N>', 'Duration of profile (default: 5) and record (default: 60).')
       .option('--force', 'Reload without checking the new release on real traffic.')
       .option(
@@ -86,10 +86,16 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
         'Run the new release on one kid for this long, then reload the rest if it is healthy.',
       ),
     addSelectorOptions(
-      create('top', 'Monitor a running server and control it from the keyboard.', '[options]'),
+      createToolCommand(
+        'top',
+        'Monitor a running server and control it from the keyboard.',
+        '[options]',
+      ),
     ),
-    create('list', 'List the running servers that you have access to.', '[options]').option(
-      ...json,
-    ),
+    createToolCommand(
+      'list',
+      'List the running servers that you have access to.',
+      '[options]',
+    ).option(...jsonOption),
   ]
 }

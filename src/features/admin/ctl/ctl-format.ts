@@ -76,8 +76,8 @@ export function countWaiting({ listeners, kids }: ServerReport): number {
  * have been waiting.
  */
 export function loggedOverloadSince(report: ServerReport): number {
-  const logged: number | undefined = report.overloadToldSince
-  return logged ?? report.overloadedSince
+  const overloadLoggedSince: number | undefined = report.overloadToldSince
+  return overloadLoggedSince ?? report.overloadedSince
 }
 
 /** Counts kids by the state that people see: a kid whose event loop is stuck is `blocked`. */

@@ -109,7 +109,7 @@ async function recordKid(
 ) {
   const name = 'preforkdRecords'
   await withKidInspector(control, `${kid}`, 'record', async (client) => {
-    const finished = new Promise<void>((resolve) => {
+    const finishPromise = new Promise<void>((resolve) => {
       client.on('Runtime.bindingCalled', (message) => {
         const { params } = JSON.parse(message.toString()) as { params?: { payload?: unknown } }
         const lines = String(params?.payload ?? '').split('\n')
@@ -126,6 +126,6 @@ async function recordKid(
     const expression = recorderScript(name, Math.ceil(durationMs))
     await client.call('Runtime.evaluate', { expression, includeCommandLineAPI: true })
     const timedOut = delay(durationMs + graceMs, undefined, { ref: false })
-    await Promise.race([finished, client.closed, timedOut])
+    await Promise.race([finishPromise, client.closed, timedOut])
   })
 }

@@ -30,13 +30,13 @@ const maxLineIntervalMs = 60_000
 export async function runReload(context: ReloadContext): Promise<void> {
   const { control, json, force = false, canary, signal, write } = context
   validateReloadMode({ force, canary })
-  const before = await control.get<ServerReport>('/status').catch((error: unknown) => {
+  const reportBefore = await control.get<ServerReport>('/status').catch((error: unknown) => {
     // A server that cannot report its status may still reload.
     if (!(error instanceof RefusedError)) throw error
     return undefined
   })
   // An older server would ignore the query and deploy to every kid at once.
-  if (canary !== undefined && before?.canary === undefined) {
+  if (canary !== undefined && reportBefore?.canary === undefined) {
     throw new RefusedError(
       `the server at ${control.path} runs a preforkd version without canary support`,
     )
@@ -44,8 +44,8 @@ export async function runReload(context: ReloadContext): Promise<void> {
   const query = new URLSearchParams()
   if (force) query.set('force', 'yes')
   if (canary !== undefined) query.set('canary', canary)
-  const done = new AbortController()
-  const progress = json ? undefined : showProgress(context, before, done.signal)
+  const doneController = new AbortController()
+  const progress = json ? undefined : showProgress(context, reportBefore, doneController.signal)
   try {
     const path = query.size === 0 ? '/reload' : `/reload?${query}`
     const answer = await control.postAndWait(path, signal)
@@ -54,7 +54,7 @@ export async function runReload(context: ReloadContext): Promise<void> {
   } catch (error) {
     if (!signal?.aborted) throw error
   } finally {
-    done.abort()
+    doneController.abort()
     await progress
   }
 }

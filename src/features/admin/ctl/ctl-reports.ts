@@ -35,14 +35,14 @@ export interface EventReport {
 /** The output of `ctl status`, most important lines first. */
 export function serverText(report: ServerReport): string {
   const { counters, now, kids, rates, reloads } = report
-  const waiting = countWaiting(report)
+  const waitingCount = countWaiting(report)
   const inStates = Object.entries(countKidsByState(report))
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
-  const rate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
+  const formatPeriodRate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
   const kills = Object.entries(counters.kills).map(([reason, count]) => `${count} ${reason}`)
   const [last] = reloads
-  const reloaded =
+  const reloadText =
     last === undefined
       ? 'no reload yet'
       : last.ok
@@ -54,7 +54,7 @@ export function serverText(report: ServerReport): string {
       ? 'is replacing older kids'
       : `for ${formatAge(now - report.generationSince)}`
   const overloadSince = loggedOverloadSince(report)
-  const overload =
+  const overloadText =
     overloadSince > 0
       ? `yes, for ${formatAge(now - overloadSince)}`
       : `no; ${formatAge(report.overloadedFor)} in total`
@@ -64,17 +64,17 @@ export function serverText(report: ServerReport): string {
       `${report.name && `${report.name}, `}${report.url || 'no clients'}, pid ${report.pid}`,
     ],
     ['phase', `${phaseText(report)}, started ${formatAge(now - report.startedAt)} ago`],
-    ['generation', `${report.generation} ${since}; ${reloaded}`],
+    ['generation', `${report.generation} ${since}; ${reloadText}`],
     ...releaseLines(report.release, Boolean(report.canary)),
     ...canaryLines(report),
     ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
     ...eventLoopLines(kids),
     ['held', pluralize(counters.held, 'connection')],
-    ['waiting', pluralize(waiting, 'connection')],
-    ['overloaded', report.newestFirst ? `${overload}; ${newestFirstNote}` : overload],
+    ['waiting', pluralize(waitingCount, 'connection')],
+    ['overloaded', report.newestFirst ? `${overloadText}; ${newestFirstNote}` : overloadText],
     [
       'accepted',
-      `${counters.accepted}; ${rate(1)} now, ${rate(10)} over 10 s, ${rate(60)} over 60 s`,
+      `${counters.accepted}; ${formatPeriodRate(1)} now, ${formatPeriodRate(10)} over 10 s, ${formatPeriodRate(60)} over 60 s`,
     ],
     ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
     ['abandoned', `${pluralize(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
@@ -116,20 +116,20 @@ function crashLines({ crashes, now }: ServerReport): [string, string][] {
   if (last === undefined) return [['crashes', 'none']]
   const { message } = last
   const error = message ? `: ${message}` : ''
-  const when = `latest at ${formatTimestamp(last.at, now)}`
-  return [['crashes', `${count}; ${when}, kid ${last.kid} ended ${last.how}${error}`]]
+  const latestText = `latest at ${formatTimestamp(last.at, now)}`
+  return [['crashes', `${count}; ${latestText}, kid ${last.kid} ended ${last.how}${error}`]]
 }
 
 /** The longest error text that `list` shows. `status` shows it in full. */
 const maxListedErrorLength = 60
 
 function lastCrashText({ crashes, now }: ServerReport): string {
-  const last = crashes?.last
-  if (last === undefined) return '-'
-  const error = last.message || `ended ${last.how}`
-  const short =
+  const lastCrash = crashes?.last
+  if (lastCrash === undefined) return '-'
+  const error = lastCrash.message || `ended ${lastCrash.how}`
+  const shortError =
     error.length > maxListedErrorLength ? `${error.slice(0, maxListedErrorLength)}...` : error
-  return `${formatTimestamp(last.at, now)} ${short}`
+  return `${formatTimestamp(lastCrash.at, now)} ${shortError}`
 }
 
 /** The most kids that `status` lists. `ctl kids` lists all. */
@@ -137,32 +137,36 @@ const maxEventLoopLines = 8
 
 /** One line per kid, or only for the busiest if there are many. */
 function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
-  const loops = kids.flatMap(({ number, eventLoop }) => (eventLoop ? { number, ...eventLoop } : []))
-  if (loops.length > maxEventLoopLines) loops.sort((a, b) => b.utilization - a.utilization)
-  const texts = loops
+  const eventLoops = kids.flatMap(({ number, eventLoop }) =>
+    eventLoop ? { number, ...eventLoop } : [],
+  )
+  if (eventLoops.length > maxEventLoopLines)
+    eventLoops.sort((a, b) => b.utilization - a.utilization)
+  const texts = eventLoops
     .slice(0, maxEventLoopLines)
     .map(
       ({ number, utilization, delay }) =>
         `kid ${number}: utilization ${formatPercent(utilization)}, delay ${formatDuration(delay)}`,
     )
-  const more = loops.length - texts.length
-  if (more > 0) texts.push(`${more} more, none busier than these: see preforkd ctl kids`)
+  const omittedCount = eventLoops.length - texts.length
+  if (omittedCount > 0)
+    texts.push(`${omittedCount} more, none busier than these: see preforkd ctl kids`)
   return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
 }
 
 function canaryLines({ canary, release, now }: ServerReport): [string, string][] {
   if (!canary) return []
-  const where = release?.next === undefined ? '' : `; ${release.next}`
+  const nextReleaseText = release?.next === undefined ? '' : `; ${release.next}`
   return [
-    ['canary', `${canaryHeadline(canary, now)}${where}`],
+    ['canary', `${canaryHeadline(canary, now)}${nextReleaseText}`],
     ...comparisonLines(canary).map((line): [string, string] => ['', line]),
   ]
 }
 
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {
-  const processors = `using ${used} of ${cores} CPU cores, waiting for ${missed} more, load average ${loadAverage}`
-  if (memory === undefined) return processors
-  return `${processors}; ${formatBytes(memory.limit - memory.used)} of ${formatBytes(memory.limit)} memory free`
+  const cpuText = `using ${used} of ${cores} CPU cores, waiting for ${missed} more, load average ${loadAverage}`
+  if (memory === undefined) return cpuText
+  return `${cpuText}; ${formatBytes(memory.limit - memory.used)} of ${formatBytes(memory.limit)} memory free`
 }
 
 const right = true
@@ -207,11 +211,11 @@ function stateText({ state, blockedSince }: KidReport, now: number): string {
 /** The output of `ctl kid`: the kid's row, then one line per group of connections. */
 export function kidText(kid: KidDetails, now = Date.now()): string {
   const { blockedSince, ownMemory, connections, detachedConnections, messages } = kid
-  const blocked =
+  const blockedText =
     blockedSince && `its event loop has been blocked for ${formatAge(now - blockedSince)}\n`
   return [
     formatTable(kidColumns(now), [kid]),
-    blocked ?? '',
+    blockedText ?? '',
     ownMemory === 0 ? '' : `private memory: ${formatBytes(ownMemory)}\n`,
     ...connections.map(({ count, since, label, clients }) => {
       const clientList = clients.length === 0 ? '' : ` from ${clients.join(', ')}`
@@ -240,9 +244,10 @@ export function stackText({ stack, call, whyClosed = '' }: StackReport): string 
 
 /** `peer` names the other end of the parent's channel. */
 function trafficText({ received, sent, waiting, dropped }: ChannelTraffic, peer: string): string {
-  const each = ({ messages, bytes }: typeof sent) => `${messages} (${pluralize(bytes, 'byte')})`
+  const formatTraffic = ({ messages, bytes }: typeof sent) =>
+    `${messages} (${pluralize(bytes, 'byte')})`
   const state = `${pluralize(waiting, 'byte')} waiting, ${dropped} lost`
-  return `${each(received)} from ${peer}, ${each(sent)} to ${peer}, ${state}`
+  return `${formatTraffic(received)} from ${peer}, ${formatTraffic(sent)} to ${peer}, ${state}`
 }
 
 export function listenersText(listeners: ServerReport['listeners']): string {

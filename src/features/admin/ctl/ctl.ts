@@ -43,8 +43,9 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     (value) => value !== undefined,
   )
   if (!isServerSelected && name !== undefined && broadcastCommands.includes(name)) {
-    const all = await findSupervisedServers()
-    if (all.length > 0) return runOnAllServers(all, name, { args: rest, json, force, canary })
+    const supervisedServers = await findSupervisedServers()
+    if (supervisedServers.length > 0)
+      return runOnAllServers(supervisedServers, name, { args: rest, json, force, canary })
   }
   const control = await chooseServer(selector)
   if (name === undefined) return runPrompt(control, json)
@@ -65,11 +66,11 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
  * that failed.
  */
 async function runOnAllServers(
-  all: readonly FoundServer[],
+  servers: readonly FoundServer[],
   command: string,
   context: Omit<CommandContext, 'control' | 'write'>,
 ) {
-  const codes = all.map(async ({ control, report: { name } }) => {
+  const exitCodes = servers.map(async ({ control, report: { name } }) => {
     const writeWithName = (text: string) => write(context.json ? text : `${name}: ${text}`)
     try {
       await runCtlCommand(command, { ...context, control, write: writeWithName })
@@ -80,7 +81,9 @@ async function runOnAllServers(
       return error.exitCode
     }
   })
-  return (await Promise.all(codes)).find((code) => code !== ctlExitCodes.done) ?? ctlExitCodes.done
+  return (
+    (await Promise.all(exitCodes)).find((code) => code !== ctlExitCodes.done) ?? ctlExitCodes.done
+  )
 }
 
 /**
@@ -106,27 +109,31 @@ async function runPrompt(control: ControlClient, json: boolean): Promise<number>
     historySize: 200,
     removeHistoryDuplicates: true,
     completer: (line: string): [string[], string] => {
-      const found = names.filter((name) => name.startsWith(line))
-      return [found.length > 0 ? found : names, line]
+      const matchingNames = names.filter((name) => name.startsWith(line))
+      return [matchingNames.length > 0 ? matchingNames : names, line]
     },
   })
-  let running: AbortController | undefined
+  let runningCommand: AbortController | undefined
   lines.on('SIGINT', () => {
-    if (running === undefined) lines.close()
-    else running.abort()
+    if (runningCommand === undefined) lines.close()
+    else runningCommand.abort()
   })
   lines.prompt()
   for await (const line of lines) {
     const [name = '', ...args] = line.trim().split(/\s+/)
     if (name === 'quit' || name === 'exit') break
-    running = new AbortController()
+    runningCommand = new AbortController()
     if (name === 'help') write(commandList())
     else if (name !== '') {
-      await runCtlCommand(name, { control, args, json, write, signal: running.signal }).catch(
-        printError,
-      )
+      await runCtlCommand(name, {
+        control,
+        args,
+        json,
+        write,
+        signal: runningCommand.signal,
+      }).catch(printError)
     }
-    running = undefined
+    runningCommand = undefined
     lines.prompt()
   }
   lines.close()

@@ -35,15 +35,17 @@ function isKid(pid: number): boolean {
 /** The pid of such a server if it listens on the Unix socket `path`, or else undefined. */
 export function findCrashProneOwner(path: string): number | undefined {
   const pids = listOrEmpty('/proc').filter((name) => /^\d+$/.test(name))
-  const found = pids.map(Number).filter(crashesOnConnect)
-  if (found.length === 0) return undefined
+  const crashPronePids = pids.map(Number).filter(crashesOnConnect)
+  if (crashPronePids.length === 0) return undefined
   const rows = readFileSync('/proc/net/unix', 'utf8').split('\n')
   const sameNameSockets = rows.flatMap((row) => {
     const [, , , , , , inode, ...pathParts] = row.trim().split(/\s/)
-    const bound = pathParts.join(' ')
-    return basename(bound) === basename(path) ? [{ socket: `socket:[${inode}]`, bound }] : []
+    const boundPath = pathParts.join(' ')
+    return basename(boundPath) === basename(path)
+      ? [{ socket: `socket:[${inode}]`, bound: boundPath }]
+      : []
   })
-  return found.find((pid) =>
+  return crashPronePids.find((pid) =>
     openFilesOf(pid).some(([, file]) =>
       sameNameSockets.some(
         ({ socket, bound }) => socket === file && mayBeSameSocket(path, pid, bound),

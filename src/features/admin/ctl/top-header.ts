@@ -34,9 +34,9 @@ export const stateStyles: Readonly<Record<KidReport['state'], { style?: Style; s
 
 /** Draws a sparkline of the last `width` values, scaled to their maximum. */
 export function sparkline(values: readonly number[], width: number): string {
-  const shown = values.slice(-width)
-  const max = Math.max(1, ...shown)
-  return shown.map((value) => sparklineBar(value / max)).join('')
+  const shownValues = values.slice(-width)
+  const max = Math.max(1, ...shownValues)
+  return shownValues.map((value) => sparklineBar(value / max)).join('')
 }
 
 /** Builds the header lines. */
@@ -47,19 +47,19 @@ export function headerLines(
   { isPaused, hasGone }: Pick<ViewState, 'isPaused' | 'hasGone'>,
 ) {
   const { counters, now, phase } = report
-  const waiting = countWaiting(report)
+  const waitingCount = countWaiting(report)
   const overloadSince = loggedOverloadSince(report)
   const isOverloaded = overloadSince > 0
   const reason = report.newestFirst
     ? newestFirstNote
     : 'all slots are in use and connections are waiting'
-  const overload = `overloaded for ${formatAge(now - overloadSince)}: ${reason}`
+  const overloadText = `overloaded for ${formatAge(now - overloadSince)}: ${reason}`
   const { findings = [] } = report
-  const titles = findings.filter(({ title }) => title !== '')
+  const titledFindings = findings.filter(({ title }) => title !== '')
   // Findings such as a busy machine explain an overload, so they take precedence.
   const problem =
-    titles.find(({ about }) => about !== 'requests')?.title ??
-    (isOverloaded ? 'overloaded' : titles[0]?.title)
+    titledFindings.find(({ about }) => about !== 'requests')?.title ??
+    (isOverloaded ? 'overloaded' : titledFindings[0]?.title)
   const statusText = phase === 'running' && problem !== undefined ? problem : phase
   const style = statusText !== phase ? 'lost' : phase === 'running' ? 'good' : 'late'
   const title: Span[] = [
@@ -74,12 +74,12 @@ export function headerLines(
   ]
   const traffic = [
     `${formatRate(report.rates[10].accepted)} connections/s`,
-    { text: `${waiting} waiting`, style: isOverloaded ? ('lost' as const) : undefined },
+    { text: `${waitingCount} waiting`, style: isOverloaded ? ('lost' as const) : undefined },
     `${counters.held} held`,
   ]
   return [
     ...wrapSpans(title, columns),
-    ...(isOverloaded ? wrapParagraph(overload, 'lost', columns) : []),
+    ...(isOverloaded ? wrapParagraph(overloadText, 'lost', columns) : []),
     ...findings.flatMap(({ kind, text }) =>
       wrapParagraph(text, kind === 'bad' ? 'lost' : 'late', columns),
     ),
@@ -135,15 +135,15 @@ function failureParts(
   { counters, crashes, rss, load }: ServerReport,
   samples: readonly Sample[],
 ): Span[] {
-  const grew = (name: 'lost' | 'shed' | 'gaveUp') =>
+  const hasGrown = (name: 'lost' | 'shed' | 'gaveUp') =>
     (samples.at(-1)?.[name] ?? 0) > (samples[0]?.[name] ?? 0)
-  const killed = Object.values(counters.kills).reduce((a, b) => a + b, 0)
+  const killCount = Object.values(counters.kills).reduce((a, b) => a + b, 0)
   return [
-    { text: `${counters.lost} lost`, style: grew('lost') ? 'lost' : undefined },
-    { text: `${counters.shed} shed`, style: grew('shed') ? 'late' : undefined },
-    { text: `${counters.gaveUp ?? 0} abandoned`, style: grew('gaveUp') ? 'late' : undefined },
+    { text: `${counters.lost} lost`, style: hasGrown('lost') ? 'lost' : undefined },
+    { text: `${counters.shed} shed`, style: hasGrown('shed') ? 'late' : undefined },
+    { text: `${counters.gaveUp ?? 0} abandoned`, style: hasGrown('gaveUp') ? 'late' : undefined },
     `${counters.cut} cut`,
-    pluralize(killed, 'kill'),
+    pluralize(killCount, 'kill'),
     ...(crashes?.count ? [`${crashes.count} crashed`] : []),
     `parent ${formatBytes(rss)}, ${formatPercent(load)}`,
   ]
@@ -151,17 +151,17 @@ function failureParts(
 
 function sparklineRows(samples: readonly Sample[], columns: number): Span[][] {
   const width = Math.max(10, Math.min(sparklineSeconds, columns - 22))
-  const recent = samples.slice(-width - 1)
-  const accepted = recent
+  const recentSamples = samples.slice(-width - 1)
+  const acceptedSeries = recentSamples
     .slice(1)
-    .map((sample, at) => sample.accepted - (recent[at]?.accepted ?? 0))
-  const queue = recent.slice(1).map((sample) => sample.waiting)
+    .map((sample, at) => sample.accepted - (recentSamples[at]?.accepted ?? 0))
+  const queue = recentSamples.slice(1).map((sample) => sample.waiting)
   const sparklineRow = (name: string, values: readonly number[]): Span[] => [
     name.padEnd(11),
     { text: sparkline(values, width), style: 'busy' },
     ` max ${Math.max(0, ...values)}`,
   ]
-  return [sparklineRow('accepted/s', accepted), sparklineRow('waiting', queue)]
+  return [sparklineRow('accepted/s', acceptedSeries), sparklineRow('waiting', queue)]
 }
 
 function formatRate(value: number): string {

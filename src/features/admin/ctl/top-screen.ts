@@ -48,18 +48,20 @@ export function renderScreen(data: ScreenData, view: ViewState, screen: Terminal
     const signs = Object.entries(stateStyles).map(([state, { sign }]) => `${sign} ${state}`)
     help.push('', ...wrapSpans(['  kids:', ...signs], columns).map((parts) => line(...parts)))
     // The help has priority, so the header is truncated to make room for it.
-    const above = header.slice(0, Math.max(1, rows - help.length - 2))
-    return [...above, '', ...help, footer].slice(0, rows)
+    const linesAbove = header.slice(0, Math.max(1, rows - help.length - 2))
+    return [...linesAbove, '', ...help, footer].slice(0, rows)
   }
   const freeRows = Math.max(0, rows - header.length - 2)
   const requests = requestParts(data.report)
-  const below = [
+  const linesBelow = [
     ...requests.slice(0, Math.min(maxRequests, Math.floor(freeRows / 4))),
     ...eventParts(data.events, Math.min(maxEvents, Math.floor(freeRows / 3))),
   ].map((part) => line(part))
-  const kids = kidLines(data.report, view, screen, freeRows - below.length)
-  const blank = new Array<string>(Math.max(0, freeRows - below.length - kids.length)).fill('')
-  return [...header, '', ...kids, ...blank, ...below].slice(0, rows - 1).concat(footer)
+  const kids = kidLines(data.report, view, screen, freeRows - linesBelow.length)
+  const blankLines = new Array<string>(
+    Math.max(0, freeRows - linesBelow.length - kids.length),
+  ).fill('')
+  return [...header, '', ...kids, ...blankLines, ...linesBelow].slice(0, rows - 1).concat(footer)
 }
 
 /** Recently failed requests, followed by the slowest. */
@@ -104,16 +106,16 @@ function kidLines(
   const signs =
     kids.length < freeRows ? [] : symbolLines(kids, screen).slice(0, Math.floor(freeRows / 2))
   const [header, ...rows] = kidTableLines(kids, report.now, screen.columns)
-  const space = Math.max(0, freeRows - signs.length - 1)
+  const kidRowCount = Math.max(0, freeRows - signs.length - 1)
   const selectedIndex = kids.findIndex(({ number }) => number === view.chosen)
-  const first = Math.max(0, selectedIndex - space + 1)
-  const lines = rows.slice(first, first + space).map((text, at) => {
-    const kid = kids[first + at]
+  const firstIndex = Math.max(0, selectedIndex - kidRowCount + 1)
+  const lines = rows.slice(firstIndex, firstIndex + kidRowCount).map((text, at) => {
+    const kid = kids[firstIndex + at]
     if (kid === undefined) return ''
     if (kid.number !== view.chosen) return renderLine(colourState(text, kid, header ?? ''), screen)
     // Without colour, `>` marks the selected kid.
-    const marked = screen.colour ? text.padEnd(screen.columns) : `>${text.slice(1)}`
-    return renderLine([{ text: marked, style: 'chosen' }], screen)
+    const markedText = screen.colour ? text.padEnd(screen.columns) : `>${text.slice(1)}`
+    return renderLine([{ text: markedText, style: 'chosen' }], screen)
   })
   return [...signs, renderLine([{ text: header ?? '', style: 'bold' }], screen), ...lines].slice(
     0,
@@ -131,32 +133,32 @@ function symbolLines(kids: readonly KidReport[], screen: TerminalScreen): string
 
 /** Formats the table, dropping columns until it fits the terminal. */
 function kidTableLines(kids: readonly KidReport[], now: number, columns: number): string[] {
-  let shown = kidColumns(now)
+  let shownColumns = kidColumns(now)
   if (kids.some((kid) => kid.requests !== undefined)) {
     const text = (kid: KidReport) => `${Math.round(kid.requests?.perSecond ?? 0)}`
-    shown.splice(6, 0, { title: 'req/s', right: true, text })
+    shownColumns.splice(6, 0, { title: 'req/s', right: true, text })
   }
   if (kids.every((kid) => kid.eventLoop === undefined)) {
-    shown = shown.filter(({ title }) => title !== 'elu' && title !== 'delay')
+    shownColumns = shownColumns.filter(({ title }) => title !== 'elu' && title !== 'delay')
   }
-  const lines = () => formatTable(shown, kids).trimEnd().split('\n')
+  const lines = () => formatTable(shownColumns, kids).trimEnd().split('\n')
   // Only the label may be truncated, and it keeps a minimum width.
   const minLabelWidth = kids.some(({ label }) => label !== '') ? 14 : 5
   const isTooWide = () => (lines()[0]?.length ?? 0) - 5 + minLabelWidth >= columns
   for (const title of droppableColumns) {
-    if (isTooWide()) shown = shown.filter((column) => column.title !== title)
+    if (isTooWide()) shownColumns = shownColumns.filter((column) => column.title !== title)
   }
   return lines().map((text) => ` ${text}`)
 }
 
 /** Colours the state in a table row, locating it by the column's header. */
 function colourState(text: string, { state }: KidReport, header: string): Span[] {
-  const at = header.indexOf(' state') + 1
+  const stateOffset = header.indexOf(' state') + 1
   // The text may be "hangs" instead of the state's name, so search for its end.
-  const end = at + text.slice(at).search(/ |$/)
+  const end = stateOffset + text.slice(stateOffset).search(/ |$/)
   return [
-    text.slice(0, at),
-    { text: text.slice(at, end), style: stateStyles[state].style },
+    text.slice(0, stateOffset),
+    { text: text.slice(stateOffset, end), style: stateStyles[state].style },
     text.slice(end),
   ]
 }

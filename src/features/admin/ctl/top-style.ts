@@ -30,14 +30,14 @@ export interface TerminalScreen {
 
 /** Renders one screen line, truncated to the terminal's width. */
 export function renderLine(parts: readonly Span[], { columns, colour }: TerminalScreen): string {
-  let remaining = columns
+  let remainingColumns = columns
   return parts
     .map((part) => {
       const { text, style } = typeof part === 'string' ? { text: part, style: undefined } : part
-      const visible = [...text].slice(0, remaining)
-      remaining -= visible.length
-      if (!colour || style === undefined || visible.length === 0) return visible.join('')
-      return `\x1b[${sgrCodes[style]}m${visible.join('')}\x1b[0m`
+      const visibleChars = [...text].slice(0, remainingColumns)
+      remainingColumns -= visibleChars.length
+      if (!colour || style === undefined || visibleChars.length === 0) return visibleChars.join('')
+      return `\x1b[${sgrCodes[style]}m${visibleChars.join('')}\x1b[0m`
     })
     .join('')
 }
@@ -45,15 +45,15 @@ export function renderLine(parts: readonly Span[], { columns, colour }: Terminal
 /** Joins items with `separator` and wraps them onto as many lines as needed. */
 export function wrapSpans(items: readonly Span[], columns: number, separator = '  '): Span[][] {
   const lines: Span[][] = []
-  let used = Number.POSITIVE_INFINITY
+  let usedColumns = Number.POSITIVE_INFINITY
   for (const item of items) {
     const { length } = [...(typeof item === 'string' ? item : item.text)]
-    if (used + separator.length + length > columns) {
+    if (usedColumns + separator.length + length > columns) {
       lines.push([item])
-      used = length
+      usedColumns = length
     } else {
       lines.at(-1)?.push(separator, item)
-      used += separator.length + length
+      usedColumns += separator.length + length
     }
   }
   return lines

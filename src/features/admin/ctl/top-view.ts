@@ -101,19 +101,22 @@ export interface KeyResult {
 export function handleKey(view: ViewState, key: string, kids: readonly KidReport[]): KeyResult {
   if (view.question !== undefined) {
     const { action, mayBeAnswered } = view.question
-    const answered = { ...view, question: undefined, message: '' }
-    if (key !== 'y') return { view: answered }
-    if (mayBeAnswered) return { view: answered, action }
+    const answeredView = { ...view, question: undefined, message: '' }
+    if (key !== 'y') return { view: answeredView }
+    if (mayBeAnswered) return { view: answeredView, action }
     return {
-      view: { ...answered, message: 'key pressed too soon after the question; nothing was done' },
+      view: {
+        ...answeredView,
+        message: 'key pressed too soon after the question; nothing was done',
+      },
     }
   }
-  const change = (changes: Partial<ViewState>): KeyResult => ({ view: { ...view, ...changes } })
-  const confirm = (text: string, action: AdminAction) =>
-    change({ question: { text, action, mayBeAnswered: false } })
+  const changeView = (changes: Partial<ViewState>): KeyResult => ({ view: { ...view, ...changes } })
+  const askConfirmation = (text: string, action: AdminAction) =>
+    changeView({ question: { text, action, mayBeAnswered: false } })
   const kid = kids.find(({ number }) => number === view.chosen)?.number
   if (kid === undefined && (key === 'c' || key === 'k')) {
-    return change({ message: 'select a kid first with the up and down keys' })
+    return changeView({ message: 'select a kid first with the up and down keys' })
   }
   switch (key) {
     case 'q':
@@ -121,33 +124,33 @@ export function handleKey(view: ViewState, key: string, kids: readonly KidReport
       return { view, quits: true }
     case 'up':
     case 'down':
-      return change({
+      return changeView({
         message: '',
         chosen: moveSelection(kids, view.chosen, key === 'up' ? -1 : 1),
       })
     case 's':
-      return change({
+      return changeView({
         sort: sortOrders[(sortOrders.indexOf(view.sort) + 1) % sortOrders.length] ?? 'kid',
       })
     case ' ':
-      return change({ isPaused: !view.isPaused })
+      return changeView({ isPaused: !view.isPaused })
     case 'h':
     case '?':
-      return change({ showsHelp: !view.showsHelp })
+      return changeView({ showsHelp: !view.showsHelp })
     case 'escape':
-      return change({ showsHelp: false, message: '' })
+      return changeView({ showsHelp: false, message: '' })
     case 'c':
-      return confirm(`replace kid ${kid}`, {
+      return askConfirmation(`replace kid ${kid}`, {
         path: `/kids/${kid}/recycle`,
         successMessage: `kid ${kid} will exit once its replacement is up`,
       })
     case 'k':
-      return confirm(`kill kid ${kid} and drop its connections`, {
+      return askConfirmation(`kill kid ${kid} and drop its connections`, {
         path: `/kids/${kid}/kill`,
         successMessage: `killed kid ${kid}`,
       })
     case 'r':
-      return confirm('replace all kids', {
+      return askConfirmation('replace all kids', {
         path: '/reload',
         successMessage: 'reloaded',
         isLongRunning: true,
@@ -155,15 +158,15 @@ export function handleKey(view: ViewState, key: string, kids: readonly KidReport
     case '+':
     case '-': {
       const successMessage = `${key === '+' ? 'add' : 'remove'} one kid`
-      return confirm(successMessage, { path: `/resize?by=${key}1`, successMessage })
+      return askConfirmation(successMessage, { path: `/resize?by=${key}1`, successMessage })
     }
     default:
       return { view }
   }
 }
 
-function moveSelection(kids: readonly KidReport[], chosen: number | undefined, step: 1 | -1) {
-  const index = kids.findIndex(({ number }) => number === chosen)
-  const next = index === -1 ? (step === 1 ? 0 : kids.length - 1) : index + step
-  return kids[Math.min(kids.length - 1, Math.max(0, next))]?.number
+function moveSelection(kids: readonly KidReport[], selectedKid: number | undefined, step: 1 | -1) {
+  const index = kids.findIndex(({ number }) => number === selectedKid)
+  const nextIndex = index === -1 ? (step === 1 ? 0 : kids.length - 1) : index + step
+  return kids[Math.min(kids.length - 1, Math.max(0, nextIndex))]?.number
 }

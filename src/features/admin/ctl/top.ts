@@ -37,7 +37,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   const control = await chooseServer(invocation)
   /** A dumb terminal has no cursor control, so frames are printed one after another. */
   const isDumb = process.env.TERM === 'dumb'
-  const colour = !isDumb && !process.env.NO_COLOR
+  const hasColour = !isDumb && !process.env.NO_COLOR
   let view: ViewState = initialView
   let report: ServerReport | undefined
   let samples: readonly Sample[] = []
@@ -49,16 +49,20 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     view = { ...view, ...change }
     if (report === undefined || !ownsTerminal) return
     const { columns = 80, rows = 24 } = stdout
-    const lines = renderScreen({ report, samples, events }, view, { columns, rows, colour })
+    const lines = renderScreen({ report, samples, events }, view, {
+      columns,
+      rows,
+      colour: hasColour,
+    })
     // Overwrite each line and erase its remainder, because clearing the screen would flicker.
     if (isDumb) stdout.write(`${lines.join('\n')}\n\n`)
     else stdout.write(`\x1b[H${lines.map((line) => `${line}\x1b[K`).join('\r\n')}\x1b[J`)
   }
-  const poll = async () => {
-    const after = samples.at(-1)?.at ?? 0
+  const pollServer = async () => {
+    const lastSampleAt = samples.at(-1)?.at ?? 0
     const [latest, newSamples] = await Promise.all([
       control.get<ServerReport>('/status'),
-      control.get<Sample[]>(`/samples?after=${after}`),
+      control.get<Sample[]>(`/samples?after=${lastSampleAt}`),
     ])
     report = latest
     samples = [...samples, ...newSamples].slice(-maxSamples)
@@ -85,7 +89,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     if (view.question === question) render({ question: { ...question, mayBeAnswered: true } })
   }
   /** Restores the terminal. Idempotent. */
-  const restore = () => {
+  const restoreTerminal = () => {
     if (!ownsTerminal) return
     ownsTerminal = false
     stdin.setRawMode(false)
@@ -93,9 +97,9 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   }
 
   // Restore the terminal however this process exits.
-  process.once('exit', restore)
+  process.once('exit', restoreTerminal)
   // Poll before touching the terminal, in case the server does not respond.
-  await poll()
+  await pollServer()
   ownsTerminal = true
   emitKeypressEvents(stdin)
   stdin.setRawMode(true)
@@ -108,7 +112,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
         .events('?after=0', onEvent, subscription.signal)
         .then(() => render({ hasGone: true }), fail)
       const timer = setInterval(() => {
-        if (!view.isPaused) poll().catch(fail)
+        if (!view.isPaused) pollServer().catch(fail)
       }, refreshIntervalMs)
       subscription.signal.addEventListener('abort', () => clearInterval(timer))
       stdin.on('keypress', (text: string | undefined, key: { name?: string }) => {
@@ -127,7 +131,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   } finally {
     subscription.abort()
     stdin.removeAllListeners('keypress').pause()
-    restore()
+    restoreTerminal()
   }
   return ctlExitCodes.done
 }

@@ -32,13 +32,13 @@ export class BalancerWeight {
   #weight = 1
 
   /** Updates the weight. `waiting` is the number of connections in the backlogs. */
-  update({ kids, settings }: State, waiting: number): void {
+  update({ kids, settings }: State, waitingCount: number): void {
     const slots = settings.maxKids * settings.slots
-    if (waiting === 0 && countOccupiedSlots(kids.values()) < slots) {
+    if (waitingCount === 0 && countOccupiedSlots(kids.values()) < slots) {
       this.#weight = Math.min(1, this.#weight + recoveryStep)
       return
     }
-    const excess = Math.max(0, waiting / slots - 1)
+    const excess = Math.max(0, waitingCount / slots - 1)
     this.#weight = Math.max(
       minWeight,
       this.#weight * decayFactor ** (1 + overloadDecayExponent * excess),

@@ -48,21 +48,23 @@ function buildReleaseReport(
   sums: RequestSums | undefined,
   kids: readonly MeasuredKid[],
 ): ReleaseReport {
-  const serving = kids.filter(
+  const servingKids = kids.filter(
     ({ generation, state }) =>
       generation === release.generation && !['pending', 'leaving', 'killed'].includes(state),
   )
-  const sizes = serving.map(({ rss }) => rss).filter((rss) => rss > 0)
+  const rssValues = servingKids.map(({ rss }) => rss).filter((rss) => rss > 0)
   const responseTime = (fraction: number) => {
-    const found = sums && percentile(fraction, sums)
-    return found === undefined ? null : Math.round(10 * found) / 10
+    const percentileValue = sums && percentile(fraction, sums)
+    return percentileValue === undefined ? null : Math.round(10 * percentileValue) / 10
   }
   return {
     ...release,
-    kids: serving.length,
+    kids: servingKids.length,
     errorRate: release.errors / Math.max(1, release.requests),
     p50: responseTime(0.5),
     p99: responseTime(0.99),
-    rssPerKid: Math.round(sizes.reduce((sum, rss) => sum + rss, 0) / Math.max(1, sizes.length)),
+    rssPerKid: Math.round(
+      rssValues.reduce((sum, rss) => sum + rss, 0) / Math.max(1, rssValues.length),
+    ),
   }
 }

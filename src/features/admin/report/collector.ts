@@ -84,7 +84,7 @@ export class StatusCollector {
 
   /** In a large pool, only some kids have had /proc read since `sampledAt`. */
   #sampleEventLoops({ state }: Parent, scoreboard: Scoreboard, sampledAt: number): void {
-    const previous = this.eventLoops
+    const previousLoops = this.eventLoops
     this.eventLoops = new Map()
     for (const { number, ping } of state.kids.values()) {
       // Read the clock first, so that a delay in the parent cannot make the kid's turn look longer.
@@ -92,7 +92,7 @@ export class StatusCollector {
       const record = scoreboard.eventLoopOf(number)
       if (record === undefined) continue
       const usage = this.processes.usageOfKid(number)
-      const history = addEventLoopSample(previous.get(number), {
+      const history = addEventLoopSample(previousLoops.get(number), {
         now: monotonicOffset + now,
         record,
         cpuTime: usage !== undefined && usage.at >= sampledAt ? usage.mainCpu : undefined,
@@ -103,12 +103,15 @@ export class StatusCollector {
   }
 
   #checkOverload(): void {
-    const previous = this.#overloadEpisode
+    const previousEpisode = this.#overloadEpisode
     this.#overloadEpisode = this.server.part(OverloadLog)?.loggedEpisode
-    const on = this.#overloadEpisode !== undefined
-    const changedAt = this.#overloadEpisode?.since ?? previous?.last
-    if (on === (previous !== undefined) || changedAt === undefined) return
-    this.feed.add('overload', { at: Math.round(Date.now() - performance.now() + changedAt), on })
+    const isOverloaded = this.#overloadEpisode !== undefined
+    const changedAt = this.#overloadEpisode?.since ?? previousEpisode?.last
+    if (isOverloaded === (previousEpisode !== undefined) || changedAt === undefined) return
+    this.feed.add('overload', {
+      at: Math.round(Date.now() - performance.now() + changedAt),
+      on: isOverloaded,
+    })
   }
 
   /** Updates the balancer weight from the current load. */
@@ -177,8 +180,8 @@ export class ServerHistory {
   }
 
   #recordReload(ok: boolean, generation: number, reason: string): number {
-    const at = Date.now()
-    this.reloads = [{ at, ok, generation, reason }, ...this.reloads].slice(0, maxReloads)
-    return at
+    const timestamp = Date.now()
+    this.reloads = [{ at: timestamp, ok, generation, reason }, ...this.reloads].slice(0, maxReloads)
+    return timestamp
   }
 }

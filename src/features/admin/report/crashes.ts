@@ -40,13 +40,13 @@ export class CrashTracker {
     if (end.wasRequested || isClean || end.code === exitCodes.doNotRestart) return
     this.#count++
     const crash = { at: Date.now(), kid, how: describeExit(end) }
-    const oldest = performance.now() - maxErrorAgeMs
+    const cutoff = performance.now() - maxErrorAgeMs
     // V8 aborts after a fatal error. Other signals come without a message.
     const mayHaveErrorMessage = end.signal === null || end.signal === 'SIGABRT'
     // The kid's last output may still be in its pipes, so the error is read lazily.
     this.#getLastCrash = () => {
       const error = mayHaveErrorMessage ? output?.lastError : undefined
-      return { ...crash, message: error !== undefined && error.at >= oldest ? error.message : '' }
+      return { ...crash, message: error !== undefined && error.at >= cutoff ? error.message : '' }
     }
   }
 

@@ -110,18 +110,18 @@ export class EventFeed {
    * failures.
    */
   #evictOne(): void {
-    const older = this.#retainedEvents.slice(0, -alwaysRetained)
-    this.#retainedEvents.splice(Math.max(0, older.findIndex(isRoutine)), 1)
+    const olderEvents = this.#retainedEvents.slice(0, -alwaysRetained)
+    this.#retainedEvents.splice(Math.max(0, olderEvents.findIndex(isRoutine)), 1)
   }
 
   /** Subscribes a client to all retained kinds, or to the kinds and kids in its query. */
   subscribe({ query, full, lastEventId }: AdminRequest): StreamResponse {
     const kinds = queryList(query, 'kind')
-    const unknown = kinds?.find((kind) => !allKinds.includes(kind))
-    if (unknown !== undefined) {
+    const unknownKind = kinds?.find((kind) => !allKinds.includes(kind))
+    if (unknownKind !== undefined) {
       throw new HttpError(
         400,
-        `unknown event kind ${unknown}; expected one of ${allKinds.join(', ')}`,
+        `unknown event kind ${unknownKind}; expected one of ${allKinds.join(', ')}`,
       )
     }
     const kids = queryList(query, 'kid')?.map(Number)

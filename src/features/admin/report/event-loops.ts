@@ -50,23 +50,23 @@ export function addEventLoopSample(
     cpuTime === undefined || firstCpuTime === undefined ? 0 : cpuTime - firstCpuTime,
     unresponsiveFor,
   )
-  const busy = Math.max(history?.report.busy ?? 0, record.busy + currentTurn)
+  const busyMs = Math.max(history?.report.busy ?? 0, record.busy + currentTurn)
 
-  const earlier = history?.samples ?? []
-  const recent = earlier.filter((sample) => now - sample.now < windowMs + 500)
+  const earlierSamples = history?.samples ?? []
+  const recentSamples = earlierSamples.filter((sample) => now - sample.now < windowMs + 500)
   // A parent that was paused has no recent sample.
-  const [first] = recent.length > 0 ? recent : earlier.slice(-1)
-  const utilization = first === undefined ? 0 : (busy - first.busy) / Math.max(1, now - first.now)
+  const [first] = recentSamples.length > 0 ? recentSamples : earlierSamples.slice(-1)
+  const utilization = first === undefined ? 0 : (busyMs - first.busy) / Math.max(1, now - first.now)
   const turns = record.longest.filter(({ second }) => 1_000 * (second + 1) > now - windowMs)
-  const delay = Math.max(currentTurn, ...turns.map(({ turn }) => turn))
+  const delayMs = Math.max(currentTurn, ...turns.map(({ turn }) => turn))
   return {
     report: {
       utilization:
         currentTurn >= blockedAfterMs ? 1 : roundToFraction(Math.min(1, utilization), 1_000),
-      delay: roundToFraction(delay, 10),
-      busy,
+      delay: roundToFraction(delayMs, 10),
+      busy: busyMs,
     },
-    samples: [...recent, { now, busy }],
+    samples: [...recentSamples, { now, busy: busyMs }],
     turn: { busyBefore: record.busy, firstCpuTime },
   }
 }

@@ -9,20 +9,20 @@ import { canServe } from '../../../core/units/members.js'
 const maxStartMs = 10_000
 
 /** `waiting` is the number of connections in the backlogs. */
-export function isFailing(state: State, waiting: number, now: number): boolean {
+export function isFailing(state: State, waitingCount: number, now: number): boolean {
   const { phase, pool, settings, generations } = state
   const isRelevant = (kid: Kid) =>
     kid.stage !== 'up' || canServe(kid) || state.listeners.length === 0
   const kids = [...state.kids.values()].filter(isRelevant)
   if (phase !== 'running' || kids.some(({ stage }) => stage === 'up')) return false
-  const starting = kids.filter(({ stage }) => stage === 'pending')
+  const startingKids = kids.filter(({ stage }) => stage === 'pending')
   // With `reloadStep: 0`, a reload has no kid for as long as the app takes to start.
-  const isStuck = starting.some(({ since }) => now - since > maxStartMs)
+  const isStuck = startingKids.some(({ since }) => now - since > maxStartMs)
   if (isStuck && generations.reload === undefined) return true
   if (now < pool.faults.backoffUntil) return true
   // The list of deaths is cleared as soon as a kid comes up.
   if (pool.budget.deaths.length === 0) return false
   // An on-demand pool retries only when a client arrives, and gets no clients while it reports not
   // ready.
-  return keepsIndexZero(settings) || waiting > 0 || now < pool.budget.backoffUntil
+  return keepsIndexZero(settings) || waitingCount > 0 || now < pool.budget.backoffUntil
 }

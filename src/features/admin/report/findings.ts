@@ -47,23 +47,23 @@ const noKidCanStart: Finding = {
 
 /** Returns the findings, worst first. */
 export function diagnose({ now, machine, requests, failing }: DiagnosisInput): Finding[] {
-  const found = [
+  const findings = [
     failing ? noKidCanStart : undefined,
     ...(machine === undefined ? [] : [diagnoseCpu(machine), diagnoseMemory(machine)]),
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
   ].filter((finding) => finding !== undefined)
-  return found.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
+  return findings.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
 }
 
 function diagnoseCpu({ cores, used, missed, loadAverage }: MachineReport): Finding | undefined {
   if (missed < cpuWaitThresholds.warn || missed < used) return undefined
-  const processors = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
+  const coresText = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
   const share = formatPercent(missed / (used + missed))
   const isSelfInflicted = used >= ownCpuFraction * cores
   const isBad = missed >= cpuWaitThresholds.bad && !isSelfInflicted
   const cause = isSelfInflicted
-    ? `it is saturating ${processors} by itself`
-    : `other programs are using ${processors}. The load average is ${loadAverage}`
+    ? `it is saturating ${coresText} by itself`
+    : `other programs are using ${coresText}. The load average is ${loadAverage}`
   return {
     kind: isBad ? 'bad' : 'warn',
     about: 'processors',
@@ -74,12 +74,12 @@ function diagnoseCpu({ cores, used, missed, loadAverage }: MachineReport): Findi
 
 function diagnoseMemory({ memory }: MachineReport): Finding | undefined {
   if (memory === undefined || memory.used < memoryFullFraction * memory.limit) return undefined
-  const free = Math.max(0, memory.limit - memory.used)
+  const freeBytes = Math.max(0, memory.limit - memory.used)
   return {
     kind: 'bad',
     about: 'memory',
     title: 'Low on memory',
-    text: `Only ${formatMegabytes(free)} of ${formatMegabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
+    text: `Only ${formatMegabytes(freeBytes)} of ${formatMegabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
   }
 }
 
@@ -89,8 +89,8 @@ function diagnoseFailures(
 ): Finding | undefined {
   if (shareOf5xx < errorRateThresholds.warn) return undefined
   const isBad = shareOf5xx >= errorRateThresholds.bad
-  const recent = failed.filter(({ until }) => now - until <= recentWindowMs)
-  const [first] = recent.sort((one, other) => other.count - one.count)
+  const recentFailures = failed.filter(({ until }) => now - until <= recentWindowMs)
+  const [first] = recentFailures.sort((one, other) => other.count - one.count)
   const pathSuffix = first === undefined ? '' : `: ${first.path}`
   return {
     kind: isBad ? 'bad' : 'warn',
@@ -103,8 +103,8 @@ function diagnoseFailures(
 function failureText(record: RequestRecord | undefined, now: number): string {
   if (record === undefined) return 'Run preforkd ctl requests on the server to see their paths'
   const { path, status, count, since } = record
-  const times = count === 1 ? 'once' : `${count} times`
-  return `${path} returned ${status}, ${times} in ${formatTimeSpan(now - since)}`
+  const timesText = count === 1 ? 'once' : `${count} times`
+  return `${path} returned ${status}, ${timesText} in ${formatTimeSpan(now - since)}`
 }
 
 /** Two significant digits, so that 0.02 % is not shown as 0. */

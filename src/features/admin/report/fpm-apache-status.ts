@@ -35,7 +35,7 @@ export function fpmStatus(
   full: boolean,
 ): StatusFields {
   const { kids, counters, listeners, startedAt, now } = report
-  const active = kids.filter(({ state }) => state !== 'idle' && state !== 'pending').length
+  const activeCount = kids.filter(({ state }) => state !== 'idle' && state !== 'pending').length
   const limits = listeners.flatMap(({ limit }) => limit ?? [])
   return {
     pool: report.name === '' ? 'preforkd' : report.name,
@@ -46,10 +46,10 @@ export function fpmStatus(
     'listen queue': listeners.reduce((sum, { waiting }) => sum + waiting, 0),
     'max listen queue': peaks.waiting,
     'listen queue len': limits.reduce((sum, limit) => sum + limit, 0),
-    'idle processes': kids.length - active,
-    'active processes': active,
+    'idle processes': kids.length - activeCount,
+    'active processes': activeCount,
     'total processes': kids.length,
-    'max active processes': Math.max(peaks.active, active),
+    'max active processes': Math.max(peaks.active, activeCount),
     // FPM counts how often it needed more children than allowed, which matches our overload.
     'max children reached': report.overloads,
     'slow requests': counters.cut + (counters.kills['connection timeout'] ?? 0),
@@ -115,15 +115,15 @@ function apacheTime(seconds: number): string {
 export function apacheStatus(report: ServerReport): string {
   const { kids, counters, startedAt, now, maxKids } = report
   const letters = kids.map(({ state }) => stateNames[state][1])
-  const uptime = Math.max(1, Math.floor((now - startedAt) / 1_000))
-  const idle = letters.filter((letter) => letter === '_').length
+  const uptimeSeconds = Math.max(1, Math.floor((now - startedAt) / 1_000))
+  const idleCount = letters.filter((letter) => letter === '_').length
   return [
-    ['ServerUptimeSeconds', uptime],
+    ['ServerUptimeSeconds', uptimeSeconds],
     ['Total Accesses', counters.accepted],
-    ['Uptime', uptime],
-    ['ReqPerSec', (counters.accepted / uptime).toFixed(4)],
+    ['Uptime', uptimeSeconds],
+    ['ReqPerSec', (counters.accepted / uptimeSeconds).toFixed(4)],
     ['BusyWorkers', letters.filter((letter) => 'WG'.includes(letter)).length],
-    ['IdleWorkers', idle],
+    ['IdleWorkers', idleCount],
     ['Scoreboard', letters.join('') + '.'.repeat(Math.max(0, maxKids - kids.length))],
   ]
     .map(([name, value]) => `${name}: ${value}\n`)

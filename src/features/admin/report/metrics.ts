@@ -134,19 +134,19 @@ export function renderMetrics(
  * that it replaces.
  */
 function eventLoopMetrics(kids: ServerReport['kids']): Metric[] {
-  const loops = new Map<string, EventLoopReport>()
-  for (const { index, eventLoop } of kids) if (eventLoop) loops.set(String(index), eventLoop)
-  if (loops.size === 0) return []
-  const each = (select: (loop: EventLoopReport) => number) =>
+  const eventLoops = new Map<string, EventLoopReport>()
+  for (const { index, eventLoop } of kids) if (eventLoop) eventLoops.set(String(index), eventLoop)
+  if (eventLoops.size === 0) return []
+  const seriesPerLoop = (select: (loop: EventLoopReport) => number) =>
     seriesByLabel(
       'index',
-      [...loops].map(([index, loop]) => [index, select(loop)]),
+      [...eventLoops].map(([index, loop]) => [index, select(loop)]),
     )
   // biome-ignore format: one per line
   return [
-    ['gauge', 'kid_event_loop_utilization', 'Event loop utilization of a kid over the last 5 s.', each(({ utilization }) => utilization)],
-    ['gauge', 'kid_event_loop_delay_seconds', 'Longest event loop iteration of a kid in the last 5 s.', each(({ delay }) => Math.round(1_000 * delay) / 1e6)],
-    ['counter', 'kid_event_loop_busy_seconds_total', 'Total time that the event loop of a kid was busy.', each(({ busy }) => Math.round(busy) / 1_000)],
+    ['gauge', 'kid_event_loop_utilization', 'Event loop utilization of a kid over the last 5 s.', seriesPerLoop(({ utilization }) => utilization)],
+    ['gauge', 'kid_event_loop_delay_seconds', 'Longest event loop iteration of a kid in the last 5 s.', seriesPerLoop(({ delay }) => Math.round(1_000 * delay) / 1e6)],
+    ['counter', 'kid_event_loop_busy_seconds_total', 'Total time that the event loop of a kid was busy.', seriesPerLoop(({ busy }) => Math.round(busy) / 1_000)],
   ]
 }
 
@@ -165,36 +165,36 @@ function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {
 }
 
 function canaryMetrics(canary: CanaryReport): Metric[] {
-  const each = (select: (release: ReleaseReport) => number | undefined) =>
+  const seriesPerRelease = (select: (release: ReleaseReport) => number | undefined) =>
     seriesByLabel('release', [
       ['new', select(canary.new)],
       ['old', select(canary.old)],
     ])
-  const seconds = (milliseconds: number | null) =>
+  const toSeconds = (milliseconds: number | null) =>
     milliseconds === null ? undefined : milliseconds / 1_000
   // biome-ignore format: one per line
   return [
-    ['gauge', 'canary_generation', 'The generation of each release.', each(({ generation }) => generation)],
-    ['counter', 'canary_requests_total', 'Requests since the canary began.', each(({ requests }) => requests)],
-    ['counter', 'canary_errors_total', 'Responses with a 5xx status other than 503 since the canary began.', each(({ errors }) => errors)],
-    ['gauge', 'canary_error_ratio', 'Errors as a fraction of requests.', each(({ errorRate }) => errorRate)],
-    ['counter', 'canary_crashes_total', 'Kids that crashed or hung since the canary began.', each(({ crashes }) => crashes)],
-    ['gauge', 'canary_response_p50_seconds', 'The median response time since the canary began.', each(({ p50 }) => seconds(p50))],
-    ['gauge', 'canary_response_p99_seconds', 'The 99th percentile of response time since the canary began.', each(({ p99 }) => seconds(p99))],
-    ['gauge', 'canary_kid_memory_bytes', 'The average resident memory of a kid.', each(({ rssPerKid }) => rssPerKid)],
+    ['gauge', 'canary_generation', 'The generation of each release.', seriesPerRelease(({ generation }) => generation)],
+    ['counter', 'canary_requests_total', 'Requests since the canary began.', seriesPerRelease(({ requests }) => requests)],
+    ['counter', 'canary_errors_total', 'Responses with a 5xx status other than 503 since the canary began.', seriesPerRelease(({ errors }) => errors)],
+    ['gauge', 'canary_error_ratio', 'Errors as a fraction of requests.', seriesPerRelease(({ errorRate }) => errorRate)],
+    ['counter', 'canary_crashes_total', 'Kids that crashed or hung since the canary began.', seriesPerRelease(({ crashes }) => crashes)],
+    ['gauge', 'canary_response_p50_seconds', 'The median response time since the canary began.', seriesPerRelease(({ p50 }) => toSeconds(p50))],
+    ['gauge', 'canary_response_p99_seconds', 'The 99th percentile of response time since the canary began.', seriesPerRelease(({ p99 }) => toSeconds(p99))],
+    ['gauge', 'canary_kid_memory_bytes', 'The average resident memory of a kid.', seriesPerRelease(({ rssPerKid }) => rssPerKid)],
   ]
 }
 
 function trafficMetrics({ received, sent, waiting, dropped }: ChannelTraffic): Metric[] {
-  const each = (select: (direction: typeof sent) => number) =>
+  const seriesPerDirection = (select: (direction: typeof sent) => number) =>
     seriesByLabel('way', [
       ['from kids', select(received)],
       ['to kids', select(sent)],
     ])
   // biome-ignore format: one per line
   return [
-    ['counter', 'messages_total', 'Messages, including requests and replies.', each(({ messages }) => messages)],
-    ['counter', 'message_bytes_total', 'Total size of messages.', each(({ bytes }) => bytes)],
+    ['counter', 'messages_total', 'Messages, including requests and replies.', seriesPerDirection(({ messages }) => messages)],
+    ['counter', 'message_bytes_total', 'Total size of messages.', seriesPerDirection(({ bytes }) => bytes)],
     ['counter', 'messages_lost_total', 'Messages dropped because the send buffer was full.', dropped],
     ['gauge', 'message_bytes_waiting', 'Bytes that kids have not read yet.', waiting],
   ]

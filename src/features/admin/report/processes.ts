@@ -72,17 +72,17 @@ function readUsage(pid: number | 'self', previous?: ProcessUsage): ProcessUsage 
   const stat = readProcessStat(pid)
   if (stat === undefined) return undefined
   const { rss, cpu } = stat
-  const at = performance.now()
+  const sampledAt = performance.now()
   const { ran: mainCpu, waited = 0 } = cpuTimesOf(pid) ?? {}
-  const rate = (now: number, then = now) =>
-    Math.max(0, now - then) / Math.max(1, at - (previous?.at ?? 0))
+  const computeRate = (now: number, then = now) =>
+    Math.max(0, now - then) / Math.max(1, sampledAt - (previous?.at ?? 0))
   return {
     rss,
     cpu,
     mainCpu,
-    load: rate(cpu, previous?.cpu),
+    load: computeRate(cpu, previous?.cpu),
     waited,
-    wait: rate(waited, previous?.waited),
-    at,
+    wait: computeRate(waited, previous?.waited),
+    at: sampledAt,
   }
 }

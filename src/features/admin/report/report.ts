@@ -102,10 +102,10 @@ function buildServerReport(collector: StatusCollector) {
   const kids = kidStatuses.map((kid) => buildKidReport(collector, kid, epoch))
   const machine = samples.last && buildMachineReport(samples)
   const requests = collector.requests.detailedReport()
-  const failing = collector.isFailing
-  const recent: NewerFields = {
+  const isFailing = collector.isFailing
+  const newerFields: NewerFields = {
     projects: collector.projects,
-    failing,
+    failing: isFailing,
     crashes: collector.crashes.report,
   }
   return {
@@ -118,7 +118,7 @@ function buildServerReport(collector: StatusCollector) {
     node: process.version,
     /** Where the server listens. */
     url: server.url,
-    ...recent,
+    ...newerFields,
     now,
     ...history,
     /** The current generation. */
@@ -144,7 +144,7 @@ function buildServerReport(collector: StatusCollector) {
     requests,
     /** Undefined before the first sample. Older servers report neither this nor `findings`. */
     machine,
-    findings: diagnose({ now, requests, machine, failing }),
+    findings: diagnose({ now, requests, machine, failing: isFailing }),
     /** When the current overload began; 0 if there is none. */
     overloadedSince: toEpochMs(state?.overload.began),
     /** When the logged overload began, which is one that persists or recurs; 0 if there is none. */
@@ -199,13 +199,13 @@ function eventLoopField(history: EventLoopHistory | undefined): { eventLoop?: Ev
 /** Extends a kid's report with details that are queried from the kid itself. */
 export async function fetchKidDetails(server: Preforker, kid: KidReport) {
   const { number, pid } = kid
-  const reported = await server.connectionsOf(number, kidQueryTimeoutMs)
+  const reportedConnections = await server.connectionsOf(number, kidQueryTimeoutMs)
   return {
     ...kid,
     /** Private memory in bytes; 0 if unknown. */
     ownMemory: pid === undefined ? 0 : (privateBytes(pid) ?? 0),
-    connections: listConnections(server, number, reported?.clients),
-    detachedConnections: reported?.detached ?? [],
+    connections: listConnections(server, number, reportedConnections?.clients),
+    detachedConnections: reportedConnections?.detached ?? [],
     /** Only with the `messages` option. */
     messages: server.part(ServerMessages)?.channels.get(number)?.traffic,
   }
@@ -213,21 +213,21 @@ export async function fetchKidDetails(server: Preforker, kid: KidReport) {
 
 /** The oldest connections of all kids, at most 100. */
 export function oldestConnections(server: Preforker, { kids }: ServerReport) {
-  const holding = kids.filter(({ oldest }) => oldest > 0)
-  holding.sort((one, other) => one.oldest - other.oldest)
+  const holdingKids = kids.filter(({ oldest }) => oldest > 0)
+  holdingKids.sort((one, other) => one.oldest - other.oldest)
   // The remaining kids can only have younger connections.
-  const all = holding.slice(0, maxConnections).flatMap(({ number }) =>
+  const allConnections = holdingKids.slice(0, maxConnections).flatMap(({ number }) =>
     // Omit `clients`, which only the kid itself knows.
     listConnections(server, number).map(({ clients: _, ...each }) => ({ kid: number, ...each })),
   )
-  return all.sort((one, other) => one.since - other.since).slice(0, maxConnections)
+  return allConnections.sort((one, other) => one.since - other.since).slice(0, maxConnections)
 }
 
 /** A kid's connections that hold slots, oldest first, grouped by the order that accepted them. */
 function listConnections(
   server: Preforker,
   number: number,
-  reported: ConnectionReport['clients'] = [],
+  reportedClients: ConnectionReport['clients'] = [],
 ) {
   const epoch = Date.now() - performance.now()
   return holdsOf(server, number).map(({ seq, count, since, label }) => ({
@@ -240,7 +240,7 @@ function listConnections(
      * The clients as the kid describes them. It replies a moment later, so it may list more than
      * the parent knows of.
      */
-    clients: reported
+    clients: reportedClients
       .filter((client) => client.seq === seq)
       .slice(0, count)
       .map(({ text }) => text),
@@ -258,10 +258,10 @@ export function listEffectiveOptions({ options, service }: Preforker) {
     .map((name) => {
       const value: unknown = options[name as keyof Options]
       const { kind } = getOptionRow(name)
-      const unset = kind.hasOff ? 'off' : defaultText(name) || 'none'
+      const unsetText = kind.hasOff ? 'off' : defaultText(name) || 'none'
       return {
         name,
-        value: value === undefined || value === null ? unset : kind.write(value),
+        value: value === undefined || value === null ? unsetText : kind.write(value),
         /** A flag, the environment, a file or the default; empty if the server does not know. */
         origin: service?.originOf(name) ?? '',
       }

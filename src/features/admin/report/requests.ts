@@ -22,19 +22,19 @@ export class RequestSampler {
 
   /** Takes a sample. */
   sample(scoreboard: Scoreboard): void {
-    const found = scoreboard.sums()
+    const currentSums = scoreboard.sums()
     // No kid records requests.
-    if (found === undefined) return
-    const { sums } = found
+    if (currentSums === undefined) return
+    const { sums } = currentSums
     this.#requestLog = scoreboard.notableRequests
-    const at = Date.now()
-    const elapsedSeconds = (at - (this.#samples.at(-1)?.at ?? at)) / 1_000
-    this.#samples.push({ at, sums })
+    const timestamp = Date.now()
+    const elapsedSeconds = (timestamp - (this.#samples.at(-1)?.at ?? timestamp)) / 1_000
+    this.#samples.push({ at: timestamp, sums })
     if (this.#samples.length > maxWindowSeconds + 1) this.#samples.shift()
-    const previous = this.#byKid
+    const previousByKid = this.#byKid
     this.#byKid = new Map()
-    for (const [kid, total] of found.countByKid) {
-      const count = total - (previous.get(kid)?.total ?? 0)
+    for (const [kid, total] of currentSums.countByKid) {
+      const count = total - (previousByKid.get(kid)?.total ?? 0)
       this.#byKid.set(kid, {
         total,
         perSecond: elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0,
@@ -57,17 +57,18 @@ export class RequestSampler {
    * records requests.
    */
   report(seconds = defaultWindowSeconds) {
-    const last = this.#samples.at(-1)
-    const first = this.#samples.at(-1 - seconds) ?? this.#samples[0]
-    if (last === undefined || first === undefined || last === first) return undefined
-    const { sums } = last
+    const lastSample = this.#samples.at(-1)
+    const firstSample = this.#samples.at(-1 - seconds) ?? this.#samples[0]
+    if (lastSample === undefined || firstSample === undefined || lastSample === firstSample)
+      return undefined
+    const { sums } = lastSample
     const total = countResponses(sums)
-    const count = total - countResponses(first.sums)
-    const errors = (sums.answers[4] ?? 0) - (first.sums.answers[4] ?? 0)
-    const elapsedSeconds = (last.at - first.at) / 1_000
-    const latency = (fraction: number) => {
-      const found = percentile(fraction, sums, first.sums)
-      return found === undefined ? null : roundToTenths(found)
+    const count = total - countResponses(firstSample.sums)
+    const errors = (sums.answers[4] ?? 0) - (firstSample.sums.answers[4] ?? 0)
+    const elapsedSeconds = (lastSample.at - firstSample.at) / 1_000
+    const latencyAt = (fraction: number) => {
+      const percentileValue = percentile(fraction, sums, firstSample.sums)
+      return percentileValue === undefined ? null : roundToTenths(percentileValue)
     }
     return {
       /** Requests answered since startup. */
@@ -75,8 +76,8 @@ export class RequestSampler {
       /** The rate and the percentiles cover only the window. */
       perSecond: elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0,
       /** Latency percentiles in milliseconds; null if there were no requests. */
-      p50: latency(0.5),
-      p99: latency(0.99),
+      p50: latencyAt(0.5),
+      p99: latencyAt(0.99),
       /** Responses with a 5xx status since startup. */
       errors5xx: sums.answers[4] ?? 0,
       /** The fraction of 5xx responses in the window, from 0 to 1. */

@@ -52,8 +52,8 @@ export class SampleHistory {
 
   /** The samples after `at` (epoch milliseconds), oldest first. */
   since(at: number, per: string | null): Sample[] {
-    const all = per === 'minute' ? this.#minuteSamples : this.#secondSamples
-    return all.filter((sample) => sample.at > at)
+    const allSamples = per === 'minute' ? this.#minuteSamples : this.#secondSamples
+    return allSamples.filter((sample) => sample.at > at)
   }
 
   /** The mean of a sampled value over the last `seconds`. */
@@ -64,16 +64,16 @@ export class SampleHistory {
   /** Events per second, averaged over the last `seconds`, or since startup if that is shorter. */
   rates(seconds: number) {
     const { last } = this
-    const first = this.#secondSamples.at(-1 - seconds) ?? this.#secondSamples[0]
-    const rate = (name: 'accepted' | 'done' | 'shed' | 'lost') =>
-      last === undefined || first === undefined || last.at <= first.at
+    const firstSample = this.#secondSamples.at(-1 - seconds) ?? this.#secondSamples[0]
+    const computeRate = (name: 'accepted' | 'done' | 'shed' | 'lost') =>
+      last === undefined || firstSample === undefined || last.at <= firstSample.at
         ? 0
-        : Math.round((10_000 * (last[name] - first[name])) / (last.at - first.at)) / 10
+        : Math.round((10_000 * (last[name] - firstSample[name])) / (last.at - firstSample.at)) / 10
     return {
-      accepted: rate('accepted'),
-      done: rate('done'),
-      shed: rate('shed'),
-      lost: rate('lost'),
+      accepted: computeRate('accepted'),
+      done: computeRate('done'),
+      shed: computeRate('shed'),
+      lost: computeRate('lost'),
     }
   }
 }
@@ -81,7 +81,7 @@ export class SampleHistory {
 /** A snapshot of the server. Counters are totals since startup. */
 export function takeSample(
   { counters, kids }: State,
-  waiting: number,
+  waitingCount: number,
   processes: ProcessSampler,
   requests: RequestsReport | undefined,
 ) {
@@ -100,7 +100,7 @@ export function takeSample(
     held: accepted - done - cut - skipped - lost,
     states: countKidStates(kids.values()),
     /** Connections that wait in the backlogs or in the kids' queues. */
-    waiting,
+    waiting: waitingCount,
     /** RSS in bytes, of the parent and of all kids together. */
     rss,
     kidsRss: kidTotals.rss,
@@ -123,11 +123,12 @@ function mean(samples: readonly Sample[], select: (sample: Sample) => number): n
  * usage.
  */
 function aggregateMinute(samples: readonly Sample[]): Sample {
-  const highest = (name: 'waiting' | 'held') => Math.max(...samples.map((sample) => sample[name]))
+  const findHighest = (name: 'waiting' | 'held') =>
+    Math.max(...samples.map((sample) => sample[name]))
   return {
     ...(samples.at(-1) as Sample),
-    waiting: highest('waiting'),
-    held: highest('held'),
+    waiting: findHighest('waiting'),
+    held: findHighest('held'),
     load: mean(samples, ({ load }) => load),
     kidsLoad: mean(samples, ({ kidsLoad }) => kidsLoad),
     missed: mean(samples, ({ missed }) => missed),

@@ -38,15 +38,15 @@ export function adoptTlsSocket(
   Object.setPrototypeOf(secure, secureSocketPrototype)
   const { fd, halfOpen, owner } = socket
   const fields = { fd, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
-  const adopted = Object.assign(secure, fields, {
+  const adoptedSocket = Object.assign(secure, fields, {
     allowHalfOpen,
     mayDrop: undefined,
   }) as SecureSocket
   for (const name of addressProperties) {
     const override = Object.getOwnPropertyDescriptor(socket, name)
-    if (override !== undefined) Object.defineProperty(adopted, name, override)
+    if (override !== undefined) Object.defineProperty(adoptedSocket, name, override)
   }
   socket.owner = undefined
-  owner?.continuesIn?.(adopted)
-  return adopted
+  owner?.continuesIn?.(adoptedSocket)
+  return adoptedSocket
 }

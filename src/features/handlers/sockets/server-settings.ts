@@ -71,8 +71,8 @@ export function admitConnection(server: Server, connections: number, socket: Soc
   }
   const { localAddress, localPort, localFamily } = socket
   const { remoteAddress, remotePort, remoteFamily } = socket
-  const local = { localAddress, localPort, localFamily }
-  server.emit('drop', { ...local, remoteAddress, remotePort, remoteFamily })
+  const localEndpoint = { localAddress, localPort, localFamily }
+  server.emit('drop', { ...localEndpoint, remoteAddress, remotePort, remoteFamily })
   socket.destroy()
   return false
 }

@@ -113,9 +113,9 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     this.#events = events
     // Hot path: most handlers are synchronous, so avoid creating a promise.
     try {
-      const returned: unknown = this.#handler(this.socket, this.#kid)
-      if (returned !== undefined && isPromise(returned)) {
-        Promise.resolve(returned).then(
+      const returnValue: unknown = this.#handler(this.socket, this.#kid)
+      if (returnValue !== undefined && isPromise(returnValue)) {
+        Promise.resolve(returnValue).then(
           () => this.#onHandlerSettled(),
           (error: unknown) => {
             this.#onHandlerError(error)
@@ -207,8 +207,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   #endIfCloseIsAwaited(): void {
     const { socket } = this
     if (this.#handlerSettled || socket.writableEnded) return
-    const pipes = socket.listenerCount('unpipe')
-    if (socket.listenerCount('close') > pipes + this.#builtinCloseListeners) {
+    const pipeCount = socket.listenerCount('unpipe')
+    if (socket.listenerCount('close') > pipeCount + this.#builtinCloseListeners) {
       socket.allowHalfOpen = false
       socket.end()
     }

@@ -107,7 +107,7 @@ export const proxyKeepAliveMs = 650_000
 /** How often to check the timeouts, and so how late one can fire. */
 export function tickIntervalMs(limits: HttpLimits): number {
   const { headersTimeout, requestTimeout, sendTimeout, keepAliveTimeout } = limits
-  const idle = keepAliveTimeout || Number.POSITIVE_INFINITY
-  const shortest = Math.min(headersTimeout, requestTimeout, sendTimeout, idle)
-  return Math.max(minTickMs, Math.min(maxTickMs, shortest / 4))
+  const idleTimeoutMs = keepAliveTimeout || Number.POSITIVE_INFINITY
+  const shortestTimeoutMs = Math.min(headersTimeout, requestTimeout, sendTimeout, idleTimeoutMs)
+  return Math.max(minTickMs, Math.min(maxTickMs, shortestTimeoutMs / 4))
 }

@@ -25,7 +25,11 @@ const fetchPackage = '@hono/node-server'
  * Normalizes the export of any supported framework. Throws a KidError that starts with `where` if
  * it is not an app. `load` resolves a package relative to the app.
  */
-export function resolveApp(value: unknown, where: string, load: (name: string) => unknown): App {
+export function resolveApp(
+  value: unknown,
+  appDescription: string,
+  load: (name: string) => unknown,
+): App {
   if (isServer(value)) return { server: value, hasOwnServer: true }
   // Express and Connect apps are functions too.
   if (typeof value === 'function') return wrapListener(value as RequestListener)
@@ -39,15 +43,16 @@ export function resolveApp(value: unknown, where: string, load: (name: string) =
       return wrapListener((...args) => void value.handler(...args))
     }
     if (hasMethod(value, 'callback')) return wrapListener(value.callback() as RequestListener)
-    if (hasMethod(value, 'fetch')) return wrapListener(createFetchListener(value, where, load))
+    if (hasMethod(value, 'fetch'))
+      return wrapListener(createFetchListener(value, appDescription, load))
   }
   throw new KidError(
-    `${where} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}`,
+    `${appDescription} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}`,
   )
 }
 
 /** Throws KidError if the app has called `listen()` itself. */
-export function assertNotListening(app: App, where: string): void {
+export function assertNotListening(app: App, appDescription: string): void {
   // A listening Express app does not expose its server, but the server shows up as an active
   // resource.
   const isListening = app.hasOwnServer
@@ -55,7 +60,7 @@ export function assertNotListening(app: App, where: string): void {
     : process.getActiveResourcesInfo().includes('TCPServerWrap')
   if (!isListening) return
   throw new KidError(
-    `${where} has called listen(): only export the app, and let preforkd listen (call unref() on any unrelated server)`,
+    `${appDescription} has called listen(): only export the app, and let preforkd listen (call unref() on any unrelated server)`,
   )
 }
 
@@ -71,7 +76,7 @@ function wrapListener(listener: RequestListener): App {
 
 function createFetchListener(
   app: { fetch(...args: unknown[]): unknown },
-  where: string,
+  appDescription: string,
   load: (name: string) => unknown,
 ): RequestListener {
   let adapter: unknown
@@ -79,7 +84,7 @@ function createFetchListener(
     adapter = load(fetchPackage)
   } catch (cause) {
     throw new KidError(
-      `${where} has a fetch() method, like a Hono app, which requires the package ${fetchPackage}: npm install ${fetchPackage}`,
+      `${appDescription} has a fetch() method, like a Hono app, which requires the package ${fetchPackage}: npm install ${fetchPackage}`,
       { cause },
     )
   }

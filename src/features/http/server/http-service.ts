@@ -41,11 +41,11 @@ export interface HttpService {
  * option.
  */
 export function http(app: unknown, options?: HttpOptions): Handler {
-  const load = createRequire(join(process.cwd(), 'preforkd-looks-from-here.js'))
-  const where = 'the app given to http()'
-  const resolved = resolveApp(app, where, load)
-  if (resolved.hasOwnServer) assertNotListening(resolved, where)
-  const service = serveApp(resolved, where, httpLimits(options))
+  const loadModule = createRequire(join(process.cwd(), 'preforkd-looks-from-here.js'))
+  const appDescription = 'the app given to http()'
+  const resolvedApp = resolveApp(app, appDescription, loadModule)
+  if (resolvedApp.hasOwnServer) assertNotListening(resolvedApp, appDescription)
+  const service = serveApp(resolvedApp, appDescription, httpLimits(options))
   return Object.assign(service.handler, { [serviceOfHandler]: service })
 }
 
@@ -57,29 +57,29 @@ export async function prepareHttp(
 ): Promise<HttpService> {
   const { default: exported, upgrade } = module
   // CommonJS has no top-level await, so the export may be a promise.
-  const resolved = await exported
+  const resolvedExport = await exported
   if (upgrade !== undefined && typeof upgrade !== 'function') {
     throw new KidError(
       `handler ${path} exports upgrade, but it is not a function: ${typeof upgrade}`,
     )
   }
-  if (typeof resolved === 'function' && serviceOfHandler in resolved) {
+  if (typeof resolvedExport === 'function' && serviceOfHandler in resolvedExport) {
     if (upgrade === undefined)
-      return requireCompatible(resolved[serviceOfHandler] as HttpService, path)
+      return requireCompatible(resolvedExport[serviceOfHandler] as HttpService, path)
     throw new KidError(
       `handler ${path} exports upgrade, which works only with a plain app, not with http()`,
     )
   }
-  const where = `the default export of handler ${path}`
-  const app = resolveApp(resolved, where, createRequire(path))
+  const appDescription = `the default export of handler ${path}`
+  const app = resolveApp(resolvedExport, appDescription, createRequire(path))
   // If the app called `listen()`, give its server time to start listening.
   await new Promise(setImmediate)
-  assertNotListening(app, where)
-  if (upgrade === undefined) return serveApp(app, where, limits)
+  assertNotListening(app, appDescription)
+  if (upgrade === undefined) return serveApp(app, appDescription, limits)
   if (app.server.listenerCount('upgrade') > 0) {
     throw new KidError(`handler ${path} exports upgrade, but its app also has an upgrade listener`)
   }
-  return serveApp(app, where, limits, upgrade as Upgrade)
+  return serveApp(app, appDescription, limits, upgrade as Upgrade)
 }
 
 /** Throws KidError if the service comes from an incompatible release of preforkd/http. */
@@ -92,7 +92,12 @@ function requireCompatible(service: HttpService, path: string): HttpService {
   )
 }
 
-function serveApp(app: App, where: string, limits: HttpLimits, upgrade?: Upgrade): HttpService {
+function serveApp(
+  app: App,
+  appDescription: string,
+  limits: HttpLimits,
+  upgrade?: Upgrade,
+): HttpService {
   const { server, hasOwnServer } = app
   let connections: ReturnType<typeof attachServer> | undefined
   let readyPromise: Promise<void> | undefined
@@ -100,7 +105,7 @@ function serveApp(app: App, where: string, limits: HttpLimits, upgrade?: Upgrade
     try {
       await app.ready?.()
     } catch (cause) {
-      throw new KidError(`${where} failed to become ready: ${cause}`, { cause })
+      throw new KidError(`${appDescription} failed to become ready: ${cause}`, { cause })
     }
     if (upgrade !== undefined) addUpgradeListener(server, upgrade)
     connections = attachServer(server, limits, hasOwnServer)

@@ -13,17 +13,17 @@ import type { HttpConnections } from '../connections.js'
  */
 export function emulateClose(server: Server, connections: HttpConnections): void {
   let isCloseRequested = false
-  let closed = false
+  let isClosed = false
   const emitOnce = () => {
-    if (!isCloseRequested || closed || connections.count > 0) return
-    closed = true
+    if (!isCloseRequested || isClosed || connections.count > 0) return
+    isClosed = true
     process.nextTick(() => server.emit('close'))
   }
   connections.onEmpty = emitOnce
   server.close = (callback?: (error?: Error) => void) => {
     if (callback !== undefined) {
       // `close` has already been emitted, so a new listener would never fire.
-      if (closed) process.nextTick(callback)
+      if (isClosed) process.nextTick(callback)
       else server.once('close', () => callback())
     }
     if (!isCloseRequested) {

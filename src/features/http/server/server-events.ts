@@ -131,12 +131,12 @@ function http2Interceptors(connections: HttpConnections): Interceptors {
 function interceptEmit(server: Server, interceptors: Interceptors): void {
   const byName = new Map(Object.entries(interceptors) as [string, Interceptor<unknown[]>][])
   // Tracers wrap `emit` of the prototype, some only after `listen()`. So look it up for each event.
-  const below: Pick<EventEmitter, 'emit'> = Object.hasOwn(server, 'emit')
+  const innerEmitter: Pick<EventEmitter, 'emit'> = Object.hasOwn(server, 'emit')
     ? { emit: server.emit }
     : Object.getPrototypeOf(server)
   server.emit = ((event: string, ...args: unknown[]) => {
     const interceptor = byName.get(event)
-    if (interceptor === undefined) return below.emit.call(server, event, ...args)
-    return interceptor(() => below.emit.call(server, event, ...args), ...args)
+    if (interceptor === undefined) return innerEmitter.emit.call(server, event, ...args)
+    return interceptor(() => innerEmitter.emit.call(server, event, ...args), ...args)
   }) as Server['emit']
 }

@@ -77,8 +77,12 @@ export function repairListener(
  */
 function hasSameAddress({ fd, address }: Listener): boolean {
   if (address.kind === 'unix') return true
-  const found = binding.getSocketName(fd)
-  return typeof found === 'object' && found.host === address.host && found.port === address.port
+  const socketName = binding.getSocketName(fd)
+  return (
+    typeof socketName === 'object' &&
+    socketName.host === address.host &&
+    socketName.port === address.port
+  )
 }
 
 /** The SO_LINGER timeout in seconds, or -1 if it is off. */
@@ -104,8 +108,8 @@ function listenAgain(listener: Listener, { backlog }: ListenerSnapshot): Syscall
     // listening. Linux remembers that shutdown, and every connection accepted later would read EOF
     // at once. Disconnecting clears both.
     binding.disconnect(fd)
-    const bound = binding.bindTcp(fd, address.host, address.port)
-    if (bound < 0 && bound !== EINVAL) return bound
+    const bindResult = binding.bindTcp(fd, address.host, address.port)
+    if (bindResult < 0 && bindResult !== EINVAL) return bindResult
   }
   const result = binding.listen(fd, backlog)
   if (result < 0) return result

@@ -221,18 +221,18 @@ export class Channel {
   }
 
   async #deliver(reader: FrameReader, chunk: Buffer): Promise<ChannelError | undefined> {
-    const next = () => (this.#isClosed ? undefined : reader.next())
-    let budget = deliveryBudgetBytes
+    const readNextFrame = () => (this.#isClosed ? undefined : reader.next())
+    let budgetBytes = deliveryBudgetBytes
     reader.feed(chunk)
     if (!mayStartDelivery()) await this.#yieldTurn()
     try {
-      for (let frame = next(); frame !== undefined; frame = next()) {
+      for (let frame = readNextFrame(); frame !== undefined; frame = readNextFrame()) {
         this.#receivedTotals.messages++
         this.#receivedTotals.bytes += frame.size
-        budget -= frame.size + messageOverheadBytes
-        if (this.#dispatch(frame) && (budget > 0 || mayContinueDelivery())) continue
+        budgetBytes -= frame.size + messageOverheadBytes
+        if (this.#dispatch(frame) && (budgetBytes > 0 || mayContinueDelivery())) continue
         await this.#yieldTurn()
-        budget = deliveryBudgetBytes
+        budgetBytes = deliveryBudgetBytes
       }
     } catch (error) {
       this.destroy()
@@ -338,9 +338,9 @@ export function mayContinueDelivery(): boolean {
 
 /** Resolves when this channel may deliver again, after all channels that are already waiting. */
 export async function waitForDeliveryTurn(): Promise<void> {
-  const previous = queueTail
+  const previousTurn = queueTail
   const turn = (async () => {
-    await previous
+    await previousTurn
     await nextTurn()
     sliceEndsAt = performance.now() + timeSliceMs
   })()

@@ -94,8 +94,8 @@ export class FrameReader {
    * copied.
    */
   feed(chunk: Buffer): void {
-    const rest = this.#chunk.subarray(this.#offset)
-    this.#chunk = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
+    const remainingBytes = this.#chunk.subarray(this.#offset)
+    this.#chunk = remainingBytes.length === 0 ? chunk : Buffer.concat([remainingBytes, chunk])
     this.#offset = 0
   }
 
@@ -105,11 +105,11 @@ export class FrameReader {
    */
   next(): Frame | undefined {
     if (this.#partialFrame !== undefined) return this.#fillPartial(this.#partialFrame)
-    const available = this.#chunk.length - this.#offset
-    if (available === 0) return undefined
+    const availableBytes = this.#chunk.length - this.#offset
+    if (availableBytes === 0) return undefined
     const size =
-      available < headerLength ? headerLength : this.#readFrameSize(this.#chunk, this.#offset)
-    if (available < size) {
+      availableBytes < headerLength ? headerLength : this.#readFrameSize(this.#chunk, this.#offset)
+    if (availableBytes < size) {
       this.#filledBytes = 0
       return this.#fillPartial(Buffer.allocUnsafe(size))
     }
@@ -123,16 +123,16 @@ export class FrameReader {
    * large one.
    */
   #fillPartial(partial: Buffer): Frame | undefined {
-    const copied = this.#chunk.copy(partial, this.#filledBytes, this.#offset)
-    this.#offset += copied
-    this.#filledBytes += copied
+    const copiedBytes = this.#chunk.copy(partial, this.#filledBytes, this.#offset)
+    this.#offset += copiedBytes
+    this.#filledBytes += copiedBytes
     this.#partialFrame = partial
     if (this.#filledBytes < partial.length) return undefined
     const size = this.#readFrameSize(partial, 0)
     if (size > partial.length) {
-      const whole = Buffer.allocUnsafe(size)
-      partial.copy(whole)
-      return this.#fillPartial(whole)
+      const wholeFrame = Buffer.allocUnsafe(size)
+      partial.copy(wholeFrame)
+      return this.#fillPartial(wholeFrame)
     }
     this.#partialFrame = undefined
     return decodeFrame(partial, 0, size)

@@ -31,7 +31,7 @@ export class OutgoingQuestions {
         new ChannelError('TIMEOUT', `no answer to "${type}" within ${timeout} ms`),
       )
     }
-    const answered = new Promise<Data>((answer, fail) => {
+    const answerPromise = new Promise<Data>((answer, fail) => {
       const timer = timeout === Infinity ? undefined : setTimeout(onTimeout, timeout)
       this.#pending.set(id, { answer, fail, timer })
     })
@@ -40,7 +40,7 @@ export class OutgoingQuestions {
     } catch (error) {
       this.#takePending(id)?.fail(error as Error)
     }
-    return answered
+    return answerPromise
   }
 
   /** Handles an answer or a refusal. One that arrives after the timeout is ignored. */
@@ -96,8 +96,8 @@ export class IncomingQuestions {
       if (this.#pending > maxPendingAnswers) throw new Error('too many concurrent requests')
       const answer = answerer(data, type)
       // Most answerers are synchronous, so avoid an await and reply immediately.
-      const settled = isPromise(answer) ? await answer : answer
-      this.#sendFrame(encodeFrame('answer', '', id, settled))
+      const settledAnswer = isPromise(answer) ? await answer : answer
+      this.#sendFrame(encodeFrame('answer', '', id, settledAnswer))
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error)
       this.#sendFrame(encodeFrame('refusal', '', id, reason.slice(0, maxReasonLength)))

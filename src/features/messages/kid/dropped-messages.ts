@@ -11,21 +11,21 @@ const reportDelayMs = 100
  * Only the kid knows about its drops. Returns a function that reports any that are still pending.
  */
 export function reportDroppedMessages(channel: Channel): () => void {
-  let lost = 0
+  let lostCount = 0
   let timer: NodeJS.Timeout | undefined
   const report = () => {
     clearTimeout(timer)
     timer = undefined
-    const count = lost
+    const count = lostCount
     if (count === 0) return
-    lost = 0
+    lostCount = 0
     channel.ask(lostMessagesType, count).catch(({ code }: ChannelError) => {
       // The report itself was dropped. It does not count as a lost message, and it is retried.
-      if (code === 'FULL') lost += count - 1
+      if (code === 'FULL') lostCount += count - 1
     })
   }
   channel.onDropped(() => {
-    lost++
+    lostCount++
     timer ??= setTimeout(report, reportDelayMs).unref()
   })
   return report

@@ -19,11 +19,11 @@ const maxReadAfterExitMs = 10_000
  * If the kid sends malformed data, `onMalformed` receives a description.
  */
 export function openMessagePipes(
-  open: OpenPipe,
+  openPipe: OpenPipe,
   onConnect: (channel: Channel) => void,
   onMalformed: (detail: string) => void,
 ): KidPart {
-  const { down, up } = openPipePair(open)
+  const { down, up } = openPipePair(openPipe)
   const kidFds = [down.readFd, up.writeFd]
   const parentFds = { in: up.readFd, out: down.writeFd }
   // A kid must never block on its parent.
@@ -57,8 +57,8 @@ export function openMessagePipes(
       const isClosed = channel.closed.catch(() => {}).then(() => true)
       const receivedCount = () => channel?.traffic.received.messages ?? 0
       const deadline = performance.now() + maxReadAfterExitMs
-      for (let before = -1; receivedCount() > before && performance.now() < deadline; ) {
-        before = receivedCount()
+      for (let countBefore = -1; receivedCount() > countBefore && performance.now() < deadline; ) {
+        countBefore = receivedCount()
         if (await pTimeout(isClosed, { milliseconds: eofTimeoutMs, fallback: () => false })) return
       }
       channel.destroy()

@@ -57,19 +57,20 @@ export class ServerMessages implements Attached, ServerMessagingApi {
    */
   async open(handover: Handover | undefined): Promise<void> {
     const socketFd = handover?.takeSocket()
-    const lost = socketFd === undefined ? 0 : await inheritStore(this.store, socketFd)
-    if (lost > 0) this.#server.log.warn(`values of kid.store that could not be taken over: ${lost}`)
+    const lostCount = socketFd === undefined ? 0 : await inheritStore(this.store, socketFd)
+    if (lostCount > 0)
+      this.#server.log.warn(`values of kid.store that could not be taken over: ${lostCount}`)
   }
 
   sendToNewParent(socket: Duplex, ready: () => Promise<void>): Promise<void> {
     return sendStoreToNewParent(this.store, socket, ready)
   }
 
-  forKid({ options, numbers }: KidSpec, _: unknown, open: OpenPipe): KidPart | undefined {
+  forKid({ options, numbers }: KidSpec, _: unknown, openPipe: OpenPipe): KidPart | undefined {
     if (options.messages === 'off') return undefined
     const kid = numbers.number
     return openMessagePipes(
-      open,
+      openPipe,
       (channel) => this.#connect(kid, channel),
       (detail) =>
         this.#server.parent?.dispatch({ type: 'broke', kid, reason: 'bad message', detail }),
@@ -132,20 +133,20 @@ export class ServerMessages implements Attached, ServerMessagingApi {
   /** See `Preforker.askAll`. */
   async askAll(type: string, data: Data, options?: { timeout?: number }): Promise<Answers> {
     const answers = new Map<number, Data>()
-    const missing: number[] = []
-    const ask = async (kid: number) => {
+    const missingKids: number[] = []
+    const askKid = async (kid: number) => {
       try {
         answers.set(kid, await this.ask(kid, type, data, options))
       } catch (error) {
         if (!(error instanceof ChannelError) || error.code === 'TOO_LONG') throw error
-        missing.push(kid)
+        missingKids.push(kid)
       }
     }
     this.#requireEnabled()
     const kids = [...(this.#server.parent?.state.kids.values() ?? [])]
     const upKids = kids.filter(({ slots }) => slots > 0)
-    await Promise.all(upKids.map(({ number }) => ask(number)))
-    return { answers, missing }
+    await Promise.all(upKids.map(({ number }) => askKid(number)))
+    return { answers, missing: missingKids }
   }
 
   /** See `Preforker.answer`. */
@@ -194,9 +195,9 @@ function registerAnswerer(
   channel.answer(type, (data) => answerer({ kid, type, data }))
 }
 
-function sumTraffic(all: readonly ChannelTraffic[]): ChannelTraffic {
+function sumTraffic(channelTraffic: readonly ChannelTraffic[]): ChannelTraffic {
   const sum = (select: (traffic: ChannelTraffic) => number) =>
-    all.reduce((total, each) => total + select(each), 0)
+    channelTraffic.reduce((total, each) => total + select(each), 0)
   const sumDirection = (name: 'received' | 'sent') => ({
     messages: sum((each) => each[name].messages),
     bytes: sum((each) => each[name].bytes),

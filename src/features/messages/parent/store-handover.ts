@@ -51,13 +51,13 @@ export async function inheritStore(store: Store, fd: number): Promise<number> {
   // Since Node.js 24 the socket would otherwise stay open for writing.
   socket?.destroy()
   // Every complete line ends with a newline, so the last piece is empty or truncated.
-  let lost = 0
+  let lostCount = 0
   for (const line of text.split('\n').slice(0, -1)) {
     try {
       store.answer(JSON.parse(line))
     } catch {
-      lost++
+      lostCount++
     }
   }
-  return lost
+  return lostCount
 }

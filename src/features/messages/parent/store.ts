@@ -60,9 +60,9 @@ export class Store {
 
   /** Deletes a value. Returns whether it existed. */
   delete(key: string): boolean {
-    const existed = this.#getUnexpired(key) !== undefined
+    const hasExisted = this.#getUnexpired(key) !== undefined
     this.#remove(key)
-    return existed
+    return hasExisted
   }
 
   /**
@@ -72,11 +72,11 @@ export class Store {
    */
   increment(key: string, by = 1, expiry: Expiry = {}): number {
     const entry = this.#getUnexpired(key)
-    const current: unknown = entry === undefined ? 0 : JSON.parse(entry.text)
-    if (typeof current !== 'number' || !Number.isFinite(by)) {
+    const currentValue: unknown = entry === undefined ? 0 : JSON.parse(entry.text)
+    if (typeof currentValue !== 'number' || !Number.isFinite(by)) {
       throw new TypeError(`${JSON.stringify(key)} cannot be incremented: its value is not a number`)
     }
-    const sum = current + by
+    const sum = currentValue + by
     if (entry === undefined) this.set(key, sum, expiry)
     else this.#write(key, sum, entry.expiresAt)
     return sum
@@ -149,11 +149,11 @@ export class Store {
   /** Whether a value of `size` fits, given that it replaces the key's current value. */
   #hasRoom(key: string, size: number): boolean {
     const { entries, bytes } = this.#limits
-    const old = this.#entries.get(key)
-    const freed = old === undefined ? 0 : entrySize(key, old.text)
+    const oldEntry = this.#entries.get(key)
+    const freedBytes = oldEntry === undefined ? 0 : entrySize(key, oldEntry.text)
     return (
-      (old !== undefined || this.#entries.size < entries) &&
-      this.#totalBytes - freed + size <= bytes
+      (oldEntry !== undefined || this.#entries.size < entries) &&
+      this.#totalBytes - freedBytes + size <= bytes
     )
   }
 

@@ -61,12 +61,12 @@ export class AppConnection extends SocketConnection {
     const begin = () => {
       wantsMore = this.socket.push(bytes)
     }
-    const refuse = (hasSlot: boolean) => {
+    const refuseWithoutSlot = (hasSlot: boolean) => {
       if (!hasSlot) this.socket.destroy()
       return !hasSlot
     }
     this.socket.isSilent = false
-    this.#work = new Work(begin, refuse)
+    this.#work = new Work(begin, refuseWithoutSlot)
     this.#slot?.ask(this.#work)
     return wantsMore
   }

@@ -60,8 +60,8 @@ export class ProgramCluster {
     if (channel === undefined) return
     channel.onAny((data, type) => this.#onMessage(type, data))
     onMessageListenerAdded(process, () => this.#subscribe(false))
-    const own = Reflect.get(cluster, 'worker') as EventEmitter
-    onMessageListenerAdded(own, () => this.#subscribe(false))
+    const ownWorker = Reflect.get(cluster, 'worker') as EventEmitter
+    onMessageListenerAdded(ownWorker, () => this.#subscribe(false))
     if (!isPrimary) return
     onMessageListenerAdded(cluster, () => this.#subscribe(true))
     this.#members = new ClusterMembers({
@@ -85,10 +85,10 @@ export class ProgramCluster {
     if (type === memberEventType) this.#members?.take(data as MemberEvent)
     else if (type.startsWith(toKidPrefix)) this.#emit(data)
     else if (type.startsWith(fromKidPrefix)) {
-      const from = Number(type.slice(fromKidPrefix.length))
-      this.#members?.hear(from, data)
+      const senderId = Number(type.slice(fromKidPrefix.length))
+      this.#members?.hear(senderId, data)
       // pm2's 'ready' is emitted only on the primary's `cluster` object.
-      if (from !== this.#role.id && data !== 'ready') this.#emit(data)
+      if (senderId !== this.#role.id && data !== 'ready') this.#emit(data)
     }
   }
 
@@ -111,14 +111,14 @@ export class ProgramCluster {
   /** Sends the first argument. The last one may be a completion callback. */
   #send(type: string, args: readonly unknown[]): boolean {
     const [message, handle] = args
-    const last = args.at(-1)
-    const done = typeof last === 'function' ? last : undefined
+    const lastArg = args.at(-1)
+    const callback = typeof lastArg === 'function' ? lastArg : undefined
     const failure = isSocket(handle) ? cannotSendSocketMessage : this.#trySend(type, message)
     if (failure === undefined) {
-      if (done !== undefined) process.nextTick(done, null)
+      if (callback !== undefined) process.nextTick(callback, null)
       return true
     }
-    if (done !== undefined) process.nextTick(done, new Error(failure))
+    if (callback !== undefined) process.nextTick(callback, new Error(failure))
     if (!this.#hasWarned) process.stderr.write(`${failure}\n`)
     this.#hasWarned = true
     return false

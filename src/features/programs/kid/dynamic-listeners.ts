@@ -80,11 +80,13 @@ export class DynamicListeners implements ListenerClaims {
     // port is free.
     if (server.maxConnections <= 1) return 'alone'
     const type = this.#isForExport ? 'export' : 'listen'
-    const probed = request.port === 0 ? this.#portProbes?.takePort() : undefined
-    const wanted = probed === undefined ? request : { ...request, port: probed }
+    const probedPort = request.port === 0 ? this.#portProbes?.takePort() : undefined
+    const wantedRequest = probedPort === undefined ? request : { ...request, port: probedPort }
     // A bare port means loopback.
     const address =
-      this.#isForExport && request.host === undefined ? `${request.port}` : formatAddress(wanted)
+      this.#isForExport && request.host === undefined
+        ? `${request.port}`
+        : formatAddress(wantedRequest)
     const reply = this.#sendRequest({ type, address })
     if (reply.type === 'alone') {
       if (reply.isFull) process.stderr.write(`${formatUnsharedWarning(address, reply.max)}\n`)
@@ -93,10 +95,10 @@ export class DynamicListeners implements ListenerClaims {
     if (reply.type === 'failed') return { code: reply.code }
     return reply.places.map(({ listener, spare }) => {
       this.#expectedListeners.delete(listener)
-      const inherited =
+      const inheritedListener =
         this.#inheritedListeners[listener] ?? this.#listenerFromSpare(listener, spare as number)
-      this.#listeners[listener] = inherited
-      return { number: listener, ...addressOfDescriptor(inherited.fd) }
+      this.#listeners[listener] = inheritedListener
+      return { number: listener, ...addressOfDescriptor(inheritedListener.fd) }
     })
   }
 
@@ -116,9 +118,9 @@ export class DynamicListeners implements ListenerClaims {
     for (const listener of this.#expectedListeners) this.#sendRequest({ type: 'close', listener })
   }
 
-  release(claimed: readonly ListenerAddress[], immediately: boolean): void {
+  release(claimedAddresses: readonly ListenerAddress[], immediately: boolean): void {
     const type = immediately && this.#settings.knowsFree ? 'free' : 'close'
-    for (const { number } of claimed) {
+    for (const { number } of claimedAddresses) {
       delete this.#listeners[number]
       this.#sendRequest({ type, listener: number })
     }
@@ -203,9 +205,9 @@ export class PortProbes {
 
   /** Returns the port that was just probed, once. A connection that sent data is not a probe. */
   takePort(): number | undefined {
-    const last = this.#lastConnectAttempt
+    const lastAttempt = this.#lastConnectAttempt
     this.#lastConnectAttempt = undefined
-    if (last === undefined || last.socket.bytesWritten > 0) return undefined
-    return performance.now() - last.at < maxProbeAgeMs ? last.port : undefined
+    if (lastAttempt === undefined || lastAttempt.socket.bytesWritten > 0) return undefined
+    return performance.now() - lastAttempt.at < maxProbeAgeMs ? lastAttempt.port : undefined
   }
 }

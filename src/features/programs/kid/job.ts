@@ -18,17 +18,17 @@ const connectResourcePattern = /^GetAddrInfo|^QueryReq|ConnectWrap$/
  * That function returns whether an outbound connection was refused or is still pending.
  */
 export function watchConnects(): () => boolean {
-  let unconnected = 0
+  let unconnectedCount = 0
   const onSocket = (message: unknown) => {
-    unconnected++
-    ;(message as { socket: Socket }).socket.once('connect', () => unconnected--)
+    unconnectedCount++
+    ;(message as { socket: Socket }).socket.once('connect', () => unconnectedCount--)
   }
   subscribe('net.client.socket', onSocket)
   return () => {
     unsubscribe('net.client.socket', onSocket)
     // Node.js 20 publishes only the sockets of `net.connect()`.
     return (
-      unconnected > 0 ||
+      unconnectedCount > 0 ||
       process.getActiveResourcesInfo().some((it) => connectResourcePattern.test(it))
     )
   }

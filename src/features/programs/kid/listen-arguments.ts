@@ -24,9 +24,9 @@ const maxPort = 65_535
  */
 export function parseListenArguments(input: readonly unknown[]): ListenRequest | undefined {
   const args = input.filter((arg, i) => arg !== undefined || i === 0)
-  const last = args.at(-1)
-  const callback = typeof last === 'function' ? { callback: last as () => void } : {}
-  if (typeof last === 'function') args.pop()
+  const lastArg = args.at(-1)
+  const callback = typeof lastArg === 'function' ? { callback: lastArg as () => void } : {}
+  if (typeof lastArg === 'function') args.pop()
   const [first, second] = args
   if (typeof first === 'object' && first !== null) {
     const target = parseListenOptions(first)

@@ -78,9 +78,9 @@ export class StaticListeners implements ListenerClaims {
   }
 
   get missing(): string[] {
-    const taken = [...this.#claimedListeners.keys()].flat()
+    const takenListeners = [...this.#claimedListeners.keys()].flat()
     return [...this.#unclaimedListeners]
-      .filter((listener) => !taken.some((other) => sharesPort(listener, other)))
+      .filter((listener) => !takenListeners.some((other) => sharesPort(listener, other)))
       .map(({ path, port }) => path ?? `port ${port}`)
   }
 
@@ -88,11 +88,11 @@ export class StaticListeners implements ListenerClaims {
   dropMissing(): void {}
 
   claim(request: ListenRequest): readonly ListenerAddress[] | 'alone' {
-    const free = [...this.#unclaimedListeners]
-    const hasMatch = free.some((listener) => matchesAddress(request, listener))
+    const freeListeners = [...this.#unclaimedListeners]
+    const hasMatch = freeListeners.some((listener) => matchesAddress(request, listener))
     // A program may listen on 127.0.0.1 and then on ::1, and its first call may have claimed both.
     if (!hasMatch && this.#isTaken(request)) return []
-    const listeners = selectListeners(request, free)
+    const listeners = selectListeners(request, freeListeners)
     if (listeners.length === 0) return 'alone'
     for (const listener of listeners) this.#unclaimedListeners.delete(listener)
     this.#claimedListeners.set(listeners, request)
@@ -129,8 +129,8 @@ function selectListeners(
   const [first] = [...free.filter((listener) => matchesAddress(request, listener)), ...free]
   if (first === undefined) return []
   const samePort = free.filter((listener) => listener === first || sharesPort(first, listener))
-  const exact = samePort.filter(({ host }) => host !== undefined && host === request.host)
-  return exact.length > 0 ? exact : samePort
+  const exactMatches = samePort.filter(({ host }) => host !== undefined && host === request.host)
+  return exactMatches.length > 0 ? exactMatches : samePort
 }
 
 /** Whether the port or path matches. Port 0 matches nothing. */
@@ -142,6 +142,6 @@ function matchesAddress(
   return request.port !== 0 && request.port === listener.port
 }
 
-function sharesPort(one: ListenerAddress, other: ListenerAddress): boolean {
-  return one.port !== undefined && one.port === other.port
+function sharesPort(first: ListenerAddress, second: ListenerAddress): boolean {
+  return first.port !== undefined && first.port === second.port
 }

@@ -16,9 +16,12 @@ import type { ListenerClaims } from './listener-claims.js'
 export async function importProgram(path: string, load: ImportModule): Promise<LoadedModule> {
   // Wait until Node.js has started the program; it cannot be imported before that.
   await new Promise(setImmediate)
-  const main = Reflect.has(process, Symbol.for(commonJsEntryMark)) ? process.mainModule : undefined
+  const mainModule = Reflect.has(process, Symbol.for(commonJsEntryMark))
+    ? process.mainModule
+    : undefined
   // An import would bypass the require hook that compiled the module, or rerun a failed module.
-  const namespace = main === undefined ? await load(pathToFileURL(path).href) : toNamespace(main)
+  const namespace =
+    mainModule === undefined ? await load(pathToFileURL(path).href) : toNamespace(mainModule)
   return unwrapExports(namespace) as unknown as LoadedModule
 }
 

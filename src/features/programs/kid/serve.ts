@@ -90,7 +90,7 @@ export class App {
     ownKid: KidProcess,
     claims: ListenerClaims,
     role: ClusterRole,
-    inherited: readonly InheritedListener[],
+    inheritedListeners: readonly InheritedListener[],
   ) {
     this.#kid = ownKid
     this.#claims = claims
@@ -123,7 +123,7 @@ export class App {
     this.#serverInterceptor = new ServerInterceptor(claims, events, isWorker)
     if (isWorker) {
       shareFixedUdpPorts()
-      this.#worker = new UnitWorker(ownKid, inherited, () => this.#serverInterceptor.all)
+      this.#worker = new UnitWorker(ownKid, inheritedListeners, () => this.#serverInterceptor.all)
       // Record the local port of each connection that the primary sends, so that it is not mistaken
       // for an outbound connection that awaits a response.
       this.#worker.onSentConnection((port) => this.#ports.add(port))
@@ -137,7 +137,7 @@ export class App {
       leave: () => this.#drainIfUp(),
     })
     if (this.#settings.unitPipes === undefined) return
-    this.#primary = new UnitPrimary(ownKid, inherited, () => this.#onFirstFork())
+    this.#primary = new UnitPrimary(ownKid, inheritedListeners, () => this.#onFirstFork())
   }
 
   /**
@@ -225,8 +225,8 @@ export class App {
     const [, path = ''] = process.argv
     // Node.js reports a failure of the program itself.
     const module = await importProgram(path, this.#kid.load).catch(() => undefined)
-    const exported = module?.default
-    const protocol = detectProtocol(exported)
+    const defaultExport = module?.default
+    const protocol = detectProtocol(defaultExport)
     if (protocol === undefined || this.#serverByListener.size > 0) return
     await new Promise((resolve) => {
       const timer = setTimeout(resolve, firstListenTimeoutMs)
@@ -235,8 +235,8 @@ export class App {
     })
     if (this.#serverByListener.size > 0 || this.#hasForked) return
     this.#exportedModule = module
-    if (protocol === 'tcp') await this.#setHandler(exported as Handler)
-    await listenForExport(exported, protocol, path, this.#claims)
+    if (protocol === 'tcp') await this.#setHandler(defaultExport as Handler)
+    await listenForExport(defaultExport, protocol, path, this.#claims)
     if (!this.#role.isPrimary) return
     process.stdout.write(
       `serves ${exportDescriptions[protocol]} that ${path} exports, because that does not call listen()\n`,
@@ -256,8 +256,9 @@ export class App {
    * again.
    */
   #passToServer(socket: ConnectionSocket, kid: Kid): unknown {
-    const listening = this.#serverFor(kid.listener)
-    if (listening !== undefined) return this.#emitConnection(socket, kid, listening.server)
+    const listeningServer = this.#serverFor(kid.listener)
+    if (listeningServer !== undefined)
+      return this.#emitConnection(socket, kid, listeningServer.server)
     // The next server may be closed again at once, because many programs probe a port first.
     return this.#waitForRelisten().then((isListening) => {
       if (isListening) return this.#passToServer(socket, kid)
@@ -270,11 +271,11 @@ export class App {
    * port opens 127.0.0.1 and ::1, and clients of `localhost` try both.
    */
   #serverFor({ number, address }: KidListener): ListeningServer | undefined {
-    const exact = this.#serverByListener.get(number)
-    if (exact !== undefined || address.startsWith('unix:')) return exact
+    const exactServer = this.#serverByListener.get(number)
+    if (exactServer !== undefined || address.startsWith('unix:')) return exactServer
     const port = Number(address.slice(address.lastIndexOf(':') + 1))
-    const all = [...this.#serverByListener.values()]
-    return all.find(({ listeners }) => listeners.some((listener) => listener.port === port))
+    const allServers = [...this.#serverByListener.values()]
+    return allServers.find(({ listeners }) => listeners.some((listener) => listener.port === port))
   }
 
   #emitConnection(socket: ConnectionSocket, kid: Kid, server: Server): void {
@@ -291,8 +292,8 @@ export class App {
     publishSocket(socket)
   }
 
-  #onListening(listening: ListeningServer): void {
-    const { server, listeners, request } = listening
+  #onListening(listeningServer: ListeningServer): void {
+    const { server, listeners, request } = listeningServer
     const { channel } = this.#role
     if (channel !== undefined) {
       this.#ticketKeysShared = Promise.all([
@@ -301,7 +302,7 @@ export class App {
       ])
     }
     for (const { number, port } of listeners) {
-      this.#serverByListener.set(number, listening)
+      this.#serverByListener.set(number, listeningServer)
       if (port !== undefined) this.#ports.add(port)
     }
     if (this.#handlerConfig !== undefined) this.#prepareServer(server)
@@ -325,10 +326,10 @@ export class App {
       // The program may have closed the port again after probing it.
       if (this.#serverByListener.size === 0 || this.#hasForked) return
       if (portWaitMs > 0) {
-        const waited = `${Math.round(portWaitMs / 1_000)} s`
-        const missing = claims.missing.join(', ')
+        const waitText = `${Math.round(portWaitMs / 1_000)} s`
+        const missingList = claims.missing.join(', ')
         this.#kid.handle.log.warn(
-          `the new release does not listen on ${missing} after ${waited}: the reload continues without it`,
+          `the new release does not listen on ${missingList} after ${waitText}: the reload continues without it`,
         )
         claims.dropMissing()
       }

@@ -84,17 +84,18 @@ export class ServerInterceptor {
       },
       close(this: Server, callback?: (error?: Error) => void): Server {
         servers.#listensAwaitingDns.delete(this)
-        const shared = servers.#listeningServers.get(this)
+        const sharedServer = servers.#listeningServers.get(this)
         const hasSharedConnections = servers.#connectionCounts.has(this) && !this.listening
-        if (shared !== undefined || hasSharedConnections) servers.#close(this, shared, callback)
+        if (sharedServer !== undefined || hasSharedConnections)
+          servers.#close(this, sharedServer, callback)
         else close.call(this, callback)
         return this
       },
       address(this: Server): AddressInfo | string | null {
-        const shared = servers.#listeningServers.get(this)
-        return shared === undefined
+        const sharedServer = servers.#listeningServers.get(this)
+        return sharedServer === undefined
           ? address.call(this)
-          : serverAddress(shared, claims.opensOnRequest)
+          : serverAddress(sharedServer, claims.opensOnRequest)
       },
       getConnections(this: Server, callback: (error: Error | null, count: number) => void): Server {
         const sharedCount = servers.#connectionCounts.get(this) ?? 0
@@ -124,11 +125,11 @@ export class ServerInterceptor {
    */
   claimExactly(reopens: boolean): void {
     this.#isExact = true
-    for (const listening of reopens ? [...this.#listeningServers.values()] : []) {
-      const { server, request, listeners } = listening
+    for (const listeningServer of reopens ? [...this.#listeningServers.values()] : []) {
+      const { server, request, listeners } = listeningServer
       if (matchesExactly(request, listeners)) continue
-      this.#release(listening, true)
-      if (this.#announced.has(listening)) skipNextListeningEvent(server)
+      this.#release(listeningServer, true)
+      if (this.#announced.has(listeningServer)) skipNextListeningEvent(server)
       this.#events.unshared(request.path ?? `port ${request.port}`, server, request)
       listenExclusively(server, request)
     }
@@ -192,14 +193,14 @@ export class ServerInterceptor {
       process.nextTick(() => server.emit('error', error))
       return
     }
-    const listening = { server, listeners, request }
-    this.#listeningServers.set(server, listening)
+    const listeningServer = { server, listeners, request }
+    this.#listeningServers.set(server, listeningServer)
     publishListen(server, request)
     onAbort(signal, () => server.close())
     process.nextTick(() => {
-      if (this.#listeningServers.get(server) !== listening) return
-      this.#announced.add(listening)
-      this.#events.listening(listening)
+      if (this.#listeningServers.get(server) !== listeningServer) return
+      this.#announced.add(listeningServer)
+      this.#events.listening(listeningServer)
       server.emit('listening')
     })
   }
@@ -214,19 +215,21 @@ export class ServerInterceptor {
     return 'alone'
   }
 
-  #close(server: Server, shared?: ListeningServer, callback?: (error?: Error) => void): void {
+  #close(server: Server, sharedServer?: ListeningServer, callback?: (error?: Error) => void): void {
     if (typeof callback === 'function') {
-      server.once('close', () => (shared === undefined ? callback(notRunningError()) : callback()))
+      server.once('close', () =>
+        sharedServer === undefined ? callback(notRunningError()) : callback(),
+      )
     }
-    if (shared === undefined) return
-    this.#release(shared, false)
+    if (sharedServer === undefined) return
+    this.#release(sharedServer, false)
     this.#emitCloseIfDone(server)
   }
 
-  #release(listening: ListeningServer, immediately: boolean): void {
-    this.#listeningServers.delete(listening.server)
-    this.#claims.release(listening.listeners, immediately)
-    this.#events.closed(listening)
+  #release(listeningServer: ListeningServer, immediately: boolean): void {
+    this.#listeningServers.delete(listeningServer.server)
+    this.#claims.release(listeningServer.listeners, immediately)
+    this.#events.closed(listeningServer)
   }
 
   #emitCloseIfDone(server: Server): void {

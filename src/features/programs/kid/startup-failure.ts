@@ -20,10 +20,10 @@ export function reportStartupFailures(program: string): () => void {
     // The program handles uncaught exceptions itself.
     if (process.listenerCount('uncaughtException') > 0) return
     if (process.hasUncaughtExceptionCaptureCallback()) return
-    const explained = explainLoadError(error)
+    const explanation = explainLoadError(error)
     // A stack trace would add nothing here.
-    if (explained !== undefined)
-      exitWithStartupError(new KidError(`${program} failed to load: ${explained}`))
+    if (explanation !== undefined)
+      exitWithStartupError(new KidError(`${program} failed to load: ${explanation}`))
     const reason = `${program} failed: ${summarizeError(error)}${errorLocation(error)}`
     process.stderr.write(`${startFailurePrefix}${reason}\n`)
   }

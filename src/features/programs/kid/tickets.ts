@@ -28,16 +28,16 @@ export async function shareTicketKeys(
   parent: Channel,
 ): Promise<void> {
   if (!isTlsServer(server)) return
-  const secure = server as TlsServer
-  const ownKeys = secure.getTicketKeys()
+  const tlsServer = server as TlsServer
+  const ownKeys = tlsServer.getTicketKeys()
   try {
     const keys = await parent.ask(ticketsType, [
-      serverFingerprint(secure, request),
+      serverFingerprint(tlsServer, request),
       ownKeys.toString('base64'),
     ])
     // The program may have set its own keys meanwhile.
-    if (typeof keys === 'string' && secure.getTicketKeys().equals(ownKeys)) {
-      secure.setTicketKeys(Buffer.from(keys, 'base64'))
+    if (typeof keys === 'string' && tlsServer.getTicketKeys().equals(ownKeys)) {
+      tlsServer.setTicketKeys(Buffer.from(keys, 'base64'))
     }
   } catch {
     // The parent did not reply, or is an older release. Clients then do a full handshake with each

@@ -63,27 +63,27 @@ export class ProgramListeners {
   }
 
   /** The pipes, spare sockets and settings for a kid that is about to be spawned. */
-  forKid({ number: kid, workerOf }: KidNumbers, open: OpenPipe): KidPart {
+  forKid({ number: kid, workerOf }: KidNumbers, openPipe: OpenPipe): KidPart {
     const { kidFds, ...pipes } = openListenPipes(
-      open,
+      openPipe,
       (request) => this.#enqueue(kid, request),
       (detail) => this.#parent.dispatch({ type: 'broke', kid, detail }),
     )
     // A worker inherits the spare sockets from its primary, and the unit waits for the expected
     // ports.
     const free = workerOf === undefined ? this.sockets.free : []
-    const usual = workerOf === undefined ? this.#commonListeners() : []
+    const commonListeners = workerOf === undefined ? this.#commonListeners() : []
     const { state } = this.#parent
-    const waits = usual.map((number) => portWaitMs(getListener(state, number)))
+    const portWaitsMs = commonListeners.map((number) => portWaitMs(getListener(state, number)))
     return {
       ...pipes,
       unnamedFds: [...kidFds, ...free.map(({ fd }) => fd)],
       settings: (toKidFd) => ({
-        portWaitMs: portWaitInReload(state, Math.max(0, ...waits)),
+        portWaitMs: portWaitInReload(state, Math.max(0, ...portWaitsMs)),
         places: {
           pipes: [toKidFd(kidFds[0]), toKidFd(kidFds[1])],
           spares: Object.fromEntries(free.map(({ id, fd }) => [id, toKidFd(fd)])),
-          usual,
+          usual: commonListeners,
           handed: this.#activatedCount,
           knowsFree: true,
         },
@@ -101,11 +101,11 @@ export class ProgramListeners {
   /** The listeners that every running kid serves, and that a new kid will probably claim too. */
   #commonListeners(): ListenerNumber[] {
     const { state } = this.#parent
-    const up = [...state.kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
-    if (up.length === 0) return []
-    const serves = (kid: Kid, number: ListenerNumber) =>
+    const upKids = [...state.kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
+    if (upKids.length === 0) return []
+    const servesListener = (kid: Kid, number: ListenerNumber) =>
       [kid, ...workersOf(state, kid)].some(({ listensAt }) => listensAt?.has(number))
-    return this.#findListeners((_, number) => up.every((kid) => serves(kid, number)))
+    return this.#findListeners((_, number) => upKids.every((kid) => servesListener(kid, number)))
   }
 
   /**
@@ -132,8 +132,8 @@ export class ProgramListeners {
       const { listensAt, stage } = state.kids.get(kid) ?? {}
       // The program has searched for a free port, as get-port does, so release that port at once.
       const wasProbe = stage === 'pending' && this.#openerKidByListener.get(listener) === kid
-      const immediately = (type === 'free' || wasProbe) && listensAt?.has(listener) === true
-      if (listener < state.listeners.length) this.#close(kid, listener, immediately)
+      const isImmediate = (type === 'free' || wasProbe) && listensAt?.has(listener) === true
+      if (listener < state.listeners.length) this.#close(kid, listener, isImmediate)
       return { type: 'alone' }
     }
     this.lastError = undefined
@@ -155,8 +155,8 @@ export class ProgramListeners {
   /** Opens an address, or returns the listener that already has its port. */
   async #openTcp(kid: KidNumber, address: TcpAddress): Promise<ListenerReply> {
     const { state } = this.#parent
-    const formatted = formatListenAddress(address)
-    const [open] = this.#findListeners((other) => formatListenAddress(other) === formatted)
+    const addressText = formatListenAddress(address)
+    const [open] = this.#findListeners((other) => formatListenAddress(other) === addressText)
     for (const listener of open === undefined ? this.#findListeners(hasPort(address)) : []) {
       const { closedBy } = getListener(state, listener)
       // A running program is moving its server to another address. One that is still starting is
@@ -167,7 +167,7 @@ export class ProgramListeners {
     const reply = open === undefined ? await this.#open(address) : this.#replyWith([open])
     for (const { listener } of reply.type === 'at' ? reply.places : []) {
       const isOnPort = this.#findListeners(hasPort(address)).includes(listener)
-      if (isOnPort) this.addressChanges.onListen(kid, listener, formatted)
+      if (isOnPort) this.addressChanges.onListen(kid, listener, addressText)
     }
     return reply
   }
@@ -179,10 +179,10 @@ export class ProgramListeners {
   async #openAnyPort(kid: KidNumber, address: TcpAddress): Promise<ListenerReply> {
     const { state, listeners, options } = this.#parent
     const hasSameName = ({ name }: SocketAddress) => name === address.name
-    const own = state.kids.get(kid)
+    const ownKid = state.kids.get(kid)
     // A primary and its workers never share such a port.
     const counterparts = [...state.kids.values()].filter(
-      ({ number, workerOf }) => workerOf === kid || number === own?.workerOf,
+      ({ number, workerOf }) => workerOf === kid || number === ownKid?.workerOf,
     )
     const [shared] = this.#findListeners(hasSameName).filter((number) =>
       counterparts.every(({ listensAt }) => !listensAt?.has(number)),
@@ -191,21 +191,21 @@ export class ProgramListeners {
     // If a kid of the same release is up without such a port, the program is only searching for a
     // free one.
     const isServing = (other: Kid) =>
-      other.stage === 'up' && other.generation === own?.generation && !isWorker(own)
+      other.stage === 'up' && other.generation === ownKid?.generation && !isWorker(ownKid)
     if ([...state.kids.values()].some((other) => other.number !== kid && isServing(other))) {
       return { type: 'alone' }
     }
     // Reuse a closed listener, or such a search would use up a socket in every reload.
     for (const number of this.#findListeners(hasSameName, false)) {
-      const reopened = reopenOnNewPort(listeners[number] as Listener, options.backlog)
-      if (reopened === undefined) continue
-      listeners[number] = reopened
+      const reopenedListener = reopenOnNewPort(listeners[number] as Listener, options.backlog)
+      if (reopenedListener === undefined) continue
+      listeners[number] = reopenedListener
       this.#openerKidByListener.set(number, kid)
-      return this.#replyWith([this.#parent.addListener(reopened)])
+      return this.#replyWith([this.#parent.addListener(reopenedListener)])
     }
     const reply = await this.#open(address)
     if (reply.type === 'at')
-      for (const each of reply.places) this.#openerKidByListener.set(each.listener, kid)
+      for (const place of reply.places) this.#openerKidByListener.set(place.listener, kid)
     return reply
   }
 
@@ -220,10 +220,11 @@ export class ProgramListeners {
       // For example an abstract socket name.
       return { type: 'alone' }
     }
-    const claimed = this.#parent.state.kids.get(kid)?.listensAt
-    const unclaimed = this.#findListeners((_, number) => !claimed?.has(number))
-    const isFirst = (claimed?.size ?? 0) === 0
-    if (type === 'export' && isFirst && unclaimed.length > 0) return this.#replyWith(unclaimed)
+    const claimedListeners = this.#parent.state.kids.get(kid)?.listensAt
+    const unclaimedListeners = this.#findListeners((_, number) => !claimedListeners?.has(number))
+    const isFirst = (claimedListeners?.size ?? 0) === 0
+    if (type === 'export' && isFirst && unclaimedListeners.length > 0)
+      return this.#replyWith(unclaimedListeners)
     // A kid's first descriptors are the socket-activated listeners.
     const activatedIndex = address.kind === 'fd' ? address.fd - firstListenerFd : -1
     if (activatedIndex >= 0 && activatedIndex < this.#activatedCount)
@@ -235,8 +236,8 @@ export class ProgramListeners {
       // A further port is private to the program, so its clients must reach this process.
       return isFirst ? this.#openAnyPort(kid, address) : { type: 'alone' }
     }
-    const formatted = formatListenAddress(address)
-    const [existing] = this.#findListeners((other) => formatListenAddress(other) === formatted)
+    const addressText = formatListenAddress(address)
+    const [existing] = this.#findListeners((other) => formatListenAddress(other) === addressText)
     if (existing !== undefined) {
       // Many programs unlink the socket file before they listen.
       const { file } = this.#parent.listeners[existing] ?? {}
@@ -265,25 +266,28 @@ export class ProgramListeners {
       if (address.kind === 'tcp' && isPrivileged(address.port))
         return { type: 'failed', code: 'EACCES' }
     }
-    const formatted = formatListenAddress(address)
+    const addressText = formatListenAddress(address)
     // Reuse a socket that the program closed earlier at this address.
     const [closedNumber] = this.#findListeners(
-      (other) => other.kind === 'tcp' && formatListenAddress(other) === formatted,
+      (other) => other.kind === 'tcp' && formatListenAddress(other) === addressText,
       false,
     )
     const closedListener =
       closedNumber === undefined ? undefined : this.#parent.listeners[closedNumber]
     const owner = runsAsOtherUser ? { user: String(identity.uid), group: String(identity.gid) } : {}
-    const wanted = address.kind === 'unix' ? { ...address, ...owner } : address
+    const addressToOpen = address.kind === 'unix' ? { ...address, ...owner } : address
     try {
       if (closedListener !== undefined) {
         reopenListener(closedListener, options.backlog)
         return this.#replyWith([this.#parent.addListener(closedListener)])
       }
-      const opened = await openListeners([wanted], options.backlog, [], (one, backlog) =>
-        openListener(one, backlog, this.sockets),
+      const openedListeners = await openListeners(
+        [addressToOpen],
+        options.backlog,
+        [],
+        (one, backlog) => openListener(one, backlog, this.sockets),
       )
-      return this.#replyWith(opened.map((listener) => this.#register(listener)))
+      return this.#replyWith(openedListeners.map((listener) => this.#register(listener)))
     } catch (error) {
       const { code = 'EADDRINUSE' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
       if (code === 'ENOBUFS') {
@@ -321,12 +325,12 @@ export function portWaitInReload(
   { kids, generations }: State,
   waitMs = minPortWaitMs,
 ): number | undefined {
-  const up = [...kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
-  const newest = generations.canary?.generation ?? generations.current
+  const upKids = [...kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
+  const newestGeneration = generations.canary?.generation ?? generations.current
   // The kid of a promoted canary is replaced like an old one.
   const isOld = ({ generation, replaceReason }: Kid) =>
-    generation !== newest || replaceReason === 'reload'
-  return up.length > 0 && up.every(isOld) ? waitMs : undefined
+    generation !== newestGeneration || replaceReason === 'reload'
+  return upKids.length > 0 && upKids.every(isOld) ? waitMs : undefined
 }
 
 function hasPort(address: ListenAddress): (other: SocketAddress) => boolean {
@@ -341,8 +345,8 @@ function freeAddressLike(address: ListenAddress): ListenAddress {
 
 /** Whether the port is below `ip_unprivileged_port_start`. */
 function isPrivileged(port: number): boolean {
-  const first = readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start')
-  return port > 0 && port < Number(first === '' ? 1_024 : first)
+  const firstUnprivilegedPort = readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start')
+  return port > 0 && port < Number(firstUnprivilegedPort === '' ? 1_024 : firstUnprivilegedPort)
 }
 
 /*
@@ -401,11 +405,11 @@ export class AddressChanges {
  * gets the explanation.
  */
 export function openListenPipes(
-  open: OpenPipe,
+  openPipe: OpenPipe,
   handleRequest: (request: ListenerRequest) => Promise<ListenerReply>,
   onProtocolError: (detail: string) => void,
 ) {
-  return openRequestPipes(open, {
+  return openRequestPipes(openPipe, {
     subject: 'listen request',
     maxBytes: maxListenRequestBytes,
     parse: parseListenerRequest,

@@ -23,8 +23,8 @@ export interface RequestHandler<Request> {
  * Opens the pipes with `openPipePair`. The kid gets the write end for requests and the read end for
  * replies.
  */
-export function openRequestPipes<Request>(open: OpenPipe, handler: RequestHandler<Request>) {
-  const { down, up } = openPipePair(open)
+export function openRequestPipes<Request>(openPipe: OpenPipe, handler: RequestHandler<Request>) {
+  const { down, up } = openPipePair(openPipe)
   const replyFd = down.writeFd
   setNonBlocking(replyFd, true)
   let partial = ''

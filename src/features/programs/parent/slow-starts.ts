@@ -14,27 +14,27 @@ const slowStartMs = 10_000
 
 /** Does nothing unless the server runs a program. */
 export function warnAboutSlowStarts(server: Preforker): Attached {
-  const warned = new Set<KidNumber>()
+  const warnedKids = new Set<KidNumber>()
   return {
     onTick() {
       const { parent, log, options } = server
       if (parent === undefined || options.serves.kind !== 'app') return
       for (const { number: kid, stage, since, workerOf, unit } of parent.state.kids.values()) {
-        if (stage !== 'pending' || performance.now() - since < slowStartMs || warned.has(kid))
+        if (stage !== 'pending' || performance.now() - since < slowStartMs || warnedKids.has(kid))
           continue
         if (workerOf !== undefined) continue
-        warned.add(kid)
+        warnedKids.add(kid)
         const pid = parent.pidOf(kid)
-        const open = pid === undefined ? [] : unsharedPortsOf(pid)
+        const unsharedPorts = pid === undefined ? [] : unsharedPortsOf(pid)
         const portsNote =
-          open.length === 0
+          unsharedPorts.length === 0
             ? ''
-            : `; it has opened ${open.join(', ')} by native code or in a thread, where no other kid can serve`
-        const why =
+            : `; it has opened ${unsharedPorts.join(', ')} by native code or in a thread, where no other kid can serve`
+        const reason =
           unit === undefined
             ? `its program has not called listen()${portsNote}`
             : 'the workers that it has forked do not all listen'
-        const text = `kid ${kid} is not up yet, because ${why}`
+        const text = `kid ${kid} is not up yet, because ${reason}`
         log.warn({ kid }, text)
       }
     },

@@ -27,8 +27,8 @@ export class TicketKeys {
       this.#generation = generation
       this.#keys.clear()
     }
-    const known = generation === this.#generation ? this.#keys.get(server) : undefined
-    if (known !== undefined) return known
+    const knownKeys = generation === this.#generation ? this.#keys.get(server) : undefined
+    if (knownKeys !== undefined) return knownKeys
     if (generation === this.#generation && this.#keys.size < maxServers) this.#keys.set(server, key)
     return key
   }

@@ -66,7 +66,7 @@ export interface AwaitedConnection {
  * except on Linux.
  */
 export function findAwaitedConnections(since = Number.POSITIVE_INFINITY): AwaitedConnection[] {
-  const found: AwaitedConnection[] = []
+  const awaitedConnections: AwaitedConnection[] = []
   for (const name of listOrEmpty('/proc/self/fd')) {
     const fd = Number(name)
     // With this order of checks, a response counts as either pending or unread, whenever it
@@ -80,16 +80,16 @@ export function findAwaitedConnections(since = Number.POSITIVE_INFINITY): Awaite
     const ends = connectionEnds(fd)
     if (ends === 'gone' || ends.local.family === 'unix' || ends.remote.family === 'unix') continue
     const { host: remoteHost, port: remotePort } = ends.remote
-    found.push({ localPort: ends.local.port, remoteHost, remotePort })
+    awaitedConnections.push({ localPort: ends.local.port, remoteHost, remotePort })
   }
-  return found
+  return awaitedConnections
 }
 
 /** Returns undefined for a file, a pipe, or a descriptor that has just been closed. */
 function readTcpActivity(fd: number): TcpActivity | undefined {
-  const info = new Uint32Array(tcpInfoWords)
-  const size = binding.readOption(fd, 'TCP_INFO', new Uint8Array(info.buffer))
-  if (size < info.byteLength) return undefined
-  const entries = Object.entries(wordOffsets).map(([name, word]) => [name, info[word]])
+  const tcpInfo = new Uint32Array(tcpInfoWords)
+  const size = binding.readOption(fd, 'TCP_INFO', new Uint8Array(tcpInfo.buffer))
+  if (size < tcpInfo.byteLength) return undefined
+  const entries = Object.entries(wordOffsets).map(([name, word]) => [name, tcpInfo[word]])
   return Object.fromEntries(entries) as TcpActivity
 }

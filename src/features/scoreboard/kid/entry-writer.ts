@@ -118,18 +118,18 @@ export class EntryWriter implements RequestObserver<number> {
     if (this.#bytes.length < entrySize) return
     const fields = this.#fields
     const failures = fields[fieldIndex.failures] as number
-    const next = failures % failedLayout.count
-    const to = failedLayout.first + next * runningLayout.size
+    const ringIndex = failures % failedLayout.count
+    const targetIndex = failedLayout.first + ringIndex * runningLayout.size
     const offset = runningLayout.first + recordIndex * runningLayout.size
     if (fields[offset / 8] === begun)
-      this.#bytes.copyWithin(to, offset, offset + runningLayout.size)
+      this.#bytes.copyWithin(targetIndex, offset, offset + runningLayout.size)
     else {
-      this.#writeRequestLine(to, method, url)
-      fields[(to + runningLayout.waited) / 8] = 0
-      fields[to / 8] = begun
+      this.#writeRequestLine(targetIndex, method, url)
+      fields[(targetIndex + runningLayout.waited) / 8] = 0
+      fields[targetIndex / 8] = begun
     }
-    fields[fieldIndex.failureTimes + next] = ended - begun
-    fields[fieldIndex.failureStatuses + next] = status
+    fields[fieldIndex.failureTimes + ringIndex] = ended - begun
+    fields[fieldIndex.failureStatuses + ringIndex] = status
     fields[fieldIndex.failures] = failures + 1
   }
 
@@ -169,10 +169,10 @@ export class EntryWriter implements RequestObserver<number> {
       fields[startField] = 0
     }
     // An app may respond with any status from 100 to 999.
-    const answers = fieldIndex.answers + Math.min(5, Math.floor(status / 100)) - 1
-    const durations = fieldIndex.durations + subBucketIndex(duration)
-    fields[answers] = (fields[answers] as number) + 1
-    fields[durations] = (fields[durations] as number) + 1
+    const answersIndex = fieldIndex.answers + Math.min(5, Math.floor(status / 100)) - 1
+    const durationsIndex = fieldIndex.durations + subBucketIndex(duration)
+    fields[answersIndex] = (fields[answersIndex] as number) + 1
+    fields[durationsIndex] = (fields[durationsIndex] as number) + 1
     fields[fieldIndex.sum] = (fields[fieldIndex.sum] as number) + duration
     fields[fieldIndex.lastEnded] = ended
     fields[fieldIndex.history] =

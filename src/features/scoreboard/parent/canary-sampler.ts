@@ -45,10 +45,10 @@ export class ReleaseSums extends RequestSums {
   /** Adds a kid's last responses from before the canary began. */
   addHistory(entry: Entry): void {
     const count = Math.min(historyLength, countResponses(entry))
-    const failed = Math.min(count, entry.recent500)
+    const failedCount = Math.min(count, entry.recent500)
     // The history records only whether each status was 500.
-    this.add({ answers: [0, count - failed, 0, 0, failed], durations: [], sum: 0 })
-    this.#status500Count += failed
+    this.add({ answers: [0, count - failedCount, 0, 0, failedCount], durations: [], sum: 0 })
+    this.#status500Count += failedCount
   }
 
   get responses(): ResponseCounts {
@@ -151,8 +151,8 @@ export class CanarySampler implements Attached {
 
   #recordNewRelease({ failed }: Entry): void {
     this.#isCounting = true
-    const last = failed.filter(({ status }) => status !== 503).at(-1)
-    if (last !== undefined) this.#failingPath = escapeInvisible(last.text)
+    const lastFailure = failed.filter(({ status }) => status !== 503).at(-1)
+    if (lastFailure !== undefined) this.#failingPath = escapeInvisible(lastFailure.text)
   }
 
   /** Skips kids that are still warming up, and draining kids of an earlier canary. */

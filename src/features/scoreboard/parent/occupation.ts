@@ -10,12 +10,15 @@ const maxNamedRequests = 3
 /** The label is empty if the kid has no requests. */
 export function describeOccupation({ running, culprit }: Entry): KidActivity {
   if (culprit !== undefined) {
-    const others = running.length === 1 ? '' : `, and ${running.length - 1} more`
-    const label = `${escapeInvisible(culprit.text)}, whose connection raised an error${others}`
+    const othersSuffix = running.length === 1 ? '' : `, and ${running.length - 1} more`
+    const label = `${escapeInvisible(culprit.text)}, whose connection raised an error${othersSuffix}`
     return { label, tasks: running }
   }
-  const named = running.slice(0, maxNamedRequests).map(({ text }) => escapeInvisible(text))
-  const more = running.length - named.length
-  const label = more > 0 ? `${named.join(', ')} and ${more} more` : named.join(', ')
+  const namedRequests = running.slice(0, maxNamedRequests).map(({ text }) => escapeInvisible(text))
+  const unnamedCount = running.length - namedRequests.length
+  const label =
+    unnamedCount > 0
+      ? `${namedRequests.join(', ')} and ${unnamedCount} more`
+      : namedRequests.join(', ')
   return { label, tasks: running }
 }

@@ -54,18 +54,18 @@ export class NotableRequests {
 
   /** Records the new failed and slow requests in a kid's entry. */
   read(kid: number, { failures, failed, slowest }: Entry, now: number): void {
-    const seen = this.#recordedByKid.get(kid) ?? { failures: 0, slowest: 0 }
+    const recordedSoFar = this.#recordedByKid.get(kid) ?? { failures: 0, slowest: 0 }
     this.#recordedByKid.set(kid, { failures, slowest: slowest?.since ?? 0 })
-    const newFailures = Math.max(0, failures - seen.failures)
-    const recorded = newFailures === 0 ? [] : failed.slice(-newFailures)
-    for (const request of recorded) {
+    const newFailures = Math.max(0, failures - recordedSoFar.failures)
+    const newFailedRequests = newFailures === 0 ? [] : failed.slice(-newFailures)
+    for (const request of newFailedRequests) {
       mergeRecord(
         this.#failedRecords,
-        createRecord(kid, request, newFailures / recorded.length, now),
+        createRecord(kid, request, newFailures / newFailedRequests.length, now),
         () => true,
       )
     }
-    if (slowest === undefined || slowest.since === seen.slowest) return
+    if (slowest === undefined || slowest.since === recordedSoFar.slowest) return
     if (slowest.lasted < minSlowMs) return
     mergeRecord(this.#slowRecords, createRecord(kid, slowest, 1, now), (one, previous) => {
       return one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs
@@ -78,11 +78,11 @@ export class NotableRequests {
   }
 
   get records(): RequestRecords {
-    const all = (records: Records) =>
+    const listRecords = (records: Records) =>
       [...records.values()].map((record) => ({ ...record, count: Math.round(record.count) }))
     return {
-      failed: all(this.#failedRecords).sort((one, other) => other.until - one.until),
-      slow: all(this.#slowRecords).sort((one, other) => other.lasted - one.lasted),
+      failed: listRecords(this.#failedRecords).sort((one, other) => other.until - one.until),
+      slow: listRecords(this.#slowRecords).sort((one, other) => other.lasted - one.lasted),
     }
   }
 }
@@ -95,9 +95,9 @@ function createRecord(
 ): RequestRecord {
   // The kid's times cannot be trusted, so clamp them.
   const at = Math.round(Math.min(now, since + lasted))
-  const shown = escapeInvisible(text)
-  const path = normalizePath(shown)
-  return { path, status, count, since: at, until: at, at, lasted, kid, text: shown }
+  const escapedText = escapeInvisible(text)
+  const path = normalizePath(escapedText)
+  return { path, status, count, since: at, until: at, at, lasted, kid, text: escapedText }
 }
 
 /**
@@ -105,22 +105,27 @@ function createRecord(
  * example.
  */
 function mergeRecord(
-  all: Records,
+  records: Records,
   record: RequestRecord,
   isBetterExample: (one: RequestRecord, previous: RequestRecord) => boolean,
 ): void {
   const key = `${record.status} ${record.path}`
-  const previous = all.get(key)
+  const previous = records.get(key)
   // Delete and re-insert, to keep the map in least-recently-used order.
-  all.delete(key)
-  if (previous === undefined || record.at - previous.until > groupExpiryMs) all.set(key, record)
+  records.delete(key)
+  if (previous === undefined || record.at - previous.until > groupExpiryMs) records.set(key, record)
   else {
     const { since } = previous
-    const shown = isBetterExample(record, previous) ? record : previous
-    all.set(key, { ...shown, since, until: record.at, count: previous.count + record.count })
+    const exampleRecord = isBetterExample(record, previous) ? record : previous
+    records.set(key, {
+      ...exampleRecord,
+      since,
+      until: record.at,
+      count: previous.count + record.count,
+    })
   }
-  const [oldest] = all.keys()
-  if (all.size > maxPaths && oldest !== undefined) all.delete(oldest)
+  const [oldest] = records.keys()
+  if (records.size > maxPaths && oldest !== undefined) records.delete(oldest)
 }
 
 /** Path segments that vary between requests: numbers, UUIDs, hashes, tokens. */

@@ -40,7 +40,7 @@ export function createSlowLog(
   readKidEntry: (kid: number) => Entry | undefined,
 ): () => void {
   /** The slow requests that were already logged or counted. */
-  let logged: ReadonlySet<string> = new Set()
+  let loggedKeys: ReadonlySet<string> = new Set()
   const isBlocked = ({ number, ping }: Kid) => {
     if (ping === undefined) return false
     const isOld = performance.now() - ping.since > blockedAfterMs
@@ -52,29 +52,29 @@ export function createSlowLog(
     if (slowAfter === undefined || parent === undefined) return
     const now = Date.now()
     const epoch = now - performance.now()
-    const slow: SlowRequest[] = []
+    const slowRequests: SlowRequest[] = []
     for (const kid of parent.state.kids.values()) {
       const { running = [], slowest } = readKidEntry(kid.number) ?? {}
       for (const request of running) {
-        const lasted = now - request.since
+        const durationMs = now - request.since
         // Log nothing until it is known whether the kid's event loop is free or blocked.
         const isFree = epoch + kid.lastStatusAt - request.since > laterTurnAfterMs
-        if (lasted >= slowAfter && (isFree || isBlocked(kid))) {
-          slow.push({ ...request, kid: kid.number, lasted, hasEnded: false })
+        if (durationMs >= slowAfter && (isFree || isBlocked(kid))) {
+          slowRequests.push({ ...request, kid: kid.number, lasted: durationMs, hasEnded: false })
         }
       }
       if (slowest !== undefined && slowest.lasted >= slowAfter) {
-        slow.push({ ...slowest, kid: kid.number, hasEnded: true })
+        slowRequests.push({ ...slowest, kid: kid.number, hasEnded: true })
       }
     }
     const keyOf = ({ kid, since, text }: SlowRequest) => `${kid} ${since} ${text}`
-    const unlogged = slow.filter((request) => !logged.has(keyOf(request)))
-    logged = new Set(slow.map(keyOf))
-    const [first] = unlogged.sort((one, other) => one.since - other.since)
+    const unloggedRequests = slowRequests.filter((request) => !loggedKeys.has(keyOf(request)))
+    loggedKeys = new Set(slowRequests.map(keyOf))
+    const [first] = unloggedRequests.sort((one, other) => one.since - other.since)
     if (first === undefined) return
     const kid = parent.state.kids.get(first.kid) as Kid
-    const doing = !first.hasEnded && isBlocked(kid) ? getKidLogInfo(parent, first.kid) : undefined
-    server.reporter.write(slowRequestLine(first, unlogged.length - 1, doing))
+    const kidInfo = !first.hasEnded && isBlocked(kid) ? getKidLogInfo(parent, first.kid) : undefined
+    server.reporter.write(slowRequestLine(first, unloggedRequests.length - 1, kidInfo))
   }
 }
 
@@ -89,21 +89,21 @@ const minReportedWaitMs = 50
 export function slowRequestLine(
   { kid, text, lasted, waited, hasEnded }: Omit<SlowRequest, 'since'>,
   others: number,
-  doing: KidLogInfo | undefined,
+  kidInfo: KidLogInfo | undefined,
 ): LogLine {
   const request = escapeInvisible(text)
   const waitText =
     waited >= minReportedWaitMs ? `, after it had waited for ${formatSeconds(waited)}` : ''
-  const more = others === 0 ? '' : `; ${others} more are slow too`
+  const othersSuffix = others === 0 ? '' : `; ${others} more are slow too`
   const activity =
-    doing === undefined
+    kidInfo === undefined
       ? '; it waits, the event loop is free'
-      : describeActivity(doing) || '; it is blocked'
+      : describeActivity(kidInfo) || '; it is blocked'
   const outcome = hasEnded ? ', and has answered it' : activity
   const fields = { kid, request, lasted: Math.round(lasted), waited: Math.round(waited), others }
   return [
     'warn',
-    { ...fields, ...(doing && stackField(doing)) },
-    `kid ${kid} has served ${request} for ${formatSeconds(lasted)}${waitText}${outcome}${more}`,
+    { ...fields, ...(kidInfo && stackField(kidInfo)) },
+    `kid ${kid} has served ${request} for ${formatSeconds(lasted)}${waitText}${outcome}${othersSuffix}`,
   ]
 }

@@ -29,6 +29,6 @@ export function reapChild(pid: number): boolean {
  * is returned.
  */
 function listChildren(known: number): number[] {
-  const list = readOrEmpty(`/proc/self/task/${process.pid}/children`)
-  return list === '' ? [known] : list.trim().split(' ').map(Number)
+  const childrenText = readOrEmpty(`/proc/self/task/${process.pid}/children`)
+  return childrenText === '' ? [known] : childrenText.trim().split(' ').map(Number)
 }

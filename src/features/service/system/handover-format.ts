@@ -85,7 +85,7 @@ export function decodeHandover(text: string): DecodedHandover {
     const handover: EncodedHandover = Array.isArray(parsed) ? { left: parsed } : parsed
     const { version: senderVersion = 1, inodes, left = [], firstKid } = handover
     const answerFd = firstInheritedFd + (inodes === undefined ? left.length : inodes.length - 1)
-    if (inodes === undefined ? matchesLegacyList(left) : matchesInodes(inodes)) {
+    if (inodes === undefined ? matchesLegacyHandover(left) : matchesInodes(inodes)) {
       if (senderVersion > handoverVersion) {
         const refusal = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${handoverVersion}): stop it, then start this release`
         return { left: [], answerFd, refusal }
@@ -121,7 +121,7 @@ function matchesInodes(inodes: readonly string[]): boolean {
  * Before the first release, the handover was a list without inodes and had no socket. So compare
  * the addresses instead.
  */
-function matchesLegacyList(left: NonNullable<EncodedHandover['left']>): boolean {
+function matchesLegacyHandover(left: NonNullable<EncodedHandover['left']>): boolean {
   const areSame = left.every(
     ({ address }, i) => describeDescriptor(firstInheritedFd + i) === formatListenAddress(address),
   )

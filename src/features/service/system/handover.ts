@@ -68,15 +68,17 @@ export class Handover implements Left {
     const isClaimed = ({ key: listenerKey, listener: { address, file } }: KeyedListener) =>
       (listenerKey === key || formatListenAddress(address) === key) &&
       (file === undefined || isSameFileAtPath(file))
-    const claimed = this.#unclaimedListeners.filter(isClaimed)
-    this.#unclaimedListeners = this.#unclaimedListeners.filter((each) => !claimed.includes(each))
-    return claimed.map(({ listener }) => {
-      const named = name === undefined ? {} : { name, address: { ...listener.address, name } }
-      const borrowed = { ...listener, ...named, inherited: true }
+    const claimedListeners = this.#unclaimedListeners.filter(isClaimed)
+    this.#unclaimedListeners = this.#unclaimedListeners.filter(
+      (each) => !claimedListeners.includes(each),
+    )
+    return claimedListeners.map(({ listener }) => {
+      const nameFields = name === undefined ? {} : { name, address: { ...listener.address, name } }
+      const borrowedListener = { ...listener, ...nameFields, inherited: true }
       this.#ownershipCallbacks.push(() => {
-        borrowed.inherited = listener.inherited
+        borrowedListener.inherited = listener.inherited
       })
-      return borrowed
+      return borrowedListener
     })
   }
 

@@ -37,8 +37,8 @@ export class ServiceNotifier {
   constructor(socket: string, watchdogUsec?: string) {
     this.#path = socket.startsWith('@') ? `\0${socket.slice(1)}` : socket
     if (watchdogUsec !== undefined) {
-      const half = Math.floor(Number(watchdogUsec) / 2000)
-      this.watchdogIntervalMs = Math.min(Math.max(1, half), maxTimerMs)
+      const halfWatchdogMs = Math.floor(Number(watchdogUsec) / 2000)
+      this.watchdogIntervalMs = Math.min(Math.max(1, halfWatchdogMs), maxTimerMs)
     }
   }
 

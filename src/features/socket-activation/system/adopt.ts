@@ -30,24 +30,24 @@ const minListenerFd = 3
  */
 export function adoptSockets(
   addresses: readonly ActivatedAddress[],
-  inherited: readonly InheritedSocket[],
+  inheritedSockets: readonly InheritedSocket[],
 ): AdoptedListeners {
-  const wanted = resolveClaims(addresses, inherited)
-  const adopted: { listener: Listener; fd: number }[] = []
+  const claims = resolveClaims(addresses, inheritedSockets)
+  const adoptedSockets: { listener: Listener; fd: number }[] = []
   const undo = () => {
     // Close only our duplicates. The original descriptors stay open for their owner.
-    for (const { listener, fd } of adopted) if (listener.fd !== fd) close(listener.fd)
+    for (const { listener, fd } of adoptedSockets) if (listener.fd !== fd) close(listener.fd)
   }
   try {
-    for (const claim of wanted) adopted.push({ listener: adoptSocket(claim), fd: claim.fd })
+    for (const claim of claims) adoptedSockets.push({ listener: adoptSocket(claim), fd: claim.fd })
   } catch (error) {
     undo()
     throw error
   }
   return {
-    listeners: adopted.map(({ listener }) => listener),
+    listeners: adoptedSockets.map(({ listener }) => listener),
     keep: () => {
-      if (!adopted.some(({ fd }) => fd === 0)) return
+      if (!adoptedSockets.some(({ fd }) => fd === 0)) return
       // The socket on stdin was duplicated, and nothing may read from it any more.
       closeSync(0)
       openSync('/dev/null', 'r')
@@ -59,16 +59,16 @@ export function adoptSockets(
 /** Resolves all descriptors before any is modified. Two addresses must not select the same one. */
 function resolveClaims(
   addresses: readonly ActivatedAddress[],
-  inherited: readonly InheritedSocket[],
+  inheritedSockets: readonly InheritedSocket[],
 ): readonly ClaimedSocket[] {
   const claims = new Map<number, ClaimedSocket>()
   for (const address of addresses) {
-    for (const socket of socketsFor(address, inherited)) {
+    for (const socket of socketsFor(address, inheritedSockets)) {
       const { fd } = socket
       const first = claims.get(fd)
       if (first !== undefined) {
-        const other = formatListenAddress(first.address)
-        throw cannotListen(address, `descriptor ${fd} is already in use by ${other}`)
+        const otherAddress = formatListenAddress(first.address)
+        throw cannotListen(address, `descriptor ${fd} is already in use by ${otherAddress}`)
       }
       claims.set(fd, { ...socket, address })
     }
@@ -82,28 +82,31 @@ function resolveClaims(
  */
 function socketsFor(
   address: ActivatedAddress,
-  inherited: readonly InheritedSocket[],
+  inheritedSockets: readonly InheritedSocket[],
 ): readonly InheritedSocket[] {
   if (address.kind === 'fd') {
-    const known = inherited.find(({ fd }) => fd === address.fd)
-    return [known ?? { fd: address.fd, name: '', source: formatListenAddress(address) }]
+    const inheritedSocket = inheritedSockets.find(({ fd }) => fd === address.fd)
+    return [inheritedSocket ?? { fd: address.fd, name: '', source: formatListenAddress(address) }]
   }
   const { wanted } = address
-  const found = wanted === 'all' ? inherited : inherited.filter(({ name }) => name === wanted.name)
-  if (found.length > 0) return found
+  const matchingSockets =
+    wanted === 'all'
+      ? inheritedSockets
+      : inheritedSockets.filter(({ name }) => name === wanted.name)
+  if (matchingSockets.length > 0) return matchingSockets
   throw cannotListen(
     address,
-    inherited.length === 0
+    inheritedSockets.length === 0
       ? 'no socket was passed in; have systemd start preforkd directly (not through npm or a shell), or specify an address'
-      : `no socket with that name was passed in, only ${listNames(inherited)}; correct the name or the socket unit`,
+      : `no socket with that name was passed in, only ${listNames(inheritedSockets)}; correct the name or the socket unit`,
   )
 }
 
-function listNames(inherited: readonly InheritedSocket[]): string {
-  const shown = inherited
+function listNames(inheritedSockets: readonly InheritedSocket[]): string {
+  const shown = inheritedSockets
     .slice(0, 8)
     .map(({ fd, name }) => (name === '' ? `descriptor ${fd} without a name` : JSON.stringify(name)))
-  return shown.join(', ') + (inherited.length > shown.length ? ', ...' : '')
+  return shown.join(', ') + (inheritedSockets.length > shown.length ? ', ...' : '')
 }
 
 /**
@@ -184,15 +187,15 @@ function describeNonListener(fd: number): string {
 
 /** The socket's address; undefined if its family is not IPv4, IPv6 or Unix. */
 function readSocketAddress(fd: number): SocketAddress | undefined {
-  const found = binding.getSocketName(fd)
-  if (typeof found === 'number') return undefined
-  const { family, host, port, path } = found
+  const socketName = binding.getSocketName(fd)
+  if (typeof socketName === 'number') return undefined
+  const { family, host, port, path } = socketName
   if (family === 'unix') return { kind: 'unix', name: '', path }
   const ipv6Only = host === '::' && binding.getOption(fd, 'IPV6_V6ONLY') === 1
   return { kind: 'tcp', name: '', host, port, ...(ipv6Only && { ipv6Only }) }
 }
 
 function descriptorError({ address, fd, source }: ClaimedSocket, problem: string): ListenError {
-  const from = source.startsWith('fd:') ? '' : ` from ${source}`
-  return cannotListen(address, `descriptor ${fd}${from} ${problem}`)
+  const sourceSuffix = source.startsWith('fd:') ? '' : ` from ${source}`
+  return cannotListen(address, `descriptor ${fd}${sourceSuffix} ${problem}`)
 }

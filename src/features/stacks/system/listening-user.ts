@@ -16,14 +16,14 @@ const listenState = '0A'
  * determined.
  */
 export async function findListenerUid(port: number): Promise<number | undefined> {
-  const wanted = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
+  const localAddress = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
   const table = createReadStream('/proc/self/net/tcp', { end: maxReadBytes })
   try {
     for await (const row of createInterface(table)) {
       const [rowNumber, local, , state, , , , uid] = row.trim().split(/\s+/)
       if (rowNumber === 'sl') continue
       if (state !== listenState) return undefined
-      if (local === wanted) return Number(uid)
+      if (local === localAddress) return Number(uid)
     }
   } catch {
     // This is not Linux.

@@ -34,8 +34,8 @@ const fdSyscalls: Readonly<Record<string, Readonly<Record<string, readonly numbe
 export function describeSyscall(pid: number): string | undefined {
   const [number = '', first = ''] = readOrEmpty(`/proc/${pid}/syscall`).trim().split(' ')
   if (!/^\d+$/.test(number)) return undefined
-  const calls = Object.entries(fdSyscalls[process.arch] ?? {})
-  const [action] = calls.find(([, numbers]) => numbers.includes(Number(number))) ?? []
+  const syscalls = Object.entries(fdSyscalls[process.arch] ?? {})
+  const [action] = syscalls.find(([, numbers]) => numbers.includes(Number(number))) ?? []
   const file = action && readFdTarget(pid, Number(first))
   if (file !== undefined) return `${action} ${file}`
   // Waiting for a child process involves several other calls, so guess from the newest child.

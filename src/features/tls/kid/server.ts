@@ -85,11 +85,15 @@ export function createTlsServers(
 function groupByNames(certificates: readonly Certificate[]): CertificateGroup[] {
   const groups = new Map<string, CertificateGroup>()
   for (const certificate of certificates) {
-    const first = new X509Certificate(certificate.cert)
-    const names = (first.subjectAltName ?? first.subject).toLowerCase().split(', ').sort().join()
-    const group = groups.get(names) ?? { first, byKeyType: new Map() }
+    const leafCertificate = new X509Certificate(certificate.cert)
+    const names = (leafCertificate.subjectAltName ?? leafCertificate.subject)
+      .toLowerCase()
+      .split(', ')
+      .sort()
+      .join()
+    const group = groups.get(names) ?? { first: leafCertificate, byKeyType: new Map() }
     groups.set(names, group)
-    const keyType = first.publicKey.asymmetricKeyType
+    const keyType = leafCertificate.publicKey.asymmetricKeyType
     if (!group.byKeyType.has(keyType)) group.byKeyType.set(keyType, certificate)
   }
   return [...groups.values()]

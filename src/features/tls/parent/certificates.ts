@@ -25,10 +25,10 @@ export function readCertificates(options: Options): string[] {
   const { tlsCert, tlsKey = tlsCert, tlsCa } = options
   if (tlsCert === undefined) return []
   const warnings: string[] = []
-  const own = tlsCert.map((file, i) => readPair(file, tlsKey?.[i] ?? file, warnings))
+  const ownPairs = tlsCert.map((file, i) => readPair(file, tlsKey?.[i] ?? file, warnings))
   const ca = tlsCa === undefined ? undefined : readFile('tlsCa', tlsCa)
   if (ca !== undefined) parseCertificate('tlsCa', tlsCa as string, ca)
-  filesByOptions.set(options, { own, ca })
+  filesByOptions.set(options, { own: ownPairs, ca })
   return warnings
 }
 

@@ -36,9 +36,9 @@ export function reportLoads(fd: number): void {
   // Node.js 22 does not report a module that has a syntax error.
   if (process.version.startsWith('v22.')) {
     const resolve: ResolveHook = (specifier, context, next) => {
-      const found = next(specifier, context, next)
-      reportFile(found.url)
-      return found
+      const resolution = next(specifier, context, next)
+      reportFile(resolution.url)
+      return resolution
     }
     const registerHooks = Reflect.get(modules, 'registerHooks')
     registerHooks?.({ resolve })

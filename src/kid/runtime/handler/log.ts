@@ -11,8 +11,11 @@ let log: Logger | undefined
  */
 export function openLog(level: string): Logger {
   if (log === undefined) {
-    const load = createRequire(import.meta.url)('pino') as typeof pino
-    log = load({ level, base: null, timestamp: false }, load.destination({ dest: 2, sync: true }))
+    const createPino = createRequire(import.meta.url)('pino') as typeof pino
+    log = createPino(
+      { level, base: null, timestamp: false },
+      createPino.destination({ dest: 2, sync: true }),
+    )
   }
   return log
 }

@@ -105,20 +105,20 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   /** Starts the timeouts and the protocol. */
-  start(served: ServedConnection): void {
-    this.served = served
+  start(servedConnection: ServedConnection): void {
+    this.served = servedConnection
     const { settings, world } = this.#owner
     const { connectionTimeout, firstByteTimeout } = settings
     this.#resetAppDeadline()
     if (connectionTimeout !== undefined && this.#isInitialWork) {
       this.#connectionTimer = world.setTimeout(() => this.#cutOffOnTimeout(), connectionTimeout)
     }
-    if (firstByteTimeout !== undefined && served.socket !== undefined) {
+    if (firstByteTimeout !== undefined && servedConnection.socket !== undefined) {
       this.#firstByteTimer = world.setTimeout(() => this.#cutIfSilent(), firstByteTimeout)
     }
     // Start last, because the handler may detach the connection at once.
     this.#isStarting = true
-    served.start(this)
+    servedConnection.start(this)
     this.#isStarting = false
   }
 

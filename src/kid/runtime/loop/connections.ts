@@ -37,14 +37,19 @@ export class Connections implements ConnectionOwner {
   readonly #maxConnections: number
   #pollTimer: object | undefined
 
-  constructor(parts: HandleParts, loop: Loop, detached: DetachedConnections, onEmpty: () => void) {
+  constructor(
+    parts: HandleParts,
+    loop: Loop,
+    detachedConnections: DetachedConnections,
+    onEmpty: () => void,
+  ) {
     this.#handleParts = parts
     this.loop = loop
     const { world } = loop
     this.world = world
     this.delays = new QueueDelay(world)
     loop.server = this
-    this.#detachedConnections = detached
+    this.#detachedConnections = detachedConnections
     this.onEmpty = onEmpty
     const { features, settings, listeners, isUnbounded } = parts.inheritance
     this.settings = settings
@@ -56,7 +61,7 @@ export class Connections implements ConnectionOwner {
     const parkedLimit = parkedThatFit(maxParked, { slots, listeners: listeners.length }, limit)
     // Active connections take precedence over parked ones.
     const spareDescriptors = () =>
-      this.#maxConnections - slots - loop.scheduler.working - detached.count
+      this.#maxConnections - slots - loop.scheduler.working - detachedConnections.count
     this.crowd = new ParkedLimit(
       world,
       loop.scheduler,
@@ -108,21 +113,26 @@ export class Connections implements ConnectionOwner {
   /** Implements `Kid.detach`, including its errors. */
   detach(socket: Socket, detached: Detached): void {
     const connection = this.#find(socket)
-    const served = connection?.served
-    if (connection === undefined || connection.runningWork === 0 || !served || socket.destroyed) {
+    const servedConnection = connection?.served
+    if (
+      connection === undefined ||
+      connection.runningWork === 0 ||
+      !servedConnection ||
+      socket.destroyed
+    ) {
       throw new Error(
         'detach: this socket does not belong to this kid, is closed, or has lost its slot',
       )
     }
-    const onEnd = this.#detachedConnections.add(served, detached)
+    const onEnd = this.#detachedConnections.add(servedConnection, detached)
     this.sockets.delete(connection)
     connection.detach(onEnd)
   }
 
   #find(socket: Socket): Connection | undefined {
-    const accepted = acceptedSocketOf(socket)
+    const acceptedSocket = acceptedSocketOf(socket)
     for (const connection of this.sockets) {
-      if (connection.isOpen && connection.served?.socket === accepted) return connection
+      if (connection.isOpen && connection.served?.socket === acceptedSocket) return connection
     }
     return undefined
   }

@@ -64,14 +64,14 @@ export class DetachedConnections {
    * Registers a connection, and returns the function to call when it is complete. Throws if the
    * limit is reached.
    */
-  add(served: ServedConnection, detached: Detached): () => void {
+  add(servedConnection: ServedConnection, detached: Detached): () => void {
     if (this.#entries.size >= this.#maxCount) {
       throw new Error(
         `detach: this kid already has ${this.#maxCount} detached connections, the limit set by maxDetached`,
       )
     }
     const id = ++this.#lastId
-    this.#entries.set(id, { served, detached })
+    this.#entries.set(id, { served: servedConnection, detached })
     // Deferred, because the handler that has just detached the connection may still be using it.
     const end = this.#closeConnection
     if (end !== undefined) this.#world.setImmediate(() => end(id))
@@ -145,21 +145,21 @@ export class DetachedConnections {
   #endStaggered(end: (id: number) => void): void {
     this.#closeConnection = end
     this.#world.clearTimeout(this.#timer)
-    const remaining = this.#idsToClose
-    const gapMs = this.#gapMs(remaining.size)
+    const remainingIds = this.#idsToClose
+    const gapMs = this.#gapMs(remainingIds.size)
     const startedAt = this.#world.now()
-    let ended = 0
+    let endedCount = 0
     const next = () => {
       // Catch up, because timers can be late and have a resolution of 1 ms.
-      const due =
-        gapMs === 0 ? remaining.size : 1 + Math.floor((this.#world.now() - startedAt) / gapMs)
-      for (const id of remaining) {
-        if (ended >= due) break
-        ended++
-        remaining.delete(id)
+      const dueCount =
+        gapMs === 0 ? remainingIds.size : 1 + Math.floor((this.#world.now() - startedAt) / gapMs)
+      for (const id of remainingIds) {
+        if (endedCount >= dueCount) break
+        endedCount++
+        remainingIds.delete(id)
         end(id)
       }
-      if (remaining.size > 0) this.#timer = this.#world.setTimeout(next, gapMs).unref()
+      if (remainingIds.size > 0) this.#timer = this.#world.setTimeout(next, gapMs).unref()
     }
     next()
   }

@@ -317,9 +317,9 @@ export class Loop {
     const { requests } = this.overload.hangUps
     const sample = { now: world.now(), idleMs: world.idleTime(), requests }
     this.#acceptPace ??= createAcceptPace(sample)
-    const allowed = takeBudget(this.#acceptPace, sample, count)
-    if (allowed > 0) {
-      this.#accept(order, allowed)
+    const allowedCount = takeBudget(this.#acceptPace, sample, count)
+    if (allowedCount > 0) {
+      this.#accept(order, allowedCount)
       return
     }
     const retry = () => {
@@ -343,31 +343,34 @@ export class Loop {
   }
 
   #declinePostponed(): void {
-    const postponed = this.#postponedOrder
-    if (postponed === undefined) return
+    const postponedOrder = this.#postponedOrder
+    if (postponedOrder === undefined) return
     this.#postponedOrder = undefined
-    this.world.clearTimeout(postponed.timer)
-    this.#accept(postponed.order, 0)
+    this.world.clearTimeout(postponedOrder.timer)
+    this.#accept(postponedOrder.order, 0)
   }
 
   #accept(order: OrderCommand, maxCount: number): void {
     const { world } = this
     const listener = this.#inheritance.listeners[order.listener]
-    const accepted: number[] = []
+    const acceptedFds: number[] = []
     const isForQueue = order.type === 'queue'
     const capacity =
       (this.scheduler.rules.isUnbounded || isForQueue) && this.server
         ? this.server.freeDescriptors
         : maxCount
     let code = ''
-    for (let retries = 0; listener && accepted.length < maxCount && retries < maxAcceptRetries; ) {
-      if (accepted.length >= capacity) {
+    for (
+      let retries = 0;
+      listener && acceptedFds.length < maxCount && retries < maxAcceptRetries;
+    ) {
+      if (acceptedFds.length >= capacity) {
         code = 'EMFILE'
         break
       }
       const fd = world.accept(listener.fd)
       if (fd >= 0) {
-        accepted.push(fd)
+        acceptedFds.push(fd)
         continue
       }
       const error = errnoName(fd)
@@ -379,16 +382,16 @@ export class Loop {
       break
     }
     if (this.#acceptPace !== undefined && !isForQueue)
-      this.#acceptPace.budget += maxCount - accepted.length
-    if (isForQueue && accepted.length > 0) this.overload.expect(accepted.length)
-    this.dispatch({ type: 'accepted', order, tried: maxCount, count: accepted.length, code })
-    for (const fd of accepted) {
+      this.#acceptPace.budget += maxCount - acceptedFds.length
+    if (isForQueue && acceptedFds.length > 0) this.overload.expect(acceptedFds.length)
+    this.dispatch({ type: 'accepted', order, tried: maxCount, count: acceptedFds.length, code })
+    for (const fd of acceptedFds) {
       const isGone = this.#skipsGone && world.isClientGone(fd, this.#halfCloseIsGone)
       const shouldSkip = this.overload.shouldSkipAccepted(fd, listener as KidListener, isGone)
       this.server?.begin(fd, order, listener as KidListener, shouldSkip)
       // Report now: the timeout of the next connection in the batch starts when the parent learns
       // that this one has ended.
-      if (this.scheduler.rules.isSequential && accepted.length > 1)
+      if (this.scheduler.rules.isSequential && acceptedFds.length > 1)
         this.dispatch({ type: 'report' })
     }
   }
@@ -397,7 +400,8 @@ export class Loop {
 /* The kid's process title, which shows its number and how many connections it is serving. */
 
 /** `working` is the number of active connections, or undefined while the kid is starting. */
-export function formatKidTitle({ number, settings }: Inheritance, working?: number): string {
-  const state = working === undefined ? 'pending' : working === 0 ? 'idle' : `busy ${working}`
+export function formatKidTitle({ number, settings }: Inheritance, workingCount?: number): string {
+  const state =
+    workingCount === undefined ? 'pending' : workingCount === 0 ? 'idle' : `busy ${workingCount}`
   return `${processTitlePrefix(settings.name)}: kid ${number} ${state}`
 }

@@ -117,24 +117,24 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       const seq = connection.reportedState === 'parked' ? PARKED_SEQ : connection.seq
       scheduler.ended.push({ type: outcome, seq, count: 1 })
       removeConnection(scheduler, connection)
-      const started = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
-      return [...started, { type: 'reportSoon', when: reportUrgency(scheduler, 'now') }]
+      const startActions = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
+      return [...startActions, { type: 'reportSoon', when: reportUrgency(scheduler, 'now') }]
     }
     case 'detach': {
       const { connection } = event
       const { seq } = connection
       markChanged(scheduler, connection)
-      const sent = sendStatuses(scheduler, { type: 'detach', seq, count: 1 })
+      const statusActions = sendStatuses(scheduler, { type: 'detach', seq, count: 1 })
       scheduler.reportedWorking--
       removeConnection(scheduler, connection)
-      return [...sent, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
+      return [...statusActions, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
     }
     case 'label': {
       const { connection, text } = event
       markChanged(scheduler, connection)
-      const sent = sendStatuses(scheduler, { type: 'label', seq: connection.seq, text })
+      const statusActions = sendStatuses(scheduler, { type: 'label', seq: connection.seq, text })
       connection.isLabelled = true
-      return sent
+      return statusActions
     }
     case 'looked':
       scheduler.isOwedToBacklog = false
@@ -187,8 +187,8 @@ function acceptAction(scheduler: Scheduler, order: OrderCommand): Action {
   const { rules, working, takesOrders } = scheduler
   // Beyond its slots, a kid accepts one connection per event loop turn, and so none while it is
   // computing.
-  const free = Math.max(rules.isUnbounded ? 1 : 0, rules.slots - working)
-  const count = order.type === 'queue' ? order.count : Math.min(order.count, free)
+  const freeSlots = Math.max(rules.isUnbounded ? 1 : 0, rules.slots - working)
+  const count = order.type === 'queue' ? order.count : Math.min(order.count, freeSlots)
   return { type: 'accept', order, count: takesOrders ? count : 0 }
 }
 
@@ -201,22 +201,22 @@ function answerOrder(
   // A standing order stays open for further slots, unless the backlog is empty.
   const staysOpen = order.type === 'next' && count > 0 && remaining > 0 && code === ''
   const isBacklogDrained = count < tried
-  const sent = sendStatuses(
+  const statusActions = sendStatuses(
     scheduler,
     code === '' ? { type: 'accepted', seq, count } : { type: 'failed', seq, count, code },
     ...(staysOpen && isBacklogDrained ? [{ type: 'accepted', seq, count: 0 } as const] : []),
   )
   if (order.type === 'queue') {
     scheduler.parked += count
-    return sent
+    return statusActions
   }
   if (staysOpen && !isBacklogDrained) scheduler.standingOrder = { ...order, count: remaining }
   scheduler.working += count
   scheduler.reportedWorking += count
   scheduler.isOwedToBacklog = tried === 0 && scheduler.takesOrders
   scheduler.reservedUntil = undefined
-  if (scheduler.queue.length === 0 && scheduler.standingOrder === undefined) return sent
-  return [...sent, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
+  if (scheduler.queue.length === 0 && scheduler.standingOrder === undefined) return statusActions
+  return [...statusActions, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
 }
 
 /** Assigns free slots alternately to the backlog and to waiting work. */
@@ -257,10 +257,11 @@ export function takeSlot(scheduler: Scheduler, connection: ConnectionRecord): bo
 
 /** Whether new work would start immediately. */
 export function canTakeSlot(scheduler: Scheduler): boolean {
-  const reserved = Number(scheduler.reservedUntil !== undefined) + Number(scheduler.isOwedToBacklog)
+  const reservedSlots =
+    Number(scheduler.reservedUntil !== undefined) + Number(scheduler.isOwedToBacklog)
   return (
     scheduler.queue.length === 0 &&
-    scheduler.maxRunning - scheduler.working - scheduler.extraSlots > reserved
+    scheduler.maxRunning - scheduler.working - scheduler.extraSlots > reservedSlots
   )
 }
 
@@ -302,16 +303,16 @@ function endWork(scheduler: Scheduler, connection: ConnectionRecord, isBrief: bo
   }
   if (connection.reportedState === 'slot' && connection.runningWork === 0)
     markChanged(scheduler, connection)
-  const started = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
+  const startActions = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
   if (!connection.isChanged) {
     return scheduler.standingOrder === undefined
-      ? started
-      : [...started, ...reportIfOrderDue(scheduler)]
+      ? startActions
+      : [...startActions, ...reportIfOrderDue(scheduler)]
   }
   // The client may send its next request right away, so report the free slot promptly only if the
   // backlog is not empty.
   return [
-    ...started,
+    ...startActions,
     { type: 'reportSoon', when: reportUrgency(scheduler, isBrief ? 'later' : 'ifAwaited') },
   ]
 }
@@ -326,11 +327,11 @@ function reportPastWait(scheduler: Scheduler, connection: ConnectionRecord): Act
   connection.runningWork = 0
   scheduler.waiting++
   markChanged(scheduler, connection)
-  const sent = sendStatuses(scheduler)
+  const statusActions = sendStatuses(scheduler)
   scheduler.waiting--
   connection.runningWork = 1
   markChanged(scheduler, connection)
-  return [...sent, ...reportIfChanged(scheduler)]
+  return [...statusActions, ...reportIfChanged(scheduler)]
 }
 
 /** Removes a connection and all its work. */
@@ -355,10 +356,13 @@ function removeFromQueue(scheduler: Scheduler, connection: ConnectionRecord): vo
 
 /** Sends statuses to the parent, preceded by all unreported changes. */
 function sendStatuses(scheduler: Scheduler, ...statuses: Status[]): Action[] {
-  const sent: Action = { type: 'say', statuses: [...takeUnreportedChanges(scheduler), ...statuses] }
-  if (scheduler.standingOrder === undefined) return [sent]
+  const statusAction: Action = {
+    type: 'say',
+    statuses: [...takeUnreportedChanges(scheduler), ...statuses],
+  }
+  if (scheduler.standingOrder === undefined) return [statusAction]
   // If the parent now knows of a free slot, it expects the answer to the standing order.
-  return [sent, ...reportIfOrderDue(scheduler)]
+  return [statusAction, ...reportIfOrderDue(scheduler)]
 }
 
 function reportIfOrderDue(scheduler: Scheduler): Action[] {

@@ -50,25 +50,25 @@ export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
     if (type === 'resume') scheduler.reportedWorking++
     else if (seq !== PARKED_SEQ) scheduler.reportedWorking--
   }
-  const all: Status[] = lines.length > 1 ? mergeLines(lines) : lines
+  const statuses: Status[] = lines.length > 1 ? mergeLines(lines) : lines
   const isAnyWaiting = scheduler.waiting > 0 || scheduler.reportedWaiting > 0
   const count = isAnyWaiting ? waitingCountToReport(scheduler) : undefined
-  if (count === undefined) return all
+  if (count === undefined) return statuses
   scheduler.reportedWaiting = count
-  return [...all, { type: 'waiting', count }]
+  return [...statuses, { type: 'waiting', count }]
 }
 
 /** Merges lines with the same type and order number into one. */
 function mergeLines(lines: readonly ConnectionCountStatus[]): ConnectionCountStatus[] {
-  const all: ConnectionCountStatus[] = []
+  const countStatuses: ConnectionCountStatus[] = []
   for (const type of lineOrder) {
     const counts = new Map<number, number>()
     for (const line of lines) {
       if (line.type === type) counts.set(line.seq, (counts.get(line.seq) ?? 0) + line.count)
     }
-    for (const [seq, count] of counts) all.push({ type, seq, count })
+    for (const [seq, count] of counts) countStatuses.push({ type, seq, count })
   }
-  return all
+  return countStatuses
 }
 
 /**

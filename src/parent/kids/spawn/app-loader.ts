@@ -86,10 +86,10 @@ const loadEntry = `
  * path.
  */
 export function descriptorLoaderUrl(program: string): string {
-  const denied = `${startFailurePrefix}a kid must read its own code, which the permission model forbids: add --allow-fs-read=/proc/self/fd\n`
+  const deniedMessage = `${startFailurePrefix}a kid must read its own code, which the permission model forbids: add --allow-fs-read=/proc/self/fd\n`
   return buildLoaderUrl(`
     if (process.permission?.has('fs.read', '${program}') === false) {
-      process.stderr.write(${JSON.stringify(denied)})
+      process.stderr.write(${JSON.stringify(deniedMessage)})
       process.exit(${exitCodes.kidsCannotStart})
     }
     const module = { exports: {} }

@@ -122,10 +122,10 @@ function inheritedEnvironment(
 ): NodeJS.ProcessEnv {
   const isOtherUser = identity?.changes === true
   const rows = withheldVariables.filter(({ from }) => isOtherUser || from === 'all')
-  const inherited = Object.entries(parentEnv).filter(
+  const inheritedEntries = Object.entries(parentEnv).filter(
     ([name]) => !rows.some((row) => row.name.test(name)),
   )
-  const env = Object.fromEntries(inherited)
+  const env = Object.fromEntries(inheritedEntries)
   if (identity === undefined || !isOtherUser) return env
   const { name, home, shell } = identity
   return { ...env, HOME: home, USER: name, LOGNAME: name, SHELL: shell }

@@ -73,11 +73,11 @@ export function nodeArguments(
   )
 }
 
-function mergeFlags(inherited: readonly string[], explicit: readonly string[]): NodeFlag[] {
-  const usable = parseNodeFlags(inherited).filter(
+function mergeFlags(inheritedFlags: readonly string[], explicit: readonly string[]): NodeFlag[] {
+  const usableFlags = parseNodeFlags(inheritedFlags).filter(
     (flag) => unsupportedFlagReason(flag) === undefined && !envFileFlags.has(flag.name),
   )
-  return [...usable, ...parseNodeFlags(explicit)]
+  return [...usableFlags, ...parseNodeFlags(explicit)]
 }
 
 /**
@@ -85,13 +85,13 @@ function mergeFlags(inherited: readonly string[], explicit: readonly string[]): 
  * `from`; kids start in `to`.
  */
 export function resolveNodeArguments(
-  inherited: readonly string[],
+  inheritedFlags: readonly string[],
   explicit: readonly string[],
   from: string,
   to: string,
   pin: PinnedPathResolver = (path) => path,
 ): NodeArguments {
-  const flags = mergeFlags(inherited, explicit)
+  const flags = mergeFlags(inheritedFlags, explicit)
   const conditions = flags.filter(({ name }) => name === '-C' || name === '--conditions')
   const words = flags.flatMap((flag) => {
     const value = pinValue(

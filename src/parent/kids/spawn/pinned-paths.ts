@@ -13,14 +13,14 @@ export class PinnedPaths {
   readonly #symlinkTargets: string[] = []
 
   readonly pin: PinnedPathResolver = (path) => {
-    const known = this.#resolvedPaths.get(path)
-    if (known !== undefined) return known
-    const resolved = resolveDirectories(path)
-    this.#resolvedPaths.set(path, resolved)
+    const cachedPath = this.#resolvedPaths.get(path)
+    if (cachedPath !== undefined) return cachedPath
+    const resolvedPath = resolveDirectories(path)
+    this.#resolvedPaths.set(path, resolvedPath)
     // An entry file may be given without its extension.
-    if (resolved !== path)
-      this.#symlinkTargets.push(existsSync(resolved) ? resolved : dirname(resolved))
-    return resolved
+    if (resolvedPath !== path)
+      this.#symlinkTargets.push(existsSync(resolvedPath) ? resolvedPath : dirname(resolvedPath))
+    return resolvedPath
   }
 
   /** Whether any path went through a symlink. */

@@ -12,13 +12,13 @@ export type OpenPipe = (parentEnd: keyof Pipe) => Pipe
  * Opens a pipe to the kid (`down`) and one from it (`up`), or neither. @throws SystemError (EMFILE,
  * ENFILE)
  */
-export function openPipePair(open: OpenPipe): { down: Pipe; up: Pipe } {
-  const down = open('writeFd')
+export function openPipePair(openPipe: OpenPipe): { down: Pipe; up: Pipe } {
+  const downPipe = openPipe('writeFd')
   try {
-    return { down, up: open('readFd') }
+    return { down: downPipe, up: openPipe('readFd') }
   } catch (error) {
-    close(down.readFd)
-    close(down.writeFd)
+    close(downPipe.readFd)
+    close(downPipe.writeFd)
     throw error
   }
 }

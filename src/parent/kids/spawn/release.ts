@@ -89,8 +89,8 @@ function pinServes(serves: Serves, cwd: string, pin: PinnedPathResolver): Serves
  * installed it.
  */
 function directoryOfEntry(path: string): string {
-  const packages = path.indexOf('/node_modules/')
-  if (packages >= 0) return path.slice(0, packages) || '/'
+  const nodeModulesIndex = path.indexOf('/node_modules/')
+  if (nodeModulesIndex >= 0) return path.slice(0, nodeModulesIndex) || '/'
   return tryStat(path)?.isDirectory() ? path : dirname(path)
 }
 
@@ -112,14 +112,14 @@ export function pinCommand(command: Command, cwd: string, pin: PinnedPathResolve
   const pinWord = (word: string): string => {
     if (!(changesDirectory ? word.startsWith('/') : word.includes('/'))) return word
     const path = resolve(cwd, word)
-    const pinned = isCode(path) ? pin(path) : path
-    return pinned === path ? word : pinned
+    const pinnedPath = isCode(path) ? pin(path) : path
+    return pinnedPath === path ? word : pinnedPath
   }
   if (typeof command !== 'string') return command.map(pinWord)
   return command.replace(shellWord, (word) => {
     const text = literalWord.exec(word)?.slice(1).join('') ?? ''
-    const pinned = pinWord(text)
-    return pinned === text ? word : `'${pinned.replaceAll("'", "'\\''")}'`
+    const pinnedText = pinWord(text)
+    return pinnedText === text ? word : `'${pinnedText.replaceAll("'", "'\\''")}'`
   })
 }
 

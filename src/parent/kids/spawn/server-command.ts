@@ -38,12 +38,14 @@ export function expandSocketPlaceholders(
     text.replace(
       socketPlaceholder,
       (written, name: string | undefined, inner: string | undefined) => {
-        const wanted = (name ?? inner ?? '').toLowerCase()
-        const at = listeners.findIndex((listener) => listener.name.toLowerCase() === wanted)
-        if (at >= 0) return String(firstListenerFd + at)
-        const known = listeners.map((listener) => listener.name).join(', ')
+        const wantedName = (name ?? inner ?? '').toLowerCase()
+        const listenerIndex = listeners.findIndex(
+          (listener) => listener.name.toLowerCase() === wantedName,
+        )
+        if (listenerIndex >= 0) return String(firstListenerFd + listenerIndex)
+        const knownNames = listeners.map((listener) => listener.name).join(', ')
         throw new UsageError(
-          `server refers to ${written}, but the listeners are named ${known}: put NAME= before an address in listen`,
+          `server refers to ${written}, but the listeners are named ${knownNames}: put NAME= before an address in listen`,
         )
       },
     )

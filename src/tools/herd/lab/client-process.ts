@@ -40,8 +40,8 @@ export class RpcProcess {
     signal: AbortSignal = neverAborted,
   ): Promise<unknown> {
     signal.throwIfAborted()
-    const finished = new AbortController()
-    const combinedSignal = AbortSignal.any([signal, finished.signal])
+    const finishedController = new AbortController()
+    const combinedSignal = AbortSignal.any([signal, finishedController.signal])
     try {
       const answer = once(this.#process, 'message', { signal: combinedSignal })
       const end = once(this.#process, 'exit', { signal: combinedSignal }).then(() => {
@@ -58,16 +58,16 @@ export class RpcProcess {
       signal.throwIfAborted()
       throw error
     } finally {
-      finished.abort()
+      finishedController.abort()
     }
   }
 
   /** Kills the client and resolves when it has been reaped. */
   async stop(): Promise<void> {
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return
-    const ended = once(this.#process, 'exit')
+    const exitPromise = once(this.#process, 'exit')
     this.#process.kill('SIGKILL')
-    await ended
+    await exitPromise
   }
 }
 

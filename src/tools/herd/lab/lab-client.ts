@@ -40,8 +40,8 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   const epoll = openEpoll()
   const epolls = Int32Array.of(epoll)
   const random = seededRandom(load.seed)
-  const open = new Map<number, Connection>()
-  const unsent = new Set<Connection>()
+  const openConnections = new Map<number, Connection>()
+  const unsentConnections = new Set<Connection>()
   const latencies = new LatencyHistogram()
   const cpu = process.cpuUsage()
   const startedAt = nowUs()
@@ -53,8 +53,8 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   )
   const bursts = new BurstRecorder(load.arrivals.kind === 'burst' ? load.arrivals.size : 0)
   const buffer = Buffer.alloc(512)
-  let answered = 0
-  let failed = 0
+  let answeredCount = 0
+  let failedCount = 0
   let lastCheckAt = startedAt
 
   const openConnection = (now: number) => {
@@ -62,37 +62,37 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     const isHeavy = load.heavyFraction > 0 && random() < load.heavyFraction
     const fd = connect(loopback, load.port)
     if (fd < 0) {
-      failed++
+      failedCount++
       arrivals.ended(now, false)
       return
     }
     resetOnClose(fd)
     const connection = { fd, scheduledAt, startedAt: now, isHeavy, sent: false, answered: false }
-    open.set(fd, connection)
-    send(connection)
+    openConnections.set(fd, connection)
+    sendRequest(connection)
   }
 
-  const send = (connection: Connection) => {
+  const sendRequest = (connection: Connection) => {
     const request = connection.isHeavy ? load.requests.heavy : load.requests.light
-    const sent = writeText(connection.fd, request)
-    if (sent === request.length) {
+    const writeResult = writeText(connection.fd, request)
+    if (writeResult === request.length) {
       connection.sent = true
-      unsent.delete(connection)
+      unsentConnections.delete(connection)
       if (addToEpoll(epoll, connection.fd, false) < 0) end(connection, false)
-    } else if (sent === EAGAIN) {
+    } else if (writeResult === EAGAIN) {
       // Not established yet. On loopback this means that the backlog is full, and the kernel will
       // retry the handshake.
-      unsent.add(connection)
+      unsentConnections.add(connection)
     } else end(connection, false)
   }
 
   const end = (connection: Connection, ok: boolean) => {
-    open.delete(connection.fd)
-    unsent.delete(connection)
+    openConnections.delete(connection.fd)
+    unsentConnections.delete(connection)
     // Closing the file descriptor also removes it from the epoll instance.
     close(connection.fd)
-    if (ok) answered++
-    else failed++
+    if (ok) answeredCount++
+    else failedCount++
     arrivals.ended(nowUs(), ok)
   }
 
@@ -112,35 +112,40 @@ export function generateLoad(load: LabLoad): LabLoadResult {
 
   const checkTimeouts = (now: number) => {
     lastCheckAt = now
-    for (const connection of [...unsent]) send(connection)
-    for (const connection of [...open.values()]) {
+    for (const connection of [...unsentConnections]) sendRequest(connection)
+    for (const connection of [...openConnections.values()]) {
       if (now - connection.startedAt > connectionTimeoutMs * 1000) end(connection, false)
     }
   }
 
   for (;;) {
     const now = nowUs()
-    if (now - lastCheckAt >= (unsent.size > 0 ? sendRetryUs : maxWaitUs)) checkTimeouts(now)
-    if (open.size < MAX_OPEN_CONNECTIONS && arrivals.next() <= now) {
+    if (now - lastCheckAt >= (unsentConnections.size > 0 ? sendRetryUs : maxWaitUs))
+      checkTimeouts(now)
+    if (openConnections.size < MAX_OPEN_CONNECTIONS && arrivals.next() <= now) {
       openConnection(now)
       continue
     }
     const fd = waitOnEpoll(epoll, 0)
     if (fd >= 0) {
-      const connection = open.get(fd)
+      const connection = openConnections.get(fd)
       if (connection !== undefined) onReadable(connection)
       continue
     }
-    if (open.size === 0 && arrivals.next() === Number.POSITIVE_INFINITY) break
-    const due = open.size < MAX_OPEN_CONNECTIONS ? arrivals.next() - now : maxWaitUs
-    poll(epolls, Math.max(0, Math.min(due, unsent.size > 0 ? sendRetryUs : maxWaitUs)))
+    if (openConnections.size === 0 && arrivals.next() === Number.POSITIVE_INFINITY) break
+    const untilDueUs =
+      openConnections.size < MAX_OPEN_CONNECTIONS ? arrivals.next() - now : maxWaitUs
+    poll(
+      epolls,
+      Math.max(0, Math.min(untilDueUs, unsentConnections.size > 0 ? sendRetryUs : maxWaitUs)),
+    )
   }
   close(epoll)
   const elapsedUs = nowUs() - startedAt
   const { user, system } = process.cpuUsage(cpu)
   return {
-    answered,
-    failed,
+    answered: answeredCount,
+    failed: failedCount,
     seconds: elapsedUs / 1e6,
     latencyUs: latencies.percentiles,
     histogram: latencies.histogram,

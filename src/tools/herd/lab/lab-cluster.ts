@@ -11,13 +11,13 @@ cluster.schedulingPolicy = strategy === 'cluster-rr' ? cluster.SCHED_RR : cluste
 
 if (cluster.isPrimary) {
   const kidProcesses = Array.from({ length: Number(kids) }, () => cluster.fork())
-  let running = kidProcesses.length
+  let runningCount = kidProcesses.length
   cluster.on('exit', () => {
-    running--
+    runningCount--
     // A measurement is invalid with a kid missing, so kill them all.
     process.exitCode = 1
     for (const kid of kidProcesses) kid.process.kill('SIGKILL')
-    if (running === 0) process.exit()
+    if (runningCount === 0) process.exit()
   })
   process.on('SIGTERM', () => {
     for (const kid of kidProcesses) kid.process.kill('SIGKILL')

@@ -64,15 +64,15 @@ export function loadForShape(
   shape: ShapeName,
   { kids, clients, rate }: { kids: number; clients: number; rate: number },
 ): Pick<LabLoad, 'arrivals' | 'requests' | 'heavyFraction'> {
-  const light = { requests: buildRequests(0), heavyFraction: 0 }
+  const lightLoad = { requests: buildRequests(0), heavyFraction: 0 }
   switch (shape) {
     case 'trickle':
     case 'sweep':
-      return { ...light, arrivals: { kind: 'loop', clients: 1, gapUs: 2_000 } }
+      return { ...lightLoad, arrivals: { kind: 'loop', clients: 1, gapUs: 2_000 } }
     case 'saturate':
-      return { ...light, arrivals: { kind: 'loop', clients, gapUs: 0 } }
+      return { ...lightLoad, arrivals: { kind: 'loop', clients, gapUs: 0 } }
     case 'open':
-      return { ...light, arrivals: { kind: 'poisson', rate } }
+      return { ...lightLoad, arrivals: { kind: 'poisson', rate } }
     case 'stall':
       return {
         requests: buildRequests(50),

@@ -56,8 +56,8 @@ const maxKidCounts = 8
  * @throws UsageError with a one-sentence message that names the flag
  */
 export function parseLabOptions(flagValues: LabFlags, randomSeed: () => number): LabOptions {
-  const quick = flagValues.quick === true
-  const defaults = { ...labDefaults, ...(quick ? quickDefaults : {}) }
+  const isQuick = flagValues.quick === true
+  const defaults = { ...labDefaults, ...(isQuick ? quickDefaults : {}) }
   const shapes = parseList('--shapes', flagValues.shapes ?? defaults.shapes, 'shape', shapeNames)
   const strategies = parseList(
     '--strategies',
@@ -82,7 +82,7 @@ export function parseLabOptions(flagValues: LabFlags, randomSeed: () => number):
       flagValues.seed === undefined
         ? randomSeed()
         : parseInteger('--seed', flagValues.seed, 0, 2 ** 31 - 1),
-    quick,
+    quick: isQuick,
   }
 }
 
@@ -95,24 +95,24 @@ function parseList<T extends string>(
   const names = text.split(',').map((name) => name.trim())
   const unknownName = names.find((name) => !(known as readonly string[]).includes(name))
   if (unknownName !== undefined) {
-    const list = known.join(', ')
+    const knownNamesText = known.join(', ')
     throw new UsageError(
-      `unknown ${noun} ${JSON.stringify(unknownName)} in ${flag}: expected one of ${list}`,
+      `unknown ${noun} ${JSON.stringify(unknownName)} in ${flag}: expected one of ${knownNamesText}`,
     )
   }
-  const requested = new Set(names)
-  return known.filter((name) => requested.has(name))
+  const requestedNames = new Set(names)
+  return known.filter((name) => requestedNames.has(name))
 }
 
 function parseKidCounts(text: string): number[] {
   const sizes = text.split(',').map((part) => parseInteger('--kids', part.trim(), 1, MAX_LAB_KIDS))
-  const distinct = [...new Set(sizes)].sort((a, b) => a - b)
-  if (distinct.length > maxKidCounts) {
+  const distinctSizes = [...new Set(sizes)].sort((a, b) => a - b)
+  if (distinctSizes.length > maxKidCounts) {
     throw new UsageError(
-      `--kids must be at most ${maxKidCounts} different numbers, not ${distinct.length}`,
+      `--kids must be at most ${maxKidCounts} different numbers, not ${distinctSizes.length}`,
     )
   }
-  return distinct
+  return distinctSizes
 }
 
 function parseInteger(flag: string, text: string, min: number, max: number): number {
@@ -155,19 +155,19 @@ export function checkSystemLimits(
   limits = readSystemLimits(),
 ): void {
   const maxKids = Math.max(...kids, ...(shapes.includes('sweep') ? sweepKidCounts : []))
-  const open = shapes.some((shape) => shape === 'open' || shape === 'stall')
+  const maxConnections = shapes.some((shape) => shape === 'open' || shape === 'stall')
     ? MAX_OPEN_CONNECTIONS
     : clients
-  const descriptors = ownDescriptors + Math.max(maxKids * descriptorsPerKid, open)
+  const descriptors = ownDescriptors + Math.max(maxKids * descriptorsPerKid, maxConnections)
   if (limits.descriptors < descriptors) {
     throw new UsageError(
-      `herd needs ${descriptors} descriptors for ${maxKids} kids and ${open} connections, but the limit is ${limits.descriptors}: raise it (ulimit -n)`,
+      `herd needs ${descriptors} descriptors for ${maxKids} kids and ${maxConnections} connections, but the limit is ${limits.descriptors}: raise it (ulimit -n)`,
     )
   }
-  const ports = open * portsPerConnection
+  const ports = maxConnections * portsPerConnection
   if (limits.ports < ports) {
     throw new UsageError(
-      `herd needs ${ports} local ports for ${open} connections, but there are ${limits.ports}: widen net.ipv4.ip_local_port_range`,
+      `herd needs ${ports} local ports for ${maxConnections} connections, but there are ${limits.ports}: widen net.ipv4.ip_local_port_range`,
     )
   }
 }
@@ -178,8 +178,8 @@ function readSystemLimits(): SystemLimits {
 
 function countEphemeralPorts(): number {
   try {
-    const range = readFileSync('/proc/sys/net/ipv4/ip_local_port_range', 'latin1')
-    const [first, last] = range.trim().split(/\s+/).map(Number)
+    const portRange = readFileSync('/proc/sys/net/ipv4/ip_local_port_range', 'latin1')
+    const [first, last] = portRange.trim().split(/\s+/).map(Number)
     return Number(last) - Number(first) + 1
   } catch {
     // A container may hide this file. If the ports then run out, the failed connections are

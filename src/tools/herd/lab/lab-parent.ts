@@ -41,14 +41,14 @@ function readStatuses(): void {
 }
 
 for (;;) {
-  const ready = checkResult(
+  const readyCount = checkResult(
     poll(idleKids.length > 0 ? statusesAndListener : onlyStatuses, -1),
     'poll',
   )
-  if ((ready & 1) !== 0) readStatuses()
-  if ((ready & 2) === 0) continue
-  const waiting = strategy === 'queue' ? checkResult(queueDepth(listener), 'TCP_INFO') : 1
-  const count = Math.min(Math.max(waiting, 1), idleKids.length)
+  if ((readyCount & 1) !== 0) readStatuses()
+  if ((readyCount & 2) === 0) continue
+  const waitingCount = strategy === 'queue' ? checkResult(queueDepth(listener), 'TCP_INFO') : 1
+  const count = Math.min(Math.max(waitingCount, 1), idleKids.length)
   for (let i = 0; i < count; i++) {
     checkResult(write(firstCommand + (idleKids.shift() as number), orderBuffer), 'writing an order')
     openOrders++

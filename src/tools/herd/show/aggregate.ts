@@ -45,8 +45,8 @@ export function groupIntoCells(lines: readonly ResultLine[]): MeasurementGroup[]
     if (line.type !== 'measurement') continue
     const { strategy, shape, kids } = line
     const key = `${strategy} ${shape} ${kids}`
-    const found = cells.get(key)
-    if (found !== undefined) found.rounds.push(line)
+    const existingCell = cells.get(key)
+    if (existingCell !== undefined) existingCell.rounds.push(line)
     else
       cells.set(key, { strategy, kind: strategyByName(strategy).kind, shape, kids, rounds: [line] })
   }
@@ -76,11 +76,11 @@ export function findBaseline(
 ): MeasurementGroup | undefined {
   const names = cell.kind === 'lab' ? [baselineStrategy] : serverBaselines
   for (const name of names) {
-    const found = cells.find(
+    const baselineCell = cells.find(
       ({ strategy, shape, kids }) =>
         strategy === name && shape === cell.shape && kids === cell.kids,
     )
-    if (found !== undefined) return found === cell ? undefined : found
+    if (baselineCell !== undefined) return baselineCell === cell ? undefined : baselineCell
   }
   return undefined
 }
@@ -96,8 +96,11 @@ export function ratioToBaseline(
 ): BaselineRatio | null {
   const values: number[] = []
   for (const line of cell.rounds) {
-    const other = base.rounds.find(({ round }) => round === line.round)
-    const [value, baseValue] = [metric(line), other === undefined ? null : metric(other)]
+    const baselineRound = base.rounds.find(({ round }) => round === line.round)
+    const [value, baseValue] = [
+      metric(line),
+      baselineRound === undefined ? null : metric(baselineRound),
+    ]
     if (value !== null && baseValue !== null && baseValue > 0) values.push(value / baseValue)
   }
   if (values.length === 0) return null

@@ -15,22 +15,28 @@ export function describeMissing({ options }: RunLine, lines: readonly ResultLine
       .filter((cell) => cell.strategy === strategy)
       .map(({ rounds }) => new Set(rounds.map(({ round }) => round)).size)
   // Unavailable strategies are reported separately.
-  const unavailable = lines
+  const unavailableStrategies = lines
     .filter((line) => line.type === 'unavailable')
     .map((line) => line.strategy)
-  const expected = options.strategies.filter((strategy) => !unavailable.includes(strategy))
-  const unmeasured = expected.filter((strategy) => roundCounts(strategy).length === 0)
-  const incomplete = expected.filter(
+  const expectedStrategies = options.strategies.filter(
+    (strategy) => !unavailableStrategies.includes(strategy),
+  )
+  const unmeasuredStrategies = expectedStrategies.filter(
+    (strategy) => roundCounts(strategy).length === 0,
+  )
+  const incompleteStrategies = expectedStrategies.filter(
     (strategy) => Math.min(...roundCounts(strategy)) < options.rounds,
   )
   const shapes = options.shapes.filter((shape) => !cells.some((cell) => cell.shape === shape))
   const incompleteNames =
-    incomplete.length === expected.length ? 'all strategies' : incomplete.join(', ')
+    incompleteStrategies.length === expectedStrategies.length
+      ? 'all strategies'
+      : incompleteStrategies.join(', ')
   return [
-    ...(unmeasured.length === 0
+    ...(unmeasuredStrategies.length === 0
       ? []
-      : [`Not measured, because the run was interrupted: ${unmeasured.join(', ')}.`]),
-    ...(incomplete.length === 0
+      : [`Not measured, because the run was interrupted: ${unmeasuredStrategies.join(', ')}.`]),
+    ...(incompleteStrategies.length === 0
       ? []
       : [`Measured in fewer than ${options.rounds} rounds: ${incompleteNames}.`]),
     ...(shapes.length === 0 ? [] : [`Nothing was measured under ${shapes.join(', ')}.`]),

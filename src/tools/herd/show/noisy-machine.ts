@@ -11,11 +11,11 @@ export const maxForeignCpuShare = 0.15
  * would mislead. Otherwise returns undefined.
  */
 export function noisyMachineWarning(lines: readonly ResultLine[]): string | undefined {
-  const others = lines.flatMap((line) =>
+  const otherCpuShares = lines.flatMap((line) =>
     line.type === 'measurement' && line.others !== undefined ? [line.others] : [],
   )
-  if (others.length === 0) return undefined
-  const { median } = summarize(others)
+  if (otherCpuShares.length === 0) return undefined
+  const { median } = summarize(otherCpuShares)
   if (median <= maxForeignCpuShare) return undefined
   const share = Math.round(100 * median)
   return `The machine was too busy to measure: other programs used ${share} % of its cores. Run this again when it is idle.`

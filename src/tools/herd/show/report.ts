@@ -73,8 +73,8 @@ function renderMachineInfo({
 
 /** Renders a warning if the run is incomplete. */
 function renderIncompleteWarning(run: RunLine, lines: readonly ResultLine[]): string {
-  const missing = describeMissing(run, lines)
-  return missing.length === 0 ? '' : paragraph(missing.join(' '), { class: 'care' })
+  const missingNotes = describeMissing(run, lines)
+  return missingNotes.length === 0 ? '' : paragraph(missingNotes.join(' '), { class: 'care' })
 }
 
 function renderTables(cells: readonly MeasurementGroup[]): string[] {
@@ -83,12 +83,12 @@ function renderTables(cells: readonly MeasurementGroup[]): string[] {
     const tableCells = cells.filter((cell) => tableId(cell) === id)
     const [first] = tableCells
     // The plot shows the whole sweep, so only its smallest and largest kid counts get a table.
-    const sweep = cells.filter(({ shape }) => shape === 'sweep').map(({ kids }) => kids)
+    const sweepKidCounts = cells.filter(({ shape }) => shape === 'sweep').map(({ kids }) => kids)
     if (first === undefined) return []
     if (
       first.shape === 'sweep' &&
-      first.kids > Math.min(...sweep) &&
-      first.kids < Math.max(...sweep)
+      first.kids > Math.min(...sweepKidCounts) &&
+      first.kids < Math.max(...sweepKidCounts)
     )
       return []
     const description = shapes.find(({ name }) => name === first.shape)?.description ?? ''
@@ -124,17 +124,18 @@ function renderWarnings(cells: readonly MeasurementGroup[], id?: string): string
   }
   if (groups.size === 0) return ''
   const items = [...groups.values()].slice(0, maxWarnings).map(({ first, roundsByStrategy }) => {
-    const affected = [...roundsByStrategy].map(([strategy, rounds]) =>
+    const affectedStrategies = [...roundsByStrategy].map(([strategy, rounds]) =>
       rounds === 1 ? strategy : `${strategy} (${rounds} rounds)`,
     )
     return element(
       'li',
       {},
-      escapeXml(`${first} Similar warnings apply to: ${affected.join(', ')}.`),
+      escapeXml(`${first} Similar warnings apply to: ${affectedStrategies.join(', ')}.`),
     )
   })
-  const more = groups.size - items.length
-  if (more > 0) items.push(element('li', {}, `And ${more} more warnings: see results.jsonl.`))
+  const omittedCount = groups.size - items.length
+  if (omittedCount > 0)
+    items.push(element('li', {}, `And ${omittedCount} more warnings: see results.jsonl.`))
   return element(
     'div',
     { class: 'care', id },
@@ -147,14 +148,14 @@ function renderPlotGroup(
   { heading, caption, shapes, plots }: PlotGroup,
   cells: readonly MeasurementGroup[],
 ): string {
-  const unreliable = cells
+  const unreliableLabels = cells
     .filter(({ shape, rounds }) => shapes.includes(shape) && rounds.some(isUnreliable))
     .map(({ shape, strategy, kids }) => `${strategy} under ${shape} with ${kids} kids`)
   const warningHtml =
-    unreliable.length === 0
+    unreliableLabels.length === 0
       ? ''
       : paragraph(
-          `\u26a0 These had a saturated client, overflows or failures: ${abbreviateList(unreliable)}. Their lines are unreliable.`,
+          `\u26a0 These had a saturated client, overflows or failures: ${abbreviateList(unreliableLabels)}. Their lines are unreliable.`,
           { class: 'care' },
         )
   return [
@@ -170,8 +171,8 @@ function renderPlotGroup(
 }
 
 function abbreviateList(names: readonly string[]): string {
-  const shown = names.slice(0, 6).join('; ')
-  return names.length > 6 ? `${shown}; and ${names.length - 6} more` : shown
+  const shownNames = names.slice(0, 6).join('; ')
+  return names.length > 6 ? `${shownNames}; and ${names.length - 6} more` : shownNames
 }
 
 function isUnreliable({
@@ -184,8 +185,8 @@ function isUnreliable({
 }
 
 function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): string[] {
-  const unavailable = rest.filter((line) => line.type === 'unavailable')
-  const missing = unavailable.map(({ strategy, reason }) =>
+  const unavailableLines = rest.filter((line) => line.type === 'unavailable')
+  const unavailableItems = unavailableLines.map(({ strategy, reason }) =>
     element('li', {}, element('b', {}, escapeXml(strategy)), escapeXml(`: ${reason}`)),
   )
   return [
@@ -212,7 +213,9 @@ function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): s
         'Overflows and drops are counted for the whole machine during a measurement.',
       ].map((text) => element('li', {}, escapeXml(text))),
     ),
-    missing.length === 0 ? '' : element('h2', {}, 'Left out') + element('ul', {}, ...missing),
+    unavailableItems.length === 0
+      ? ''
+      : element('h2', {}, 'Left out') + element('ul', {}, ...unavailableItems),
     element('h2', {}, 'Words'),
     element(
       'dl',

@@ -66,12 +66,12 @@ const columns: readonly Column[] = [
 export function renderTable(cells: readonly MeasurementGroup[]): string {
   const [first] = cells
   if (first === undefined) return ''
-  const shown = columns.filter(
+  const shownColumns = columns.filter(
     ({ appliesTo, metric }) =>
       (appliesTo?.(first.shape) ?? true) &&
       cells.some((cell) => summarizeMetric(cell, metric) !== null),
   )
-  const head = shown.map(({ head, tooltip }) =>
+  const head = shownColumns.map(({ head, tooltip }) =>
     element('th', { scope: 'col', title: tooltip }, escapeXml(head)),
   )
   const renderRow = (cell: MeasurementGroup) => {
@@ -88,19 +88,21 @@ export function renderTable(cells: readonly MeasurementGroup[]): string {
         )
       : ''
     const name = element('th', { scope: 'row' }, escapeXml(cell.strategy), mark)
-    return element('tr', {}, name, ...shown.map((column) => renderCell(column, cell, cells)))
+    return element('tr', {}, name, ...shownColumns.map((column) => renderCell(column, cell, cells)))
   }
   const groups = (['lab', 'server'] as const).flatMap((kind) => {
     const kindCells = cells.filter((cell) => cell.kind === kind)
     if (kindCells.length === 0) return []
-    const base = kindCells
+    const baselineCell = kindCells
       .map((cell) => findBaseline(cell, cells))
       .find((found) => found !== undefined)
-    const to = base === undefined ? '' : `; ratios are relative to ${base.strategy}`
-    const title = kind === 'lab' ? `The lab's kids${to}` : `Full Node.js servers${to}`
+    const baselineNote =
+      baselineCell === undefined ? '' : `; ratios are relative to ${baselineCell.strategy}`
+    const title =
+      kind === 'lab' ? `The lab's kids${baselineNote}` : `Full Node.js servers${baselineNote}`
     const heading = element(
       'th',
-      { colspan: shown.length + 1, scope: 'colgroup' },
+      { colspan: shownColumns.length + 1, scope: 'colgroup' },
       escapeXml(title),
     )
     return [
@@ -150,8 +152,8 @@ function renderCell(
 /** Formats a range. If both ends have the same unit, it appears only once. */
 function formatRange(min: string, max: string): string {
   const [number = '', unit] = min.split(' ')
-  const from = unit !== undefined && max.endsWith(` ${unit}`) ? number : min
-  return escapeXml(`${from} \u2013 ${max}`)
+  const minText = unit !== undefined && max.endsWith(` ${unit}`) ? number : min
+  return escapeXml(`${minText} \u2013 ${max}`)
 }
 
 function renderRatio(
@@ -159,11 +161,11 @@ function renderRatio(
   cells: readonly MeasurementGroup[],
   metric: Metric,
 ): string {
-  const base = findBaseline(cell, cells)
-  const ratio = base === undefined ? null : ratioToBaseline(cell, base, metric)
+  const baselineCell = findBaseline(cell, cells)
+  const ratio = baselineCell === undefined ? null : ratioToBaseline(cell, baselineCell, metric)
   if (ratio === null) return ''
   const { median, isSignificant, min, max } = ratio
-  const title = `to ${base?.strategy}, round by round: ${formatNumber(min)} to ${formatNumber(max)}`
+  const title = `to ${baselineCell?.strategy}, round by round: ${formatNumber(min)} to ${formatNumber(max)}`
   if (!isSignificant) return element('i', { class: 'open', title }, 'not resolved')
   return element('i', { title }, escapeXml(`\u00d7 ${formatNumber(median)}`))
 }

@@ -28,8 +28,8 @@ const minKids = 8
 
 /** Builds the summary sentence. */
 export function buildVerdict(lines: readonly ResultLine[]): string {
-  const busy = noisyMachineWarning(lines)
-  if (busy !== undefined) return busy
+  const noiseWarning = noisyMachineWarning(lines)
+  if (noiseWarning !== undefined) return noiseWarning
   const cells = groupIntoCells(lines)
   const clauses = [...herdClauses(cells, 'lab'), ...herdClauses(cells, 'server')]
   const stall = stallClause(cells)
@@ -43,8 +43,8 @@ export function buildVerdict(lines: readonly ResultLine[]): string {
 
 function herdClauses(cells: readonly MeasurementGroup[], kind: MeasurementGroup['kind']): string[] {
   const kindCells = cells.filter((cell) => cell.kind === kind)
-  const swept = classifyBySweep(kindCells)
-  const { kids, list } = swept ?? classifyByTrickle(kindCells)
+  const sweepClassification = classifyBySweep(kindCells)
+  const { kids, list } = sweepClassification ?? classifyByTrickle(kindCells)
   const withGrowth = (growth: ContextSwitchGrowth) => list.filter((each) => each.growth === growth)
   const clauses: string[] = []
   const [herd, between, flat] = [withGrowth('herd'), withGrowth('between'), withGrowth('flat')]
@@ -61,7 +61,9 @@ function herdClauses(cells: readonly MeasurementGroup[], kind: MeasurementGroup[
   }
   if (flat.length > 0) {
     const kidsPhrase =
-      swept === undefined ? `with ${kids} kids` : 'regardless of the number of waiting kids'
+      sweepClassification === undefined
+        ? `with ${kids} kids`
+        : 'regardless of the number of waiting kids'
     clauses.push(
       `${joinNames(flat)} ${singularOrPlural(flat, 'needs', 'need')} ${formatSwitchRange(flat)} ${kidsPhrase}`,
     )
@@ -88,20 +90,20 @@ function classifyBySweep(
   const sizes = sweep.map(({ kids }) => kids)
   const [smallest, largest] = [Math.min(...sizes), Math.max(...sizes)]
   if (!(largest >= minKids && largest >= smallest * 8)) return undefined
-  const list = sweep
+  const strategyGrowths = sweep
     .filter(({ kids }) => kids === largest)
     .flatMap((cell): StrategyGrowth[] => {
       const first = sweep.find(
         ({ strategy, kids }) => strategy === cell.strategy && kids === smallest,
       )
-      const small = first === undefined ? null : summarizeMetric(first, metrics.switches)
-      const large = summarizeMetric(cell, metrics.switches)
-      if (small === null || large === null) return []
-      const perKid = (large.median - small.median) / (largest - smallest)
+      const smallSwitches = first === undefined ? null : summarizeMetric(first, metrics.switches)
+      const largeSwitches = summarizeMetric(cell, metrics.switches)
+      if (smallSwitches === null || largeSwitches === null) return []
+      const perKid = (largeSwitches.median - smallSwitches.median) / (largest - smallest)
       const growth = perKid >= 0.7 ? 'herd' : perKid >= 0.05 ? 'between' : 'flat'
-      return [{ name: cell.strategy, growth, switches: large.median }]
+      return [{ name: cell.strategy, growth, switches: largeSwitches.median }]
     })
-  return { kids: largest, list }
+  return { kids: largest, list: strategyGrowths }
 }
 
 /**
@@ -115,7 +117,7 @@ function classifyByTrickle(cells: readonly MeasurementGroup[]): {
   const trickle = cells.filter(({ shape }) => shape === 'trickle')
   const kids = Math.max(0, ...trickle.map((cell) => cell.kids))
   if (kids < minKids) return { kids, list: [] }
-  const list = trickle
+  const strategyGrowths = trickle
     .filter((cell) => cell.kids === kids)
     .flatMap((cell): StrategyGrowth[] => {
       const [ofKids, all] = [
@@ -126,7 +128,7 @@ function classifyByTrickle(cells: readonly MeasurementGroup[]): {
       const growth = ofKids.median >= 0.7 * kids ? 'herd' : 'flat'
       return [{ name: cell.strategy, growth, switches: all.median }]
     })
-  return { kids, list }
+  return { kids, list: strategyGrowths }
 }
 
 /** A strategy is mentioned if its p99 is at least this many times the baseline's in every round. */
@@ -134,19 +136,22 @@ const slowdownThreshold = 10
 
 /** Names the strategies in which fast connections wait behind slow ones. */
 function stallClause(cells: readonly MeasurementGroup[]): string | undefined {
-  const all = cells.filter(({ shape, kind }) => shape === 'stall' && kind === 'lab')
-  const largest = Math.max(0, ...all.map(({ kids }) => kids))
-  const stall = all.filter(({ kids }) => kids === largest)
+  const allStallCells = cells.filter(({ shape, kind }) => shape === 'stall' && kind === 'lab')
+  const maxKids = Math.max(0, ...allStallCells.map(({ kids }) => kids))
+  const stallCells = allStallCells.filter(({ kids }) => kids === maxKids)
   const p99 = (cell: MeasurementGroup) => summarizeMetric(cell, metrics.p99)?.median ?? null
-  const base = stall.find(({ strategy }) => strategy === baselineStrategy)
-  const baselineP99 = base === undefined ? null : p99(base)
+  const baselineCell = stallCells.find(({ strategy }) => strategy === baselineStrategy)
+  const baselineP99 = baselineCell === undefined ? null : p99(baselineCell)
   if (baselineP99 === null || baselineP99 === 0) return undefined
-  const slow = stall.filter(
+  const slowCells = stallCells.filter(
     (cell) =>
-      (ratioToBaseline(cell, base as MeasurementGroup, metrics.p99)?.min ?? 0) >= slowdownThreshold,
+      (ratioToBaseline(cell, baselineCell as MeasurementGroup, metrics.p99)?.min ?? 0) >=
+      slowdownThreshold,
   )
-  if (slow.length === 0) return undefined
-  const phrases = slow.map((cell) => `${formatMicroseconds(p99(cell) ?? 0)} under ${cell.strategy}`)
+  if (slowCells.length === 0) return undefined
+  const phrases = slowCells.map(
+    (cell) => `${formatMicroseconds(p99(cell) ?? 0)} under ${cell.strategy}`,
+  )
   return `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${formatMicroseconds(baselineP99)} under ${baselineStrategy} but ${joinWithAnd(phrases)}`
 }
 

@@ -21,26 +21,27 @@ const plotFilePattern =
  * @throws UsageError if the directory cannot be created, SystemError if writing fails
  */
 export function writeReport(directory: string, lines: readonly [RunLine, ...ResultLine[]]): string {
-  const plots = join(directory, 'plots')
+  const plotsDirectory = join(directory, 'plots')
   try {
-    mkdirSync(plots, { recursive: true })
+    mkdirSync(plotsDirectory, { recursive: true })
   } catch (error) {
     throw new UsageError(`cannot create the directory ${directory}: ${errorCode(error)}`)
   }
-  const page = join(directory, 'report.html')
+  const reportPath = join(directory, 'report.html')
   try {
-    for (const old of readdirSync(plots)) if (plotFilePattern.test(old)) rmSync(join(plots, old))
+    for (const oldFile of readdirSync(plotsDirectory))
+      if (plotFilePattern.test(oldFile)) rmSync(join(plotsDirectory, oldFile))
     for (const { plots: group } of buildPlots(lines)) {
       for (const [file, plot] of group)
-        writeFileSync(join(plots, `${file}.svg`), renderSvg(plot, true))
+        writeFileSync(join(plotsDirectory, `${file}.svg`), renderSvg(plot, true))
     }
     // Write and rename, so that a browser never loads a partly written page.
-    writeFileSync(`${page}.new`, renderReport(lines))
-    renameSync(`${page}.new`, page)
+    writeFileSync(`${reportPath}.new`, renderReport(lines))
+    renameSync(`${reportPath}.new`, reportPath)
   } catch (error) {
     throw new SystemError('writing the report', errorCode(error), directory)
   }
-  return page
+  return reportPath
 }
 
 function errorCode(error: unknown): string {

@@ -53,8 +53,8 @@ class ClosedLoopArrivals implements Arrivals {
   }
 
   next(): number {
-    const due = this.#burstDueTime[0]
-    return due === undefined || due >= this.#endTime ? Number.POSITIVE_INFINITY : due
+    const dueTime = this.#burstDueTime[0]
+    return dueTime === undefined || dueTime >= this.#endTime ? Number.POSITIVE_INFINITY : dueTime
   }
 
   take(now: number): number {
@@ -90,9 +90,9 @@ class PoissonArrivals implements Arrivals {
   }
 
   take(): number {
-    const due = this.#burstDueTime
+    const dueTime = this.#burstDueTime
     this.#burstDueTime += this.#gapUs()
-    return due
+    return dueTime
   }
 
   ended(): void {}

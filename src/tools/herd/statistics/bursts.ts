@@ -26,21 +26,21 @@ export class BurstRecorder {
 
   /** The median burst; null if no burst was served completely. */
   get drain(): BurstDrainStats | null {
-    const complete = [...this.#replyTimesByBurst.values()].filter(
+    const completeBursts = [...this.#replyTimesByBurst.values()].filter(
       ({ length }) => length === this.#burstSize,
     )
-    if (complete.length === 0) return null
-    const last = complete.map((replies) => Math.max(...replies))
+    if (completeBursts.length === 0) return null
+    const lastReplyTimes = completeBursts.map((replies) => Math.max(...replies))
     const curve = Array.from({ length: this.#burstSize }, (_, i) => {
-      const times = complete.map((replies) => replies[i] as number)
+      const times = completeBursts.map((replies) => replies[i] as number)
       return [round(percentile(times, 0.5)), i + 1] as const
     })
     return {
-      bursts: complete.length,
+      bursts: completeBursts.length,
       lastReplyMs: {
-        p50: round(percentile(last, 0.5)),
-        p90: round(percentile(last, 0.9)),
-        max: round(Math.max(...last)),
+        p50: round(percentile(lastReplyTimes, 0.5)),
+        p90: round(percentile(lastReplyTimes, 0.9)),
+        max: round(Math.max(...lastReplyTimes)),
       },
       curve,
     }

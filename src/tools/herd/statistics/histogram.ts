@@ -28,27 +28,33 @@ export class LatencyHistogram {
 
   get percentiles(): Percentiles {
     const { histogram } = this
-    const at = (p: number) => percentileOf(histogram, p)
+    const getPercentile = (p: number) => percentileOf(histogram, p)
     const max = histogram.length === 0 ? null : Math.round(this.#maxUs)
-    return { p50: at(0.5), p90: at(0.9), p99: at(0.99), p999: at(0.999), max }
+    return {
+      p50: getPercentile(0.5),
+      p90: getPercentile(0.9),
+      p99: getPercentile(0.99),
+      p999: getPercentile(0.999),
+      max,
+    }
   }
 }
 
 /** The lower bound of the bucket that a latency falls into. */
 export function bucketOf(us: number): number {
-  const whole = Math.max(0, Math.floor(us))
-  if (whole < bucketsPerDoubling) return whole
-  const step = 2 ** (Math.floor(Math.log2(whole)) - Math.log2(bucketsPerDoubling))
-  return Math.floor(whole / step) * step
+  const wholeUs = Math.max(0, Math.floor(us))
+  if (wholeUs < bucketsPerDoubling) return wholeUs
+  const step = 2 ** (Math.floor(Math.log2(wholeUs)) - Math.log2(bucketsPerDoubling))
+  return Math.floor(wholeUs / step) * step
 }
 
 /** The bucket that contains the quantile `p` (0 to 1); null for an empty histogram. */
 export function percentileOf(histogram: Histogram, p: number): number | null {
   const total = histogram.reduce((sum, [, count]) => sum + count, 0)
-  let seen = 0
+  let cumulativeCount = 0
   for (const [us, count] of histogram) {
-    seen += count
-    if (seen > p * total || seen === total) return us
+    cumulativeCount += count
+    if (cumulativeCount > p * total || cumulativeCount === total) return us
   }
   return null
 }

@@ -16,10 +16,10 @@ export function seededRandom(seed: number): () => number {
 
 /** Returns a shuffled copy of the values. */
 export function shuffle<T>(values: readonly T[], random: () => number): T[] {
-  const remaining = [...values]
+  const remainingValues = [...values]
   const shuffled: T[] = []
-  while (remaining.length > 0) {
-    shuffled.push(...remaining.splice(Math.floor(random() * remaining.length), 1))
+  while (remainingValues.length > 0) {
+    shuffled.push(...remainingValues.splice(Math.floor(random() * remainingValues.length), 1))
   }
   return shuffled
 }

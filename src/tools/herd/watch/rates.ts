@@ -33,14 +33,14 @@ export function computeRates(pid: number, before: Sample, after: Sample): Rates 
   }
 }
 
-export function sumRates(all: readonly Rates[]): Rates {
+export function sumRates(allRates: readonly Rates[]): Rates {
   const sum = (values: readonly (number | null)[]) =>
     values.some((value) => value === null) ? null : values.reduce<number>((a, b) => a + (b ?? 0), 0)
   return {
-    voluntary: sum(all.map(({ voluntary }) => voluntary)) ?? 0,
-    involuntary: sum(all.map(({ involuntary }) => involuntary)) ?? 0,
-    cpuPercent: sum(all.map(({ cpuPercent }) => cpuPercent)),
-    delayMs: sum(all.map(({ delayMs }) => delayMs)),
+    voluntary: sum(allRates.map(({ voluntary }) => voluntary)) ?? 0,
+    involuntary: sum(allRates.map(({ involuntary }) => involuntary)) ?? 0,
+    cpuPercent: sum(allRates.map(({ cpuPercent }) => cpuPercent)),
+    delayMs: sum(allRates.map(({ delayMs }) => delayMs)),
   }
 }
 
@@ -57,18 +57,18 @@ export function formatInterval(
   maxKids = Number.POSITIVE_INFINITY,
 ): string[] {
   const kids = after.kids.map((pid) => ({ pid, rates: computeRates(pid, before, after) }))
-  const known = kids.flatMap(({ rates }) => (rates === undefined ? [] : [rates]))
+  const knownRates = kids.flatMap(({ rates }) => (rates === undefined ? [] : [rates]))
   const sortKey = ({ rates }: (typeof kids)[number]) => -(rates?.voluntary ?? 0)
-  const shown =
+  const shownKids =
     kids.length <= maxKids
       ? kids
       : [...kids].sort((a, b) => sortKey(a) - sortKey(b)).slice(0, maxKids)
-  const omitted = kids.length - shown.length
+  const omittedCount = kids.length - shownKids.length
   return [
     formatRates('parent', `${after.parent}`, computeRates(after.parent, before, after)),
-    ...shown.map(({ pid, rates }) => formatRates('kid', `${pid}`, rates)),
-    ...(omitted === 0 ? [] : [`... and ${omitted} more kids`]),
-    formatRates('kids', `${kids.length}`, sumRates(known)),
+    ...shownKids.map(({ pid, rates }) => formatRates('kid', `${pid}`, rates)),
+    ...(omittedCount === 0 ? [] : [`... and ${omittedCount} more kids`]),
+    formatRates('kids', `${kids.length}`, sumRates(knownRates)),
     ...after.listeners.map(({ address, depth }) => `queue ${address}: ${depth} waiting`),
     ...describeChanges(before, after),
   ]

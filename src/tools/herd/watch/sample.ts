@@ -32,9 +32,9 @@ export function takeSample(pid: number, startedAt = processStartTime(pid)): Samp
   const now = processStartTime(pid)
   if (now === undefined || now !== startedAt) return undefined
   const { parent, kids } = findParentAndKids(pid)
-  const all = [...new Set([pid, parent, ...kids])]
+  const allPids = [...new Set([pid, parent, ...kids])]
   const inodes = new Set<number>()
-  const hidden = all.filter((each) => !collectSocketInodes(each, inodes))
+  const hiddenPids = allPids.filter((each) => !collectSocketInodes(each, inodes))
   const tables = ['tcp', 'tcp6'].map((name) => readOrEmpty(`/proc/${pid}/net/${name}`))
   return {
     at: performance.now(),
@@ -43,7 +43,7 @@ export function takeSample(pid: number, startedAt = processStartTime(pid)): Samp
     costs: new Map([parent, ...kids].map((each) => [each, totalCost([each], 'all')])),
     listeners: tables.flatMap(parseListeners).filter(({ inode }) => inodes.has(inode)),
     ...readListenDrops(pid),
-    hidden,
+    hidden: hiddenPids,
   }
 }
 

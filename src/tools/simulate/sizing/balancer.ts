@@ -63,9 +63,9 @@ export class Balancer {
     const totalWeight = hosts.reduce((sum, { weight }) => sum + weight, 0)
     for (const host of hosts) host.credit += host.weight
     const candidates = this.#algorithm === 'least-connections' ? leastBusy(hosts) : hosts
-    const next = candidates.reduce((first, host) => (host.credit > first.credit ? host : first))
-    next.credit -= totalWeight
-    return next
+    const nextHost = candidates.reduce((first, host) => (host.credit > first.credit ? host : first))
+    nextHost.credit -= totalWeight
+    return nextHost
   }
 
   #pollWeights(): void {
@@ -85,14 +85,14 @@ export class Balancer {
 
 /** The hosts with the fewest connections. */
 function leastBusy(hosts: readonly Host[]): readonly Host[] {
-  const open = hosts.map(countConnections)
-  const fewest = Math.min(...open)
-  return hosts.filter((_, i) => open[i] === fewest)
+  const openCounts = hosts.map(countConnections)
+  const minOpenCount = Math.min(...openCounts)
+  return hosts.filter((_, i) => openCounts[i] === minOpenCount)
 }
 
 /** The number of connections that a server has, including its backlog. */
 function countConnections({ server }: Host): number {
-  let open = server.waiting
-  for (const { connections } of server.kids.values()) open += connections.size
-  return open
+  let openCount = server.waiting
+  for (const { connections } of server.kids.values()) openCount += connections.size
+  return openCount
 }

@@ -25,13 +25,13 @@ const labelLayout = { begin: 334, letter: 7 }
 export function renderChart(rows: readonly Row[]): string {
   const plots = [waitTimePlot(rows), kidsPlot(rows)]
   const [first, second] = plots as [Plot, Plot]
-  const below = element(
+  const lowerPlot = element(
     'g',
     { transform: `translate(0 ${first.height})` },
     label(10, 20, second.title, { class: 'title' }),
     second.body,
   )
-  const combined = {
+  const combinedPlot = {
     ...first,
     width: Math.max(
       first.width,
@@ -39,9 +39,9 @@ export function renderChart(rows: readonly Row[]): string {
     ),
     description: plots.map(({ description }) => description).join(' '),
     height: first.height + second.height,
-    body: first.body + below,
+    body: first.body + lowerPlot,
   }
-  return renderSvg(combined, true)
+  return renderSvg(combinedPlot, true)
 }
 
 function waitTimePlot(rows: readonly Row[]): Plot {
@@ -60,11 +60,11 @@ function waitTimePlot(rows: readonly Row[]): Plot {
 }
 
 /** Returns points of [1 / (1 - p), microseconds]. */
-function byPercentile(sorted: Float64Array): [number, number][] {
-  return Array.from({ length: sorted.length === 0 ? 0 : segmentsPerCurve + 1 }, (_, i) => {
-    const oneIn = sorted.length ** (i / segmentsPerCurve)
-    const rank = Math.max(1, Math.ceil(sorted.length * (1 - 1 / oneIn)))
-    return [oneIn, (sorted[rank - 1] as number) * 1_000]
+function byPercentile(sortedValues: Float64Array): [number, number][] {
+  return Array.from({ length: sortedValues.length === 0 ? 0 : segmentsPerCurve + 1 }, (_, i) => {
+    const oneIn = sortedValues.length ** (i / segmentsPerCurve)
+    const rank = Math.max(1, Math.ceil(sortedValues.length * (1 - 1 / oneIn)))
+    return [oneIn, (sortedValues[rank - 1] as number) * 1_000]
   })
 }
 

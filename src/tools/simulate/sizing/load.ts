@@ -71,13 +71,19 @@ export function readRecordedLoad(file: string): Load {
       : ''
     throw new UsageError(`--from ${file} must begin with the line ${recordingHeader}${hint}`)
   }
-  const sorted = lines.map((line, at): Arrival => parseArrival(line, `line ${at + 2} of ${file}`))
-  sorted.sort((a, b) => a.at - b.at)
-  const [begin, end] = [sorted[0], sorted.at(-1)]
+  const sortedArrivals = lines.map(
+    (line, at): Arrival => parseArrival(line, `line ${at + 2} of ${file}`),
+  )
+  sortedArrivals.sort((a, b) => a.at - b.at)
+  const [begin, end] = [sortedArrivals[0], sortedArrivals.at(-1)]
   if (begin === undefined || end === undefined)
     throw new UsageError(`--from ${file} has no requests`)
-  const rebased = sorted.map(({ at, parts }) => ({ at: at - begin.at, parts }))
-  return { count: rebased.length, durationMs: end.at - begin.at, arrivals: () => rebased.values() }
+  const rebasedArrivals = sortedArrivals.map(({ at, parts }) => ({ at: at - begin.at, parts }))
+  return {
+    count: rebasedArrivals.length,
+    durationMs: end.at - begin.at,
+    arrivals: () => rebasedArrivals.values(),
+  }
 }
 
 function parseArrival(line: string, location: string): Arrival {

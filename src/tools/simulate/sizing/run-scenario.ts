@@ -83,13 +83,13 @@ export function runScenario(scenario: Scenario): SimulationResult {
     backlog,
     startupCpuMs: () => kidStarts,
     onRequestStart(request) {
-      const tracked = request as TrackedRequest
-      tracked.startedAt = Math.min(tracked.startedAt, clock.now)
+      const trackedRequest = request as TrackedRequest
+      trackedRequest.startedAt = Math.min(trackedRequest.startedAt, clock.now)
     },
     onRequestServed(request) {
-      const tracked = request as TrackedRequest
-      const { isMeasured, arrivedAt, startedAt } = tracked
-      tracked.isServed = true
+      const trackedRequest = request as TrackedRequest
+      const { isMeasured, arrivedAt, startedAt } = trackedRequest
+      trackedRequest.isServed = true
       if (!isMeasured || clock.now - arrivedAt > timeout) return
       waits?.push(startedAt - arrivedAt)
       latencies?.push(clock.now - arrivedAt)
@@ -100,7 +100,7 @@ export function runScenario(scenario: Scenario): SimulationResult {
     servers.flatMap(({ kids }) => [...kids.values()].filter((kid) => kid.isUp && kid.isAlive))
   while (kidsUp().length < settings.startKids * hosts) clock.run(clock.now + kidStarts + 1)
 
-  const begin = clock.now
+  const startTime = clock.now
   const warmUpCount = Math.floor(load.count * warmUpFraction)
   const generator = new LoadGenerator(
     clock,
@@ -113,23 +113,31 @@ export function runScenario(scenario: Scenario): SimulationResult {
   const sampleIntervalMs = Math.max(1, load.durationMs / sampleCount)
   let [usedBefore, measuredFrom, used, end] = [0, 0, 0, 0]
   for (
-    let until = begin;
-    until < begin + load.durationMs + drainLimitMs;
+    let until = startTime;
+    until < startTime + load.durationMs + drainLimitMs;
     until += sampleIntervalMs
   ) {
     clock.run(until)
-    const up = kidsUp()
-    const taken = sumOf(up, ({ book }) => book.working)
-    const waiting = sumOf(servers, (server) => server.waiting + queuedInKids(server.parent.state))
+    const runningKids = kidsUp()
+    const takenSlots = sumOf(runningKids, ({ book }) => book.working)
+    const waitingCount = sumOf(
+      servers,
+      (server) => server.waiting + queuedInKids(server.parent.state),
+    )
     const usedNow = sumOf(servers, ({ machine }) => machine.usedCpuMs)
     if (generator.arrived <= warmUpCount) [usedBefore, measuredFrom] = [usedNow, until]
     if (!generator.isOver) {
-      snapshots.push({ at: (until - begin) / 1_000, kids: up.length, taken, waiting })
+      snapshots.push({
+        at: (until - startTime) / 1_000,
+        kids: runningKids.length,
+        taken: takenSlots,
+        waiting: waitingCount,
+      })
       ;[used, end] = [usedNow, until]
-    } else if (taken + waiting + generator.retrying === 0) break
+    } else if (takenSlots + waitingCount + generator.retrying === 0) break
   }
-  const counted = snapshots.filter(({ at }) => at * 1_000 + begin > measuredFrom)
-  const totalSlots = sumOf(counted, ({ kids }) => kids * settings.slots)
+  const countedSnapshots = snapshots.filter(({ at }) => at * 1_000 + startTime > measuredFrom)
+  const totalSlots = sumOf(countedSnapshots, ({ kids }) => kids * settings.slots)
   return {
     arrived: load.count - warmUpCount,
     unserved: load.count - warmUpCount - (waits?.length ?? 0),
@@ -139,14 +147,14 @@ export function runScenario(scenario: Scenario): SimulationResult {
         : (1_000 * (waits?.length ?? 0)) / Math.max(1, end - measuredFrom),
     waits: Float64Array.from(waits ?? []).sort(),
     latencies: Float64Array.from(latencies ?? []).sort(),
-    slots: totalSlots === 0 ? 0 : sumOf(counted, ({ taken }) => taken) / totalSlots,
+    slots: totalSlots === 0 ? 0 : sumOf(countedSnapshots, ({ taken }) => taken) / totalSlots,
     cores: end > measuredFrom ? (used - usedBefore) / (end - measuredFrom) / (cores * hosts) : 0,
     samples: snapshots,
   }
 }
 
-function sumOf<Item>(all: readonly Item[], value: (item: Item) => number): number {
-  return all.reduce((sum, item) => sum + value(item), 0)
+function sumOf<Item>(items: readonly Item[], value: (item: Item) => number): number {
+  return items.reduce((sum, item) => sum + value(item), 0)
 }
 
 /** Connects the clients of a load at their arrival times. */
@@ -186,26 +194,29 @@ class LoadGenerator {
     })
   }
 
-  #connect(tracked: TrackedRequest, attempts: number): void {
-    const remainingMs = tracked.arrivedAt + this.timeout - this.clock.now
+  #connect(trackedRequest: TrackedRequest, attempts: number): void {
+    const remainingMs = trackedRequest.arrivedAt + this.timeout - this.clock.now
     if (remainingMs <= 0) return
-    const hangUp = this.balancer.connect(tracked)
+    const hangUp = this.balancer.connect(trackedRequest)
     if (hangUp !== undefined) {
       if (remainingMs !== never)
-        this.clock.after(remainingMs, () => void (tracked.isServed || hangUp()))
+        this.clock.after(remainingMs, () => void (trackedRequest.isServed || hangUp()))
       return
     }
-    const pause = retryDelaysMs[attempts]
-    if (pause === undefined) return
+    const retryDelayMs = retryDelaysMs[attempts]
+    if (retryDelayMs === undefined) return
     this.retrying++
-    this.clock.after(pause, () => {
+    this.clock.after(retryDelayMs, () => {
       this.retrying--
-      this.#connect(tracked, attempts + 1)
+      this.#connect(trackedRequest, attempts + 1)
     })
   }
 }
 
 /** The quantile `p` (0 to 1) of sorted values; NaN if there are none. */
-export function quantile(sorted: Float64Array, p: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(p * sorted.length))] ?? Number.NaN
+export function quantile(sortedValues: Float64Array, p: number): number {
+  return (
+    sortedValues[Math.min(sortedValues.length - 1, Math.floor(p * sortedValues.length))] ??
+    Number.NaN
+  )
 }

@@ -90,7 +90,7 @@ export function withBlocking(work: ServiceModel, text: string): ServiceModel {
       `--block must be a percentage of requests and a time, such as 10%:50ms, not ${JSON.stringify(text)}`,
     )
   }
-  const part = Number(percent) / 100
+  const fraction = Number(percent) / 100
   const blockingPhase: HandlerPhase = { kind: 'block', durationMs }
-  return (random) => (random() < part ? [blockingPhase, ...work(random)] : work(random))
+  return (random) => (random() < fraction ? [blockingPhase, ...work(random)] : work(random))
 }

@@ -31,11 +31,14 @@ const columnTitles = [
 ]
 
 export function formatTable(rows: readonly Row[]): string {
-  const named = formatLines(rows, ({ name }) => name)
-  if (named.every(({ length }) => length <= maxLineLength)) return named.join('\n')
+  const namedLines = formatLines(rows, ({ name }) => name)
+  if (namedLines.every(({ length }) => length <= maxLineLength)) return namedLines.join('\n')
   const numbers = new Map(rows.map((row, i) => [row, `(${i + 1})`]))
-  const short = (row: Row) => numbers.get(row) as string
-  return [...formatLines(rows, short), ...rows.map((row) => `${short(row)} ${row.name}`)].join('\n')
+  const getRowNumber = (row: Row) => numbers.get(row) as string
+  return [
+    ...formatLines(rows, getRowNumber),
+    ...rows.map((row) => `${getRowNumber(row)} ${row.name}`),
+  ].join('\n')
 }
 
 function formatLines(rows: readonly Row[], nameOf: (row: Row) => string): string[] {

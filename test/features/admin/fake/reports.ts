@@ -43,8 +43,8 @@ const overloadMs = 95 * second
 
 /** A deterministic pseudo-random number from 0 to 1. */
 function pseudoRandom(seed: number): number {
-  const scrambled = Math.sin(seed * 12.9898 + 78.233) * 43_758.5453
-  return scrambled - Math.floor(scrambled)
+  const scrambledSeed = Math.sin(seed * 12.9898 + 78.233) * 43_758.5453
+  return scrambledSeed - Math.floor(scrambledSeed)
 }
 
 export class FakeServer {
@@ -60,7 +60,7 @@ export class FakeServer {
     const { scene, requests = false } = this.#spec
     const kids = this.#kidReports(now)
     const samples = this.samples(now)
-    const last = samples.at(-1) as Sample
+    const lastSample = samples.at(-1) as Sample
     const isInTrouble = scene === 'trouble'
     const isFailing = isInTrouble || scene === 'errors'
     const figures = requests
@@ -105,39 +105,39 @@ export class FakeServer {
       load: 0.04,
       zygotes: [],
       kids,
-      states: last.states,
+      states: lastSample.states,
       listeners: [
         {
           name: 'web',
           address: '127.0.0.1:8000',
-          waiting: last.waiting,
+          waiting: lastSample.waiting,
           limit: 2048,
           overflows: 0,
-          accepted: last.accepted,
+          accepted: lastSample.accepted,
         },
       ],
       counters: {
-        accepted: last.accepted,
-        done: last.done,
+        accepted: lastSample.accepted,
+        done: lastSample.done,
         cut: 0,
         skipped: 0,
-        lost: last.lost,
-        gaveUp: last.gaveUp,
+        lost: lastSample.lost,
+        gaveUp: lastSample.gaveUp,
         lostIdle: 0,
         unanswered: 0,
         empty: 0,
         late: 3,
         failed: 0,
         detached: 0,
-        shed: last.shed,
-        orders: last.accepted,
+        shed: lastSample.shed,
+        orders: lastSample.accepted,
         standing: 0,
-        rounds: last.accepted,
+        rounds: lastSample.accepted,
         spawns: 90,
         deaths: 50,
         meddled: 0,
         abandoned: 0,
-        held: last.held,
+        held: lastSample.held,
         logDropped: 0,
         kills: isInTrouble ? { hangs: 2 } : {},
       },
@@ -168,24 +168,24 @@ export class FakeServer {
   /** One sample per second for the last 10 minutes, or one per minute for the last day. */
   samples(now: number, after = 0, step = second): Sample[] {
     const { scene, requests } = this.#spec
-    const last = Math.floor(now / step) * step
+    const lastStepAt = Math.floor(now / step) * step
     const length = step === second ? 600 : 1_440
-    const times = Array.from({ length }, (_, i) => last - (length - 1 - i) * step)
+    const times = Array.from({ length }, (_, i) => lastStepAt - (length - 1 - i) * step)
     const states = this.#stateCounts(now)
     return times
       .map((at) => {
         const isOverloaded = scene === 'trouble' && at > now - overloadMs
-        const accepted = this.#acceptedBy(at)
-        const held = scene === 'empty' ? 0 : states.busy + Math.round(pseudoRandom(at / 7) * 3)
-        const lost =
+        const acceptedCount = this.#acceptedBy(at)
+        const heldCount = scene === 'empty' ? 0 : states.busy + Math.round(pseudoRandom(at / 7) * 3)
+        const lostCount =
           scene !== 'trouble' ? 0 : at > now - 3 * minute ? 7 : at > now - 8 * minute ? 4 : 1
         return {
           at,
-          accepted,
-          done: accepted - held - lost,
+          accepted: acceptedCount,
+          done: acceptedCount - heldCount - lostCount,
           shed: isOverloaded ? 12 : 0,
-          lost,
-          held,
+          lost: lostCount,
+          held: heldCount,
           gaveUp: 0,
           waiting: isOverloaded ? Math.round(20 + (at - now + overloadMs) / 900) : 0,
           states,
@@ -222,28 +222,28 @@ export class FakeServer {
   /** The retained events. As in a real server, most are kid starts and exits. */
   events(now: number): FakeEvent[] {
     const events: Omit<FakeEvent, 'id'>[] = []
-    const add = (ago: number, kind: string, fields: object = {}) =>
+    const addEvent = (ago: number, kind: string, fields: object = {}) =>
       events.push({ kind, at: now - ago, ...fields })
-    add(uptimeMs, 'ready')
+    addEvent(uptimeMs, 'ready')
     for (let i = 0; i < 40; i++) {
-      const ago = 50 * minute - i * minute
-      add(ago, 'gone', { kid: i + 1, code: 0, signal: null })
-      add(ago, 'spawn', { kid: i + 41, pid: 4_000 + i })
-      add(ago - 200, 'idle', { kid: i + 41 })
+      const agoMs = 50 * minute - i * minute
+      addEvent(agoMs, 'gone', { kid: i + 1, code: 0, signal: null })
+      addEvent(agoMs, 'spawn', { kid: i + 41, pid: 4_000 + i })
+      addEvent(agoMs - 200, 'idle', { kid: i + 41 })
     }
-    add(47 * minute, 'reload', { generation: 3 })
+    addEvent(47 * minute, 'reload', { generation: 3 })
     if (this.#spec.scene === 'trouble') {
-      add(21 * minute, 'overload', { on: true })
-      add(20 * minute, 'overload', { on: false })
-      add(8 * minute, 'lost', { kid: 61, lost: 3, idle: 1, label: 'GET /report' })
-      add(4 * minute, 'reloadFailed', { reason: reloadFailure })
+      addEvent(21 * minute, 'overload', { on: true })
+      addEvent(20 * minute, 'overload', { on: false })
+      addEvent(8 * minute, 'lost', { kid: 61, lost: 3, idle: 1, label: 'GET /report' })
+      addEvent(4 * minute, 'reloadFailed', { reason: reloadFailure })
       for (const kid of [70, 71, 72]) {
-        add(3 * minute, 'kill', { kid, reason: 'hangs', detail: 'no answer for 30 s' })
-        add(3 * minute, 'lost', { kid, lost: 1, idle: 0, label: 'POST /orders' })
-        add(3 * minute, 'gone', { kid, code: null, signal: 'SIGKILL' })
+        addEvent(3 * minute, 'kill', { kid, reason: 'hangs', detail: 'no answer for 30 s' })
+        addEvent(3 * minute, 'lost', { kid, lost: 1, idle: 0, label: 'POST /orders' })
+        addEvent(3 * minute, 'gone', { kid, code: null, signal: 'SIGKILL' })
       }
-      add(overloadMs, 'overload', { on: true })
-      add(60 * second, 'shed', { listener: 0, count: 12 })
+      addEvent(overloadMs, 'overload', { on: true })
+      addEvent(60 * second, 'shed', { listener: 0, count: 12 })
     }
     events.sort((one, other) => (one.at as number) - (other.at as number))
     return events.map((event, i) => ({ id: i + 1, ...event }) as FakeEvent)
@@ -279,14 +279,15 @@ export class FakeServer {
 
   #kidReport(index: number, now: number): KidReport {
     const { scene, slots = 1, requests = false } = this.#spec
-    const served = 10_000 + 37 * index
+    const servedCount = 10_000 + 37 * index
     const number = index + 41
     const moment = Math.floor(now / second)
     const random = pseudoRandom(index + (index % 5 === 0 ? moment : 0))
     const state = this.#stateOf(index, random)
-    const full = state === 'busy' || state === 'late' ? slots : 0
-    const held = slots > 1 && state === 'idle' ? Math.floor(random * slots * 0.9) : full
-    const label = held > 0 ? (labels[index % labels.length] as string) : ''
+    const heldWhenBusy = state === 'busy' || state === 'late' ? slots : 0
+    const heldCount =
+      slots > 1 && state === 'idle' ? Math.floor(random * slots * 0.9) : heldWhenBusy
+    const label = heldCount > 0 ? (labels[index % labels.length] as string) : ''
     const since = now - Math.round(random * 9 * second) - (state === 'late' ? 12 * second : 0)
     return {
       number,
@@ -295,21 +296,23 @@ export class FakeServer {
       generation: 3,
       state,
       booked: false,
-      held,
+      held: heldCount,
       slots: state === 'pending' ? 0 : slots,
       parked: scene === 'empty' ? 0 : index % 7,
       waiting: 0,
       detached: 0,
-      served,
+      served: servedCount,
       since,
       label,
       blockedSince: state === 'late' ? since : undefined,
       rss: 5e7 + 1e7 * random,
       cpu: 60_000,
-      load: held > 0 ? Math.round(random * 100) / 100 : 0,
+      load: heldCount > 0 ? Math.round(random * 100) / 100 : 0,
       bornAt: now - 47 * minute,
-      oldest: held > 0 ? since : 0,
-      requests: requests ? { total: 91 * served, perSecond: held > 0 ? 36 : 0 } : undefined,
+      oldest: heldCount > 0 ? since : 0,
+      requests: requests
+        ? { total: 91 * servedCount, perSecond: heldCount > 0 ? 36 : 0 }
+        : undefined,
     }
   }
 
@@ -345,10 +348,10 @@ function fakeRequestRecords(now: number, isInTrouble: boolean): RequestRecords {
     until: now - second,
     at: now - second,
   })
-  const slow = [record('GET /report', 200, 2_310, 60), record('GET /orders/*', 200, 180)]
-  if (!isInTrouble) return { failed: [], slow }
+  const slowRequests = [record('GET /report', 200, 2_310, 60), record('GET /orders/*', 200, 180)]
+  if (!isInTrouble) return { failed: [], slow: slowRequests }
   return {
-    slow,
+    slow: slowRequests,
     failed: [record('POST /orders/*/pay', 502, 31, 840), record('GET /feed', 500, 2, 3)],
   }
 }

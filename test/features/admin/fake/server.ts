@@ -19,7 +19,7 @@ export interface FakeAdminServer {
 
 /** Listens on a free port, or on the Unix socket `path` for `preforkd top --control PATH`. */
 export async function servePage(spec: FakeServerSpec, path?: string): Promise<FakeAdminServer> {
-  let fake = new FakeServer(spec)
+  let fakeServer = new FakeServer(spec)
   const subscribers = new Set<ServerResponse>()
   const writeEvent = (to: ServerResponse, event: FakeEvent) =>
     to.write(`id: ${event.id}\nevent: ${event.kind}\ndata: ${JSON.stringify(event)}\n\n`)
@@ -27,19 +27,21 @@ export async function servePage(spec: FakeServerSpec, path?: string): Promise<Fa
     const { pathname, searchParams } = new URL(url, 'http://localhost')
     const after = Number(searchParams.get('after') ?? 0)
     const now = Date.now()
-    const json = (body: object) =>
+    const sendJson = (body: object) =>
       response.writeHead(200, { 'Content-Type': 'application/json' }).end(JSON.stringify(body))
     if (pathname === '/') {
       const { type = '', headers, body } = readPage()
       response.writeHead(200, { 'Content-Type': type, ...headers }).end(body)
-    } else if (pathname === '/status') json(fake.status(now))
+    } else if (pathname === '/status') sendJson(fakeServer.status(now))
     else if (pathname === '/samples') {
-      json(fake.samples(now, after, searchParams.get('per') === 'minute' ? 60_000 : 1_000))
-    } else if (pathname === '/connections') json(fake.connections(now))
+      sendJson(
+        fakeServer.samples(now, after, searchParams.get('per') === 'minute' ? 60_000 : 1_000),
+      )
+    } else if (pathname === '/connections') sendJson(fakeServer.connections(now))
     else if (pathname === '/events') {
       response.writeHead(200, { 'Content-Type': 'text/event-stream' })
       response.write(':\n\n')
-      for (const event of fake.events(now)) if (event.id > after) writeEvent(response, event)
+      for (const event of fakeServer.events(now)) if (event.id > after) writeEvent(response, event)
       subscribers.add(response)
       response.once('close', () => subscribers.delete(response))
     } else response.writeHead(404).end()
@@ -50,10 +52,10 @@ export async function servePage(spec: FakeServerSpec, path?: string): Promise<Fa
   return {
     url: path ?? `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     show: (spec) => {
-      fake = new FakeServer(spec)
+      fakeServer = new FakeServer(spec)
     },
     sendEvent: (event) => {
-      for (const each of subscribers) writeEvent(each, event)
+      for (const subscriber of subscribers) writeEvent(subscriber, event)
     },
     close: () =>
       new Promise((resolve) => {

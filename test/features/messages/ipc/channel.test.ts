@@ -59,24 +59,24 @@ t.test('Channel: questions are answered synchronously or asynchronously, or refu
   })
   const timeoutError = { code: 'TIMEOUT', message: 'no answer to "never" within 10 ms' }
   await t.rejects(one.ask('never', undefined, { timeout: 10 }), timeoutError)
-  const open = t.rejects(one.ask('never'), { code: 'CLOSED' })
+  const pendingRejection = t.rejects(one.ask('never'), { code: 'CLOSED' })
   await other.close()
-  await open
+  await pendingRejection
   await t.rejects(one.ask('sum'), { code: 'CLOSED' })
 })
 
 t.test('Channel: too many concurrent questions are refused, and work again later', async (t) => {
   const [one, other] = Channel.pair()
-  const waiting: (() => void)[] = []
-  other.answer('wait', () => new Promise<void>((resolve) => waiting.push(resolve)))
+  const pendingSettlers: (() => void)[] = []
+  other.answer('wait', () => new Promise<void>((resolve) => pendingSettlers.push(resolve)))
   const questions = Array.from({ length: 1_025 }, () => one.ask('wait'))
   await t.rejects(questions.pop() as Promise<unknown>, { message: 'too many concurrent requests' })
-  for (const settle of waiting) settle()
+  for (const settle of pendingSettlers) settle()
   await Promise.all(questions)
-  const again = one.ask('wait')
-  while (waiting.length === 1_024) await new Promise(setImmediate)
-  waiting.at(-1)?.()
-  t.equal(await again, undefined)
+  const nextAnswer = one.ask('wait')
+  while (pendingSettlers.length === 1_024) await new Promise(setImmediate)
+  pendingSettlers.at(-1)?.()
+  t.equal(await nextAnswer, undefined)
 })
 
 t.test('Channel: a sender that respects backpressure loses nothing', async (t) => {
@@ -119,11 +119,11 @@ t.test('Channel: malformed input closes it, after delivering the earlier message
   const { channel, out } = rawChannel()
   const received: unknown[] = []
   channel.on('x', (data) => void received.push(data))
-  const open = t.rejects(channel.ask('x'), { code: 'CLOSED' })
+  const pendingRejection = t.rejects(channel.ask('x'), { code: 'CLOSED' })
   out.write(Buffer.concat([...encodeFrame('message', 'x', 0, 1), Buffer.alloc(12, 255)]))
   out.write(Buffer.concat(encodeFrame('message', 'x', 0, 2)))
   await t.rejects(channel.closed, { code: 'MALFORMED', message: /^the other side sent a m/ })
-  await open
+  await pendingRejection
   await t.rejects(channel.drained(), { code: 'CLOSED' })
   t.strictSame(received, [1])
   t.equal(channel.send('x'), false)
@@ -133,14 +133,14 @@ t.test(
   'Channel: EOF inside a message is distinguished from EOF after it, at every byte',
   async (t) => {
     const bytes = Buffer.concat(encodeFrame('message', 'x', 0, { n: 1 }))
-    for (let cut = 0; cut <= bytes.length; cut++) {
+    for (let splitOffset = 0; splitOffset <= bytes.length; splitOffset++) {
       const { channel, out } = rawChannel()
-      let received = 0
-      channel.on('x', () => received++)
-      out.end(bytes.subarray(0, cut))
-      if (cut === 0 || cut === bytes.length) await channel.closed
+      let receivedCount = 0
+      channel.on('x', () => receivedCount++)
+      out.end(bytes.subarray(0, splitOffset))
+      if (splitOffset === 0 || splitOffset === bytes.length) await channel.closed
       else await t.rejects(channel.closed, { code: 'CUT_OFF' })
-      t.equal(received, cut === bytes.length ? 1 : 0)
+      t.equal(receivedCount, splitOffset === bytes.length ? 1 : 0)
     }
   },
 )
@@ -148,12 +148,12 @@ t.test(
 t.test('Channel: delivery yields to timers and is fair between channels', async (t) => {
   const counts = { one: 0, other: 0 }
   let turns = 0
-  const turn = setInterval(() => turns++, 0)
+  const turnTimer = setInterval(() => turns++, 0)
   const ends = (['one', 'other'] as const).map((name) => {
     const [one, other] = Channel.pair()
     other.on('slow', () => {
       counts[name]++
-      for (const until = performance.now() + 0.2; performance.now() < until; );
+      for (const deadline = performance.now() + 0.2; performance.now() < deadline; );
     })
     for (let n = 0; n < 300; n++) one.send('slow')
     return one.close().then(() => other.closed)
@@ -161,7 +161,7 @@ t.test('Channel: delivery yields to timers and is fair between channels', async 
   await Promise.race(ends)
   t.ok(Math.abs(counts.one - counts.other) < 60, `${JSON.stringify(counts)} were delivered`)
   await Promise.all(ends)
-  clearInterval(turn)
+  clearInterval(turnTimer)
   t.strictSame(counts, { one: 300, other: 300 })
   t.ok(turns > 20, `a timer fired ${turns} times in between`)
 })
@@ -172,17 +172,17 @@ t.test(
     const { channel, out } = rawChannel()
     const order: string[] = []
     const received = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
-    const waiting = [1, 2, 3].map(() => waitForDeliveryTurn().then(() => order.push('waited')))
+    const pendingTurns = [1, 2, 3].map(() => waitForDeliveryTurn().then(() => order.push('waited')))
     out.end(Buffer.concat(encodeFrame('message', 'x', 0, 1)))
-    await Promise.all([received, ...waiting, channel.closed])
+    await Promise.all([received, ...pendingTurns, channel.closed])
     t.strictSame(order, ['waited', 'waited', 'waited', 'new'])
   },
 )
 
 t.test('Channel: destroy() discards buffered messages, unlike close()', async (t) => {
-  const bare = rawChannel()
-  bare.channel.send('x')
-  bare.channel.destroy()
-  await bare.channel.closed
-  t.equal(bare.in.read(), null)
+  const bareChannel = rawChannel()
+  bareChannel.channel.send('x')
+  bareChannel.channel.destroy()
+  await bareChannel.channel.closed
+  t.equal(bareChannel.in.read(), null)
 })

@@ -41,33 +41,33 @@ t.test('frames: the sender rejects unserializable data and invalid types', async
 })
 
 t.test('frames: invalid bytes are rejected as early as possible', async (t) => {
-  const good = Buffer.concat(encodeFrame('question', 'sum', 1, [1]))
-  const patched = (offset: number, ...bytes: number[]) => {
-    const bad = Buffer.from(good)
-    bad.set(bytes, offset)
-    return bad
+  const validFrame = Buffer.concat(encodeFrame('question', 'sum', 1, [1]))
+  const patchFrame = (offset: number, ...bytes: number[]) => {
+    const badFrame = Buffer.from(validFrame)
+    badFrame.set(bytes, offset)
+    return badFrame
   }
   for (const [bytes, refusal] of [
-    [patched(0, 255), 'a message of 4278190086 bytes, but the limit is 8192'],
-    [patched(0, 0, 0, 0, 2), 'a type that is longer than its message'],
-    [patched(4, 0, 0, 0, 0), 'a question without an ID'],
-    [patched(8, 0), 'a message with an ID'],
-    [patched(8, 2), 'an answer with a type'],
-    [patched(8, 9), 'a message of kind 9'],
-    [patched(9, 9), 'data in unknown format 9'],
-    [patched(9, 0), 'data without a format'],
-    [patched(10, 0), 'a question without a type'],
-    [patched(11, 1), 'a header that does not end with 0'],
-    [patched(12, 7), 'a type that is not printable'],
-    [patched(15, 0x7b), 'data that is not JSON'],
-    [good.subarray(0, -1), 'within a message'],
+    [patchFrame(0, 255), 'a message of 4278190086 bytes, but the limit is 8192'],
+    [patchFrame(0, 0, 0, 0, 2), 'a type that is longer than its message'],
+    [patchFrame(4, 0, 0, 0, 0), 'a question without an ID'],
+    [patchFrame(8, 0), 'a message with an ID'],
+    [patchFrame(8, 2), 'an answer with a type'],
+    [patchFrame(8, 9), 'a message of kind 9'],
+    [patchFrame(9, 9), 'data in unknown format 9'],
+    [patchFrame(9, 0), 'data without a format'],
+    [patchFrame(10, 0), 'a question without a type'],
+    [patchFrame(11, 1), 'a header that does not end with 0'],
+    [patchFrame(12, 7), 'a type that is not printable'],
+    [patchFrame(15, 0x7b), 'data that is not JSON'],
+    [validFrame.subarray(0, -1), 'within a message'],
   ] as const) {
     t.strictSame(decodeChunks([bytes]), { frames: [], refusal })
     // Earlier frames are still delivered.
-    t.equal(decodeChunks([good, bytes]).frames.length, 1)
+    t.equal(decodeChunks([validFrame, bytes]).frames.length, 1)
   }
   // An excessive length is rejected from the header alone.
-  t.match(decodeChunks([patched(0, 255).subarray(0, 12)]).refusal, /the limit is 8192/)
+  t.match(decodeChunks([patchFrame(0, 255).subarray(0, 12)]).refusal, /the limit is 8192/)
 })
 
 const arbitraryData = fc.oneof(
@@ -97,10 +97,13 @@ t.test('frames: any sequence round-trips, split at every byte', async (t) => {
   fc.assert(
     fc.property(fc.array(arbitraryFrameArgs, { minLength: 1, maxLength: 3 }), (all) => {
       const bytes = Buffer.concat(all.flatMap((frame) => encodeFrame(...frame)))
-      const each = [...bytes].map((byte) => Buffer.of(byte))
-      if (!isSame(decodeChunks(each).frames, all)) return false
-      for (let cut = 0; cut <= bytes.length; cut++) {
-        const { frames, refusal } = decodeChunks([bytes.subarray(0, cut), bytes.subarray(cut)])
+      const singleByteChunks = [...bytes].map((byte) => Buffer.of(byte))
+      if (!isSame(decodeChunks(singleByteChunks).frames, all)) return false
+      for (let splitOffset = 0; splitOffset <= bytes.length; splitOffset++) {
+        const { frames, refusal } = decodeChunks([
+          bytes.subarray(0, splitOffset),
+          bytes.subarray(splitOffset),
+        ])
         if (frames.length !== all.length || refusal !== '') return false
       }
       return isSame(decodeChunks([bytes]).frames, all)

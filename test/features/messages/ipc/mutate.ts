@@ -38,31 +38,32 @@ export function fuzzFrames(seed: number, count: number): FuzzTotals {
   const totals: FuzzTotals = { refused: 0, read: 0 }
   for (let i = 0; i < count; i++) {
     let bytes: Buffer = Buffer.from(validStream)
-    for (let changes = 1 + randomBelow(3); changes > 0; changes--)
+    for (let changesLeft = 1 + randomBelow(3); changesLeft > 0; changesLeft--)
       bytes = mutateBytes(bytes, randomBelow)
-    const cut = randomBelow(bytes.length + 1)
-    const whole = decodeChunks([bytes])
-    const pieces = decodeChunks([bytes.subarray(0, cut), bytes.subarray(cut)])
-    if (!isDeepStrictEqual(whole, pieces)) {
-      throw new Error(`seed ${seed}, stream ${i}: cut at ${cut} it reads otherwise`)
+    const splitOffset = randomBelow(bytes.length + 1)
+    const wholeResult = decodeChunks([bytes])
+    const splitResult = decodeChunks([bytes.subarray(0, splitOffset), bytes.subarray(splitOffset)])
+    if (!isDeepStrictEqual(wholeResult, splitResult)) {
+      throw new Error(`seed ${seed}, stream ${i}: cut at ${splitOffset} it reads otherwise`)
     }
-    if (!['', 'within a message'].includes(whole.refusal)) totals.refused++
-    totals.read += whole.frames.length
+    if (!['', 'within a message'].includes(wholeResult.refusal)) totals.refused++
+    totals.read += wholeResult.frames.length
   }
   return totals
 }
 
 /** Changes one byte, deletes a range, or repeats a range. */
 function mutateBytes(bytes: Buffer, randomBelow: (limit: number) => number): Buffer {
-  const at = randomBelow(bytes.length)
-  const to = Math.min(bytes.length, at + 1 + randomBelow(20))
+  const startOffset = randomBelow(bytes.length)
+  const endOffset = Math.min(bytes.length, startOffset + 1 + randomBelow(20))
   switch (randomBelow(4)) {
     case 0:
-      return Buffer.concat([bytes.subarray(0, at), bytes.subarray(to)])
+      return Buffer.concat([bytes.subarray(0, startOffset), bytes.subarray(endOffset)])
     case 1:
-      return Buffer.concat([bytes.subarray(0, to), bytes.subarray(at)])
+      return Buffer.concat([bytes.subarray(0, endOffset), bytes.subarray(startOffset)])
     default:
-      if (at < bytes.length) bytes[at] = randomBelow(2) === 0 ? randomBelow(256) : randomBelow(4)
+      if (startOffset < bytes.length)
+        bytes[startOffset] = randomBelow(2) === 0 ? randomBelow(256) : randomBelow(4)
       return bytes
   }
 }

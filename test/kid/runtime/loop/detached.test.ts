@@ -8,39 +8,47 @@ import { realWorld } from '../../../../src/kid/runtime/loop/world.js'
 /** Creates connections that stay open, and record when each was terminated or dropped. */
 function createConnections(count: number) {
   const startedAt = performance.now()
-  const terminated: { at: number; reason: string }[] = []
-  const dropped: number[] = []
+  const terminations: { at: number; reason: string }[] = []
+  const dropTimes: number[] = []
   let wake = () => {}
   const now = () => performance.now() - startedAt
-  const all = new DetachedConnections(
+  const detachedConnections = new DetachedConnections(
     realWorld,
     () => {},
     10_000,
     () => {},
     () => {},
   )
-  const add = () => {
+  const addConnection = () => {
     const destroy = () => {
-      dropped.push(now())
+      dropTimes.push(now())
       wake()
     }
     const terminate = (reason: string) => {
-      terminated.push({ at: now(), reason })
+      terminations.push({ at: now(), reason })
       wake()
     }
-    return all.add({ destroy } as Partial<ServedConnection> as ServedConnection, {
+    return detachedConnections.add({ destroy } as Partial<ServedConnection> as ServedConnection, {
       status: () => '',
       terminate,
     })
   }
-  const ends = Array.from({ length: count }, add)
-  const until = async (isTrue: () => boolean) => {
+  const ends = Array.from({ length: count }, addConnection)
+  const waitFor = async (isTrue: () => boolean) => {
     // The timers under test are unref'd.
     const keepAlive = setInterval(() => {}, 1_000)
     while (!isTrue()) await new Promise<void>((resolve) => (wake = resolve))
     clearInterval(keepAlive)
   }
-  return { all, add, ends, terminated, dropped, until, now }
+  return {
+    all: detachedConnections,
+    add: addConnection,
+    ends,
+    terminated: terminations,
+    dropped: dropTimes,
+    until: waitFor,
+    now,
+  }
 }
 
 for (const [count, within, gap] of [
@@ -53,13 +61,13 @@ for (const [count, within, gap] of [
     async (t) => {
       const { all, terminated, until, now } = createConnections(count)
       // Read before the call, because the process may be preempted before the first termination.
-      const first = now()
+      const startedAt = now()
       all.terminateAll('drain', within)
       if (gap > 1) t.equal(terminated.length, 1, 'the first is terminated immediately')
       await until(() => terminated.length === count)
       // A loaded machine may be late, but never early.
-      const early = terminated.filter(({ at }, i) => at - first < i * gap - 1)
-      t.same(early, [])
+      const earlyTerminations = terminated.filter(({ at }, i) => at - startedAt < i * gap - 1)
+      t.same(earlyTerminations, [])
     },
   )
 }

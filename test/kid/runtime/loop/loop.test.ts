@@ -38,8 +38,8 @@ t.test('blocking kid: does not forget an order that arrives at the end of its tu
   const [commands, statuses] = [openPipe(), openPipe()]
   setNonBlocking(statuses.readFd, true)
   const { title } = process
-  let skipped = 0
-  const world = { ...realWorld, now: () => realWorld.now() + skipped }
+  let skippedMs = 0
+  const world = { ...realWorld, now: () => realWorld.now() + skippedMs }
   t.teardown(() => {
     process.title = title
     for (const fd of [commands.writeFd, statuses.readFd, statuses.writeFd]) close(fd)
@@ -58,9 +58,9 @@ t.test('blocking kid: does not forget an order that arrives at the end of its tu
   // long.
   loop.dispatch = (event) => {
     dispatch(event)
-    if (event.type !== 'report' || skipped > 0) return
+    if (event.type !== 'report' || skippedMs > 0) return
     writeText(commands.writeFd, 'next 2 0 1\n')
-    skipped = 60_000
+    skippedMs = 60_000
   }
   loop.commands.start()
   writeText(commands.writeFd, 'accept 1 0 1\n')

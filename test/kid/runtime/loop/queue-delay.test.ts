@@ -57,33 +57,33 @@ t.test(
   'QueueDelay: time spent waiting for a CPU does not count',
   { skip: skipReason },
   async (t) => {
-    const spin = 'for (;;) {}'
+    const spinScript = 'for (;;) {}'
     const threads = Array.from({ length: 4 * availableParallelism() }, () => {
-      return new Worker(spin, { eval: true })
+      return new Worker(spinScript, { eval: true })
     })
     t.teardown(() => Promise.all(threads.map((thread) => thread.terminate())))
     const cpuWaitMs = new CpuWait()
     const end = performance.now() + timeoutMs
     let longCalls = 0
     while (longCalls < 5 && performance.now() < end) {
-      let took = 0
-      const queueDelay = createQueueDelay(() => took, {})
+      let tookMs = 0
+      const queueDelay = createQueueDelay(() => tookMs, {})
       queueDelay.measureMs(0, performance.now())
       // Read between QueueDelay's two samples, so that it never sees less CPU wait than this test.
       const waitedBefore = cpuWaitMs.total
       const startedAt = performance.now()
       // Spin for slightly longer than the measurement interval.
       while (performance.now() - startedAt < 1.5);
-      took = performance.now() - startedAt
-      const waited = cpuWaitMs.total - waitedBefore
-      const delay = queueDelay.measureMs(0, performance.now())
+      tookMs = performance.now() - startedAt
+      const waitedMs = cpuWaitMs.total - waitedBefore
+      const delayMs = queueDelay.measureMs(0, performance.now())
       // A hypervisor may also stall this thread, which is not under test.
-      if (took < 12 || took - waited > 3) continue
+      if (tookMs < 12 || tookMs - waitedMs > 3) continue
       longCalls++
       t.equal(
-        delay,
+        delayMs,
         0,
-        `after ${took.toFixed(1)} ms, ${waited.toFixed(1)} of them waiting for a CPU`,
+        `after ${tookMs.toFixed(1)} ms, ${waitedMs.toFixed(1)} of them waiting for a CPU`,
       )
     }
     t.equal(longCalls, 5, 'five turns had to wait for a CPU')

@@ -42,7 +42,7 @@ function createKid(shedAfter?: number) {
   }
   const events: string[] = []
   /** Starts a request on a parked connection. Returns a function that ends it. */
-  const ask = (name: string) => {
+  const sendRequest = (name: string) => {
     const connection = new Connection(
       owner as unknown as ConnectionOwner,
       1,
@@ -59,12 +59,12 @@ function createKid(shedAfter?: number) {
     return () => connection.end(work)
   }
   /** Advances the clock, and fires the timers that are due or within `early` of it. */
-  const pass = (time: number, early = 0) => {
+  const advanceTime = (time: number, early = 0) => {
     now += time
     for (const timer of [...timers])
       if (timer.at <= now + early && timers.delete(timer)) timer.call()
   }
-  return { events, ask, pass }
+  return { events, ask: sendRequest, pass: advanceTime }
 }
 
 t.test(

@@ -42,11 +42,11 @@ function detectsOverload({
   hasQueue = false,
 }) {
   const detector = createOverloadDetector({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
-  for (let at = 1; at <= count; at++) {
-    const [now, requests] = [at * gapMs, at * requestsEach]
-    const totals = { now, requests, hangUps: at - 1, idleMs: now * idleShare }
+  for (let sampleNumber = 1; sampleNumber <= count; sampleNumber++) {
+    const [now, requests] = [sampleNumber * gapMs, sampleNumber * requestsEach]
+    const totals = { now, requests, hangUps: sampleNumber - 1, idleMs: now * idleShare }
     if (isWindowOver(detector, now, requests)) beginWindow(detector, totals)
-    if (recordHangUp(detector, { ...totals, hangUps: at }, hasQueue)) return true
+    if (recordHangUp(detector, { ...totals, hangUps: sampleNumber }, hasQueue)) return true
   }
   return false
 }
@@ -72,13 +72,13 @@ t.test(
 t.test(
   'overload detector: triggers on five consecutive dead connections from a standing backlog',
   async (t) => {
-    const play = (pattern: string, gapMs: number) => {
+    const playPattern = (pattern: string, gapMs: number) => {
       const detector = createOverloadDetector({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
       return [...pattern].some((letter, at) => recordAccept(detector, at * gapMs, letter === 'x'))
     }
-    t.equal(play('..xxxxx', 500), true)
-    t.equal(play('xxxx.xxxx.', 500), false, 'a live client resets the count')
-    t.equal(play('xxxxxxxxxx', 1), false, 'a single burst is not a standing queue')
+    t.equal(playPattern('..xxxxx', 500), true)
+    t.equal(playPattern('xxxx.xxxx.', 500), false, 'a live client resets the count')
+    t.equal(playPattern('xxxxxxxxxx', 1), false, 'a single burst is not a standing queue')
   },
 )
 
@@ -99,9 +99,15 @@ t.test('accept pace: a saturated kid accepts about as much as it can finish', as
     t.equal(takeBudget(paceAfterAccept(), sample, 100), expected, title)
   }
   const pace = paceAfterAccept()
-  const at = (now: number, idleMs: number) => takeBudget(pace, { now, idleMs, requests: 60 }, 20)
+  const budgetAt = (now: number, idleMs: number) =>
+    takeBudget(pace, { now, idleMs, requests: 60 }, 20)
   t.strictSame(
-    [at(6_000, 3_000), at(6_001, 3_000), at(6_099, 3_090), at(6_100, 3_091)],
+    [
+      budgetAt(6_000, 3_000),
+      budgetAt(6_001, 3_000),
+      budgetAt(6_099, 3_090),
+      budgetAt(6_100, 3_091),
+    ],
     [20, 2, 0, 20],
     'the budget lasts 100 ms, and is lifted if the kid was idle meanwhile',
   )
@@ -138,13 +144,13 @@ t.test('request queue: the newest starts first, and deferred requests last in or
 })
 
 t.test('request queue: a client that outlasts the others gets every fourth start', async (t) => {
-  const play = (now: number) => {
+  const playQueue = (now: number) => {
     const queue = queueOf(0, 0, 0, ...Array(7).fill(now))
     markHungUp(queue, queue.waiting[0] as Request, 'skip', 2_000)
     return startAll(queue, now)
   }
-  t.equal(play(3_900), 'jihgfedcb', 'not while it may be about to hang up as well')
-  t.equal(play(4_000), 'jihbgfecd')
+  t.equal(playQueue(3_900), 'jihgfedcb', 'not while it may be about to hang up as well')
+  t.equal(playQueue(4_000), 'jihbgfecd')
 })
 
 t.test('request queue: a beacon does not shorten the estimated client timeout', async (t) => {
@@ -157,49 +163,50 @@ t.test('request queue: a beacon does not shorten the estimated client timeout', 
 t.test('request queue: in every order of events, each request leaves exactly once', async (t) => {
   const moves = ['arrive', 'start', 'skip', 'defer', 'withdraw', 'wait'] as const
   const violations = new Set<string>()
-  let sequences = 0
-  const play = (sequence: readonly (typeof moves)[number][]) => {
+  let sequenceCount = 0
+  const playSequence = (sequence: readonly (typeof moves)[number][]) => {
     const queue = createRequestQueue<Request>()
-    const queued = new Set<Request>()
+    const queuedRequests = new Set<Request>()
     let now = 0
-    const leave = (request: Request) => queued.delete(request) || violations.add('left twice')
+    const markDequeued = (request: Request) =>
+      queuedRequests.delete(request) || violations.add('left twice')
     const start = () => {
       const next = peekNext(queue, now)
       if (next === undefined) return
       if (queue.deferred.includes(next) && queue.waiting.length > 0)
         violations.add('deferred first')
       markStarted(queue, next)
-      leave(next)
+      markDequeued(next)
     }
     for (const move of sequence) {
       const [oldest] = queue.waiting
-      const any = queue.deferred[0] ?? oldest
+      const candidateRequest = queue.deferred[0] ?? oldest
       if (move === 'arrive') {
         const request = { name: '', since: now }
         queue.waiting.push(request)
-        queued.add(request)
+        queuedRequests.add(request)
       } else if (move === 'start') start()
       else if (move === 'wait') now += 3_000
-      else if (move === 'withdraw' && any !== undefined) {
-        removeRequest(queue, any)
-        leave(any)
+      else if (move === 'withdraw' && candidateRequest !== undefined) {
+        removeRequest(queue, candidateRequest)
+        markDequeued(candidateRequest)
       } else if (move !== 'withdraw' && oldest !== undefined) {
         markHungUp(queue, oldest, move, now)
-        if (move === 'skip') leave(oldest)
+        if (move === 'skip') markDequeued(oldest)
       }
-      if (queueLength(queue) !== queued.size) violations.add('wrong length')
+      if (queueLength(queue) !== queuedRequests.size) violations.add('wrong length')
     }
-    for (let left = queued.size; left > 0; left--) start()
-    if (queued.size + queueLength(queue) > 0) violations.add('never started')
-    sequences++
+    for (let requestsLeft = queuedRequests.size; requestsLeft > 0; requestsLeft--) start()
+    if (queuedRequests.size + queueLength(queue) > 0) violations.add('never started')
+    sequenceCount++
   }
-  const extend = (sequence: (typeof moves)[number][]): void => {
-    if (sequence.length === 8) play(sequence)
-    else for (const move of moves) extend([...sequence, move])
+  const extendSequence = (sequence: (typeof moves)[number][]): void => {
+    if (sequence.length === 8) playSequence(sequence)
+    else for (const move of moves) extendSequence([...sequence, move])
   }
-  extend(['arrive', 'arrive'])
+  extendSequence(['arrive', 'arrive'])
   t.strictSame([...violations], [])
-  t.equal(sequences, 6 ** 6)
+  t.equal(sequenceCount, 6 ** 6)
 })
 
 t.test('hangUpAction: each rule skips or defers the requests of closed clients', async (t) => {
@@ -221,7 +228,8 @@ t.test('hangUpAction: each rule skips or defers the requests of closed clients',
 function limitAfter(totalMs: number, sample: object, value = initialLimit.value): number {
   let limit = { ...initialLimit, value }
   const defaults = { elapsedMs: 20, idleMs: 0, delayMs: 10, isBinding: true, oldestMs: 0 }
-  for (let at = 0; at < totalMs; at += 20) limit = nextLimit(limit, { ...defaults, ...sample })
+  for (let elapsedMs = 0; elapsedMs < totalMs; elapsedMs += 20)
+    limit = nextLimit(limit, { ...defaults, ...sample })
   return maxRunning(limit)
 }
 
@@ -243,15 +251,15 @@ t.test('concurrency limit: follows the utilization of the event loop', async (t)
 })
 
 t.test('concurrency limit: is at least 2, and at most doubles in one sample', async (t) => {
-  const ms = fc.double({ min: 0, max: 60_000, noNaN: true })
+  const durationMs = fc.double({ min: 0, max: 60_000, noNaN: true })
   const sample = fc.record({
-    elapsedMs: ms,
-    idleMs: ms,
-    delayMs: ms,
-    oldestMs: ms,
+    elapsedMs: durationMs,
+    idleMs: durationMs,
+    delayMs: durationMs,
+    oldestMs: durationMs,
     isBinding: fc.boolean(),
   })
-  const holds = fc.property(fc.array(sample, { maxLength: 30 }), (samples) => {
+  const property = fc.property(fc.array(sample, { maxLength: 30 }), (samples) => {
     let limit = initialLimit
     return samples.every((each) => {
       const before = limit.value
@@ -259,5 +267,5 @@ t.test('concurrency limit: is at least 2, and at most doubles in one sample', as
       return limit.value >= 2 && limit.value <= 2 * before
     })
   })
-  t.doesNotThrow(() => fc.assert(holds))
+  t.doesNotThrow(() => fc.assert(property))
 })

@@ -16,9 +16,9 @@ class ScriptedKid extends World {
   #seq = 0
 
   override serve(kid: Kid, fd: number, handle: Handle): FakeConnection {
-    const guest = super.serve(kid, fd, handle)
-    this.guests.push(guest)
-    return guest
+    const connection = super.serve(kid, fd, handle)
+    this.guests.push(connection)
+    return connection
   }
 
   /**
@@ -28,7 +28,7 @@ class ScriptedKid extends World {
   perform(action: string, count: number): string {
     const kid = this.kids.get(1) as Kid
     const { world } = kid
-    const guest = this.guests[count - 1] as FakeConnection
+    const connection = this.guests[count - 1] as FakeConnection
     const before = this.guests.map(({ begun }) => begun)
     const order = (type: 'accept' | 'next') => {
       world.orders.text += `${type} ${++this.#seq} 0 ${count}\n`
@@ -41,12 +41,12 @@ class ScriptedKid extends World {
       go: () => void this.backlogs[0]?.splice(0, count),
       accept: () => order('accept'),
       next: () => order('next'),
-      ask: () => guest.ask(false),
-      brief: () => guest.ask(true),
-      park: () => guest.park(),
-      end: () => guest.destroy(),
-      detach: () => guest.detach(),
-      label: () => guest.label('x'),
+      ask: () => connection.ask(false),
+      brief: () => connection.ask(true),
+      park: () => connection.park(),
+      end: () => connection.destroy(),
+      detach: () => connection.detach(),
+      label: () => connection.label('x'),
       waited: () => {
         const connection = [...kid.connections][count - 1]
         if (connection !== undefined) kid.loop.dispatch({ type: 'waited', connection })
@@ -57,18 +57,18 @@ class ScriptedKid extends World {
     actions[action]?.()
     const statuses = world.statuses.text.trimEnd().split('\n').filter(Boolean)
     world.statuses.text = ''
-    const started = this.guests.flatMap(({ begun }, at) => {
+    const beginEvents = this.guests.flatMap(({ begun }, at) => {
       return begun > (before[at] ?? 0) ? [`${at + 1} begins`] : []
     })
-    return [...statuses, ...started].join(', ')
+    return [...statuses, ...beginEvents].join(', ')
   }
 
   /** Ends the event loop turn, then advances the clock. */
   #advanceTime(world: Kid['world'], milliseconds: number): void {
     const end = () => {
-      const all = world.immediates
+      const immediates = world.immediates
       world.immediates = []
-      for (const act of all) act()
+      for (const immediate of immediates) immediate()
     }
     end()
     this.now += milliseconds
@@ -235,12 +235,12 @@ const scenarios: readonly (readonly [
 
 for (const [title, settings, scenario] of scenarios) {
   t.test(title, async (t) => {
-    const scripted = new ScriptedKid(settingsWith(settings), false)
-    scripted.spawn(1)
+    const scriptedKid = new ScriptedKid(settingsWith(settings), false)
+    scriptedKid.spawn(1)
     const actual = scenario.split('; ').map((each) => {
       const [step = ''] = each.split(': ')
       const [action = '', count = '0'] = step.split(' ')
-      const effects = scripted.perform(action, Number(count))
+      const effects = scriptedKid.perform(action, Number(count))
       return effects === '' ? step : `${step}: ${effects}`
     })
     t.equal(actual.join('; '), scenario)

@@ -90,13 +90,13 @@ t.test('reports: a new request is reported if its timer or label must be reset',
   harness.end('a')
   resume(harness, 'a')
   t.equal(harness.report(), '', 'only once')
-  const renewing = new SchedulerHarness({ slots: 1, renews: true })
-  renewing.backlog = 1
-  renewing.order()
-  renewing.take()
-  renewing.end('1.0')
-  resume(renewing, '1.0')
-  t.equal(renewing.report(), 'park 1 1\nresume 1 1\n')
+  const renewingHarness = new SchedulerHarness({ slots: 1, renews: true })
+  renewingHarness.backlog = 1
+  renewingHarness.order()
+  renewingHarness.take()
+  renewingHarness.end('1.0')
+  resume(renewingHarness, '1.0')
+  t.equal(renewingHarness.report(), 'park 1 1\nresume 1 1\n')
 })
 
 for (const outcome of ['done', 'cut', 'skip'] as const) {
@@ -157,7 +157,7 @@ t.test(
     harness.backlog = 1
     harness.order()
     harness.take()
-    const waiting = (count: number) => {
+    const setWaitingCount = (count: number) => {
       while (harness.scheduler.waiting < count) harness.request(`r${harness.scheduler.waiting}`)
       while (harness.scheduler.waiting > count) {
         const connection = harness.connection(`r${harness.scheduler.waiting - 1}`)
@@ -172,7 +172,7 @@ t.test(
     const table = [[0], [1, 1], [2], [3, 3], [6], [7, 7], [4], [3, 3], [2], [1, 1], [0, 0]] as const
     for (const [count, expected] of table) {
       t.equal(
-        waiting(count),
+        setWaitingCount(count),
         expected === undefined ? '' : `waiting ${expected}\n`,
         `${count} wait`,
       )
@@ -223,17 +223,17 @@ t.test('standing order: answered together with the report of the free slot', asy
 
 t.test('standing order: becomes urgent when another status reports the free slot', async (t) => {
   const harness = withConnections()
-  const single = new SchedulerHarness()
-  single.backlog = 1
-  single.order()
-  single.order(1, true)
-  single.complete('1.0')
-  single.urgent = 0
-  single.dispatch({ type: 'tell', status: { type: 'shutdown', graceful: true } })
-  t.ok(single.urgent > 0)
-  single.backlog = 1
-  single.take()
-  t.equal(single.report(), 'accepted 2 1\n')
+  const singleSlotHarness = new SchedulerHarness()
+  singleSlotHarness.backlog = 1
+  singleSlotHarness.order()
+  singleSlotHarness.order(1, true)
+  singleSlotHarness.complete('1.0')
+  singleSlotHarness.urgent = 0
+  singleSlotHarness.dispatch({ type: 'tell', status: { type: 'shutdown', graceful: true } })
+  t.ok(singleSlotHarness.urgent > 0)
+  singleSlotHarness.backlog = 1
+  singleSlotHarness.take()
+  t.equal(singleSlotHarness.report(), 'accepted 2 1\n')
   t.equal(harness.report(), '')
 })
 

@@ -82,37 +82,37 @@ t.test('plots: every plot of a run is well-formed and has a unique file name', a
 })
 
 t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
-  const none = { p50: null, p90: null, p99: null, p999: null, max: null }
-  const zero = { ...sampleMeasurement('accept', 'burst').perConnection }
-  for (const key of Object.keys(zero)) Object.assign(zero, { [key]: 0 })
-  const huge = { ...zero, kidCpuUs: 1e15, kidSwitchesVoluntary: 1e15 }
-  const one = sampleMeasurement('accept', 'burst')
-  const far = { p50: 1e12, p90: 1e12, p99: 1e12, p999: 1e12, max: 1e12 }
+  const nullLatencies = { p50: null, p90: null, p99: null, p999: null, max: null }
+  const zeroCosts = { ...sampleMeasurement('accept', 'burst').perConnection }
+  for (const key of Object.keys(zeroCosts)) Object.assign(zeroCosts, { [key]: 0 })
+  const hugeCosts = { ...zeroCosts, kidCpuUs: 1e15, kidSwitchesVoluntary: 1e15 }
+  const measurement = sampleMeasurement('accept', 'burst')
+  const hugeLatencies = { p50: 1e12, p90: 1e12, p99: 1e12, p999: 1e12, max: 1e12 }
   const inputs: Record<string, MeasurementGroup[]> = {
     nothing: [],
     'nothing answered': cells({
-      ...one,
+      ...measurement,
       connections: 0,
-      latencyUs: none,
+      latencyUs: nullLatencies,
       histogram: [],
-      perConnection: zero,
+      perConnection: zeroCosts,
       kidsAccepted: [0, 0, 0, 0, 0, 0, 0, 0],
       drain: null,
     }),
     'one of everything': cells(sampleMeasurement('accept', 'burst', 1)),
     zeros: cells({
-      ...one,
-      perConnection: zero,
+      ...measurement,
+      perConnection: zeroCosts,
       histogram: [[0, 3]],
       latencyUs: { p50: 0, p90: 0, p99: 0, p999: 0, max: 0 },
       drain: { bursts: 1, lastReplyMs: { p50: 0, p90: 0, max: 0 }, curve: [[0, 0]] },
     }),
     'zero beside huge': cells(
-      { ...one, perConnection: zero },
+      { ...measurement, perConnection: zeroCosts },
       {
         ...sampleMeasurement('poll', 'burst'),
-        perConnection: huge,
-        latencyUs: far,
+        perConnection: hugeCosts,
+        latencyUs: hugeLatencies,
         histogram: [
           [1, 1e12],
           [1e12, 1],
@@ -120,7 +120,7 @@ t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
         drain: { bursts: 1, lastReplyMs: { p50: 1e9, p90: 1e9, max: 1e9 }, curve: [[1e9, 1e9]] },
       },
     ),
-    'no schedstat': cells({ ...one, perConnection: { ...zero, kidCpuUs: null } }),
+    'no schedstat': cells({ ...measurement, perConnection: { ...zeroCosts, kidCpuUs: null } }),
   }
   for (const [inputName, some] of Object.entries(inputs)) {
     for (const [name, plot] of Object.entries(plotters)) {
@@ -154,13 +154,15 @@ t.test('switches plot: has a dot per kid count, error bars, and a label per line
 t.test(
   'shares plot: has one bar per kid, scaled to its share, and a fair-share line',
   async (t) => {
-    const even = sampleMeasurement('accept', 'open', 4, 1, { kidsAccepted: [10, 10, 10, 10] })
-    const one = sampleMeasurement('epollexclusive', 'open', 4, 1, { kidsAccepted: [0, 40, 0, 0] })
-    t.strictSame(cells(even, one).map(connectionShares), [
+    const evenShares = sampleMeasurement('accept', 'open', 4, 1, { kidsAccepted: [10, 10, 10, 10] })
+    const oneKidShares = sampleMeasurement('epollexclusive', 'open', 4, 1, {
+      kidsAccepted: [0, 40, 0, 0],
+    })
+    t.strictSame(cells(evenShares, oneKidShares).map(connectionShares), [
       [0.25, 0.25, 0.25, 0.25],
       [1, 0, 0, 0],
     ])
-    const svg = draw(sharesPlot(cells(even, one), 'shares'))
+    const svg = draw(sharesPlot(cells(evenShares, oneKidShares), 'shares'))
     const bars = findElements(svg, { class: 'bar' }).map(({ attributes }) =>
       Number(attributes.height),
     )
@@ -171,19 +173,23 @@ t.test(
 )
 
 t.test('queue plot: has one row per strategy, all from one round and on one scale', async (t) => {
-  const at = (name: 'accept' | 'reuseport', round: number, depths: readonly number[]) =>
+  const buildMeasurement = (
+    name: 'accept' | 'reuseport',
+    round: number,
+    depths: readonly number[],
+  ) =>
     sampleMeasurement(name, 'stall', 8, round, {
       queueDepth: depths.map((depth, i): QueueSample => [i * 10, depth]),
     })
   const lines = [
-    at('accept', 1, [0, 9, 9]),
-    at('reuseport', 1, [9, 9, 9]),
-    at('accept', 2, [0, 0, 0]),
-    at('reuseport', 2, [1, 0, 0]),
-    at('accept', 3, [0, 1, 0]),
-    at('reuseport', 3, [2, 4, 0]),
+    buildMeasurement('accept', 1, [0, 9, 9]),
+    buildMeasurement('reuseport', 1, [9, 9, 9]),
+    buildMeasurement('accept', 2, [0, 0, 0]),
+    buildMeasurement('reuseport', 2, [1, 0, 0]),
+    buildMeasurement('accept', 3, [0, 1, 0]),
+    buildMeasurement('reuseport', 3, [2, 4, 0]),
     // An interrupted round, which not every strategy has.
-    at('accept', 4, [2, 2, 2]),
+    buildMeasurement('accept', 4, [2, 2, 2]),
   ]
   const svg = draw(queuePlot(cells(...lines), 'stall'))
   const texts = textLabels(svg)
@@ -201,15 +207,15 @@ t.test('queue plot: has one row per strategy, all from one round and on one scal
 })
 
 t.test('downsample: keeps the peak backlog', async (t) => {
-  const some: QueueSample[] = [
+  const queueSamples: QueueSample[] = [
     [0, 1],
     [10, 5],
     [20, 0],
     [30, 2],
     [40, 3],
   ]
-  t.strictSame(downsample(some), some)
-  t.strictSame(downsample(some, 3), [
+  t.strictSame(downsample(queueSamples), queueSamples)
+  t.strictSame(downsample(queueSamples, 3), [
     [0, 5],
     [20, 2],
     [40, 3],
@@ -218,26 +224,33 @@ t.test('downsample: keeps the peak backlog', async (t) => {
   const depths = fc.array(fc.nat({ max: 4096 }), { minLength: 1, maxLength: 2000 })
   fc.assert(
     fc.property(depths, (depths) => {
-      const kept = downsample(depths.map((depth, i): QueueSample => [i, depth]))
-      const deepest = Math.max(...kept.map(([, depth]) => depth))
+      const keptSamples = downsample(depths.map((depth, i): QueueSample => [i, depth]))
+      const maxDepth = Math.max(...keptSamples.map(([, depth]) => depth))
       return (
-        kept.length <= MAX_SAMPLES &&
-        kept.length > Math.min(depths.length, MAX_SAMPLES) / 2 &&
-        deepest === Math.max(...depths) &&
-        kept.every(([ms], i) => i === 0 || ms > (kept[i - 1] as QueueSample)[0])
+        keptSamples.length <= MAX_SAMPLES &&
+        keptSamples.length > Math.min(depths.length, MAX_SAMPLES) / 2 &&
+        maxDepth === Math.max(...depths) &&
+        keptSamples.every(([ms], i) => i === 0 || ms > (keptSamples[i - 1] as QueueSample)[0])
       )
     }),
   )
 })
 
 t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', async (t) => {
-  const at = (name: 'accept' | 'poll' | 'epoll', kidCpuUs: number, p99: number) =>
+  const buildMeasurement = (name: 'accept' | 'poll' | 'epoll', kidCpuUs: number, p99: number) =>
     sampleMeasurement(name, 'open', 8, 1, {
       perConnection: { ...sampleMeasurement(name, 'open').perConnection, kidCpuUs, parentCpuUs: 0 },
       latencyUs: { p50: p99, p90: p99, p99, p999: p99, max: p99 },
     })
   const svg = draw(
-    paretoPlot(cells(at('accept', 10, 900), at('poll', 20, 100), at('epoll', 30, 500)), 'cost'),
+    paretoPlot(
+      cells(
+        buildMeasurement('accept', 10, 900),
+        buildMeasurement('poll', 20, 100),
+        buildMeasurement('epoll', 30, 500),
+      ),
+      'cost',
+    ),
   )
   const dotPosition = (name: string) => {
     const { cx, cy } =
@@ -246,8 +259,8 @@ t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', 
     return [cx, cy] as const
   }
   const [[acceptX, acceptY], [pollX, pollY]] = [dotPosition('c0'), dotPosition('c1')]
-  const front = findElements(svg, { class: 'front' })[0]?.attributes.d
-  t.equal(front, `M${acceptX} ${acceptY}L${pollX} ${acceptY}L${pollX} ${pollY}`)
+  const frontPath = findElements(svg, { class: 'front' })[0]?.attributes.d
+  t.equal(frontPath, `M${acceptX} ${acceptY}L${pollX} ${acceptY}L${pollX} ${pollY}`)
 })
 
 t.test('timeline plot: has a mark per wakeup, filled if the kid got the connection', async (t) => {
@@ -255,8 +268,8 @@ t.test('timeline plot: has a mark per wakeup, filled if the kid got the connecti
   t.equal(findElements(svg, { class: 'dot' }).length, 10)
   t.equal(findElements(svg, { class: 'hollow' }).length, 70)
   t.match(textLabels(svg)[1], '80 wakeups for 10 connections, 70 for nothing')
-  const long = draw(timelinePlot(sampleTimeline('accept', 64, 500), 'accept'))
-  t.equal(findElements(long, { class: 'dot' }).length, 40, 'only the first are shown')
+  const longSvg = draw(timelinePlot(sampleTimeline('accept', 64, 500), 'accept'))
+  t.equal(findElements(longSvg, { class: 'dot' }).length, 40, 'only the first are shown')
   t.strictSame(timelineText(sampleTimeline('epoll', 3, 4)), [
     ' 1 \u25cf\u25cb\u25cb\u25cf',
     ' 2 \u25cb\u25cb\u25cf\u25cb',
@@ -292,9 +305,9 @@ t.test('plots: markup and invalid characters in names are escaped', async (t) =>
     }),
   )
   t.equal(findElements(svg, { name: 'script' }).length, 0)
-  const shown = name.replace('\u0000', '\ufffd').replace('\ud800', '\ufffd')
-  t.equal(textLabels(svg).filter((text) => text === shown).length, 4)
-  t.equal(findElements(svg, { name: 'title' })[0]?.text, shown)
+  const shownName = name.replace('\u0000', '\ufffd').replace('\ud800', '\ufffd')
+  t.equal(textLabels(svg).filter((text) => text === shownName).length, 4)
+  t.equal(findElements(svg, { name: 'title' })[0]?.text, shownName)
 })
 
 t.test('scales: ticks are in range, ascending and few enough, for any values', async () => {
@@ -303,20 +316,22 @@ t.test('scales: ticks are in range, ascending and few enough, for any values', a
     fc.property(values, fc.boolean(), (values, isLog) => {
       const scale = (isLog ? logScale : linearScale)(values, [50, 300], formatNumber)
       const positions = scale.ticks.map(({ value }) => scale.at(value))
-      const ordered = positions.every((at, i) => i === 0 || at > (positions[i - 1] as number))
-      const named = scale.ticks.filter(({ label }) => label !== '').length
-      const inside = [...positions, ...values.map(scale.at)].every((at) => at >= 50 && at <= 300)
-      return ordered && inside && named >= 1 && named <= 11
+      const isOrdered = positions.every((at, i) => i === 0 || at > (positions[i - 1] as number))
+      const labelCount = scale.ticks.filter(({ label }) => label !== '').length
+      const isInRange = [...positions, ...values.map(scale.at)].every((at) => at >= 50 && at <= 300)
+      return isOrdered && isInRange && labelCount >= 1 && labelCount <= 11
     }),
   )
 })
 
 t.test('plots: labels never overlap', async () => {
-  const preferred = fc.array(fc.double({ min: 50, max: 290, noNaN: true }), { maxLength: 12 })
+  const preferredPositions = fc.array(fc.double({ min: 50, max: 290, noNaN: true }), {
+    maxLength: 12,
+  })
   fc.assert(
-    fc.property(preferred, (preferred) => {
-      const placed = layOutLabels(preferred, 15, 50, 290)
-      const sorted = [...placed].sort((a, b) => a - b)
+    fc.property(preferredPositions, (preferred) => {
+      const placedPositions = layOutLabels(preferred, 15, 50, 290)
+      const sorted = [...placedPositions].sort((a, b) => a - b)
       return (
         sorted.every((y, i) => i === 0 || y - (sorted[i - 1] as number) > 14.99) &&
         sorted.every((y) => y >= 49.99 && y <= 290.01)

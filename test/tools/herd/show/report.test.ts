@@ -67,7 +67,11 @@ t.test('herd report: is complete and loads no external resources', async (t) => 
 })
 
 t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', async (t) => {
-  const at = (strategy: 'accept' | 'poll' | 'flock', round: number, switches: number) =>
+  const buildMeasurement = (
+    strategy: 'accept' | 'poll' | 'flock',
+    round: number,
+    switches: number,
+  ) =>
     sampleMeasurement(strategy, 'trickle', 8, round, {
       perConnection: {
         ...sampleMeasurement(strategy, 'trickle').perConnection,
@@ -77,16 +81,16 @@ t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', as
     })
   const rounds = [1, 2, 3]
   const lines = rounds.flatMap((round) => [
-    at('accept', round, 2),
-    at('poll', round, 8 + round),
-    at('flock', round, round),
+    buildMeasurement('accept', round, 2),
+    buildMeasurement('poll', round, 8 + round),
+    buildMeasurement('flock', round, round),
   ])
   const html = parseReport([sampleRunLine, ...lines])
   const rows = findElements(html, { name: 'tr' }).filter(({ text }) =>
     /^(accept|poll|flock)/.test(text),
   )
-  const first = rows.map((row) => findElements(row, { name: 'td' })[0]?.text)
-  t.strictSame(first, ['2', '109 \u2013 11\u00d7 5', '21 \u2013 3not resolved'])
+  const firstColumn = rows.map((row) => findElements(row, { name: 'td' })[0]?.text)
+  t.strictSame(firstColumn, ['2', '109 \u2013 11\u00d7 5', '21 \u2013 3not resolved'])
 
   const cells = groupIntoCells(lines)
   const [accept, poll] = cells
@@ -99,13 +103,13 @@ t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', as
     max: 5.5,
     isSignificant: true,
   })
-  const two = groupIntoCells(lines.filter(({ round }) => round < 3))
-  const few = ratioToBaseline(
-    two[1] as (typeof two)[number],
-    two[0] as (typeof two)[number],
+  const twoRoundCells = groupIntoCells(lines.filter(({ round }) => round < 3))
+  const fewRoundsRatio = ratioToBaseline(
+    twoRoundCells[1] as (typeof twoRoundCells)[number],
+    twoRoundCells[0] as (typeof twoRoundCells)[number],
     metrics.switches,
   )
-  t.equal(few?.isSignificant, false, 'two rounds are too few')
+  t.equal(fewRoundsRatio?.isSignificant, false, 'two rounds are too few')
 })
 
 t.test('herd report: a busy machine gets a warning instead of a verdict', async (t) => {
@@ -113,10 +117,10 @@ t.test('herd report: a busy machine gets a warning instead of a verdict', async 
     ['poll', 'accept', 'queue'].map((name, at) =>
       sampleMeasurement(name as 'poll', 'trickle', 8, 1, { others: at === 0 ? 0 : others }),
     )
-  const busy =
+  const busyWarning =
     'The machine was too busy to measure: other programs used 60 % of its cores. Run this again when it is idle.'
-  t.equal(buildVerdict(lines(0.6)), busy)
-  t.ok(formatTables(lines(0.6)).startsWith(busy))
+  t.equal(buildVerdict(lines(0.6)), busyWarning)
+  t.ok(formatTables(lines(0.6)).startsWith(busyWarning))
   t.notMatch(`${buildVerdict(lines(0.1))} ${formatTables(lines(0.1))}`, /too busy/)
 })
 
@@ -223,39 +227,42 @@ t.test('parseResults: reads back what was written', async (t) => {
 })
 
 t.test('herd report: omits the queue plot if there are no backlog samples', async (t) => {
-  const seen = sampleMeasurement('accept', 'stall')
-  t.ok(seen.queueDepth.length > 0)
-  t.match(parseReport([sampleRunLine, seen]).text, 'Queue depth over time')
+  const stallMeasurement = sampleMeasurement('accept', 'stall')
+  t.ok(stallMeasurement.queueDepth.length > 0)
+  t.match(parseReport([sampleRunLine, stallMeasurement]).text, 'Queue depth over time')
   t.notMatch(
-    parseReport([sampleRunLine, { ...seen, queueDepth: [] }]).text,
+    parseReport([sampleRunLine, { ...stallMeasurement, queueDepth: [] }]).text,
     'Queue depth over time',
   )
 })
 
 t.test('parseResults: rejects an invalid file and names the line', async (t) => {
-  const good = JSON.stringify(sampleRunLine)
-  const some = sampleMeasurement('accept', 'open')
+  const validLine = JSON.stringify(sampleRunLine)
+  const measurement = sampleMeasurement('accept', 'open')
   const errorForLines = (...lines: string[]) =>
     errorMessageOf(() => parseResults(lines.join('\n'), 'f.jsonl'))
   const errorForChanges = (changes: object) =>
-    errorForLines(good, JSON.stringify({ ...some, ...changes }))
+    errorForLines(validLine, JSON.stringify({ ...measurement, ...changes }))
   for (const [actual, expected] of [
     [errorForLines(''), 'f.jsonl is empty: there are no results to draw'],
     [errorForLines('# Notes'), 'f.jsonl, line 1 is truncated or not JSON'],
     [
-      errorForLines(good, JSON.stringify(some).slice(0, 200)),
+      errorForLines(validLine, JSON.stringify(measurement).slice(0, 200)),
       'f.jsonl, line 2 is truncated or not JSON',
     ],
     [
-      errorForLines(JSON.stringify(some)),
+      errorForLines(JSON.stringify(measurement)),
       'f.jsonl, line 1: the first line must be the run, not a measurement',
     ],
     [
       errorForLines(JSON.stringify({ type: 'run', format: 2, rounds: {} })),
       'f.jsonl was written by a later release of preforkd: use that release to draw it',
     ],
-    [errorForLines(good, good), 'f.jsonl, line 2: a second run; each run needs its own file'],
-    [errorForLines(good, '', good), 'f.jsonl, line 2 is truncated or not JSON'],
+    [
+      errorForLines(validLine, validLine),
+      'f.jsonl, line 2: a second run; each run needs its own file',
+    ],
+    [errorForLines(validLine, '', validLine), 'f.jsonl, line 2 is truncated or not JSON'],
     [errorForLines('[]'), /^f.jsonl, line 1 is not a valid result: /],
     [errorForLines('{"level":30,"msg":"ready"}'), /^f.jsonl, line 1 is not a valid result: type: /],
     [errorForChanges({ strategy: 'magic' }), /^f.jsonl, line 2 is not a valid result: strategy: /],
@@ -264,7 +271,7 @@ t.test('parseResults: rejects an invalid file and names the line', async (t) => 
     [errorForChanges({ kidsAccepted: new Array(9).fill(1) }), /: kidsAccepted: /],
     [errorForChanges({ histogram: [['1', 2]] }), /: histogram.0.0: /],
     [
-      errorForLines(good, JSON.stringify({ ...sampleTimeline('poll', 2, 2), kids: 1 })),
+      errorForLines(validLine, JSON.stringify({ ...sampleTimeline('poll', 2, 2), kids: 1 })),
       /line 2 .*: wakes: /,
     ],
   ] as const) {
@@ -277,15 +284,15 @@ t.test(
   'writeReport: writes the page and plots, removes only old plots, and reports write errors',
   async (t) => {
     const directory = shortTempDirectory(t)
-    const out = join(directory, 'new')
-    t.equal(writeReport(out, sampleRun(1)), join(out, 'report.html'))
-    t.strictSame(readdirSync(out).sort(), ['plots', 'report.html'])
-    const plots = join(out, 'plots')
+    const outDirectory = join(directory, 'new')
+    t.equal(writeReport(outDirectory, sampleRun(1)), join(outDirectory, 'report.html'))
+    t.strictSame(readdirSync(outDirectory).sort(), ['plots', 'report.html'])
+    const plots = join(outDirectory, 'plots')
     t.equal(readdirSync(plots).length, 29)
     for (const name of readdirSync(plots))
       t.equal(parseXml(readFileSync(join(plots, name), 'utf8')).name, 'svg')
     writeFileSync(join(plots, 'mine.svg'), '')
-    writeReport(out, [sampleRunLine, sampleMeasurement('accept', 'burst')])
+    writeReport(outDirectory, [sampleRunLine, sampleMeasurement('accept', 'burst')])
     t.strictSame(readdirSync(plots), ['drain-burst-8-lab.svg', 'mine.svg'])
     writeFileSync(join(directory, 'file'), '')
     t.match(
@@ -299,11 +306,11 @@ t.test('herd report: reads a results file and writes the report next to it', asy
   const directory = shortTempDirectory(t)
   const file = join(directory, 'results.jsonl')
   writeFileSync(file, toJsonLines(sampleRun(1)))
-  const written = t.capture(process.stdout, 'write')
+  const stdoutWrites = t.capture(process.stdout, 'write')
   const shown = runViewCommand({ show: 'report', file })
-  written.restore()
+  stdoutWrites.restore()
   t.equal(await shown, 0)
-  t.strictSame(written.args(), [[`${join(directory, 'report.html')}\n`]])
+  t.strictSame(stdoutWrites.args(), [[`${join(directory, 'report.html')}\n`]])
   t.ok(existsSync(join(directory, 'report.html')))
   t.equal(
     errorMessageOf(() => readResults(join(directory, 'none'))),

@@ -72,13 +72,13 @@ export function sampleMeasurement(
   round = 1,
   changes: Partial<MeasurementLine> = {},
 ): MeasurementLine {
-  const next = seededRandom(round * 1000 + strategyNames.indexOf(strategy) * 17 + kids)
-  const noise = () => 0.9 + 0.2 * next()
+  const nextRandom = seededRandom(round * 1000 + strategyNames.indexOf(strategy) * 17 + kids)
+  const noise = () => 0.9 + 0.2 * nextRandom()
   const [kidSwitches, parentSwitches] = typicalSwitches(strategy, kids)
   const server = strategyByName(strategy).kind === 'server'
-  const slow = shape === 'stall' && /reuseport/.test(strategy)
+  const isSlow = shape === 'stall' && /reuseport/.test(strategy)
   const p50 = (server ? 250 : 50 + 3 * kidSwitches) * noise()
-  const p99 = (slow ? 40_000 : 4 * p50) * noise()
+  const p99 = (isSlow ? 40_000 : 4 * p50) * noise()
   const counts = Array.from({ length: kids }, (_, kid) =>
     strategy === 'epollexclusive' ? (kid === 0 ? 880 : 0) : Math.round(100 * noise()),
   )
@@ -123,7 +123,7 @@ export function sampleMeasurement(
       shape === 'burst'
         ? {
             bursts: 20,
-            lastReplyMs: { p50: 2 + kidSwitches / 10 + 0.2 * next(), p90: 3, max: 4 },
+            lastReplyMs: { p50: 2 + kidSwitches / 10 + 0.2 * nextRandom(), p90: 3, max: 4 },
             curve: Array.from({ length: kids }, (_, i): [number, number] => [
               1 + (i * (1 + kidSwitches / 10)) / kids,
               i + 1,
@@ -153,13 +153,13 @@ export function sampleTimeline(
   kids: number,
   connections: number,
 ): TimelineLine {
-  const herd = strategy === 'epoll' || strategy === 'poll'
+  const isHerd = strategy === 'epoll' || strategy === 'poll'
   const wakes: [number, number, 0 | 1][] = []
   for (let i = 0; i < connections; i++) {
     const winner = (i * 5) % kids
     for (let kid = 0; kid < kids; kid++) {
       if (kid === winner) wakes.push([kid, i * 2000, 1])
-      else if (herd) wakes.push([kid, i * 2000, 0])
+      else if (isHerd) wakes.push([kid, i * 2000, 0])
     }
   }
   return { type: 'timeline', strategy, kids, wakes }

@@ -35,28 +35,28 @@ function decode(text: string): string {
 /** Parses a document and returns its root element. */
 export function parseXml(source: string): XmlNode {
   const root: MutableNode = { name: '', attributes: {}, children: [], text: '' }
-  const open = [root]
+  const openElements = [root]
   const tag = /<(\/?)([a-zA-Z][\w-]*)((?: [a-zA-Z][\w:-]*="[^"<]*")*)(\/?)>/y
   const body = source.replace(/^<!DOCTYPE html>\n/, '')
-  let at = 0
-  while (at < body.length) {
-    const top = open.at(-1) as MutableNode
-    if (body[at] !== '<') {
-      const end = body.indexOf('<', at)
-      const text = decode(body.slice(at, end === -1 ? body.length : end))
-      for (const each of open) each.text += text
-      at = end === -1 ? body.length : end
+  let offset = 0
+  while (offset < body.length) {
+    const top = openElements.at(-1) as MutableNode
+    if (body[offset] !== '<') {
+      const end = body.indexOf('<', offset)
+      const text = decode(body.slice(offset, end === -1 ? body.length : end))
+      for (const element of openElements) element.text += text
+      offset = end === -1 ? body.length : end
       continue
     }
-    tag.lastIndex = at
-    const found = tag.exec(body)
-    if (found === null) throw new Error(`no tag: ${body.slice(at, at + 60)}`)
-    at = tag.lastIndex
-    const [, closes, name = '', attributeText = '', selfClosing] = found
+    tag.lastIndex = offset
+    const tagMatch = tag.exec(body)
+    if (tagMatch === null) throw new Error(`no tag: ${body.slice(offset, offset + 60)}`)
+    offset = tag.lastIndex
+    const [, closes, name = '', attributeText = '', selfClosing] = tagMatch
     if (closes === '/') {
       if (top.name !== name || attributeText !== '')
         throw new Error(`</${name}> within <${top.name}>`)
-      open.pop()
+      openElements.pop()
       continue
     }
     const attributes: Record<string, string> = {}
@@ -66,11 +66,11 @@ export function parseXml(source: string): XmlNode {
     }
     const node: MutableNode = { name, attributes, children: [], text: '' }
     top.children.push(node)
-    if (selfClosing !== '/') open.push(node)
+    if (selfClosing !== '/') openElements.push(node)
   }
   const [only] = root.children
-  if (open.length !== 1 || root.children.length !== 1 || only === undefined)
-    throw new Error(`${root.children.length} roots, ${open.length - 1} left open`)
+  if (openElements.length !== 1 || root.children.length !== 1 || only === undefined)
+    throw new Error(`${root.children.length} roots, ${openElements.length - 1} left open`)
   return only
 }
 
@@ -81,9 +81,9 @@ export function findElements(
 ): XmlNode[] {
   return node.children.flatMap((child) => {
     const classes = (child.attributes.class ?? '').split(' ')
-    const matches =
+    const isMatch =
       (selector.class === undefined || classes.includes(selector.class)) &&
       (selector.name === undefined || child.name === selector.name)
-    return [...(matches ? [child] : []), ...findElements(child, selector)]
+    return [...(isMatch ? [child] : []), ...findElements(child, selector)]
   })
 }

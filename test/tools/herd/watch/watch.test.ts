@@ -52,15 +52,15 @@ async function start(t: Test, behindShell: boolean): Promise<{ pid: number; port
   // A second command keeps the shell from exec'ing the first.
   const [command = '', ...args] = behindShell ? ['sh', '-c', '"$0" "$@"; true', ...node] : node
   const env = { PATH: process.env.PATH }
-  const started = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'], env })
-  const pid = started.pid as number
-  const ended = once(started, 'exit')
+  const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'], env })
+  const pid = child.pid as number
+  const exited = once(child, 'exit')
   t.teardown(async () => {
     // The server and its kids exit on EOF of stdin.
-    started.stdin.end()
-    await withTimeout(ended, 'the server to end')
+    child.stdin.end()
+    await withTimeout(exited, 'the server to end')
   })
-  const [portLine] = await withTimeout(once(started.stdout, 'data'), 'its port')
+  const [portLine] = await withTimeout(once(child.stdout, 'data'), 'its port')
   return { pid, port: Number(`${portLine}`) }
 }
 
@@ -94,12 +94,12 @@ t.test(
     t.equal(lines[4], `queue 127.0.0.1:${port}: 1 waiting`)
     process.kill(pid, 'SIGCONT')
     const before = takeSample(pid)
-    const switches = () => {
+    const countSwitches = () => {
       const after = takeSample(pid)
       if (before === undefined || after === undefined) throw new Error('it has gone')
       return after.kids.map((kid) => computeRates(kid, before, after)?.voluntary ?? 0)
     }
-    await waitUntil(() => switches().every((each) => each > 0), 'both kids to wake')
+    await waitUntil(() => countSwitches().every((each) => each > 0), 'both kids to wake')
     await waitUntil(() => takeSample(pid)?.listeners[0]?.depth === 0, 'the queue to be empty')
 
     const screens: string[] = []
@@ -139,18 +139,18 @@ t.test('herd watch: stops at once on abort, and reports when the server exits', 
   await withTimeout(watching, 'the watch to end')
 
   const sleeper = spawn('sleep', ['60'])
-  const ended = once(sleeper, 'exit')
+  const exited = once(sleeper, 'exit')
   const pid = sleeper.pid as number
   const texts: string[] = []
   const signal = new AbortController().signal
-  const other = watch(pid, {
+  const otherWatch = watch(pid, {
     seconds: 1000,
     write: (text) => texts.push(text),
     signal,
     intervalMs: 20,
   })
   sleeper.kill('SIGKILL')
-  await withTimeout(Promise.all([other, ended]), 'the end of both')
+  await withTimeout(Promise.all([otherWatch, exited]), 'the end of both')
   t.equal(texts.at(-1), `process ${pid} has exited\n`)
   t.notOk(isAlive(pid))
   await t.rejects(
@@ -162,18 +162,18 @@ t.test('herd watch: stops at once on abort, and reports when the server exits', 
 const noCost: SchedulingCost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
 
 function sample(changes: Partial<Sample>): Sample {
-  const rest = { listeners: [], overflows: 0, drops: 0, hidden: [] }
-  return { at: 0, parent: 1, kids: [2, 3], costs: new Map(), ...rest, ...changes }
+  const otherFields = { listeners: [], overflows: 0, drops: 0, hidden: [] }
+  return { at: 0, parent: 1, kids: [2, 3], costs: new Map(), ...otherFields, ...changes }
 }
 
 t.test('herd watch: rates are per second, never negative, and unknown for a new kid', async (t) => {
   const cost = { voluntary: 30, involuntary: 3, cpuNs: 15e6, delayNs: 3e6 }
   // Assigns the costs to pids 1, 2 and so on.
-  const costs = (...all: SchedulingCost[]) => new Map(all.map((each, at) => [at + 1, each]))
-  const before = sample({ costs: costs(cost, noCost) })
+  const buildCosts = (...all: SchedulingCost[]) => new Map(all.map((each, at) => [at + 1, each]))
+  const before = sample({ costs: buildCosts(cost, noCost) })
   const after = sample({
     at: 1500,
-    costs: costs(noCost, cost, cost),
+    costs: buildCosts(noCost, cost, cost),
     overflows: 2,
     drops: 3,
     listeners: [{ inode: 1, address: '[::1]:80', depth: 7 }],

@@ -39,8 +39,8 @@ export class ChildProcesses {
     const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
     if (child.pid === undefined || isWorker) return
     this.#startTimeByChild.set(child, performance.now())
-    const forget = () => this.#startTimeByChild.delete(child)
-    child.once('close', forget)
-    child.once('exit', () => setTimeout(forget, outputGraceMs).unref())
+    const forgetChild = () => this.#startTimeByChild.delete(child)
+    child.once('close', forgetChild)
+    child.once('exit', () => setTimeout(forgetChild, outputGraceMs).unref())
   }
 }

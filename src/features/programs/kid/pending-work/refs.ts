@@ -18,6 +18,6 @@ export function watchRefs(target: Record<'ref' | 'unref', () => unknown>): void 
 }
 
 /** Whether the object would not keep plain `node` alive. */
-export function isUnreferenced(watched: object): boolean {
-  return unreferencedHandles.has(watched)
+export function isUnreferenced(handle: object): boolean {
+  return unreferencedHandles.has(handle)
 }

@@ -21,10 +21,10 @@ export class OutboundSockets {
   constructor() {
     watchRefs(Socket.prototype)
     const { connect } = Socket.prototype
-    const track = (socket: Socket, args: unknown[]) => this.#track(socket, socketPathOf(args))
+    const trackSocket = (socket: Socket, args: unknown[]) => this.#track(socket, socketPathOf(args))
     Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
       const result = Reflect.apply(connect, this, args)
-      track(this, args)
+      trackSocket(this, args)
       return result
     }
   }
@@ -56,14 +56,14 @@ export class OutboundSockets {
 
   #track(socket: Socket, path: string | undefined): void {
     if (this.#sockets.has(socket)) return
-    const outbound: OutboundSocketState = { path }
-    this.#sockets.set(socket, outbound)
+    const outboundState: OutboundSocketState = { path }
+    this.#sockets.set(socket, outboundState)
     socket.once('close', () => this.#sockets.delete(socket))
     if (path === undefined) return
     for (const name of ['_write', '_writev'] as const) {
       const write = Reflect.get(Object.getPrototypeOf(socket), name)
       const value = (...args: unknown[]) => {
-        outbound.readAtWrite = socket.bytesRead
+        outboundState.readAtWrite = socket.bytesRead
         return Reflect.apply(write, socket, args)
       }
       Object.defineProperty(socket, name, { value, writable: true, configurable: true })

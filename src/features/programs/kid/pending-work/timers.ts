@@ -63,22 +63,22 @@ export class PendingTimers {
    * renewing theirs, so the same number of timers with the same signature is ignored from now on.
    */
   markBackground(): void {
-    const background = new Map<string, number>()
+    const backgroundCounts = new Map<string, number>()
     for (const timer of this.#pendingTimers(Number.POSITIVE_INFINITY)) {
       const signature = signatureOf(timer)
-      background.set(signature, (background.get(signature) ?? 0) + 1)
+      backgroundCounts.set(signature, (backgroundCounts.get(signature) ?? 0) + 1)
     }
-    this.#backgroundTimerCounts = background
+    this.#backgroundTimerCounts = backgroundCounts
   }
 
   /** Counts the non-background timers that are due within `withinMs`, up to `max`. */
   count(withinMs: number, max: number): number {
-    const background = new Map(this.#backgroundTimerCounts)
+    const backgroundCounts = new Map(this.#backgroundTimerCounts)
     let count = 0
     for (const timer of this.#pendingTimers(loopTime() + withinMs)) {
       const signature = signatureOf(timer)
-      const ignored = background.get(signature) ?? 0
-      if (ignored > 0) background.set(signature, ignored - 1)
+      const ignoredCount = backgroundCounts.get(signature) ?? 0
+      if (ignoredCount > 0) backgroundCounts.set(signature, ignoredCount - 1)
       else if (++count === max) break
     }
     return count
@@ -102,7 +102,8 @@ export class PendingTimers {
     if (!list) return
     this.#timerLists.add(list)
     if (this.#timerLists.size < this.#pruneAt) return
-    for (const each of this.#timerLists) if (each._idleNext === each) this.#timerLists.delete(each)
+    for (const timerList of this.#timerLists)
+      if (timerList._idleNext === timerList) this.#timerLists.delete(timerList)
     this.#pruneAt = 2 * this.#timerLists.size + pruneSlack
   }
 }
@@ -113,13 +114,13 @@ function wrapMethod(
   name: string,
   after: (result: unknown, args: unknown[]) => void,
 ) {
-  const original = Reflect.get(owner, name) as AnyFunction
+  const originalFunction = Reflect.get(owner, name) as AnyFunction
   function wrapper(this: unknown, ...args: unknown[]): unknown {
-    const result = Reflect.apply(original, this, args)
+    const result = Reflect.apply(originalFunction, this, args)
     after(result, args)
     return result
   }
-  Object.defineProperties(wrapper, Object.getOwnPropertyDescriptors(original))
+  Object.defineProperties(wrapper, Object.getOwnPropertyDescriptors(originalFunction))
   Reflect.set(owner, name, wrapper)
 }
 

@@ -80,16 +80,16 @@ export class PendingWork {
   /** Settles when no work is left that could finish in time. Logs the work that is cut off. */
   async finish(): Promise<void> {
     clearInterval(this.#sampleTimer)
-    const unfinished = [
+    const unfinishedWork = [
       ...(await this.#waitForWork()),
       describeTimers(this.#timers.count(Number.POSITIVE_INFINITY, maxCountedTimers)),
       ...this.#children.startedSince(0).map((file) => singleItem(`the child process ${file}`)),
     ].filter(({ count }) => count > 0)
-    if (unfinished.length === 0) return
-    const cut = unfinished.reduce((sum, { count }) => sum + count, 0)
-    const names = [...new Set(unfinished.map(({ description }) => description))].join(', ')
+    if (unfinishedWork.length === 0) return
+    const unfinishedCount = unfinishedWork.reduce((sum, { count }) => sum + count, 0)
+    const names = [...new Set(unfinishedWork.map(({ description }) => description))].join(', ')
     const text = `the program must end although it still works after its responses: ${names}`
-    this.#kid.handle.log.warn({ cut }, text)
+    this.#kid.handle.log.warn({ cut: unfinishedCount }, text)
   }
 
   #onDrain(): void {
@@ -110,11 +110,11 @@ export class PendingWork {
     for (;;) {
       // Measure only the pause, because polling uses CPU time itself.
       const busyBefore = busyTimeMs()
-      const since = performance.now()
+      const waitStartedAt = performance.now()
       await new Promise((resolve) => setTimeout(resolve, pollIntervalMs).unref())
-      const busyShare = (busyTimeMs() - busyBefore) / (performance.now() - since)
+      const busyShare = (busyTimeMs() - busyBefore) / (performance.now() - waitStartedAt)
       busyPolls = busyShare > minBusyShare || hasBusyThread() ? busyPolls + 1 : 0
-      const io = this.#pendingIo(since)
+      const io = this.#pendingIo(waitStartedAt)
       if (performance.now() >= this.#kid.workDeadline) {
         return io.length === 0 && busyPolls >= minLoggedBusyPolls
           ? [singleItem('a computation')]
@@ -149,18 +149,18 @@ export class PendingWork {
       .filter((kind) => libuvRequestPattern.test(kind)).length
     // Ignore the inspector connection, which the parent opens to a blocked kid.
     const debuggerPort = Number(new URL(url() ?? 'ws://none').port)
-    const unreferenced = new Set(
+    const unreferencedKeys = new Set(
       this.#sockets.unreferenced.map(({ localPort = 0, remoteAddress = '', remotePort = 0 }) =>
         connectionKey({ localPort, remoteHost: remoteAddress, remotePort }),
       ),
     )
     // Pending HTTP requests count even on unref'd sockets, because libraries such as fetch() unref
     // them.
-    const awaited = [
-      ...findAwaitedConnections(since).filter((each) => !unreferenced.has(connectionKey(each))),
+    const awaitedConnections = [
+      ...findAwaitedConnections(since).filter((each) => !unreferencedKeys.has(connectionKey(each))),
       ...this.#requests.awaited,
     ].filter(({ localPort }) => !this.#ports.has(localPort) && localPort !== debuggerPort)
-    const peers = [...new Map(awaited.map((each) => [connectionKey(each), each]))]
+    const peers = [...new Map(awaitedConnections.map((each) => [connectionKey(each), each]))]
       .filter(([name]) => !this.#subscriptionConnections.has(name))
       .map(([, { remoteHost, remotePort }]) => formatHostPort(remoteHost, remotePort))
     const paths = this.#sockets.awaitedPaths.map((path) => `unix:${path}`)
@@ -178,8 +178,8 @@ function singleItem(description: string): PendingItem {
 }
 
 function describeTimers(count: number): PendingItem {
-  const more = count === maxCountedTimers ? ' or more' : ''
-  return { description: count === 1 ? 'a timer' : `${count}${more} timers`, count }
+  const orMoreSuffix = count === maxCountedTimers ? ' or more' : ''
+  return { description: count === 1 ? 'a timer' : `${count}${orMoreSuffix} timers`, count }
 }
 
 function connectionKey({ localPort, remoteHost, remotePort }: AwaitedConnection): string {

@@ -42,10 +42,10 @@ export class UnitMember {
    */
   protected served: readonly number[] = []
 
-  constructor(kid: KidProcess, inherited: readonly InheritedListener[]) {
+  constructor(kid: KidProcess, inheritedListeners: readonly InheritedListener[]) {
     const { settings } = kid.inheritance
     this.kid = kid
-    this.inherited = inherited
+    this.inherited = inheritedListeners
     for (const fd of settings.unitPipes ?? []) setCloseOnExec(fd)
   }
 
@@ -64,12 +64,12 @@ export class UnitMember {
     const before = this.served
     this.served = this.inherited.filter(isServed).map(({ number }) => number)
     for (const listener of this.inherited) {
-      const on = this.served.includes(listener.number)
+      const isServed = this.served.includes(listener.number)
       // After the removal, an order that is already in flight accepts nothing.
-      if (on) listeners[listener.number] = listener
+      if (isServed) listeners[listener.number] = listener
       else delete listeners[listener.number]
-      if (on !== before.includes(listener.number)) {
-        this.request({ type: 'listens', listener: listener.number, on })
+      if (isServed !== before.includes(listener.number)) {
+        this.request({ type: 'listens', listener: listener.number, on: isServed })
       }
     }
   }

@@ -44,8 +44,12 @@ export class UnitPrimary extends UnitMember {
   #hasSentReady = false
 
   /** Call it before the program runs, and before other features close their descriptors. */
-  constructor(kid: KidProcess, inherited: readonly InheritedListener[], onFirstFork: () => void) {
-    super(kid, inherited)
+  constructor(
+    kid: KidProcess,
+    inheritedListeners: readonly InheritedListener[],
+    onFirstFork: () => void,
+  ) {
+    super(kid, inheritedListeners)
     this.#onFirstFork = onFirstFork
     const { settings } = kid.inheritance
     const { sharedWithWorkers = [] } = settings
@@ -107,12 +111,12 @@ export class UnitPrimary extends UnitMember {
    */
   #freeIndex(): number {
     // Programs fork a replacement as soon as a worker has disconnected.
-    const staying = [...this.#workers].filter(
+    const stayingWorkers = [...this.#workers].filter(
       ([worker, state]) =>
         worker.isConnected() && !worker.exitedAfterDisconnect && !isTerminating(state),
     )
     let { index } = this.kid.inheritance
-    while (staying.some(([, { instance }]) => instance === String(index))) index++
+    while (stayingWorkers.some(([, { instance }]) => instance === String(index))) index++
     return index
   }
 
@@ -148,11 +152,12 @@ export class UnitPrimary extends UnitMember {
   }
 
   #inheritedFds(): InheritedFds {
-    const shared = this.#sharedFds
+    const sharedFds = this.#sharedFds
     // A draining kid has closed its listeners.
-    if (this.kid.parts.signal.aborted) return { listeners: undefined, spares: {}, shared }
+    if (this.kid.parts.signal.aborted)
+      return { listeners: undefined, spares: {}, shared: sharedFds }
     const spares = this.kid.inheritance.settings.places?.spares ?? {}
-    return { listeners: this.inherited, spares, shared }
+    return { listeners: this.inherited, spares, shared: sharedFds }
   }
 
   #watchWorker(worker: Worker, kid: number, instance: string): void {
@@ -246,13 +251,13 @@ function releaseSentSockets(child: ChildProcess): void {
   const { send } = child
   child.send = function (this: ChildProcess, ...args: unknown[]) {
     const [message, handle, options] = args
-    const last = args.at(-1)
+    const lastArg = args.at(-1)
     if (!(handle instanceof ConnectionSocket) || (options as { keepOpen?: boolean })?.keepOpen) {
       return Reflect.apply(send, this, args)
     }
     const onSent = (error: Error | null) => {
       if (error === null) handle.destroy()
-      if (typeof last === 'function') last(error)
+      if (typeof lastArg === 'function') lastArg(error)
       else if (error !== null) child.emit('error', error)
     }
     return Reflect.apply(send, this, [

@@ -37,27 +37,29 @@ export function workerStdio(): unknown[] {
 export function spawnWorker(
   plan: WorkerPlan,
   pipes: readonly number[],
-  inherited: InheritedFds,
+  inheritedFds: InheritedFds,
   env: object,
 ): Worker {
   const stdio = [...workerStdio(), ...pipes]
-  const inherit = (fd: number) => stdio.push(fd) - 1
+  const inheritFd = (fd: number) => stdio.push(fd) - 1
   const inheritAll = (fds: Readonly<Record<string, number>>) =>
-    Object.fromEntries(Object.entries(fds).map(([name, fd]) => [name, inherit(fd)]))
+    Object.fromEntries(Object.entries(fds).map(([name, fd]) => [name, inheritFd(fd)]))
   if (plan.programFd !== undefined && programFd !== undefined) {
     for (const offset of [kidFileOffsets.program, kidFileOffsets.addon, kidFileOffsets.launcher])
-      inherit(programFd + offset)
+      inheritFd(programFd + offset)
   }
-  const { listeners = [] } = inherited
-  const firstListenerFd = inherited.listeners && stdio.length
-  for (const { fd } of listeners) inherit(fd)
+  const { listeners = [] } = inheritedFds
+  const firstListenerFd = inheritedFds.listeners && stdio.length
+  for (const { fd } of listeners) inheritFd(fd)
 
   const { execArgv = process.execArgv, inspectPort } = cluster.settings
-  const planned: KidSettings = JSON.parse(plan.env[kidSettingsEnvName] as string)
+  const plannedSettings: KidSettings = JSON.parse(plan.env[kidSettingsEnvName] as string)
   const settings: KidSettings = {
-    ...planned,
-    ...inheritAll(inherited.shared),
-    ...(planned.places && { places: { ...planned.places, spares: inheritAll(inherited.spares) } }),
+    ...plannedSettings,
+    ...inheritAll(inheritedFds.shared),
+    ...(plannedSettings.places && {
+      places: { ...plannedSettings.places, spares: inheritAll(inheritedFds.spares) },
+    }),
     firstListenerFd,
     workerExecArgv: execArgv,
   }
@@ -93,15 +95,16 @@ function keepInspectorsClosed(): void {
 
 /** Forks with temporary `cluster.settings`, which the program never sees. */
 function forkWith(overrides: ClusterSettings, env: object): Worker {
-  const original = { execArgv: process.execArgv, ...cluster.settings }
-  Reflect.set(cluster, 'settings', { ...original, ...overrides })
+  const originalSettings = { execArgv: process.execArgv, ...cluster.settings }
+  Reflect.set(cluster, 'settings', { ...originalSettings, ...overrides })
   try {
     return fork.call(cluster, env)
   } finally {
     keepInspectorsClosed()
     // Node.js has copied the settings and will pass the copy to the `setup` event, so restore that.
     for (const name of Object.keys(overrides)) {
-      if (name in original) Reflect.set(cluster.settings, name, Reflect.get(original, name))
+      if (name in originalSettings)
+        Reflect.set(cluster.settings, name, Reflect.get(originalSettings, name))
       else Reflect.deleteProperty(cluster.settings, name)
     }
   }

@@ -35,10 +35,10 @@ export class UnitWorker extends UnitMember {
   /** Call it before the program runs. `servers` returns the servers that use shared listeners. */
   constructor(
     kid: KidProcess,
-    inherited: readonly InheritedListener[],
+    inheritedListeners: readonly InheritedListener[],
     servers: () => readonly Server[],
   ) {
-    super(kid, inherited)
+    super(kid, inheritedListeners)
     const { workerExecArgv = [] } = kid.inheritance.settings
     process.execArgv.splice(0, process.execArgv.length, ...workerExecArgv)
     delete process.env[primaryPidEnvName]
@@ -60,10 +60,10 @@ export class UnitWorker extends UnitMember {
   /** Settles when the program listens, or seems to have loaded. Its unit waits for that. */
   async loaded(listens: () => boolean): Promise<void> {
     const idleBefore = performance.nodeTiming.idleTime
-    const until = performance.now() + maxLoadMs
+    const loadDeadline = performance.now() + maxLoadMs
     const isIdle = () => performance.nodeTiming.idleTime - idleBefore >= loadedAfterIdleMs
     do await sleep(pollIntervalMs, undefined, { ref: false })
-    while (!listens() && !isIdle() && performance.now() < until)
+    while (!listens() && !isIdle() && performance.now() < loadDeadline)
   }
 
   /** The program has opened or closed a server. */
@@ -84,11 +84,16 @@ export class UnitWorker extends UnitMember {
    */
   onListening(server: Server, { host, path, fd, options }: ListenRequest): void {
     const isExclusive = Boolean(options?.exclusive)
-    const bound = server.address()
+    const boundAddress = server.address()
     const address =
-      typeof bound === 'string' || bound === null
+      typeof boundAddress === 'string' || boundAddress === null
         ? { addressType: -1, address: path, port: -1, fd }
-        : { addressType: isIPv6(host ?? '') ? 6 : 4, address: host ?? null, port: bound.port, fd }
+        : {
+            addressType: isIPv6(host ?? '') ? 6 : 4,
+            address: host ?? null,
+            port: boundAddress.port,
+            fd,
+          }
     if (!isExclusive) Reflect.set(cluster.worker as Worker, 'state', 'listening')
     this.#sendToPrimary({ act: 'listening', address: address as Address, isExclusive })
   }
@@ -108,12 +113,13 @@ export class UnitWorker extends UnitMember {
       const worker = cluster.worker as Worker
       const isGraceful =
         worker.exitedAfterDisconnect && Reflect.get(worker, 'state') !== 'destroying'
-      const closed = (isGraceful ? servers() : []).map(
+      const closePromises = (isGraceful ? servers() : []).map(
         (server) => new Promise((resolve) => server.close(resolve)),
       )
       // After a drain, the remaining connections may never close, so do not wait for them.
-      if (closed.length === 0 || this.kid.parts.signal.aborted) disconnect?.call(process)
-      else void Promise.all(closed).then(() => process.connected && disconnect?.call(process))
+      if (closePromises.length === 0 || this.kid.parts.signal.aborted) disconnect?.call(process)
+      else
+        void Promise.all(closePromises).then(() => process.connected && disconnect?.call(process))
     }
   }
 

@@ -57,10 +57,10 @@ export class UnitRegistry implements Attached {
     return numbers.workerOf === undefined ? undefined : this.#launcher
   }
 
-  forKid({ options, numbers }: KidSpec, _: KidProcess, open: OpenPipe): KidPart | undefined {
+  forKid({ options, numbers }: KidSpec, _: KidProcess, openPipe: OpenPipe): KidPart | undefined {
     const { number: kid, isPrimary, workerOf } = numbers
     if (workerOf === undefined && !(isPrimary && hasPrimary(options))) return undefined
-    const { kidFds, ...pipes } = openRequestPipes(open, {
+    const { kidFds, ...pipes } = openRequestPipes(openPipe, {
       subject: 'a request about its cluster',
       maxBytes: maxRequestBytes,
       parse: parseUnitRequest,

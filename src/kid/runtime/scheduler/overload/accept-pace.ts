@@ -45,9 +45,9 @@ export function takeBudget(pace: AcceptPace, sample: PaceSample, count: number):
   const { now } = sample
   if (now >= pace.until) renewBudget(pace, sample)
   if (now >= pace.until) return count
-  const taken = Math.min(count, pace.budget)
-  pace.budget -= taken
-  return taken
+  const takenCount = Math.min(count, pace.budget)
+  pace.budget -= takenCount
+  return takenCount
 }
 
 function renewBudget(pace: AcceptPace, sample: PaceSample): void {

@@ -10,17 +10,17 @@ import { formatNumber, linearScale } from './scales.js'
 export function drainPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const series = cells.map((cell): Series => {
     const points = responsesOverTime(cell)
-    const last = summarizeMetric(cell, metrics.lastReply)
+    const lastReply = summarizeMetric(cell, metrics.lastReply)
     const top = points.at(-1)?.[1] ?? 0
-    const hasRange = last !== null && last.min < last.max && points.length > 0
+    const hasRange = lastReply !== null && lastReply.min < lastReply.max && points.length > 0
     return {
       name: cell.strategy,
       points,
       ranges: hasRange
         ? [
             [
-              [last.min, top],
-              [last.max, top],
+              [lastReply.min, top],
+              [lastReply.max, top],
             ],
           ]
         : [],
@@ -46,9 +46,9 @@ function responsesOverTime({ rounds }: MeasurementGroup): [number, number][] {
   const times = new Map<number, number[]>()
   for (const { drain } of rounds) {
     for (const [ms, answered] of drain?.curve ?? []) {
-      const reached = times.get(answered)
-      if (reached === undefined) times.set(answered, [ms])
-      else reached.push(ms)
+      const reachedTimes = times.get(answered)
+      if (reachedTimes === undefined) times.set(answered, [ms])
+      else reachedTimes.push(ms)
     }
   }
   const curve = [...times]

@@ -71,13 +71,13 @@ export function linePlot(plot: LinePlot): Plot {
     .map((each) => ({ ...each, points: each.points.filter(isDrawable) }))
     .filter(({ points }) => points.length > 0)
   if (series.length === 0) return emptyPlot(title, description)
-  const all = series.flatMap(({ points, ranges = [] }) => [...points, ...ranges.flat()])
+  const allPoints = series.flatMap(({ points, ranges = [] }) => [...points, ...ranges.flat()])
   const x = plot.x(
-    all.map(([x]) => x),
+    allPoints.map(([x]) => x),
     [plotArea.left, plotArea.right],
   )
   const y = plot.y(
-    all.map(([, y]) => y),
+    allPoints.map(([, y]) => y),
     [plotArea.bottom, plotArea.top],
   )
   const toPixels = ([px, py]: Point): [number, number] => [x.at(px), y.at(py)]
@@ -89,7 +89,7 @@ export function linePlot(plot: LinePlot): Plot {
     plotArea.top + 4,
     plotArea.bottom,
   )
-  const drawn = series.map(({ name, colour, points, ranges = [] }, i) => {
+  const seriesElements = series.map(({ name, colour, points, ranges = [] }, i) => {
     const pixels = points.map(toPixels)
     const offsetPx = (i - (series.length - 1) / 2) * barOffsetPx
     const [endX, endY] = ends[i] as [number, number]
@@ -110,7 +110,7 @@ export function linePlot(plot: LinePlot): Plot {
     description,
     width: plotWidth,
     height,
-    body: drawAxes(plotArea, x, y, names) + drawn.join(''),
+    body: drawAxes(plotArea, x, y, names) + seriesElements.join(''),
   }
 }
 

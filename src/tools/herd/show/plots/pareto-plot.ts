@@ -16,14 +16,14 @@ export function paretoPlot(cells: readonly MeasurementGroup[], title: string): P
     return cpu === null || p99 === null ? [] : [{ name: cell.strategy, cpu, p99 }]
   })
   if (points.length === 0) return emptyPlot(title, description)
-  const ends = ({ min, max }: { min: number; max: number }) => [min, max]
+  const rangeEnds = ({ min, max }: { min: number; max: number }) => [min, max]
   const x = logScale(
-    points.flatMap(({ cpu }) => ends(cpu)),
+    points.flatMap(({ cpu }) => rangeEnds(cpu)),
     [plotArea.left, plotArea.right],
     formatMicroseconds,
   )
   const y = logScale(
-    points.flatMap(({ p99 }) => ends(p99)),
+    points.flatMap(({ p99 }) => rangeEnds(p99)),
     [plotArea.bottom, plotArea.top],
     formatMicroseconds,
   )
@@ -37,7 +37,7 @@ export function paretoPlot(cells: readonly MeasurementGroup[], title: string): P
     plotArea.top + 4,
     plotArea.bottom,
   )
-  const drawn = points.map(({ name, cpu, p99 }, i) => {
+  const pointElements = points.map(({ name, cpu, p99 }, i) => {
     const [cx, cy] = positions[i] as [number, number]
     const labelY = heights[i] as number
     return element(
@@ -58,8 +58,14 @@ export function paretoPlot(cells: readonly MeasurementGroup[], title: string): P
     )
   })
   const frame = drawAxes(plotArea, x, y, { x: 'CPU per connection', y: 'p99 latency' })
-  const best = path(paretoFront(positions), { class: 'front' })
-  return { title, description, width: plotWidth, height: 334, body: frame + best + drawn.join('') }
+  const frontPath = path(paretoFront(positions), { class: 'front' })
+  return {
+    title,
+    description,
+    width: plotWidth,
+    height: 334,
+    body: frame + frontPath + pointElements.join(''),
+  }
 }
 
 /**

@@ -65,19 +65,19 @@ function latencyByPercentile(rounds: readonly MeasurementLine[]): [number, numbe
   for (const { histogram } of rounds) {
     for (const [us, count] of histogram) buckets.set(us, (buckets.get(us) ?? 0) + count)
   }
-  const sorted = [...buckets].sort(([a], [b]) => a - b)
-  const total = sorted.reduce((sum, [, count]) => sum + count, 0)
+  const sortedBuckets = [...buckets].sort(([a], [b]) => a - b)
+  const total = sortedBuckets.reduce((sum, [, count]) => sum + count, 0)
   if (total === 0) return []
   const points: [number, number][] = []
   let [bucket, below] = [0, 0]
   for (let i = 0; i <= segmentsPerCurve; i++) {
     const oneIn = total ** (i / segmentsPerCurve)
     const rank = Math.max(1, Math.ceil(total * (1 - 1 / oneIn)))
-    while (bucket < sorted.length - 1 && below + (sorted[bucket]?.[1] ?? 0) < rank) {
-      below += sorted[bucket]?.[1] ?? 0
+    while (bucket < sortedBuckets.length - 1 && below + (sortedBuckets[bucket]?.[1] ?? 0) < rank) {
+      below += sortedBuckets[bucket]?.[1] ?? 0
       bucket++
     }
-    points.push([oneIn, sorted[bucket]?.[0] ?? 0])
+    points.push([oneIn, sortedBuckets[bucket]?.[0] ?? 0])
   }
   return points
 }

@@ -66,14 +66,14 @@ export function drawAxes(box: PlotArea, x: Scale, y: Scale, names: AxisTitles): 
   const { left, right, top, bottom } = box
   const parts: string[] = []
   for (const { value, label: text } of y.ticks) {
-    const at = y.at(value)
-    parts.push(element('line', { class: 'grid', x1: left, x2: right, y1: at, y2: at }))
-    if (text !== '') parts.push(label(left - 6, at + 4, text, { class: 'soft end small' }))
+    const tickY = y.at(value)
+    parts.push(element('line', { class: 'grid', x1: left, x2: right, y1: tickY, y2: tickY }))
+    if (text !== '') parts.push(label(left - 6, tickY + 4, text, { class: 'soft end small' }))
   }
   for (const { value, label: text } of x.ticks) {
-    const at = x.at(value)
-    parts.push(element('line', { class: 'grid', x1: at, x2: at, y1: top, y2: bottom }))
-    if (text !== '') parts.push(label(at, bottom + 15, text, { class: 'soft middle small' }))
+    const tickX = x.at(value)
+    parts.push(element('line', { class: 'grid', x1: tickX, x2: tickX, y1: top, y2: bottom }))
+    if (text !== '') parts.push(label(tickX, bottom + 15, text, { class: 'soft middle small' }))
   }
   parts.push(element('path', { class: 'axis', d: `M${left} ${top}V${bottom}H${right}` }))
   parts.push(label((left + right) / 2, bottom + 32, names.x, { class: 'soft middle small' }))
@@ -85,22 +85,24 @@ export function drawAxes(box: PlotArea, x: Scale, y: Scale, names: AxisTitles): 
  * Returns a y position for each label, as close as possible to the preferred one without overlap.
  */
 export function layOutLabels(
-  preferred: readonly number[],
+  preferredHeights: readonly number[],
   gap: number,
   top: number,
   bottom: number,
 ): number[] {
-  const order = preferred.map((_, i) => i).sort((a, b) => (preferred[a] ?? 0) - (preferred[b] ?? 0))
-  const placed = new Array<number>(preferred.length).fill(0)
+  const order = preferredHeights
+    .map((_, i) => i)
+    .sort((a, b) => (preferredHeights[a] ?? 0) - (preferredHeights[b] ?? 0))
+  const placedHeights = new Array<number>(preferredHeights.length).fill(0)
   let next = top
   for (const i of order) {
-    placed[i] = Math.max(next, preferred[i] ?? 0)
-    next = (placed[i] ?? 0) + gap
+    placedHeights[i] = Math.max(next, preferredHeights[i] ?? 0)
+    next = (placedHeights[i] ?? 0) + gap
   }
-  let last = Math.max(bottom, top + gap * (preferred.length - 1))
+  let last = Math.max(bottom, top + gap * (preferredHeights.length - 1))
   for (const i of [...order].reverse()) {
-    placed[i] = Math.min(last, placed[i] ?? 0)
-    last = (placed[i] ?? 0) - gap
+    placedHeights[i] = Math.min(last, placedHeights[i] ?? 0)
+    last = (placedHeights[i] ?? 0) - gap
   }
-  return placed
+  return placedHeights
 }

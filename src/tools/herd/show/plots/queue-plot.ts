@@ -26,16 +26,16 @@ export function queuePlot(cells: readonly MeasurementGroup[], title: string): Pl
     return line === undefined ? [] : [{ cell, samples: downsample(line.queueDepth) }]
   })
   if (rows.length === 0) return emptyPlot(title, description)
-  const all = rows.flatMap(({ samples }) => samples)
+  const allSamples = rows.flatMap(({ samples }) => samples)
   const bottom = rowLayout.top + rows.length * rowLayout.height
   // The last connections end slightly after the load does. Scale down so that they add no extra
   // tick.
   const x = linearScale(
-    all.map(([ms]) => ms / 1.05),
+    allSamples.map(([ms]) => ms / 1.05),
     [rowLayout.left, rowLayout.right],
     formatNumber,
   )
-  const depths = all.map(([, depth]) => depth)
+  const depths = allSamples.map(([, depth]) => depth)
   const y = linearScale(depths, [0, rowLayout.plotHeight], formatNumber)
   const top = y.ticks.at(-1)
   const grid = x.ticks.flatMap(({ value, label: text }) => [
@@ -48,7 +48,7 @@ export function queuePlot(cells: readonly MeasurementGroup[], title: string): Pl
     }),
     label(x.at(value), bottom + 15, text, { class: 'soft middle small' }),
   ])
-  const drawn = rows.map(({ cell, samples }, i) => {
+  const rowElements = rows.map(({ cell, samples }, i) => {
     const base = rowLayout.top + (i + 1) * rowLayout.height - 4
     const peak = Math.max(...samples.map(([, depth]) => depth))
     const height = base - rowLayout.plotHeight
@@ -79,7 +79,7 @@ export function queuePlot(cells: readonly MeasurementGroup[], title: string): Pl
       },
     ),
   ]
-  const body = [...grid, ...drawn, ...names].join('')
+  const body = [...grid, ...rowElements, ...names].join('')
   return { title, description, width: plotWidth, height: bottom + 44, body }
 }
 
@@ -94,11 +94,11 @@ function medianRound(cells: readonly MeasurementGroup[]): number | undefined {
     rounds.set(line.round, [...(rounds.get(line.round) ?? []), line])
   }
   const maxRows = Math.max(0, ...[...rounds.values()].map((lines) => lines.length))
-  const full = [...rounds].filter(([, lines]) => lines.length === maxRows)
+  const fullRounds = [...rounds].filter(([, lines]) => lines.length === maxRows)
   const totalDepth = (lines: readonly MeasurementLine[]) =>
     lines.reduce((sum, { queueDepth }) => sum + meanDepth(queueDepth), 0)
-  full.sort(([a, some], [b, others]) => totalDepth(some) - totalDepth(others) || a - b)
-  return full[Math.floor((full.length - 1) / 2)]?.[0]
+  fullRounds.sort(([a, some], [b, others]) => totalDepth(some) - totalDepth(others) || a - b)
+  return fullRounds[Math.floor((fullRounds.length - 1) / 2)]?.[0]
 }
 
 function meanDepth(samples: readonly QueueSample[]): number {

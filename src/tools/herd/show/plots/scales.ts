@@ -36,9 +36,10 @@ export function linearScale(
 
 /** A step that gives three to six ticks: 1, 2 or 5 times a power of ten. */
 function niceStep(max: number): number {
-  const rough = max / 5
-  const power = 10 ** Math.floor(Math.log10(rough))
-  const multiplier = [1, 2, 5, 10].find((multiplier) => multiplier * power >= rough * 0.999) ?? 10
+  const roughStep = max / 5
+  const power = 10 ** Math.floor(Math.log10(roughStep))
+  const multiplier =
+    [1, 2, 5, 10].find((multiplier) => multiplier * power >= roughStep * 0.999) ?? 10
   return multiplier * power
 }
 
@@ -52,15 +53,15 @@ export function logScale(
   format: AxisFormatter,
   tickValues?: readonly number[],
 ): Scale {
-  const positive = values.filter((value) => Number.isFinite(value) && value > 0)
+  const positiveValues = values.filter((value) => Number.isFinite(value) && value > 0)
   // Use a loop, because there may be too many values to spread into Math.min.
   let min = Number.POSITIVE_INFINITY
   let max = 0
-  for (const value of positive) {
+  for (const value of positiveValues) {
     min = Math.min(min, value)
     max = Math.max(max, value)
   }
-  if (positive.length === 0) [min, max] = [1, 10]
+  if (positiveValues.length === 0) [min, max] = [1, 10]
   let [low, high] = tickValues === undefined ? [roundDown(min), roundUp(max)] : [min, max]
   if (low === high) [low, high] = [low / 2, high * 2]
   const [bottom, top] = [Math.log(low), Math.log(high)]
@@ -104,8 +105,8 @@ function logTicks(low: number, high: number, format: AxisFormatter): Tick[] {
     for (const multiplier of multipliers) {
       const value = multiplier * 10 ** power
       if (value < low * 0.999 || value > high * 1.001) continue
-      const labelled = multiplier === 1 ? (power - first) % labelEvery === 0 : decades <= 2.5
-      ticks.push({ value, label: labelled ? format(value) : '' })
+      const isLabelled = multiplier === 1 ? (power - first) % labelEvery === 0 : decades <= 2.5
+      ticks.push({ value, label: isLabelled ? format(value) : '' })
     }
   }
   return ticks

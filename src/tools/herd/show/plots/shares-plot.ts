@@ -16,17 +16,17 @@ import { colorClass } from './theme.js'
  */
 export function connectionShares({ rounds, kids }: MeasurementGroup): number[] {
   const sums = new Array<number>(kids).fill(0)
-  let counted = 0
+  let countedRounds = 0
   for (const { kidsAccepted } of rounds) {
     const total = kidsAccepted.reduce((a, b) => a + b, 0)
     if (total === 0) continue
-    counted++
-    const sorted = [...kidsAccepted].sort((a, b) => b - a)
+    countedRounds++
+    const sortedCounts = [...kidsAccepted].sort((a, b) => b - a)
     for (let rank = 0; rank < kids; rank++) {
-      sums[rank] = (sums[rank] ?? 0) + (sorted[rank] ?? 0) / total
+      sums[rank] = (sums[rank] ?? 0) + (sortedCounts[rank] ?? 0) / total
     }
   }
-  return counted === 0 ? [] : sums.map((sum) => sum / counted)
+  return countedRounds === 0 ? [] : sums.map((sum) => sum / countedRounds)
 }
 
 const rowLayout = { height: 46, bars: 30, left: 122, right: 322, top: 44 }
@@ -39,12 +39,12 @@ export function sharesPlot(cells: readonly MeasurementGroup[], title: string): P
     .map((cell) => ({ cell, shares: connectionShares(cell) }))
     .filter(({ shares }) => shares.length > 0)
   if (rows.length === 0) return emptyPlot(title, description)
-  const drawn = rows.map(({ cell, shares }, i) => {
+  const rowElements = rows.map(({ cell, shares }, i) => {
     const base = rowLayout.top + i * rowLayout.height + rowLayout.bars
     const maxShare = Math.max(...shares)
-    const fair = 1 / cell.kids
+    const fairShare = 1 / cell.kids
     // Each row has its own scale, so a bar is comparable only with the line in its own row.
-    const barHeight = (share: number) => (rowLayout.bars * share) / Math.max(maxShare, fair)
+    const barHeight = (share: number) => (rowLayout.bars * share) / Math.max(maxShare, fairShare)
     const slot = (rowLayout.right - rowLayout.left) / shares.length
     const gap = Math.min(2, slot / 4)
     const bars = shares.map((share, kid) =>
@@ -56,7 +56,7 @@ export function sharesPlot(cells: readonly MeasurementGroup[], title: string): P
         height: barHeight(share),
       }),
     )
-    const line = base - barHeight(fair)
+    const line = base - barHeight(fairShare)
     return element(
       'g',
       { class: colorClass(cell.strategy) },
@@ -85,7 +85,13 @@ export function sharesPlot(cells: readonly MeasurementGroup[], title: string): P
   const note = label(rowLayout.left, bottom + 8, `- - -  fair share: ${fairShares}`, {
     class: 'soft small',
   })
-  return { title, description, width: plotWidth, height: bottom + 20, body: drawn.join('') + note }
+  return {
+    title,
+    description,
+    width: plotWidth,
+    height: bottom + 20,
+    body: rowElements.join('') + note,
+  }
 }
 
 function formatJainIndex(cell: MeasurementGroup): string {

@@ -44,10 +44,10 @@ export function path(
   attributes: Attributes,
 ): string {
   if (points.length === 0) return ''
-  const d = points.map(
+  const pathCommands = points.map(
     ([x, y], i) => `${i === 0 ? 'M' : 'L'}${formatCoordinate(x)} ${formatCoordinate(y)}`,
   )
-  return element('path', { d: d.join(''), ...attributes })
+  return element('path', { d: pathCommands.join(''), ...attributes })
 }
 
 /**

@@ -20,8 +20,8 @@ export function formatTimelines(lines: readonly ResultLine[]): string | undefine
   const rows: string[] = []
   for (let first = 0; first < timelines.length; first += timelinesPerRow) {
     const group = timelines.slice(first, first + timelinesPerRow)
-    const tallest = Math.max(...group.map(({ length }) => length))
-    for (let row = 0; row < tallest; row++) {
+    const maxHeight = Math.max(...group.map(({ length }) => length))
+    for (let row = 0; row < maxHeight; row++) {
       rows.push(
         `  ${group.map((timeline) => (timeline[row] ?? '').padEnd(columnWidth)).join('')}`.trimEnd(),
       )

@@ -39,8 +39,8 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
   const connections = wakeupsByConnection(line)
   if (connections.length === 0) return emptyPlot(title, description)
   const rowHeight = line.kids <= 16 ? 13 : line.kids <= 32 ? 9 : 6
-  const column = (plotRight - plotLeft) / Math.max(20, connections.length)
-  const radius = Math.min(rowHeight, column) / 2 - 0.9
+  const columnWidth = (plotRight - plotLeft) / Math.max(20, connections.length)
+  const radius = Math.min(rowHeight, columnWidth) / 2 - 0.9
   const bottom = plotTop + line.kids * rowHeight
   const y = (kid: number) => plotTop + (kid + 0.5) * rowHeight
   const rows = Array.from({ length: line.kids }, (_, kid) => {
@@ -61,7 +61,7 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
     [...connection].map(([kid, accepted]) => {
       wakes++
       got += accepted
-      const cx = plotLeft + (i + 0.5) * column
+      const cx = plotLeft + (i + 0.5) * columnWidth
       return element('circle', {
         class: accepted === 1 ? 'dot' : 'hollow',
         cx,
@@ -94,8 +94,8 @@ export function timelineText(line: TimelineLine): string[] {
   const connections = wakeupsByConnection(line)
   return Array.from({ length: line.kids }, (_, kid) => {
     const marks = connections.map((connection) => {
-      const got = connection.get(kid)
-      return got === undefined ? ' ' : got === 1 ? filledMark : hollowMark
+      const gotConnection = connection.get(kid)
+      return gotConnection === undefined ? ' ' : gotConnection === 1 ? filledMark : hollowMark
     })
     return `${`${kid + 1}`.padStart(2)} ${marks.join('')}`.trimEnd()
   })

@@ -75,9 +75,9 @@ function survivesRandomStream(random: Random): boolean {
     assert.equal(formatStatus(status), `${text}\n`, 'the line round-trips through the parser')
     const kid = scene.kid(1)
     const isSafe = kid.stage === 'killed' || isAllowedStatus(kid, status)
-    const other = structuredClone(scene.kid(2))
+    const otherKid = structuredClone(scene.kid(2))
     const effects = scene.receiveLine(1, text)
-    assert.deepEqual(scene.kid(2), other, 'the other kid is not affected')
+    assert.deepEqual(scene.kid(2), otherKid, 'the other kid is not affected')
     const isBlamed = effects.some((one) => one.type === 'kill' && one.reason === 'protocol')
     assert.ok(!isSafe || !isBlamed, `${text} is legal, but the kid was killed`)
   }
@@ -85,11 +85,11 @@ function survivesRandomStream(random: Random): boolean {
     isTooLong = true
     scene.dispatch({ type: 'broke', kid: 1, detail: 'a line is too long' })
   })
-  for (let piece = randomInt(random, 1, 12); piece > 0; piece--) {
+  for (let chunksLeft = randomInt(random, 1, 12); chunksLeft > 0; chunksLeft--) {
     const bytes = Buffer.from(randomChunk(scene, random), 'latin1')
-    const cut = randomInt(random, 0, bytes.length)
-    lines.feed(bytes.subarray(0, cut))
-    lines.feed(bytes.subarray(cut))
+    const splitOffset = randomInt(random, 0, bytes.length)
+    lines.feed(bytes.subarray(0, splitOffset))
+    lines.feed(bytes.subarray(splitOffset))
     if (random() < 0.3) scene.turn()
   }
   const isAlive = scene.kid(1).stage !== 'killed'
@@ -147,7 +147,7 @@ const afterAcceptScripts: readonly string[] = [
 function randomCommand(random: Random): string {
   const text = randomLine(random, 1_000_000_000)
   const safeLine = forbiddenLinePattern.test(text) ? 'leaving x\n' : `${text}\n`
-  const off = oneOf(random, [-1, 0, 0, 1, 1_000])
+  const offset = oneOf(random, [-1, 0, 0, 1, 1_000])
   const count = oneOf(random, [0, 0, 1, 2, 65_535, 65_536])
   return oneOf(random, [
     `write ${toHex(safeLine)}`,
@@ -155,7 +155,7 @@ function randomCommand(random: Random): string {
     `write ${toHex(corrupt(safeLine, random))}`,
     `write ${toHex(safeLine.slice(0, 5))}`,
     `slowly; write ${toHex(safeLine)}`,
-    `order 0.3; answer ${off} ${count}`,
+    `order 0.3; answer ${offset} ${count}`,
     'order 0.3; answer 0 1; say label SEQ x',
     ...[1, 2, 3].map(() => `order 0.3; take; answer 0 1; ${oneOf(random, afterAcceptScripts)}`),
     'close status',
@@ -165,11 +165,11 @@ function randomCommand(random: Random): string {
 }
 
 function randomScript(random: Random): string {
-  const up = random() < 0.95 ? [`say idle ${randomInt(random, 1, 4)}`] : []
+  const startupCommands = random() < 0.95 ? [`say idle ${randomInt(random, 1, 4)}`] : []
   const commands = Array.from({ length: randomInt(random, 1, 5) }, () => randomCommand(random))
   const end = oneOf(random, ['exit', 'exit', 'exit', 'die', 'linger'])
   // Without the barrier, the first deaths start the restart backoff, and the last kids never run.
-  return [...up, `barrier ${hostileKids}`, ...commands, end].join('; ')
+  return [...startupCommands, `barrier ${hostileKids}`, ...commands, end].join('; ')
 }
 
 const noServerReason = 'the row needs no server'
@@ -190,11 +190,11 @@ export const fuzzingRows: readonly Row[] = [
     quick: true,
     skipColumns: skipServerColumns,
     async run(testBed) {
-      let alive = 0
-      for (let i = 0; i < streamCount; i++) if (survivesRandomStream(testBed.random)) alive++
+      let aliveCount = 0
+      for (let i = 0; i < streamCount; i++) if (survivesRandomStream(testBed.random)) aliveCount++
       assert.ok(
-        alive > streamCount / 10 && alive < streamCount / 2,
-        `${alive} of ${streamCount} lived on`,
+        aliveCount > streamCount / 10 && aliveCount < streamCount / 2,
+        `${aliveCount} of ${streamCount} lived on`,
       )
     },
   },
@@ -226,10 +226,10 @@ export const fuzzingRows: readonly Row[] = [
 ]
 
 async function runRandomScripts(testBed: TestBed): Promise<void> {
-  const hostile = Array.from({ length: hostileKids }, () => randomScript(testBed.random))
+  const hostileScripts = Array.from({ length: hostileKids }, () => randomScript(testBed.random))
   const server = await testBed.serve({
-    ...scriptedKidOptions(testBed, [undefined, undefined, ...hostile]),
-    kids: hostile.length + 2,
+    ...scriptedKidOptions(testBed, [undefined, undefined, ...hostileScripts]),
+    kids: hostileScripts.length + 2,
     // Order the longest-idle kid first, so that kids that only linger also get an order.
     pick: 'fair',
     acceptTimeout: 2_000,
@@ -241,10 +241,10 @@ async function runRandomScripts(testBed: TestBed): Promise<void> {
     ({ counters }) => counters.spawns >= hostileKids + 2,
     'all kids to start',
   )
-  const gone = () => new Set(server.events('gone').map(({ kid }) => kid))
+  const goneKids = () => new Set(server.events('gone').map(({ kid }) => kid))
   const sendMoreClients = async () => {
     await Promise.all([1, 2, 3, 4].map(() => server.client().ended))
-    return hostile.filter((_, i) => !gone().has(i + 3))
+    return hostileScripts.filter((_, i) => !goneKids().has(i + 3))
   }
   assert.deepEqual(await pollUntilEmpty(sendMoreClients, 60_000), [], 'all hostile kids have gone')
   const { counters, stalls } = await server.status()

@@ -47,15 +47,15 @@ async function disconnectManyClients(
   const server = await testBed.serve({ kids: 1, logLevel: 'info' })
   const [kid = 0] = server.kids
   const baseline = { parent: 0, kid: 0, descriptors: 0 }
-  for (let done = 0; done < totalClients; done += batchSize) {
-    const busy = server.client('keep')
+  for (let clientsDone = 0; clientsDone < totalClients; clientsDone += batchSize) {
+    const busyClient = server.client('keep')
     await forEachConcurrently(batchSize, 50, async () =>
       disconnect(await connectRaw(server.address())),
     )
-    busy.release()
-    assert.equal(await busy.ended, 'ok')
+    busyClient.release()
+    assert.equal(await busyClient.ended, 'ok')
     // Take the baseline halfway, to exclude the one-time costs of the first connections.
-    if (done + batchSize !== totalClients / 2) continue
+    if (clientsDone + batchSize !== totalClients / 2) continue
     await server.waitForStatus(({ counters }) => counters.held === 0, 'rest')
     const descriptors = listOpenFds(kid).length
     Object.assign(baseline, { parent: residentKiB(server.pid), kid: residentKiB(kid), descriptors })
@@ -103,16 +103,18 @@ export const clientRows: readonly Row[] = [
     skipColumns: skipProgramTimeouts,
     async run(testBed) {
       const server = await serveHttp(testBed, { kids: 2, slots: 4, headersTimeout: 1_000 })
-      const slow = await Promise.all(Array.from({ length: 16 }, () => connectRaw(server.address())))
+      const slowSockets = await Promise.all(
+        Array.from({ length: 16 }, () => connectRaw(server.address())),
+      )
       const bytes = request()
-      let sent = 0
-      const drip = setInterval(() => {
-        for (const socket of slow) socket.write(bytes[sent % bytes.length] as string)
-        sent++
+      let sentBytes = 0
+      const dripTimer = setInterval(() => {
+        for (const socket of slowSockets) socket.write(bytes[sentBytes % bytes.length] as string)
+        sentBytes++
       }, 200)
       const end = () => {
-        clearInterval(drip)
-        for (const socket of slow) socket.destroy()
+        clearInterval(dripTimer)
+        for (const socket of slowSockets) socket.destroy()
       }
       testBed.finally(end)
       await server.waitForStatus(
@@ -125,12 +127,12 @@ export const clientRows: readonly Row[] = [
       const latencyMs = await measureLatencyMs(server.address())
       // Measure for at least a second, because CPU time has a resolution of 10 ms.
       await letTimePass(Math.max(0, 1_000 - latencyMs))
-      const share = (cpuTimeMs(server.pid) - before) / (performance.now() - startedAt)
+      const cpuShare = (cpuTimeMs(server.pid) - before) / (performance.now() - startedAt)
       assert.ok(
         latencyMs < 2 * 1_000 + 1_500,
         `a good client was served after ${latencyMs.toFixed()} ms`,
       )
-      assert.ok(share < 0.2, `the parent used ${(share * 100).toFixed(1)} % of a CPU`)
+      assert.ok(cpuShare < 0.2, `the parent used ${(cpuShare * 100).toFixed(1)} % of a CPU`)
       testBed.figures['a good client behind slow ones'] = latencyMs
       assert.equal((await server.status()).counters.deaths, 0)
       end()
@@ -145,14 +147,14 @@ export const clientRows: readonly Row[] = [
     skipColumns: skipProgramTimeouts,
     async run(testBed) {
       const server = await serveHttp(testBed, { kids: 2, keepAliveTimeout: '1m' })
-      const idle: Socket[] = []
+      const idleSockets: Socket[] = []
       const end = () => {
-        for (const socket of idle) socket.destroy()
+        for (const socket of idleSockets) socket.destroy()
       }
       testBed.finally(end)
       for (let i = 0; i < 3; i++) {
         const socket = await connectRaw(server.address())
-        idle.push(socket)
+        idleSockets.push(socket)
         const answered = new Promise((resolve) => socket.once('data', resolve))
         socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
         assert.match(String(await answered), /200 OK/)
@@ -207,9 +209,9 @@ export const clientRows: readonly Row[] = [
     skipColumns: skipReload,
     async run(testBed) {
       const server = await testBed.serve({ kids: 2, slots: 1, backlog: 16 })
-      const busy = [server.client('keep'), server.client('keep')]
+      const busyClients = [server.client('keep'), server.client('keep')]
       await server.waitForStatus(({ states }) => states.busy === 2, 'every kid to be busy')
-      const waiting = Array.from({ length: 20 }, () => server.client())
+      const waitingClients = Array.from({ length: 20 }, () => server.client())
       // Linux queues one connection more than the backlog argument.
       await server.waitForStatus(
         ({ listeners, kids }) => listeners[0]?.waiting === 17 && kids.every(({ booked }) => booked),
@@ -221,8 +223,9 @@ export const clientRows: readonly Row[] = [
       assert.equal(after.orders, before.orders, 'no new orders are sent')
       assert.ok(after.rounds - before.rounds < 100, `${after.rounds - before.rounds} rounds`)
       assert.equal(listeners[0]?.waiting, 17, 'the backlog does not grow')
-      for (const client of busy) client.release()
-      for (const client of [...busy, ...waiting]) assert.equal(await client.ended, 'ok')
+      for (const client of busyClients) client.release()
+      for (const client of [...busyClients, ...waitingClients])
+        assert.equal(await client.ended, 'ok')
     },
   },
   {
@@ -234,7 +237,7 @@ export const clientRows: readonly Row[] = [
     skipColumns: skipReload,
     async run(testBed) {
       const server = await testBed.serve({ kids: 2, slots: 1, overload: 'abrupt' })
-      const busy = [server.client('keep'), server.client('keep')]
+      const busyClients = [server.client('keep'), server.client('keep')]
       await server.waitForStatus(({ states }) => states.busy === 2, 'every kid to be busy')
       const shedClients = Array.from({ length: 200 }, () => server.client())
       for (const client of shedClients) {
@@ -245,8 +248,8 @@ export const clientRows: readonly Row[] = [
       assert.equal(counters.shed, 200)
       const max = Math.max(...server.events('shed').map(({ count }) => count))
       assert.ok(max <= 64, `${max} were shed in one turn`)
-      for (const client of busy) client.release()
-      for (const client of busy) assert.equal(await client.ended, 'ok')
+      for (const client of busyClients) client.release()
+      for (const client of busyClients) assert.equal(await client.ended, 'ok')
     },
   },
   {
@@ -258,18 +261,18 @@ export const clientRows: readonly Row[] = [
     async run(testBed) {
       const server = await testBed.serve({ kids: 4, slots: 1, logLevel: 'info' })
       const end = performance.now() + 5_000
-      let slowest = 0
+      let slowestMs = 0
       while (performance.now() < end) {
         const startedAt = performance.now()
         const batch = Array.from({ length: testBed.random() < 0.5 ? 5 : 3 }, () =>
           server.client('hold 10'),
         )
         for (const client of batch) assert.equal(await client.ended, 'ok')
-        slowest = Math.max(slowest, performance.now() - startedAt)
+        slowestMs = Math.max(slowestMs, performance.now() - startedAt)
       }
       // Two turns of 10 ms, with a wide margin for a busy machine.
-      assert.ok(slowest < 1_000, `a client waited for ${slowest.toFixed()} ms`)
-      testBed.figures['slowest at the edge of overload'] = slowest
+      assert.ok(slowestMs < 1_000, `a client waited for ${slowestMs.toFixed()} ms`)
+      testBed.figures['slowest at the edge of overload'] = slowestMs
     },
   },
 ]

@@ -48,10 +48,10 @@ export const fileRows: readonly Row[] = [
     needs: ['python3'],
     async run(testBed) {
       const path = testBed.path('p.pid')
-      const dead = await testBed.startCli(['--kids', '1', '--pid-file', path], {
+      const deadServer = await testBed.startCli(['--kids', '1', '--pid-file', path], {
         allowedExits: ['SIGKILL'],
       })
-      await signal(dead.pid, 'SIGKILL')
+      await signal(deadServer.pid, 'SIGKILL')
       const program = [
         'import fcntl, signal, sys',
         'file = open(sys.argv[1])',
@@ -143,8 +143,8 @@ export const fileRows: readonly Row[] = [
       // tight loop.
       await server.logged(/pausing spawns/, 1, 20_000)
       assert.equal(await server.client().servedBy(), other)
-      const tried = server.lines(/ended with exit code/).length
-      assert.ok(tried <= 20, `tried ${tried} times`)
+      const attemptCount = server.lines(/ended with exit code/).length
+      assert.ok(attemptCount <= 20, `tried ${attemptCount} times`)
     },
   },
   {
@@ -154,10 +154,10 @@ export const fileRows: readonly Row[] = [
     inject: 'bash closes and opens them before exec; a foreign kid',
     skipColumns: skipIfNeverStarts,
     async run(testBed) {
-      const strays = 'for i in {20..219}; do eval "exec $i</dev/null"; done'
+      const openStrayFdsScript = 'for i in {20..219}; do eval "exec $i</dev/null"; done'
       const server = testBed.launch({
         args: ['--kid', 'sleep 60', '--kids', '1', '--ready-timeout', '30s'],
-        prefix: ['bash', '-c', `${strays}; exec "$@" 0<&- 1>&-`, 'bash'],
+        prefix: ['bash', '-c', `${openStrayFdsScript}; exec "$@" 0<&- 1>&-`, 'bash'],
         outOfService: true,
         unfinished: true,
       })
@@ -165,9 +165,9 @@ export const fileRows: readonly Row[] = [
       await waitUntil(() => server.kids.some(isSleep), 'a kid')
       const [kid = 0] = server.kids
       assert.ok(listOpenFds(server.pid).includes('219 -> /dev/null'), 'the parent has the stray fd')
-      const open = listOpenFds(kid)
-      assert.equal(open.length, idleKidFds.length, open.join(', '))
-      for (const [at, pattern] of idleKidFds.entries()) assert.match(open[at] as string, pattern)
+      const openFds = listOpenFds(kid)
+      assert.equal(openFds.length, idleKidFds.length, openFds.join(', '))
+      for (const [at, pattern] of idleKidFds.entries()) assert.match(openFds[at] as string, pattern)
       await server.stop(false)
     },
   },

@@ -40,12 +40,12 @@ const addressesKind: Kind<
     if (inputs.length === 0 || !inputs.every(isAddressInput)) {
       return rejectValue(label, 'an address or a list of addresses', input)
     }
-    const listen = inputs.map((address) => parseListenAddress(String(address), label))
-    if (listen.length > 1 && listen.some(({ kind }) => kind === 'none')) {
+    const addresses = inputs.map((address) => parseListenAddress(String(address), label))
+    if (addresses.length > 1 && addresses.some(({ kind }) => kind === 'none')) {
       throw new UsageError(`${label} must be either addresses or off, not both`)
     }
-    assertNoDuplicates(listen, label)
-    return listen
+    assertNoDuplicates(addresses, label)
+    return addresses
   },
   write: (value) => value.map(formatAddressWithTls).join(', ') || listenByProgram,
 }
@@ -54,17 +54,17 @@ function isAddressInput(input: unknown): input is AddressInput {
   return typeof input === 'string' || Number.isInteger(input)
 }
 
-function assertNoDuplicates(listen: readonly ListenAddress[], label: string): void {
+function assertNoDuplicates(addresses: readonly ListenAddress[], label: string): void {
   const findDuplicate = (texts: readonly string[]) =>
     texts.find((text, i) => texts.indexOf(text) !== i)
   // Port 0 may repeat, because the system picks a free port each time.
   const duplicate = findDuplicate(
-    listen.map(formatListenAddress).filter((each) => !/(^|:)0$/.test(each)),
+    addresses.map(formatListenAddress).filter((each) => !/(^|:)0$/.test(each)),
   )
   if (duplicate !== undefined) {
     throw new UsageError(`${label} lists the address ${describeValue(duplicate)} twice`)
   }
-  const name = findDuplicate(listen.map((address) => address.name))
+  const name = findDuplicate(addresses.map((address) => address.name))
   if (name !== undefined) {
     throw new UsageError(
       `${label} lists the name ${describeValue(name)} twice: put a unique NAME= before each address`,

@@ -45,24 +45,24 @@ interface FuzzPlan {
 async function sendFuzzedRequests(testBed: TestBed, server: Server, plan: FuzzPlan): Promise<void> {
   const { kids } = server
   const specialBytes = Buffer.from(plan.specialBytes, 'latin1')
-  const send = async () => {
-    const good = plan.good[Math.floor(testBed.random() * plan.good.length)] as Buffer
-    const bytes = corruptBytes(good, specialBytes, testBed.random)
+  const sendRequest = async () => {
+    const validRequest = plan.good[Math.floor(testBed.random() * plan.good.length)] as Buffer
+    const bytes = corruptBytes(validRequest, specialBytes, testBed.random)
     const { text, result } = await exchange(server.address(), bytes)
-    const shown = JSON.stringify(bytes.toString('latin1').slice(0, 500))
-    assert.notEqual(result, 'timeout', `timeout for ${shown}`)
-    if (text !== '') assert.match(text, plan.answer, `the answer to ${shown}`)
+    const bytesPreview = JSON.stringify(bytes.toString('latin1').slice(0, 500))
+    assert.notEqual(result, 'timeout', `timeout for ${bytesPreview}`)
+    if (text !== '') assert.match(text, plan.answer, `the answer to ${bytesPreview}`)
   }
-  const half = fuzzedCount / 2
+  const halfCount = fuzzedCount / 2
   const heapSizeAfterHalf = async () => {
-    await forEachConcurrently(half, 16, send)
+    await forEachConcurrently(halfCount, 16, sendRequest)
     await server.assertKidsSurvived(kids)
     const heapSizes = await Promise.all(kids.map((kid) => measureHeapBytes(kid, testBed.directory)))
     return heapSizes.reduce((sum, weight) => sum + weight)
   }
   // Exclude the one-time costs of the first requests.
-  const warm = await heapSizeAfterHalf()
-  const leakedBytes = Math.round(((await heapSizeAfterHalf()) - warm) / half)
+  const warmHeapSize = await heapSizeAfterHalf()
+  const leakedBytes = Math.round(((await heapSizeAfterHalf()) - warmHeapSize) / halfCount)
   assert.ok(leakedBytes <= maxLeakBytes, `each request leaked ${leakedBytes} bytes in a kid`)
 }
 
@@ -88,8 +88,8 @@ export const badRequestRows: readonly Row[] = [
         assert.match(text, /^Status: 400 /, title)
         assert.equal(result, 'ok', title)
       })
-      const good = await exchange(server.address(), request('', { REQUEST_URI: '/pid' }))
-      assert.match(good.text, /^Status: 200 /)
+      const validResponse = await exchange(server.address(), request('', { REQUEST_URI: '/pid' }))
+      assert.match(validResponse.text, /^Status: 200 /)
       await server.assertKidsSurvived(kids)
     },
   },
@@ -102,9 +102,12 @@ export const badRequestRows: readonly Row[] = [
     skipColumns: { ...skipReload, program: 'programs do not support SCGI' },
     async run(testBed) {
       const server = await serve(testBed, { ...scgiOptions, headersTimeout: '5s' })
-      const good = [request('', { REQUEST_URI: '/pid' }), request('body', { REQUEST_URI: '/hash' })]
+      const validRequests = [
+        request('', { REQUEST_URI: '/pid' }),
+        request('body', { REQUEST_URI: '/hash' }),
+      ]
       await sendFuzzedRequests(testBed, server, {
-        good: [...good, ...badRequests.map(({ bytes }) => bytes)],
+        good: [...validRequests, ...badRequests.map(({ bytes }) => bytes)],
         specialBytes: '\0,:0123456789-A',
         answer: /^(Status: \d{3} |Content-Type: )/,
       })
@@ -147,8 +150,8 @@ export const badRequestRows: readonly Row[] = [
         headersTimeout: '5s',
         requestTimeout: '5s',
       })
-      const bad = Object.values(malformedRequests).map(([, bytes]) => bytes)
-      const good = [goodHttp, chunkedPost('4\r\nfour\r\n0\r\n\r\n'), ...bad]
+      const badRequests = Object.values(malformedRequests).map(([, bytes]) => bytes)
+      const good = [goodHttp, chunkedPost('4\r\nfour\r\n0\r\n\r\n'), ...badRequests]
       await sendFuzzedRequests(testBed, server, {
         good: good.filter((text) => text.length < 1_000).map((text) => Buffer.from(text, 'latin1')),
         specialBytes: '\r\n :;,0123456789abcfxCT\0',

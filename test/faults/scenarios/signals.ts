@@ -53,13 +53,13 @@ export const signalRows: readonly Row[] = [
     async run(testBed) {
       const server = await testBed.startCli(['--kids', '3'])
       const clients: FaultClient[] = []
-      let signalled = Number.POSITIVE_INFINITY
+      let signalledAt = Number.POSITIVE_INFINITY
       const loop = async () => {
         for (;;) {
           const client = server.client('hold 20')
           clients.push(client)
           await client.connected
-          const wasQueued = performance.now() < signalled && !client.socket.destroyed
+          const wasQueued = performance.now() < signalledAt && !client.socket.destroyed
           const end = await client.ended
           if (end === 'ok') continue
           assert.ok(!wasQueued, `a client that was queued before the stop ended with ${end}`)
@@ -74,13 +74,13 @@ export const signalRows: readonly Row[] = [
       const loops = Array.from({ length: 8 }, loop)
       await waitUntil(() => servedIds(testBed).size >= 10, 'ten to be served')
       server.signal('SIGTERM')
-      signalled = performance.now()
+      signalledAt = performance.now()
       await Promise.all(loops)
       assert.equal(await server.ended, 0)
       const outcomes = await Promise.all(clients.map(({ ended }) => ended))
-      const refused = outcomes.indexOf('refused')
+      const firstRefusedIndex = outcomes.indexOf('refused')
       assert.ok(
-        refused < 0 || !outcomes.slice(refused).includes('ok'),
+        firstRefusedIndex < 0 || !outcomes.slice(firstRefusedIndex).includes('ok'),
         'no client is served after the first refusal',
       )
     },
@@ -130,14 +130,14 @@ export const signalRows: readonly Row[] = [
         maxKidsSeen <= 5,
         `at most twice the pool size, plus one that is starting: ${maxKidsSeen}`,
       )
-      const generations = () => server.lines(/^reloads: /).length
+      const countReloads = () => server.lines(/^reloads: /).length
       await waitUntil(
-        () => server.lines(/^reloaded: /).length === generations() && server.kids.length === 2,
+        () => server.lines(/^reloaded: /).length === countReloads() && server.kids.length === 2,
         'the last reload to end, with two kids',
         30_000,
       )
-      testBed.figures['generations of 1000 HUPs'] = generations()
-      assert.ok(generations() < 100, `they are coalesced: ${generations()}`)
+      testBed.figures['generations of 1000 HUPs'] = countReloads()
+      assert.ok(countReloads() < 100, `they are coalesced: ${countReloads()}`)
     },
   },
   {
@@ -168,8 +168,8 @@ export const signalRows: readonly Row[] = [
     inject: 'SIGKILL while kids are idle, busy, and in an endless loop; then a new start',
     skipColumns: { ...skipReload, upgrade: 'covered by row 74' },
     async run(testBed) {
-      const listen = ['--listen', `unix:${testBed.path('s')}`, '--kids', '4']
-      const server = await testBed.startCli(listen, { allowedExits: ['SIGKILL'] })
+      const listenArgs = ['--listen', `unix:${testBed.path('s')}`, '--kids', '4']
+      const server = await testBed.startCli(listenArgs, { allowedExits: ['SIGKILL'] })
       const clients = [server.client('spin'), server.client('never'), server.client('never')]
       await waitUntil(() => servedIds(testBed).size === 3, 'three to be held')
       const kids = server.kids
@@ -183,8 +183,8 @@ export const signalRows: readonly Row[] = [
         assert.ok(['rst', 'eof'].includes(end), `a client ended with ${end}`)
       }
       testBed.expectFailures(clients.length, 'the parent is dead and cannot count them')
-      const next = await testBed.startCli(listen)
-      assert.equal(await next.client().ended, 'ok')
+      const nextServer = await testBed.startCli(listenArgs)
+      assert.equal(await nextServer.client().ended, 'ok')
     },
   },
   {

@@ -55,15 +55,15 @@ const envKind: Kind<EnvironmentVariables, EnvironmentVariables> = {
       return rejectValue(label, 'an object with string values', input)
     }
     for (const [name, value] of Object.entries(input)) {
-      const part = labelForPart(label, name)
-      if (typeof value !== 'string') return rejectValue(part, 'text', value)
+      const partLabel = labelForPart(label, name)
+      if (typeof value !== 'string') return rejectValue(partLabel, 'text', value)
       if (!/^[^=\0]+$/.test(name) || value.includes('\0')) {
         throw new UsageError(
-          `${part} must be a valid environment variable, without = in its name and without NUL`,
+          `${partLabel} must be a valid environment variable, without = in its name and without NUL`,
         )
       }
       if (reservedEnvPattern.test(name)) {
-        throw new UsageError(`${part} is reserved: preforkd sets it for each kid`)
+        throw new UsageError(`${partLabel} is reserved: preforkd sets it for each kid`)
       }
     }
     return { ...input }

@@ -41,9 +41,9 @@ async function assertStopsDespiteGrandchild(testBed: TestBed, server: Server): P
   const grandchildren = sleepPids(testBed)
   assert.equal(grandchildren.length, 1, 'the grandchild lives on')
   if (address.kind === 'tcp') {
-    const rebound = createServer().listen(address.port, address.host)
-    await once(rebound, 'listening')
-    rebound.close()
+    const reboundServer = createServer().listen(address.port, address.host)
+    await once(reboundServer, 'listening')
+    reboundServer.close()
   }
   for (const pid of grandchildren) process.kill(pid, 'SIGKILL')
 }
@@ -139,8 +139,8 @@ export const strayProcessRows: readonly Row[] = [
     needs: ['python3'],
     skipColumns: skipForForeignKids,
     async run(testBed) {
-      const siblings = `python3 ${fixture('programs/leaves-siblings.py')} 500`
-      const kid = `${siblings} ${process.execPath} ${fixture('kids/behaves.js')}`
+      const siblingsCommand = `python3 ${fixture('programs/leaves-siblings.py')} 500`
+      const kid = `${siblingsCommand} ${process.execPath} ${fixture('kids/behaves.js')}`
       const server = await testBed.startCli(['--kid', kid, '--kids', '1', '--ready-timeout', '1m'])
       const startedAt = performance.now()
       assert.equal(await server.client().ended, 'ok')

@@ -84,8 +84,8 @@ export const deathRows: readonly Row[] = [
     repeats: 3,
     async run(testBed) {
       const path = testBed.path('handler.mjs')
-      const good = `export default (socket) => socket.once('data', (d) => socket.end(\`\${parseInt(d)} \${process.pid}\\n\`))`
-      writeFileSync(path, good)
+      const validSource = `export default (socket) => socket.once('data', (d) => socket.end(\`\${parseInt(d)} \${process.pid}\\n\`))`
+      writeFileSync(path, validSource)
       const server = await testBed.serve({ handler: path, kids: 2 })
       writeFileSync(path, 'process.exit(0)')
       await signal(server.kids[0] as number, 'SIGKILL')
@@ -94,7 +94,7 @@ export const deathRows: readonly Row[] = [
       // per backoff period.
       assert.ok(server.events('spawn').length <= 2 + 7, `${server.events('spawn').length} spawns`)
       assert.equal(await server.client().ended, 'ok', 'the other kid still serves')
-      writeFileSync(path, good)
+      writeFileSync(path, validSource)
       const startedAt = performance.now()
       await server.waitForEvent('idle', () => true, 3, 20_000)
       testBed.figures['as many kids as before again after'] = performance.now() - startedAt
@@ -109,17 +109,17 @@ export const deathRows: readonly Row[] = [
     quick: true,
     skipColumns: { ...skipForForeignKids, ...skipReload },
     async run(testBed) {
-      const bad = Array(100).fill('say idle 1; say idle 1; linger')
+      const badScripts = Array(100).fill('say idle 1; say idle 1; linger')
       const server = await testBed.serve({
-        ...scriptedKidOptions(testBed, [undefined, ...bad]),
+        ...scriptedKidOptions(testBed, [undefined, ...badScripts]),
         startKids: 1,
         maxKids: 2,
         minSpare: 2,
       })
       await server.logged(/^kids misbehave .*: pausing spawns for 2 s$/, 1, 20_000)
       assert.equal(await server.client().ended, 'ok', 'the first kid still serves')
-      const spawns = server.events('spawn').length
-      assert.ok(spawns <= 1 + 8, `${spawns} spawns`)
+      const spawnCount = server.events('spawn').length
+      assert.ok(spawnCount <= 1 + 8, `${spawnCount} spawns`)
     },
   },
   {
@@ -251,13 +251,13 @@ export const deathRows: readonly Row[] = [
       const client = server.client()
       await killerClient.ended
       await client.ended
-      const spawns = server.events('spawn').length
+      const spawnCount = server.events('spawn').length
       const seconds = (performance.now() - startedAt) / 1_000
       // Each sweep kills at most the three other kids.
-      assert.ok(spawns <= 4 + 3 * (10 * seconds + 2), `${spawns} spawns in ${seconds} s`)
+      assert.ok(spawnCount <= 4 + 3 * (10 * seconds + 2), `${spawnCount} spawns in ${seconds} s`)
       // If the first kid of a reload was killed, its code counts as rejected and the pool freezes.
       const isFrozen = server.lines(/was rejected: no kids will be started/).length > 0
-      assert.ok(spawns >= 7 || isFrozen, `${spawns} spawns`)
+      assert.ok(spawnCount >= 7 || isFrozen, `${spawnCount} spawns`)
       await server.logged(/pausing spawns for \d+ s$|ended by SIGKILL/)
     },
   },

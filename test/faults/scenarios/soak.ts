@@ -56,14 +56,15 @@ export const soakRows: readonly Row[] = [
       await waitUntil(() => server.kids.length === 4, 'the first kids')
       const initialFdCount = countOwnFds(server.pid)
       const traffic = startLoad(server, clientCount, '', 200)
-      const memory: Sample[] = []
+      const memorySamples: Sample[] = []
       const startedAt = performance.now()
-      const seconds = () => (performance.now() - startedAt) / 1_000
-      const sample = () => memory.push({ at: seconds(), value: residentKiB(server.pid) })
-      const sampling = setInterval(sample, 1_000)
-      testBed.finally(() => clearInterval(sampling))
+      const elapsedSeconds = () => (performance.now() - startedAt) / 1_000
+      const sample = () =>
+        memorySamples.push({ at: elapsedSeconds(), value: residentKiB(server.pid) })
+      const sampleTimer = setInterval(sample, 1_000)
+      testBed.finally(() => clearInterval(sampleTimer))
       const kinds = Object.keys(chaosFaults)
-      while (seconds() < testBed.seconds) {
+      while (elapsedSeconds() < testBed.seconds) {
         await letTimePass(testBed.randomInt(500, 3_000))
         assert.equal(server.exit, undefined, 'the server lives')
         testBed.clients.forgetAnswered()
@@ -72,7 +73,7 @@ export const soakRows: readonly Row[] = [
           testBed,
         )
       }
-      clearInterval(sampling)
+      clearInterval(sampleTimer)
       await traffic.stop()
       // Once the faults stop, the parent must eventually have only its own fds and those for its
       // kids.
@@ -84,7 +85,7 @@ export const soakRows: readonly Row[] = [
       await assertFailuresExplained(testBed, server)
       if (testBed.seconds < minSecondsForSlope) return
       const { perHour, error, grows } = estimateSlope(
-        memory.slice(Math.floor(memory.length * warmUpFraction)),
+        memorySamples.slice(Math.floor(memorySamples.length * warmUpFraction)),
       )
       const inMib = (kib: number) => (kib / 1_024).toFixed(2)
       const slope = `${inMib(perHour)} MiB/h, standard error ${inMib(error)}`
@@ -106,7 +107,7 @@ function countOwnFds(pid: number): number {
 async function assertFailuresExplained(testBed: TestBed, server: Server): Promise<void> {
   // Clients that a fault has started may still be open.
   await waitUntil(() => testBed.clients.sums.open === 0, 'the last clients to end', 90_000)
-  const served = new Map(testBed.servedClients())
+  const servedClients = new Map(testBed.servedClients())
   // A kid closed these for connectionTimeout, which affects no other client.
   testBed.clients.explain(
     'connectionTimeout',
@@ -117,7 +118,7 @@ async function assertFailuresExplained(testBed: TestBed, server: Server): Promis
     begun,
     ended: begun + took,
     how,
-    pid: served.get(id),
+    pid: servedClients.get(id),
   }))
   assert.deepEqual(
     unexplainedFailures(failures, deathsFromLog(server)),

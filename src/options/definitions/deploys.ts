@@ -47,11 +47,11 @@ export const canaryRule: CrossOptionRule = {
   findViolation({ canary, reloadStep, listen = [], server }) {
     if (canary === undefined) return undefined
     const acceptsItself = server !== undefined
-    const why = canaryUnavailableReason({
+    const unavailableReason = canaryUnavailableReason({
       reloadStep,
       listen: listen as ListenAddress[],
       acceptsItself,
     })
-    return why && `canary is not possible: ${why}`
+    return unavailableReason && `canary is not possible: ${unavailableReason}`
   },
 }

@@ -155,9 +155,9 @@ const baseRows: readonly RunnableRow[] = [
     inject: 'a kid that relabels its connection as fast as it can',
     needs: ['perl'],
     async run(testBed) {
-      const flood = `write ${toHex('label 1 flooding\n'.repeat(500))} 1000000`
+      const floodCommand = `write ${toHex('label 1 flooding\n'.repeat(500))} 1000000`
       const server = await testBed.serve({
-        ...scriptedKidOptions(testBed, [`say idle 1; order; take; answer 0 1; ${flood}`]),
+        ...scriptedKidOptions(testBed, [`say idle 1; order; take; answer 0 1; ${floodCommand}`]),
         startKids: 1,
         maxKids: 3,
         connectionTimeout: 3_000,
@@ -179,10 +179,10 @@ const baseRows: readonly RunnableRow[] = [
     fault: 'kids flood their stdout and stderr',
     inject: 'four kids that write short lines as fast as they can while they serve',
     async run(testBed) {
-      const flooders = hostileKidOptions('floods-its-output', { BAD_KIDS: '1,2,3,4' })
+      const flooderOptions = hostileKidOptions('floods-its-output', { BAD_KIDS: '1,2,3,4' })
       // Output is never dropped, so a flooding kid blocks for seconds in each write, and it does
       // not answer pings.
-      const server = await testBed.serve({ ...flooders, kids: 5, acceptTimeout: 60_000 })
+      const server = await testBed.serve({ ...flooderOptions, kids: 5, acceptTimeout: 60_000 })
       testBed.figures['a client beside four floods of output'] = await medianLatencyMs(server)
       const { counters } = await server.status()
       assert.deepEqual(counters.kills, {}, 'no kid is killed for its output')
@@ -265,8 +265,8 @@ const baseRows: readonly RunnableRow[] = [
       await server.logged(/^m$/)
       await signal(kids[0]?.pid as number, 'SIGKILL')
       await server.waitForEvent('idle', () => true, 2)
-      const polluted = server.log.filter((line) => 'polluted' in line)
-      assert.deepEqual(polluted, [], 'no log record is polluted')
+      const pollutedLines = server.log.filter((line) => 'polluted' in line)
+      assert.deepEqual(pollutedLines, [], 'no log record is polluted')
     },
   },
   {

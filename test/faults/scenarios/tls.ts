@@ -22,16 +22,16 @@ async function serve(
   testBed: TestBed,
   options: PreforkerOptions = {},
 ): Promise<[Server, CertificatePair]> {
-  const pair = makeCertificate(testBed.directory)
-  const secure = { listen: '127.0.0.1:0?tls', tlsCert: pair.cert, tlsKey: pair.key }
-  const all = {
-    ...secure,
+  const keyPair = makeCertificate(testBed.directory)
+  const tlsOptions = { listen: '127.0.0.1:0?tls', tlsCert: keyPair.cert, tlsKey: keyPair.key }
+  const allOptions = {
+    ...tlsOptions,
     handler: httpHandlerPath,
     protocol: 'http',
     kids: 2,
     ...options,
   } as const
-  return [await testBed.serve(all, { outOfService: true }), pair]
+  return [await testBed.serve(allOptions, { outOfService: true }), keyPair]
 }
 
 /** Makes one request, and returns the fingerprint of the server's certificate. */
@@ -39,10 +39,10 @@ async function fetchFingerprint(server: Server): Promise<string> {
   const connection = new Connection({ ...server.address(), secure: true })
   const answer = connection.request({ path: '/', headers: { Connection: 'close' } })
   await connection.connected
-  const presented = (connection.socket as TLSSocket).getPeerX509Certificate()?.fingerprint256
+  const peerFingerprint = (connection.socket as TLSSocket).getPeerX509Certificate()?.fingerprint256
   const { text, failed } = await answer
   assert.match(failed ?? text, /pid \d+/)
-  return presented ?? 'none'
+  return peerFingerprint ?? 'none'
 }
 
 const fingerprint = ({ pem }: CertificatePair) => new X509Certificate(pem).fingerprint256
@@ -63,12 +63,12 @@ export const tlsRows: readonly Row[] = [
     async run(testBed) {
       const [server] = await serve(testBed, { handshakeTimeout: 1_000, logLevel: 'info' })
       const { kids } = server
-      const idle: Socket[] = []
+      const idleSockets: Socket[] = []
       testBed.finally(() => {
-        for (const socket of idle) socket.destroy()
+        for (const socket of idleSockets) socket.destroy()
       })
-      for (let i = 0; i < 200; i++) idle.push(await connectRaw(server.address()))
-      for (const socket of idle.slice(100)) socket.write('\x16\x03\x01\x02')
+      for (let i = 0; i < 200; i++) idleSockets.push(await connectRaw(server.address()))
+      for (const socket of idleSockets.slice(100)) socket.write('\x16\x03\x01\x02')
       const startedAt = performance.now()
       await fetchFingerprint(server)
       testBed.figures['a good client beside silent ones'] = performance.now() - startedAt
@@ -124,11 +124,11 @@ export const tlsRows: readonly Row[] = [
       })
       try {
         for (let i = 0; i < 3; i++) {
-          const renewed = makeCertificate(testBed.directory)
-          copyFileSync(renewed.cert, pair.cert)
-          copyFileSync(renewed.key, pair.key)
+          const renewedKeyPair = makeCertificate(testBed.directory)
+          copyFileSync(renewedKeyPair.cert, pair.cert)
+          copyFileSync(renewedKeyPair.key, pair.key)
           await server.sendCommand('reload')
-          assert.equal(await fetchFingerprint(server), fingerprint(renewed))
+          assert.equal(await fetchFingerprint(server), fingerprint(renewedKeyPair))
         }
       } finally {
         isRunning = false

@@ -22,11 +22,11 @@ async function suspendAndResume(testBed: TestBed, includeKids: boolean): Promise
   const kids = server.kids.sort()
   const traffic = startLoad(server, 8)
   await server.waitForStatus(({ counters }) => counters.done > 20, 'traffic')
-  const suspended = includeKids ? [...kids, server.pid] : [server.pid]
-  for (const pid of suspended) await signal(pid, 'SIGSTOP')
+  const suspendedPids = includeKids ? [...kids, server.pid] : [server.pid]
+  for (const pid of suspendedPids) await signal(pid, 'SIGSTOP')
   await letTimePass(suspendMs)
   // Resume the parent first: it must not time out kids that have not run yet.
-  for (const pid of suspended.reverse()) process.kill(pid, 'SIGCONT')
+  for (const pid of suspendedPids.reverse()) process.kill(pid, 'SIGCONT')
   const { counters } = await server.status()
   await server.waitForStatus((now) => now.counters.done > counters.done + 20, 'traffic again')
   await traffic.stopAndAssertAllServed(40)
@@ -103,9 +103,9 @@ export const timeRows: readonly Row[] = [
       // Verify that libfaketime really changed the parent's clock.
       writeFileSync(file, '+1d\n')
       await server.stop()
-      const day = 86_400_000
-      const ahead = Number(server.log.at(-1)?.time) - Date.now()
-      assert.ok(Math.abs(ahead - day) < 60_000, `the parent's clock was ${ahead} ms ahead`)
+      const dayMs = 86_400_000
+      const aheadMs = Number(server.log.at(-1)?.time) - Date.now()
+      assert.ok(Math.abs(aheadMs - dayMs) < 60_000, `the parent's clock was ${aheadMs} ms ahead`)
     },
   },
 ]

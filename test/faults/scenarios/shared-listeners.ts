@@ -111,9 +111,9 @@ export const sharedListenerRows: readonly Row[] = [
       })
       const { kids } = await server.status()
       const thief = kids.find(({ number }) => number === 1)?.pid
-      let stolen = 0
-      for (let i = 0; i < 200; i++) if ((await server.client().servedBy()) === thief) stolen++
-      assert.ok(stolen > 0, 'the thief got some')
+      let stolenCount = 0
+      for (let i = 0; i < 200; i++) if ((await server.client().servedBy()) === thief) stolenCount++
+      assert.ok(stolenCount > 0, 'the thief got some')
       const { counters } = await server.status()
       assert.ok(counters.orders <= 800, `no spin: ${counters.orders} orders for 200 connections`)
     },
@@ -145,13 +145,13 @@ export const sharedListenerRows: readonly Row[] = [
     async run(testBed) {
       for (const slots of [1, 3]) {
         const server = await testBed.serve({ kids: 2, slots, connectionTimeout: 500 })
-        const held = server.client('never')
+        const heldClient = server.client('never')
         await server.waitForStatus(
           ({ counters }) => counters.accepted === 1,
           'the connection to be accepted',
         )
         assert.equal(await server.client().ended, 'ok', 'others are served')
-        const end = await held.ended
+        const end = await heldClient.ended
         assert.ok(['rst', 'eof'].includes(end), end)
         const { counters } = await server.waitForStatus(
           ({ counters }) => counters.held === 0,

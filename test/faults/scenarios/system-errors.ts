@@ -20,21 +20,26 @@ async function survivesSpawnFailures(
   prevent: (server: Server) => Promise<() => unknown>,
 ) {
   const server = await testBed.serve({ kids: 2 })
-  const allow = await prevent(server)
+  const liftRestriction = await prevent(server)
   try {
     await signal(server.kids[0] as number, 'SIGKILL')
-    const failed = /^kid \d+ could not be spawned/
-    await server.logged(failed)
+    const spawnFailedLog = /^kid \d+ could not be spawned/
+    await server.logged(spawnFailedLog)
     const backoffLine = await server.logged(/pausing spawns for \d+ s$/)
     for (let i = 0; i < 20; i++) assert.equal(await server.client().ended, 'ok')
     await letTimePass(500)
-    const more = server.log.filter(({ msg, time }) => failed.test(msg) && time > backoffLine.time)
+    const laterFailures = server.log.filter(
+      ({ msg, time }) => spawnFailedLog.test(msg) && time > backoffLine.time,
+    )
     // One attempt per backoff period (1 s, 2 s and so on), and one more if there is a reload.
     const maxAttempts = Math.log2(1 + (Date.now() - backoffLine.time) / 1_000) + 2
-    assert.ok(more.length <= maxAttempts, `${more.length} more spawn attempts during the backoff`)
+    assert.ok(
+      laterFailures.length <= maxAttempts,
+      `${laterFailures.length} more spawn attempts during the backoff`,
+    )
     assert.equal(server.kids.length, 1)
   } finally {
-    await allow()
+    await liftRestriction()
   }
   const startedAt = performance.now()
   await server.waitForEvent('idle', () => true, 3, 40_000)
@@ -68,14 +73,14 @@ export const systemErrorRows: readonly Row[] = [
     skipColumns: skipReloadAndUpgrade,
     async run(testBed) {
       const server = await testBed.serve({ kids: 1 })
-      for (let spare = 0, isDone = false; !isDone; spare++) {
-        assert.ok(spare < 50, 'a reload eventually succeeds')
-        const allow = limitDescriptors(server.pid, spare)
+      for (let spareFds = 0, isDone = false; !isDone; spareFds++) {
+        assert.ok(spareFds < 50, 'a reload eventually succeeds')
+        const restoreLimit = limitDescriptors(server.pid, spareFds)
         const failure = await server.sendCommand('reload').then(
           () => undefined,
           (error: Error) => error.message,
         )
-        allow()
+        restoreLimit()
         isDone = failure === undefined
         if (failure !== undefined) assert.match(failure, /EMFILE/)
         assert.equal(await server.client().ended, 'ok')
@@ -143,8 +148,8 @@ export const systemErrorRows: readonly Row[] = [
     repeats: 5,
     run: (testBed) =>
       survivesSpawnFailures(testBed, async ({ pid }) => {
-        const set = limitWithCgroup(testBed, pid, 'pids', 'pids.max=1')
-        return () => set('pids.max=max')
+        const setLimit = limitWithCgroup(testBed, pid, 'pids', 'pids.max=1')
+        return () => setLimit('pids.max=max')
       }),
   },
   {
@@ -172,16 +177,16 @@ export const systemErrorRows: readonly Row[] = [
       const server = await testBed.startCli(['--kids', '2'])
       const clients = startLoad(server, 4)
       const startedAt = performance.now()
-      let sent = 0
-      const storm = setInterval(() => {
+      let sentSignals = 0
+      const stormTimer = setInterval(() => {
         // Catch up on all signals that are due, even if this timer is late.
-        for (; sent < performance.now() - startedAt; sent++) {
+        for (; sentSignals < performance.now() - startedAt; sentSignals++) {
           server.signal('SIGUSR1')
           server.signal('SIGCHLD')
         }
       }, 1)
       await Promise.all([letTimePass(2_000), clients.waitForServed(100)]).finally(() =>
-        clearInterval(storm),
+        clearInterval(stormTimer),
       )
       await clients.stopAndAssertAllServed(0)
     },
@@ -197,8 +202,8 @@ export const systemErrorRows: readonly Row[] = [
       const server = await testBed.serve({ kids: 2 })
       // Limit the injections: detaching strace during an injected call makes it fail with ENOSYS,
       // which crashes Node.js.
-      const calls = 'epoll_wait,epoll_pwait:error=EINTR:when=1..600+2'
-      const trace = await injectIntoProcess(testBed, server.pid, calls)
+      const injectionSpec = 'epoll_wait,epoll_pwait:error=EINTR:when=1..600+2'
+      const trace = await injectIntoProcess(testBed, server.pid, injectionSpec)
       const clients = startLoad(server, 4)
       await waitUntil(() => trace.lines().length >= 300, '300 calls to be interrupted')
       const { ok: served } = await clients.stop()

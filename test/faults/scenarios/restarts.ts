@@ -68,10 +68,10 @@ export const restartRows: readonly Row[] = [
         const server = await startDeployedServer(testBed, '--slots', '8')
         const traffic = startLoad(server, 64)
         const { signal, successLog } = concurrentChanges[change]
-        for (let time = 1; time <= changeCount; time++) {
+        for (let changeNumber = 1; changeNumber <= changeCount; changeNumber++) {
           const oldPid = server.pid
           server.signal(signal)
-          await server.logged(successLog, time, 60_000)
+          await server.logged(successLog, changeNumber, 60_000)
           if (change === 'upgrade') await waitUntil(() => !isAlive(oldPid), 'the old parent to end')
         }
         testBed.figures['served over the upgrades'] = await traffic.stopAndAssertAllServed(64)

@@ -20,12 +20,12 @@ async function serveWithStandingOrder(testBed: TestBed, options: object = {}) {
   const server = await testBed.serve({ kids: 1, ...options })
   const first = server.client('keep')
   await server.waitForStatus(({ states }) => states.busy === 1, 'a busy kid')
-  const next = server.client()
+  const nextClient = server.client()
   const { kids } = await server.waitForStatus(
     ({ kids }) => kids[0]?.booked === true,
     'a standing order',
   )
-  return { server, first, next, kid: kids[0]?.pid as number }
+  return { server, first, next: nextClient, kid: kids[0]?.pid as number }
 }
 
 /** Builds a row that runs `act` against that setup, and then asserts that `next` is served. */

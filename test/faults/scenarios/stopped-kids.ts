@@ -89,8 +89,8 @@ export const stoppedKidRows: readonly Row[] = [
       skipColumns: skipReload,
       async run(testBed) {
         const server = await testBed.serve({ kids: 4, ...options })
-        const stopped = server.kids.slice(spared)
-        for (const pid of stopped) await signal(pid, 'SIGSTOP')
+        const stoppedKids = server.kids.slice(spared)
+        for (const pid of stoppedKids) await signal(pid, 'SIGSTOP')
         const startedAt = performance.now()
         const clients = Array.from({ length: 4 }, () => server.client())
         for (const client of clients) assert.equal(await client.ended, 'ok')
@@ -100,10 +100,11 @@ export const stoppedKidRows: readonly Row[] = [
         assert.equal(counters.lost, 0)
         if (kills === undefined) return
         assert.deepEqual(counters.kills, kills)
-        const times = server.events('kill').map(({ at }) => at)
-        const spread = Math.max(0, ...times) - Math.min(...times, Number.POSITIVE_INFINITY)
-        assert.ok(spread < 2_000, `they time out together, not one after another: ${spread} ms`)
-        for (const pid of stopped) if (isAlive(pid)) await signal(pid, 'SIGCONT')
+        const killTimes = server.events('kill').map(({ at }) => at)
+        const spreadMs =
+          Math.max(0, ...killTimes) - Math.min(...killTimes, Number.POSITIVE_INFINITY)
+        assert.ok(spreadMs < 2_000, `they time out together, not one after another: ${spreadMs} ms`)
+        for (const pid of stoppedKids) if (isAlive(pid)) await signal(pid, 'SIGCONT')
       },
     }),
   ),
@@ -119,10 +120,17 @@ export const stoppedKidRows: readonly Row[] = [
       async run(testBed) {
         const server = await testBed.serve({ kids: 1, ...limit }, { extraEvents: ['order'] })
         const [kid = 0] = server.kids
-        const spin = ['taskset', '--cpu-list', lastCpu(), process.execPath, '-e', 'for (;;) {}']
-        const busy = spawn(spin[0] as string, spin.slice(1))
-        testBed.finally(() => busy.kill('SIGKILL'))
-        await once(busy, 'spawn')
+        const spinCommand = [
+          'taskset',
+          '--cpu-list',
+          lastCpu(),
+          process.execPath,
+          '-e',
+          'for (;;) {}',
+        ]
+        const busyProcess = spawn(spinCommand[0] as string, spinCommand.slice(1))
+        testBed.finally(() => busyProcess.kill('SIGKILL'))
+        await once(busyProcess, 'spawn')
         execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', lastCpu(), `${kid}`])
         // From now on the kid gets about 1 % of this CPU.
         setNice(kid, 19)
@@ -134,10 +142,10 @@ export const stoppedKidRows: readonly Row[] = [
         // kill came early.
         for (const { at } of server.events('kill')) {
           const orders = server.events('order').filter((order) => order.at <= at)
-          const lasted = at - Number(orders.at(-1)?.at)
-          assert.ok(lasted > 5 * 200, `killed after ${lasted} ms`)
+          const sinceOrderMs = at - Number(orders.at(-1)?.at)
+          assert.ok(sinceOrderMs > 5 * 200, `killed after ${sinceOrderMs} ms`)
         }
-        busy.kill('SIGKILL')
+        busyProcess.kill('SIGKILL')
         if (isAlive(kid)) setNice(kid, 0)
       },
     }),
@@ -150,8 +158,8 @@ export const stoppedKidRows: readonly Row[] = [
  */
 function setNice(kid: number, nice: number): void {
   setPriority(kid, nice)
-  const group = `/proc/${kid}/autogroup`
-  if (existsSync(group)) writeFileSync(group, String(nice))
+  const autogroupPath = `/proc/${kid}/autogroup`
+  if (existsSync(autogroupPath)) writeFileSync(autogroupPath, String(nice))
 }
 
 /** The last CPU that this process may run on. */

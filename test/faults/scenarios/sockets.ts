@@ -32,19 +32,19 @@ export const unixSocketRows: readonly Row[] = [
     repeats: 5,
     async run(testBed) {
       const path = testBed.path('s')
-      const dead = await testBed.startCli(['--listen', `unix:${path}`, '--kids', '1'], {
+      const deadServer = await testBed.startCli(['--listen', `unix:${path}`, '--kids', '1'], {
         allowedExits: ['SIGKILL'],
       })
-      await signal(dead.pid, 'SIGKILL')
-      const all = Array.from({ length: concurrentStarts }, () =>
+      await signal(deadServer.pid, 'SIGKILL')
+      const servers = Array.from({ length: concurrentStarts }, () =>
         testBed.launch({ args: ['--listen', `unix:${path}`, '--kids', '1'], allowedExits: [4] }),
       )
-      const decided = () =>
-        all.every(
+      const isDecided = () =>
+        servers.every(
           ({ exit, log }) => exit !== undefined || log.some(({ msg }) => /^ready/.test(msg)),
         )
-      await waitUntil(decided, 'all to be ready or to have ended', 60_000)
-      const winners = all.filter(({ exit }) => exit === undefined)
+      await waitUntil(isDecided, 'all to be ready or to have ended', 60_000)
+      const winners = servers.filter(({ exit }) => exit === undefined)
       assert.equal(winners.length, 1, 'exactly one server gets the path')
       assert.equal(await winners[0]?.client().ended, 'ok')
     },
@@ -57,28 +57,28 @@ export const unixSocketRows: readonly Row[] = [
     skipColumns: skipIfNeverStarts,
     async run(testBed) {
       const path = testBed.path('s')
-      const listen = ['--listen', `unix:${path}`]
+      const listenArgs = ['--listen', `unix:${path}`]
       const linkTarget = testBed.path('target')
       symlinkSync(linkTarget, path)
-      await testBed.assertStartFails(listen, [4], /cannot listen/)
+      await testBed.assertStartFails(listenArgs, [4], /cannot listen/)
       assert.ok(
         lstatSync(path).isSymbolicLink() && !existsSync(linkTarget),
         'the symlink still exists, and its target was not created',
       )
       rmSync(path)
       writeFileSync(path, 'precious')
-      await testBed.assertStartFails(listen, [4], /cannot listen/)
+      await testBed.assertStartFails(listenArgs, [4], /cannot listen/)
       assert.equal(readFileSync(path, 'utf8'), 'precious')
       rmSync(path)
       mkdirSync(path)
-      await testBed.assertStartFails(listen, [4], /cannot listen/)
+      await testBed.assertStartFails(listenArgs, [4], /cannot listen/)
       await testBed.assertStartFails(['--listen', `unix:/${'x'.repeat(107)}`], [4], /too long|107/)
       rmSync(path, { recursive: true })
-      const running = createServer().listen(path)
-      await new Promise((resolve) => running.once('listening', resolve))
-      await testBed.assertStartFails(listen, [4], /cannot listen/)
+      const runningServer = createServer().listen(path)
+      await new Promise((resolve) => runningServer.once('listening', resolve))
+      await testBed.assertStartFails(listenArgs, [4], /cannot listen/)
       assert.ok(lstatSync(path).isSocket(), 'it is a socket')
-      running.close()
+      runningServer.close()
     },
   },
   {
@@ -111,18 +111,18 @@ export const unixSocketRows: readonly Row[] = [
         const flags = ['--kids', '1', '--ready-timeout', '1m']
         const server = await testBed.startCli(['--listen', `unix:${path}`, ...flags])
         const [old = 0] = server.kids
-        const held = server.client('keep')
+        const heldClient = server.client('keep')
         await waitUntil(() => testBed.servedClients().length > 0, 'the connection to be accepted')
-        const waiting = server.client()
-        await waiting.connected
+        const waitingClient = server.client()
+        await waitingClient.connected
         rmSync(path)
         await server.logged(fileGoneLog)
         assert.equal(await server.client().ended, 'refused')
         testBed.expectFailures(1, 'there is no file')
         server.signal(concurrentChanges[change].signal)
-        held.release()
+        heldClient.release()
         assert.equal(
-          await waiting.servedBy(),
+          await waitingClient.servedBy(),
           old,
           'the old kid serves the client that waited at the old socket',
         )
@@ -137,18 +137,18 @@ export const unixSocketRows: readonly Row[] = [
           server.signal('SIGHUP')
           await waitUntil(() => existsSync(path), 'a third socket')
         }
-        const times = server.lines(fileGoneLog).length
-        const last = server.client('keep')
+        const logCount = server.lines(fileGoneLog).length
+        const lastClient = server.client('keep')
         await waitUntil(() => testBed.servedClients().length === 3, 'a client')
         server.signal('SIGTERM')
         // Wait longer than the interval at which the parent checks for the file.
         await waitUntil(() => !existsSync(path), 'the file to go').then(() => letTimePass(1_200))
-        last.release()
-        assert.equal(await last.ended, 'ok')
+        lastClient.release()
+        assert.equal(await lastClient.ended, 'ok')
         await server.stop()
         assert.equal(
           server.lines(fileGoneLog).length,
-          times,
+          logCount,
           'a stop does not report the file as missing',
         )
       },
