@@ -1,6 +1,4 @@
-/**
- * The definition of an option (a "row" of the registry). The rows themselves are in `definitions/`.
- */
+/** The definition of an option: a row of the registry. The rows are in `definitions/`. */
 
 import type { Kind } from './kinds.js'
 

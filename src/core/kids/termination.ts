@@ -128,7 +128,7 @@ export function quitOldestDrainingKid(step: Step): void {
 }
 
 /**
- * Drains a kid whose exit something is waiting for. A pending kid has no clients, so it gets a
+ * Drains a kid while an operation awaits its exit. A pending kid has no clients, so it gets a
  * short timeout instead of time to finish loading its handler.
  */
 export function drainKidPromptly(step: Step, kid: Kid): void {

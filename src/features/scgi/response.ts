@@ -37,7 +37,7 @@ export class Response extends Writable {
   constructor(socket: Socket, timeoutMs: number, onTimeout = () => {}) {
     super()
     this.#socket = socket
-    // A handler that has finished writing need not handle a disconnect.
+    // Ignore errors, so that a disconnect cannot crash a handler that has finished writing.
     this.on('error', () => {})
     socket.on('error', (cause) => this.#onDisconnect(cause))
     socket.on('close', () => this.#onDisconnect())
