@@ -13,7 +13,7 @@ const kidsOf = (effects: Effect[], type: 'up' | 'leave' | 'spawn' | 'kill' | 'or
 
 /** A server with two listeners, and a pool of three for a program that does not fork. */
 class UnitScene extends Scenario {
-  rules: StartRules = { hasClients: true, awaitsReady: false, isTrial: false }
+  rules: StartRules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
 
   constructor(changes: Partial<CoreSettings> = {}) {
     const pool = { startKids: 3, maxKids: 3, minKids: 3, depthKnown: [true, true] }
@@ -273,5 +273,22 @@ for (const [title, isTrial, listens, waitMs] of [
     if (!listens) scene.load(2)
     t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
     t.same(kidsOf(scene.advance(1), 'up'), [2, 1])
+  })
+}
+
+for (const [oldWorkers, waitMs] of [
+  [1, 1_000],
+  [2, 10_000],
+] as const) {
+  t.test(`in an upgrade from ${oldWorkers} workers, one is up after ${waitMs} ms`, async (t) => {
+    const scene = new UnitScene()
+    scene.rules = { ...scene.rules, isTrial: true, oldWorkers }
+    scene.fork(1, 2)
+    scene.load(2)
+    scene.load(3)
+    scene.listen(2, 0)
+    scene.listen(2, 1)
+    t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
+    t.same(kidsOf(scene.advance(1), 'up'), [2, 3, 1])
   })
 }

@@ -28,6 +28,11 @@ export function liveWorkersOf(state: State, primary: Kid): Kid[] {
   return workersOf(state, primary).filter((worker) => !isExiting(worker))
 }
 
+/** The highest number of listening workers that any of these kids has. */
+export function countServingWorkers(state: State, kids: readonly Kid[]): number {
+  return Math.max(0, ...kids.map((kid) => workersOf(state, kid).filter(canServe).length))
+}
+
 /** A worker's primary, or undefined if that has exited. For any other kid, the kid itself. */
 export function leaderOf({ kids }: State, kid: Kid): Kid | undefined {
   return kid.workerOf === undefined ? kid : kids.get(kid.workerOf)

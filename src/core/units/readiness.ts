@@ -3,7 +3,7 @@
 import { type Kid, listensAt } from '../kids/kid-record.js'
 import { minPortWaitMs } from '../listeners/program-listeners.js'
 import type { State } from '../state.js'
-import { canServe, leaderOf, liveWorkersOf, workersOf } from './members.js'
+import { canServe, countServingWorkers, leaderOf, liveWorkersOf } from './members.js'
 import type { Unit } from './unit-record.js'
 
 /** How long to wait for another `listen()` or fork when every worker listens. */
@@ -41,10 +41,7 @@ export function unitUpTime(state: State, primary: Kid, unit: Unit): number {
         : rules.isTrial || state.settings.programsListen) &&
       ![primary, ...servingWorkers].some((kid) => listensAt(kid, number)),
   )
-  const oldWorkers = Math.max(
-    0,
-    ...oldKids.map((kid) => workersOf(state, kid).filter(canServe).length),
-  )
+  const oldWorkers = Math.max(rules.oldWorkers, countServingWorkers(state, oldKids))
   const isLoading = workers.some(({ readySlots }) => readySlots === 0)
 
   const areAllSlow = lacksPort && workers.length > 0 && !workers.some(canServe)

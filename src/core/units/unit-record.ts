@@ -10,6 +10,8 @@ export interface StartRules {
   readonly awaitsReady: boolean
   /** The release is being tested, by `--check` or in an upgrade, so any crash rejects it. */
   readonly isTrial: boolean
+  /** In an upgrade, how many listening workers the old parent has. Otherwise 0. */
+  readonly oldWorkers: number
 }
 
 /** The state of a unit, stored in its primary's record. */

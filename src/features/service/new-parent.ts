@@ -35,12 +35,22 @@ export class NewParent {
    * one reads the service manager's settings. Throws if the pipes cannot be created; `waitUntilUp`
    * reports any later failure.
    */
-  constructor(listeners: readonly KeyedListener[], env: NodeJS.ProcessEnv, firstKid: number) {
+  constructor(
+    listeners: readonly KeyedListener[],
+    env: NodeJS.ProcessEnv,
+    firstKid: number,
+    workers: number,
+  ) {
     const answerPipe = openPipe()
     let sockets: readonly [number, number] | undefined
     try {
       sockets = openSocketPair()
-      const { fds, env: variables } = encodeHandover(listeners, answerPipe.writeFd, firstKid)
+      const { fds, env: variables } = encodeHandover(
+        listeners,
+        answerPipe.writeFd,
+        firstKid,
+        workers,
+      )
       const [program = '', ...args] = process.argv.slice(1)
       const command = [...process.execArgv, toLogicalPath(program), ...args]
       this.#process = startProcess(process.execPath, command, {

@@ -5,6 +5,7 @@
 
 import { existsSync } from 'node:fs'
 import { reasonOf, UsageError } from '../../common/errors.js'
+import { countServingWorkers } from '../../core/units/members.js'
 import { isRestorable } from '../../parent/loop/releases.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 import { NewParent } from './new-parent.js'
@@ -115,11 +116,14 @@ export class Upgrade {
     // These two variables name this process. Without them the new parent takes over the watchdog,
     // as it should. The service manager learns the new pid before the first ping.
     const env = { ...this.#env, WATCHDOG_PID: undefined, SYSTEMD_EXEC_PID: undefined }
-    const newParent = new NewParent(server.handoverListeners, env, nextKid + reservedKidNumbers)
-    this.#newParent = newParent
-    const { readyTimeout } = server.parent?.state.settings ?? server.options
     const { reloadStep, leaveTimeout } = server.options
     const isInPlace = reloadStep === 0 && server.runState === 'running'
+    // If our workers exit first, waiting for as many new ones would only hold up the clients.
+    const workers = isInPlace ? 0 : this.#countWorkers()
+    const firstKid = nextKid + reservedKidNumbers
+    const newParent = new NewParent(server.handoverListeners, env, firstKid, workers)
+    this.#newParent = newParent
+    const { readyTimeout } = server.parent?.state.settings ?? server.options
     const drainKids = () => this.#drainKidsIfInPlace(isInPlace)
     if (!server.sendToNewParent(newParent.socket, drainKids)) await drainKids()
     await newParent.waitUntilUp(readyTimeout + startMarginMs + (isInPlace ? leaveTimeout : 0))
@@ -130,6 +134,14 @@ export class Upgrade {
     server.log.info({ heir: newParent.pid }, `upgrade: the new parent is up, pid ${newParent.pid}`)
     this.#notifier?.mainPid(newParent.pid)
     void server.handOver().catch(() => {})
+  }
+
+  /** How many workers of our unit listen; 0 if the program does not fork. */
+  #countWorkers(): number {
+    const state = this.#server.parent?.state
+    if (state === undefined) return 0
+    const upKids = [...state.kids.values()].filter(({ stage }) => stage === 'up')
+    return countServingWorkers(state, upKids)
   }
 
   /**

@@ -37,6 +37,8 @@ export interface AdoptedListeners {
 export interface Handover {
   /** The number for this parent's first kid. */
   readonly firstKid: number
+  /** How many listening workers the old parent's unit has; 0 if none or unknown. */
+  readonly workers: number
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claim(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */

@@ -4,6 +4,11 @@ import { fstatSync } from 'node:fs'
 import t from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { Handover } from '../../../src/features/service/system/handover.js'
+import {
+  decodeHandover,
+  encodeHandover,
+  handoverVariable,
+} from '../../../src/features/service/system/handover-format.js'
 import { listOpenFds } from '../../harness/processes.js'
 
 const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
@@ -41,4 +46,13 @@ t.test(
 
 t.test('Handover.take: returns undefined without the variable', async (t) => {
   t.equal(Handover.take({}), undefined)
+})
+
+t.test('the handover carries the number of workers, which is 0 if it is missing', async (t) => {
+  // Every Node.js process has a descriptor 3. Here it stands for the answer pipe, and is not used.
+  const text = encodeHandover([], 3, 1, 4).env[handoverVariable] as string
+  t.equal(decodeHandover(text).workers, 4)
+  const { workers, ...earlier } = JSON.parse(text)
+  t.match({ workers, version: earlier.version }, { workers: 4, version: 1 })
+  t.equal(decodeHandover(JSON.stringify(earlier)).workers, 0)
 })

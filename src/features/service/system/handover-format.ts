@@ -37,6 +37,8 @@ interface EncodedHandover {
    * at 1.
    */
   readonly firstKid?: number
+  /** How many listening workers the old unit has. Missing in earlier releases, which means 0. */
+  readonly workers?: number
 }
 
 /** The decoded handover. */
@@ -48,6 +50,7 @@ interface DecodedHandover {
   /** Why this release cannot take over. If set, only `answerFd` is valid. */
   readonly refusal?: string
   readonly firstKid?: number | undefined
+  readonly workers?: number
 }
 
 /**
@@ -58,6 +61,7 @@ export function encodeHandover(
   left: readonly KeyedListener[],
   answerFd: number,
   firstKid: number,
+  workers: number,
 ): { fds: number[]; env: Record<string, string> } {
   const fds = [...left.map(({ listener }) => listener.fd), answerFd]
   const handover: EncodedHandover = {
@@ -65,6 +69,7 @@ export function encodeHandover(
     inodes: fds.map(inodeOf),
     left: left.map(({ key, listener }) => ({ key, ...listener })),
     firstKid,
+    workers,
   }
   // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
   const text = JSON.stringify(handover, (_, value: unknown) =>
@@ -83,7 +88,7 @@ export function decodeHandover(text: string): DecodedHandover {
       typeof value === 'object' && value?.bigint !== undefined ? BigInt(value.bigint) : value,
     )
     const handover: EncodedHandover = Array.isArray(parsed) ? { left: parsed } : parsed
-    const { version: senderVersion = 1, inodes, left = [], firstKid } = handover
+    const { version: senderVersion = 1, inodes, left = [], firstKid, workers = 0 } = handover
     const answerFd = firstInheritedFd + (inodes === undefined ? left.length : inodes.length - 1)
     if (inodes === undefined ? matchesLegacyHandover(left) : matchesInodes(inodes)) {
       if (senderVersion > handoverVersion) {
@@ -94,7 +99,7 @@ export function decodeHandover(text: string): DecodedHandover {
         const listeners = left.map(({ key, ...listener }, i) => {
           return { key, listener: { ...listener, fd: firstInheritedFd + i } }
         })
-        return { left: listeners, answerFd, socketFd: inodes && answerFd + 1, firstKid }
+        return { left: listeners, answerFd, socketFd: inodes && answerFd + 1, firstKid, workers }
       }
     }
   } catch {

@@ -18,6 +18,7 @@ export const newParentUpLine = 'up\n'
 export class Handover implements Left {
   /** The number for this parent's first kid. */
   readonly firstKid: number
+  readonly workers: number
   readonly #answerFd: number
   #socketFd: number | undefined
   #unclaimedListeners: readonly KeyedListener[]
@@ -28,7 +29,14 @@ export class Handover implements Left {
   readonly #ownershipCallbacks: (() => void)[] = []
 
   /** Use `take`, which creates one from this process's environment. */
-  constructor(left: readonly KeyedListener[], answerFd: number, socketFd?: number, firstKid = 1) {
+  constructor(
+    left: readonly KeyedListener[],
+    answerFd: number,
+    socketFd?: number,
+    firstKid = 1,
+    workers = 0,
+  ) {
+    this.workers = workers
     this.firstKid = firstKid
     this.#unclaimedListeners = left
     this.#answerFd = answerFd
@@ -45,14 +53,14 @@ export class Handover implements Left {
     const text = env[handoverVariable]
     delete env[handoverVariable]
     if (text === undefined) return undefined
-    const { left, answerFd, socketFd, refusal, firstKid } = decodeHandover(text)
+    const { left, answerFd, socketFd, refusal, firstKid, workers } = decodeHandover(text)
     if (refusal !== undefined) {
       write(answerFd, Buffer.from(refusal))
       throw new UsageError(refusal)
     }
     const fds = [...left.map(({ listener }) => listener.fd), answerFd, socketFd ?? answerFd]
     for (const fd of fds) setCloseOnExec(fd)
-    return new Handover(left, answerFd, socketFd, firstKid)
+    return new Handover(left, answerFd, socketFd, firstKid, workers)
   }
 
   /**

@@ -39,6 +39,7 @@ export class UnitRegistry implements Attached {
   #launcher: WorkerLauncher | undefined
   #isTrial = false
   #isUpgrade = false
+  #oldWorkers = 0
   #announcedGeneration = 0
 
   constructor(server: Preforker) {
@@ -51,6 +52,7 @@ export class UnitRegistry implements Attached {
 
   async open(handover: Handover | undefined): Promise<void> {
     this.#isUpgrade = handover !== undefined
+    this.#oldWorkers = handover?.workers ?? 0
   }
 
   launcherFor({ numbers }: KidSpec): Launcher | undefined {
@@ -140,6 +142,7 @@ export class UnitRegistry implements Attached {
         hasClients: hasClients(options),
         awaitsReady: options.waitReady === 'on',
         isTrial: (this.#isTrial || this.#isUpgrade) && !state.pool.everUp,
+        oldWorkers: state.pool.everUp ? 0 : this.#oldWorkers,
       },
     })
     this.#launcher = undefined
