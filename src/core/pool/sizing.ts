@@ -145,7 +145,7 @@ function sizePool(step: Step, depths: readonly number[], unservedCount: number):
   }
   const need = currentPoolNeed(step, unservedCount)
   if (need === 'kid') return trySpawnKid(step, unservedCount)
-  if (need === 'patience') {
+  if (need === 'throttled') {
     if (replacesInPlace(settings)) makeRoomForSuccessor(step)
     scheduleTurn(step, spawnRate.endsAt)
     return awaitsSuccessor(step)
@@ -246,22 +246,22 @@ function spawnCanary(step: Step): boolean {
   return true
 }
 
-/** What the pool needs now. `patience` means that it needs a kid, but the spawn is throttled. */
+/** What the pool needs now. `throttled` means that it needs a kid, but the spawn is throttled. */
 function currentPoolNeed(
   step: Step,
   unservedCount: number,
-): ReturnType<typeof getPoolNeed> | 'patience' {
+): ReturnType<typeof getPoolNeed> | 'throttled' {
   const { settings, pool } = step.state
   if (isForking(step.state)) {
     // The pool is one unit, and the program decides how many workers that has.
     if (census(step).kept.staying > 0) return 'nothing'
-    return mustDelaySpawn(step, unservedCount) ? 'patience' : 'kid'
+    return mustDelaySpawn(step, unservedCount) ? 'throttled' : 'kid'
   }
   if (needsOldKid(step.state) && census(step).kept.staying === 0) return 'kid'
   const demand = { unserved: unservedCount, initial: pool.initialKidsLeft }
   const maxSize = pool.memory && maxKidsForMemory(settings, pool.memory)
   const need = getPoolNeed(settings, census(step).kept, demand, pool.spawnRate, maxSize)
-  return need === 'kid' && mustDelaySpawn(step, unservedCount) ? 'patience' : need
+  return need === 'kid' && mustDelaySpawn(step, unservedCount) ? 'throttled' : need
 }
 
 /** Drains one kid if the pool is too large or a marked kid is not needed. Runs once per second. */

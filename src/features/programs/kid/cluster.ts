@@ -86,7 +86,7 @@ export class ProgramCluster {
     else if (type.startsWith(toKidPrefix)) this.#emit(data)
     else if (type.startsWith(fromKidPrefix)) {
       const senderId = Number(type.slice(fromKidPrefix.length))
-      this.#members?.hear(senderId, data)
+      this.#members?.receiveMessage(senderId, data)
       // pm2's 'ready' is emitted only on the primary's `cluster` object.
       if (senderId !== this.#role.id && data !== 'ready') this.#emit(data)
     }

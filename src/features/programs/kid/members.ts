@@ -66,7 +66,7 @@ export class ClusterMembers {
   }
 
   /** Emits a message from kid `id`. */
-  hear(id: number, message: unknown): void {
+  receiveMessage(id: number, message: unknown): void {
     // The sender may be this kid itself, or a kid of the previous generation.
     const member = this.#byId[id] ?? new ClusterMember(id, undefined, this.#actions)
     for (const emitter of [member, member.process]) emitter.emit('message', message, undefined)
