@@ -1,0 +1,124 @@
+/** The lines that an overload leaves in the log, from its start to its summary. */
+
+import { type Test, test } from 'tap'
+import type { ReportedEffect } from '../../../src/core/events.js'
+import { advanceEpisode } from '../../../src/features/logs/overload/episode.js'
+import {
+  overloadEndLine,
+  overloadStartLine,
+} from '../../../src/features/logs/overload/overload-lines.js'
+import { OverloadLog } from '../../../src/features/logs/overload/overload-log.js'
+import { Histogram } from '../../../src/features/metrics/histogram.js'
+import { FakeClock } from '../fake-clock.js'
+import { ScriptedServer } from '../scripted-server.js'
+
+const begins = 'warn: overload begins: all slots are in use and connections are waiting'
+
+function setUp(t: Test) {
+  const clock = new FakeClock(t)
+  const server = new ScriptedServer()
+  const waits = new Histogram()
+  const log = new OverloadLog(server.view, () => [...waits.counts])
+  const { state } = server.scenario
+  const tickAfter = (ms: number) => {
+    clock.advance(ms)
+    log.onTick()
+    return server.takeLines()
+  }
+  const begin = () => {
+    Object.assign(state.overload, { began: clock.now, announced: clock.now, lastSeen: clock.now })
+    log.onEvent({ type: 'overloadBegan' } as ReportedEffect)
+  }
+  const end = () => Object.assign(state.overload, { began: undefined, announced: undefined })
+  const hold = (kid: number, label: string) =>
+    server.setKid(kid, { held: 1, holds: [{ since: clock.now, label }] })
+  return { server, state, waits, log, tickAfter, begin, end, hold }
+}
+
+test('OverloadLog: each episode is logged once, and summarized with its own figures', async (t) => {
+  const { server, state, waits, log, tickAfter, begin, end, hold } = setUp(t)
+  for (const path of ['/first', '/second']) {
+    hold(1, `GET ${path}?page=1`)
+    state.counters.shed += 5
+    begin()
+    t.strictSame([tickAfter(999), log.loggedEpisode], [[], undefined])
+    t.strictSame(tickAfter(1), [
+      `${begins}; the oldest connection is in kid 1, 1000 ms old (GET ${path}?page=1)`,
+    ])
+    state.isNewestFirst = true
+    log.onEvent({ type: 'newestFirst' } as ReportedEffect)
+    t.match(server.takeLines(), [/^warn: overload goes on: clients are giving up/])
+    t.strictSame(tickAfter(1_000), [])
+
+    waits.add(40, 3)
+    state.counters.gaveUp += 2
+    state.isNewestFirst = false
+    end()
+    hold(1, 'GET /after')
+    t.strictSame(tickAfter(9_999), [])
+    t.strictSame(tickAfter(1), [
+      `warn: overload is over, after 2000 ms: 3 waited, 99 % of them for at most 50 ms; clients gave up on 2 of their requests; kids spent 100 % on GET ${path}`,
+    ])
+  }
+})
+
+test('OverloadLog: a short overload is logged only if clients are shed or give up', async (t) => {
+  const { state, tickAfter, begin, end } = setUp(t)
+  const linesOf = (harm: () => void) => {
+    begin()
+    harm()
+    const lines = tickAfter(10)
+    end()
+    return [...lines, ...tickAfter(10_000)].map((line) => line.slice(6, 22))
+  }
+  const [began, goesOn, isOver] = ['overload begins:', 'overload goes on', 'overload is over']
+  const unharmed = linesOf(() => {})
+  const shedding = linesOf(() => state.counters.shed++)
+  const givingUp = linesOf(() => Object.assign(state, { isNewestFirst: true }))
+  t.strictSame([unharmed, shedding, givingUp], [[], [began, isOver], [began, goesOn, isOver]])
+})
+
+test('OverloadLog: a stop summarizes the open episode once, with named requests', async (t) => {
+  const { server, state, log, tickAfter, begin, hold } = setUp(t)
+  hold(1, 'a label')
+  hold(2, '')
+  server.activities.set(1, { tasks: [{ text: 'GET /task', since: 0 }] } as never)
+  begin()
+  tickAfter(1_000)
+  state.phase = 'draining'
+  tickAfter(500)
+  state.overload.lastSeen = 2_200
+  log.close()
+  t.strictSame(server.takeLines(), [
+    'warn: overload is over, after 1200 ms; kids spent 100 % on GET /task',
+  ])
+  t.equal(log.loggedEpisode, undefined)
+})
+
+test('advanceEpisode: an overload that begins when it was last seen has not recurred', async (t) => {
+  const isLogged = (since: number) =>
+    advanceEpisode(
+      { since: 0, last: 50, isLogged: false },
+      { reported: { since, last: 60 }, sheds: false },
+      60,
+    )?.isLogged
+  t.strictSame([isLogged(50), isLogged(51)], [false, true])
+})
+
+test('overload lines: leave out what is unknown, and requests below a tenth', async (t) => {
+  t.equal(`warn: ${overloadStartLine([])[2]}`, begins)
+  t.match(overloadStartLine([{ kid: 2, age: 7.4, label: '' }])[2], /in kid 2, 7 ms old$/)
+  const seen = new Map(Object.entries({ rare: 9, tenth: 10, most: 81 }))
+  const waits = new Histogram()
+  waits.add(10, 5)
+  waits.add(400_000)
+  const doing = [
+    { text: 'most', share: 0.81 },
+    { text: 'tenth', share: 0.1 },
+  ]
+  t.strictSame(overloadEndLine({ lasted: 5, waits: [...waits.counts], seen }), [
+    'warn',
+    { lasted: 5, waited: 1, p99: undefined, doing },
+    'overload is over, after 5 ms: 1 waited; kids spent 81 % on most, 10 % on tenth',
+  ])
+})

@@ -1,0 +1,125 @@
+/** Which responses count for the new and the old release of a canary. */
+
+import { type Test, test } from 'tap'
+import type { ReportedEffect } from '../../../src/core/events.js'
+import {
+  CanarySampler,
+  ReleaseSums,
+} from '../../../src/features/scoreboard/parent/canary-sampler.js'
+import { FakeClock } from '../fake-clock.js'
+import { ScriptedServer } from '../scripted-server.js'
+import { KidEntry } from './kid-entry.js'
+
+/** Kids 1 and 2 are old. Kid 3 is the canary, and is still warming up. */
+function setUp(t: Test) {
+  const clock = new FakeClock(t)
+  const server = new ScriptedServer({}, { startKids: 3 })
+  server.setKid(3, { generation: 2, isCanary: true, slots: 0 })
+  const kids = [new KidEntry(), new KidEntry(), new KidEntry()] as const
+  const sampler = new CanarySampler(server.view, (kid) => kids[kid - 1]?.read())
+  const { generations } = server.scenario.state
+  const emit = (type: string, kid?: number) => sampler.onEvent({ type, kid } as ReportedEffect)
+  const begin = (changes = {}) => {
+    const canary = { generation: 2, durationMs: 0, isSideBySide: true, ...changes }
+    Object.assign(generations, { canary })
+    emit('canaryBegan')
+  }
+  const takeResponses = () => server.dispatched.splice(0).filter(({ type }) => type === 'responses')
+  return { clock, server, kids, sampler, generations, emit, begin, takeResponses }
+}
+
+const counts = (requests: number, errors = 0, status500 = 0) => ({ requests, errors, status500 })
+
+test('CanarySampler: counts each response since the start once, for its release', async (t) => {
+  const { clock, server, kids, sampler, emit, begin, takeResponses } = setUp(t)
+  const [first, second, canary] = kids
+  first.respond(500).respond(500).respond(500)
+  begin()
+  first.respond(200)
+  clock.advance(25)
+  t.strictSame(takeResponses(), [], 'there is nothing to compare before the new kid is up')
+
+  server.setKid(3, { slots: 1 })
+  first.respond(200)
+  second.respond(502).respond(200)
+  canary.respond(200).respond(500, { url: '/pay' }).respond(503, { url: '/busy' })
+  emit('up', 3)
+  const responses = {
+    type: 'responses',
+    generation: 2,
+    fresh: counts(3, 1, 1),
+    old: counts(4, 1),
+    failingPath: 'GET /pay',
+  }
+  t.strictSame(takeResponses(), [{ ...responses, busiestOld: 2 }])
+  sampler.ended()
+  t.strictSame(takeResponses(), [{ ...responses, busiestOld: undefined }])
+
+  begin({ generation: 3 })
+  sampler.ended()
+  t.strictSame(takeResponses(), [], 'the kid of the previous canary does not count')
+  server.setKid(2, { generation: 3 })
+  sampler.ended()
+  t.has(takeResponses(), [{ fresh: counts(0), old: counts(0), failingPath: 'GET /' }])
+})
+
+test('CanarySampler: a check samples more often than a canary, until it is over', async (t) => {
+  const { clock, server, sampler, generations, begin, takeResponses } = setUp(t)
+  server.setKid(3, { slots: 1 })
+  for (const [durationMs, sampleCount] of [
+    [0, 8],
+    [60_000, 2],
+  ]) {
+    begin({ durationMs })
+    clock.advance(200)
+    t.equal(takeResponses().length, sampleCount)
+  }
+  generations.canary = undefined
+  clock.advance(100)
+  t.strictSame([sampler.sums, clock.timerCount], [undefined, 0])
+})
+
+test('CanarySampler: old kids that drain first are judged by their recent history', async (t) => {
+  const { clock, kids, sampler, begin } = setUp(t)
+  kids[0].respond(200).respond(500).respond(404)
+  begin({ isSideBySide: false })
+  t.strictSame(sampler.sums?.old.responses, counts(3, 1, 1))
+  clock.now += 10_001
+  begin({ isSideBySide: false })
+  t.strictSame(sampler.sums?.old.responses, counts(0))
+})
+
+test('CanarySampler: reports the recent traffic before a reload', async (t) => {
+  const { clock, server, kids, sampler } = setUp(t)
+  sampler.prepare('reload')
+  kids[0].respond(200, { ended: 900 })
+  kids[1].respond(200, { ended: 700 })
+  sampler.prepare('upgrade')
+  t.strictSame(server.dispatched, [])
+  sampler.prepare('reload')
+  clock.now = 800
+  sampler.prepare('reload')
+  const traffic = server.dispatched.map((event) =>
+    event.type === 'traffic' ? [Math.round(event.lastAt), event.responses] : event,
+  )
+  t.strictSame(traffic[0], [900, 2])
+  t.strictSame(traffic[1], [800, 2], 'a time in the future counts as now')
+})
+
+test('ReleaseSums: stays consistent, whatever a kid writes', async (t) => {
+  const entry = new KidEntry().respond(200).read()
+  const afterChange = (changes: object, previous?: object) => {
+    const sums = new ReleaseSums()
+    sums.addChange({ ...entry, ...changes }, previous && { ...entry, ...previous })
+    return sums.responses
+  }
+  const afterHistory = (changes: object) => {
+    const sums = new ReleaseSums()
+    sums.addHistory({ ...entry, ...changes })
+    return sums.responses
+  }
+  t.strictSame(afterChange({}, { answers: [0, 9, 0, 0, 0] }), counts(0))
+  t.strictSame(afterChange({ status500: 2, status503: 1 }), counts(1))
+  t.strictSame(afterHistory({ recent500: 5 }), counts(1, 1, 1))
+  t.strictSame(afterHistory({ answers: [0, 100, 0, 0, 0] }), counts(32))
+})

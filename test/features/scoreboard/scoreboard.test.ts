@@ -1,0 +1,128 @@
+/** The parent's side of the scoreboard: the kids' files, and the figures that come from them. */
+
+import { fstatSync, writeSync } from 'node:fs'
+import { type Test, test } from 'tap'
+import type { ReportedEffect } from '../../../src/core/events.js'
+import { entrySize, recordsRequests } from '../../../src/features/scoreboard/entry.js'
+import { trackRequests } from '../../../src/features/scoreboard/in-parent.js'
+import type { Scoreboard } from '../../../src/features/scoreboard/parent/scoreboard.js'
+import type { KidSpec } from '../../../src/parent/kids/spawn/kid-spec.js'
+import { formatMetrics } from '../../../src/parent/reporting/metric-rows.js'
+import { FakeClock } from '../fake-clock.js'
+import { ScriptedServer } from '../scripted-server.js'
+import { KidEntry } from './kid-entry.js'
+
+function setUp(t: Test) {
+  const clock = new FakeClock(t)
+  const server = new ScriptedServer()
+  const { hooks, figures } = trackRequests(server.view)
+  const scoreboard = hooks[0] as Scoreboard
+  const exit = (kid: number) => scoreboard.onEvent({ type: 'gone', kid } as ReportedEffect)
+  const spawn = (number: number, numbers = {}, options: object = server.options) => {
+    const part = scoreboard.forKid({ options, numbers: { number, ...numbers } } as KidSpec)
+    t.teardown(() => exit(number))
+    const settings = (part?.settings as (() => { cardOffset?: number }) | undefined)?.()
+    return { fd: part?.fds?.cardFd as number, settings }
+  }
+  const sampleAfter = (ms: number) => {
+    clock.advance(ms)
+    figures.sample(() => undefined)
+  }
+  return { clock, server, scoreboard, figures, spawn, exit, sampleAfter }
+}
+
+const publish = (fd: number, { memory }: KidEntry, offset = 0) =>
+  writeSync(fd, Buffer.from(memory), 0, entrySize, offset)
+const identity = (number: number) => ({ number, index: number - 1, pid: 100 + number })
+
+test("Scoreboard: workers share their primary's file, which closes with the last", async (t) => {
+  const { scoreboard, spawn, exit } = setUp(t)
+  const { fd, settings } = spawn(1, { isPrimary: true })
+  t.strictSame(settings, { sharedWithWorkers: ['cardFd'] })
+  t.equal(spawn(8).settings, undefined)
+  t.equal(spawn(9, {}, { serves: { kind: 'server' } }).fd, undefined, 'a foreign kid has no file')
+  t.equal(spawn(10, { workerOf: 9 }).settings, undefined)
+  const spawnWorker = (number: number) => spawn(number, { workerOf: 1 }).settings?.cardOffset
+  t.strictSame([spawnWorker(2), spawnWorker(3)], [65_536, 131_072])
+  t.equal(scoreboard.sums(), undefined)
+
+  publish(fd, new KidEntry().respond(200).respond(200), 65_536)
+  t.strictSame(scoreboard.sums()?.countByKid, new Map([[2, 2]]))
+  exit(2)
+  t.equal(spawnWorker(4), 65_536, 'the free entry is reused')
+  t.equal(scoreboard.read(4), undefined, 'and cleared')
+  t.strictSame(scoreboard.sums()?.sums.answers, [0, 2, 0, 0, 0], 'totals include exited kids')
+  exit(1)
+  exit(3)
+  t.doesNotThrow(() => fstatSync(fd))
+  exit(4)
+  t.throws(() => fstatSync(fd), { code: 'EBADF' })
+})
+
+test('ScoreboardFigures: rates, latencies and errors cover the requested window', async (t) => {
+  const { clock, figures, spawn, sampleAfter } = setUp(t)
+  const [{ fd }, kid] = [spawn(1), new KidEntry()]
+  sampleAfter(0)
+  figures.repeatSample()
+  t.strictSame([figures.requestsOver(1), figures.metrics({}, [])], [undefined, []])
+
+  publish(fd, kid.respond(200, { durationMs: 10 }))
+  sampleAfter(0)
+  t.has(figures.requestsOver(1), { total: 1, perSecond: 0 }, 'no time has passed')
+  t.strictSame(figures.kidFigures(identity(1)).requests, { total: 1, perSecond: 0 })
+  for (const status of [200, 200, 404, 500]) kid.respond(status, { url: '/a', durationMs: 50 })
+  publish(fd, kid)
+  sampleAfter(2_000)
+  const busy = { total: 5, perSecond: 2, p50: 46.9, p99: 49.9, errors5xx: 1, shareOf5xx: 0.25 }
+  t.strictSame(figures.requestsOver(1), busy)
+  t.strictSame(figures.kidFigures(identity(1)).requests, { total: 5, perSecond: 2 })
+  t.has(figures.serverFigures().requests, { perSecond: 2.5, failed: [{ path: 'GET /a' }] })
+
+  const page = formatMetrics(figures.metrics({}, [identity(1)]))
+  t.match(page, /total\{code="2xx"\} 3\n.*"3xx"\} 0\n.*"4xx"\} 1\n.*"5xx"\} 1\n/)
+  t.match(page, /le="0.005"\} 0\n.*le="0.01"\} 1\n.*le="0.025"\} 1\n.*le="0.05"\} 5\n/)
+  t.notMatch(page, 'event_loop')
+
+  const idle = { ...busy, perSecond: 0, p50: null, p99: null, shareOf5xx: 0 }
+  const idleFor = (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      clock.advance(1_000)
+      figures.repeatSample()
+    }
+  }
+  idleFor(59)
+  t.strictSame(figures.requestsOver(59), idle)
+  t.equal(figures.requestsOver(60)?.shareOf5xx, 0.25)
+  idleFor(1)
+  t.strictSame(figures.requestsOver(600), idle, 'only a minute is retained')
+})
+
+test("ScoreboardFigures: a late ping counts as the kid's event loop delay", async (t) => {
+  const { server, figures, spawn, sampleAfter } = setUp(t)
+  const [{ fd }] = [spawn(1), spawn(2)]
+  const delayWith = (ping: object | undefined) => {
+    server.setKid(1, { ping })
+    sampleAfter(1_000)
+    return figures.kidFigures(identity(1)).eventLoop?.delay
+  }
+  t.equal(delayWith(undefined), undefined, 'the kid has recorded nothing yet')
+  writeSync(fd, new Float64Array([500]), 0, 8, entrySize)
+  t.equal(delayWith({ since: 2_000, isLate: false }), 0)
+  t.equal(delayWith({ since: 2_000, isLate: true }), 2_000)
+  const kids = [1, 2].map(identity).map((kid) => ({ ...kid, ...figures.kidFigures(kid) }))
+  const values = formatMetrics(figures.metrics({}, kids)).match(/(?<=\} ).*/g)
+  t.strictSame(values, ['1', '2', '2.5'], 'utilization, delay and busy time of kid 1')
+})
+
+test('recordsRequests: apps and asynchronous HTTP or SCGI handlers do', async (t) => {
+  for (const [serves, blocking, expected] of [
+    [{ kind: 'app' }, 'off', true],
+    [{ kind: 'handler', protocol: 'http' }, 'off', true],
+    [{ kind: 'handler', protocol: 'scgi' }, 'off', true],
+    [{ kind: 'handler', protocol: 'http' }, 'on', false],
+    [{ kind: 'handler', protocol: 'tcp' }, 'off', false],
+    [{ kind: 'program' }, 'off', false],
+  ] as const) {
+    t.equal(recordsRequests({ serves, blocking } as never), expected, JSON.stringify(serves))
+  }
+})
