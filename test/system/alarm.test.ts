@@ -3,7 +3,8 @@
 import t, { type Test } from 'tap'
 import { Alarm } from '../../src/system/alarm.js'
 import { blockEventLoop } from '../harness/processes.js'
-import { createDescriptorLeakCheck, until, waitSomeTurns } from './observe.js'
+import { fakeCalls, replace } from './fakes.js'
+import { countPollHandles, createDescriptorLeakCheck, until, waitSomeTurns } from './observe.js'
 
 const assertNoLeak = createDescriptorLeakCheck()
 const never = Number.POSITIVE_INFINITY
@@ -53,6 +54,37 @@ t.test('Alarm: one that is stopped after it expired does not fire', async (t) =>
   // Closing twice is allowed: the teardown closes it again.
   alarm.set(deadlineAfter(60_000))
   alarm.close()
+})
+
+t.test('Alarm: the same deadline can be set again after it has fired', async (t) => {
+  const { firedAt, alarm } = createAlarm(t)
+  for (const count of [1, 2]) {
+    alarm.set(0)
+    await until(() => firedAt.length === count)
+  }
+  t.equal(firedAt.length, 2)
+})
+
+t.test('Alarm: sets its timerfd once per change, to between 1 us and a year', async (t) => {
+  const { alarm } = createAlarm(t)
+  const times: number[][] = []
+  const restores = [
+    replace(t, performance, { now: () => 1_000 }),
+    fakeCalls(t, { timerSet: (_fd, ...time) => times.push(time) }),
+  ]
+  for (const deadline of [3_500, 3_500, 0, Number.MAX_VALUE, never, never]) alarm.set(deadline)
+  for (const restore of restores) restore()
+  t.strictSame(times, [
+    [2, 500_000_000],
+    [0, 1_000],
+    [365 * 24 * 3_600, 0],
+    [0, 0],
+  ])
+})
+
+t.test('Alarm: close releases its libuv handle', async (t) => {
+  await until(() => countPollHandles() === 0)
+  t.pass('no handle is left')
 })
 
 t.test('Alarm: leaves no descriptor open', assertNoLeak)

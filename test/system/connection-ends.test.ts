@@ -6,9 +6,17 @@ import { binding } from '../../src/system/binding.js'
 import { close } from '../../src/system/descriptors.js'
 import { negatedErrno } from '../../src/system/errno.js'
 import { connectionEnds } from '../../src/system/sockets/connection-ends.js'
-import { isLocalPeer } from '../../src/system/tcp-info.js'
+import { hasGivenUp, hasTcpInfo, isLocalPeer, tcpAges } from '../../src/system/tcp-info.js'
+import { failsWith, fakeCalls, returnsTcpInfo } from './fakes.js'
 import { until } from './observe.js'
-import { acceptConnection, anyPath, anyPort, openTestPipe, portOf } from './sockets.js'
+import {
+  acceptConnection,
+  anyPath,
+  anyPort,
+  openTestListener,
+  openTestPipe,
+  portOf,
+} from './sockets.js'
 
 for (const [host, family] of [
   ['127.0.0.1', 'tcp4'],
@@ -52,4 +60,57 @@ t.test('connectionEnds: ENOBUFS is an error, not a disconnected client', async (
   t.capture(binding, 'getPeerName', () => negatedErrno('ENOBUFS'))
   t.throws(() => connectionEnds(fd), /getpeername.*ENOBUFS/)
   close(fd)
+})
+
+t.test("connectionEnds: macOS's EINVAL means that the client is gone", async (t) => {
+  const { fd } = await acceptConnection(t, anyPort)
+  fakeCalls(t, { getPeerName: failsWith('EINVAL') })
+  t.equal(connectionEnds(fd), 'gone')
+  close(fd)
+})
+
+t.test('connectionEnds: credentials may be unsupported, but other errors are thrown', async (t) => {
+  const { fd } = await acceptConnection(t, anyPath(t))
+  fakeCalls(t, { getPeerCredentials: failsWith('ENOTSUP') })
+  t.hasStrict(connectionEnds(fd), { credentials: undefined })
+  fakeCalls(t, { getPeerCredentials: failsWith('ENOBUFS') })
+  t.throws(() => connectionEnds(fd), /credentials of a client failed with ENOBUFS/)
+  close(fd)
+})
+
+t.test('TCP_INFO: an error, a short answer or zeros mean that nothing is known', async (t) => {
+  const { fd } = await openTestListener(t)
+  const info = { sentMs: 5, receivedMs: 900, acknowledgedMs: 7 }
+  const readAll = () => [hasTcpInfo(fd), isLocalPeer(fd), hasGivenUp(fd), tcpAges(fd)]
+  fakeCalls(t, { readOption: returnsTcpInfo(info) })
+  t.match(readAll(), [true, true, true, { sent: 5, received: 900 }])
+  for (const [readOption, age] of [
+    [returnsTcpInfo({ ...info, size: 151 }), -1],
+    [returnsTcpInfo({ ...info, minRttUs: 0 }), -1],
+    [failsWith('EBADF'), negatedErrno('EBADF')],
+  ] as const) {
+    fakeCalls(t, { readOption })
+    t.strictSame(readAll(), [false, false, false, { sent: age, received: age }])
+  }
+})
+
+t.test('isLocalPeer: a round trip of less than 3 ms is local', async (t) => {
+  for (const minRttUs of [1, 2_999, 3_000, 80_000]) {
+    fakeCalls(t, { readOption: returnsTcpInfo({ minRttUs }) })
+    t.equal(isLocalPeer(-1), minRttUs < 3_000, `${minRttUs} us`)
+  }
+})
+
+t.test('hasGivenUp: the FIN must be later than 220 ms and three round trips', async (t) => {
+  for (const [finDelayMs, minRttUs, expected] of [
+    [0, 1_000, false],
+    [223, 1_000, false],
+    [224, 1_000, true],
+    [520, 100_000, false],
+    [521, 100_000, true],
+  ] as const) {
+    const info = { receivedMs: 50 + finDelayMs, acknowledgedMs: 50, minRttUs }
+    fakeCalls(t, { readOption: returnsTcpInfo(info) })
+    t.equal(hasGivenUp(-1), expected, `${finDelayMs} ms, with a round trip of ${minRttUs} us`)
+  }
 })

@@ -3,9 +3,13 @@
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import {
+  assertEnoughDescriptors,
+  connectionsThatFit,
   descriptorLimit,
   descriptorsWarning,
+  parkedThatFit,
 } from '../../src/system/processes/descriptor-limits.js'
+import { replace } from './fakes.js'
 
 const demand = { maxKids: 16, slots: 1, listen: ['one'] }
 
@@ -35,4 +39,42 @@ test("descriptorLimit: is this process's soft limit, which Node.js raised to the
   const [, soft, hard] = /^Max open files +(\w+) +(\w+)/m.exec(limits) ?? []
   t.equal(soft, hard)
   t.equal(descriptorLimit(), Number(soft))
+})
+
+test('descriptorsWarning: counts the pipe of each feature, and allows an exact fit', async (t) => {
+  t.match(descriptorsWarning({ ...demand, accessLog: '-' }, 137), /, 7 for each kid/)
+  t.match(descriptorsWarning({ ...demand, accessLog: '-', watch: [] }, 137), /, 8 for each kid/)
+  t.equal(descriptorsWarning({ ...demand, slots: 1000 }, 1033), undefined)
+})
+
+test("connectionsThatFit: leaves a quarter of a kid's descriptors to its app", async (t) => {
+  t.equal(connectionsThatFit(2, 1024), 768 - 32 - 2)
+  t.equal(connectionsThatFit(2, 40), 1, 'a kid can always take one')
+})
+
+test('parkedThatFit: is maxParked, or what the slots leave over, but at least 1', async (t) => {
+  const kid = { slots: 100, listeners: 2 }
+  t.equal(parkedThatFit(500, kid, 1024), 500)
+  t.equal(parkedThatFit(10_000, kid, 1024), 634)
+  t.equal(parkedThatFit(10_000, kid, 128), 1)
+})
+
+test('assertEnoughDescriptors: a server needs 36 descriptors, and ctl 21', async (t) => {
+  t.doesNotThrow(() => assertEnoughDescriptors('server'))
+  // The module binds the addon's function when it is loaded, so this needs another copy.
+  const modules = new URL('../../.tap/src/system/', import.meta.url).href
+  let limit = 0
+  replace(t, (await import(`${modules}binding.js`)).binding, { descriptorLimit: () => limit })
+  const copy = await import(`${modules}processes/descriptor-limits.js`)
+  for (const [purpose, name, needed] of [
+    ['server', 'a server', 36],
+    ['ctl', 'preforkd ctl', 21],
+  ] as const) {
+    limit = needed
+    t.doesNotThrow(() => copy.assertEnoughDescriptors(purpose))
+    limit--
+    t.throws(() => copy.assertEnoughDescriptors(purpose), {
+      message: `starting ${name} failed with EMFILE (this process may open only ${limit} files, but needs at least ${needed};`,
+    })
+  }
 })

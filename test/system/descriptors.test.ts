@@ -2,34 +2,44 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { fstatSync, mkdirSync, writeFileSync } from 'node:fs'
+import { fstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { SystemError } from '../../src/common/errors.js'
 import { loadAddon } from '../../src/system/addon.js'
-import { type Binding, binding, withAddonFallback } from '../../src/system/binding.js'
+import { type Binding, binding, ensureLoaded, withAddonFallback } from '../../src/system/binding.js'
 import {
   close,
+  closeAccepted,
+  connect,
+  isClientGone,
   isNonBlocking,
   isReadable,
+  mapFile,
   openGuardedPipe,
+  openMemoryFile,
   openPipe,
   openSocketPair,
   peek,
+  pollPeerState,
   read,
   setCloseOnExec,
   setNonBlocking,
+  shouldRetryRead,
   shutdownWrite,
+  waitForDescriptor,
   write,
   writeText,
 } from '../../src/system/descriptors.js'
 import { errnoName, negatedErrno, orThrow } from '../../src/system/errno.js'
 import { nativeFailure, nativeFile, untestedWarning } from '../../src/system/native-files.js'
 import { setParentDeathSignal } from '../../src/system/processes/process.js'
+import { backlogLength } from '../../src/system/sockets/listeners.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
-import { createDescriptorLeakCheck, descriptorFlags } from './observe.js'
-import { openTestPipe } from './sockets.js'
+import { failsWith, fakeCalls, replace, returnsTcpInfo, throwsErrno } from './fakes.js'
+import { createDescriptorLeakCheck, descriptorFlags, until } from './observe.js'
+import { acceptConnection, anyPort, openTestListener, openTestPipe, portOf } from './sockets.js'
 
 const assertNoLeak = createDescriptorLeakCheck()
 
@@ -195,6 +205,128 @@ t.test('nativeFile: rejects Windows with a one-line error', async (t) => {
     message: 'preforkd does not run on Windows; use WSL',
     exitCode: 2,
   })
+})
+
+t.test('openGuardedPipe: guards our end, or else falls back to a plain pipe', async (t) => {
+  const openKind = (ours: 'readFd' | 'writeFd') => {
+    const pipe = openGuardedPipe(ours)
+    const kind = fstatSync(pipe[ours]).isFIFO() ? 'pipe' : 'socket'
+    Object.values(pipe).forEach(close)
+    return { kind, fd: pipe[ours] }
+  }
+  let guardedFd = -1
+  fakeCalls(t, {
+    setOption(fd) {
+      guardedFd = fd
+      return 0
+    },
+  })
+  for (const ours of ['readFd', 'writeFd'] as const) {
+    t.strictSame(openKind(ours), { kind: 'socket', fd: guardedFd })
+  }
+  fakeCalls(t, { setOption: failsWith('ENOPROTOOPT') })
+  t.equal(openKind('readFd').kind, 'pipe', 'without SO_PASSRIGHTS')
+  fakeCalls(t, { socketPair: failsWith('ENOTSUP') })
+  t.equal(openKind('readFd').kind, 'pipe', 'without socketpair')
+})
+
+t.test('mapFile: writes reach the memory file, and a failure gives undefined', async (t) => {
+  const fd = openMemoryFile() as number
+  writeFileSync(fd, 'before')
+  Buffer.from(mapFile(fd, 6) as ArrayBuffer).write('behind')
+  t.equal(readFileSync(`/proc/self/fd/${fd}`, 'utf8'), 'behind')
+  close(fd)
+  t.equal(mapFile(fd, 6), undefined)
+  fakeCalls(t, { memoryFile: failsWith('EMFILE') })
+  t.equal(openMemoryFile(), undefined)
+  fakeCalls(t, { memoryFile: () => 0 })
+  t.equal(openMemoryFile(), 0, 'descriptor 0 is valid')
+})
+
+t.test('shouldRetryRead: only after EAGAIN and EINTR', async (t) => {
+  const errors = (['EAGAIN', 'EINTR', 'EIO'] as const).map(negatedErrno)
+  t.strictSame([...errors, 0].map(shouldRetryRead), [true, true, false, false])
+})
+
+t.test('connect: reaches both address families, or returns an errno', async (t) => {
+  for (const host of ['127.0.0.1', '::1']) {
+    const listener = await openTestListener(t, { ...anyPort, host })
+    const fd = connect(host, portOf(listener))
+    await until(() => backlogLength(listener) === 1)
+    close(fd)
+  }
+  fakeCalls(t, { connectTcp: () => 0 })
+  const connectedAtOnce = connect('127.0.0.1', 0)
+  t.ok(fstatSync(connectedAtOnce).isSocket())
+  close(connectedAtOnce)
+  fakeCalls(t, { connectTcp: failsWith('ENETUNREACH') })
+  t.equal(connect('127.0.0.1', 0), negatedErrno('ENETUNREACH'))
+  fakeCalls(t, { socket: failsWith('EMFILE') })
+  t.equal(connect('127.0.0.1', 0), negatedErrno('EMFILE'))
+})
+
+t.test('closeAccepted: ends the connection normally, whatever its SO_LINGER was', async (t) => {
+  const { fd, theirs } = await acceptConnection(t)
+  binding.setLinger(fd, 0)
+  closeAccepted(fd)
+  await t.resolves(once(theirs.resume(), 'end'), 'the client gets no reset')
+})
+
+t.test('waitForDescriptor: reports readiness in its direction, or why it gave up', async (t) => {
+  const { readFd, writeFd } = openTestPipe(t)
+  t.equal(waitForDescriptor(writeFd, 'writable', 0), 'ready')
+  t.strictSame([waitForDescriptor(readFd, 'readable', 0), isReadable(readFd)], ['late', false])
+  writeText(writeFd, 'x')
+  t.strictSame([waitForDescriptor(readFd, 'readable', 0), isReadable(readFd)], ['ready', true])
+  fakeCalls(t, { pollFor: failsWith('EINTR') })
+  t.equal(waitForDescriptor(readFd, 'readable', 0), 'interrupted')
+  fakeCalls(t, { pollFor: failsWith('ENOMEM') })
+  t.throws(() => waitForDescriptor(readFd, 'readable', 0), { code: 'ENOMEM' })
+})
+
+t.test('pollPeerState and isClientGone: a reset always counts, a close on request', async (t) => {
+  const { POLLIN, POLLERR, POLLHUP, POLLRDHUP } = binding
+  for (const [what, events, finDelayMs, expected] of [
+    ['nothing', 0, 900, ['open', false, false]],
+    ['a failed poll', -1, 900, ['open', false, false]],
+    ['data', POLLIN, 900, ['open', false, false]],
+    ['a FIN with the request', POLLIN | POLLRDHUP, 0, ['ended', false, false]],
+    ['a FIN long after it', POLLIN | POLLRDHUP, 900, ['ended', false, true]],
+    ['a closed Unix socket', POLLHUP, 0, ['gone', false, true]],
+    ['a reset', POLLERR, 0, ['gone', true, true]],
+  ] as const) {
+    fakeCalls(t, { pollIn: () => events, readOption: returnsTcpInfo({ receivedMs: finDelayMs }) })
+    t.strictSame([pollPeerState(0), isClientGone(0, false), isClientGone(0, true)], expected, what)
+  }
+})
+
+t.test('close: ignores EINTR and EIO, after which the descriptor is closed too', async (t) => {
+  for (const errno of ['EINTR', 'EIO'] as const) {
+    fakeCalls(t, { close: failsWith(errno) })
+    t.doesNotThrow(() => close(-1), errno)
+  }
+})
+
+t.test('setNonBlocking: does not write flags that are right already', async (t) => {
+  const { readFd } = openTestPipe(t)
+  fakeCalls(t, { setStatusFlags: failsWith('EPERM') })
+  t.doesNotThrow(() => setNonBlocking(readFd, false))
+  t.throws(() => setNonBlocking(readFd, true), { code: 'EPERM' })
+})
+
+t.test('loadAddon: names the Node.js flag that forbids addons', async (t) => {
+  replace(t, process, { dlopen: throwsErrno('ERR_DLOPEN_DISABLED') })
+  const loadPageSize = () => loadAddon<Binding>('preforkd').pageSize()
+  t.throws(loadPageSize, { message: /: remove --no-addons$/, exitCode: 2 })
+  replace(t, process, { permission: {} })
+  t.throws(loadPageSize, { message: /: add --allow-addons$/, exitCode: 2 })
+})
+
+t.test('ensureLoaded: throws the error of an addon that did not load', async (t) => {
+  t.doesNotThrow(ensureLoaded)
+  t.equal(withAddonFallback(binding.pageSize, -1), binding.pageSize())
+  fakeCalls(t, { pageSize: loadAddon<Binding>('preforkd', shortTempDirectory(t)).pageSize })
+  t.throws(ensureLoaded, /no build found/)
 })
 
 /** Whether this kernel has SO_PASSRIGHTS (Linux 6.16). */

@@ -1,7 +1,14 @@
 /** Resolving the kids' user against a fake user database: names, ids, groups and every error. */
 
 import { test } from 'tap'
-import type { UserDatabase } from '../../src/system/processes/accounts.js'
+import {
+  findGroup,
+  findUser,
+  parseId,
+  supplementaryGroupsOf,
+  systemAccounts,
+  type UserDatabase,
+} from '../../src/system/processes/accounts.js'
 import {
   type IdentityOptions,
   identityOf,
@@ -9,6 +16,7 @@ import {
   lookUpIdentity,
 } from '../../src/system/processes/identity.js'
 import { usageErrorOf } from '../options/usage-error.js'
+import { errnoError, fakeFiles, replace } from './fakes.js'
 
 const passwd = `root:x:0:0:root:/root:/bin/bash
 toor:x:0:0:another root:/root:/bin/sh
@@ -179,4 +187,59 @@ test('identityWarning: warns only for root without user', async (t) => {
   t.match(identityWarning({}, 0), /^kids run as root, like their parent: set user to /)
   t.equal(identityWarning({ user: 'www' }, 0), undefined)
   t.equal(identityWarning({}, 33), undefined)
+})
+
+/** A database whose lookup tools print `output`, and that records how they were run. */
+function recordLookups(output: string) {
+  const commands: string[] = []
+  const ask = (...command: string[]) => {
+    commands.push(command.join(' '))
+    return output
+  }
+  return { commands, accounts: { ...fakeAccounts(), ask } }
+}
+
+test('accounts: no tool is run for a local name, or for one that it would misread', async (t) => {
+  const { commands, accounts } = recordLookups('')
+  for (const name of ['www', '--help', '4294967296', 'far']) {
+    findUser(name, accounts)
+    findGroup(name, accounts)
+  }
+  findUser(5000, accounts)
+  t.strictSame(commands, ['getent passwd far', 'getent group far', 'getent passwd 5000'])
+})
+
+test('accounts: macOS, which has no getent, is queried with id', async (t) => {
+  const { commands, accounts } = recordLookups(toolOutput['id -P far'] ?? '')
+  const restore = replace(t, process, { platform: 'darwin' })
+  const account = findUser('far', accounts)
+  restore()
+  t.strictSame(commands, ['id -P far'])
+  t.match(account, { uid: 5000, gid: 5001, home: '/home/far', shell: '/bin/zsh', isLocal: false })
+})
+
+test('accounts: an entry needs seven fields, and a valid uid and gid', async (t) => {
+  for (const line of ['far:*:1:1::/', 'far:*:x:1::/:/bin/sh', 'far:*:1:x::/:/bin/sh']) {
+    t.equal(findUser('far', recordLookups(line).accounts), undefined, line)
+  }
+})
+
+test('supplementaryGroupsOf: omits the primary group and what is not a gid', async (t) => {
+  const account = { ...farIdentity, isLocal: false }
+  t.strictSame(supplementaryGroupsOf(account, recordLookups('5001 7 x 0\n').accounts), [7, 0])
+})
+
+test('parseId: accepts decimal numbers below 2^32 - 1', async (t) => {
+  t.strictSame(['0', '4294967294'].map(parseId), [0, 2 ** 32 - 2])
+  for (const text of ['4294967295', '', '-1', '1e3', '0x1', ' 1', undefined]) {
+    t.equal(parseId(text), undefined, String(text))
+  }
+})
+
+test('systemAccounts: a missing file or tool is empty, and tools get a fixed PATH', async (t) => {
+  const accounts = systemAccounts()
+  fakeFiles(t, { '/etc/passwd': passwd, '/etc/group': errnoError('ENOENT') })
+  t.strictSame([accounts.file('passwd'), accounts.file('group')], [passwd, ''])
+  t.match(accounts.ask('env'), /^PATH=\/usr\/bin:[^\n]+\n$/)
+  t.equal(accounts.ask('preforkd-has-no-such-tool'), '')
 })

@@ -2,6 +2,12 @@
 
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
+import {
+  expectsInspectorSignal,
+  inspectorFlags,
+  installInspectorSignal,
+} from '../../src/system/processes/inspector-signal.js'
+import { failsWith, fakeCalls, fakeFiles, replace } from './fakes.js'
 
 const moduleUrl = new URL('../../.tap/src/system/processes/inspector-signal.js', import.meta.url)
 
@@ -15,4 +21,46 @@ t.test('inspector signal: is ignored once the process is exiting', async (t) => 
   const args = ['--input-type=module', '-e', code]
   const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   t.equal(stdout, 'true\nfalse\n', stderr)
+})
+
+t.test("inspector signal: the app's execArgv loses only the flags that we added", async (t) => {
+  fakeCalls(t, { inspectAt: failsWith('ENOTSUP') })
+  for (const [given, expected] of [
+    [[...inspectorFlags], []],
+    [
+      ['--a', ...inspectorFlags, '--b'],
+      ['--a', '--b'],
+    ],
+    [
+      ['--a', '--b'],
+      ['--a', '--b'],
+    ],
+  ]) {
+    replace(t, process, { execArgv: given })
+    installInspectorSignal()
+    t.strictSame(process.execArgv, expected)
+  }
+})
+
+t.test('inspector signal: is not installed if unsupported, or if SIGUSR1 is taken', async (t) => {
+  const exitListeners = process.listenerCount('exit')
+  fakeCalls(t, { inspectAt: failsWith('ENOTSUP') })
+  installInspectorSignal()
+  const listener = () => {}
+  process.on('SIGUSR1', listener)
+  t.teardown(() => void process.off('SIGUSR1', listener))
+  const inspectAt = t.captureFn(() => 0)
+  fakeCalls(t, { inspectAt })
+  installInspectorSignal()
+  t.equal(inspectAt.calls.length, 0)
+  t.equal(process.listenerCount('exit'), exitListeners)
+})
+
+t.test('expectsInspectorSignal: is true only if /proc lists the handler', async (t) => {
+  fakeFiles(t, {
+    '/proc/1/status': 'SigCgt:\t0800000000000000\n',
+    '/proc/2/status': 'SigCgt:\t0000000000000200\n',
+    '/proc/3/status': '',
+  })
+  t.strictSame([1, 2, 3].map(expectsInspectorSignal), [true, false, false])
 })

@@ -1,11 +1,16 @@
 /** The launcher without a server: what it sets up for a program, and its errors. */
 
 import { spawnSync } from 'node:child_process'
-import { closeSync, copyFileSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { closeSync, copyFileSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { splitCommand } from '../../src/system/processes/launcher.js'
+import {
+  type LaunchSpec,
+  launchArguments,
+  splitCommand,
+} from '../../src/system/processes/launcher.js'
 import { shortTempDirectory } from '../harness/addresses.js'
+import { replace, throwsErrno } from './fakes.js'
 import { canRun, isLinux, launch, launcher, skipUnlessRoot, unknownUser } from './launching.js'
 
 /**
@@ -230,5 +235,37 @@ test('splitCommand: a line runs as in a shell, and a single program replaces the
   for (const prefix of ['', 'exec ', 'A=1 ', ' exec A="1 2" B= ']) {
     const value = /A="?([\d ]+)\b/.exec(prefix)?.[1] ?? ''
     t.equal(runLine(`${prefix}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, prefix)
+  }
+})
+
+test('launchArguments: seccomp needs an identity, and only a new user needs reads', async (t) => {
+  const base = { descriptors: 3, umask: undefined, chdir: undefined, reads: ['/a', '/b'] }
+  const sameUser = { ...unknownUser, changes: false }
+  const cases: [Pick<LaunchSpec, 'identity' | 'seccomp'>, string][] = [
+    [{ identity: undefined, seccomp: true }, ''],
+    [{ identity: sameUser }, ' -n'],
+    [{ identity: sameUser, seccomp: true }, ' -n -s'],
+    [{ identity: unknownUser }, ' -n -u 12345 -g 23456 -G 23456,34567 -r /a -r /b'],
+  ]
+  for (const [spec, flags] of cases) {
+    const line = launchArguments({ ...base, ...spec }, 'cat', ['-n']).join(' ')
+    t.equal(line, `-p ${process.pid} -k 3${flags} -- cat -n`)
+  }
+})
+
+test('findLauncher: distinguishes a lost execute bit from a noexec mount', async (t) => {
+  // This process has found its launcher already, so use another copy of the module.
+  const url = new URL('../../.tap/src/system/processes/launcher.js', import.meta.url)
+  const { findLauncher } = await import(url.href)
+  for (const [mode, remedy] of [
+    [0o644, `it is not executable: chmod +x ${launcher}`],
+    [0o755, 'its file system is mounted with noexec'],
+  ] as const) {
+    const restore = replace(t, fs, {
+      accessSync: throwsErrno('EACCES'),
+      statSync: () => ({ mode }),
+    })
+    t.throws(findLauncher, { code: 'EACCES', message: `${launcher}: ${remedy}` })
+    restore()
   }
 })

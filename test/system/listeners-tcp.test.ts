@@ -1,24 +1,39 @@
 /** TCP listeners: backlog length, accept, flags, address families and errors. */
 
+import dns from 'node:dns/promises'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { ListenError } from '../../src/common/errors.js'
-import { formatListenAddress } from '../../src/options/listen-address.js'
+import {
+  formatListenAddress,
+  type ListenAddress,
+  parseListenAddress,
+  type TcpAddress,
+} from '../../src/options/listen-address.js'
 import { binding } from '../../src/system/binding.js'
 import { accept, close } from '../../src/system/descriptors.js'
 import { negatedErrno } from '../../src/system/errno.js'
 import {
   backlogLength,
   closeListener,
+  hasPendingHandshakes,
   type Listener,
   readBacklogStats,
   refuseNewClients,
+  reopenListener,
+  reopenOnNewPort,
   retireListener,
+  shutListener,
 } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
-import { openListeners } from '../../src/system/sockets/open-listeners.js'
-import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
+import {
+  type OpenListener,
+  openListenerGroups,
+  openListeners,
+} from '../../src/system/sockets/open-listeners.js'
+import { addressOfDescriptor, describeDescriptor } from '../../src/system/sockets/socket-name.js'
 import { listOpenFds } from '../harness/processes.js'
+import { type Errno, errnoError, failsWith, fakeCalls, replace } from './fakes.js'
 import { connectClient, createDescriptorLeakCheck, descriptorFlags, until } from './observe.js'
 import { acceptConnection, anyPort, connectQueued, openTestListener, portOf } from './sockets.js'
 
@@ -242,5 +257,171 @@ t.test(
     t.throws(() => describeDescriptor(-1), { code: 'EBADF' })
   },
 )
+
+/** No other test uses this address, so a port that is released for a moment stays free. */
+const privateAddress = { ...anyPort, host: '127.0.0.66' }
+
+t.test('reopenListener: a shut listener gets its port back, unless it was taken', async (t) => {
+  const listener = await openTestListener(t, privateAddress)
+  t.strictSame(addressOfDescriptor(listener.fd), { host: '127.0.0.66', port: portOf(listener) })
+  // The first shutdown releases the port that the kernel chose, and the second one keeps it.
+  for (const backlog of [5, 6]) {
+    shutListener(listener)
+    t.equal(backlogLength(listener), negatedErrno('EINVAL'))
+    reopenListener(listener, backlog)
+    t.equal(describeDescriptor(listener.fd), formatListenAddress(listener.address))
+    t.equal(readBacklogStats(listener).limit, backlog)
+  }
+  shutListener(listener)
+  await openTestListener(t, listener.address)
+  t.throws(() => reopenListener(listener, 8), /another socket already listens there/)
+  fakeCalls(t, { bindTcp: failsWith('EADDRNOTAVAIL') })
+  t.throws(() => reopenListener(listener, 8), /this machine has no address/)
+})
+
+t.test('reopenOnNewPort: listens on a new port, or returns undefined', async (t) => {
+  const listener = await openTestListener(t, privateAddress)
+  shutListener(listener)
+  t.equal(reopenOnNewPort({ ...listener, inherited: true }, 8), undefined)
+  for (const call of ['bindTcp', 'listen', 'getSocketName']) {
+    const fd = binding.socket(4)
+    const restore = fakeCalls(t, { [call]: failsWith('ENOBUFS') })
+    t.equal(reopenOnNewPort({ ...listener, fd }, 8), undefined, `${call} fails`)
+    restore()
+    close(fd)
+  }
+  const reopened = reopenOnNewPort(listener, 8) as Listener
+  t.equal(describeDescriptor(listener.fd), formatListenAddress(reopened.address))
+  await connectQueued(t, reopened)
+})
+
+t.test('shutListener: an inherited listener keeps listening for its owner', async (t) => {
+  const listener = await openTestListener(t)
+  shutListener({ ...listener, inherited: true })
+  t.equal(backlogLength(listener), 0)
+})
+
+t.test('a draining listener assumes the worst if a call fails', async (t) => {
+  const listener = await openTestListener(t)
+  for (const result of [0, 1, negatedErrno('EPERM')]) {
+    fakeCalls(t, { halfOpen: () => result })
+    t.equal(hasPendingHandshakes(listener), result !== 0, `handshakes: ${result}`)
+  }
+  t.equal(hasPendingHandshakes({ ...listener, inherited: true }), false)
+  fakeCalls(t, { refuseNew: failsWith('EPERM') })
+  t.equal(refuseNewClients(listener), false)
+})
+
+t.test('readBacklogStats: reports a limit of 0, but nothing that cannot be trusted', async (t) => {
+  const listener = await openTestListener(t, anyPort, 0)
+  t.strictSame(readBacklogStats(listener), { limit: 0, overflows: 0 })
+  t.strictSame(readBacklogStats({ ...listener, depthKnown: false }), {
+    limit: undefined,
+    overflows: undefined,
+  })
+})
+
+t.test('TCP listener: :: falls back to IPv4 only if IPv6 is missing and optional', async (t) => {
+  const { bindTcp } = binding
+  const cases: [Errno, Partial<TcpAddress>, string][] = [
+    ['EAFNOSUPPORT', {}, '0.0.0.0'],
+    ['EADDRNOTAVAIL', {}, '0.0.0.0'],
+    ['EPERM', {}, 'EPERM'],
+    ['EAFNOSUPPORT', { ipv6Only: true }, 'EAFNOSUPPORT'],
+  ]
+  for (const [errno, more, expected] of cases) {
+    fakeCalls(t, {
+      bindTcp: (fd, host, port) => (host === '::' ? negatedErrno(errno) : bindTcp(fd, host, port)),
+    })
+    const outcome = await openTestListener(t, { ...anyPort, host: '::', ...more }).then(
+      ({ address }) => (address as TcpAddress).host,
+      (error) => error.cause.code,
+    )
+    t.equal(outcome, expected, errno)
+  }
+})
+
+t.test('TCP listener: an error names the step that failed, and leaks nothing', async (t) => {
+  const before = listOpenFds()
+  for (const [call, step] of [
+    ['socket', 'opening a socket'],
+    ['setOption', 'binding the socket'],
+    ['listen', 'binding the socket'],
+    ['getSocketName', 'binding the socket'],
+  ] as const) {
+    const restore = fakeCalls(t, { [call]: failsWith('EIO') })
+    await t.rejects(openListener(anyPort, 8), { message: `: ${step} failed with EIO;` }, call)
+    restore()
+  }
+  replace(t, dns, { lookup: () => Promise.reject(errnoError('EIO')) })
+  await t.rejects(openListener({ ...anyPort, host: 'localhost' }, 8), /looking up the host name/)
+  t.same(listOpenFds(), before)
+  const numeric = await openTestListener(t)
+  t.hasStrict(numeric, { inherited: false, file: undefined }, 'a numeric host needs no lookup')
+})
+
+t.test('opening listeners: a missing addon is not blamed on the address', async (t) => {
+  const error = new Error('no build found')
+  fakeCalls(t, {
+    pageSize() {
+      throw error
+    },
+  })
+  await t.rejects(openListener(anyPort, 8), error)
+  await t.rejects(openListeners([], 8), error)
+})
+
+/** Opens addresses without binding them. Port 0 becomes 5000, and `errors` is by host. */
+async function planListeners(
+  texts: readonly string[],
+  { existing = [], errors = {} }: { existing?: string[]; errors?: Record<string, Errno> } = {},
+): Promise<string[][]> {
+  const toListener = (address: ListenAddress, fd = -1) => ({ address, fd }) as Listener
+  const open: OpenListener = async (address) => {
+    const { host, port } = address as TcpAddress
+    const code = errors[host]
+    if (code !== undefined) throw new Error(`${host} ${code}`, { cause: errnoError(code) })
+    return toListener({ ...address, port: port || 5000 } as TcpAddress, binding.socket(4))
+  }
+  const parse = (text: string) => parseListenAddress(text)
+  const others = existing.map((text) => toListener(parse(text)))
+  const groups = await openListenerGroups(texts.map(parse), 8, others, open)
+  groups.flat().forEach(closeListener)
+  return groups.map((group) => group.map(({ address }) => formatListenAddress(address)))
+}
+
+t.test('bare port: skips the loopback addresses that another listener covers', async (t) => {
+  const [four, six] = ['127.0.0.1:80', '[::1]:80']
+  for (const [other, expected] of [
+    ['[::]:80', []],
+    ['[::]:80?ipv6only=1', [four]],
+    ['0.0.0.0:80', [six]],
+    [four, [six]],
+    [six, [four]],
+    ['127.0.0.2:80', [four, six]],
+    ['[::]:81', [four, six]],
+    ['unix:/s', [four, six]],
+  ] as const) {
+    t.strictSame(await planListeners(['80', other]), [expected, [other]], `before ${other}`)
+    t.strictSame(await planListeners(['80'], { existing: [other] }), [expected], `beside ${other}`)
+  }
+})
+
+t.test('bare port: does without ::1 only if no client can expect it', async (t) => {
+  const before = listOpenFds()
+  for (const [port, host, errno, expected] of [
+    ['80', '::1', 'EAFNOSUPPORT', '127.0.0.1:80'],
+    ['80', '::1', 'EADDRNOTAVAIL', '127.0.0.1:80'],
+    ['0', '::1', 'EADDRINUSE', '127.0.0.1:5000'],
+    ['80', '::1', 'EADDRINUSE', undefined],
+    ['0', '::1', 'EPERM', undefined],
+    ['80', '127.0.0.1', 'EADDRNOTAVAIL', undefined],
+  ] as const) {
+    const plan = planListeners([port, 'unix:/s'], { errors: { [host]: errno } })
+    if (expected === undefined) await t.rejects(plan, { message: `${host} ${errno}` })
+    else t.strictSame(await plan, [[expected], ['unix:/s']])
+  }
+  t.same(listOpenFds(), before, 'a failure closes the other listeners')
+})
 
 t.test('the TCP listener tests leave no descriptor open', assertNoLeak)

@@ -2,18 +2,23 @@
  * Unix listeners: stale, occupied and non-socket paths, modes, owners, and which file is unlinked.
  */
 
-import {
+import { EventEmitter } from 'node:events'
+import fs, {
   chmodSync,
+  closeSync,
   existsSync,
   lstatSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
   statSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs'
+import net from 'node:net'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t, { type Test } from 'tap'
@@ -21,19 +26,36 @@ import { ListenError, UsageError } from '../../src/common/errors.js'
 import { formatListenAddress } from '../../src/options/listen-address.js'
 import { binding } from '../../src/system/binding.js'
 import { close } from '../../src/system/descriptors.js'
-import { backlogLength, closeListener } from '../../src/system/sockets/listeners.js'
+import {
+  backlogLength,
+  closeListener,
+  refuseNewClients,
+  reopenOnNewPort,
+  shutListener,
+} from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
-import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
+import {
+  addBackupLink,
+  identifySocketFile,
+  isSameFileAtPath,
+  probePath,
+  restoreFromBackupLink,
+  unlinkIfSame,
+  withPathLock,
+} from '../../src/system/sockets/socket-file.js'
+import { addressOfDescriptor, describeDescriptor } from '../../src/system/sockets/socket-name.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { listOpenFds } from '../harness/processes.js'
+import { type Errno, errnoError, failsWith, fakeCalls, replace, throwsErrno } from './fakes.js'
 import {
   connectClient,
   createDescriptorLeakCheck,
   hangUp,
+  nextTurn,
   until,
   withDefaultTimeout,
 } from './observe.js'
-import { connectQueued, openTestListener } from './sockets.js'
+import { anyPath, connectQueued, openTestListener } from './sockets.js'
 
 const assertNoLeak = createDescriptorLeakCheck()
 const skip = process.getuid?.() !== 0 && 'needs root'
@@ -253,5 +275,135 @@ t.test(
     }
   },
 )
+
+t.test('Unix listener: shutting it removes its file, unless it is inherited', async (t) => {
+  const address = anyPath(t)
+  const listener = await openTestListener(t, address)
+  t.strictSame(addressOfDescriptor(listener.fd), { path: address.path })
+  t.strictSame([refuseNewClients(listener), reopenOnNewPort(listener, 8)], [false, undefined])
+  closeListener({ ...listener, fd: binding.duplicate(listener.fd, 3), inherited: true })
+  t.ok(existsSync(address.path))
+  shutListener(listener)
+  t.strictSame([existsSync(address.path), listener.file], [false, undefined])
+  t.equal(backlogLength(listener), failsWith('EINVAL')())
+})
+
+t.test('Unix listener: passes the owner to lchown, and cleans up if that fails', async (t) => {
+  const { path } = anyPath(t)
+  const owners: number[][] = []
+  replace(t, fs, { lchownSync: (_path: string, ...ids: number[]) => owners.push(ids) })
+  for (const owner of [{}, { user: '7' }, { group: '8' }, { user: 'root', group: 'root' }]) {
+    closeListener(await openListener({ ...unixAddress(path), ...owner }, 8))
+  }
+  t.strictSame(owners, [
+    [7, -1],
+    [-1, 8],
+    [0, 0],
+  ])
+  for (const [errno, message] of [
+    ['EPERM', /only root can change the owner/],
+    ['EROFS', /is read-only/],
+  ] as const) {
+    replace(t, fs, { lchownSync: throwsErrno(errno) })
+    await assertRefused(t, path, message, { user: '7' })
+    t.notOk(existsSync(path))
+  }
+})
+
+t.test(
+  'Unix listener: the socket itself has the mode, which no default ACL can widen',
+  async (t) => {
+    const { fd } = await openTestListener(t, { ...anyPath(t), mode: 0o600 })
+    t.equal(fs.fstatSync(fd).mode & 0o777, 0o600)
+  },
+)
+
+t.test('probePath: only ECONNREFUSED proves that a socket is stale', async (t) => {
+  const { path } = anyPath(t)
+  createStaleSocket(path)
+  for (const [code, kind] of [
+    ['ECONNREFUSED', 'stale'],
+    ['ENOENT', 'nothing'],
+    ['EAGAIN', 'running'],
+    ['EACCES', 'unclear'],
+  ] as const) {
+    const socket = new EventEmitter()
+    replace(t, net, { connect: () => socket })
+    const occupant = probePath(path)
+    socket.emit('error', errnoError(code))
+    t.equal((await occupant).kind, kind, code)
+  }
+})
+
+t.test('socket file: a backup link restores it, unless another file has its path', async (t) => {
+  const { path } = anyPath(t)
+  const link = join(dirname(path), '.s.preforkd')
+  createStaleSocket(path)
+  createStaleSocket(link)
+  const plainFile = identifySocketFile(path)
+  const file = addBackupLink(plainFile)
+  t.strictSame(file, { ...plainFile, link }, "a killed server's link is replaced")
+  t.equal(restoreFromBackupLink(file), true, 'nothing to do')
+  unlinkSync(path)
+  t.equal(restoreFromBackupLink(plainFile), false)
+  t.strictSame([restoreFromBackupLink(file), isSameFileAtPath(file)], [true, true])
+  unlinkSync(path)
+  writeFileSync(path, 'precious')
+  t.equal(restoreFromBackupLink(file), false)
+  unlinkIfSame(file)
+  t.strictSame(readdirSync(dirname(path)), ['s'], 'only the link is removed')
+})
+
+t.test("socket file: a backup link never replaces a user's file", async (t) => {
+  const { path } = anyPath(t)
+  createStaleSocket(path)
+  writeFileSync(join(dirname(path), '.s.preforkd'), 'precious')
+  t.equal(addBackupLink(identifySocketFile(path)).link, undefined)
+})
+
+t.test('socket file: is identified by device and inode, and may vanish at any time', async (t) => {
+  const { path } = anyPath(t)
+  createStaleSocket(path)
+  const file = identifySocketFile(path)
+  for (const change of [{ dev: file.dev + 1n }, { ino: file.ino + 1n }, { path: `${path}/s` }]) {
+    t.equal(isSameFileAtPath({ ...file, ...change }), false, Object.keys(change).join())
+  }
+  replace(t, fs, { unlinkSync: throwsErrno('ENOENT') })
+  t.doesNotThrow(() => unlinkIfSame(file))
+  replace(t, fs, { unlinkSync: throwsErrno('EROFS') })
+  t.throws(() => unlinkIfSame(file), { code: 'EROFS' })
+})
+
+t.test('withPathLock: holds the directory until the action has finished', async (t) => {
+  const { path } = anyPath(t)
+  const isLocked = () => {
+    const fd = openSync(dirname(path), 'r')
+    const result = binding.lock(fd)
+    closeSync(fd)
+    return result !== 0
+  }
+  t.equal(await withPathLock(path, () => nextTurn().then(isLocked)), true)
+  t.equal(isLocked(), false)
+})
+
+t.test('withPathLock: retries a busy lock for 2 s, and then acts without it', async (t) => {
+  const { path } = anyPath(t)
+  let now = 0
+  replace(t, performance, { now: () => now })
+  const cases: [Errno, number][] = [
+    ['EWOULDBLOCK', 3],
+    ['EINTR', 3],
+    ['ENOLCK', 1],
+  ]
+  for (const [errno, expectedTries] of cases) {
+    let tries = 0
+    const lock = () => {
+      if (tries++ > 0) now += 1_000
+      return failsWith(errno)()
+    }
+    fakeCalls(t, { lock })
+    t.equal(await withPathLock(path, async () => tries), expectedTries, errno)
+  }
+})
 
 t.test('the Unix listener tests leave no descriptor open', assertNoLeak)

@@ -31,10 +31,16 @@ export function descriptorFlags(fd: number): { nonBlocking: boolean; closeOnExec
   return { nonBlocking: (flags & 0o4000) !== 0, closeOnExec: (flags & 0o2000000) !== 0 }
 }
 
+/** The open uv_poll_t handles. */
+export function listPollHandles() {
+  type Handle = { type: string; is_active: boolean; is_referenced: boolean }
+  const report = process.report?.getReport() as unknown as { libuv: Handle[] }
+  return report.libuv.filter((handle) => handle.type === 'poll')
+}
+
 /** The number of open uv_poll_t handles. */
 export function countPollHandles(): number {
-  const report = process.report?.getReport() as unknown as { libuv: { type: string }[] }
-  return report.libuv.filter((handle) => handle.type === 'poll').length
+  return listPollHandles().length
 }
 
 setFlagsFromString('--expose-gc')

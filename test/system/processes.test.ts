@@ -2,11 +2,22 @@
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { constants } from 'node:os'
 import t from 'tap'
+import type { Binding } from '../../src/system/binding.js'
+import {
+  clearParentDeathSignal,
+  sessionOf,
+  setParentDeathSignal,
+  tracerOf,
+  useBatchScheduling,
+  userOf,
+} from '../../src/system/processes/process.js'
 import { ProcessHandle } from '../../src/system/processes/process-handle.js'
 import { missingRequirements } from '../faults/requirements.js'
-import { waitUntil } from '../harness/processes.js'
-import { waitSomeTurns } from './observe.js'
+import { listOpenFds, waitUntil } from '../harness/processes.js'
+import { failsWith, fakeCalls, fakeFiles } from './fakes.js'
+import { countPollHandles, until, waitSomeTurns } from './observe.js'
 
 const skipUnlessLinux = process.platform !== 'linux' && 'only Linux has it'
 
@@ -47,4 +58,64 @@ t.test('prctl: a denied call throws, but an unsupported one does not', { skip },
     const { stdout, stderr } = spawnSync('strace', args, { encoding: 'utf8' })
     t.equal(stdout, `${outcome}\n${outcome}\n`, `${error} ${stderr}`)
   }
+})
+
+t.test('ProcessHandle: derives its condition and exit status from waitid', async (t) => {
+  const handle = ProcessHandle.open(process.pid, () => {}) as ProcessHandle
+  t.teardown(() => handle.close())
+  const { SIGKILL, SIGABRT, SIGSTOP } = constants.signals
+  const cases: [string, ReturnType<Binding['waitFor']>, string, object?][] = [
+    ['running', 0, 'alive'],
+    ['ECHILD', failsWith('ECHILD')(), 'reaped'],
+    ['CLD_EXITED', [1, 1, 3], 'dead', { code: 3, signal: null }],
+    ['CLD_KILLED', [1, 2, SIGKILL], 'dead', { code: null, signal: 'SIGKILL' }],
+    ['a signal without a name', [1, 2, 60], 'dead', { code: null, signal: null }],
+    ['CLD_DUMPED', [1, 3, SIGABRT], 'dead', { code: null, signal: 'SIGABRT' }],
+    ['CLD_TRAPPED', [1, 4, SIGSTOP], 'alive'],
+  ]
+  for (const [what, result, condition, status] of cases) {
+    fakeCalls(t, { waitFor: () => result })
+    t.strictSame([handle.condition, handle.reap()], [condition, status], what)
+  }
+})
+
+t.test('ProcessHandle: signals by number, and close releases everything', async (t) => {
+  const child = spawn('sleep', ['20'], { stdio: 'ignore' })
+  const handle = ProcessHandle.open(child.pid as number, () => {}) as ProcessHandle
+  t.equal(handle.signal(constants.signals.SIGTERM), true)
+  t.strictSame(await once(child, 'exit'), [null, 'SIGTERM'])
+  t.equal(handle.signal('SIGTERM'), false, 'the process is gone')
+  handle.close()
+  t.notMatch(listOpenFds().join(), /pidfd/)
+  await until(() => countPollHandles() === 0)
+  fakeCalls(t, { pidfdOpen: failsWith('EMFILE') })
+  t.equal(
+    ProcessHandle.open(process.pid, () => {}),
+    undefined,
+  )
+})
+
+t.test(
+  'process attributes: the death signal is set and cleared, and batch is chosen',
+  async (t) => {
+    const [parentDeathSignal, scheduleAsBatch] = [t.captureFn(() => 0), t.captureFn(() => 0)]
+    fakeCalls(t, { parentDeathSignal, scheduleAsBatch })
+    setParentDeathSignal('SIGTERM')
+    clearParentDeathSignal()
+    useBatchScheduling()
+    t.strictSame(parentDeathSignal.args(), [[constants.signals.SIGTERM], [0]])
+    t.equal(scheduleAsBatch.calls.length, 1)
+  },
+)
+
+t.test('tracerOf, userOf and sessionOf: are undefined if there is no answer', async (t) => {
+  fakeFiles(t, {
+    '/proc/1/status': 'TracerPid:\t77\nUid:\t1\t2\t3\t4\n',
+    '/proc/2/status': 'TracerPid:\t0\nUid:\t0\t0\t0\t0\n',
+    '/proc/3/status': '',
+  })
+  fakeCalls(t, { sessionOf: (pid) => [55, 0][pid - 1] ?? failsWith('ESRCH')() })
+  t.strictSame([1, 2, 3].map(tracerOf), [77, undefined, undefined])
+  t.strictSame([1, 2, 3].map(userOf), [4, 0, undefined])
+  t.strictSame([1, 2, 3].map(sessionOf), [55, 0, undefined])
 })

@@ -10,6 +10,7 @@ import {
   collectGarbage,
   countPollHandles,
   createDescriptorLeakCheck,
+  listPollHandles,
   until,
   waitSomeTurns,
   withDefaultTimeout,
@@ -143,6 +144,26 @@ t.test('Watch: closing releases its handle and its callback', async (t) => {
     collectGarbage()
     return refs.every((ref) => ref.deref() === undefined)
   })
+})
+
+t.test('Watch: keeps the process alive only while it is referenced', async (t) => {
+  const { watch } = watchedPipe(t)
+  const isReferenced = () => listPollHandles().some((poll) => poll.is_active && poll.is_referenced)
+  watch.start()
+  t.equal(isReferenced(), true)
+  t.equal(watch.unref(), watch)
+  t.equal(isReferenced(), false)
+  t.equal(watch.ref(), watch)
+  t.equal(isReferenced(), true)
+})
+
+t.test('Watch: can be stopped after a callback, and then calls back no more', async (t) => {
+  const { seen, watch, writeFd } = watchedPipe(t, () => watch.stop())
+  writeText(writeFd, 'idle 1\n')
+  watch.start()
+  await until(() => seen.calls > 0)
+  await waitSomeTurns()
+  t.equal(seen.calls, 1)
 })
 
 t.test('the Watch tests leave no descriptor open', assertNoLeak)
