@@ -6,9 +6,11 @@ import { type Logger, pino } from 'pino'
 import { type Test, test } from 'tap'
 import { prettyPrint } from '../../src/features/logs/pretty-print.js'
 import { KidOutput, maxLineBytes, type OutputLine } from '../../src/parent/kids/kid-output.js'
+import type { KidPart } from '../../src/parent/kids/spawn/kid-part.js'
 import { outputLogLine } from '../../src/parent/reporting/log-lines.js'
 import { openPipe } from '../../src/system/descriptors.js'
 import { waitUntil } from '../harness/processes.js'
+import { FakeClock, hasSettled, trackPipes } from './fakes.js'
 
 /**
  * The output pipes of a fake kid, which is up unless `pending`, and the lines that are forwarded.
@@ -114,6 +116,60 @@ test("KidOutput: before a kid is up, forwards its lines but holds preforkd's fai
   t.equal(output.lastError?.message, 'it failed')
   output.release()
   t.strictSame(texts(), [...ownLines, ...report])
+})
+
+/** Feeds a kid's complete output through the pipes. It must fit into them. */
+async function readOutput(stdout: string, stderr: string, filters: KidPart[] = []) {
+  const lines: OutputLine[] = []
+  const output = new KidOutput((line) => lines.push(line), openPipe, filters)
+  for (const [index, text] of [stdout, stderr].entries()) {
+    writeSync(output.kidFds[index] as number, text)
+  }
+  output.start()
+  await output.end()
+  return { output, lines, texts: lines.map(({ text }) => text).sort() }
+}
+
+test('KidOutput: holds only a report on stderr, and only up to 50 lines of it', async (t) => {
+  const report = (lineCount: number) => `preforkd kid: why\n${'at\n'.repeat(lineCount - 1)}`
+  t.equal((await readOutput(report(2), '')).lines.length, 2)
+  t.equal((await readOutput('', report(50))).lines.length, 0)
+  t.equal((await readOutput('', report(51))).lines.length, 51)
+  t.equal((await readOutput('', report(52))).lines.length, 52)
+})
+
+test('KidOutput: filters see and strip only stderr, and an emptied line is dropped', async (t) => {
+  let scanned = ''
+  const filter: KidPart = {
+    scan: (chunk) => {
+      scanned += chunk
+    },
+    strip: (line) => line.replace('mark', ''),
+  }
+  const { texts } = await readOutput('a mark\n', 'mark\nb mark!\n', [{}, filter])
+  t.strictSame([texts, scanned], [['a mark', 'b !'], 'mark\nb mark!\n'])
+})
+
+test('KidOutput: shared pipes stay open until the last kid that was started has ended', async (t) => {
+  const clock = new FakeClock(t)
+  const { open, countOpenEnds } = trackPipes()
+  const output = new KidOutput(() => {}, open)
+  const [worker, neverStarted] = [output.share(), output.share()]
+  worker.start?.()
+  t.ok(await hasSettled(Promise.resolve(neverStarted.end?.())))
+  const workerEnded = Promise.resolve(worker.end?.())
+  t.notOk(await hasSettled(workerEnded), "the worker's last lines get some time")
+  await clock.advance(50)
+  t.strictSame([await hasSettled(workerEnded), countOpenEnds()], [true, 4])
+  output.start()
+  await output.end()
+  t.equal(countOpenEnds(), 0)
+})
+
+test('KidOutput: closes the stdout pipe if the stderr pipe cannot be opened', async (t) => {
+  const { open, countOpenEnds } = trackPipes(1)
+  t.throws(() => new KidOutput(() => {}, open), /EMFILE/)
+  t.equal(countOpenEnds(), 0)
 })
 
 function captureLog(options = {}) {

@@ -2,9 +2,14 @@
 
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
-import { type KidExit, KidProcess } from '../../src/parent/kids/kid-process.js'
+import type { PreforkerOptions } from '../../src/options/registry.js'
+import type { KidOutput } from '../../src/parent/kids/kid-output.js'
+import { type KidExit, KidProcess, type LaunchEvents } from '../../src/parent/kids/kid-process.js'
+import type { KidPart } from '../../src/parent/kids/spawn/kid-part.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import { waitUntil } from '../harness/processes.js'
+import { FakeProc, firstFakePid } from './fake-proc.js'
+import { nextTurn, trackPipes } from './fakes.js'
 
 /** A kid that reports `idle` and then sleeps. */
 const idleKidCommand = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']
@@ -51,4 +56,115 @@ test('KidProcess: a failed spawn is reported asynchronously, as an exit without 
   t.equal(ends.length, 0)
   await waitUntil(() => ends.length > 0, 'its end')
   t.match(ends, [{ code: null, signal: null, spawnError: { message: /E2BIG/ } }])
+})
+
+/** Prepares a kid whose launcher starts no process. `calls` has the hooks of a feature's part. */
+function prepareFakeKid(
+  given: PreforkerOptions,
+  { lacksFds = false, fails = false, canSignal = true } = {},
+) {
+  const options = parseOptions(given)
+  const numbers = { number: 7, index: 0, generation: 1 }
+  const spec = { options, release: pinRelease(options), listeners: [], numbers, files: [] }
+  const { open, countOpenEnds } = trackPipes(2)
+  const calls: string[] = []
+  const exits: KidExit[] = []
+  const hooks = ['start', 'abandon', 'ignore', 'reaped', 'end']
+  const part: KidPart = Object.fromEntries(hooks.map((name) => [name, () => calls.push(name)]))
+  let launchEvents: LaunchEvents | undefined
+  const launcher = {
+    output: { share: () => ({}) } as KidOutput,
+    open,
+    launch(_spec: unknown, _parts: unknown, on: LaunchEvents) {
+      if (fails) throw new Error('no launcher')
+      launchEvents = on
+      const signal = (name: string) => canSignal && calls.push(name) > 0
+      return { pid: firstFakePid, signal, openInspector: () => canSignal }
+    },
+  }
+  const ignore = () => {}
+  const end = (exit: KidExit) => void exits.push(exit)
+  const events = { status: ignore, broke: ignore, hangup: ignore, output: ignore, end }
+  const factories = [{ forKid: () => part }, { forKid: () => (lacksFds ? void open() : undefined) }]
+  return {
+    create: () => new KidProcess(spec, events, factories, launcher),
+    exit: (exit: Partial<KidExit> = {}) =>
+      launchEvents?.ended({ code: null, signal: null, ...exit }),
+    calls,
+    exits,
+    countOpenEnds,
+  }
+}
+
+test("KidProcess: calls a feature's hooks in the order of the kid's life", async (t) => {
+  const { create, exit, calls, countOpenEnds } = prepareFakeKid({ kid: 'kid' })
+  const kid = create()
+  t.ok(kid.openInspector())
+  kid.ignore()
+  exit()
+  await kid.flushOutput()
+  t.strictSame([calls, countOpenEnds()], [['start', 'ignore', 'reaped', 'end'], 0])
+})
+
+test('KidProcess: abandons every part if a pipe cannot be opened or the launch fails', async (t) => {
+  const withoutFds = prepareFakeKid({ kid: 'kid' }, { lacksFds: true })
+  t.throws(withoutFds.create, /EMFILE/)
+  t.strictSame([withoutFds.calls, withoutFds.countOpenEnds()], [['abandon'], 0])
+  const { create, calls, countOpenEnds } = prepareFakeKid({ kid: 'kid' }, { fails: true })
+  t.notOk(create().openInspector())
+  await nextTurn()
+  t.strictSame([calls, countOpenEnds()], [['abandon', 'reaped'], 0])
+})
+
+test('KidProcess: a termination signal, or its exit code, is requested only after leave', async (t) => {
+  const cases: [Partial<KidExit>, afterLeave: boolean][] = [
+    [{ signal: 'SIGTERM' }, true],
+    [{ code: 130 }, true],
+    [{ signal: 'SIGSEGV' }, false],
+    [{ code: 1 }, false],
+  ]
+  for (const [end, afterLeave] of cases) {
+    const results = [false, true].map((leaves) => {
+      const { create, exit, exits } = prepareFakeKid({ kid: 'kid' })
+      const kid = create()
+      if (leaves) kid.leave()
+      exit(end)
+      return exits[0]?.wasRequested
+    })
+    t.strictSame(results, [false, afterLeave], JSON.stringify(end))
+  }
+})
+
+test('KidProcess: a server is drained with SIGTERM, because it has no pipes', async (t) => {
+  const { create, calls } = prepareFakeKid({ server: 'server' })
+  t.strictSame([create().leave(), calls], ['sent', ['SIGTERM']])
+})
+
+test('KidProcess: closes the command pipe of a kid that it may not signal', async (t) => {
+  for (const canSignal of [true, false]) {
+    const { create, exit, countOpenEnds } = prepareFakeKid({ kid: 'kid' }, { canSignal })
+    create().signal('SIGKILL')
+    t.equal(countOpenEnds(), canSignal ? 2 : 1)
+    exit()
+  }
+})
+
+test('KidProcess: killChildren finds processes that started just before a leave or a signal', async (t) => {
+  const proc = new FakeProc(t)
+  const root = proc.spawn()
+  for (const [killChildren, endKid, expected] of [
+    ['off', (kid: KidProcess) => kid.leave(), []],
+    ['on', (kid: KidProcess) => kid.leave(), ['SIGTERM']],
+    ['on', (kid: KidProcess) => kid.signal('SIGKILL'), ['SIGTERM']],
+  ] as const) {
+    proc.processes.set(root.pid, root)
+    const { create, exit } = prepareFakeKid({ kid: 'kid', killChildren })
+    const kid = create()
+    const child = proc.spawn(root, { detached: true })
+    endKid(kid)
+    proc.exit(root)
+    exit()
+    await kid.flushOutput()
+    t.strictSame(child.signals, expected)
+  }
 })

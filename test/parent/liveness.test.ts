@@ -2,7 +2,8 @@
 
 import t from 'tap'
 import type { Actions, ActionsHost } from '../../src/parent/loop/actions.js'
-import { refreshBeforeKill } from '../../src/parent/loop/liveness.js'
+import { probeKids, refreshBeforeKill, refreshPingedKids } from '../../src/parent/loop/liveness.js'
+import { FakeClock, hasSettled } from './fakes.js'
 
 for (const [title, isStopped, isDebugged, hasPing, expected] of [
   ['refreshBeforeKill: a running kid is not reported as stopped', false, false, true, []],
@@ -31,3 +32,56 @@ for (const [title, isStopped, isDebugged, hasPing, expected] of [
     t.strictSame(performedActions, ['read', 'core', ...expected])
   })
 }
+
+type KidRecord = { ping?: { isLate: boolean } | undefined; order?: object }
+
+/** A parent with these kids, numbered from 1, whose processes are all stopped. */
+function createParent(records: KidRecord[], { isTraced = false, isDebugged = false } = {}) {
+  const events: object[] = []
+  const kids = new Map(records.map((kid, at) => [at + 1, Object.assign(kid, { number: at + 1 })]))
+  const process = { starvation: { isStopped: true, isTraced } }
+  const parent = {
+    state: { kids },
+    isDebugged: () => isDebugged,
+    dispatch: (event: object) => void events.push(event),
+  }
+  const actions = { processOf: () => process, reportStarvation: () => {} }
+  return { events, parts: [parent, actions] as unknown as [ActionsHost, Actions] }
+}
+
+t.test('refreshBeforeKill: tells a signal from a debugger, also for an open order', async (t) => {
+  for (const [cause, bySignal] of [
+    [{}, true],
+    [{ isTraced: true }, false],
+    [{ isDebugged: true }, false],
+  ] as const) {
+    const { events, parts } = createParent([{ order: {} }], cause)
+    for (const kid of [1, 2]) refreshBeforeKill(...parts, kid)
+    t.strictSame(events, [{ type: 'stopped', kid: 1, bySignal }], JSON.stringify(cause))
+  }
+})
+
+t.test('refreshPingedKids: checks only the kids with an open ping', async (t) => {
+  const { events, parts } = createParent([{ order: {} }, { ping: { isLate: false } }])
+  refreshPingedKids(...parts)
+  t.strictSame(events, [{ type: 'stopped', kid: 2, bySignal: true }])
+})
+
+t.test(
+  'probeKids: waits until each kid has answered or is late, for at most a second',
+  async (t) => {
+    const clock = new FakeClock(t)
+    const silentKid: KidRecord = { ping: { isLate: false } }
+    const { events, parts } = createParent([silentKid, {}])
+    const unanswered = probeKids(...parts)
+    t.match(events, [{ type: 'stopped' }, { type: 'rollCall' }])
+    await clock.advance(989)
+    t.notOk(await hasSettled(unanswered))
+    await clock.advance(1)
+    t.ok(await hasSettled(unanswered))
+    const late = probeKids(...parts)
+    silentKid.ping = { isLate: true }
+    await clock.advance(30)
+    t.ok(await hasSettled(late))
+  },
+)

@@ -1,8 +1,21 @@
-/** Tests the log lines for a blocked kid and for a slow request. */
+/** Tests the log lines about kids, their output and the parent. */
 
 import t from 'tap'
+import type { KillReason } from '../../src/core/events.js'
 import { slowRequestLine } from '../../src/features/scoreboard/parent/slow-requests.js'
-import { blockedLogLine } from '../../src/parent/reporting/log-lines.js'
+import type { KidExit } from '../../src/parent/kids/kid-process.js'
+import {
+  blockedLogLine,
+  describeExit,
+  exitLogLine,
+  type KidLogInfo,
+  killLogLine,
+  type LogLine,
+  lostConnectionsLogLine,
+  outputLogLine,
+  pauseLogLine,
+  stopProgressLogLine,
+} from '../../src/parent/reporting/log-lines.js'
 
 t.test('log line for a blocked kid: includes its request and its activity', async (t) => {
   const effect = { type: 'blocked', kid: 3, lasted: 30_004 } as const
@@ -23,5 +36,97 @@ t.test(
     t.match(messageFor(60), 'for 2.0 s, after it had waited for 0.1 s; it waits')
     const [, , ended] = slowRequestLine({ ...request, waited: 0, hasEnded: true }, 0, undefined)
     t.equal(ended, 'kid 3 has served GET /a for 2.0 s, and has answered it')
+  },
+)
+
+const format = ([level, , text]: LogLine): string => `${level}: ${text}`
+
+t.test('log line for a kill: adds what the kid was doing, if that explains the kill', async (t) => {
+  const kid = { pid: 7, age: 9, wasUp: true, held: 1, label: '', was: '' }
+  const stuck = { label: 'GET /', was: 'asleep', where: 'in f', missed: ' (no stack)' }
+  const lineFor = (reason: KillReason, changes: Partial<KidLogInfo>, detail = 'why') =>
+    killLogLine({ type: 'kill', kid: 3, reason, detail }, { ...kid, ...changes })
+  const cases: [LogLine, string][] = [
+    [lineFor('hangs', {}), 'hangs: why'],
+    [lineFor('hangs', stuck), 'hangs: why, at: GET /; it was asleep, in f (no stack)'],
+    [lineFor('stop timeout', stuck), 'stop timeout: why, at: GET /; it was asleep, in f'],
+    [lineFor('protocol', stuck), 'protocol: why, at: GET /'],
+    [lineFor('protocol', stuck, 'in GET /'), 'protocol: in GET /'],
+    [lineFor('ready timeout', { wasUp: false }), 'ready timeout: why'],
+  ]
+  for (const [line, text] of cases) t.equal(format(line), `warn: killed kid 3: ${text}`)
+  t.equal(lineFor('stop timeout', { wasUp: false })[0], 'info', 'a starting kid loses nothing')
+  t.has(lineFor('hangs', { stack: ['f'] })[1], { stack: ['f'] })
+})
+
+t.test('log line for lost connections: counts the certain and the possible ones', async (t) => {
+  const lineFor = (lost: number, idle: number, unanswered: number, label = '', stops = false) =>
+    format(lostConnectionsLogLine({ type: 'lost', kid: 3, lost, idle, unanswered, label }, stops))
+  t.equal(lineFor(1, 0, 0), 'error: kid 3 died: 1 connection lost')
+  t.equal(lineFor(2, 0, 0, 'GET /', true), 'info: kid 3 died: 2 connections lost, at: GET /')
+  t.equal(
+    lineFor(0, 0, 2),
+    'error: kid 3 died: possibly 2 connections lost, from an unanswered order',
+  )
+  t.equal(
+    lineFor(3, 1, 2),
+    'error: kid 3 died: 3 connections lost, 1 of them idle, and possibly 2 more, from an unanswered order',
+  )
+})
+
+t.test('log line for an exit: has the cause, at a level that fits it', async (t) => {
+  const unknown = { code: null, signal: null }
+  const spawnError = new Error('no fds')
+  const cases: [Partial<KidExit>, string][] = [
+    [{ code: 0 }, 'debug: kid 3 has gone'],
+    [{ signal: 'SIGTERM', wasRequested: true }, 'debug: kid 3 has gone'],
+    [{ code: 1 }, 'warn: kid 3 ended with exit code 1'],
+    [{ signal: 'SIGSEGV' }, 'warn: kid 3 ended by SIGSEGV'],
+    [
+      { signal: 'SIGKILL', outOfMemory: true },
+      'warn: kid 3 ended by SIGKILL from the kernel: memory ran out',
+    ],
+    [{ spawnError }, 'error: kid 3 could not be spawned: no fds'],
+    [
+      { unreaped: { tracer: 9 } },
+      'error: kid 3 is dead, but 7 stays a zombie: process 9 is tracing it',
+    ],
+    [
+      { unreaped: { tracer: undefined, isAlive: () => true } },
+      'error: kid 3 was killed, but process 7 does not end; goes on without it',
+    ],
+  ]
+  for (const [end, text] of cases) {
+    t.equal(format(exitLogLine({ kid: 3, pid: 7, end: { ...unknown, ...end } })), text)
+  }
+  t.match(exitLogLine({ kid: 3, pid: 7, end: unknown, label: 'GET /' })[2], /, at: GET \/$/)
+  t.equal(describeExit({ ...unknown, spawnError }), 'before it started: no fds')
+  t.equal(describeExit({ ...unknown, unreaped: { tracer: 9 } }), 'with an unknown exit status')
+})
+
+t.test('log lines of the parent: say what a stop waits for, and why it was paused', async (t) => {
+  const oldest = [
+    { kid: 1, age: 5_400, label: 'GET /' },
+    { kid: 2, age: 900, label: '' },
+  ]
+  t.equal(stopProgressLogLine(1, [])[2], 'waits for 1 kid to finish')
+  t.equal(
+    stopProgressLogLine(2, oldest)[2],
+    'waits for 2 kids to finish; the oldest connections: kid 1, 5 s: GET /; kid 2, 1 s',
+  )
+  t.match(pauseLogLine({ lasted: 1_500, ran: true })[2], /1\.5 s: .* blocked its event loop$/)
+  t.match(pauseLogLine({ lasted: 1_500, ran: false })[2], /1\.5 s: .* suspended or starved/)
+})
+
+t.test(
+  "log line for a JSON record: keeps the app's fields, but not the server's name",
+  async (t) => {
+    const lineFor = (record: object, server?: string) =>
+      outputLogLine(1, { stream: 'stdout', text: JSON.stringify(record) }, server).slice(1)
+    const origin = { kid: 1, stream: 'stdout' }
+    const fields = { name: 'app', message: 'b', list: [1], none: null, count: 2 }
+    t.strictSame(lineFor({ level: 30, msg: 'a', ...fields }), [{ ...fields, ...origin }, 'a'])
+    t.strictSame(lineFor({ level: 'info', message: 'a', name: 'app' }, 'shop'), [origin, 'a'])
+    t.strictSame(lineFor({ level: 30, msg: 7 }), [origin, ''])
   },
 )

@@ -17,3 +17,14 @@ t.test(
 t.test("pause detection: uses this process's clocks by default", async (t) => {
   t.equal(createPauseDetector(0)(), undefined)
 })
+
+t.test(
+  'pause detection: a pause lasts a second or more, and a busy one is over half CPU',
+  async (t) => {
+    const pauseAt = (now: number, cpu: number) =>
+      createPauseDetector(1_000, { now: 0, cpu: 0 })({ now, cpu })
+    t.equal(pauseAt(1_999, 0), undefined)
+    t.strictSame(pauseAt(2_000, 500), { lasted: 1_000, ran: false })
+    t.strictSame(pauseAt(2_000, 501), { lasted: 1_000, ran: true })
+  },
+)

@@ -11,3 +11,28 @@ t.test('core settings: an app has no start timeout unless readyTimeout is set', 
   t.equal(readyTimeoutFor({ app: '/a.js', readyTimeout: 500 }), 500)
   t.ok(Number.isFinite(readyTimeoutFor({ handler: '/h.js' })), 'a handler has a limit')
 })
+
+t.test(
+  'core settings: options that are off become Infinity, and others pass through',
+  async (t) => {
+    const never = Number.POSITIVE_INFINITY
+    const cases: [options: object, expected: object][] = [
+      [
+        { lateAfter: 'never', maxConnections: 0 },
+        { lateAfter: never, maxConnections: never },
+      ],
+      [{}, { connectionTimeout: never, shedAfter: never, retriesStart: false }],
+      [
+        { lateAfter: 7, maxConnections: 9 },
+        { lateAfter: 7, maxConnections: 9 },
+      ],
+      [{ readyTimeout: 500 }, { readyTimeout: 500, drainsOnReadyTimeout: false }],
+      [{ kids: 3 }, { minKids: 3, maxKids: 3 }],
+      [{ maxKids: 3 }, { minKids: 0, maxKids: 3 }],
+    ]
+    for (const [options, expected] of cases) {
+      const settings = buildCoreSettings(parseOptions({ handler: '/h.js', ...options }), [])
+      t.hasStrict(settings, expected, JSON.stringify(options))
+    }
+  },
+)

@@ -57,3 +57,8 @@ void test('overloadReply: any other text is sent immediately, whatever the proto
     ['busy\n', 'busy\n'],
   )
 })
+
+void test("overloadReply 'http': gives up at exactly maxFirstBytes, and a long word is not HTTP", async (t) => {
+  t.equal(chooseShedReply('http', 'A'.repeat(maxFirstBytes - 1)), undefined)
+  t.equal(chooseShedReply('http', 'A'.repeat(maxFirstBytes)), '')
+})

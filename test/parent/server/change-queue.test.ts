@@ -55,10 +55,13 @@ const rows: readonly (readonly [under: string, asked: string, happens: string])[
 
   ['a reload', 'reload reload rollback end end', 'reload1 reload2 rollback3'],
   ['a reload', 'reload reload rollback reload end end', 'reload1 rollback3 reload4'],
+  ['a reload', 'reload rollback reload rollback end end', 'reload1 reload3 rollback4'],
+  ['a reload', 'reload upgrade reload upgrade end end', 'reload1 upgrade4 reload3'],
   ['a reload', 'reload rollback park end', 'reload1'],
   ['a rollback', 'rollback more begun', 'rollback1 more2'],
 
   ['an upgrade', 'upgrade reload', 'upgrade1'],
+  ['an upgrade', 'upgrade park reload', 'upgrade1'],
   ['an upgrade', 'upgrade reload fail', 'upgrade1 reload2'],
   ['an upgrade', 'upgrade more', 'upgrade1 more2'],
   ['an upgrade', 'upgrade reload more end begun', 'upgrade1 reload2 more3'],
@@ -141,5 +144,34 @@ t.test(
     t.equal(queue.isPending('reload'), true)
     changeFinishers[1]?.()
     t.equal(await promiseState(nextReload), 'done')
+  },
+)
+
+t.test(
+  'ChangeQueue: reports what is pending, and each new change that waits for a reload',
+  async (t) => {
+    for (const [kinds, expected] of [
+      [[], [undefined, false, false, false, 0]],
+      [['rollback'], ['rollback', true, false, false, 0]],
+      [['upgrade'], ['upgrade', false, true, false, 0]],
+      [
+        ['upgrade', 'reload'],
+        ['upgrade', true, true, true, 0],
+      ],
+      [
+        ['reload', 'upgrade', 'upgrade'],
+        ['reload', true, true, true, 1],
+      ],
+    ] as const) {
+      let awaitedCount = 0
+      const queue = new ChangeQueue(() => awaitedCount++)
+      for (const kind of kinds) void queue.enqueue(kind, () => new Promise(() => {}))
+      const pending = [queue.isPending('reload'), queue.isPending('upgrade')]
+      t.strictSame(
+        [queue.currentKind, ...pending, queue.hasWaiting, awaitedCount],
+        expected,
+        kinds.join(),
+      )
+    }
   },
 )

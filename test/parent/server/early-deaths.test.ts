@@ -1,11 +1,16 @@
 /** Tests how a failed start or reload is explained from the output of its kids. */
 
 import { test } from 'tap'
+import { NoRestartError } from '../../../src/common/errors.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
 import type { OutputSummary } from '../../../src/parent/kids/kid-output.js'
 import { LastErrorFinder } from '../../../src/parent/kids/last-error.js'
-import { EarlyDeaths } from '../../../src/parent/server/early-deaths.js'
+import {
+  type DeadKid,
+  describeAwaitedStep,
+  EarlyDeaths,
+} from '../../../src/parent/server/early-deaths.js'
 
 const options = parseOptions({ handler: 'h.js' })
 
@@ -80,4 +85,110 @@ test("start error: explains EADDRINUSE if the handler listens on its own server'
     deaths.createStartError(parseOptions({ handler: 'h.js', listen })).message
   t.match(startErrorFor(8100), /, and preforkd itself is using it: only export the app/)
   t.equal(startErrorFor(8101), `no kid can start: ${error}`)
+})
+
+/** A kid that has printed these lines and exited with code 1. */
+function deadKid(kid: number, lines: string[], changes: Partial<DeadKid> = {}): DeadKid {
+  return {
+    kid,
+    pid: kid,
+    end: { code: 1, signal: null },
+    output: stderrOutput(...lines),
+    ...changes,
+  }
+}
+
+test('start error: is explained by the exit, the timeout or the output, whichever says most', async (t) => {
+  const killed = { end: { code: null, signal: 'SIGKILL' } } as const
+  const notSpawned = { end: { code: null, signal: null, spawnError: new Error('no fds') } }
+  const chatty = { output: { lastError: undefined, recentLines: ['hello'], heldLines: [] } }
+  const timeout = `kid 1 did not start within readyTimeout (${options.readyTimeout} ms); its setup may never finish`
+  const cases: [DeadKid, hasTimedOut: boolean, reason: string][] = [
+    [deadKid(1, [], notSpawned), false, 'kid 1 could not be spawned: no fds'],
+    [
+      deadKid(1, [], chatty),
+      false,
+      'kid 1 ended with exit code 1 before it was up, and printed no error',
+    ],
+    [
+      deadKid(1, ['hm'], killed),
+      false,
+      'kid 1 ended by SIGKILL before it was up; it last printed: hm',
+    ],
+    [deadKid(1, ['preforkd kid: why'], killed), true, 'why'],
+    [deadKid(1, ['hm']), true, timeout],
+    [deadKid(1, ['Error: a']), true, `${timeout}; its last error: Error: a`],
+  ]
+  for (const [dead, hasTimedOut, reason] of cases) {
+    const deaths = new EarlyDeaths()
+    if (hasTimedOut) deaths.onReadyTimeout(1)
+    deaths.record(dead, false)
+    t.equal(deaths.createStartError(options).message, `no kid can start: ${reason}`)
+    t.equal(deaths.createReloadError(1, 'x', options).message, `reload failed: ${reason}; x`)
+    t.equal(deaths.wasNotSpawned, dead.end === notSpawned.end)
+  }
+})
+
+test('start error: has the lines that were not logged, and a class that depends on autoRestart', async (t) => {
+  const deaths = new EarlyDeaths()
+  const heldLines = ['preforkd kid: why', 'at f']
+  const output = { ...stderrOutput('banner', ...heldLines), heldLines }
+  deaths.record(deadKid(1, [], { output }), false)
+  t.has(deaths.createStartError(options), { name: 'KidError', cause: 'banner\nat f' })
+  t.equal(deaths.createStartError(options, true).cause, 'at f')
+  const once = parseOptions({ handler: 'h.js', kids: 1, autoRestart: 'off' })
+  t.ok(deaths.createStartError(once) instanceof NoRestartError)
+  t.notOk(deaths.createStartError(options) instanceof NoRestartError)
+  t.equal(deaths.endAttempt(options)().cause, 'at f')
+})
+
+test('early deaths: exits are held until a kid is up, and a new attempt starts afresh', async (t) => {
+  const deaths = new EarlyDeaths()
+  const [first, second, third] = [deadKid(1, ['one']), deadKid(2, ['two']), deadKid(3, ['three'])]
+  deaths.onReadyTimeout(1)
+  deaths.blame(1)
+  t.strictSame(deaths.record(first, false), [])
+  deaths.endAttempt(options)
+  deaths.record(second, false)
+  t.equal(deaths.createStartError(options).message, 'no kid can start: two')
+  t.strictSame([deaths.onUp(), deaths.onUp(), deaths.record(third, true)], [[second], [], [third]])
+  t.equal(deaths.createReloadError(2, 'x', options).message, 'reload failed: two; x')
+})
+
+test('early deaths: a worker explains a failure only if it was blamed, and only once', async (t) => {
+  for (const [blamed, reason] of [
+    [undefined, 'primary'],
+    [2, 'worker'],
+  ] as const) {
+    const deaths = new EarlyDeaths()
+    deaths.blame(blamed)
+    deaths.record(deadKid(2, ['worker'], { isWorker: true }), false)
+    deaths.record(deadKid(1, ['primary']), false)
+    deaths.record(deadKid(3, ['late worker'], { isWorker: true }), false)
+    t.equal(deaths.createStartError(options).message, `no kid can start: ${reason}`)
+    t.equal(deaths.createReloadError(1, 'x', options).message, `reload failed: ${reason}; x`)
+    deaths.beginReload()
+    t.match(deaths.createReloadError(1, 'x', options).message, /said nothing/)
+  }
+})
+
+test('slow app: the message names the step that the app has not taken', async (t) => {
+  const app = parseOptions({ app: '/a.js' })
+  const withoutClients = parseOptions({ app: '/a.js', listen: 'off' })
+  for (const [base, waitReady, hasListened, step] of [
+    [app, 'off', true, 'has not called listen()'],
+    [app, 'on', undefined, "has not called listen() and process.send('ready')"],
+    [app, 'on', true, "has not called process.send('ready')"],
+    [withoutClients, 'on', false, "has not called process.send('ready')"],
+    [withoutClients, 'off', false, 'has not finished loading'],
+  ] as const) {
+    t.equal(describeAwaitedStep({ ...base, waitReady }, hasListened), step)
+  }
+  const deaths = new EarlyDeaths()
+  deaths.onReadyTimeout(1)
+  t.match(
+    deaths.createStartError(app).message,
+    /\/a.js has not called listen\(\), .* listen: 'off'$/,
+  )
+  t.match(deaths.createStartError(withoutClients).message, /or is still busy$/)
 })

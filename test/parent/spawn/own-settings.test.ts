@@ -3,7 +3,10 @@
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { OwnServes } from '../../../src/options/serves.js'
-import { buildKidSettings } from '../../../src/parent/kids/spawn/own-settings.js'
+import {
+  buildKidSettings,
+  kidEndsConnections,
+} from '../../../src/parent/kids/spawn/own-settings.js'
 
 test('kid settings: connectionTimeout is enforced by either the kid or the parent', async (t) => {
   for (const [options, blocking, kidEnds] of [
@@ -24,4 +27,16 @@ test('kid settings: connectionTimeout is enforced by either the kid or the paren
     const expected = kidEnds ? [400, undefined] : [undefined, 400]
     t.strictSame([connectionTimeout, killedAfter], expected, JSON.stringify([options, blocking]))
   }
+})
+
+test('kid settings: a kid in another language never enforces connectionTimeout', async (t) => {
+  t.notOk(kidEndsConnections(parseOptions({ kid: 'kid', slots: 2 })))
+})
+
+test('kid settings: a slot is reserved for lateAfter, or for 5 ms if that is never', async (t) => {
+  const reservedMs = (['never', 20] as const).map((lateAfter) => {
+    const options = parseOptions({ handler: '/h.js', lateAfter })
+    return buildKidSettings({ options }, options.serves as OwnServes).lateAfter
+  })
+  t.strictSame(reservedMs, [5, 20])
 })

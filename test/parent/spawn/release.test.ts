@@ -1,6 +1,6 @@
 /** Tests which paths a release pins. */
 
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
@@ -75,4 +75,45 @@ test('pinNodeOptions: only preloads behind a symlink change', async (t) => {
     pinNodeOptions(`--no-warnings -r ./current/s.js --import=file://${link}/s.js?a`, root, pin),
     `--no-warnings -r "${real}/s.js" --import "file://${real.replace(' ', '%20')}/s.js?a"`,
   )
+})
+
+test('PinnedPaths: keeps its answers, and notices a moved link and a deleted target', async (t) => {
+  const { root, link, real } = createReleaseSymlink(t)
+  const paths = new PinnedPaths()
+  const observe = () => [paths.hasLinks, paths.hasMovedLink(), paths.hasDeletedTarget()]
+  t.equal(paths.pin(`${root}/plain.js`), `${root}/plain.js`)
+  t.strictSame(observe(), [false, false, false])
+  // The second is an entry file without its extension.
+  for (const name of ['s.js', 'kid']) t.equal(paths.pin(`${link}/${name}`), `${real}/${name}`)
+  t.strictSame(observe(), [true, false, false])
+  rmSync(link)
+  symlinkSync(root, link)
+  t.equal(paths.pin(`${link}/s.js`), `${real}/s.js`)
+  t.strictSame(observe(), [true, true, false])
+  rmSync(`${real}/s.js`)
+  t.strictSame(observe(), [true, true, true])
+})
+
+test('pinRelease: pins an executable without an extension, but no directory', async (t) => {
+  const { root, link, real } = createReleaseSymlink(t)
+  writeFileSync(`${real}/run`, '', { mode: 0o755 })
+  const { serves } = pinnedRelease({ kid: ['current/run', 'current/node_modules'], chdir: root })
+  t.has(serves, { command: [`${real}/run`, 'current/node_modules'] })
+  t.has(pinnedRelease({ kid: ['run', 's.js'], chdir: link }).serves, { command: ['run', 's.js'] })
+  t.match(pinnedRelease({ kid: `cd / && ${link}/run` }).serves, { command: /s 1\/run'$/ })
+})
+
+test('pinRelease: pins the preloads of NODE_OPTIONS when the release is created', async (t) => {
+  const { root, link } = createReleaseSymlink(t)
+  const env = { NODE_OPTIONS: `-r ${link}/s.js` }
+  t.ok(pinnedRelease({ handler: `${root}/h.js`, env }).paths.hasLinks)
+})
+
+test('pinNodeOptions: leaves other flags, and paths without a symlink, as they were written', async (t) => {
+  const { root, real } = createReleaseSymlink(t)
+  const { pin } = new PinnedPaths()
+  const flags =
+    '-r ./a.js  --import ./a.js --title ./current/s.js -r current/s.js --import current/s.js'
+  t.equal(pinNodeOptions(flags, root, pin), flags)
+  t.equal(pinNodeOptions('--env-file=current/.env', root, pin), `--env-file "${real}/.env"`)
 })

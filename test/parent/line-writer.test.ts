@@ -1,0 +1,204 @@
+/** Tests the log's writer against a slow, full or broken destination, and the log around it. */
+
+import fs from 'node:fs'
+import { pino } from 'pino'
+import { type Test, test } from 'tap'
+import { LineWriter, maxWaitingBytes } from '../../src/parent/reporting/line-writer.js'
+import { borrowLog, openOnStderr } from '../../src/parent/reporting/log.js'
+import { exitAtOnce } from '../../src/system/processes/process.js'
+import { FakeClock, hasSettled, nextTurn, replace } from './fakes.js'
+
+type WriteCallback = (error: { code: string } | null, written?: number) => void
+
+/** Replaces the file system calls. An asynchronous write stays in flight until `complete`. */
+function fakeDisk(t: Test) {
+  const files: Record<number, string> = {}
+  const closed: number[] = []
+  const inFlight: { fd: number; bytes: Buffer; done: WriteCallback }[] = []
+  const append = (fd: number, bytes: Buffer) => {
+    files[fd] = `${files[fd] ?? ''}${bytes}`
+  }
+  replace(t, fs, 'write', (fd: number, bytes: Buffer, ...rest: unknown[]) =>
+    inFlight.push({ fd, bytes, done: rest.at(-1) as WriteCallback }),
+  )
+  replace(t, fs, 'writeSync', append)
+  replace(t, fs, 'close', (fd: number) => closed.push(fd))
+  /** Completes the write in flight: fully, with a number of bytes, or with an errno. */
+  const complete = (result?: number | string) => {
+    const [write, ...others] = inFlight.splice(0)
+    if (write === undefined || others.length > 0) throw new Error('expected one write in flight')
+    if (typeof result === 'string') return write.done({ code: result })
+    append(write.fd, write.bytes.subarray(0, result))
+    write.done(null, result ?? write.bytes.length)
+  }
+  const completeAll = () => {
+    while (inFlight.length > 0) complete()
+  }
+  return { files, closed, inFlight, complete, completeAll }
+}
+
+/** A writer on fd 10 that reports its losses in the file, as a log does. */
+function openWriter(t: Test) {
+  const writer: LineWriter = new LineWriter(10, (lines, cause) =>
+    writer.write(`lost ${lines}: ${cause}\n`),
+  )
+  return { writer, disk: fakeDisk(t) }
+}
+
+const writeResults: [title: string, results: (number | string)[], file: string, lost: number][] = [
+  ['lines arrive in order', [], 'one\ntwo\nthree\n', 0],
+  ['a short write is continued', [2, 1], 'one\ntwo\nthree\n', 0],
+  ['a failed write is reported once', ['ENOSPC'], 'two\nthree\nlost 1: ENOSPC\n', 1],
+  ['a write of 0 bytes is a failure', [0], 'two\nthree\nlost 1: nothing was written\n', 1],
+  ['a partial line is terminated', [2, 'EIO'], 'on\ntwo\nthree\nlost 1: EIO\n', 1],
+  ['the added newline is no lost line', [2, 'EIO', 'EIO'], 'on', 3],
+]
+for (const [title, results, file, lost] of writeResults) {
+  test(`LineWriter: ${title}`, async (t) => {
+    const { writer, disk } = openWriter(t)
+    for (const line of ['one\n', 'two\n', 'three\n']) writer.write(line)
+    for (const result of results) disk.complete(result)
+    disk.completeAll()
+    t.strictSame([disk.files[10], writer.dropped], [file, lost])
+  })
+}
+
+test('LineWriter: retries a full pipe with a backoff of up to 100 ms', async (t) => {
+  const clock = new FakeClock(t)
+  const { writer, disk } = openWriter(t)
+  writer.write('one\n')
+  for (const delayMs of [1, 2, 4, 8, 16, 32, 64, 100, 100]) {
+    disk.complete('EAGAIN')
+    await clock.advance(delayMs - 1)
+    t.equal(disk.inFlight.length, 0, `waits ${delayMs} ms`)
+    await clock.advance(1)
+  }
+  disk.completeAll()
+  t.strictSame([disk.files[10], writer.dropped], ['one\n', 0])
+})
+
+test('LineWriter: drops lines beyond its buffer, but never the report of the loss', async (t) => {
+  const { writer, disk } = openWriter(t)
+  const fullBuffer = `${'x'.repeat(maxWaitingBytes - 1)}\n`
+  for (const text of ['one\n', fullBuffer, 'two\nthree\n']) writer.write(text)
+  t.equal(writer.dropped, 2)
+  disk.completeAll()
+  t.equal(disk.files[10]?.replace(fullBuffer, 'x\n'), 'one\nx\nlost 2: too many lines at once\n')
+  for (const text of ['four\n', `x${fullBuffer}`, 'five\n']) writer.write(text)
+  t.equal(writer.dropped, 3, 'the limit applies again, to an empty buffer')
+})
+
+test('LineWriter: switches files between writes, and closes every file that it leaves', async (t) => {
+  const { writer, disk } = openWriter(t)
+  writer.switchTo(11)
+  t.strictSame(disk.closed, [10], 'an idle writer switches at once')
+  writer.write('one\n')
+  writer.switchTo(12)
+  writer.switchTo(13)
+  t.strictSame(disk.closed, [10, 12], 'a file with a write in flight stays open')
+  disk.complete(2)
+  disk.complete('EIO')
+  t.strictSame(disk.closed, [10, 12, 11])
+  writer.write('two\n')
+  disk.completeAll()
+  t.strictSame(disk.files, { 11: 'on', 13: 'two\nlost 1: EIO\n' })
+})
+
+test('LineWriter: a subclass can delay a batch, and redirect it', async (t) => {
+  const disk = fakeDisk(t)
+  class RotatingWriter extends LineWriter {
+    protected override prepareWrite(byteCount: number): Promise<void> {
+      return Promise.resolve().then(() => this.switchTo(20 + byteCount))
+    }
+  }
+  new RotatingWriter(10).write('one\n')
+  await nextTurn()
+  disk.completeAll()
+  t.strictSame([disk.files, disk.closed], [{ 24: 'one\n' }, [10]])
+})
+
+test('LineWriter: close reports the losses, flushes, and then closes the file once', async (t) => {
+  const { writer, disk } = openWriter(t)
+  writer.write('one\n')
+  disk.complete('EIO')
+  const closed = writer.close()
+  t.equal(writer.close(), closed)
+  writer.write('too late\n')
+  t.notOk(await hasSettled(closed))
+  disk.completeAll()
+  await closed
+  t.strictSame([disk.files[10], disk.closed, writer.dropped], ['lost 1: EIO\n', [10], 2])
+  await new LineWriter(2).close()
+  t.strictSame(disk.closed, [10], 'stderr stays open')
+})
+
+test('LineWriter: flushAtExit writes the buffered lines once, and never throws', async (t) => {
+  const { writer, disk } = openWriter(t)
+  writer.flushAtExit()
+  t.strictSame(disk.files, {})
+  for (const line of ['in flight\n', 'buffered\n']) writer.write(line)
+  writer.flushAtExit()
+  writer.flushAtExit()
+  t.strictSame(disk.files, { 10: 'buffered\n' })
+  writer.write('lost\n')
+  Object.freeze(disk.files)
+  t.doesNotThrow(() => writer.flushAtExit(), 'if the write fails')
+})
+
+const messagesIn = (text = '') => text.match(/(?<="msg":")[^"]*/g) ?? []
+
+test('log on stderr: open logs are flushed at exit, by one listener that close removes', async (t) => {
+  const disk = fakeDisk(t)
+  const before = process.listeners('exit')
+  const addedListeners = () => process.listeners('exit').filter((each) => !before.includes(each))
+  const first = openOnStderr({ logLevel: 'info' })
+  const second = openOnStderr({ logLevel: 'info' })
+  t.equal(addedListeners().length, 1)
+  await first.close()
+  first.logger.error('after the close')
+  t.equal(first.dropped(), 0, 'a closed log is silent')
+  second.logger.info('in flight')
+  second.logger.info('buffered')
+  for (const listener of addedListeners()) listener(0)
+  t.strictSame(messagesIn(disk.files[2]), ['buffered'])
+  disk.completeAll()
+  await second.close()
+  t.strictSame(addedListeners(), [])
+})
+
+test('log on stderr: lost lines are reported at a level that the log shows', async (t) => {
+  const disk = fakeDisk(t)
+  for (const logLevel of ['warn', 'error'] as const) {
+    const log = openOnStderr({ logLevel })
+    log.logger.error('one')
+    disk.complete('EPIPE')
+    log.logger.error('two')
+    disk.completeAll()
+    await log.close()
+    t.equal(log.dropped(), 1)
+    t.has(JSON.parse(disk.files[2]?.trim().split('\n').at(-1) ?? ''), {
+      level: pino.levels.values[logLevel],
+      msg: 'log lines can be written again: 1 were lost (EPIPE)',
+    })
+  }
+})
+
+test('log on stderr: a hanging write delays close by a second, and not the exit', async (t) => {
+  const clock = new FakeClock(t)
+  fakeDisk(t)
+  t.teardown(() => void process.off('exit', exitAtOnce))
+  const log = openOnStderr({ logLevel: 'info' })
+  log.logger.info('hangs')
+  const closed = log.close()
+  await clock.advance(999)
+  t.notOk(await hasSettled(closed))
+  await clock.advance(1)
+  t.ok(await hasSettled(closed))
+  t.equal(process.listeners('exit')[0], exitAtOnce)
+})
+
+test("borrowed log: is the program's own logger, with the server's name if it has one", async (t) => {
+  const logger = pino({ base: null }, { write: () => {} })
+  t.equal(borrowLog(logger).logger, logger)
+  t.strictSame(borrowLog(logger, 'shop').logger.bindings(), { name: 'shop' })
+})

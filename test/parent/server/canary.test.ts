@@ -1,0 +1,140 @@
+/** Tests when a reload runs a canary, and what the log and the status show about it. */
+
+import { test } from 'tap'
+import { newCanary } from '../../../src/core/canary/canary-record.js'
+import { newState, type Reload, type State } from '../../../src/core/state.js'
+import { parseOptions } from '../../../src/options/parse.js'
+import type { PreforkerOptions } from '../../../src/options/registry.js'
+import { buildCoreSettings } from '../../../src/parent/loop/settings.js'
+import type { ExitedKid, ReportedEffectOf } from '../../../src/parent/reporting/log-lines.js'
+import {
+  canaryPassedLogLine,
+  canaryUpLogLine,
+  describeCanaryFailure,
+} from '../../../src/parent/server/canary-lines.js'
+import { getCanaryStatus } from '../../../src/parent/server/canary-status.js'
+import {
+  type ReloadMode,
+  resolveCanaryCheck,
+  validateReloadMode,
+} from '../../../src/parent/server/reload-mode.js'
+
+const handler = { handler: '/h.js' }
+
+function servingState(given: PreforkerOptions = handler): State {
+  const state = newState(buildCoreSettings(parseOptions(given), []))
+  state.pool.everUp = true
+  return state
+}
+
+test('reload mode: refuses unknown keys, a wrong type, and force with a canary', async (t) => {
+  for (const mode of [{}, { force: true }, { canary: '1m' }, { force: true, canary: 'off' }]) {
+    t.doesNotThrow(() => validateReloadMode(mode as ReloadMode), JSON.stringify(mode))
+  }
+  for (const [mode, message] of [
+    [{ froce: true }, /accepts only force and canary, not froce/],
+    [{ force: 'yes' }, /force must be true or false/],
+    [{ force: true, canary: '1m' }, /cannot be combined/],
+  ] as const) {
+    t.throws(() => validateReloadMode(mode as ReloadMode), message)
+  }
+})
+
+test("reload mode: the caller's canary overrides the option, and force skips every check", async (t) => {
+  const cases: [PreforkerOptions, ReloadMode, durationMs: number | undefined][] = [
+    [handler, {}, 0],
+    [{ ...handler, reloadCheck: 'off' }, {}, undefined],
+    [{ app: '/a.js', listen: 'off' }, {}, undefined],
+    [{ ...handler, canary: 5_000 }, {}, 5_000],
+    [{ ...handler, canary: 5_000 }, { canary: 7_000 }, 7_000],
+    [{ ...handler, canary: 5_000 }, { canary: 'off' }, 0],
+    [{ ...handler, canary: 5_000 }, { force: true }, undefined],
+    [{ ...handler, reloadStep: 0 }, {}, 0],
+  ]
+  for (const [options, mode, durationMs] of cases) {
+    const check = resolveCanaryCheck(parseOptions(options), mode, servingState(options))
+    t.equal(check?.durationMs, durationMs, JSON.stringify([options, mode]))
+  }
+})
+
+test('reload mode: a requested canary needs one serving release that can share its traffic', async (t) => {
+  const [parked, neverUp, mixed] = [servingState(), servingState(), servingState()]
+  parked.phase = 'parked'
+  neverUp.pool.everUp = false
+  mixed.generations.reload = {} as Reload
+  const cases: [PreforkerOptions, State, RegExp][] = [
+    [{ server: 'server' }, servingState(), /with server/],
+    [handler, servingState({ server: 'server' }), /with server/],
+    [handler, parked, /no old release is serving/],
+    [handler, neverUp, /no old release is serving/],
+    [handler, mixed, /kids from two releases/],
+  ]
+  for (const [options, state, reason] of cases) {
+    t.throws(() => resolveCanaryCheck(parseOptions(options), { canary: '1m' }, state), reason)
+  }
+})
+
+const fresh = { requests: 40, status500: 11, errors: 12, crashes: 2 }
+const old = { requests: 90, status500: 3, errors: 4, crashes: 1 }
+
+test('canary status: compares both releases, and has a start time once its kid is up', async (t) => {
+  const state = servingState()
+  const { generations, settings } = state
+  t.equal(getCanaryStatus(state, 0), undefined)
+  const plan = { generation: 2, settings, durationMs: 500, isSideBySide: true }
+  generations.canary = { ...newCanary(plan, 0), fresh, old }
+  t.strictSame(getCanaryStatus(state, 1_000), {
+    durationMs: 500,
+    since: undefined,
+    new: { generation: 2, requests: 40, errors: 12, crashes: 2 },
+    old: { generation: 1, requests: 90, errors: 4, crashes: 1 },
+  })
+  generations.canary.upAt = 20.4
+  Object.assign(generations, { current: 2, reload: { from: 1 } })
+  t.has(getCanaryStatus(state, 1_000), { since: 1_020, old: { generation: 1 } })
+})
+
+test('canary log lines: distinguish the default check, a canary and a promotion', async (t) => {
+  const upText = (durationMs: number) =>
+    canaryUpLogLine({ type: 'canaryUp', generation: 2, kid: 5, durationMs })[2]
+  t.equal(upText(0), 'checking generation 2 on real traffic, with kid 5')
+  t.match(upText(60_000), /^canary: generation 2 runs on kid 5 for 1 ?m/)
+  for (const [durationMs, isPromoted, outcome] of [
+    [0, false, 'has passed the check'],
+    [500, false, 'has passed its canary'],
+    [500, true, 'was promoted'],
+  ] as const) {
+    const effect = {
+      type: 'canaryPassed',
+      generation: 2,
+      durationMs,
+      isPromoted,
+      ...fresh,
+    } as const
+    t.equal(canaryPassedLogLine(effect)[2], `generation 2 ${outcome}: 12 of 40 requests failed`)
+  }
+})
+
+test('canary failure: gives the counts that decided it, and whatever explains them', async (t) => {
+  const describe = (failure: string, failingPath = '', kid?: ExitedKid, lastError?: string) =>
+    describeCanaryFailure(
+      { failure, fresh, old, failingPath } as ReportedEffectOf<'canaryFailed'>,
+      kid,
+      lastError,
+    )
+  t.equal(describe('status500'), '11 of 40 requests failed (old release: 3 of 90)')
+  t.equal(
+    describe('errorRate', 'GET /', undefined, 'no db'),
+    '12 of 40 requests failed (old release: 4 of 90), such as GET /; last error: no db',
+  )
+  const crashes = '2 new kids crashed or hung under traffic (old release: 1)'
+  t.equal(describe('crashes'), crashes)
+  for (const [signal, wasRequested, label, text] of [
+    ['SIGKILL', true, 'GET /', 'had to be killed, at: GET /'],
+    ['SIGKILL', false, '', 'ended by SIGKILL'],
+    ['SIGTERM', true, '', 'ended by SIGTERM'],
+  ] as const) {
+    const kid = { kid: 5, pid: 50, end: { code: null, signal, wasRequested }, label }
+    t.equal(describe('crashes', '', kid), `${crashes}; kid 5 ${text}`)
+  }
+})
