@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
+import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -15,23 +15,62 @@ export async function isListening(endpoint: Endpoint): Promise<boolean> {
   return connected.finally(() => socket.destroy())
 }
 
-/** Returns a port that is free now: `wanted`, or any if that is 0. Rejects if `wanted` is taken. */
-export async function freePort(wanted = 0): Promise<number> {
-  const server = createServer().listen(wanted, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
+/*
+ * A port that was free a moment ago may be taken by the time a server binds it. So ports come from
+ * below the ephemeral range, where the kernel assigns none, and each test process has a block of
+ * its own there. It reserves the block by listening on its first port until it exits.
+ */
+const firstBlockPort = 20_000
+const portsPerBlock = 100
+const blockCount = 120
+
+let reservedBlock: Promise<number> | undefined
+let nextOffset = 1
+
+/** Reserves this process's block of ports, which takes one fd. Returns its first port. */
+export function reservePortBlock(): Promise<number> {
+  reservedBlock ??= findPortBlock()
+  return reservedBlock
 }
 
-/** The first of `count` consecutive free ports, below the system's ephemeral port range. */
+async function findPortBlock(): Promise<number> {
+  for (let i = 0; i < blockCount; i++) {
+    const port = firstBlockPort + ((process.pid + i) % blockCount) * portsPerBlock
+    if ((await tryListen(port))?.unref()) return port
+  }
+  throw new Error('all blocks of test ports are taken')
+}
+
+function tryListen(port: number): Promise<Server | undefined> {
+  const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1')
+  return once(server, 'listening').then(
+    () => server,
+    () => undefined,
+  )
+}
+
+async function isFree(port: number): Promise<boolean> {
+  const server = await tryListen(port)
+  if (server !== undefined) await once(server.close(), 'close')
+  return server !== undefined
+}
+
+/** The first of `count` consecutive free ports, which no other test process will take. */
 export async function freePorts(count = 1): Promise<number> {
-  for (let firstPort = 20_000 + (process.pid % 500) * 20; firstPort < 32_000; firstPort += count) {
-    const portProbes = Array.from({ length: count }, (_, i) => freePort(firstPort + i))
-    if ((await Promise.allSettled(portProbes)).every(({ status }) => status === 'fulfilled'))
-      return firstPort
+  const block = await reservePortBlock()
+  for (let tried = 0; tried < portsPerBlock; tried += count) {
+    if (nextOffset + count > portsPerBlock) nextOffset = 1
+    const first = block + nextOffset
+    nextOffset += count
+    const probes = Array.from({ length: count }, (_, i) => isFree(first + i))
+    if ((await Promise.all(probes)).every(Boolean)) return first
   }
   throw new Error(`no ${count} free ports in a row`)
+}
+
+/** A free port, which no other test process will take. */
+export function freePort(): Promise<number> {
+  return freePorts(1)
 }
 
 /**

@@ -15,7 +15,7 @@ import {
 } from 'preforkd'
 import { type Test, test } from 'tap'
 import { Client, type ClientOptions, type ConnectionOutcome } from '../clients/tcp.js'
-import { shortTempDirectory } from './addresses.js'
+import { reservePortBlock, shortTempDirectory } from './addresses.js'
 import { checkFinalStatus, findUnreaped, isQuiescent } from './final-checks.js'
 import { posixSkipReason } from './posix-only.js'
 import { isAlive, listOpenFds, waitUntil, withTimeout } from './processes.js'
@@ -283,6 +283,8 @@ export function withNewServer(
   body: (t: Test, served: TestServer) => Promise<void>,
 ): void {
   void test(title, { skip: posixSkipReason(title) }, async (t) => {
+    // Its fd would look like a leak if the test were the first to ask for a port.
+    await reservePortBlock()
     const testServer = new TestServer(typeof options === 'function' ? options(t) : options)
     try {
       await body(t, testServer)
