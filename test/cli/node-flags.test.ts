@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
-import { CliRun, fixture, startServer } from '../harness/run.js'
+import { assertCliFails, CliRun, fixture, startServer } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
 
 const tsx = fileURLToPath(import.meta.resolve('tsx'))
@@ -112,12 +112,8 @@ test('Node.js flags: kids of another user get them too, and an unreadable module
   t.match(JSON.parse(await server.exchange()), { marks: ['a'], maxHeaderSize: 65_536 })
   await server.stop(t)
   chmodSync(join(cwd, 'a.mjs'), 0o600)
-  const failingRun = new CliRun(t, [...args, '--listen', '127.0.0.1:0'], options)
-  t.equal(await failingRun.end(t), 3)
-  t.match(
-    failingRun.stderr,
-    /^preforkd: no kid can start: .*user \d+ cannot read \/.*\/a\.mjs; make the file/m,
-  )
+  const message = /^no kid can start: .*user \d+ cannot read \/.*\/a\.mjs; make the file/
+  await assertCliFails(t, args, 3, message, options)
 })
 
 test('under the permission model, the error names the flag that a kid lacks', async (t) => {

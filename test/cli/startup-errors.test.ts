@@ -145,9 +145,6 @@ test('--check rejects what cannot be served, with the same message and exit code
   })
 })
 
-/** Other tests may be using the default port. */
-const anyPort = ['--listen', '127.0.0.1:0']
-
 test('CLI: a failed start prints one line', async (t) => {
   const directory = createTestDirectory(t)
   const goodFlags = ['--handler', join(directory, 'good.mjs')]
@@ -156,7 +153,7 @@ test('CLI: a failed start prints one line', async (t) => {
   await assertCliFails(t, ['migrate', directory], 2, `${directory} is a directory`)
   await assertCliFails(
     t,
-    ['--kid', '/nowhere/kid --fast', ...anyPort],
+    ['--kid', '/nowhere/kid --fast'],
     3,
     /^no kid can start: .*\/nowhere\/kid/,
   )
@@ -203,7 +200,7 @@ test("CLI: the start fails if a handler's setup never finishes", async (t) => {
   const args = ['--handler', fixture('handlers/setup-hangs.js'), '--ready-timeout', '700ms']
   const timeoutMessage =
     /: kid \d did not start within readyTimeout \(700 ms\); its setup may never finish$/
-  await assertCliFails(t, [...args, ...anyPort, '--kids', '2'], 3, timeoutMessage)
+  await assertCliFails(t, [...args, '--kids', '2'], 3, timeoutMessage)
 })
 
 test('CLI: a deleted working directory is reported', async (t) => {
@@ -223,10 +220,10 @@ test('CLI: permission errors of an unprivileged user are reported', {
   writeFileSync(secretPath, faultyFiles['good.mjs'] as string)
   chmodSync(secretPath, 0o600)
   chmodSync(directory, 0o755)
-  const deniedMessage = `${secretPath} cannot be read: permission denied\n`
+  const deniedMessage = `${secretPath} cannot be read: permission denied`
   const pid = fixture('handlers/says-its-pid.js')
   for (const [args, code, message] of [
-    [['--handler', secretPath, ...anyPort], 3, `no kid can start: handler ${deniedMessage}`],
+    [['--handler', secretPath], 3, `no kid can start: handler ${deniedMessage}`],
     [['--config', secretPath], 2, `configuration file ${deniedMessage}`],
     [[secretPath], 3, deniedMessage],
     [
@@ -235,8 +232,6 @@ test('CLI: permission errors of an unprivileged user are reported', {
       /^cannot listen on 127\.0\.0\.1:81: port 81 is privileged/,
     ],
   ] as const) {
-    const run = new CliRun(t, ['--control', 'off', ...args], { uid: 65_534 })
-    t.equal(await run.end(t), code)
-    t.match(run.stderr.replace('preforkd: ', ''), message)
+    await assertCliFails(t, ['--control', 'off', ...args], code, message, { uid: 65_534 })
   }
 })

@@ -75,15 +75,17 @@ export async function runForStdout(
 
 /**
  * Runs the CLI, and asserts that it fails with `code`. `message` is the last line of stderr without
- * the `preforkd: ` prefix.
+ * the `preforkd: ` prefix. Unless an option names an address, the server gets an ephemeral port, so
+ * that it does not fail because another program has the default one.
  */
 export async function assertCliFails(
   t: Test,
-  args: string[],
+  args: readonly string[],
   code: number,
   message: RegExp | string,
+  options: RunOptions = {},
 ): Promise<CliRun> {
-  const run = new CliRun(t, args)
+  const run = new CliRun(t, args, { ...options, env: { PORT: '0', ...options.env } })
   t.equal(await run.end(t), code, 'exit code')
   const lines = run.stderr.trimEnd().split('\n')
   const lastLine = lines.at(-1) ?? ''
