@@ -9,7 +9,7 @@ import { type RunnableRow, rowTitle, skipReason } from './row.js'
 import { rows } from './rows.js'
 import { deriveSeed, runRow, runSeed } from './run-row.js'
 
-const seed = runSeed()
+const seed = runSeed(1)
 
 void test('fault matrix: the invariant checks report violations after a failing row', async (t) => {
   const row: RunnableRow = {

@@ -38,7 +38,8 @@ export function deriveSeed(run: number, row: number, repeat: number): number {
   return (run + row * 1_000 + repeat) % 2 ** 31
 }
 
-/** The seed of a run: SEED, or else the current time. */
-export function runSeed(): number {
-  return process.env.SEED === undefined ? Date.now() % 2 ** 31 : Number(process.env.SEED)
+/** The seed of a run: SEED, or else `fallback`. The word `random` stands for the current time. */
+export function runSeed(fallback: number | 'random' = 'random'): number {
+  const seed = process.env.SEED ?? fallback
+  return seed === 'random' ? Date.now() % 2 ** 31 : Number(seed)
 }

@@ -11,9 +11,9 @@ import { runUserTest } from './run.js'
 /** The total for all pools. */
 const totalSeconds = 20
 
-for (const pool of pools) {
+for (const [index, pool] of pools.entries()) {
   test(`user test (${pool.name}): no request is lost or delayed without a reason`, async (t) => {
-    const seed = runSeed()
+    const seed = runSeed(index + 1)
     const { problems, sums, reloads, deaths } = await runUserTest(
       pool,
       totalSeconds / pools.length,
