@@ -2,21 +2,20 @@
 
 import { test } from 'tap'
 import { now } from '../clients/http.js'
-import { blockEventLoop } from '../harness/processes.js'
 import { TestProcess } from '../harness/test-process.js'
 import { CpuMonitor } from './cpu-monitor.js'
 
 test('CpuMonitor: includes the time since its last sample, which may be seconds on a busy machine', async (t) => {
   const monitor = new CpuMonitor()
-  const busyProcess = new TestProcess([process.execPath, '-e', 'console.log("spins"); for (;;);'])
+  const startedAt = now()
+  const source = 'console.log("started"); setInterval(() => {}, 1e6)'
+  const program = new TestProcess([process.execPath, '-e', source])
   t.teardown(async () => {
     monitor.stop()
-    await busyProcess.signalAndWait('SIGKILL')
+    await program.signalAndWait('SIGKILL')
   })
-  await busyProcess.waitForOutput('spins')
-  monitor.watch(busyProcess.pid)
-  // No timer fires while the event loop is blocked.
-  const startedAt = now()
-  blockEventLoop(20)
-  t.match(monitor.describeProcess(busyProcess.pid, startedAt, now()), /ran for [1-9]/)
+  await program.waitForOutput('started')
+  // No timer fires between these two calls, so the CPU time of the start is in no sample yet.
+  monitor.watch(program.pid)
+  t.match(monitor.describeProcess(program.pid, startedAt, now()), /ran for [1-9]/)
 })
