@@ -136,13 +136,15 @@ export const stoppedKidRows: readonly Row[] = [
         setNice(kid, 19)
         // Send several orders, so that one arrives just after the kid has used up its time slice.
         for (const command of ['compute', '', '', '', '']) {
-          assert.equal(await server.client(command).ended, 'ok')
+          if ((await server.client(command).ended) !== 'ok') await server.waitForEvent('kill')
         }
-        // On a busy machine even ten times the timeout may not be enough, so only check that no
-        // kill came early.
-        for (const { at } of server.events('kill')) {
+        // A starved kid gets at most ten times the timeout, which may not be enough on a busy
+        // machine. It then loses its client. So only check that no kill came early.
+        for (const { at, reason } of server.events('kill')) {
           const orders = server.events('order').filter((order) => order.at <= at)
-          const sinceOrderMs = at - Number(orders.at(-1)?.at)
+          // An unanswered ping may be older than the last order, but not than the one before.
+          const order = reason === 'hangs' ? (orders.at(-2) ?? orders[0]) : orders.at(-1)
+          const sinceOrderMs = at - Number(order?.at)
           assert.ok(sinceOrderMs > 5 * 200, `killed after ${sinceOrderMs} ms`)
         }
         busyProcess.kill('SIGKILL')
