@@ -101,3 +101,58 @@ testScripts({
       kids: ordered, ordered, late, late`,
   ],
 })
+
+const program = { startKids: 1, maxKids: 1, drainsOnReadyTimeout: true }
+const unlimited = { ...program, readyTimeout: never }
+
+testScripts({
+  'readyTimeout: a program is asked to exit, and is killed 5 s later': [
+    program,
+    `
+      begin; turn: watch, spawn 1; pass 9999; pass 1: leave 1, tooSlow 1; pass 4999;
+      pass 1: kill 1 for ready timeout`,
+  ],
+  'readyTimeout: a program that has closed its pipe is killed without being asked': [
+    program,
+    'begin; turn: watch, spawn 1; 1 hangup; pass 1000: kill 1 for closed its pipe',
+  ],
+  'leaveTimeout: a draining program is killed without being asked again': [
+    program,
+    'park: leave 1, unwatch, parked; turn; pass 30000: kill 1 for stop timeout',
+  ],
+  'hurry: a start without a timeout gets 10 s from its spawn': [
+    unlimited,
+    'begin; turn: watch, spawn 1; pass 4000; hurry; pass 5999; pass 1: leave 1, tooSlow 1',
+  ],
+  'hurry: leaves an explicit readyTimeout alone': [
+    { ...program, readyTimeout: 20_000 },
+    'begin; turn: watch, spawn 1; hurry; pass 19999; pass 1: leave 1, tooSlow 1',
+  ],
+  'connectionTimeout: a sequential kid gets it anew for each connection of its batch': [
+    { startKids: 1, maxKids: 1, slots: 2, isSequential: true, connectionTimeout: 100 },
+    `
+      come 2: unwatch, order 1 x 2; 1 accepts 2; pass 60: watch; 1 finishes: done 1 1; kids: busy;
+      pass 99; pass 1: kill 1 for connection timeout, spawn 2`,
+  ],
+  'connectionTimeout: a kid that ends connections itself gets 1 s more': [
+    { startKids: 1, maxKids: 1, kidEndsConnections: true, connectionTimeout: 100 },
+    '1 serves; pass 1099; pass 1: kill 1 for connection timeout, spawn 2',
+  ],
+})
+
+t.test('hurry: a start that has already taken too long ends in the next turn', async (t) => {
+  const scenario = new Scenario(unlimited)
+  scenario.turn()
+  scenario.advance(20_000)
+  scenario.dispatch({ type: 'hurry' })
+  t.equal(scenario.state.due, scenario.now)
+  t.match(ofType(scenario.turn(), 'tooSlow'), [{ detail: 'did not start within 20000 ms' }])
+})
+
+t.test('overdueKids: has a kid from the exact time of its deadline', async (t) => {
+  const scenario = withOpenOrder({ lateAfter: never })
+  scenario.now += 999
+  t.strictSame(scenario.overdue(), [])
+  scenario.now += 1
+  t.strictSame(scenario.overdue(), [1])
+})

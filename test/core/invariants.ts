@@ -117,6 +117,7 @@ function earliestDeadline(state: State, now: number): number {
   for (const kid of state.kids.values()) {
     if (kid.stage === 'killed') continue
     deadlines.push(kid.deadline)
+    if (kid.inspectedAt !== undefined) continue
     if (kid.order !== undefined) {
       deadlines.push(kid.order.due)
       const { late, isStanding } = kid.order

@@ -6,6 +6,7 @@
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { classicRoundSettings, describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 /** Two busy one-slot kids that were sent `lifo` and queue for listener 0. */
 function overloadedPool(changes: Partial<CoreSettings> = {}): Scenario {
@@ -185,4 +186,44 @@ t.test('newest first: a draining kid gets more time while its queue shrinks', as
 
 t.test('newest first: a kid that names an unknown listener is killed', async (t) => {
   t.match(ofType(Scenario.ready().receiveLine(1, 'queues 1'), 'kill'), [{ reason: 'protocol' }])
+})
+
+const pair = { startKids: 2, maxKids: 2 }
+const overloaded = '1 says overload on; turn: newestFirst, lifo 1, lifo 2'
+
+testScripts({
+  'newest first: a killed kid does not keep it on, and is not notified': [
+    pair,
+    `${overloaded}; 1 kill: kill 1 for asked; turn: newestFirst, fifo 2, spawn 3`,
+  ],
+  'newest first: a kid that has closed its pipe is not notified': [
+    pair,
+    `${overloaded}; 2 hangup; 1 says overload off; turn: newestFirst, fifo 1, spawn 3`,
+  ],
+  'newest first: maxAge waits for its end, even if another deadline comes': [
+    { ...pair, maxAge: 1_000 },
+    `
+      ${overloaded}; pass 2000; come: unwatch, order 2 x 1; pass 5: order 1 x 1;
+      1 says overload off; turn: newestFirst, fifo 1, fifo 2, spawn 3`,
+  ],
+  'newest first: a queue that does not shrink gives a draining kid no more time': [
+    { ...pair, leaveTimeout: 1_000 },
+    `
+      1 says queued 2; 1 says leaving tired: leaving 1 tired; pass 999: spawn 3; 1 says queued 2;
+      1 says queued 3; pass 1: kill 1 for stop timeout`,
+  ],
+  'newest first: neither does the shrinking queue of a kid that has closed its pipe': [
+    pair,
+    '1 says queued 2; 1 hangup; turn: spawn 3; pass 500; 1 says queued 1; pass 500: kill 1 for closed its pipe',
+  ],
+  'newest first: shedAfter still applies to the backlog': [
+    { ...pair, shedAfter: 100, backlog: 1 },
+    `
+      ${overloaded}; 1 says queues 0; 2 says queues 0; 1 says adopted 1; 1 says queued 1;
+      come: unwatch; pass 100: overloadBegan, turnAway 1`,
+  ],
+  'newest first: a queueing kid that runs out of descriptors keeps running': [
+    pair,
+    `${overloaded}; 1 says queues 0; come: unwatch, order 1 x 64; 1 fails EMFILE: listenerRests EMFILE`,
+  ],
 })

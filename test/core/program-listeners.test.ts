@@ -4,8 +4,12 @@
  */
 
 import t from 'tap'
+import { newListenerState } from '../../src/core/listeners/listener-record.js'
+import { hasAvailableKid, portWaitMs } from '../../src/core/listeners/program-listeners.js'
+import { newStep } from '../../src/core/step.js'
 import { listenAt } from './listen-at.js'
 import { describeOrders, effectTypes, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 /** One kid per argument, each up and listening on the given listeners. */
 function withListeners(...listenersPerKid: number[][]): Scenario {
@@ -145,5 +149,60 @@ t.test(
       ['closeListener'],
     )
     t.notOk(scenario.listener(1).open)
+  },
+)
+
+const program = { startKids: 1, maxKids: 1, programsListen: true, depthKnown: [true, true] }
+const listening = 'begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 opens: up 1'
+
+testScripts({
+  'program listeners: a probe during the first start frees its port at once': [
+    program,
+    `
+      begin; turn: watch, watch 1, spawn 1; 1 listens; 1 closes: unwatch, shutListener, unserved;
+      1 closes (only once)`,
+  ],
+  'program listeners: a draining program cannot shut one': [
+    program,
+    `${listening}; 1 says leaving tired: leaving 1 tired; 1 frees`,
+  ],
+  'program listeners: stay open while a stop serves the backlog': [
+    program,
+    `${listening}; arrive: unwatch; stop: unwatch 1; 1 frees`,
+  ],
+  'program listeners: those from the option listen are never shut': [
+    { startKids: 1, maxKids: 1 },
+    '1 forks: spawn 2; 1 listens; 1 frees',
+  ],
+})
+
+t.test(
+  'portWaitMs: adds the earlier delay, unless the port was opened long after the start',
+  async (t) => {
+    const waits = [0, 60_000, 60_001].map((listenDelayMs) =>
+      portWaitMs({ ...newListenerState(0, true), listenDelayMs }),
+    )
+    t.strictSame(waits, [10_000, 70_000, 1_000])
+  },
+)
+
+t.test(
+  'hasAvailableKid: needs a kid at that listener that is idle or can overcommit',
+  async (t) => {
+    for (const [changes, expected] of [
+      [{}, true],
+      [{ listensAt: new Set([1]) }, false],
+      [{ held: 1 }, false],
+      [{ held: 1, canOvercommit: true }, true],
+      [{ stage: 'leaving', canOvercommit: true }, false],
+    ] as const) {
+      for (const isUnit of [false, true]) {
+        const scenario = withListeners([0], [1])
+        Object.assign(scenario.kid(1), changes)
+        scenario.state.settings.programsListen = !isUnit
+        scenario.state.hasUnits = isUnit
+        t.equal(hasAvailableKid(newStep(scenario.state, scenario.now), 0), expected)
+      }
+    }
   },
 )

@@ -58,10 +58,53 @@ const actions: Readonly<
   ask: (scenario, _, kid) => scenario.dispatch({ type: 'ask', kid }),
   broke: (scenario, _, kid) => scenario.dispatch({ type: 'broke', kid, detail: 'no line' }),
   kill: (scenario, _, kid) => scenario.dispatch({ type: 'kill', kid }),
+  tick: (scenario) => scenario.dispatch({ type: 'awake' }),
+  rollCall: (scenario) => scenario.dispatch({ type: 'rollCall' }),
+  hurry: (scenario) => scenario.dispatch({ type: 'hurry' }),
+  freeze: (scenario) => scenario.dispatch({ type: 'freeze' }),
+  inspected: (scenario, [state], kid) =>
+    scenario.dispatch({ type: 'inspected', kid, on: state === 'on' }),
+  stopped: (scenario, _, kid) => scenario.dispatch({ type: 'stopped', kid, bySignal: true }),
+  traffic: (scenario, [responses = '100']) =>
+    scenario.dispatch({ type: 'traffic', lastAt: scenario.now, responses: Number(responses) }),
+  check: (scenario, [durationMs = '0']) => {
+    const { settings } = scenario.state
+    return scenario.dispatch({
+      type: 'reload',
+      settings,
+      check: { durationMs: Number(durationMs) },
+    })
+  },
+  promote: (scenario) => scenario.dispatch({ type: 'promote' }),
+  abort: (scenario) => scenario.dispatch({ type: 'abortCanary', why: 'asked' }),
+  listens: (scenario, [listener = '0'], kid) =>
+    scenario.dispatch({ type: 'listens', kid, listener: Number(listener), on: true }),
+  closes: (scenario, [listener = '0'], kid) =>
+    scenario.dispatch({ type: 'listens', kid, listener: Number(listener), on: false }),
+  frees: (scenario, [listener = '0'], kid) =>
+    scenario.dispatch({
+      type: 'listens',
+      kid,
+      listener: Number(listener),
+      on: false,
+      atOnce: true,
+    }),
+  forks: (scenario, words, kid) => {
+    const [awaitsReady, isTrial] = [words.includes('waitReady'), words.includes('trial')]
+    const rules = { hasClients: true, awaitsReady, isTrial, oldWorkers: 0 }
+    return scenario.dispatch({ type: 'fork', kid, index: 0, listeners: [], rules })
+  },
+  ready: (scenario, _, kid) => scenario.dispatch({ type: 'programReady', kid }),
+  exits: (scenario, words, kid) => {
+    const [isCrash, isReplaced] = [words.includes('crashed'), words.includes('replaced')]
+    const effects = scenario.dispatch({ type: 'workerExit', kid, isCrash, isReplaced })
+    return [...effects, ...scenario.reap(kid)]
+  },
 }
 
 /** Shorthands for common sequences. The number after `parks` is the order number. */
 const shorthands = [
+  [/(\d+) opens\b/g, '$1 listens; $1 says idle 1 pings'],
   [/(\d+) parks (\d+)/g, '$1 takes; $1 says park $2 1; turn: watch'],
   [/(\d+) serves\b/g, '$1 takes; turn: watch'],
   [/(\d+) takes\b/g, 'come 1: unwatch, order $1 x 1; $1 accepts 1'],

@@ -170,3 +170,30 @@ testScripts({
       come 5: spawn 2; kids: leaving, pending`,
   ],
 })
+
+const single = { startKids: 1, maxKids: 1 }
+
+testScripts({
+  'graceful stop: also ends a parked server': [
+    single,
+    'park: leave 1, unwatch, parked; park; 1 dies: gone 1; stop; turn: closeListener, stopped',
+  ],
+  'graceful stop: waits for the answer to an open order, even if the backlog is empty': [
+    { ...single, lateAfter: never },
+    `
+      come: unwatch, order 1 x 1; shed 1: shed 1; stop; turn; 1 accepts 0;
+      turn: leave 1, closeListener`,
+  ],
+  'graceful stop: a park, handover or reload cannot interrupt it': [
+    single,
+    'stop: unwatch; park; handOver; reload; turn: leave 1, closeListener; 1 dies: gone 1, stopped',
+  ],
+  'quick stop: sends nothing to a killed kid': [
+    single,
+    '1 kill: kill 1 for asked; quit: unwatch, closeListener',
+  ],
+  'park: a starting server that calls accept() itself gets the whole leaveTimeout': [
+    { ...single, takesOrders: false },
+    'begin; turn: spawn 1; park: leave 1, parked; pass 29999; pass 1: kill 1 for stop timeout',
+  ],
+})

@@ -75,3 +75,30 @@ testScripts({
     'reload; turn: spawn 3; turn: spawn 4; 3 says idle 1; 3 says idle 1: kill 3 for protocol',
   ],
 })
+
+const switching = { startKids: 1, maxKids: 1, reloadStep: 'all' } as const
+
+testScripts({
+  'reloadStep all: without an old kid, there is no notice to wait for': [
+    switching,
+    '1 dies: gone 1; reload; turn: spawn 2; 2 says idle 1; turn: up 2, reloaded',
+  ],
+  'reloadStep all: if all new kids die during the notice, it starts again with the next': [
+    switching,
+    `
+      reload; turn: spawn 2; 2 says idle 1; turn: closing 1; 2 dies: gone 2; pass 1000: spawn 3;
+      3 says idle 1; turn: closing 1; pass 999; pass 1: up 3, leaving 1 reload, leave 1, reloaded`,
+  ],
+  'reloadStep all: a new kid that has been killed is not waited for': [
+    { ...switching, startKids: 2, maxKids: 2 },
+    `
+      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1; 4 kill: kill 4 for asked;
+      turn: closing 1, closing 2, spawn 5`,
+  ],
+  'reloadStep all: a waiting kid may ask for a shutdown, but may not be ready twice': [
+    switching,
+    `
+      reload; turn: spawn 2; 2 says idle 1; 2 says shutdown graceful: shutdownAsked 2;
+      2 says idle 1: kill 2 for protocol`,
+  ],
+})

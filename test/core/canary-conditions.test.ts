@@ -1,0 +1,153 @@
+/** Tests when a reload runs a canary, and what ends it. */
+
+import t from 'tap'
+import { isServing } from '../../src/core/canary/traffic-share.js'
+import type { CoreSettings } from '../../src/core/settings.js'
+import { effectTypes, ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
+
+const single = { startKids: 1, maxKids: 1 }
+const inPlace = { ...single, reloadStep: 0 }
+/** Kid 2 is a canary that runs for a minute. */
+const longCanary = 'check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2'
+
+testScripts({
+  'reload check: runs only if there was traffic in the last 2 s': [
+    single,
+    'traffic; pass 1999; check: canaryBegan; abort: canaryAborted; pass 1; check',
+  ],
+  'reload check: does not run before the first kid is up': [single, 'begin; check 60000'],
+  'reload check: does not run in a parked server': [
+    single,
+    'park: leave 1, unwatch, parked; check 60000',
+  ],
+  'reload check: does not run without an old kid to compare with': [
+    single,
+    'traffic; 1 dies: gone 1; check',
+  ],
+  'reload check: does not run next to an unfinished reload': [
+    { startKids: 2, maxKids: 2 },
+    `
+      reload; check 60000; turn: spawn 3; 3 says idle 1: up 3, leaving 1 reload, leave 1;
+      check 60000`,
+  ],
+  'reload check in place: an abort before the first new kid lets the reload continue': [
+    inPlace,
+    `
+      traffic; check: canaryBegan; abort; check (the reload is still starting);
+      turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2, reloaded`,
+  ],
+  'reload check: fewer than 10 earlier requests are not traffic': [
+    single,
+    `
+      traffic 9; check: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2;
+      turn: canaryPassed, leaving 1 reload, leave 1, reloaded`,
+  ],
+  'reload check: 10 earlier requests are traffic, so it waits until that has stopped': [
+    single,
+    `
+      traffic 10; check: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; pass 1999;
+      pass 1: canaryPassed, leaving 1 reload, leave 1, reloaded`,
+  ],
+  'canary: a recycled kid drains when its successor is up': [
+    single,
+    `
+      ${longCanary}; 2 recycle; turn: spawn 3; 3 says idle 1: up 3, leaving 2 asked, leave 2;
+      3 recycle; turn: spawn 4; 4 says idle 1: up 4, leaving 3 asked, leave 3`,
+  ],
+  'canary: a kid that leaves on purpose is replaced at once, a crashing one after its exit': [
+    single,
+    `
+      ${longCanary}; 2 says leaving tired: leaving 2 tired; turn: spawn 3; 2 dies: gone 2;
+      3 says idle 1: up 3; 3 says leaving SIGTERM: leaving 3 SIGTERM; turn; 3 dies: gone 3;
+      turn: spawn 4`,
+  ],
+  'canary: if both releases crash, its kid restarts after 1 s': [
+    single,
+    `
+      ${longCanary}; 1 dies: gone 1; turn: spawn 3; 2 dies: gone 2; turn: spawn 4; 4 dies: gone 4;
+      pass 999; pass 2: spawn 5`,
+  ],
+  'canary: an old kid that fails to start does not excuse its crashes': [
+    single,
+    `
+      ${longCanary}; 1 recycle; turn: spawn 3; 3 dies: gone 3; 2 dies: gone 2; turn: spawn 4;
+      4 dies: gone 4; turn: canaryFailed 4, spawn 5`,
+  ],
+})
+
+function beginCheck(scenario: Scenario, durationMs: number, changes: Partial<CoreSettings> = {}) {
+  const settings = { ...scenario.state.settings, ...changes }
+  return scenario.dispatch({ type: 'reload', settings, check: { durationMs } })
+}
+
+t.test('reload check: does not run if either release calls accept() itself', async (t) => {
+  t.strictSame(beginCheck(Scenario.ready(single), 60_000, { takesOrders: false }), [])
+  const foreign = new Scenario({ ...single, takesOrders: false })
+  foreign.turn()
+  foreign.advance(1_000)
+  t.strictSame(beginCheck(foreign, 60_000, { takesOrders: true }), [])
+})
+
+t.test('canary: only the kid of a default check may be a primary', async (t) => {
+  for (const [startsAlone, durationMs, isPrimary] of [
+    [true, 0, true],
+    [true, 60_000, false],
+    [false, 0, false],
+  ] as const) {
+    const scenario = Scenario.ready({ ...single, startsAlone })
+    scenario.dispatch({ type: 'traffic', lastAt: scenario.now, responses: 100 })
+    scenario.dispatch({ type: 'traffic', lastAt: -10_000, responses: 100 })
+    beginCheck(scenario, durationMs)
+    t.match(ofType(scenario.turn(), 'spawn'), [{ isPrimary }])
+  }
+})
+
+t.test('canary: the last ping goes only to a kid that must and can answer it', async (t) => {
+  for (const [title, line, changes, isPinged] of [
+    ['several slots', 'idle 2 pings', {}, true],
+    ['no pings', 'idle 2', {}, false],
+    ['one slot', 'idle 1 pings', {}, false],
+    ['no hangTimeout', 'idle 2 pings', { hangTimeout: Number.POSITIVE_INFINITY }, false],
+    ['inspected', 'idle 2 pings', {}, false],
+  ] as const) {
+    const scenario = Scenario.ready({ ...single, ...changes })
+    beginCheck(scenario, 100)
+    scenario.turn()
+    scenario.receiveLine(2, line)
+    if (title === 'inspected') scenario.dispatch({ type: 'inspected', kid: 2, on: true })
+    t.equal(effectTypes(scenario.advance(100))[0], isPinged ? 'ping' : 'canaryPassed', title)
+  }
+})
+
+t.test(
+  'canary: only a serving kid with connections is asked to rebalance, 100 times at most',
+  async (t) => {
+    const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
+    beginCheck(scenario, 60_000)
+    scenario.turn()
+    scenario.receiveLine(3, 'idle 1')
+    const counts = (requests: number) => ({ requests, status500: 0, errors: 0 })
+    const rebalanced = (fresh: number, old: number, generation = 2) => {
+      const event = {
+        generation,
+        fresh: counts(fresh),
+        old: counts(old),
+        failingPath: '',
+        busiestOld: 1,
+      }
+      return ofType(scenario.dispatch({ type: 'responses', ...event }), 'rebalance').map(
+        ({ kid }) => kid,
+      )
+    }
+    t.strictSame(rebalanced(0, 2), [], 'no connections')
+    for (const kid of [1, 2, 3]) scenario.receiveLine(kid, 'adopted 1')
+    t.strictSame([rebalanced(0, 1), rebalanced(0, 2), rebalanced(1, 0)], [[], [1], [3]])
+    t.strictSame(rebalanced(1, 0, 1), [], 'the counts of an earlier canary')
+    t.equal(Array.from({ length: 200 }).flatMap(() => rebalanced(1, 0)).length, 99)
+    scenario.receiveLine(1, 'leaving tired')
+    t.notOk(isServing(scenario.kid(1)))
+    t.strictSame(rebalanced(0, 9), [], 'the busiest old kid drains')
+    t.strictSame(rebalanced(2, 2), [], 'the share is now that of the one remaining old kid')
+  },
+)

@@ -1,0 +1,162 @@
+/** Tests the pure questions that the core asks about kids' records. */
+
+import t from 'tap'
+import { InternalError } from '../../src/common/errors.js'
+import { lowestFreeIndex } from '../../src/core/kids/indexes.js'
+import { type Kid, newKid } from '../../src/core/kids/kid-record.js'
+import { compareLoad } from '../../src/core/kids/load.js'
+import { needsPrimary, primaryOf } from '../../src/core/kids/primary.js'
+import { markForReplacement, remainingCapacity } from '../../src/core/kids/recycling.js'
+import { assignToQueues } from '../../src/core/listeners/newest-first.js'
+import {
+  canRequestReport,
+  getKid,
+  getListener,
+  hasClosedListeners,
+  newState,
+  type State,
+} from '../../src/core/state.js'
+import { newStep } from '../../src/core/step.js'
+import { settingsWith } from './scenario.js'
+
+const settings = settingsWith({ startsAlone: true, backlog: 1_000 })
+
+/** A kid that is up and idle, unless `changes` say otherwise. */
+function kidWith(changes: Partial<Kid> = {}, number = 1): Kid {
+  return { ...newKid(number, 0, 1, settings, 0), stage: 'up', slots: 1, fullAt: 1, ...changes }
+}
+
+/** The kids are numbered from 1. */
+function stateWith(...kids: Partial<Kid>[]): State {
+  const state = newState(settings)
+  for (const [index, changes] of kids.entries())
+    state.kids.set(index + 1, kidWith(changes, index + 1))
+  return state
+}
+
+t.test('primaryOf: is the newest primary that has been up', async (t) => {
+  for (const [second, expected] of [
+    [{}, 2],
+    [{ isPrimary: false }, 1],
+    [{ stage: 'pending', slots: 0 }, 1],
+    [{ stage: 'leaving' }, 2],
+    [{ stage: 'leaving', slots: 0 }, 1],
+    [{ stage: 'killed' }, 1],
+    [{ isCanary: true }, 1],
+  ] as const) {
+    const state = stateWith({ isPrimary: true }, { isPrimary: true, ...second })
+    t.equal(primaryOf(state)?.number, expected, JSON.stringify(second))
+    t.equal(primaryOf(state, true)?.number, 'isCanary' in second ? 2 : undefined)
+  }
+})
+
+t.test('needsPrimary: is true unless a primary stays in the pool', async (t) => {
+  const kids = [{ isPrimary: true }, {}, { isPrimary: true, replaceReason: 'reload' }]
+  t.strictSame(
+    kids.map((kid) => needsPrimary(stateWith(kid))),
+    [false, true, true],
+  )
+})
+
+t.test('lowestFreeIndex: only a long canary that stays keeps its index', async (t) => {
+  const canary = { isCanary: true, index: 4 }
+  t.equal(lowestFreeIndex([kidWith(canary)], 4), 5)
+  t.equal(lowestFreeIndex([kidWith({ ...canary, stage: 'leaving' })], 4), 4)
+  t.equal(lowestFreeIndex([kidWith({ ...canary, index: 0 })]), 0)
+})
+
+t.test('compareLoad: active, then detached, then parked connections decide', async (t) => {
+  const ascending = [
+    {},
+    { parked: 1 },
+    { parked: 2 },
+    { parked: 100 },
+    { detached: 1 },
+    { held: 1 },
+  ].map((each) => kidWith(each))
+  t.strictSame(
+    [...ascending]
+      .reverse()
+      .sort(compareLoad)
+      .map((kid) => ascending.indexOf(kid)),
+    [0, 1, 2, 3, 4, 5],
+  )
+  t.equal(compareLoad(kidWith({ parked: 100 }), kidWith({ parked: 101 })), 0)
+  t.equal(compareLoad(kidWith(), kidWith()), 0)
+})
+
+t.test('recycling: the first reason stays, except for maxConnections', async (t) => {
+  const kid = kidWith({ slots: 4, held: 1, connectionLimit: 10 })
+  const reasons = ['maxConnections', 'maxAge', 'reload'].map((reason) => {
+    markForReplacement(kid, reason)
+    return kid.replaceReason
+  })
+  t.strictSame(reasons, ['maxConnections', 'maxAge', 'maxAge'])
+  t.strictSame([kid, { ...kid, taken: 8 }].map(remainingCapacity), [3, 2])
+})
+
+t.test('canRequestReport: needs something to report, and a reachable kid', async (t) => {
+  const reportable = [{ detached: 1 }, { held: 1, reportsClients: true }]
+  const others = [
+    { held: 1 },
+    { reportsClients: true },
+    { detached: 1, hungUp: true },
+    { detached: 1, stage: 'killed' },
+  ] as const
+  t.strictSame(
+    [...reportable, ...others].filter((each) => canRequestReport(kidWith(each))),
+    reportable,
+  )
+})
+
+t.test('state: unknown numbers are bugs, and listeners stay closed after a stop', async (t) => {
+  t.throws(() => getKid(stateWith(), 1), InternalError)
+  t.throws(() => getListener(stateWith(), 1), InternalError)
+  const phases = ['running', 'parked', 'draining', 'leaving', 'stopped'] as const
+  t.strictSame(
+    phases.filter((phase) => hasClosedListeners({ phase })),
+    ['leaving', 'stopped'],
+  )
+})
+
+const queueing = { lifoSentFor: 1, queuesAt: [0] }
+const stuck = { held: 1, holds: [{ seq: 1, count: 1, since: 0, due: 0, label: '' }] }
+
+/** The shares for `waiting` connections at 500 ms, each as `KID x COUNT`. */
+function queueShares(state: State, waiting: number, minKids = 0, maxKids = 9): string[] {
+  const shares = assignToQueues(
+    newStep(state, 500),
+    getListener(state, 0),
+    waiting,
+    minKids,
+    maxKids,
+  )
+  return shares.map(({ kid, count }) => `${kid.number} x ${count}`)
+}
+
+t.test('assignToQueues: orders as many kids as needed, within minKids and maxKids', async (t) => {
+  const state = stateWith({ ...queueing, queued: 1 }, queueing, { ...queueing, queued: 2 })
+  const kidCounts = [
+    queueShares(state, 64),
+    queueShares(state, 65),
+    queueShares(state, 1, 2),
+    queueShares(state, 999, 0, 1),
+  ]
+  t.strictSame(kidCounts, [['2 x 64'], ['2 x 64', '1 x 64'], ['2 x 64', '1 x 64'], ['2 x 64']])
+})
+
+t.test('assignToQueues: a kid gets a batch only if its queue can take it now', async (t) => {
+  const cases: [string, Partial<Kid>, string | undefined][] = [
+    ['not sent lifo', { lifoSentFor: undefined }, '2 x 1'],
+    ['no queue', { queuesAt: [] }, '2 x 1'],
+    ['no queue, and full', { queuesAt: [], held: 1 }, undefined],
+    ['another listener', { listensAt: new Set([1]) }, undefined],
+    ['draining', { stage: 'leaving' }, undefined],
+    ['inspected', { inspectedAt: 0 }, undefined],
+    ['stuck', stuck, undefined],
+    ['full, but can overcommit', { ...stuck, canOvercommit: true }, '2 x 64'],
+  ]
+  for (const [title, changes, share] of cases) {
+    t.equal(queueShares(stateWith(queueing, { ...queueing, ...changes }), 999)[1], share, title)
+  }
+})

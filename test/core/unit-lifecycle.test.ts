@@ -1,0 +1,140 @@
+/** Tests units with readiness messages, crashes, late forks and other features of the pool. */
+
+import { testScripts } from './scripts.js'
+
+const never = Number.POSITIVE_INFINITY
+const program = {
+  startKids: 1,
+  maxKids: 1,
+  startsAlone: true,
+  drainsOnReadyTimeout: true,
+  readyTimeout: never,
+}
+
+/** Kid 1 forks the workers 2 and 3, and has loaded. */
+const forked = (rules = '') =>
+  `begin; turn: watch, spawn 1; 1 forks ${rules}: spawn 2; 1 forks: spawn 3; 1 says idle 1 pings`.replace(
+    ' :',
+    ':',
+  )
+/** That unit is up. */
+const running = `${forked()}; 2 opens; 3 opens; pass 100: up 2, up 3, up 1`
+
+testScripts({
+  "unit with waitReady: the primary's 'ready' is enough": [
+    program,
+    `
+      ${forked('waitReady')}; 2 opens; 3 opens; pass 60000; 1 ready; pass 99; 1 ready (ignored);
+      pass 1: up 2, up 3, up 1`,
+  ],
+  "unit with waitReady: otherwise it waits longer for each worker's 'ready'": [
+    program,
+    `
+      ${forked('waitReady')}; 2 opens; 3 opens; 2 ready; pass 999; 3 ready; pass 99;
+      pass 1: up 2, up 3, up 1`,
+  ],
+  'unit: is not up before its primary has loaded': [
+    program,
+    `
+      begin; turn: watch, spawn 1; 1 ready (not a unit yet); 1 forks: spawn 2; 2 opens; pass 60000;
+      1 says idle 1; turn: up 2, up 1`,
+  ],
+  'unit: a worker that is still loading after 10 s comes up later by itself': [
+    program,
+    `${forked()}; 2 opens; 3 listens; pass 9999; pass 1: up 2, up 1; 3 says idle 1: up 3`,
+  ],
+  'unit: fails 5 s after its last worker has crashed during the start': [
+    program,
+    `
+      ${forked()}; 2 exits crashed: gone 2; 3 exits crashed: gone 3; pass 4999;
+      pass 1: unitFailed 1, leave 1; 1 forks: spawn 4, leave 4; 4 exits crashed: gone 4;
+      1 dies: gone 1; turn: unwatch, closeListener, stopped (one attempt only)`,
+  ],
+  'unit: a crash does not count if the primary has already forked a replacement': [
+    program,
+    `${running}; 3 exits crashed replaced: gone 3; pass 60000; kids: idle, idle`,
+  ],
+  'unit: workers may exit after their primary': [
+    program,
+    `${running}; 1 dies: leave 2, leave 3, gone 1; 2 ready; 2 exits crashed: gone 2`,
+  ],
+  'unit: is replaced when a worker leaves on purpose, but not on SIGTERM': [
+    program,
+    `
+      ${running}; 2 says leaving SIGTERM: leaving 2 SIGTERM; turn;
+      3 says leaving tired: leaving 3 tired; turn: spawn 4`,
+  ],
+  'unit: a primary at maxConnections keeps serving until its successor is up': [
+    { ...program, maxConnections: 1 },
+    `
+      ${running}; 1 listens; 2 closes; 3 closes; 1 takes; turn: watch, spawn 4; 4 forks: spawn 5;
+      4 says idle 1; 5 opens; pass 1000: up 5, up 4, leaving 1 maxConnections of its unit, leave 2, leave 3, leave 1`,
+  ],
+  'unit: a late first fork drains the rest of the pool': [
+    { ...program, startKids: 2, maxKids: 2, startsAlone: false },
+    '1 forks: leaving 2 the program forks its own workers, leave 2, spawn 3; 2 dies: gone 2; turn',
+  ],
+  'unit: a late first fork in a reload drains all old kids': [
+    { ...program, startKids: 2, maxKids: 2, startsAlone: false },
+    `
+      reload; turn: spawn 3; 3 says idle 1: up 3, leaving 1 reload, leave 1;
+      3 forks: leaving 2 reload, leave 2, reloaded, spawn 4`,
+  ],
+  'unit: a first fork of an old kid does not affect the new generation': [
+    program,
+    'reload; turn: spawn 2; 1 forks: spawn 3; kids: idle, pending, pending',
+  ],
+  'unit with autoRestart off: only the exit of the primary ends the server': [
+    { ...program, maxKids: 2, autoRestart: 'off' },
+    `
+      ${running}; 2 exits crashed replaced: gone 2; 3 exits: gone 3; 1 succeeded; 1 dies: gone 1;
+      turn: finished 0`,
+  ],
+  'unit with reloadStep 0: its successor starts when its last process has exited': [
+    { ...program, reloadStep: 0 },
+    `
+      ${running}; reload; turn: leaving 1 reload, leave 2, leave 3, leave 1; 1 dies: gone 1;
+      2 exits: gone 2; turn; 3 exits: gone 3; turn: spawn 4`,
+  ],
+  "unit with reloadStep 'all': clients switch only when the whole new unit is ready": [
+    { ...program, reloadStep: 'all' },
+    `
+      ${running}; reload; turn: spawn 4; 4 forks: spawn 5; 4 forks: spawn 6; 4 says idle 1; 5 opens;
+      turn; 6 opens; pass 100: closing 1, closing 2, closing 3;
+      pass 1000: up 5, up 6, up 4, leaving 1 reload, leave 2, leave 3, leave 1, reloaded`,
+  ],
+  'unit: hurry limits the start of its primary, not that of a worker': [
+    program,
+    `${forked()}; hurry; pass 10000: leave 1, leave 2, leave 3, tooSlow 1`,
+  ],
+  'unit: a frozen pool restarts when no process serves any more': [
+    program,
+    `
+      ${running}; freeze; 2 exits crashed: gone 2; pass 5000; 3 exits crashed: gone 3;
+      turn: spawn 4`,
+  ],
+  'unit: a blocked primary without listeners is only logged': [
+    { ...program, slots: 2 },
+    `
+      begin; turn: watch, spawn 1; 1 forks: spawn 2; 1 says idle 2 pings; 2 listens; 2 says idle 2;
+      pass 100: up 2, up 1; seconds 41 but 1: ping 1, blocked 1 30000`,
+  ],
+  'unit: a worker that closes its port leaves other workers 10 s to take it over': [
+    { ...program, programsListen: true },
+    `
+      ${running}; pass 60000; 2 closes; 3 closes; pass 9999;
+      pass 1: unwatch, shutListener, unserved`,
+  ],
+  'unit: a primary that closes its only port does not hold it open': [
+    { ...program, programsListen: true },
+    `
+      begin; turn: watch, spawn 1; 1 opens: up 1; 1 forks: spawn 2; 1 closes; pass 999;
+      pass 1: unwatch, shutListener, unserved`,
+  ],
+  'unit as a canary: a worker that dies early does not count as a failed start of the canary': [
+    program,
+    `
+      ${running}; traffic; check: canaryBegan; turn: spawn 4; 4 forks: spawn 5; 5 exits: gone 5;
+      4 forks: spawn 6; 6 dies: gone 6; 4 dies: gone 4, reloadFailed 4`,
+  ],
+})
