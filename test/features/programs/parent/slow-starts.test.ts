@@ -1,0 +1,72 @@
+/** The warning about a program that is slow to start. */
+
+import { performance } from 'node:perf_hooks'
+import t, { type Test } from 'tap'
+import { warnAboutSlowStarts } from '../../../../src/features/programs/parent/slow-starts.js'
+import { parseOptions } from '../../../../src/options/parse.js'
+import { listenOffHint, slowStartMs } from '../../../../src/parent/server/early-deaths.js'
+import { listenAt } from '../../../core/listen-at.js'
+import { SimulatedServer } from '../simulated-server.js'
+
+const rules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
+const fork = (server: SimulatedServer) =>
+  server.dispatch({ type: 'fork', kid: 1, index: 0, listeners: [], rules })
+
+/** Runs two ticks at `ageMs` after the spawn of the first kid, and returns the warnings. */
+function warningsAfter(t: Test, server: SimulatedServer, ageMs = slowStartMs): string[] {
+  const feature = warnAboutSlowStarts(server.view)
+  const clock = t.capture(performance, 'now', () => server.now + ageMs)
+  for (const _ of [1, 2]) feature.onTick?.()
+  clock.restore()
+  return server.logged
+}
+
+const cases: [
+  options: object,
+  prepare: (server: SimulatedServer) => unknown,
+  reason: string,
+  hasHint: boolean,
+][] = [
+  [{}, () => {}, 'its program has not called listen()', true],
+  [{ listen: 'off' }, () => {}, 'its program has not finished loading', false],
+  [
+    { waitReady: 'on' },
+    () => {},
+    "its program has not called listen() and process.send('ready')",
+    true,
+  ],
+  [
+    { waitReady: 'on' },
+    (server) => listenAt(server, 1, [0]),
+    "its program has not called process.send('ready')",
+    false,
+  ],
+  [
+    {},
+    (server) => [fork(server), server.bringUp(1)],
+    'the workers that it has forked do not all listen',
+    true,
+  ],
+]
+
+for (const [options, prepare, reason, hasHint] of cases) {
+  t.test(`slow start: one warning if ${reason}`, async (t) => {
+    const server = new SimulatedServer(options)
+    prepare(server)
+    const text = `kid 1 is not up yet, because ${reason}`
+    const hint = `still waiting for kid 1 to listen: ${listenOffHint}`
+    t.strictSame(warningsAfter(t, server), hasHint ? [text, hint] : [text])
+    const message = hasHint ? `${text}; ${listenOffHint}` : text
+    t.strictSame(server.reported, [['slowStart', { kid: 1, message }]])
+  })
+}
+
+t.test('slow start: no warning too early, for a kid that is ready, or for a handler', async (t) => {
+  t.strictSame(warningsAfter(t, new SimulatedServer(), slowStartMs - 1), [])
+  t.strictSame(warningsAfter(t, new SimulatedServer().bringUp(1, 2, 3)), [])
+  const switching = new SimulatedServer({}, { startKids: 1, reloadStep: 'all' }).bringUp(1)
+  t.strictSame(warningsAfter(t, switching.bringUp(switching.reload())), [])
+  const handler = new SimulatedServer()
+  handler.options = parseOptions({ handler: 'h.js' })
+  t.strictSame(warningsAfter(t, handler), [])
+})
