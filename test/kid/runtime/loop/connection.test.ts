@@ -1,0 +1,261 @@
+/** The life of one connection in a kid: its slot, its timeouts and its completion. */
+
+import t from 'tap'
+import { appSettings, repeat, type TestConnection, TestKid } from './test-kid.js'
+
+const detached = { status: () => '', terminate: () => {} }
+
+t.test(
+  'connection: its end is reported once, with a reason if the parent knows them',
+  async (t) => {
+    const table = [
+      [{}, false, 'done 1 1'],
+      [{}, true, 'cut 1 1'],
+      [{ features: [] }, true, 'done 1 1'],
+    ] as const
+    for (const [options, isCut, line] of table) {
+      const kid = new TestKid(options)
+      const { slot, events } = kid.accept()
+      if (isCut) slot.cut()
+      repeat(2, () => events.complete())
+      t.strictSame([kid.takeAfter(0), kid.emptyCount], [line, 0], 'the socket is still open')
+      repeat(2, () => events.closed())
+      t.strictSame([kid.takeAfter(), kid.emptyCount], ['', 1])
+    }
+  },
+)
+
+t.test('connection: a closed one no longer references its protocol', async (t) => {
+  const kid = new TestKid()
+  const [connection] = [kid.park(), kid.park()]
+  Object.assign(connection.slot, { isAtWork: () => false, worksOn: () => false })
+  connection.request('request')
+  connection.destroy()
+  for (const name of ['isAtWork', 'worksOn', 'served', 'lastWork'])
+    t.equal(Reflect.get(connection.slot, name), undefined, name)
+  t.equal(kid.emptyCount, 0, 'the other connection is still open')
+})
+
+t.test('slot: only a request that outlasts its call is reported', async (t) => {
+  const kid = new TestKid()
+  const connection = kid.park()
+  connection.request('synchronous', {
+    begin() {
+      connection.slot.end(this as never)
+    },
+  })
+  t.equal(kid.takeAfter(), '')
+  const work = connection.request('asynchronous')
+  t.equal(kid.takeAfter(), 'resume 1 1')
+  connection.slot.end()
+  t.equal(kid.takeAfter(), '', 'the initial work ends only once')
+  repeat(2, () => connection.slot.end(work))
+  t.equal(kid.takeAfter(), 'park 1 1')
+  t.hasStrict(kid.loop.scheduler, { working: 0, parked: 1, extraSlots: 0 })
+})
+
+t.test('slot: a park is urgent if clients wait, unless the first request may follow', async (t) => {
+  for (const [isInStart, lines] of [
+    [true, ['accepted 1 1', 'park 1 1']],
+    [false, ['accepted 1 1, park 1 1', '']],
+  ] as const) {
+    const kid = new TestKid()
+    if (isInStart) kid.onStart = ({ slot }) => slot.end()
+    kid.connect(2)
+    kid.order('accept')
+    kid.served[0]?.slot.end()
+    t.strictSame([kid.takeAfter(0), kid.takeAfter()], lines)
+  }
+})
+
+t.test('slot: work needs none without parking, or once the connection is detached', async (t) => {
+  const oldKid = new TestKid({ features: [] })
+  const connection = oldKid.accept()
+  connection.slot.end()
+  connection.slot.end(connection.request('first'))
+  t.strictSame([oldKid.log, oldKid.takeAfter()], [['first'], ''])
+
+  const kid = new TestKid()
+  const stream = kid.accept()
+  stream.handle.detach(stream.socket, detached)
+  kid.accept()
+  stream.slot.end()
+  stream.slot.end(stream.request('late'))
+  t.strictSame([kid.log, kid.takeAfter(), kid.loop.scheduler.working], [['late'], '', 1])
+})
+
+t.test('slot: work that is cancelled, or whose connection ends, never starts', async (t) => {
+  const kid = new TestKid()
+  const [running, cancelled, closed, last] = [kid.park(), kid.park(), kid.park(), kid.park()]
+  const work = running.request('running')
+  cancelled.slot.end(cancelled.request('cancelled'))
+  closed.request('closed')
+  last.request('last')
+  closed.destroy()
+  running.slot.end(work)
+  t.strictSame(kid.log, ['running', 'last'])
+})
+
+t.test('shedAfter: limits only the wait for a slot', async (t) => {
+  const kid = new TestKid({ shedAfter: 100 })
+  const [first, second, third] = [kid.park(), kid.park(), kid.park()]
+  const work = first.request('first')
+  second.request('second')
+  third.request('third')
+  third.slot.end(third.request('cancelled'))
+  kid.world.advance(99)
+  first.slot.end(work)
+  kid.world.advance(1)
+  t.strictSame(kid.log, ['first', 'second', 'third is shed'])
+})
+
+t.test('connectionTimeout: cuts off a connection that holds its slot for too long', async (t) => {
+  const kid = new TestKid({ connectionTimeout: 100 })
+  const { socket } = kid.accept()
+  t.equal(kid.takeAfter(99), '')
+  t.strictSame([kid.takeAfter(1), socket.destroyed], ['cut 1 1', true])
+})
+
+t.test('connectionTimeout: applies to each request, which gets an error if it can', async (t) => {
+  for (const canRespond of [true, false]) {
+    const kid = new TestKid({ connectionTimeout: 100 })
+    const [connection, queued] = [kid.park(), kid.queue()]
+    connection.slot.end(connection.request('fast'))
+    kid.world.advance(500)
+    connection.request('slow', canRespond ? {} : { refuse: () => false })
+    kid.world.advance(99)
+    t.notOk(connection.socket.destroyed || queued.socket.destroyed, 'parked time is not limited')
+    kid.world.advance(1)
+    t.strictSame(kid.log, ['fast', 'slow', ...(canRespond ? ['slow times out'] : [])])
+    t.equal(connection.socket.destroyed, !canRespond)
+    connection.destroy()
+    t.equal(kid.takeAfter(2, 'cut'), 'cut 1 1')
+  }
+})
+
+t.test('firstByteTimeout: cuts off only a client that has sent nothing', async (t) => {
+  const table: [string, (connection: TestConnection) => unknown, string][] = [
+    ['silent', () => {}, 'cut 1 1'],
+    ['its bytes were read', ({ socket }) => Object.assign(socket, { bytesRead: 1 }), ''],
+    ['its bytes are unread', ({ peer }) => Object.assign(peer, { hasUnreadBytes: true }), ''],
+    ['its socket is closing', ({ socket }) => Object.assign(socket, { destroyed: true }), ''],
+  ]
+  for (const [title, act, line] of table) {
+    const kid = new TestKid({ firstByteTimeout: 100 })
+    act(kid.accept())
+    t.strictSame([kid.takeAfter(99), kid.takeAfter(1)], ['', line], title)
+  }
+})
+
+t.test('timeouts: none is left once a connection is complete or detached', async (t) => {
+  const endings: Record<string, (connection: TestConnection) => void> = {
+    complete: ({ events }) => events.complete(),
+    detached: ({ handle, socket }) => handle.detach(socket, detached),
+  }
+  for (const [title, end] of Object.entries(endings)) {
+    const kid = new TestKid({ slots: 3, connectionTimeout: 100, firstByteTimeout: 100 })
+    const [fresh, running, starting] = [kid.accept(), kid.park(), kid.park()]
+    running.request('running')
+    starting.request('starting', { begin: () => end(starting) })
+    end(fresh)
+    end(running)
+    kid.world.advance(2)
+    t.notOk(kid.world.hasRefTimer, title)
+  }
+})
+
+t.test('disconnect: the slot is held while the app works on, up to a deadline', async (t) => {
+  const table = [
+    ['the app finishes', {}, 'worksOn', 95, 100],
+    ['the app never finishes', {}, 'worksOn', Number.POSITIVE_INFINITY, 30_000],
+    ['an older copy of preforkd', {}, 'isAtWork', Number.POSITIVE_INFINITY, 500],
+    ['connectionTimeout', { connectionTimeout: 200 }, 'worksOn', Number.POSITIVE_INFINITY, 700],
+    ['the parent would kill', { killedAfter: 1_000 }, 'worksOn', Number.POSITIVE_INFINITY, 900],
+  ] as const
+  for (const [title, options, member, workMs, heldMs] of table) {
+    for (const isRequest of [false, true]) {
+      const kid = new TestKid(options)
+      const connection = isRequest ? kid.park() : kid.accept()
+      if (isRequest) {
+        kid.world.advance(5_000)
+        connection.request('request')
+      }
+      const doneAt = kid.world.now() + workMs
+      connection.slot[member] = () => kid.world.now() < doneAt
+      repeat(2, () => connection.events.closed())
+      t.strictSame(
+        [kid.takeAfter(heldMs - 1, 'done'), kid.emptyCount, kid.takeAfter(1), kid.emptyCount],
+        ['', 0, 'done 1 1', 1],
+        `${title}, ${isRequest ? 'in a request' : 'in the initial work'}`,
+      )
+    }
+  }
+})
+
+t.test('disconnect: an open socket still counts after the app has finished', async (t) => {
+  const kid = new TestKid()
+  const { slot, events } = kid.accept()
+  slot.isAtWork = () => true
+  events.complete()
+  t.strictSame([kid.takeAfter(500), kid.emptyCount], ['done 1 1', 0])
+})
+
+t.test('kid.gone: is aborted whether it is read before or after the disconnect', async (t) => {
+  const kid = new TestKid({ slots: 2 })
+  const [early, late] = [kid.accept(), kid.accept()]
+  const { gone } = early.handle
+  t.strictSame([gone.aborted, early.slot.tellsOfEnd, late.slot.tellsOfEnd], [false, true, false])
+  for (const { events } of [early, late]) events.clientGone()
+  t.strictSame([gone.aborted, late.handle.gone.aborted], [true, true])
+})
+
+t.test('kid.label: is sent only while the connection holds a slot', async (t) => {
+  const kid = new TestKid()
+  const connection = kid.park()
+  connection.handle.label('parked')
+  connection.request('request', { begin: () => connection.handle.label('working') })
+  t.equal(kid.takeAfter(), 'resume 1 1, label 1 working')
+  connection.events.complete()
+  connection.handle.label('complete')
+  t.equal(kid.takeAfter(), 'done 1 1')
+})
+
+t.test('slot.isNear: true only for an open, local client without the PROXY protocol', async (t) => {
+  const kid = new TestKid({ slots: 2 })
+  const [near, far] = [kid.accept({ isNear: true }), kid.accept()]
+  const proxied = new TestKid({ proxyProtocol: 'required' }).accept({ isNear: true })
+  t.hasStrict(near.slot, { isNear: true, usesProxyProtocol: false, mostKids: 4, isAdopted: false })
+  t.strictSame([far.slot.isNear, proxied.slot.isNear], [false, false])
+  t.ok(proxied.slot.usesProxyProtocol)
+  near.destroy()
+  t.notOk(near.slot.isNear, 'its descriptor may have been reused')
+})
+
+t.test('slot.waitedAt: a wait prompts the parent, and counts once others have room', async (t) => {
+  const kid = new TestKid()
+  const connection = kid.park()
+  connection.request('request')
+  const measure = (received: number) => {
+    kid.takeAfter(100)
+    connection.peer.ages = { sent: 0, received }
+    return [connection.slot.waitedAt(kid.world.now()), kid.takeAfter()]
+  }
+  t.strictSame(measure(0), [0, ''])
+  t.strictSame(measure(40), [0, 'park 1 1, waiting 1, resume 1 1, waiting 0'])
+  kid.send('room')
+  t.strictSame(measure(40), [40, ''])
+  connection.destroy()
+  t.strictSame(measure(40), [0, ''], 'a closed connection is not measured')
+})
+
+t.test('slot.shouldEnd: an app above its slots sheds clients if others have room', async (t) => {
+  const kid = new TestKid(appSettings)
+  const { slot } = kid.accept()
+  kid.send('room')
+  t.notOk(slot.shouldEnd, 'within its slots')
+  kid.accept()
+  kid.world.advance(999)
+  t.ok(slot.shouldEnd)
+  kid.world.advance(1)
+  t.notOk(slot.shouldEnd, 'the command has expired')
+})

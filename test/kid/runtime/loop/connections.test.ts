@@ -1,0 +1,143 @@
+/** How a kid finds, polls, reports, adopts and detaches its connections. */
+
+import type { Socket } from 'node:net'
+import t from 'tap'
+import { acceptedOfSocket } from '../../../../src/kid/runtime/handler/shared-symbols.js'
+import { MAX_REPORTED } from '../../../../src/protocol/limits.js'
+import { firstListenerFd, repeat, type TestConnection, TestKid } from './test-kid.js'
+
+const detached = { status: () => '', terminate: () => {} }
+
+t.test('connections: those with work are polled once per second, from their second', async (t) => {
+  const kid = new TestKid({ slots: 2 })
+  const [parked, waiting, complete] = [kid.park(), kid.park(), kid.park()]
+  const working = kid.accept()
+  complete.request('complete')
+  complete.events.complete()
+  kid.accept()
+  waiting.request('waiting')
+  const ticksAfter = (durationMs: number) => {
+    kid.world.advance(durationMs)
+    return [working, waiting, parked, complete].map(({ ticks }) => ticks)
+  }
+  t.strictSame(ticksAfter(1_999), [0, 0, 0, 0])
+  t.strictSame(ticksAfter(1_001), [2, 2, 0, 0])
+  kid.connections.destroyAll()
+  t.ok(kid.served.every(({ socket }) => socket.destroyed))
+  kid.world.advance(1_000)
+  t.equal(kid.world.timers.size, 0, 'a kid without connections sleeps')
+  const next = kid.accept()
+  kid.world.advance(2_000)
+  t.equal(next.ticks, 1, 'polling resumes with the next connection')
+})
+
+t.test('reportClients: lists the known clients that hold a slot, up to the limit', async (t) => {
+  const kid = new TestKid({ slots: 1_000 })
+  const [parked, complete, , working] = [kid.park(), kid.accept(), kid.accept(), kid.accept()]
+  for (const connection of [parked, complete, working]) connection.client = `${connection.fd}`
+  complete.events.complete()
+  t.equal(kid.connections.reportClients(), 1)
+  t.equal(kid.take('client'), `client 4 ${working.fd}`)
+  repeat(MAX_REPORTED, () => Object.assign(kid.accept(), { client: 'another' }))
+  t.equal(kid.connections.reportClients(), MAX_REPORTED)
+
+  const oldKid = new TestKid({ features: [] })
+  oldKid.accept().client = 'known'
+  t.strictSame([oldKid.connections.reportClients(), oldKid.take()], [0, ''])
+})
+
+t.test('adopt: the connection is prepared before it starts, and begins parked', async (t) => {
+  const kid = new TestKid({ connectionTimeout: 100 })
+  kid.onStart = () => kid.log.push('start')
+  const listener = { number: 1, name: 'tls', address: 'tls' }
+  kid.connections.adopt(kid.world.connect(firstListenerFd), listener, () => kid.log.push('prepare'))
+  t.strictSame([kid.log, kid.takeAfter(200)], [['prepare', 'start'], 'adopted 1'])
+  const [connection] = kid.served as [TestConnection]
+  t.strictSame([connection.slot.isAdopted, connection.handle.listener], [true, listener])
+  connection.destroy()
+  t.equal(kid.takeAfter(), 'done 0 1')
+  t.hasStrict(kid.loop.scheduler, { working: 0, parked: 0 })
+})
+
+t.test('detach: frees the slot, and the connection counts until its socket closes', async (t) => {
+  const kid = new TestKid()
+  const { freeDescriptors } = kid.connections
+  const connection = kid.park()
+  const { handle, slot, socket, events } = connection
+  t.notOk(slot.isDetached)
+  // An older preforkd/http passes a wrapper of the accepted socket.
+  const wrapper = { [acceptedOfSocket]: socket } as unknown as Socket
+  connection.request('upgrade', { begin: () => handle.detach(wrapper, detached) })
+  t.strictSame([kid.take(), kid.emptyCount], ['resume 1 1, detach 1 1', 0])
+  t.strictSame([kid.takeAfter(), kid.emptyCount], ['', 1], 'a draining kid notices afterwards')
+  t.hasStrict(slot, { isDetached: true, shouldEnd: true })
+  t.equal(kid.connections.freeDescriptors, freeDescriptors - 1)
+  events.complete()
+  t.strictSame([kid.takeAfter(), kid.connections.freeDescriptors], ['ended 1', freeDescriptors - 1])
+  events.closed()
+  t.strictSame([kid.takeAfter(), kid.connections.freeDescriptors], ['', freeDescriptors])
+})
+
+t.test('detach: throws for a socket that holds no slot of this kid', async (t) => {
+  const table: Record<string, (connection: TestConnection) => unknown> = {
+    foreign: (connection) => Object.assign(connection, { socket: {} }),
+    parked: ({ slot }) => slot.end(),
+    complete: ({ events }) => events.complete(),
+    destroyed: ({ socket }) => Object.assign(socket, { destroyed: true }),
+    detached: ({ handle, socket }) => handle.detach(socket, detached),
+  }
+  for (const [title, act] of Object.entries(table)) {
+    const kid = new TestKid({ slots: 2 })
+    const [, connection] = [kid.accept(), kid.accept()]
+    const { socket } = connection
+    act(connection)
+    t.throws(() => connection.handle.detach(socket, detached), /^detach: this socket/, title)
+    kid.world.advance(0)
+    t.equal(kid.emptyCount, 0)
+  }
+})
+
+t.test('areAllIdle: true only if no client can be waiting for a response', async (t) => {
+  const streaming = { sent: 6_000, received: 7_000 }
+  const simultaneous = { sent: 6_000, received: 6_000 }
+  const fresh = { sent: 0, received: 0 }
+  const speakHttp = ({ slot }: TestConnection) => Object.assign(slot, { isAtWork: () => true })
+  const multiplex = ({ slot }: TestConnection) => Object.assign(slot, { rests: Boolean })
+  type Row = [string, typeof fresh, (connection: TestConnection, kid: TestKid) => unknown, boolean]
+  const table: Row[] = [
+    ['a quiet stream', streaming, () => {}, true],
+    ['recent traffic', fresh, () => {}, false],
+    [
+      'a known stream',
+      fresh,
+      (_, kid) => Object.assign(kid.connections, { isStream: Boolean }),
+      true,
+    ],
+    ['a silent connection', fresh, (each) => Object.assign(each, { isSilent: true }), true],
+    ['a parked connection', streaming, ({ slot }) => slot.end(), false],
+    [
+      'a lingering one',
+      fresh,
+      (each) => Object.assign(each, { isSilent: true }).events.complete(),
+      false,
+    ],
+    [
+      'unsent output',
+      streaming,
+      ({ socket }) => Object.assign(socket, { writableLength: 1 }),
+      false,
+    ],
+    ['no socket', streaming, (each) => Object.assign(each, { socket: undefined }), false],
+    ['an immediate reply in TCP', simultaneous, () => {}, true],
+    ['perhaps a new request in HTTP', simultaneous, speakHttp, false],
+    ['an HTTP stream', streaming, (each) => speakHttp(each) && each.request('request'), true],
+    ['an older preforkd/http', streaming, (each) => each.request('request'), false],
+    ['quiet HTTP/2', { sent: 7_000, received: 6_000 }, multiplex, true],
+    ['busy HTTP/2', fresh, multiplex, false],
+  ]
+  for (const [title, ages, act, isIdle] of table) {
+    const kid = new TestKid({ slots: 2 })
+    act(kid.accept({ ages }), kid)
+    t.equal(kid.connections.areAllIdle, isIdle, title)
+  }
+})

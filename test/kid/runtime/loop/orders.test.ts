@@ -1,0 +1,253 @@
+/** How a kid reads commands and answers orders, in a fake world. */
+
+import t from 'tap'
+import { negatedErrno } from '../../../../src/system/errno.js'
+import {
+  appSettings,
+  firstListenerFd,
+  listenerNumbers,
+  repeat,
+  TestKid,
+  type TestKidOptions,
+} from './test-kid.js'
+
+t.test(
+  'commands: ping is answered, unknown ones are ignored, and the rest passed on',
+  async (t) => {
+    const kid = new TestKid()
+    kid.send('ping\nfrom a newer release\npressure\nhurry')
+    t.equal(kid.take(), 'pong')
+    t.strictSame(kid.commands, ['pressure', 'hurry'])
+    t.equal(kid.world.timers.size, 0, 'a ping does not wake the kid a second time')
+  },
+)
+
+t.test('command pipe: the kid drains if it ends, fails or carries an overlong line', async (t) => {
+  const table = [
+    ['EOF', 0, ['leave'], false],
+    ['EIO', negatedErrno('EIO'), ['leave'], false],
+    ['EAGAIN', negatedErrno('EAGAIN'), [], true],
+    ['an overlong line', `${'x'.repeat(100)}\n`, ['leave'], true],
+  ] as const
+  for (const [title, input, commands, isWatching] of table) {
+    const kid = new TestKid()
+    kid.world.input.push(input)
+    kid.world.onReadable()
+    t.strictSame([kid.commands, kid.world.isWatching], [commands, isWatching], title)
+  }
+})
+
+t.test('order: errors of one connection are retried, and others are reported', async (t) => {
+  const aborted = (count: number) => repeat(count, () => 'ECONNABORTED' as const)
+  const table = [
+    [[], 'accepted 1 0'],
+    [['client', 'client', 'client'], 'accepted 1 2'],
+    [[...aborted(15), 'client'], 'accepted 1 1'],
+    [[...aborted(16), 'client'], 'accepted 1 0'],
+    [['EAGAIN', 'client'], 'accepted 1 0'],
+    [['client', 'ENFILE', 'client'], 'failed 1 1 ENFILE'],
+  ] as const
+  for (const [results, answer] of table) {
+    const kid = new TestKid({ slots: 2 })
+    for (const result of results) {
+      if (result === 'client') kid.connect()
+      else kid.world.backlogOf(firstListenerFd).push(negatedErrno(result))
+    }
+    kid.order('accept', 3)
+    t.equal(kid.take(), answer, `${results.length} results, the first is ${results[0]}`)
+  }
+  const kid = new TestKid()
+  kid.order('accept', 1, 9)
+  t.equal(kid.take(), 'accepted 1 0', 'a listener that the kid does not have is empty')
+})
+
+t.test('order: without a slot limit, the descriptor limit bounds the connections', async (t) => {
+  // 50 descriptors leave room for two connections.
+  const table = [
+    ['accept', appSettings, 'failed 1 2 EMFILE'],
+    ['queue', {}, 'queued 2, failed 1 2 EMFILE'],
+    ['accept', {}, 'accepted 1 4'],
+  ] as const
+  for (const [type, options, answer] of table) {
+    const kid = new TestKid({ ...options, slots: 4, maxDescriptors: 50 })
+    kid.connect(5)
+    kid.order(type, 4)
+    t.equal(kid.take(), answer)
+  }
+})
+
+t.test('skipGone: closes a connection unserved only if its client cannot be waiting', async (t) => {
+  const tcp = { kind: 'handler', path: 'handler.js', protocol: 'tcp' } as const
+  const table: [string, TestKidOptions, 'open' | 'ended' | 'gone', boolean][] = [
+    ['a client that waits', {}, 'open', false],
+    ['a reset', {}, 'gone', true],
+    ['a half-close in HTTP', {}, 'ended', true],
+    ['a half-close in plain TCP', { serves: tcp }, 'ended', false],
+    ['a reset in plain TCP', { serves: tcp }, 'gone', true],
+    ['a half-close in an app', appSettings, 'ended', false],
+    ['the option is off', { skipGone: 'off' }, 'gone', false],
+    ['the parent does not know skip', { features: [] }, 'gone', false],
+  ]
+  for (const [title, options, state, isSkipped] of table) {
+    const kid = new TestKid({ skipGone: 'on', ...options })
+    kid.connect(1, { state }, listenerNumbers.tcp)
+    kid.order('accept', 1, listenerNumbers.tcp)
+    t.strictSame(
+      [kid.takeAfter(), kid.served.length, kid.world.closedFds.length],
+      isSkipped ? ['accepted 1 1, skip 1 1', 0, 1] : ['accepted 1 1', 1, 0],
+      title,
+    )
+  }
+})
+
+t.test('stopAccepting: closes the listeners once, and answers all orders with 0', async (t) => {
+  const kid = new TestKid()
+  kid.accept()
+  kid.connect()
+  kid.order('next')
+  t.ok(kid.loop.isBacklogReadable)
+  // The handler has closed this one by mistake.
+  kid.world.close(firstListenerFd)
+  kid.loop.stopAccepting()
+  t.strictSame(kid.world.closedFds.splice(0), [3, 4, 5])
+  t.notOk(kid.loop.isBacklogReadable)
+  kid.order('next')
+  kid.order('queue')
+  t.equal(kid.take(), 'accepted 2 0, accepted 3 0, accepted 4 0')
+  kid.loop.stopAccepting()
+  t.strictSame(kid.world.closedFds, [], 'the numbers may belong to other files by now')
+})
+
+t.test('backlog: the result of a poll is reused for one millisecond', async (t) => {
+  const kid = new TestKid()
+  t.notOk(kid.loop.isBacklogReadableCached())
+  kid.connect(1, {}, listenerNumbers.tcp)
+  kid.world.block(0.5)
+  t.notOk(kid.loop.isBacklogReadableCached())
+  kid.world.block(0.5)
+  t.ok(kid.loop.isBacklogReadableCached())
+})
+
+t.test('process title: follows the connections, twice per second at most', async (t) => {
+  const kid = new TestKid({ name: 'shop' })
+  const connection = kid.accept()
+  kid.world.advance(499)
+  t.equal(kid.world.title, 'preforkd shop: kid 7 pending')
+  kid.world.advance(1)
+  t.equal(kid.world.title, 'preforkd shop: kid 7 busy 1')
+  connection.destroy()
+  kid.world.advance(500)
+  t.equal(kid.world.title, 'preforkd shop: kid 7 idle')
+})
+
+/** A blocking kid with three clients in its backlog. Each takes `durationMs`. */
+function createBlockingKid(durationMs: number, slots = 1): TestKid {
+  const kid = new TestKid({ blocking: 'on', slots })
+  kid.onStart = ({ events }) => {
+    kid.world.block(durationMs)
+    events.closed()
+  }
+  kid.connect(3)
+  return kid
+}
+
+t.test(
+  'blocking kid: serves consecutive orders for 50 ms without an event loop turn',
+  async (t) => {
+    for (const [durationMs, servedCount] of [
+      [1, 3],
+      [49, 3],
+      [50, 2],
+    ] as const) {
+      const kid = createBlockingKid(durationMs)
+      kid.world.input.push('accept 1 0 1\n', 'next 2 0 1\n')
+      kid.world.lateInput.push('accept 3 0 1\n')
+      kid.world.onReadable()
+      t.equal(kid.served.length, servedCount, `with connections of ${durationMs} ms`)
+    }
+  },
+)
+
+t.test('blocking kid: reports each connection before it starts or awaits the next', async (t) => {
+  const kid = createBlockingKid(1, 2)
+  const serve = kid.onStart
+  kid.onStart = (connection) => {
+    kid.log.push(kid.take())
+    serve(connection)
+  }
+  kid.order('accept', 2)
+  t.strictSame([...kid.log, kid.take()], ['accepted 1 2', 'done 1 1', 'done 1 1'])
+  kid.order('accept')
+  t.equal(kid.take(), 'done 2 1')
+})
+
+t.test('only an idle blocking kid that takes orders reads ahead', async (t) => {
+  const busyKid = new TestKid({ blocking: 'on' })
+  busyKid.connect()
+  const drainingKid = createBlockingKid(1)
+  drainingKid.loop.stopAccepting()
+  for (const [title, { world }] of Object.entries({ busyKid, drainingKid, other: new TestKid() })) {
+    world.input.push('accept 1 0 1\n', 'ping\n')
+    world.onReadable()
+    t.strictSame(world.input, ['ping\n'], title)
+  }
+  const kid = createBlockingKid(1)
+  kid.world.input.push('accept 1 0 1\n', 0, 'ping\n')
+  kid.world.lateInput.push('ping\n')
+  kid.world.onReadable()
+  t.equal(kid.takeAfter(), 'accepted 1 1, done 1 1', 'it stops reading at EOF')
+})
+
+/** An app that has spent a second on one request, so that only two more fit into its budget. */
+function createSaturatedKid(options: TestKidOptions = {}): TestKid {
+  const kid = new TestKid({ ...appSettings, slots: 8, ...options })
+  kid.park().request('slow')
+  kid.world.block(1_000)
+  kid.take()
+  return kid
+}
+
+t.test('accept pace: applies only to orders for the HTTP listeners of an app', async (t) => {
+  const table: [string, TestKidOptions, 'accept' | 'queue', number, number][] = [
+    ['an app', {}, 'accept', listenerNumbers.http, 2],
+    ['plain TCP', {}, 'accept', listenerNumbers.tcp, 5],
+    ['the overload queue', {}, 'queue', listenerNumbers.http, 5],
+    ['limited slots', { isUnbounded: false }, 'accept', listenerNumbers.http, 5],
+    ['queueOrder fifo', { queueOrder: 'fifo' }, 'accept', listenerNumbers.http, 5],
+    ['acceptTimeout', { given: ['acceptTimeout'] }, 'accept', listenerNumbers.http, 5],
+  ]
+  for (const [title, options, type, listener, count] of table) {
+    const kid = createSaturatedKid(options)
+    kid.connect(5, {}, listener)
+    kid.order(type, 5, listener)
+    t.equal(kid.take('accepted'), `accepted 2 ${count}`, title)
+  }
+})
+
+t.test('accept pace: only connections that were accepted use up the budget', async (t) => {
+  const kid = createSaturatedKid()
+  kid.order('accept', 5)
+  kid.order('queue', 5)
+  kid.connect(5)
+  kid.order('accept', 5)
+  t.equal(kid.take('accepted'), 'accepted 2 0, accepted 3 0, accepted 4 2')
+})
+
+t.test('accept pace: a postponed order is answered exactly once', async (t) => {
+  const table: [string, (kid: TestKid) => void, string, string][] = [
+    ['when the pause ends', () => {}, '', 'accepted 3 3'],
+    ['when the kid drains', (kid) => kid.loop.stopAccepting(), 'accepted 3 0', ''],
+    ['when an overload starts', (kid) => kid.send('lifo'), 'accepted 3 0', ''],
+  ]
+  for (const [title, act, earlyAnswer, lateAnswer] of table) {
+    const kid = createSaturatedKid()
+    kid.connect(5)
+    kid.order('accept', 2)
+    kid.take()
+    kid.order('accept', 3)
+    act(kid)
+    const answers = [kid.takeAfter(99, 'accepted'), kid.takeAfter(1, 'accepted')]
+    kid.send('lifo')
+    t.strictSame([...answers, kid.take('accepted')], [earlyAnswer, lateAnswer, ''], title)
+  }
+})

@@ -1,0 +1,78 @@
+/** How a kid keeps its parked connections within `maxParked` and its descriptor limit. */
+
+import t from 'tap'
+import { appSettings, repeat, TestKid } from './test-kid.js'
+
+/** Parks connections. Returns the first one's slot, and the excesses that it is notified of. */
+function parkConnections(kid: TestKid, count: number) {
+  const { slot } = kid.park()
+  const excesses: number[] = []
+  slot.onCrowd((excess) => excesses.push(excess))
+  repeat(count - 1, () => kid.park())
+  return { slot, excesses }
+}
+
+t.test('parked limit: responses close their connections from 90 % of it on', async (t) => {
+  const kid = new TestKid({ maxParked: 10 })
+  const { slot } = parkConnections(kid, 8)
+  t.notOk(slot.shouldEnd)
+  kid.park()
+  t.ok(slot.shouldEnd)
+  t.equal(new TestKid({ maxParked: 10 }).accept().slot.shouldEnd, false, 'not in a new kid')
+})
+
+t.test('parked limit: the excess is closed 10 ms after each time it appears', async (t) => {
+  const kid = new TestKid({ maxParked: 2 })
+  const { excesses } = parkConnections(kid, 2)
+  kid.world.advance(5)
+  repeat(2, () => kid.park())
+  kid.world.advance(9)
+  t.strictSame(excesses, [], 'a new connection gets time for its first request')
+  kid.world.advance(1)
+  t.strictSame(excesses, [2])
+  kid.queue()
+  kid.world.advance(10)
+  t.strictSame(excesses, [2, 3])
+})
+
+t.test('parked limit: connections whose requests wait for a slot are no excess', async (t) => {
+  const kid = new TestKid({ maxParked: 2 })
+  const { excesses } = parkConnections(kid, 4)
+  for (const connection of kid.served.slice(0, 2)) connection.request('request')
+  kid.world.advance(10)
+  t.strictSame(excesses, [])
+})
+
+t.test('parked limit: shrinks with the descriptors that are left', async (t) => {
+  // 60 descriptors leave room for ten connections, of which the slot takes one.
+  const handlerKid = new TestKid({ maxDescriptors: 60 })
+  const handler = parkConnections(handlerKid, 11)
+  handlerKid.world.advance(10)
+  t.strictSame(handler.excesses, [2])
+
+  const appKid = new TestKid({ ...appSettings, maxDescriptors: 60, maxParked: 1 })
+  const app = parkConnections(appKid, 7)
+  t.notOk(app.slot.shouldEnd, 'an app has no other limit')
+  repeat(3, () => appKid.accept())
+  t.ok(app.slot.shouldEnd)
+  appKid.world.advance(10)
+  t.strictSame(app.excesses, [1], 'its active connections take precedence')
+})
+
+t.test('closing: every response from then on closes its connection', async (t) => {
+  const kid = new TestKid()
+  const { slot } = kid.park()
+  kid.send('closing')
+  t.ok(slot.shouldEnd)
+  kid.park()
+  t.ok(slot.shouldEnd)
+})
+
+t.test('rebalance: closes eight connections, however often it was sent', async (t) => {
+  const kid = new TestKid()
+  const { slot } = kid.park()
+  const countCloses = () => repeat(20, () => slot.takeRebalance()).filter(Boolean).length
+  t.equal(countCloses(), 0)
+  kid.send('rebalance\nrebalance')
+  t.equal(countCloses(), 8)
+})
