@@ -1,129 +1,134 @@
-/** The timing with which a draining kid terminates or drops its detached connections. */
+/** How a kid counts and reports its detached connections, and closes them when it drains. */
 
 import t from 'tap'
 import type { ServedConnection } from '../../../../src/kid/runtime/contract.js'
+import type { Detached } from '../../../../src/kid/runtime/handler/handler.js'
 import { DetachedConnections } from '../../../../src/kid/runtime/loop/detached.js'
-import { realWorld } from '../../../../src/kid/runtime/loop/world.js'
+import { MAX_REPORTED } from '../../../../src/protocol/limits.js'
+import { formatStatus } from '../../../../src/protocol/statuses.js'
+import { FakeWorld } from './fake-world.js'
+import { repeat } from './test-kid.js'
 
-/** Creates connections that stay open, and record when each was terminated or dropped. */
-function createConnections(count: number) {
-  const startedAt = performance.now()
-  const terminations: { at: number; reason: string }[] = []
-  const dropTimes: number[] = []
-  let wake = () => {}
-  const now = () => performance.now() - startedAt
-  const detachedConnections = new DetachedConnections(
-    realWorld,
-    () => {},
-    10_000,
-    () => {},
-    () => {},
+/** Creates connections that stay open, and logs what happens to each of them and when. */
+function createConnections(count: number, maxCount = 10_000) {
+  const world = new FakeWorld()
+  const startedAt = world.now()
+  const log: string[] = []
+  const record = (event: string) => void log.push(`${event} at ${world.now() - startedAt}`)
+  const all = new DetachedConnections(
+    world,
+    (status) => log.push(formatStatus(status).trim()),
+    maxCount,
+    () => log.push('empty'),
+    (error, message) => log.push(`${message}: ${error}`),
   )
-  const addConnection = () => {
-    const destroy = () => {
-      dropTimes.push(now())
-      wake()
-    }
-    const terminate = (reason: string) => {
-      terminations.push({ at: now(), reason })
-      wake()
-    }
-    return detachedConnections.add({ destroy } as Partial<ServedConnection> as ServedConnection, {
-      status: () => '',
-      terminate,
+  const add = (name: number | string, callbacks: Partial<Detached> = {}) =>
+    all.add({ destroy: () => record(`drop ${name}`) } as Partial<ServedConnection> as never, {
+      status: () => `status ${name}`,
+      terminate: (reason) => record(`${reason} ${name}`),
+      ...callbacks,
     })
+  const logAfter = (durationMs: number) => {
+    world.advance(durationMs)
+    return log.splice(0)
   }
-  const ends = Array.from({ length: count }, addConnection)
-  const waitFor = async (isTrue: () => boolean) => {
-    // The timers under test are unref'd.
-    const keepAlive = setInterval(() => {}, 1_000)
-    while (!isTrue()) await new Promise<void>((resolve) => (wake = resolve))
-    clearInterval(keepAlive)
-  }
-  return {
-    all: detachedConnections,
-    add: addConnection,
-    ends,
-    terminated: terminations,
-    dropped: dropTimes,
-    until: waitFor,
-    now,
-  }
+  return { world, all, add, log, logAfter, ends: repeat(count, add) }
 }
 
-for (const [count, within, gap] of [
-  [4, 60_000, 100],
-  [50, 500, 10],
-  [2_000, 400, 0.2],
-] as const) {
-  t.test(
-    `terminateAll: ${count} connections within ${within} ms are spaced ${gap} ms apart`,
-    async (t) => {
-      const { all, terminated, until, now } = createConnections(count)
-      // Read before the call, because the process may be preempted before the first termination.
-      const startedAt = now()
-      all.terminateAll('drain', within)
-      if (gap > 1) t.equal(terminated.length, 1, 'the first is terminated immediately')
-      await until(() => terminated.length === count)
-      // A loaded machine may be late, but never early.
-      const earlyTerminations = terminated.filter(({ at }, i) => at - startedAt < i * gap - 1)
-      t.same(earlyTerminations, [])
-    },
-  )
+function fail(): never {
+  throw 'a bug'
 }
 
-t.test('terminateAll: skips connections that have already ended', async (t) => {
-  const { all, ends, terminated } = createConnections(100)
-  all.terminateAll('drain', 60_000)
-  for (const end of ends) end()
-  t.equal(terminated.length, 1)
-  t.equal(all.count, 0)
+t.test('detached: maxDetached limits the open connections, and each end is reported', async (t) => {
+  const { all, add, ends, log } = createConnections(2, 2)
+  t.throws(() => add('excess'), /already has 2 detached connections, the limit set by maxDetached/)
+  ends.shift()?.()
+  for (const end of [...ends, add('replacement')]) end()
+  t.strictSame([log, all.count], [['ended 1', 'ended 1', 'ended 1', 'empty'], 0])
 })
 
-t.test('terminateAll: a second call without time terminates the rest immediately', async (t) => {
-  const { all, terminated } = createConnections(10)
+t.test('report: lists the statuses that fit, and survives one that throws', async (t) => {
+  const { all, add, logAfter } = createConnections(2)
+  add('broken', { status: fail })
+  all.report(MAX_REPORTED - 2)
+  t.strictSame(logAfter(0), ['detached 1 status 0', 'detached 2 status 1', 'reported 3'])
+  all.report(0)
+  t.match(logAfter(0).slice(2), [/^status .* failed: a bug$/, /^detached 3/, 'reported 3'])
+})
+
+t.test('terminateAll: spreads the connections over its time, at most 100 ms apart', async (t) => {
+  for (const [withinMs, gapMs] of [
+    [60_000, 100],
+    [40, 10],
+    [1, 0.25],
+    [0, 0],
+    [-5, 0],
+  ] as const) {
+    const { world, all, logAfter } = createConnections(4)
+    all.terminateAll('drain', withinMs)
+    const expected = repeat(4, (index) => `drain ${index} at ${index * gapMs}`)
+    t.strictSame([logAfter(3 * gapMs), world.timers.size], [expected, 0], `within ${withinMs} ms`)
+  }
+})
+
+t.test('terminateAll: catches up after a late timer, and skips ended connections', async (t) => {
+  const { world, all, ends, logAfter } = createConnections(5)
   all.terminateAll('drain', 60_000)
+  ends[1]?.()
+  world.block(250)
+  t.strictSame(logAfter(100), [
+    'drain 0 at 0',
+    'ended 1',
+    'drain 2 at 250',
+    'drain 3 at 250',
+    'drain 4 at 350',
+  ])
+})
+
+t.test('terminateAll: a second call reschedules only those that were not asked', async (t) => {
+  const { all, logAfter } = createConnections(4)
+  all.terminateAll('drain', 60_000)
+  all.terminateAll('quit', 300)
+  logAfter(0)
+  t.strictSame(logAfter(1_000), ['quit 2 at 100', 'quit 3 at 200'])
+})
+
+t.test('terminateAll: a later connection is asked in the next turn, if still open', async (t) => {
+  const { all, add, log, logAfter } = createConnections(0)
+  all.terminateAll('drain', 60_000)
+  add('late')
+  add('brief')()
+  add('broken', { terminate: fail })
+  t.strictSame(log.splice(0), ['ended 1'])
+  t.strictSame(logAfter(0), [
+    'drain late at 0',
+    'terminate of a detached connection failed; it is closed: a bug',
+    'drop broken at 0',
+  ])
+})
+
+t.test('dropAll: drops each connection once, within the time of terminateAll', async (t) => {
+  const { all, add, logAfter } = createConnections(3)
+  all.terminateAll('drain', 30)
+  repeat(2, () => all.dropAll())
+  add('late')
+  t.strictSame(logAfter(10), ['drain 0 at 0', 'drop 0 at 0', 'drop late at 0', 'drop 1 at 10'])
   all.terminateAll('quit', 0)
-  t.same(
-    terminated.map(({ reason }) => reason),
-    ['drain', ...new Array(9).fill('quit')],
-  )
+  t.strictSame(logAfter(100), ['drop 2 at 10'], 'a quick stop drops the rest at once')
 })
 
-t.test(
-  'dropAll: staggers the drops, and also drops a connection that is added later',
-  async (t) => {
-    const { all, add, dropped, until } = createConnections(5)
-    all.terminateAll('drain', 50)
-    all.dropAll()
-    all.dropAll()
-    t.equal(dropped.length, 1)
-    add()
-    await until(() => dropped.length === 6)
-  },
-)
-
-t.test('terminateAll: a call without time finishes a dropAll immediately', async (t) => {
-  const { all, dropped } = createConnections(5)
-  all.terminateAll('drain', 60_000)
-  all.dropAll()
-  all.terminateAll('drain', 0)
-  t.equal(dropped.length, 5)
+t.test('destroyAll: drops all connections at once', async (t) => {
+  const { all, log } = createConnections(2)
+  all.destroyAll()
+  t.strictSame(log, ['drop 0 at 0', 'drop 1 at 0'])
 })
 
-t.test('endAllWithJitter: calls back only once', async (t) => {
-  const { all } = createConnections(3)
+t.test('endAllWithJitter: calls back once, within the time that dropAll would take', async (t) => {
+  const { world, all } = createConnections(3)
   all.terminateAll('drain', 60_000)
-  const keepAlive = setInterval(() => {}, 1_000)
-  let times = 0
-  await new Promise<void>((resolve) => {
-    const end = () => {
-      times++
-      resolve()
-    }
-    all.endAllWithJitter(end)
-    all.endAllWithJitter(end)
-  })
-  clearInterval(keepAlive)
-  t.equal(times, 1)
+  let calls = 0
+  repeat(2, () => all.endAllWithJitter(() => calls++))
+  t.equal(calls, 0)
+  world.advance(300)
+  t.equal(calls, 1)
 })

@@ -16,6 +16,7 @@ import {
 import {
   beginWindow,
   createOverloadDetector,
+  isSaturated,
   isWindowOver,
   recordAccept,
   recordHangUp,
@@ -82,6 +83,56 @@ t.test(
   },
 )
 
+t.test('overload detector: a window lasts 40 requests, but from 200 ms to 10 s', async (t) => {
+  const detector = createOverloadDetector({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
+  const table = [
+    [199, 1_000, false],
+    [200, 40, true],
+    [9_999, 39, false],
+    [10_000, 0, true],
+  ] as const
+  for (const [now, requests, isOver] of table)
+    t.equal(isWindowOver(detector, now, requests), isOver, `${requests} requests in ${now} ms`)
+})
+
+t.test('overload detector: a saturated loop is idle for at most 10 % of 200 ms', async (t) => {
+  const isSaturatedAt = (now: number, idleMs: number) =>
+    isSaturated({ now: 0, idleMs: 0 }, { now, idleMs })
+  t.strictSame(
+    [isSaturatedAt(200, 20), isSaturatedAt(200, 21), isSaturatedAt(199, 0)],
+    [true, false, false],
+  )
+})
+
+t.test('overload detector: a queue must stand for 200 ms without a break', async (t) => {
+  const totalsAt = (now: number, hangUps: number) => ({ now, hangUps, requests: 20, idleMs: now })
+  type Detector = ReturnType<typeof createOverloadDetector>
+  const table: [string, (detector: Detector) => unknown, number, boolean][] = [
+    ['200 ms', () => {}, 1_200, true],
+    ['199 ms', () => {}, 1_199, false],
+    [
+      'a hang-up without a queue',
+      (each) => recordHangUp(each, totalsAt(1_100, 2), false),
+      1_200,
+      false,
+    ],
+    ['a window with a hang-up', (each) => beginWindow(each, totalsAt(1_100, 1)), 1_200, true],
+    ['a window without one', (each) => beginWindow(each, totalsAt(1_100, 0)), 1_200, false],
+  ]
+  for (const [title, meanwhile, now, isOverloaded] of table) {
+    const detector = createOverloadDetector({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
+    recordHangUp(detector, totalsAt(1_000, 1), true)
+    meanwhile(detector)
+    t.equal(recordHangUp(detector, totalsAt(now, 5), true), isOverloaded, title)
+  }
+  const acceptsDeadAt = (...times: number[]) => {
+    const detector = createOverloadDetector(totalsAt(0, 0))
+    return times.some((now) => recordAccept(detector, now, true))
+  }
+  t.equal(acceptsDeadAt(1_000, 1_001, 1_002, 1_003, 1_200), true, 'dead connections for 200 ms')
+  t.equal(acceptsDeadAt(1_000, 1_001, 1_002, 1_003, 1_199), false)
+})
+
 t.test('accept pace: a saturated kid accepts about as much as it can finish', async (t) => {
   // Up to the last accept, 40 requests took 50 ms each.
   const paceAfterAccept = () => {
@@ -111,6 +162,41 @@ t.test('accept pace: a saturated kid accepts about as much as it can finish', as
     [20, 2, 0, 20],
     'the budget lasts 100 ms, and is lifted if the kid was idle meanwhile',
   )
+})
+
+t.test('accept pace: starts after 100 ms that were at least 80 % busy', async (t) => {
+  // biome-ignore format: one row a line
+  const table = [
+    ['100 ms, 80 of them busy', { now: 100, idleMs: 20, requests: 8 }, 12],
+    ['100 ms, 79 of them busy', { now: 100, idleMs: 21, requests: 8 }, 1_000],
+    ['99 busy ms', { now: 99, idleMs: 0, requests: 8 }, 1_000],
+    ['busy without any request', { now: 500, idleMs: 0, requests: 0 }, 2],
+  ] as const
+  for (const [title, sample, expected] of table) {
+    const pace = createAcceptPace({ now: 0, idleMs: 0, requests: 0 })
+    t.equal(takeBudget(pace, sample, 1_000), expected, title)
+  }
+})
+
+t.test('accept pace: a pause of exactly 100 busy ms renews the budget', async (t) => {
+  const pace = createAcceptPace({ now: 0, idleMs: 0, requests: 0 })
+  const budgets = [300, 399, 400].map((now) =>
+    takeBudget(pace, { now, idleMs: 0, requests: 10 }, 99),
+  )
+  t.strictSame(budgets, [11, 0, 3])
+})
+
+t.test('accept pace: forgets the cost of requests after two periods of 10 s', async (t) => {
+  // Requests cost 1 ms in the first period, and 100 ms from then on.
+  const budgetAfter = (...times: number[]) => {
+    const pace = createAcceptPace({ now: 0, idleMs: 0, requests: 0 })
+    const budgets = times.map((now) => {
+      return takeBudget(pace, { now, idleMs: 0, requests: 9_900 + now / 100 }, 10_000)
+    })
+    return budgets.pop()
+  }
+  t.equal(budgetAfter(10_000, 19_750, 19_900), 84, 'the cheap requests still count')
+  t.equal(budgetAfter(10_000, 20_000, 20_150), 2)
 })
 
 interface Request {
@@ -158,6 +244,29 @@ t.test('request queue: a beacon does not shorten the estimated client timeout', 
   markHungUp(queue, queue.waiting[0] as Request, 'skip', 2_000)
   markHungUp(queue, queue.waiting[0] as Request, 'defer', 2_001)
   t.equal(queue.clientTimeoutMs, 2_000)
+})
+
+t.test('request queue: estimates the client timeout from waits of 250 ms or more', async (t) => {
+  const queue = queueOf(0, 0, 0)
+  const estimates = [249, 250, 1_250].map((now) => {
+    markHungUp(queue, queue.waiting[0] as Request, 'skip', now)
+    return queue.clientTimeoutMs
+  })
+  t.strictSame(estimates, [0, 250, 350])
+})
+
+t.test('request queue: no client counts as patient within its first second', async (t) => {
+  t.equal(startAll(queueOf(0, 0, 0, 0, 0), 999), 'edcba')
+  t.equal(startAll(queueOf(0, 0, 0, 0, 0), 1_000), 'edcab')
+})
+
+t.test('request queue: its age is that of the oldest request, deferred or not', async (t) => {
+  for (const deferredIndex of [0, 1]) {
+    const queue = queueOf(10, 20)
+    markHungUp(queue, queue.waiting[deferredIndex] as Request, 'defer', 30)
+    removeRequest(queue, { name: 'never queued', since: 0 })
+    t.strictSame([oldestSince(queue), queueLength(queue)], [10, 2])
+  }
 })
 
 t.test('request queue: in every order of events, each request leaves exactly once', async (t) => {
@@ -248,6 +357,23 @@ t.test('concurrency limit: follows the utilization of the event loop', async (t)
   )
   t.equal(limitAfter(60, { delayMs: 500 }, 64), 8, 'a long timer delay halves the limit')
   t.ok(limitAfter(600, { delayMs: 0 }) > 100, 'a loop that only polls is not saturated')
+})
+
+t.test('concurrency limit: changes its rule at the exact thresholds', async (t) => {
+  const busy = { elapsedMs: 50, idleMs: 0, delayMs: 10, isBinding: true, oldestMs: 0 }
+  const table = [
+    ['a timer is 200 ms late', { delayMs: 200 }, 150, 50, 0],
+    ['a timer is 199 ms late', { delayMs: 199 }, 150, 96, 0],
+    ['timers were punctual for 200 ms', { delayMs: 2 }, 150, 200, 200],
+    ['timers were punctual for 199 ms', { delayMs: 2 }, 149, 96, 199],
+    ['a timer is 3 ms late', { delayMs: 3 }, 150, 96, 0],
+    ['25 idle ms', { elapsedMs: 25, idleMs: 25 }, 0, 141, 0],
+    ['more idle time than has passed', { elapsedMs: 25, idleMs: 40 }, 0, 141, 0],
+  ] as const
+  for (const [title, sample, promptMs, ...expected] of table) {
+    const limit = nextLimit({ value: 100, promptMs }, { ...busy, ...sample })
+    t.strictSame([Math.round(limit.value), limit.promptMs], expected, title)
+  }
 })
 
 t.test('concurrency limit: is at least 2, and at most doubles in one sample', async (t) => {

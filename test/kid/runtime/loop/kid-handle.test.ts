@@ -1,0 +1,110 @@
+/** The `kid` object that handlers get. */
+
+import t from 'tap'
+import { type Slot, slotOf } from '../../../../src/kid/runtime/contract.js'
+import { addExitHook } from '../../../../src/kid/runtime/handler/exit-hooks.js'
+import type { Kid } from '../../../../src/kid/runtime/handler/handler.js'
+import { slot1OfKid } from '../../../../src/kid/runtime/handler/shared-symbols.js'
+import type { Connection } from '../../../../src/kid/runtime/loop/connection.js'
+import { KidHandle, type KidMessaging } from '../../../../src/kid/runtime/loop/kid-handle.js'
+import { close } from '../../../../src/system/descriptors.js'
+import { acceptConnection, anyPath, anyPort } from '../../../system/sockets.js'
+import { listenerNumbers, TestKid } from './test-kid.js'
+
+const listener = () => null
+const messageCalls: Record<string, (kid: Kid) => unknown> = {
+  send: (kid) => kid.send('type', 1),
+  sendToAll: (kid) => kid.broadcast('type', 1),
+  drained: (kid) => kid.drained(),
+  on: (kid) => kid.on('type', listener),
+  ask: (kid) => kid.ask('type', 1, { timeout: 2 }),
+  answer: (kid) => kid.answer('type', listener),
+}
+
+t.test('kid: in hooks it describes the process, and in a handler the connection', async (t) => {
+  const kid = new TestKid()
+  const handle = new KidHandle(kid.parts)
+  t.strictSame([handle.number, handle.index, handle.generation], [7, 2, 3])
+  t.strictSame([handle.listener.name, handle.gone.aborted], ['http', false])
+  t.strictSame([handle.waited, slotOf(handle)], [undefined, undefined])
+  handle.label('setup')
+  t.equal(kid.takeAfter(), '')
+  t.equal(kid.accept({}, listenerNumbers.tcp).handle.listener.name, 'tcp')
+})
+
+t.test('kid: shutdown is graceful by default, and exit hooks are shared', async (t) => {
+  const kid = new TestKid()
+  const { handle } = kid.accept()
+  handle.shutdown()
+  handle.shutdown({ now: true })
+  handle.recycle()
+  t.strictSame(kid.log, ['shutdown', 'shutdown now', 'recycle'])
+  addExitHook(handle, listener)
+  addExitHook({}, () => 'the kid of an older release has no exit hooks')
+  t.strictSame([...kid.parts.exitHooks], [listener])
+})
+
+t.test('kid.onPressure: each subscription is independent, even of one function', async (t) => {
+  const { parts } = new TestKid()
+  const handle = new KidHandle(parts)
+  let calls = 0
+  const onPressure = () => calls++
+  const unsubscribers = [handle.onPressure(onPressure), handle.onPressure(onPressure), () => {}]
+  const counts = unsubscribers.map((unsubscribe) => {
+    calls = 0
+    for (const each of parts.pressureListeners) each()
+    unsubscribe()
+    return calls
+  })
+  t.strictSame(counts, [2, 1, 0])
+})
+
+t.test('kid.waited: is known only for an open TCP connection', async (t) => {
+  const { parts } = new TestKid()
+  const [tcp, unix] = [await acceptConnection(t, anyPort), await acceptConnection(t, anyPath(t))]
+  t.teardown(() => [tcp.fd, unix.fd].forEach(close))
+  const waitedOf = (fd: number, isOpen: boolean) =>
+    new KidHandle(parts, { fd, isOpen } as Connection).waited
+  t.type(waitedOf(tcp.fd, true), process.platform === 'linux' ? 'number' : 'undefined')
+  t.equal(waitedOf(tcp.fd, false), undefined)
+  t.equal(waitedOf(unix.fd, true), undefined)
+})
+
+t.test('kid: the version 1 slot is created once, and only for a connection', async (t) => {
+  const kid = new TestKid()
+  kid.parts.createVersion1Slot = (slot: Slot) => ({ slot })
+  const { handle, slot } = kid.accept()
+  t.equal(Reflect.get(handle, slot1OfKid).slot, slot)
+  t.equal(Reflect.get(handle, slot1OfKid), Reflect.get(handle, slot1OfKid))
+  t.equal(Reflect.get(new KidHandle(kid.parts), slot1OfKid), undefined)
+})
+
+t.test('kid: messages need their option, and are refused during warm-up', async (t) => {
+  const { parts } = new TestKid()
+  const handle = new KidHandle(parts)
+  t.throws(() => handle.store, /^messages are disabled/)
+  for (const call of Object.values(messageCalls))
+    await t.rejects(async () => call(handle), /^messages are disabled/)
+
+  const received: unknown[][] = []
+  const methods = Object.keys(messageCalls).map((name) => [
+    name,
+    (...args: unknown[]) => received.push([name, ...args]),
+  ])
+  parts.messaging = { channel: Object.fromEntries(methods) } as KidMessaging
+  const refuseIfWarmed = (action: string) => {
+    throw new Error(`cannot ${action}`)
+  }
+  for (const call of Object.values(messageCalls)) {
+    await call(handle)
+    await t.rejects(async () => call(new KidHandle({ ...parts, refuseIfWarmed })), /use messages/)
+  }
+  t.strictSame(received, [
+    ['send', 'type', 1],
+    ['sendToAll', 'type', 1],
+    ['drained'],
+    ['on', 'type', listener],
+    ['ask', 'type', 1, { timeout: 2 }],
+    ['answer', 'type', listener],
+  ])
+})

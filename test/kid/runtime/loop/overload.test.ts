@@ -1,0 +1,341 @@
+/** Overload mode in a kid: when it starts and ends, and which requests run meanwhile. */
+
+import t from 'tap'
+import type { Work } from '../../../../src/kid/runtime/contract.js'
+import { MAX_COUNT } from '../../../../src/protocol/limits.js'
+import type { FakeClient } from './fake-world.js'
+import {
+  appSettings,
+  listenerNumbers,
+  repeat,
+  type TestConnection,
+  TestKid,
+  type TestKidOptions,
+} from './test-kid.js'
+
+/** A kid that has got `lifo`, with one queued request for each letter of `names`. */
+function createQueue(names: string, options: TestKidOptions = {}, fields: Partial<Work> = {}) {
+  const kid = new TestKid(options)
+  const connections = [...names].map(() => kid.park())
+  kid.send('lifo')
+  kid.take()
+  const requests = connections.map((connection, index) => {
+    const work = connection.request(names.charAt(index), fields)
+    return { connection, work, end: () => connection.slot.end(work) }
+  })
+  const requestOf = (name: string) => requests[names.indexOf(name)] as (typeof requests)[number]
+  const started = (durationMs = 0) => {
+    kid.world.advance(durationMs)
+    return kid.log.join('')
+  }
+  return { kid, requestOf, started }
+}
+
+/** Reports that the client of a new request has disconnected, as HTTP does. */
+function hangUp(connection: TestConnection): Work {
+  const work = connection.request('abandoned')
+  connection.peer.state = 'gone'
+  connection.slot.clientClosed(work)
+  return work
+}
+
+t.test('lifo: the kid declines its standing order, and names its HTTP listeners', async (t) => {
+  const kid = new TestKid()
+  kid.accept()
+  kid.order('next')
+  kid.send('lifo')
+  t.equal(kid.take(), 'queues 0, queues 1, accepted 2 0')
+  kid.send('lifo')
+  t.equal(kid.take(), 'queues 0, queues 1')
+  kid.send('fifo')
+  kid.world.advance(1_000)
+  kid.served[0]?.destroy()
+  kid.world.advance(2_000)
+  t.equal(kid.world.timers.size, 0, 'no timer is left after the overload')
+})
+
+t.test('lifo: the newest request starts first, as soon as a slot is free', async (t) => {
+  const { kid, requestOf, started } = createQueue('abcde')
+  t.strictSame([kid.log.join(), started(), kid.take('queued')], ['', 'e', 'queued 4'])
+  requestOf('e').end()
+  t.equal(started(), 'ed')
+  requestOf('c').end()
+  t.strictSame([started(), kid.take('queued')], ['ed', 'queued 3, queued 2'], 'c is cancelled')
+  requestOf('a').connection.destroy()
+  t.equal(kid.takeAfter(0, 'queued'), 'queued 1')
+  requestOf('d').connection.destroy()
+  t.strictSame([started(), kid.take('queued')], ['edb', 'queued 0'])
+})
+
+t.test('lifo: takes over the waiting HTTP requests, and leaves other work in order', async (t) => {
+  const kid = new TestKid()
+  const connections = repeat(6, () => kid.park())
+  const works = new Map<string, () => void>()
+  const request = (name: string) => {
+    const connection = connections.pop() as TestConnection
+    const work = connection.request(name, /[xy]/.test(name) ? { isSafe: undefined as never } : {})
+    works.set(name, () => connection.slot.end(work))
+  }
+  for (const name of 'abxc') request(name)
+  kid.send('lifo')
+  for (const name of 'yd') request(name)
+  for (const name of kid.log) {
+    works.get(name)?.()
+    kid.world.advance(0)
+  }
+  t.equal(kid.log.join(''), 'axydcb')
+})
+
+t.test('fifo: the remaining requests start in order, and deferred ones last', async (t) => {
+  const { kid, requestOf, started } = createQueue('abcd')
+  const { connection, work } = requestOf('a')
+  connection.slot.clientClosed(work)
+  started()
+  kid.send('fifo')
+  t.equal(kid.takeAfter(0, 'queued'), 'queued 3, queued 0')
+  for (const name of 'dbc') requestOf(name).end()
+  t.equal(started(), 'dbca')
+  requestOf('a').end()
+  connection.request('!')
+  t.equal(kid.log.at(-1), '!', 'a new request starts at once again')
+})
+
+t.test('lifo: a client that has waited for a second gets every fourth start', async (t) => {
+  const { kid, requestOf, started } = createQueue('abcdef')
+  started(1_000)
+  for (const name of 'feda') {
+    requestOf(name).end()
+    kid.world.advance(0)
+  }
+  t.equal(started(), 'fedac')
+})
+
+t.test('lifo: a closed request is skipped or runs last, as the options require', async (t) => {
+  const explicitOff = { ...appSettings, given: ['skipGone'] }
+  const halfClose = { state: 'ended', hasClosedLate: false } as const
+  const table: [string, TestKidOptions, Partial<FakeClient>, boolean, string][] = [
+    ['handler', { skipGone: 'on' }, { state: 'gone' }, false, 'skipped, counted'],
+    ['handler, half-close', { skipGone: 'on' }, halfClose, true, 'deferred'],
+    ['handler, skipGone off', {}, { state: 'gone' }, true, 'deferred, counted'],
+    ['app, GET', appSettings, halfClose, true, 'skipped, counted'],
+    ['app, POST', appSettings, { state: 'gone' }, false, 'deferred, counted'],
+    ['app, skipGone off', explicitOff, { state: 'gone' }, true, 'deferred, counted'],
+    ['app, skipGone on', { ...explicitOff, skipGone: 'on' }, halfClose, true, 'skipped, counted'],
+  ]
+  for (const [title, options, client, isSafe, outcome] of table) {
+    for (const isNoticedByProtocol of [true, false]) {
+      const { kid, requestOf, started } = createQueue('ab', { ...options, slots: 2 }, { isSafe })
+      const { connection, work } = requestOf('b')
+      const isSkipped = outcome.startsWith('skipped')
+      Object.assign(connection.peer, client)
+      if (isNoticedByProtocol) {
+        const answers = repeat(2, () => connection.slot.clientClosed(work))
+        t.strictSame(answers, [!isSkipped, !isSkipped], 'whether the request will run')
+      }
+      const order = started(2)
+      const lines = kid.take()
+      t.strictSame(
+        [order, lines.includes('skip 0 1'), lines.includes('abandoned 1')],
+        [isSkipped ? 'a' : 'ab', isSkipped, outcome.endsWith('counted')],
+        title,
+      )
+      t.notOk(kid.loop.overload.hasQueue)
+    }
+  }
+})
+
+t.test('lifo: with limited slots, every second one is offered to other protocols', async (t) => {
+  const table = [
+    ['a TCP client waits', {}, listenerNumbers.tcp, 'c'],
+    ['an HTTP client waits', {}, listenerNumbers.tls, 'cb'],
+    ['slots are no limit', appSettings, listenerNumbers.tcp, 'cba'],
+  ] as const
+  for (const [title, options, listener, expected] of table) {
+    const { kid, requestOf, started } = createQueue('abc', options)
+    kid.connect(1, {}, listener)
+    started()
+    requestOf('c').end()
+    t.equal(started(4), expected, title)
+    t.match(started(6), /^cb/, 'an unused reservation expires')
+  }
+})
+
+t.test('lifo: a slot that is owed to an empty backlog goes to the queue', async (t) => {
+  const kid = new TestKid()
+  const [waiting, working] = [kid.park(), kid.accept()]
+  kid.order('accept')
+  kid.send('lifo')
+  waiting.request('a')
+  working.destroy()
+  kid.world.advance(0)
+  t.strictSame(kid.log, ['a'])
+})
+
+t.test('lifo: the number of running requests follows the event loop', async (t) => {
+  const names = 'abcdefghijklmnopqrstuvwxyz'
+  const idle = createQueue(names, appSettings)
+  t.equal(idle.started(), 'zy')
+  t.equal(idle.started(40).length, 4, 'it doubles within 50 idle ms')
+  t.equal(idle.started(60).length, 7, 'and more slowly while the requests get older')
+
+  const busy = createQueue(names, appSettings)
+  const compute = (durationMs: number) => {
+    busy.kid.world.block(durationMs)
+    return busy.started()
+  }
+  busy.started()
+  t.equal(repeat(33, () => compute(30)).pop(), 'zy', 'a saturated loop runs two')
+  t.equal(compute(10).length, 4, 'which count for one second at most')
+
+  const unused = createQueue('ab', appSettings)
+  unused.started(500)
+  for (const name of 'cde') unused.requestOf('a').connection.request(name)
+  t.equal(unused.started(), 'ba', 'the limit does not grow while nothing waits')
+})
+
+t.test('lifo: only queued requests keep the process alive', async (t) => {
+  const { kid, requestOf, started } = createQueue('ab')
+  started(15)
+  t.ok(kid.world.hasRefTimer)
+  requestOf('b').end()
+  started(20)
+  t.notOk(kid.world.hasRefTimer)
+})
+
+t.test('queued: counts accepted connections until their requests arrive', async (t) => {
+  const kid = new TestKid()
+  const keptAlive = kid.park()
+  keptAlive.request('running')
+  kid.send('lifo')
+  kid.take()
+  kid.connect(3)
+  kid.order('queue', 5)
+  t.equal(kid.take('queued'), 'queued 3')
+  kid.served[1]?.request('first')
+  keptAlive.request('pipelined')
+  kid.world.endTurn()
+  t.equal(kid.take('queued'), 'queued 4', 'only a first request was expected')
+  t.equal(kid.takeAfter(0, 'queued'), 'queued 2', 'silent connections count for two turns')
+  kid.served[2]?.request('late')
+  t.equal(kid.takeAfter(0, 'queued'), 'queued 3')
+  kid.loop.overload.expect(MAX_COUNT)
+  t.equal(kid.take('queued'), `queued ${MAX_COUNT}`)
+})
+
+t.test('overload: lasts from a 200 ms old queue until a second after it is gone', async (t) => {
+  const { kid, requestOf } = createQueue('ab')
+  t.equal(kid.takeAfter(199, 'overload'), '')
+  t.equal(kid.takeAfter(1, 'overload'), 'overload on')
+  kid.send('fifo')
+  t.equal(kid.takeAfter(299, 'overload'), '')
+  t.ok(kid.loop.overload.hasQueue, 'its own overload outlasts fifo')
+  t.equal(kid.takeAfter(1, 'overload'), 'overload grow', 'it has not waited for a CPU')
+  kid.world.cpuWaitedMs += 50
+  t.equal(kid.takeAfter(500, 'overload'), 'overload on', 'it has waited 10 % of the time')
+  kid.world.cpuWaitedMs += 49
+  t.equal(kid.takeAfter(500, 'overload'), 'overload grow')
+  requestOf('b').end()
+  t.equal(kid.takeAfter(999, 'overload'), '')
+  t.equal(kid.takeAfter(1, 'overload'), 'overload off')
+  t.notOk(kid.loop.overload.isOn)
+})
+
+t.test('overload: five hang-ups in a standing queue start it, if the options allow', async (t) => {
+  const table: [string, TestKidOptions, string, string][] = [
+    ['by default', {}, 'overload on', 'abandoned 1'],
+    ['queueOrder fifo', { queueOrder: 'fifo' }, '', 'abandoned 1'],
+    ['an older parent', { queueOrder: undefined }, '', ''],
+  ]
+  for (const [title, options, level, abandoned] of table) {
+    const kid = new TestKid(options)
+    const [last, ...others] = repeat(5, () => kid.park()) as [TestConnection]
+    kid.accept()
+    for (const connection of others) {
+      hangUp(connection)
+      kid.world.advance(50)
+    }
+    t.equal(kid.take('overload'), '')
+    const work = last.request('last')
+    last.peer.state = 'gone'
+    t.equal(last.slot.clientClosed(work), level !== '', 'the request is deferred in an overload')
+    t.strictSame([kid.take('overload'), kid.takeAfter(0, 'abandoned')], [level, abandoned], title)
+  }
+})
+
+t.test('abandoned: counts each request whose client has given up once', async (t) => {
+  const table: Record<string, (connection: TestConnection, work: Work, now: number) => unknown> = {
+    checkClient: ({ slot }, work, now) => slot.checkClient(work, now),
+    clientClosed: ({ slot }, work) => slot.clientClosed(work),
+  }
+  for (const [title, check] of Object.entries(table)) {
+    const kid = new TestKid()
+    const connection = kid.park()
+    const work = connection.request('request')
+    const checkTwice = () => {
+      repeat(2, () => check(connection, work, kid.world.now()))
+      return kid.takeAfter(2, 'abandoned')
+    }
+    t.equal(checkTwice(), '', title)
+    connection.peer.state = 'ended'
+    t.equal(checkTwice(), 'abandoned 1', title)
+    connection.slot.countAbandoned(connection.request('next'))
+    t.equal(kid.takeAfter(2, 'abandoned'), 'abandoned 1')
+  }
+})
+
+t.test('abandoned: a saturated kid checks its other clients when a request ends', async (t) => {
+  const endings: Record<string, (connection: TestConnection, work: Work) => void> = {
+    response: ({ slot }, work) => slot.end(work),
+    close: (connection) => connection.destroy(),
+  }
+  for (const [title, end] of Object.entries(endings)) {
+    const kid = new TestKid({ slots: 3 })
+    const [first, second, gone] = [kid.park(), kid.park(), kid.park()]
+    gone.request('gone')
+    end(first, first.request('first'))
+    gone.peer.state = 'gone'
+    kid.world.block(200)
+    end(second, second.request('second'))
+    t.equal(kid.takeAfter(0, 'abandoned'), 'abandoned 1', title)
+  }
+})
+
+t.test('accept: a dead connection is skipped if nothing can come of it', async (t) => {
+  const { http, tls, tcp } = listenerNumbers
+  const gaveUp = { state: 'ended', hasUnreadBytes: true } as const
+  const skips = { ...appSettings, lifo: true }
+  type Row = [string, TestKidOptions & { lifo?: boolean }, number, Partial<FakeClient>, string]
+  const table: Row[] = [
+    ['HTTP', { skipGone: 'on' }, http, gaveUp, 'skipped, counted'],
+    ['a health check', { skipGone: 'on' }, http, { state: 'ended' }, 'skipped'],
+    ['another protocol', { skipGone: 'on' }, tcp, gaveUp, 'skipped'],
+    ['HTTP, which is counted when it is read', skips, http, gaveUp, 'served'],
+    ['TLS in an overload', skips, tls, { ...gaveUp, hasClosedLate: false }, 'skipped, counted'],
+    ['a live TLS client', skips, tls, { hasUnreadBytes: true }, 'served'],
+    ['TLS outside an overload', appSettings, tls, gaveUp, 'served, counted'],
+    ['TLS with skipGone off', { lifo: true }, tls, gaveUp, 'served, counted'],
+  ]
+  for (const [title, { lifo, ...options }, listener, client, outcome] of table) {
+    const kid = new TestKid(options)
+    if (lifo) kid.send('lifo')
+    kid.connect(1, client, listener)
+    kid.order('accept', 1, listener)
+    const counted = kid.takeAfter(0, 'abandoned') === '' ? '' : ', counted'
+    t.equal(`${kid.served.length === 0 ? 'skipped' : 'served'}${counted}`, outcome, title)
+  }
+})
+
+t.test('overload: five dead connections in a row from a standing backlog start it', async (t) => {
+  for (const [backlogLength, level] of [
+    [6, 'overload on'],
+    [5, ''],
+  ] as const) {
+    const kid = new TestKid(appSettings)
+    kid.connect(backlogLength, { state: 'ended', hasUnreadBytes: true })
+    repeat(5, () => {
+      kid.world.advance(50)
+      kid.order('accept')
+    })
+    t.equal(kid.take('overload'), level, `${backlogLength} were waiting`)
+  }
+})

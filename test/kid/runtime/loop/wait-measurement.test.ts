@@ -1,0 +1,50 @@
+/** The arithmetic of QueueDelay, with a fake clock. queue-delay.test.ts uses real CPU contention. */
+
+import t from 'tap'
+import { QueueDelay } from '../../../../src/kid/runtime/loop/queue-delay.js'
+import { FakeWorld } from './fake-world.js'
+
+/** At this time, the request has this age, and the kid has waited this long for a CPU in total. */
+type Measurement = [atMs: number, ageMs: number, cpuWaitMs: number]
+
+function measureLast(measurements: Measurement[]): number | undefined {
+  const world = new FakeWorld()
+  const startedAt = world.now()
+  const queueDelay = new QueueDelay(world)
+  const results = measurements.map(([atMs, received, cpuWaitMs]) => {
+    world.cpuWaitedMs = cpuWaitMs
+    const fd = world.connect(3, { ages: { sent: 0, received } })
+    return queueDelay.measureMs(fd, startedAt + atMs)
+  })
+  return results.pop()
+}
+
+t.test('QueueDelay: measures the age of a request, less the CPU wait since it came', async (t) => {
+  // biome-ignore format: one row a line
+  const table: [string, Measurement[], number][] = [
+    ['the shortest wait that counts', [[15, 10, 0]], 10],
+    ['a shorter one', [[25, 9, 0]], 0],
+    ['partly a wait for a CPU', [[50, 40, 25]], 15],
+    ['mostly a wait for a CPU', [[50, 40, 31]], 0],
+    ['within a millisecond of the last', [[50, 40, 0], [50.5, 40, 0]], 0],
+    ['a millisecond after the last', [[50, 40, 0], [51, 40, 0]], 40],
+    ['a CPU wait before the request came', [[20, 0, 15], [50, 30, 15]], 30],
+    ['one that may have come after it', [[20, 0, 15], [50, 31, 15]], 16],
+    ['one that was not sampled yet', [[19, 10, 15], [50, 30, 15]], 15],
+    ['one before the last two samples', [[20, 0, 15], [40, 0, 20], [60, 30, 20]], 25],
+  ]
+  for (const [title, measurements, waitedMs] of table)
+    t.equal(measureLast(measurements), waitedMs, title)
+})
+
+t.test('QueueDelay: prompts the parent every 100 ms, except for a second after room', async (t) => {
+  const world = new FakeWorld()
+  const queueDelay = new QueueDelay(world)
+  const mayAskAfter = (durationMs: number) => {
+    world.advance(durationMs)
+    return queueDelay.mayAsk(world.now())
+  }
+  t.strictSame([0, 99, 1].map(mayAskAfter), [true, false, true])
+  queueDelay.onRoom()
+  t.strictSame([999, 1].map(mayAskAfter), [false, true])
+})
