@@ -12,59 +12,12 @@ import {
   sortKids,
   type ViewState,
 } from '../../src/features/admin/ctl/top-view.js'
-import type { KidReport, ServerReport } from '../../src/features/admin/report/report.js'
+import type { KidReport } from '../../src/features/admin/report/report.js'
 import { FakeServer } from '../features/admin/fake/reports.js'
-
-const now = 1_797_000_000_000
-
-function kidReport(number: number, changes: Partial<KidReport> = {}): KidReport {
-  return {
-    number,
-    index: number - 1,
-    pid: 100 + number,
-    generation: 1,
-    state: 'idle',
-    booked: false,
-    held: 0,
-    slots: 1,
-    parked: 0,
-    waiting: 0,
-    detached: 0,
-    served: 0,
-    since: now - 5_000,
-    blockedSince: undefined,
-    requests: undefined,
-    label: '',
-    rss: 50_000_000,
-    cpu: 0,
-    load: 0,
-    oldest: 0,
-    bornAt: now - 9_000,
-    ...changes,
-  }
-}
+import { kidReport, now, serverReport } from '../features/admin/fixed-reports.js'
 
 function screenData(kids: readonly KidReport[]): ScreenData {
-  const rate = { accepted: 1, done: 1, shed: 0, lost: 0 }
-  const report = {
-    name: 'n',
-    pid: 1,
-    phase: 'running',
-    url: 'tcp://h:1',
-    startedAt: now - 60_000,
-    now,
-    generation: 1,
-    kids,
-    states: { idle: kids.length },
-    maxKids: 16,
-    listeners: [],
-    rss: 1e7,
-    counters: { kills: {} },
-    rates: { 1: rate, 10: rate, 60: rate },
-    load: 0,
-    overloadToldSince: now - 3_000,
-    overloadedSince: 0,
-  } as unknown as ServerReport
+  const report = serverReport({ kids: [...kids], overloadToldSince: now - 3_000 })
   const event = { id: 1, kind: 'gone', at: now, kid: 1, code: 0 }
   return { report, samples: [], events: Array.from({ length: 9 }, () => event) }
 }

@@ -1,4 +1,4 @@
-/** Which events the admin interface retains for clients that connect later. */
+/** Which events the admin interface retains, and which of them each subscriber receives. */
 
 import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
@@ -6,25 +6,38 @@ import t from 'tap'
 import { EventFeed } from '../../../src/features/admin/report/event-feed.js'
 import type { AdminRequest } from '../../../src/features/admin/route.js'
 import type { Preforker } from '../../../src/parent/server/preforker.js'
+import { epoch } from '../fake-clock.js'
+import { adminRequest, createCollector } from './scripted-collector.js'
+
+function subscribe(feed: EventFeed, query = '', changes: Partial<AdminRequest> = {}) {
+  const events: { id: number; kind: string; kid?: number }[] = []
+  const response = Object.assign(new EventEmitter(), {
+    comments: 0,
+    state: 'open',
+    writableLength: 0,
+    writeHead() {},
+    write(text: string) {
+      const [, data] = /^data: (.*)$/m.exec(text) ?? []
+      if (data === undefined) response.comments++
+      else events.push(JSON.parse(data))
+    },
+    end: () => Object.assign(response, { state: 'ended' }),
+    destroy: () => Object.assign(response, { state: 'destroyed' }),
+  })
+  feed
+    .subscribe(adminRequest(`/events?${query}`, changes))
+    .stream(response as unknown as ServerResponse)
+  return { events, response, kinds: () => events.map(({ kind }) => kind) }
+}
 
 t.test('EventFeed: routine kid starts and exits do not evict failures', async (t) => {
   const server = new EventEmitter()
   const feed = new EventFeed(server as unknown as Preforker, { refused: 0, dropped: 0 })
   /** The events that a new subscriber receives with ?after=0. */
   const retainedEvents = () => {
-    const receivedEvents: { kind: string; kid?: number }[] = []
-    const response = Object.assign(new EventEmitter(), {
-      writeHead() {},
-      write: (text: string) => {
-        const [, data] = /^data: (.*)$/m.exec(text) ?? []
-        if (data !== undefined) receivedEvents.push(JSON.parse(data))
-      },
-      writableLength: 0,
-    })
-    const request = { query: new URLSearchParams('after=0'), full: true } as AdminRequest
-    feed.subscribe(request).stream(response as unknown as ServerResponse)
+    const { events, response } = subscribe(feed, 'after=0')
     response.emit('close')
-    return receivedEvents
+    return events
   }
   server.emit('lost', { kid: 1, lost: 1, idle: 0, unanswered: 0, label: '' })
   for (let kid = 1; kid <= 1_000; kid++) {
@@ -51,4 +64,61 @@ t.test('EventFeed: routine kid starts and exits do not evict failures', async (t
   for (let kid = 1; kid <= 600; kid++) server.emit('kill', { kid, reason: 'asked', detail: '' })
   t.equal(retainedEvents().length, 512)
   t.equal(retainedEvents()[0]?.kid, 89, 'if all events are of one kind, the oldest are evicted')
+})
+
+t.test('EventFeed: a subscriber gets the kinds, kids and history that it asks for', async (t) => {
+  const { server, collector } = createCollector(t)
+  const { feed } = collector
+  server.emit('ready')
+  const [all, orders, ofKid] = ['', 'kind=order,idle', 'kid=2'].map((query) =>
+    subscribe(feed, query),
+  )
+  server.emit('spawn', { kid: 1 })
+  server.emit('order', { kid: 1 })
+  server.emit('idle', { kid: 2 })
+  const later = subscribe(feed, 'after=0', { lastEventId: `${all?.events[0]?.id}` })
+  t.strictSame(
+    [all, orders, ofKid, later].map((each) => `${each?.kinds()}`),
+    ['spawn,idle', 'order,idle', 'idle', 'idle'],
+  )
+  t.strictSame([server.listenerCount('order'), server.listenerCount('done')], [1, 0])
+  orders?.response.emit('close')
+  t.equal(server.listenerCount('order'), 0, 'nobody pays for events that nobody wants')
+  t.throws(() => subscribe(feed, 'kind=idle&kind=x'), /unknown event kind x/)
+})
+
+t.test('EventFeed: an untrusted subscriber gets no details but the reason of a kill', async (t) => {
+  const { server, collector } = createCollector(t)
+  const trusted = subscribe(collector.feed)
+  const { events } = subscribe(collector.feed, '', { full: false })
+  server.emit('kill', { kid: 1, pid: 5, reason: 'hangs', detail: 'a', label: 'b', stack: ['c'] })
+  server.emit('reloadFailed', { reason: 'secret' })
+  t.has(trusted.events, [{ pid: 5, detail: 'a' }, { reason: 'secret' }])
+  t.strictSame(
+    events.map(({ id: _, ...event }) => event),
+    [
+      { kind: 'kill', at: epoch + 1_000, kid: 1, reason: 'hangs' },
+      { kind: 'reloadFailed', at: epoch + 1_000 },
+    ],
+  )
+})
+
+t.test('EventFeed: streams get heartbeats, and end with the last shed count', async (t) => {
+  const { clock, server, collector } = createCollector(t)
+  const { feed } = collector
+  const [staying, leaving, slow] = [subscribe(feed), subscribe(feed), subscribe(feed)]
+  leaving.response.emit('close')
+  clock.advance(15_000)
+  t.strictSame([staying.response.comments, leaving.response.comments], [2, 1])
+
+  staying.response.writableLength = 1_048_576
+  slow.response.writableLength = 1_048_577
+  server.emit('ready')
+  t.strictSame([slow.response.state, collector.clients.dropped], ['destroyed', 1])
+  slow.response.emit('close')
+
+  for (const count of [2, 3]) server.emit('shed', { listener: 1, count })
+  feed.close()
+  t.has(staying.events, [{ kind: 'ready' }, { kind: 'shed', listener: 1, count: 5 }])
+  t.strictSame([staying.response.state, leaving.events], ['ended', []])
 })

@@ -6,6 +6,7 @@ import { CrashTracker } from '../../../src/features/admin/report/crashes.js'
 import { isFailing } from '../../../src/features/admin/report/failing.js'
 import type { KidExit } from '../../../src/parent/kids/kid-process.js'
 import { Scenario } from '../../core/scenario.js'
+import { FakeClock } from '../fake-clock.js'
 
 const oneKid = { startKids: 1, maxKids: 1, minKids: 1, readyTimeout: Number.POSITIVE_INFINITY }
 
@@ -77,4 +78,36 @@ test('CrashTracker: counts unrequested exits, and quotes only an error that expl
   t.equal(recordedMessage({ signal: 'SIGKILL', wasRequested: true }), undefined)
   t.equal(recordedMessage({ code: 0 }), undefined)
   t.equal(recordedMessage({ code: 125 }), undefined)
+})
+
+test('isFailing: a pool without kids fails until each backoff is over', async (t) => {
+  const onDemand = { startKids: 0, minKids: 0, minSpare: 0, maxKids: 1 }
+  for (const backoff of ['faults', 'budget'] as const) {
+    const { state } = Scenario.ready(onDemand)
+    Object.assign(state.pool.budget, { deaths: backoff === 'budget' ? [0] : [] })
+    state.pool[backoff].backoffUntil = 5_000
+    t.strictSame([isFailing(state, 0, 4_999), isFailing(state, 0, 5_000)], [true, false], backoff)
+    state.phase = 'parked'
+    t.notOk(isFailing(state, 0, 4_999))
+  }
+})
+
+test('isFailing: a worker without a listener is up only if the server has none', async (t) => {
+  const scene = Scenario.ready(oneKid)
+  scene.state.pool.faults.backoffUntil = 5_000
+  Object.assign(scene.kid(1), { workerOf: 9, listensAt: new Set() })
+  t.ok(isScenarioFailing(scene))
+  Object.assign(scene.state, { listeners: [] })
+  t.notOk(isScenarioFailing(scene))
+})
+
+test('CrashTracker: counts crashes after startup separately', async (t) => {
+  const clock = new FakeClock(t)
+  const crashes = new CrashTracker()
+  const lastError = { kind: 'error', message: 'boom', at: clock.now - 30_000 } as const
+  const output = { lastError, recentLines: [], heldLines: [] }
+  for (const wasUp of [true, false, true]) {
+    crashes.recordExit(1, { code: 1, signal: null }, wasUp, output)
+  }
+  t.has(crashes.report, { count: 3, afterStart: 2, last: { message: 'boom' } })
 })

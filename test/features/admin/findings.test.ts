@@ -88,3 +88,40 @@ t.test('diagnose: names the path that currently fails most', async (t) => {
     'untrusted clients get no path',
   )
 })
+
+t.test('diagnose: each threshold belongs to the worse finding', async (t) => {
+  const memory = { limit: 2e9, used: 1.9e9 }
+  // biome-ignore format: a table
+  for (const [changes, shareOf5xx, kinds] of [
+    [{ missed: 0.2, used: 0.2 }, 0, 'warn'],
+    [{ missed: 0.2, used: 0.21 }, 0, ''],
+    [{ missed: 0.19, used: 0 }, 0, ''],
+    [{ missed: 0.5 }, 0, 'bad'],
+    [{ missed: 1, used: 0.7, cores: 1 }, 0, 'warn'],
+    [{ memory }, 0, 'bad'],
+    [{}, 0.01, 'warn'],
+    [{ missed: 0.2 }, 0.05, 'bad,warn'],
+  ] as const) {
+    const facts = { machine: { ...machine, ...changes }, requests: requestsInput(shareOf5xx) }
+    t.equal(`${findingTitles(facts).map(([kind]) => kind)}`, kinds, JSON.stringify(changes))
+  }
+})
+
+t.test('diagnose: words small and large figures naturally', async (t) => {
+  const full = { ...machine, cores: 1, missed: 0.9, memory: { limit: 2e9, used: 3e9 } }
+  t.match(diagnose({ now, machine: full, requests: undefined, failing: true }), [
+    { title: 'No kid can start' },
+    { text: /90 % of the time: other programs are using the only CPU core\./ },
+    { text: /^Only 0 MB of 2000 MB/ },
+  ])
+  for (const [ageMs, span] of [
+    [0, '1 s'],
+    [99_000, '99 s'],
+    [100_000, '1 min'],
+    [6_000_000, '1 h'],
+  ] as const) {
+    const record = { ...requestRecord('GET /a', 1, now - 10_000), since: now - ageMs }
+    const [finding] = diagnose({ now, machine: undefined, requests: requestsInput(1, [record]) })
+    t.match(finding?.text, `once in ${span}.`)
+  }
+})

@@ -25,3 +25,19 @@ t.test('IdleBackoff: a kid that uses the CPU without clients is always read', as
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   t.equal(readings(new IdleBackoff(), scenario, 8, 0.5), 'rrrrrrrr')
 })
+
+t.test('IdleBackoff: any sign of work in a kid or the counters ends the backoff', async (t) => {
+  for (const [sign, change, load] of [
+    ['a late ping', { ping: { isLate: true } }, 0],
+    ['a kid that drains', { stage: 'leaving' }, 0],
+    ['5 % of a CPU', {}, 0.05],
+  ] as const) {
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    Object.assign(scenario.kid(1), change)
+    t.equal(readings(new IdleBackoff(), scenario, 5, load), 'rrrrr', sign)
+  }
+  const [backoff, scenario] = [new IdleBackoff(), Scenario.ready({ startKids: 1, maxKids: 1 })]
+  readings(backoff, scenario, 4)
+  Object.assign(scenario.counters, { accepted: 1, done: 1 })
+  t.equal(readings(backoff, scenario, 6), 'rrrr--', 'a connection between two samples')
+})

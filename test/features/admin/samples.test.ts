@@ -50,3 +50,17 @@ t.test('Samples: at most one day of minutes is retained', async (t) => {
   t.equal(samples.since(0, 'minute').length, 1_440)
   t.equal(samples.since(0, 'minute').at(-1)?.at, 90_000_000)
 })
+
+t.test('Samples: rates cover their window, and peaks outlast the ten minutes', async (t) => {
+  const samples = new SampleHistory()
+  const add = (second: number, changes: Partial<Sample>) =>
+    samples.add({ ...sampleAt(second), ...changes }, () => undefined)
+  t.equal(samples.rates(1).accepted, 0)
+  add(1, { waiting: 500, states: { ...states, busy: 2, leaving: 1 } })
+  t.equal(samples.rates(1).accepted, 0)
+  add(2, { accepted: 13 })
+  t.equal(samples.rates(60).accepted, 10, 'since startup')
+  for (let second = 3; second <= 601; second++) add(second, { shed: second === 601 ? 5 : 0 })
+  t.strictSame([samples.rates(1).shed, samples.rates(10).shed], [5, 0.5])
+  t.strictSame([samples.since(0, null).length, samples.peaks], [600, { waiting: 500, active: 3 }])
+})
