@@ -29,7 +29,8 @@ export class FakeClock {
     replaceProperties(t, performance, { now: () => this.now })
     replaceProperties(t, Date, { now: () => epoch + this.now })
     replaceProperties(t, globalThis, {
-      setTimeout: (run: () => void, ms: number) => this.#addTimer(run, ms, undefined),
+      setTimeout: (run: (arg: unknown) => void, ms: number, arg: unknown) =>
+        this.#addTimer(() => run(arg), ms, undefined),
       setInterval: (run: () => void, ms: number) => this.#addTimer(run, ms, ms),
       clearTimeout: clearTimer,
       clearInterval: clearTimer,
