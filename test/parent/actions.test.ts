@@ -1,6 +1,7 @@
 /** Tests how the parent performs the core's effects, and the order in which it reports them. */
 
 import { test } from 'tap'
+import type { Effect, Event } from '../../src/core/events.js'
 import { parseOptions } from '../../src/options/parse.js'
 import type { KidNumbers } from '../../src/parent/kids/spawn/kid-spec.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
@@ -89,4 +90,114 @@ test('Actions: twelve simultaneous kills are spread over turns, five at a time',
     killCounts.push(killCount)
   }
   t.strictSame(killCounts, [5, 10, 12, 12])
+})
+
+/** Actions for one listener. `calls` has everything that reaches the outside, in order. */
+function recordActions() {
+  const calls: string[] = []
+  const record = (name: string) => () => void calls.push(name)
+  const watch = {
+    started: false,
+    start: record('start'),
+    stop: record('stop'),
+    close: record('unwatch'),
+  }
+  const worldCalls = ['close', 'retireListener', 'closeListener', 'shutListener']
+  const world = {
+    ...Object.fromEntries(worldCalls.map((name) => [name, record(name)])),
+    watch: () => watch,
+    setImmediate: (callback: () => void) => callback(),
+    spawn: ({ number }: KidNumbers) => {
+      if (number === 0) throw new Error('EMFILE')
+      return {
+        pipes: { send: (line: string) => calls.push(line.trim()) && 'sent' },
+        starvation: { takeStarvedMs: () => number - 1 },
+        output: { release: record(`release ${number}`) },
+        ignore: record('ignore'),
+        signal: (name: string) => calls.push(name),
+      }
+    },
+  }
+  const state = {
+    listeners: [{ open: true }],
+    settings: { takesOrders: true },
+    pool: {},
+    kids: new Map(),
+  }
+  const listener = { depthKnown: true }
+  const host = {
+    state,
+    listeners: [listener],
+    prepareSpawn: (numbers: KidNumbers) => numbers,
+    dispatch: ({ type }: Event) => calls.push(`dispatch ${type}`),
+    beforeKill: record('beforeKill'),
+  }
+  const callbacks = {
+    onEffect: ({ type }: Effect) => calls.push(`report ${type}`),
+    ended: record('ended'),
+  }
+  const actions = new Actions(
+    host as unknown as ActionsHost,
+    callbacks as unknown as ParentEvents,
+    world as unknown as World,
+  )
+  const perform = (...effects: object[]) => {
+    for (const effect of effects) actions.perform(effect as Effect)
+    return calls.splice(0).join(', ')
+  }
+  return { actions, perform, state, listener, watch, calls }
+}
+
+const spawnOf = (kid: number) => ({ type: 'spawn', kid })
+
+test('Actions: each command reaches its kid, and starvation is measured before a question', async (t) => {
+  const { perform } = recordActions()
+  perform(spawnOf(1), spawnOf(2))
+  const order = { type: 'order', kid: 1, seq: 5, listener: 0, count: 2 }
+  t.equal(perform(order), 'accept 5 0 2, report order')
+  t.equal(perform({ ...order, standing: true }), 'next 5 0 2, report order')
+  t.equal(perform({ ...order, forQueue: true }), 'queue 5 0 2, report order')
+  t.equal(perform({ type: 'ping', kid: 1 }), 'ping')
+  t.equal(perform({ type: 'report', kid: 2 }), 'dispatch starved, report')
+  t.equal(perform({ type: 'unpark', kid: 1 }), 'unpark, report unpark')
+  t.equal(perform({ type: 'unpark', kid: 3 }), 'dispatch unsent')
+  t.equal(perform({ type: 'kill', kid: 1 }), 'ignore, beforeKill, SIGKILL, report kill')
+})
+
+test('Actions: a listener is shut down only if no other parent or server still accepts from it', async (t) => {
+  const { perform, state, listener } = recordActions()
+  const close = { type: 'closeListener', listener: 0 }
+  t.equal(perform({ ...close, handedOver: true }), 'unwatch, close')
+  t.equal(perform(close), 'unwatch, retireListener')
+  state.settings.takesOrders = false
+  t.equal(perform(close), 'unwatch, closeListener')
+  t.equal(perform({ type: 'distrustDepth', listener: 0 }), 'report distrustDepth')
+  t.equal(listener.depthKnown, false)
+  t.throws(() => perform({ ...close, listener: 1 }), /no listener 1/)
+})
+
+test('Actions: whileUnwatched restores the watch as it was, and skips a closed listener', async (t) => {
+  const { actions, state, watch, calls } = recordActions()
+  const run = () => {
+    actions.whileUnwatched(0, () => calls.push('callback'))
+    return calls.splice(0).join(', ')
+  }
+  t.equal(run(), 'stop, callback')
+  watch.started = true
+  t.equal(run(), 'stop, callback, start')
+  state.listeners = [{ open: false }]
+  t.equal(run(), '')
+})
+
+test('Actions: the output of dead kids is kept until a kid is up, or the attempt has failed', async (t) => {
+  const { actions, perform, state } = recordActions()
+  const knownKids = () => [1, 2, 3].filter((kid) => actions.processOf(kid) !== undefined)
+  for (const kid of [2, 3]) state.kids.set(kid, {})
+  t.equal(
+    perform(...[1, 2, 3].map(spawnOf), { type: 'up', kid: 2 }),
+    'release 2, release 1, report up',
+  )
+  t.strictSame(knownKids(), [2, 3])
+  t.strictSame([perform({ type: 'startFailed' }), knownKids()], ['report startFailed', []])
+  t.equal(perform(spawnOf(0)), 'ended, dispatch reaped', 'a spawn without fds counts as a death')
 })
