@@ -105,21 +105,23 @@ export class EarlyDeaths {
   }
 
   /**
-   * The error for a reload whose kids did not come up. `kid` is the one that made it fail, and
-   * `serving` describes what is serving now.
+   * Call this as soon as the exit of `kid` has failed a reload, because the other new kids are
+   * killed next. Returns a function that creates the error, once the kid's last output has been
+   * read. `servingText` describes what is serving now.
    */
-  createReloadError(kid: number, servingText: string, options: Options): KidError {
+  captureReloadFailure(kid: number, servingText: string, options: Options): () => KidError {
+    const deadKid = this.#lastEarlyDeath
     const timeoutText = this.#timedOutKids.has(kid) ? describeReadyTimeout(options) : undefined
-    const isLocked = this.#lastEarlyDeath.output?.recentLines.some((text) =>
-      lockErrorPattern.test(text),
-    )
-    const hint =
-      isLocked && options.reloadStep !== 0
-        ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
-        : ''
-    return new KidError(
-      `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? this.#lastEarlyDeath, timeoutText)}${hint}; ${servingText}`,
-    )
+    return () => {
+      const isLocked = deadKid.output?.recentLines.some((text) => lockErrorPattern.test(text))
+      const hint =
+        isLocked && options.reloadStep !== 0
+          ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
+          : ''
+      return new KidError(
+        `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? deadKid, timeoutText)}${hint}; ${servingText}`,
+      )
+    }
   }
 }
 

@@ -162,14 +162,14 @@ export class Reloads {
    * has been read.
    */
   async onFailed(kid: number): Promise<void> {
-    const { parent, options } = this.#lifecycle
+    const { deaths, parent, options } = this.#lifecycle
     const result = this.#reloadResult
     this.#lifecycle.notifyReloadEnded(false)
-    const servingText = describeServing(parent)
+    const createError = deaths.captureReloadFailure(kid, describeServing(parent), options)
     // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
-    if (!this.#lifecycle.deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last)
+    if (!deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last)
     await parent?.actions.outputFlushed
-    this.#failReload(result, this.#lifecycle.deaths.createReloadError(kid, servingText, options))
+    this.#failReload(result, createError())
   }
 
   /** Remembers a crashed canary kid. Call this while the kid's record still exists. */

@@ -32,7 +32,7 @@ function reloadErrorWith(options: Options, lines: string[]): string {
   deaths.beginReload()
   const output = stderrOutput(...lines)
   deaths.record({ kid: 7, pid: 70, end: { code: 127, signal: null }, output }, false)
-  return deaths.createReloadError(7, 'generation 1 keeps serving', options).message
+  return deaths.captureReloadFailure(7, 'generation 1 keeps serving', options)().message
 }
 
 test('reload error: gives the reason why the kid could not start in one sentence', async (t) => {
@@ -57,7 +57,7 @@ test('reload error: does not use the output of a kid from an earlier reload', as
   const output = stderrOutput('preforkd kid: handler /a.js does not exist')
   deaths.record({ kid: 7, pid: 70, end: { code: 1, signal: null }, output }, false)
   deaths.beginReload()
-  t.notMatch(deaths.createReloadError(8, '', options).message, '/a.js')
+  t.notMatch(deaths.captureReloadFailure(8, '', options)().message, '/a.js')
 })
 
 test('reload error: suggests reloadStep 0 for a lock error, unless that is already set', async (t) => {
@@ -124,7 +124,7 @@ test('start error: is explained by the exit, the timeout or the output, whicheve
     if (hasTimedOut) deaths.onReadyTimeout(1)
     deaths.record(dead, false)
     t.equal(deaths.createStartError(options).message, `no kid can start: ${reason}`)
-    t.equal(deaths.createReloadError(1, 'x', options).message, `reload failed: ${reason}; x`)
+    t.equal(deaths.captureReloadFailure(1, 'x', options)().message, `reload failed: ${reason}; x`)
     t.equal(deaths.wasNotSpawned, dead.end === notSpawned.end)
   }
 })
@@ -152,7 +152,7 @@ test('early deaths: exits are held until a kid is up, and a new attempt starts a
   deaths.record(second, false)
   t.equal(deaths.createStartError(options).message, 'no kid can start: two')
   t.strictSame([deaths.onUp(), deaths.onUp(), deaths.record(third, true)], [[second], [], [third]])
-  t.equal(deaths.createReloadError(2, 'x', options).message, 'reload failed: two; x')
+  t.equal(deaths.captureReloadFailure(2, 'x', options)().message, 'reload failed: two; x')
 })
 
 test('early deaths: a worker explains a failure only if it was blamed, and only once', async (t) => {
@@ -166,9 +166,9 @@ test('early deaths: a worker explains a failure only if it was blamed, and only 
     deaths.record(deadKid(1, ['primary']), false)
     deaths.record(deadKid(3, ['late worker'], { isWorker: true }), false)
     t.equal(deaths.createStartError(options).message, `no kid can start: ${reason}`)
-    t.equal(deaths.createReloadError(1, 'x', options).message, `reload failed: ${reason}; x`)
+    t.equal(deaths.captureReloadFailure(1, 'x', options)().message, `reload failed: ${reason}; x`)
     deaths.beginReload()
-    t.match(deaths.createReloadError(1, 'x', options).message, /said nothing/)
+    t.match(deaths.captureReloadFailure(1, 'x', options)().message, /said nothing/)
   }
 })
 

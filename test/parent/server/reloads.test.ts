@@ -1,0 +1,278 @@
+/** Tests the results of reloads, canaries and rollbacks, with fake kids and a fake clock. */
+
+import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
+import { type Test, test } from 'tap'
+import { KidError } from '../../../src/common/errors.js'
+import type { PreforkerOptions } from '../../../src/options/registry.js'
+import { Deferred } from '../../../src/parent/kids/deferred.js'
+import type { ParentFeature } from '../../../src/parent/loop/features.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import {
+  comesUp,
+  crashes,
+  createFakeServer,
+  type FakeServer,
+  hangs,
+  outcomeOf,
+  settle,
+} from './fake-server.js'
+
+/** Starts a server through a symlink to the release a. */
+async function startSite(t: Test, options: PreforkerOptions = {}, hook: ParentFeature = {}) {
+  const root = shortTempDirectory(t)
+  const pointTo = (name: string) => {
+    mkdirSync(`${root}/${name}`, { recursive: true })
+    rmSync(`${root}/current`, { force: true })
+    symlinkSync(name, `${root}/current`)
+  }
+  pointTo('a')
+  const fake = createFakeServer(t, { handler: `${root}/current/h.js`, ...options }, { hook })
+  await fake.start()
+  const shorten = (text = '') => text.replaceAll(`${root}/`, '')
+  return Object.assign(fake, {
+    root,
+    pointTo,
+    shorten,
+    /** The release of the newest kid. */
+    newestRelease: () => shorten(fake.kids.at(-1)?.spec.release.directory),
+  })
+}
+
+/** Reports traffic in which the newest generation fails every request, and the old one none. */
+async function failRequests({ parent, advance }: FakeServer): Promise<void> {
+  await settle()
+  const fresh = { requests: 99, status500: 99, errors: 99 }
+  const old = { requests: 99, status500: 0, errors: 0 }
+  const generation = parent.state.generations.last
+  parent.dispatch({ type: 'responses', generation, fresh, old, failingPath: '', busiestOld: 1 })
+  await advance(1)
+}
+
+const evidence = '99 of 99 requests failed (old release: 0 of 99)'
+
+test('reload: waits for the features, and then applies the options and a queued resize', async (t) => {
+  const prepared = new Deferred()
+  const site = await startSite(t, {}, { prepare: () => prepared.promise })
+  const { server } = site
+  const reloaded = server.reload({ ...site.options, stopTimeout: 1_234 })
+  server.resize(1)
+  t.strictSame(await Promise.all([reloaded, server.prepareUpgrade()].map(outcomeOf)), [
+    'pending',
+    'pending',
+  ])
+  t.strictSame([server.state, site.kids.length], ['reloading', 1])
+  site.newKid = hangs
+  prepared.settle()
+  t.equal(await outcomeOf(reloaded), 'pending')
+  t.has(server.options, { stopTimeout: 1_234 })
+  t.equal(site.parent.state.settings.maxKids, 2)
+  site.newKid = comesUp
+  for (const kid of site.kids.slice(1)) comesUp(kid)
+  t.equal(await outcomeOf(reloaded), 'resolved')
+  t.strictSame(site.calls, ['reloaded true'])
+})
+
+test('reload: parking abandons it, even while the features prepare', async (t) => {
+  const prepared = new Deferred()
+  const { server, kids, calls } = await startSite(t, {}, { prepare: () => prepared.promise })
+  const reloaded = server.reload()
+  server.park()
+  t.equal(await outcomeOf(reloaded), 'the server was parked in the meantime')
+  prepared.settle()
+  await settle()
+  t.strictSame([server.state, kids.length], ['parked', 1])
+  t.strictSame(calls, ['reloaded false', 'reloaded false'], 'also what was prepared too late')
+})
+
+test('reload: is refused for a bad request, for code that is known to be broken, and after a stop', async (t) => {
+  let checkError: Error | undefined
+  const check = () => {
+    if (checkError !== undefined) throw checkError
+    return []
+  }
+  const { server, options, calls } = await startSite(t, {}, { check })
+  await t.rejects(server.reload(undefined, { force: true, canary: '1m' }), /cannot be combined/)
+  await t.rejects(server.reload({ ...options, name: 'other' }), /a reload cannot change name/)
+  const command = {
+    ...options,
+    handler: undefined,
+    slots: undefined,
+    server: 's $(preforkd.sockets.x)',
+  }
+  await t.rejects(server.reload(command), /but the listeners are named/)
+  await t.rejects(server.promote(), /nothing to promote/)
+  for (const error of [new Error('an option'), new KidError('the code')]) {
+    checkError = error
+    await t.rejects(server.reload(), error)
+    const isBroken = error instanceof KidError
+    t.strictSame(
+      [server.status().release?.frozen, calls],
+      [isBroken, isBroken ? ['event reloadFailed'] : []],
+    )
+  }
+  await server.stop()
+  await t.rejects(server.reload(), /only a running server can be reloaded/)
+})
+
+test("reload: a failure gives the kid's last words, and freezes the pool only if its code ran", async (t) => {
+  const site = await startSite(t)
+  const { server } = site
+  site.newKid = (kid) => kid.exit({ spawnError: new Error('no fds') })
+  await t.rejects(server.reload(), /could not be spawned: no fds; generation 1 keeps serving$/)
+  t.notOk(server.status().release?.frozen)
+  await site.advance(2_000)
+  site.newKid = crashes
+  t.equal(
+    await outcomeOf(server.reload()),
+    'reload failed: Error: no db; generation 1 keeps serving',
+  )
+  t.ok(server.status().release?.frozen)
+  t.strictSame(site.calls.slice(2), ['reloaded false', 'event reloadFailed'])
+})
+
+test('reload: a failure is explained by the kid that caused it, not by one killed after it', async (t) => {
+  const site = await startSite(t, { kids: 2, reloadStep: 2 })
+  site.newKid = hangs
+  const reloaded = site.server.reload()
+  t.strictSame([await outcomeOf(reloaded), site.kids.length], ['pending', 4])
+  crashes(site.kid(3))
+  t.equal(await outcomeOf(reloaded), 'reload failed: Error: no db; generation 1 keeps serving')
+})
+
+test('reload: a failure blames readyTimeout if that was the cause', async (t) => {
+  const site = await startSite(t, { readyTimeout: 400 })
+  site.newKid = hangs
+  const reloaded = site.server.reload()
+  t.equal(await outcomeOf(reloaded), 'pending')
+  await site.advance(400)
+  t.match(await outcomeOf(reloaded), /^reload failed: kid 2 did not start within readyTimeout/)
+})
+
+test('reload: a failure says if no kid is left to serve', async (t) => {
+  const site = await startSite(t, { reloadStep: 0 })
+  site.newKid = crashes
+  const reloaded = site.server.reload()
+  await outcomeOf(reloaded)
+  await site.advance(2_000)
+  t.match(await outcomeOf(reloaded), /; no kid is serving, and clients are waiting/)
+})
+
+test('rollback: restores the previous release, and warns that the symlink still points elsewhere', async (t) => {
+  const site = await startSite(t)
+  const { server } = site
+  site.pointTo('b')
+  await site.advance(1_000)
+  t.match(site.shorten(site.lines[0]), /^info: current now points to b/)
+  await server.reload()
+  t.equal(site.newestRelease(), 'b')
+  const { message } = await server.rollback()
+  t.equal(site.newestRelease(), 'a')
+  t.equal(
+    site.shorten(message),
+    'rolled back to a; current was not changed and still points to b, which the next reload or restart deploys',
+  )
+  t.equal(server.state, 'running')
+})
+
+test('rollback: has nothing left to do if the reload that it waited for has failed', async (t) => {
+  const site = await startSite(t)
+  site.pointTo('b')
+  site.newKid = hangs
+  const reloaded = outcomeOf(site.server.reload()).then(() => crashes(site.kid(2)))
+  const rolledBack = site.server.rollback()
+  await reloaded
+  t.strictSame([await outcomeOf(rolledBack), site.kids.length], ['resolved', 2])
+})
+
+test('restartKids: restores the current release, and follows the symlink only if that is deleted', async (t) => {
+  const site = await startSite(t)
+  site.pointTo('b')
+  await site.server.reloads.restartKids()
+  t.strictSame([site.kids.length, site.newestRelease(), site.server.state], [2, 'a', 'running'])
+  rmSync(`${site.root}/a`, { recursive: true })
+  await site.server.reloads.restartKids()
+  t.strictSame([site.kids.length, site.newestRelease(), site.server.state], [3, 'b', 'running'])
+})
+
+async function startCanary(t: Test, options: PreforkerOptions = {}) {
+  const site = await startSite(t, options)
+  site.pointTo('b')
+  const reloaded = site.server.reload(undefined, { canary: '10m' })
+  t.strictSame([await outcomeOf(reloaded), site.server.state], ['pending', 'canary'])
+  return { site, server: site.server, reloaded }
+}
+
+test('canary: promote settles with its reload', async (t) => {
+  const { server, reloaded } = await startCanary(t)
+  await server.promote()
+  t.match(server.status().release?.current, /\/b$/)
+  t.equal(await outcomeOf(reloaded), 'resolved')
+})
+
+test('canary: a rollback ends it, and rejects its release', async (t) => {
+  const { site, server, reloaded } = await startCanary(t)
+  t.match(site.shorten((await server.rollback()).message), /^ended the canary, and kept a; /)
+  t.equal(
+    await outcomeOf(reloaded),
+    'the canary of generation 2 has ended, because a rollback was requested',
+  )
+  t.strictSame(
+    [site.calls, server.status().release?.rejected],
+    [['reloaded false', 'event reloadFailed'], true],
+  )
+})
+
+test('canary: a stop ends it at once, without reporting a failed reload', async (t) => {
+  const { site, server, reloaded } = await startCanary(t, { stopDelay: 60_000 })
+  void server.stop()
+  t.match(await outcomeOf(reloaded), /because the server is stopping$/)
+  t.strictSame(site.calls, ['reloaded false'])
+})
+
+test("canary: failing requests fail the reload, with the canary's last error", async (t) => {
+  const { site, server, reloaded } = await startCanary(t)
+  for (const [index, { output }] of site.kids.entries()) {
+    output.lastError = { kind: 'error', message: `of kid ${index + 1}`, at: 0 }
+  }
+  await failRequests(site)
+  t.equal(
+    await outcomeOf(reloaded),
+    `reload failed: ${evidence}; last error: of kid 2; generation 1 keeps serving`,
+  )
+  t.strictSame(
+    [site.calls, server.status().release?.rejected],
+    [['reloaded false', 'event reloadFailed'], true],
+  )
+})
+
+test("canary: repeated crashes fail the reload, with the last kid's exit and error", async (t) => {
+  const { site, reloaded } = await startCanary(t)
+  while (site.server.state === 'canary' && site.kids.length < 10) {
+    site.kids.at(-1)?.exit({ code: 3 }, 'Error: boom')
+    await site.advance(1_000)
+  }
+  t.match(
+    await outcomeOf(reloaded),
+    /new kids crashed .*; kid \d ended with exit code 3; last error: Error: boom; /,
+  )
+})
+
+for (const [reloadStep, release, result] of [
+  ['all', 'a', 'rolled back to a; current was not changed'],
+  [0, 'b', 'generation 2 keeps serving: with reloadStep 0 there is no automatic rollback'],
+] as const) {
+  test(`reload check: with reloadStep ${reloadStep}, a failing release leaves ${release} serving`, async (t) => {
+    const site = await startSite(t, { reloadStep })
+    site.pointTo('b')
+    site.parent.dispatch({ type: 'traffic', lastAt: site.clock.now, responses: 99 })
+    const reloaded = site.server.reload()
+    t.equal(await outcomeOf(reloaded), 'pending')
+    // With 'all', each switch gives the old kids a second to close their connections.
+    await site.advance(1_000)
+    await failRequests(site)
+    await site.advance(1_000)
+    t.match(site.shorten(await outcomeOf(reloaded)), `reload failed: ${evidence}; ${result}`)
+    t.strictSame([site.newestRelease(), site.calls[0]], [release, 'reloaded true'])
+    t.equal(site.server.status().release?.rejected, release === 'a')
+  })
+}
