@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { InternalError } from '../../src/common/errors.js'
-import { formatCommand, parseCommand } from '../../src/protocol/commands.js'
+import { type Command, formatCommand, parseCommand } from '../../src/protocol/commands.js'
 import { MAX_COUNT, MAX_LINE_BYTES, MAX_SEQ, PARKED_SEQ } from '../../src/protocol/limits.js'
 import { formatStatus, parseStatus, type Status } from '../../src/protocol/statuses.js'
 import fc from '../fast-check.js'
@@ -65,18 +65,22 @@ const arbitraryStatus: fc.Arbitrary<Status> = fc.oneof(
   arbitraryRecord({ type: fc.constant('ended'), count: countFromOne }),
   arbitraryRecord({ type: fc.constant('detached'), id: arbitrarySeq, text: arbitraryText }),
   arbitraryRecord({ type: fc.constant('client'), seq: arbitrarySeq, text: arbitraryText }),
-  arbitraryRecord({ type: fc.constant('reported'), count: countFromZero }),
+  arbitraryRecord({ type: fc.constantFrom('reported', 'queued'), count: countFromZero }),
+  arbitraryRecord({ type: fc.constantFrom('abandoned', 'adopted'), count: countFromOne }),
+  arbitraryRecord({ type: fc.constant('overload'), level: fc.constantFrom('off', 'on', 'grow') }),
+  arbitraryRecord({ type: fc.constant('queues'), listener: countFromZero }),
+  arbitraryRecord({ type: fc.constant('sessions'), isInUse: fc.boolean() }),
 ) as fc.Arbitrary<Status>
 
 /** The commands without arguments. */
 const bareCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room'] as const),
-  ...(['unpark', 'interrupt', 'closing', 'hurry', 'rebalance'] as const),
+  ...(['unpark', 'interrupt', 'closing', 'hurry', 'rebalance', 'lifo', 'fifo'] as const),
 ]
 
 const arbitraryCommand = fc.oneof(
   arbitraryRecord({
-    type: fc.constantFrom('accept' as const, 'next' as const),
+    type: fc.constantFrom('accept' as const, 'next' as const, 'queue' as const),
     seq: arbitrarySeq,
     listener: countFromZero,
     count: countFromOne,
@@ -233,7 +237,13 @@ const invalidStatuses: Readonly<Record<string, readonly string[]>> = {
     'failed 1 0 EABCDEFGHIJKLMNOP',
     'failed 1 x EMFILE',
     'failed x 0 EMFILE',
+    'failed 01 0 EMFILE',
+    'failed 1 00 EMFILE',
   ],
+  'is not "detached ID TEXT" in printable ASCII': ['detached 1', 'detached 01 x', 'detached x y'],
+  'is not "client SEQ TEXT" in printable ASCII': ['client 1', 'client 01 x'],
+  'is not "ended N" with N at least 1': ['ended 0'],
+  'is not "adopted N" with N at least 1': ['adopted 0'],
   [invalidLeavingMessage]: ['leaving ', 'leaving  x'],
   [invalidLabelMessage]: ['label 1', 'label 1 ', 'label 1  x', 'label x y'],
 }
@@ -247,6 +257,9 @@ t.test('parseStatus: rejects an invalid line with a message that is safe to log'
     `"leaving \\x1b[2J\\x7f\\xe9" ${invalidLeavingMessage}`,
   )
   t.equal(parseStatus('label 1 "\\\u2028'), `"label 1 \\"\\\\\\u2028" ${invalidLabelMessage}`)
+  t.equal(parseStatus('\xff\u0100'), '"\\xff\\u0100" is not a valid protocol line')
+  const longestLine = 'x'.repeat(MAX_LINE_BYTES - 1)
+  t.equal(parseStatus(longestLine), `"${longestLine}" is not a valid protocol line`)
   t.equal(
     parseStatus(`leaving ${'x'.repeat(MAX_LINE_BYTES - 8)}`),
     `"leaving ${'x'.repeat(MAX_LINE_BYTES - 12)}..." is not a line of at most 64 bytes`,
@@ -282,6 +295,10 @@ t.test('parseCommand: returns `unknown` for an unknown or malformed command', as
     'next  1 0 1',
     'next',
     'accept 1 x 1',
+    'accept 1 00 1',
+    'other 1 0 1',
+    'accept 1/ 0 1',
+    'accept 1: 0 1',
   ]) {
     t.strictSame(parseCommand(line), { type: 'unknown' }, line)
   }
@@ -364,5 +381,23 @@ t.test('protocol lines: formatting an out-of-range number throws InternalError',
       const message = `${value} in a protocol line is outside the range ${min} to ${max}`
       t.throws(() => format({ ...good, [field]: value } as never), new InternalError(message))
     }
+  }
+})
+
+t.test('protocol lines: every field may have its lowest and its highest value', async (t) => {
+  const statuses = [
+    'accepted 0 0',
+    'failed 0 0 EIO',
+    'skip 0 1',
+    'detach 0 1',
+    'park 1 1',
+    'idle 1',
+  ]
+  statuses.push('detached 0 x', 'label 0 x', 'queues 0', 'queued 0', 'ended 1', 'adopted 1')
+  for (const line of [...statuses, `done ${MAX_SEQ} ${MAX_COUNT}`]) {
+    t.equal(formatStatus(parseStatus(line) as Status), `${line}\n`)
+  }
+  for (const line of ['queue 0 0 1', `accept ${MAX_SEQ} ${MAX_COUNT} ${MAX_COUNT}`]) {
+    t.equal(formatCommand(parseCommand(line) as Command), `${line}\n`)
   }
 })

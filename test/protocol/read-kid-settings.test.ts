@@ -7,7 +7,11 @@ import { test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import type { OwnServes } from '../../src/options/serves.js'
 import { buildKidSettings } from '../../src/parent/kids/spawn/own-settings.js'
-import { encodeKidSettings, type KidSettings } from '../../src/protocol/kid-settings.js'
+import {
+  encodeKidSettings,
+  type KidSettings,
+  processTitlePrefix,
+} from '../../src/protocol/kid-settings.js'
 import { decodeKidSettings as decodeWith } from '../../src/protocol/read-kid-settings.js'
 
 const decodeKidSettings = (text: string, env = {}) => decodeWith(text, env)
@@ -133,4 +137,23 @@ test('kid settings: those from a later release are rejected', async (t) => {
     name: 'KidError',
     message: /replaced by an earlier release/,
   })
+})
+
+test('kid settings: what an earlier parent omits keeps the behavior of its release', async (t) => {
+  const decode = (settings: object) =>
+    decodeKidSettings(JSON.stringify(settings), { PREFORKD_STATUS_FD: '5' })
+  t.hasStrict(decode(firstReleaseSettings), {
+    hasClients: true,
+    leaveTimeout: 30_000,
+    accessFd: undefined,
+    loadedFd: undefined,
+    messagesInFd: undefined,
+    certificatesFd: undefined,
+  })
+  t.equal(decode({ ...firstReleaseSettings, cardFd: 8, tlsListeners: [0] }).certificatesFd, 9)
+  t.equal(decode({ handler: '/h.js', yields: false }).scheduling, 'normal')
+})
+
+test("processTitlePrefix: includes the server's name, if it has one", async (t) => {
+  t.strictSame([undefined, 'api'].map(processTitlePrefix), ['preforkd', 'preforkd api'])
 })
