@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { ListenerGuard } from '../../../src/features/listeners/guard/guard.js'
+import { guardListeners } from '../../../src/features/listeners/guard/guard-listeners.js'
 import {
   readListenerState,
   repairListener,
@@ -29,7 +30,9 @@ import {
 } from '../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { waitUntil } from '../../harness/processes.js'
+import { failsWith, fakeCalls } from '../../system/fakes.js'
 import { anyPath, anyPort, connectQueued, openTestListener, portOf } from '../../system/sockets.js'
+import { ScriptedServer } from '../scripted-server.js'
 
 const allOpen = () => true
 const allClosed = () => false
@@ -218,3 +221,83 @@ t.test('shed: never blocks, neither in accept nor on a client that does not read
   reply.lingering.closeAll()
   close(client)
 })
+
+t.test('ListenerGuard: sets an unreadable backlog only on our own Unix sockets', async (t) => {
+  const [tcp, unix] = [await openTestListener(t), await openTestListener(t, anyPath(t))]
+  for (const [what, listener, commanded, expected] of [
+    ['ours', unix, true, [5]],
+    ['a server that accepts by itself', unix, false, []],
+    ['inherited', { ...unix, file: undefined }, true, []],
+    ['readable', { ...tcp, file: unix.file }, true, []],
+  ] as const) {
+    const backlogs: number[] = []
+    fakeCalls(t, { listen: (_fd, backlog) => backlogs.push(backlog) })
+    new ListenerGuard([listener], { commanded, backlog: 5 }).checkAndRepair(allOpen)
+    t.strictSame(backlogs, expected, what)
+  }
+})
+
+t.test(
+  'ListenerGuard: a backlog that the system has lowered is reported once',
+  { skip },
+  async (t) => {
+    const guard = new ListenerGuard([await openTestListener(t)], { commanded: true, backlog: 8 })
+    fakeCalls(t, { queueLimit: () => 0 })
+    t.match(guard.checkAndRepair(allOpen), [{ done: ['backlog'] }])
+    t.strictSame(guard.checkAndRepair(allOpen), [])
+  },
+)
+
+t.test('readListenerState: has errnos for what cannot be read', { skip }, async (t) => {
+  const listener = await openTestListener(t)
+  const elsewhere = { ...listener, address: { ...anyPort, host: '::1', port: portOf(listener) } }
+  t.equal(readListenerState(elsewhere).shut, 1, 'the same port on another host is a change')
+  const fail = failsWith('EIO')
+  fakeCalls(t, { getStatusFlags: fail, readOption: fail, getSocketName: fail, bindTcp: fail })
+  const state = readListenerState({ ...listener, depthKnown: false })
+  t.match(state, { shut: 1, blocking: fail(), SO_LINGER: fail(), backlog: failsWith('ENOTSUP')() })
+  t.equal(repairListener(listener, 'blocking', state), 'EIO')
+  t.equal(repairListener(listener, 'shut', state), 'EIO')
+})
+
+t.test(
+  'guardListeners: reports changes, and stops only if it cannot repair',
+  { skip },
+  async (t) => {
+    const sockets = [
+      await openTestListener(t),
+      await openTestListener(t),
+      await openTestListener(t),
+    ]
+    const failures: string[] = []
+    const fail = (error: Error) => failures.push(error.message)
+    const server = Object.assign(new ScriptedServer(), { sockets: sockets.slice(0, 2), fail })
+    Object.assign(server.scenario.state, {
+      listeners: [true, false, true].map((open) => ({ open })),
+    })
+    const feature = guardListeners(server.view)
+    feature.begin?.()
+    feature.watchListener(2, sockets[2] as Listener)
+    for (const { fd } of sockets) setNonBlocking(fd, false)
+    feature.onTick?.()
+    const repaired = { type: 'meddled', done: ['blocking'], code: undefined }
+    t.strictSame(
+      server.dispatched,
+      [0, 2].map((listener) => ({ ...repaired, listener })),
+    )
+
+    const address = `127.0.0.1:${portOf(sockets[0] as Listener)}`
+    for (const event of [
+      { type: 'overloadBegan' },
+      { ...repaired, listener: 9 },
+      { type: 'meddled', listener: 0, done: ['backlog'], code: 'EINVAL' },
+    ]) {
+      feature.onEvent?.(event as never)
+    }
+    t.strictSame(server.takeLines(), [
+      'error: some kid has meddled with the listener : it was set to blocking mode; this was repaired',
+      `error: some kid has meddled with the listener ${address}: it had its backlog changed; this cannot be repaired`,
+    ])
+    t.match(failures.join('\n'), /^listening again at \S+ failed with EINVAL .*$/)
+  },
+)

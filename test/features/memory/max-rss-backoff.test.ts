@@ -32,5 +32,13 @@ test('maxRss: a kid that stays below the limit for a while ends the backoff', as
 })
 
 test('maxRss: a slow leak causes no backoff', async (t) => {
-  t.same(replacementAges([11, 11, 11, 11, 11]), [11, 11, 11, 11, 11])
+  t.same(replacementAges([10, 10, 10, 1, 1]), [10, 10, 10, 1, 1])
+})
+
+test('maxRss: a kid that came up during the last replacement counts with it', async (t) => {
+  const backoff = new MaxRssBackoff()
+  const graces = [0, 100, 101, 201].map((upAt, i) =>
+    backoff.recordReplacement(upAt, [100, 150, 200, 300][i] as number),
+  )
+  t.same(graces, [0, 0, 0, 10_000])
 })

@@ -1,12 +1,13 @@
 /** Memory and CPU limits of cgroups, and OOM kills, read from fake /proc and /sys files. */
 
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import fs, { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { tightestMemoryLimit } from '../../../src/features/memory/memory-limit.js'
 import { createOomKillDetector } from '../../../src/features/memory/oom-kills.js'
 import { cgroupDirectories, usableCpus } from '../../../src/system/processes/cgroups.js'
+import { errnoError, fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
 
 /** Creates a fake root with these files. The machine has 8 GB, of which 6 are available. */
 function fakeRoot(t: Test, files: Record<string, string>): string {
@@ -154,3 +155,82 @@ for (const [title, namespace, loggedPid, groupKills, expected] of [
     t.equal(wasOomKilled(42), expected)
   })
 }
+
+t.test('cgroup limits: figures that contradict each other never give negative usage', async (t) => {
+  for (const [stat, used] of [
+    ['active_file 10\nfile_mapped 50', 100],
+    ['active_file 500', 0],
+  ] as const) {
+    const root = fakeRoot(t, {
+      'proc/meminfo': '',
+      'proc/self/cgroup': '0::/',
+      'sys/fs/cgroup/memory.max': '1000',
+      'sys/fs/cgroup/memory.high': '0',
+      'sys/fs/cgroup/memory.current': '100',
+      'sys/fs/cgroup/memory.stat': stat,
+    })
+    t.same(tightestMemoryLimit(root), { limit: 1_000, used })
+  }
+})
+
+t.test("cgroup limits: one that equals the machine's memory is no limit", async (t) => {
+  const root = fakeRoot(t, {
+    'proc/self/cgroup': '0::/',
+    'sys/fs/cgroup/memory.max': `${machineMemory.limit}`,
+    'sys/fs/cgroup/memory.current': '8000000000',
+  })
+  t.same(tightestMemoryLimit(root), machineMemory)
+})
+
+t.test(
+  'OOM kill detection: without the kernel log, each kill in the cgroup counts once',
+  async (t) => {
+    const countKills = (machine: number, group: number) =>
+      fakeFiles(t, {
+        '/host/proc/vmstat': `oom_kill ${machine}`,
+        '/host/proc/self/cgroup': '4:memory:/',
+        '/host/sys/fs/cgroup/memory/memory.oom_control': `oom_kill_disable 0\noom_kill ${group}`,
+      })
+    countKills(5, 2)
+    const wasOomKilled = createOomKillDetector('/host')
+    for (const [machine, group, expected] of [
+      [6, 3, true],
+      [6, 3, false],
+      [7, 3, false],
+    ] as const) {
+      countKills(machine, group)
+      t.equal(wasOomKilled(42), expected, `${machine} kills, ${group} of them in the cgroup`)
+    }
+  },
+)
+
+t.test('OOM kill detection: reads the kernel log to its end, within a limit', async (t) => {
+  const [kill, other] = ['Killed process 42 (node)', 'Killed process 421 (node)']
+  const others = (count: number): string[] => new Array(count).fill(other)
+  const cases: [string, (string | Error)[], boolean][] = [
+    ['later messages', [other, kill, other], true],
+    ['an overwritten message', [errnoError('EPIPE'), kill], true],
+    ['the end of the log', [other, errnoError('EAGAIN'), kill], false],
+    ['the end of a file', ['', kill], false],
+    ['the last message that is read', [...others(49_999), kill], true],
+    ['too many messages', [...others(50_000), kill], false],
+  ]
+  for (const [what, messages, expected] of cases) {
+    const wasOomKilled = createOomKillDetector(`/${what}`)
+    fakeFiles(t, { [`/${what}/proc/vmstat`]: 'oom_kill 1', [`/${what}/proc/self/ns/pid`]: host })
+    let [next, openFds] = [0, 0]
+    const restore = replace(t, fs, {
+      openSync: (path: string) =>
+        path.endsWith('/dev/kmsg') ? ++openFds : throwsErrno('ENOENT')(),
+      closeSync: () => openFds--,
+      readSync(_fd: number, buffer: Buffer) {
+        const message = messages[next++] ?? ''
+        if (message instanceof Error) throw message
+        return buffer.write(message)
+      },
+    })
+    const result = wasOomKilled(42)
+    restore()
+    t.strictSame([result, openFds], [expected, 0], what)
+  }
+})

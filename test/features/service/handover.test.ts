@@ -1,15 +1,20 @@
 /** How a new parent validates its handover. Complete upgrades are tested in test/cli. */
 
-import { fstatSync } from 'node:fs'
-import t from 'tap'
+import fs, { fstatSync, unlinkSync } from 'node:fs'
+import t, { type Test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { Handover } from '../../../src/features/service/system/handover.js'
 import {
   decodeHandover,
   encodeHandover,
   handoverVariable,
+  inheritedAddresses,
 } from '../../../src/features/service/system/handover-format.js'
+import { read, setNonBlocking } from '../../../src/system/descriptors.js'
+import type { Listener } from '../../../src/system/sockets/listeners.js'
 import { listOpenFds } from '../../harness/processes.js'
+import { fakeCalls, replace } from '../../system/fakes.js'
+import { anyPath, openTestListener, openTestPipe } from '../../system/sockets.js'
 
 const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
 
@@ -55,4 +60,99 @@ t.test('the handover carries the number of workers, which is 0 if it is missing'
   const { workers, ...earlier } = JSON.parse(text)
   t.match({ workers, version: earlier.version }, { workers: 4, version: 1 })
   t.equal(decodeHandover(JSON.stringify(earlier)).workers, 0)
+})
+
+const listenerOn = (port: number, inherited = false): Listener => ({
+  fd: port,
+  name: 'old',
+  address: { kind: 'tcp', name: 'old', host: '127.0.0.1', port },
+  depthKnown: true,
+  file: undefined,
+  inherited,
+})
+
+/** Makes each descriptor's inode its number, and records what is done to descriptors. */
+function fakeDescriptors(t: Test, pipeFd = -1) {
+  const answerPipe = openTestPipe(t)
+  setNonBlocking(answerPipe.readFd, true)
+  const [closed, closeOnExec] = [[] as number[], new Set<number>()]
+  replace(t, fs, { fstatSync: (fd: number) => ({ ino: fd, isFIFO: () => fd === pipeFd }) })
+  fakeCalls(t, {
+    close: (fd) => closed.push(fd),
+    setCloseOnExec: (fd) => closeOnExec.add(fd).size,
+    getSocketName: (port) => ({ family: 'tcp4', host: '127.0.0.1', port, path: '' }),
+  })
+  const readAnswer = () => {
+    const buffer = Buffer.alloc(4_096)
+    return buffer.toString('utf8', 0, Math.max(0, read(answerPipe.readFd, buffer)))
+  }
+  return { closed, closeOnExec, answerFd: answerPipe.writeFd, readAnswer }
+}
+
+t.test('handover: listeners round-trip, and their descriptors become close-on-exec', async (t) => {
+  const { closeOnExec } = fakeDescriptors(t)
+  const file = { path: '/s', dev: 1n, ino: 2n ** 63n }
+  const left = [3, 4].map((fd) => ({ key: `${fd}`, listener: { ...listenerOn(fd), file } }))
+  const { fds, env } = encodeHandover(left, 5, 101, 2)
+  t.strictSame(fds, [3, 4, 5])
+  t.strictSame(decodeHandover(env[handoverVariable] as string).left, left)
+  t.strictSame(inheritedAddresses(env), ['old=127.0.0.1:3', 'old=127.0.0.1:4'])
+  const handover = Handover.take(env)
+  t.strictSame([handover?.firstKid, handover?.workers, [...closeOnExec]], [101, 2, [3, 4, 5, 6]])
+  t.strictSame([handover?.takeSocket(), handover?.takeSocket()], [6, undefined])
+  t.strictSame(inheritedAddresses(env), [])
+  t.throws(() => decodeHandover('{"inodes":["3","5"],"left":[{}]}'), forgedError, 'one differs')
+  t.throws(() => decodeHandover('{"inodes":[],"version":2}'), forgedError, 'none is listed')
+})
+
+t.test('handover: the oldest format needs matching addresses, followed by a pipe', async (t) => {
+  const decode = (...ports: number[]) =>
+    decodeHandover(JSON.stringify(ports.map((port) => listenerOn(port))))
+  fakeDescriptors(t, 5)
+  t.hasStrict(decode(3, 4), { left: [{}, {}], answerFd: 5, socketFd: undefined })
+  t.throws(() => decode(3, 9), forgedError)
+  t.throws(() => decode(3), forgedError)
+  replace(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })
+  t.throws(() => decode(), forgedError)
+})
+
+t.test('Handover.take: the old parent learns that its version is too new', async (t) => {
+  const { answerFd, readAnswer, closeOnExec } = fakeDescriptors(t)
+  const inodes = Array.from({ length: answerFd - 2 }, (_, i) => String(3 + i))
+  const env = { PREFORKD_BEQUEST: JSON.stringify({ version: 2, inodes }) }
+  t.throws(() => Handover.take(env), /handover version 2, not 1/)
+  t.match(readAnswer(), /^the running server is a later release/)
+  t.equal(closeOnExec.size, 0)
+})
+
+t.test('Handover: claimed listeners are borrowed until the answer closes the rest', async (t) => {
+  const { closed, answerFd, readAnswer } = fakeDescriptors(t)
+  const left = [listenerOn(901), listenerOn(902, true), listenerOn(903), listenerOn(904)]
+  const keyed = left.map((listener, i) => ({ key: i < 2 ? 'both' : `key ${i}`, listener }))
+  const handover = new Handover(keyed, answerFd, 905)
+  const claimed = [...handover.claim('both'), ...handover.claim('127.0.0.1:903', 'new')]
+  const describe = () =>
+    claimed.map((each) => `${each.name} ${each.address.name} ${each.inherited}`)
+  t.strictSame(handover.claim('both'), [], 'each is claimed once')
+  t.strictSame(describe(), ['old old true', 'old old true', 'new new true'])
+  handover.answer()
+  t.strictSame(describe(), ['old old false', 'old old true', 'new new false'])
+  t.strictSame([readAnswer(), closed, handover.claimAll()], ['up\n', [answerFd, 905, 904], []])
+})
+
+t.test('Handover: a socket without its file is not claimed, and a reason is bounded', async (t) => {
+  const addresses = [anyPath(t), anyPath(t)] as const
+  const [kept, lost] = [
+    await openTestListener(t, addresses[0]),
+    await openTestListener(t, addresses[1]),
+  ]
+  unlinkSync(addresses[1].path)
+  const { closed, answerFd, readAnswer } = fakeDescriptors(t)
+  const handover = new Handover(
+    [kept, lost].map((listener) => ({ key: 'k', listener })),
+    answerFd,
+  )
+  t.strictSame(handover.claimAll(), [{ key: 'k', listener: { ...kept, inherited: true } }])
+  handover.discard('x'.repeat(2_000))
+  t.strictSame([readAnswer(), closed], ['x'.repeat(1_000), [answerFd, lost.fd]])
 })

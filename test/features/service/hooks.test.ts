@@ -3,8 +3,9 @@
 import { EventEmitter } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
-import { attachHooks } from '../../../src/features/service/hooks.js'
+import { attachHooks, configuredHooks } from '../../../src/features/service/hooks.js'
 import { waitUntil } from '../../harness/processes.js'
+import { ScriptedServer } from '../scripted-server.js'
 
 test("attachHooks: each hook is called on its event, with the event's payload", async (t) => {
   const emitter = new EventEmitter()
@@ -44,4 +45,21 @@ test('attachHooks: a hook that throws or rejects is only logged', async (t) => {
     { level: 50, msg: 'hook onReady failed', err: { message: 'a' } },
     { level: 50, msg: 'hook onStop failed', err: { message: 'b' } },
   ])
+})
+
+test('configuredHooks: only a successful reload replaces the hooks', async (t) => {
+  const calls: number[] = []
+  const hooksOf = (version: number) => ({ onReady: () => void calls.push(version) })
+  const server = new ScriptedServer({ hooks: hooksOf(1) })
+  const feature = configuredHooks(server.view)
+  for (const [version, hasSucceeded] of [
+    [2, false],
+    [3, true],
+    [4, true],
+  ] as const) {
+    server.options = { ...server.options, hooks: hooksOf(version) }
+    feature.reloaded?.(hasSucceeded)
+    server.emit('ready')
+  }
+  t.strictSame(calls, [1, 3, 4])
 })

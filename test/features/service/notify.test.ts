@@ -11,7 +11,9 @@ import { ServiceNotifier } from '../../../src/features/service/system/notify.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { usageErrorOf } from '../../options/usage-error.js'
+import { failsWith, fakeCalls } from '../../system/fakes.js'
 import { createDescriptorLeakCheck, until, withDefaultTimeout } from '../../system/observe.js'
+import { FakeClock } from '../fake-clock.js'
 import { fakeServiceManager } from './service-manager.js'
 
 const assertNoLeakedFds = createDescriptorLeakCheck()
@@ -222,6 +224,65 @@ print(s.recv(8192).decode(), flush=True)
   t.equal(notifier.ready(), false)
   t.equal(notifier.lastFailure, 'ECONNREFUSED')
   notifier.close()
+})
+
+t.test('sd_notify: READY=1 is retried until it arrives or the state changes', async (t) => {
+  const clock = new FakeClock(t)
+  const { path, notify } = setUp(t)
+  for (const [change, timers] of [
+    [() => notify.ready(), 1],
+    [() => notify.status('busy'), 1],
+    [() => notify.reloading(), 0],
+    [() => notify.stopping(), 0],
+    [() => notify.mainPid(1), 0],
+  ] as const) {
+    notify.ready()
+    change()
+    t.equal(clock.timerCount, timers, String(change))
+  }
+  notify.ready('up')
+  clock.advance(1_000)
+  const systemd = fakeServiceManager(path)
+  clock.advance(5_000)
+  t.strictSame([systemd.next(), systemd.next()], ['READY=1\nSTATUS=up', undefined])
+  systemd.close()
+  notify.ready()
+  notify.close()
+  t.equal(clock.timerCount, 0)
+  t.strictSame([notify.ready(), clock.timerCount], [false, 0])
+})
+
+t.test('sd_notify: pings and statuses are periodic until it is closed', async (t) => {
+  const clock = new FakeClock(t)
+  const { path, notify: withoutWatchdog } = setUp(t)
+  const systemd = fakeServiceManager(path)
+  const notify = new ServiceNotifier(path, '12000000')
+  withoutWatchdog.startWatchdog()
+  notify.startStatusUpdates(() => 'fine')
+  clock.advance(12_000)
+  t.strictSame(Array.from({ length: 4 }, systemd.next), [
+    'WATCHDOG=1',
+    'STATUS=fine',
+    'WATCHDOG=1',
+    undefined,
+  ])
+  notify.close()
+  t.equal(clock.timerCount, 0)
+  systemd.close()
+})
+
+t.test('sd_notify: opens its socket once, and tries again after a shortage', async (t) => {
+  const notify = createNotifier(`/${'x'.repeat(106)}`)
+  const [results, closed] = [[failsWith('EMFILE')(), 0], [] as number[]]
+  const restore = fakeCalls(t, {
+    datagramSocket: () => results.shift() ?? 1,
+    sendTo: () => 0,
+    close: (fd) => closed.push(fd),
+  })
+  const sent = [notify.watchdog(), notify.watchdog(), notify.watchdog()]
+  notify.close()
+  restore()
+  t.strictSame([sent, notify.lastFailure, closed], [[false, true, true], 'EMFILE', [0]])
 })
 
 t.test('sd_notify: no descriptor is leaked', assertNoLeakedFds)

@@ -2,10 +2,13 @@
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import {
+import fs, {
+  closeSync,
   existsSync,
+  fstatSync,
   linkSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   statSync,
@@ -17,7 +20,10 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { PidFile } from '../../../src/features/service/pid-file.js'
+import { isLocked, lockFile } from '../../../src/features/service/system/file-lock.js'
 import { checkSafely } from '../../../src/system/files/safe-files.js'
+import { listOpenFds } from '../../harness/processes.js'
+import { failsWith, fakeCalls, fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
 
 const ownPidLine = `${process.pid}\n`
 
@@ -208,4 +214,46 @@ test('PidFile: handOver() fails if the file has been replaced', async (t) => {
   )
   file.remove()
   t.ok(existsSync(path))
+})
+
+test('PidFile: leaves no temporary file and no descriptor, whatever the outcome', async (t) => {
+  const cwd = t.testdir({ 'p.pid': '1\n', [`p.pid.${process.pid}`]: 'of a dead process' })
+  const path = join(cwd, 'p.pid')
+  const restore = replace(t, fs, { renameSync: throwsErrno('EROFS') })
+  await t.rejects(PidFile.take(path), new UsageError(`pidFile ${path} cannot be written: EROFS`))
+  restore()
+  t.strictSame(readdirSync(cwd), ['p.pid'])
+  const file = await PidFile.take(path)
+  writeFileSync(path, '')
+  await t.rejects(PidFile.take(path), /whose pid is not written yet/)
+  file.remove()
+  t.notMatch(listOpenFds().join(), cwd)
+})
+
+test('isLocked: retries after EINTR, and tests the flock where it is the only lock', async (t) => {
+  const path = join(t.testdir({ file: '' }), 'file')
+  const [holder, tester] = [openSync(path, 'r+'), openSync(path, 'r+')]
+  t.teardown(() => [holder, tester].forEach((fd) => void closeSync(fd)))
+  const results = (['EINTR', 'EACCES', 'ENOLCK'] as const).map((errno) => failsWith(errno)())
+  fakeCalls(t, { lockRecord: () => results.shift() ?? failsWith('EINVAL')() })
+  t.strictSame([isLocked(tester, 0), isLocked(tester, 0)], [true, false])
+  lockFile(holder)
+  t.strictSame([isLocked(tester, 0), isLocked(holder, 0)], [true, false])
+})
+
+test("isLocked: an old server's flock counts only on this file, opened for writing", async (t) => {
+  const fd = openSync(join(t.testdir({ file: '' }), 'file'), 'r+')
+  t.teardown(() => closeSync(fd))
+  const { ino } = fstatSync(fd, { bigint: true })
+  for (const [flags, inode, expected] of [
+    ['02100002', ino, true],
+    ['02100000', ino, false],
+    ['02100002', ino + 1n, false],
+  ] as const) {
+    fakeFiles(t, {
+      '/proc/7/fdinfo': ['3'],
+      '/proc/7/fdinfo/3': `flags:\t${flags}\nlock:\t1: FLOCK  ADVISORY  WRITE 7 08:01:${inode} 0 EOF\n`,
+    })
+    t.equal(isLocked(fd, 7), expected, `flags ${flags}, inode ${inode}`)
+  }
 })

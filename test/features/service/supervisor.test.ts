@@ -1,9 +1,14 @@
 /** Supervisor detection, from ancestor processes with their real command lines. */
 
-import { spawn } from 'node:child_process'
+import childProcess, { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'tap'
-import { readProcess, supervisorConflict } from '../../../src/features/service/supervisor.js'
+import {
+  endsByUsr2,
+  readProcess,
+  supervisorConflict,
+} from '../../../src/features/service/supervisor.js'
+import { fakeFiles, replace } from '../../system/fakes.js'
 
 /** The upgrade conflict for a server that was started through `chain`, nearest process first. */
 function conflictFor(chain: readonly string[], env: NodeJS.ProcessEnv = {}): string | undefined {
@@ -67,4 +72,33 @@ test("readProcess: returns a process's parent and command line", async (t) => {
   kid.kill()
   await once(kid, 'exit')
   t.equal(readProcess(kid.pid as number), undefined)
+})
+
+test('supervisorConflict: searches eight ancestors, and stops at any other program', async (t) => {
+  const behindWrappers = (count: number) => [...new Array(count).fill('npm start'), 'tini']
+  t.match(conflictFor(behindWrappers(7)), /^tini /)
+  for (const chain of [behindWrappers(8), ['make run', 'tini'], ['vim tini'], ['node --x=/tini']]) {
+    t.equal(conflictFor(chain), undefined, chain.join(' <- '))
+  }
+  t.match(conflictFor([], { PREFORKD_SUPERVISED: 'web', NOTIFY_SOCKET: '/n' }), /several servers/)
+  const readProcess = () => ({ parent: 1, words: ['tini'] })
+  t.equal(supervisorConflict({ pid: 9, startedBy: undefined, env: {}, readProcess }), undefined)
+})
+
+test('endsByUsr2: is true under nodemon only', async (t) => {
+  for (const name of ['nodemon', 'forever']) {
+    fakeFiles(t, {
+      [`/proc/${process.ppid}/stat`]: '1 (node) S 0',
+      [`/proc/${process.ppid}/cmdline`]: `node\0/bin/${name}.js\0`,
+    })
+    t.equal(endsByUsr2(), name === 'nodemon', name)
+  }
+})
+
+test('readProcess: uses ps outside Linux', async (t) => {
+  replace(t, childProcess, { execFileSync: () => '   12 npm  start\n' })
+  const restore = replace(t, process, { platform: 'darwin' })
+  const info = readProcess(13)
+  restore()
+  t.strictSame(info, { parent: 12, words: ['npm', 'start'] })
 })

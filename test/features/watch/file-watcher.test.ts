@@ -1,16 +1,20 @@
 /** The file watcher: what counts as a change, and that a burst of changes is reported once. */
 
 import { once } from 'node:events'
-import { mkdirSync, renameSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs'
+import fs, { mkdirSync, renameSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import {
   FileWatcher,
   isRemote,
   pollDirectory,
+  symlinkChain,
   type WatchTargets,
 } from '../../../src/features/watch/file-watcher.js'
 import { waitUntil } from '../../harness/processes.js'
+import { fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
+import { FakeClock } from '../fake-clock.js'
+import { fakeInotify } from './fake-inotify.js'
 
 function createWatcher(t: Test, targets: Partial<WatchTargets> = {}) {
   const cwd = t.testdir({
@@ -181,4 +185,124 @@ test('pollDirectory: detects changes without inotify', async (t) => {
   poller.pollNow()
   t.ok(changes.has('last.js'), 'pollNow() does not wait for the interval')
   t.equal(isRemote(cwd), false)
+})
+
+/** A watcher with scripted events and a fake clock. */
+function createScriptedWatcher(t: Test) {
+  const root = t.testdir({ app: { lib: {}, 'h.js': '' }, other: { 'o.js': '' } })
+  const at = (name: string) => join(root, name)
+  const [clock, inotify] = [new FakeClock(t), fakeInotify(t)]
+  const [changes, warnings] = [[] as string[], [] as string[]]
+  const watcher = new FileWatcher(
+    (path) => changes.push(path.slice(root.length + 1)),
+    (reason) => warnings.push(reason),
+  )
+  const begin = (directories: string[], files: string[] = []) =>
+    watcher.begin({ directories: directories.map(at), files: files.map(at), except: [] })
+  const changesAfter = (ms: number) => {
+    clock.advance(ms)
+    return changes.splice(0)
+  }
+  return { at, clock, inotify, watcher, warnings, begin, changesAfter }
+}
+
+test('FileWatcher: each change restarts the delay, and close drops a pending one', async (t) => {
+  const { at, inotify, watcher, begin, changesAfter } = createScriptedWatcher(t)
+  begin(['app'])
+  for (const name of ['app/a', 'app/b']) {
+    inotify.change(at(name))
+    t.strictSame(changesAfter(99), [])
+  }
+  t.strictSame(changesAfter(1), ['app/a'])
+  inotify.emit(at('app/lib'), 'change', 'rename', null)
+  t.strictSame(changesAfter(100), ['app/lib'], 'an event without a name')
+  inotify.change(at('app/c'))
+  watcher.close()
+  t.strictSame([changesAfter(100), inotify.watched(), watcher.directories], [[], [], 0])
+})
+
+test('FileWatcher: has one watch per directory, and forgets old targets', async (t) => {
+  const { at, inotify, watcher, begin, changesAfter } = createScriptedWatcher(t)
+  begin(['app'], ['app/h.js'])
+  watcher.add([at('other/o.js'), at('other/new/n.js')])
+  inotify.change(at('app/h.js'))
+  t.strictSame(inotify.watched(), ['app', 'app/lib', 'other'].map(at))
+  inotify.emit(at('app/lib'), 'error', new Error('EIO'))
+  t.strictSame([inotify.watched().length, watcher.directories], [2, 2])
+  changesAfter(100)
+  begin([], ['other/file'])
+  mkdirSync(at('other/new'))
+  mkdirSync(at('other/file'))
+  for (const name of ['other/o.js', 'other/new']) inotify.change(at(name))
+  t.strictSame(changesAfter(100), [])
+  inotify.change(at('other/file'))
+  t.strictSame(inotify.watched(), [at('other')], 'a named file is not searched like a tree')
+})
+
+test('FileWatcher: a missing directory is reported when it appears, and only then', async (t) => {
+  const { at, inotify, watcher, changesAfter } = createScriptedWatcher(t)
+  watcher.add([at(`other/${'a/'.repeat(20)}n.js`)])
+  watcher.add([at(`app/${'a/'.repeat(21)}n.js`)])
+  t.strictSame(inotify.watched(), [at('app/a'), at('other')], '20 levels may be missing')
+  inotify.change(at('other/a'))
+  t.strictSame(changesAfter(100), [])
+  mkdirSync(at('other/a'))
+  for (const expected of [['other/a'], []]) {
+    inotify.change(at('other/a'))
+    t.strictSame(changesAfter(100), expected)
+  }
+})
+
+test('FileWatcher: watches at most 1000 directories', async (t) => {
+  const { at, watcher, begin } = createScriptedWatcher(t)
+  let listings = 0
+  const entries = Array.from({ length: 1_500 }, (_, i) => ({
+    name: `${i}`,
+    isDirectory: () => true,
+  }))
+  const readdirSync = () => (listings++ === 0 ? entries : [])
+  const restore = replace(t, fs, { readdirSync })
+  begin(['app'])
+  restore()
+  watcher.add([at('other/o.js')])
+  t.strictSame([watcher.directories, listings], [1_000, 1_000])
+})
+
+for (const [cause, calls, reason] of [
+  ['an inotify limit', { watch: throwsErrno('EMFILE') }, /^the inotify instance limit .*$/],
+  ['CIFS', { statfsSync: () => ({ type: 0xff534d42 | 0 }) }, /^\S+ is on a network file system$/],
+] as const) {
+  test(`FileWatcher: with ${cause} it polls, and warns once`, async (t) => {
+    const { at, clock, watcher, warnings, begin, changesAfter } = createScriptedWatcher(t)
+    replace(t, fs, calls)
+    begin(['app'])
+    t.match(warnings.join('\n'), reason)
+    writeFileSync(at('app/h.js'), 'changed')
+    t.strictSame([changesAfter(1_100), changesAfter(2_000)], [['app/h.js'], []])
+    writeFileSync(at('app/h.js'), 'changed again')
+    begin(['app'])
+    t.strictSame(changesAfter(100), ['app/h.js'], 'a change just before new targets')
+    watcher.close()
+    t.equal(clock.timerCount, 0)
+  })
+}
+
+test('FileWatcher: a directory that cannot be read is neither watched nor polled', async (t) => {
+  const { watcher, warnings, begin } = createScriptedWatcher(t)
+  replace(t, fs, { watch: throwsErrno('EACCES') })
+  begin([], ['app/h.js'])
+  t.strictSame([watcher.directories, warnings], [0, []])
+})
+
+test('symlinkChain: follows links in any part of the path, but only 40', async (t) => {
+  const chain = Array.from({ length: 50 }, (_, i) => [`/no/${i}`, `${i + 1}`])
+  fakeFiles(t, { '/no/long/name': '/no/a', '/no/a': 'b', ...Object.fromEntries(chain) })
+  t.strictSame(symlinkChain('/no/long/name/f'), [
+    '/no/long/name/f',
+    '/no/long/name',
+    '/no/a/f',
+    '/no/a',
+    '/no/b/f',
+  ])
+  t.equal(symlinkChain('/no/0').at(-1), '/no/40')
 })

@@ -4,7 +4,7 @@
  */
 
 import { spawn } from 'node:child_process'
-import { existsSync, openSync, unlinkSync } from 'node:fs'
+import fs, { existsSync, openSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
@@ -12,12 +12,14 @@ import t, { type Test } from 'tap'
 import { ListenError } from '../../../../src/common/errors.js'
 import { socketActivation } from '../../../../src/features/listeners/socket-activation/activation.js'
 import type { InheritedSocket } from '../../../../src/features/listeners/socket-activation/environment.js'
+import { adoptSockets } from '../../../../src/features/listeners/socket-activation/system/adopt.js'
 import {
   formatListenAddress,
   type ListenAddress,
   parseListenAddress,
 } from '../../../../src/options/listen-address.js'
 import { parseOptions } from '../../../../src/options/parse.js'
+import type { ActivatedAddress } from '../../../../src/parent/loop/features.js'
 import { openListeners } from '../../../../src/parent/server/open-listeners.js'
 import { binding } from '../../../../src/system/binding.js'
 import { accept, close, openPipe, setNonBlocking } from '../../../../src/system/descriptors.js'
@@ -28,6 +30,7 @@ import {
 } from '../../../../src/system/sockets/listeners.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
 import { listOpenFds } from '../../../harness/processes.js'
+import { failsWith, fakeCalls, replace } from '../../../system/fakes.js'
 import {
   connectClient,
   createDescriptorLeakCheck,
@@ -360,6 +363,90 @@ t.test(
     t.ok(listener.fd >= 3)
     t.match(listener, { address: { kind: 'tcp', host: '127.0.0.1', port }, inherited: true })
     close(fd)
+  },
+)
+
+const adoptFds = (...texts: string[]) =>
+  adoptSockets(
+    texts.map((text) => parseListenAddress(text) as ActivatedAddress),
+    [],
+  )
+
+t.test('socket activation: hasActivatedSockets does not consume the variables', async (t) => {
+  replace(t, process, { env: { LISTEN_PID: `${process.pid}`, LISTEN_FDS: '1' } })
+  const activation = socketActivation()
+  t.strictSame([activation.hasActivatedSockets, activation.hasActivatedSockets], [true, true])
+  activation.adopt([])
+  t.equal(activation.hasActivatedSockets, false)
+})
+
+t.test('socket activation: the address keeps tls, and ipv6Only for ::', async (t) => {
+  for (const [host, isV6Only, expected] of [
+    ['::', 1, true],
+    ['::', 0, undefined],
+    ['::1', 1, undefined],
+  ] as const) {
+    const fd = binding.socket(6)
+    binding.setOption(fd, 'IPV6_V6ONLY', isV6Only)
+    binding.bindTcp(fd, host, 0)
+    binding.listen(fd, 8)
+    const { address } = singleListener(adoptFds(`fd:${fd}?tls`).listeners)
+    t.hasStrict(address, { tls: true, ipv6Only: expected }, `${host}, IPV6_V6ONLY ${isV6Only}`)
+    close(fd)
+  }
+})
+
+t.test('socket activation: unusual types and families are named by number', async (t) => {
+  const fd = openTcpListener()
+  t.teardown(() => close(fd))
+  const unsupported = failsWith('ENOTSUP')
+  for (const [options, expected] of [
+    [{ SO_TYPE: 5 }, /is a socket of type 5;/],
+    [{ SO_TYPE: binding.SOCK_STREAM, SO_DOMAIN: 40 }, /is of address family 40;/],
+    [{ SO_TYPE: binding.SOCK_STREAM }, /is of another address family;/],
+  ] as [Record<string, number>, RegExp][]) {
+    fakeCalls(t, {
+      getSocketName: unsupported,
+      getOption: (_, name) => options[name] ?? unsupported(),
+    })
+    t.throws(() => adoptFds(`fd:${fd}`), expected)
+  }
+  fakeCalls(t, { getOption: failsWith('ENOTSOCK') })
+  t.throws(() => adoptFds(`fd:${fd}`), /is not a socket;/)
+})
+
+t.test(
+  'socket activation: only a duplicate of a standard descriptor is ours to close',
+  async (t) => {
+    const actions: string[] = []
+    // Every descriptor below 9 is a listener.
+    fakeCalls(t, {
+      getOption: (fd, name) => (name === 'SO_TYPE' ? binding.SOCK_STREAM : Number(fd < 9)),
+      getSocketName: (port) => ({ family: 'tcp4', host: '127.0.0.1', port, path: '' }),
+      getStatusFlags: () => binding.O_NONBLOCK,
+      setCloseOnExec: () => 0,
+      duplicate: (fd) => (fd === 1 ? failsWith('EMFILE')() : 900 + fd),
+      close: (fd) => actions.push(`close ${fd}`),
+    })
+    const actionsOf = (action: () => void) => {
+      const restore = replace(t, fs, {
+        closeSync: (fd: number) => actions.push(`close ${fd}`),
+        openSync: (path: string) => actions.push(`open ${path}`),
+      })
+      action()
+      restore()
+      return actions.splice(0)
+    }
+    const adopted = adoptFds('fd:0', 'fd:2', 'fd:3')
+    t.strictSame(
+      adopted.listeners.map(({ fd }) => fd),
+      [900, 902, 3],
+    )
+    t.strictSame(actionsOf(adopted.abandon), ['close 900', 'close 902'])
+    t.strictSame(actionsOf(adopted.keep), ['close 0', 'open /dev/null'])
+    t.strictSame(actionsOf(adoptFds('fd:2').keep), [])
+    t.throws(() => adoptFds('fd:0', 'fd:1'), /descriptor 1 cannot be duplicated: EMFILE/)
+    t.strictSame(actions, ['close 900'])
   },
 )
 

@@ -176,3 +176,17 @@ t.test(
     t.strictSame(env, otherVariables)
   },
 )
+
+t.test('parseInheritedSockets: each limit is inclusive', async (t) => {
+  const parse = (UPSTART_FDS: string) => parseInheritedSockets({ UPSTART_FDS }, pid)
+  t.equal(parse(Array.from({ length: 1024 }, (_, fd) => fd).join(' ')).length, 1024)
+  t.strictSame(parse('1048575'.padEnd(300 * 1024)), [upstartSocket(1_048_575)])
+  t.match(
+    usageErrorOf(() => parse('x'.repeat(80))),
+    /not "x{80}"$/,
+  )
+  t.match(
+    usageErrorOf(() => parse('x'.repeat(81))),
+    /not "x{80}\.\.\."$/,
+  )
+})
