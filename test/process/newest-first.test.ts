@@ -3,10 +3,11 @@
  * are skipped.
  */
 
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { connect as connectHttp2, constants } from 'node:http2'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { Connection, fetchBody, sendRequest } from '../clients/http.js'
 import { connectTo, portOf, resolveEndpoint, type Target } from '../clients/tcp.js'
@@ -17,11 +18,17 @@ import { makeCertificate } from './certificates.js'
 
 /** How long impatient clients wait. One that closes sooner could be a beacon. */
 const timeoutMs = 300
+/** The server's own timeouts, where a test sets them. */
+const serverTimeoutMs = 2_000
 const mayLog = [/^overload /, /^overload is over/]
 const expectedLogs = [/^overload goes on: clients are giving up/]
 
 const program = { app: fixture('listening/queues.js'), slots: 1 }
-const handler = { handler: fixture('apps/queues.js'), protocol: 'http' } as const
+const handler = {
+  handler: fixture('apps/queues.js'),
+  protocol: 'http',
+  keepAliveTimeout: '2m',
+} as const
 
 const releaseFiles = new WeakMap<Test, string>()
 
@@ -43,6 +50,18 @@ function waitForQueued(served: TestServer, count: number): Promise<void> {
   return served.until(hasCount, `${count} requests to wait in the kid`)
 }
 
+/**
+ * Lets waiting clients give up, the first one well before the others, because only a queue that has
+ * lasted is an overload.
+ */
+async function giveUp(served: TestServer, [first, ...others]: readonly (() => unknown)[]) {
+  await delay(timeoutMs)
+  await first?.()
+  await served.until(() => served.counters.gaveUp > 0, 'the first client to be counted')
+  await delay(timeoutMs)
+  await Promise.all(others.map((hangUp) => hangUp()))
+}
+
 /** Occupies the slot and lets clients give up behind it. `/oldest` keeps waiting. */
 async function causeOverload(served: TestServer, target: Target = served) {
   const connections = Array.from({ length: 12 }, () => new Connection(target))
@@ -51,12 +70,11 @@ async function causeOverload(served: TestServer, target: Target = served) {
   const answers = [holder.request({ path: '/hold', headers: { Connection: 'close' } })]
   await served.until(() => served.server.status().kids[0]?.label.includes('/hold') === true)
   answers.push(oldest.request({ path: '/oldest', headers: { Connection: 'close' } }))
-  await Promise.all(
-    impatient.map(async (connection, at) => {
-      void connection.request('/impatient')
-      await delay(timeoutMs + 60 * at)
-      await connection.disconnect()
-    }),
+  await waitForQueued(served, 1)
+  for (const connection of impatient) void connection.request('/impatient')
+  await giveUp(
+    served,
+    impatient.map((connection) => () => connection.disconnect()),
   )
   return answers
 }
@@ -168,8 +186,12 @@ for (const options of [{ queueOrder: 'fifo' }, { maxOrders: 1 }] as const) {
 }
 
 const timeouts = {
-  'a program': { ...program, env: { TIMEOUTS: '1' } },
-  'a handler module': { ...handler, requestTimeout: 300, headersTimeout: 300 },
+  'a program': { ...program, env: { TIMEOUT_MS: `${serverTimeoutMs}` } },
+  'a handler module': {
+    ...handler,
+    requestTimeout: serverTimeoutMs,
+    headersTimeout: serverTimeoutMs,
+  },
 }
 
 for (const [way, options] of Object.entries(timeouts)) {
@@ -186,7 +208,7 @@ for (const [way, options] of Object.entries(timeouts)) {
         headers: { 'Content-Length': '9' },
       })
       await waitForQueued(served, 3)
-      await delay(2 * timeoutMs)
+      await delay(serverTimeoutMs + timeoutMs)
       t.equal(served.server.status().kids[0]?.waiting, 3, 'all still wait')
       writeReleaseFile(t)
       const statuses = (await Promise.all(answers)).map(({ status }) => status)
@@ -258,7 +280,7 @@ withServer(
 
 withServer(
   'newest first: shedAfter answers a queued request with 503',
-  serverOptions({ ...handler, shedAfter: '2s' }),
+  serverOptions({ ...handler, shedAfter: '5s' }),
   async (t, served) => {
     const answers = await enterNewestFirst(served)
     t.match(await sendRequest(served, '/late'), { status: 503 })
@@ -295,12 +317,13 @@ withServer(
     const request = (path: string) => session.request({ ':path': path })
     const get = async (path: string) => (await request(path).setEncoding('utf8').toArray()).join('')
     const answers = [get('/hold'), get('/oldest')]
-    await Promise.all(
-      Array.from({ length: 10 }, async (_, at) => {
-        const stream = request('/impatient')
-        await delay(timeoutMs + 60 * at)
-        stream.close(constants.NGHTTP2_CANCEL)
-      }),
+    const impatient = Array.from({ length: 10 }, () => request('/impatient'))
+    // The server answers a ping after it has read the frames before it.
+    await withTimeout(once(session, 'remoteSettings'), 'the session to be accepted')
+    await withTimeout(new Promise((resolve) => session.ping(resolve)), 'the answer to a ping')
+    await giveUp(
+      served,
+      impatient.map((stream) => () => stream.close(constants.NGHTTP2_CANCEL)),
     )
     await served.until(() => served.server.status().newestFirst, 'newest first')
     await waitForQueued(served, 1)
@@ -330,13 +353,17 @@ withServer(
     const patientRequests: Promise<unknown>[] = []
     const impatientRequests: Promise<boolean>[] = []
     let reloaded: Promise<unknown> | undefined
+    const startedAt = performance.now()
     // Send twice what the kid can serve, until it has been overloaded for 300 requests.
     for (
       let sentCount = 0, remainingCount = 300;
       sentCount < 6_000 && remainingCount > 0;
       sentCount++
     ) {
-      await delay(10)
+      // Catch up after a delay. Otherwise a busy machine would lower the rate to what the kid serves.
+      const aheadMs = startedAt + 10 * sentCount - performance.now()
+      if (aheadMs > 0) await delay(aheadMs)
+      else if (sentCount % 10 === 0) await nextTurn()
       if (isOverloaded()) remainingCount--
       if (remainingCount <= 250) reloaded ??= served.server.reload()
       if (remainingCount < 290 && sentCount % 30 === 0) {
