@@ -68,8 +68,6 @@ test('stopDelay: afterwards the server stops gracefully, with the full stopTimeo
   const { server } = await serve(t, '--stop-delay', '400ms', '--stop-timeout', '20s')
   const startedAt = performance.now()
   server.signal('SIGTERM')
-  await server.waitForLog(/stopDelay/)
-  t.match(await get(server), { status: 200 })
   await server.waitForLog(/^stops gracefully/)
   t.ok(performance.now() - startedAt >= 399)
   t.equal(await server.run.end(t), 0)

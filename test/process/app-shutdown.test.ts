@@ -134,15 +134,15 @@ function testSigtermListener(
     async (t, served) => {
       const client = served.client()
       await client.waitFor(/at work/)
+      const [minMs, maxMs] = durationRange
       const startedAt = performance.now()
-      await withTimeout(served.server.stop(), 'the server to stop')
+      await withTimeout(served.server.stop(), 'the server to stop', maxMs)
       const elapsedMs = performance.now() - startedAt
       t.match((await client.outcome).text, /done\n$/)
       t.strictSame(stdoutOf(served, 1), ['answered', ...expected])
       t.match(served.seen('gone'), [{ code: 0, signal: null }])
       await served.assertCounters(t, { done: 1, lost: 0, kills: {} })
-      const [minMs, maxMs] = durationRange
-      t.ok(elapsedMs > minMs && elapsedMs < maxMs, `the stop lasted ${elapsedMs.toFixed()} ms`)
+      t.ok(elapsedMs > minMs, `the stop lasted ${elapsedMs.toFixed()} ms`)
     },
   )
 }
@@ -179,8 +179,8 @@ testSigtermListener(
   'never-finishes',
   'SIGTERM listener: gets half of stopTimeout if it never finishes',
   hookOutputLines,
-  { stopTimeout: 2_000 },
-  [1_000, 1_900],
+  { stopTimeout: 4_800 },
+  [2_400, 4_500],
 )
 testSigtermListener(
   'never-finishes',

@@ -36,7 +36,7 @@ withServer(
 
 withServer(
   'blocking: with several slots, a kid accepts a batch and serves it sequentially',
-  { ...blockingOptions, slots: 8, connectionTimeout: 2_000, standingOrders: 'off' },
+  { ...blockingOptions, slots: 8, connectionTimeout: '1m', standingOrders: 'off' },
   async (t, served) => {
     const first = served.client({ send: 'lines\n' })
     await served.until(() => served.counters.accepted === 1)
@@ -55,13 +55,13 @@ withServer(
   {
     ...blockingOptions,
     slots: 8,
-    connectionTimeout: 500,
+    connectionTimeout: 2_000,
     logs: [/^killed kid 1: connection timeout/, /^kid 1 died: 1 connection lost, at: hangs$/],
   },
   async (t, served) => {
     const first = served.client({ send: 'lines\n' })
     await served.until(() => served.counters.accepted === 1)
-    const clients = ['pauses', 'pauses', 'pauses', 'hangs'].map((command) =>
+    const clients = [...Array(6).fill('pauses'), 'hangs'].map((command) =>
       served.client({ send: `${command}\n` }),
     )
     for (const { connected } of clients) await connected
@@ -69,8 +69,8 @@ withServer(
     const responses = await Promise.all(clients.map(async ({ outcome }) => (await outcome).text))
     t.strictSame(
       responses,
-      ['paused', 'paused', 'paused', ''],
-      '600 ms of pauses in total, each within the timeout',
+      [...Array(6).fill('paused'), ''],
+      '2.4 s of pauses in total, each within the timeout',
     )
     await served.until(() => served.counters.deaths === 1)
   },

@@ -92,7 +92,7 @@ withServer(
   {
     ...handlerOptions('holds'),
     kids: 1,
-    shedAfter: 500,
+    shedAfter: 2_000,
     overloadReply: 'come back later\n',
     logs: [...overloadLogs, shedLog],
   },
@@ -101,7 +101,7 @@ withServer(
     const outcomes = await Promise.all(Array.from({ length: 5 }, () => served.exchange()))
     for (const { result, text, endedAfter } of outcomes) {
       t.match({ result, text }, { result: 'ok', text: 'come back later\n' })
-      t.ok(endedAfter > 450, `after ${endedAfter.toFixed()} ms`)
+      t.ok(endedAfter > 1_950, `after ${endedAfter.toFixed()} ms`)
     }
     await served.assertCounters(t, { shed: 5, held: 1 })
     const patientClient = served.client()

@@ -160,7 +160,10 @@ export const clientRows: readonly Row[] = [
         assert.match(String(await answered), /200 OK/)
       }
       const latencyMs = await measureLatencyMs(server.address())
-      assert.ok(latencyMs < 2_000, `served after ${latencyMs.toFixed()} ms`)
+      assert.ok(
+        idleSockets.every((socket) => socket.readyState === 'open'),
+        'it did not wait for one of them to close',
+      )
       testBed.figures['a client behind others that are kept alive'] = latencyMs
       end()
     },

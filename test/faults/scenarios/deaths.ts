@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
-import { isAlive, signal, waitUntil } from '../../harness/processes.js'
+import { isAlive, signal, waitUntil, withTimeout } from '../../harness/processes.js'
 import { limitWithCgroup } from '../cgroups.js'
 import { hostileKidOptions, scriptedKidOptions } from '../kids.js'
 import type { Row } from '../row.js'
@@ -40,10 +40,8 @@ const busyDeathRows = (['SIGKILL', 'SIGSEGV', 'SIGABRT', 'SIGBUS', 'abort'] as c
 async function assertStartupFails(testBed: TestBed, handler: string, errorPattern: RegExp) {
   const path = testBed.path('handler.mjs')
   writeFileSync(path, handler)
-  const startedAt = performance.now()
   const server = testBed.launch({ args: ['--handler', path, '--kids', '2'], allowedExits: [3] })
-  assert.equal(await server.ended, 3)
-  assert.ok(performance.now() - startedAt < 15_000, 'the server gives up quickly')
+  assert.equal(await withTimeout(server.ended, 'the server to give up', 15_000), 3)
   assert.match(server.stderr.trimEnd().split('\n').at(-1) as string, errorPattern)
 }
 
@@ -231,10 +229,7 @@ export const deathRows: readonly Row[] = [
       const server = await testBed.serve(options, { allowedExits: [0] })
       assert.equal(await server.client().ended, 'ok')
       const kids = server.kids
-      const startedAt = performance.now()
-      await server.stop()
-      const elapsedMs = performance.now() - startedAt
-      assert.ok(elapsedMs < 500 + 5_000, `${elapsedMs} ms`)
+      await withTimeout(server.stop(), 'the server to kill its kids and end', 500 + 5_000)
       assert.ok(!kids.some(isAlive), 'both kids are gone')
       assert.deepEqual(server.end?.status.counters.kills, { 'stop timeout': 2 })
     },

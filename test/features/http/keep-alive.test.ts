@@ -308,40 +308,40 @@ t.test('keep-alive: the last response reaches a client that keeps sending', asyn
   t.equal(countMatches(text, /x/), largeBody.length)
 })
 
+t.test('drainGrace: idle connections stay open until their next request', async (t) => {
+  const { app, late } = createApp()
+  const testServer = await serve(t, app, { ...longKeepAlive, drainGrace: 600_000 })
+  const busyClient = testServer.client(rawGet('/late'))
+  const begunClient = testServer.client(rawGet('/begun'))
+  const idleClient = testServer.client(rawGet())
+  await Promise.all([idleClient.waitFor(/done/), begunClient.waitFor(/begun/)])
+  await waitUntil(() => late.length === 2 && testServer.open === 3, 'all three connections')
+  testServer.drain.abort()
+  await waitTurns()
+  t.equal(testServer.open, 3, 'no connection is closed at once')
+  idleClient.send(rawGet())
+  t.match((await idleClient.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
+  for (const response of late) response.end('late')
+  t.match((await busyClient.outcome).text, closeHeader)
+  // Its headers were sent before the drain without `Connection: close`, so it stays open too.
+  await begunClient.waitFor(/late/)
+  begunClient.send(rawGet())
+  t.match((await begunClient.outcome).text.split('late'), [keepAliveHeader, closeHeader])
+  await waitUntil(() => testServer.open === 0, 'all to be gone')
+})
+
 t.test(
-  'drainGrace: idle connections stay open until their next request or the end of the grace period',
+  'drainGrace: idle and silent connections close at the end of the grace period',
   async (t) => {
-    const { app, late } = createApp()
-    const testServer = await serve(t, app, { ...longKeepAlive, drainGrace: 300 })
+    const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 300 })
     const silentClient = testServer.client()
-    const busyClient = testServer.client(rawGet('/late'))
-    const begunClient = testServer.client(rawGet('/begun'))
     const idleClient = testServer.client(rawGet())
-    const goneClient = testServer.client(rawGet())
-    await Promise.all([
-      idleClient.waitFor(/done/),
-      goneClient.waitFor(/done/),
-      begunClient.waitFor(/begun/),
-    ])
-    await waitUntil(() => late.length === 2 && testServer.open === 5, 'all five connections')
+    await idleClient.waitFor(/done/)
+    await waitUntil(() => testServer.open === 2, 'both connections')
     testServer.drain.abort()
-    await waitTurns()
-    t.equal(testServer.open, 5, 'no connection is closed at once')
-    idleClient.send(rawGet())
-    t.match((await idleClient.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
-    for (const response of late) response.end('late')
-    t.match((await busyClient.outcome).text, closeHeader)
-    // Its headers were sent before the drain without `Connection: close`, so it stays open too.
-    await begunClient.waitFor(/late/)
-    begunClient.send(rawGet())
-    t.match((await begunClient.outcome).text.split('late'), [keepAliveHeader, closeHeader])
-    t.equal(
-      (await goneClient.outcome).result,
-      'ok',
-      'an idle connection closes after the grace period',
-    )
+    t.equal((await idleClient.outcome).result, 'ok')
     t.equal((await silentClient.outcome).result, 'closed')
-    await waitUntil(() => testServer.open === 0, 'all to be gone')
+    await waitUntil(() => testServer.open === 0, 'both to be gone')
   },
 )
 
@@ -370,7 +370,7 @@ t.test('unpark: closes parked connections, but not busy ones', async (t) => {
 t.test(
   'unpark: is ignored if the app has set its own drainGrace, which the parent does not know',
   async (t) => {
-    const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 300 })
+    const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 600_000 })
     const idleClient = testServer.client(rawGet())
     await idleClient.waitFor(/done/)
     testServer.unpark()
