@@ -1,6 +1,7 @@
 /** Tests `autoRestart: 'off'`: kids that exit by themselves are not replaced. */
 
 import t from 'tap'
+import { STOPPED_LISTENING } from '../../src/protocol/statuses.js'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -56,4 +57,21 @@ t.test('autoRestart off: each index of a job runs once', async (t) => {
     }
   }
   t.same(indexes, [0, 1, 2])
+})
+
+testScripts({
+  'autoRestart off: a kid that an operator kills is replaced, even before it has exited': [
+    pool(1),
+    '1 kill: kill 1 for asked; turn: spawn 2',
+  ],
+  'autoRestart off: a job that was asked to exit for being slow has not come up': [
+    { ...job(1), drainsOnReadyTimeout: true },
+    'begin; turn: watch, spawn 1; pass 10000: leave 1, tooSlow 1; 1 succeeded',
+  ],
+})
+
+t.test('autoRestart off: a kid whose program has closed its server is not replaced', async (t) => {
+  const scenario = Scenario.ready(pool(1))
+  scenario.receiveLine(1, `leaving ${STOPPED_LISTENING}`)
+  t.strictSame(scenario.turn(), [])
 })

@@ -6,6 +6,7 @@
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 const never = Number.POSITIVE_INFINITY
 const severalSlots = { slots: 4, startKids: 2, minKids: 2, maxKids: 2 }
@@ -291,3 +292,10 @@ for (const [who, changes, capabilities] of [
     t.strictSame(effectTypes(effects), ['overloadBegan'])
   })
 }
+
+testScripts({
+  'ping: a kid with an open order is pinged as often as one with connections': [
+    { startKids: 1, maxKids: 1, acceptTimeout: 5_000 },
+    'up pings; come: unwatch, order 1 x 1; pass 1001; tick: ping 1',
+  ],
+})

@@ -126,7 +126,6 @@ t.test(
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
     beginCheck(scenario, 60_000)
     scenario.turn()
-    scenario.receiveLine(3, 'idle 1')
     const counts = (requests: number) => ({ requests, status500: 0, errors: 0 })
     const rebalanced = (fresh: number, old: number, generation = 2) => {
       const event = {
@@ -140,8 +139,12 @@ t.test(
         ({ kid }) => kid,
       )
     }
-    t.strictSame(rebalanced(0, 2), [], 'no connections')
-    for (const kid of [1, 2, 3]) scenario.receiveLine(kid, 'adopted 1')
+    scenario.receiveLine(1, 'adopted 1')
+    t.strictSame(rebalanced(0, 2), [], 'the canary is not up yet')
+    rebalanced(0, 0)
+    scenario.receiveLine(3, 'idle 1')
+    t.strictSame(rebalanced(1, 0), [], 'no connections')
+    scenario.receiveLine(3, 'adopted 1')
     t.strictSame([rebalanced(0, 1), rebalanced(0, 2), rebalanced(1, 0)], [[], [1], [3]])
     t.strictSame(rebalanced(1, 0, 1), [], 'the counts of an earlier canary')
     t.equal(Array.from({ length: 200 }).flatMap(() => rebalanced(1, 0)).length, 99)

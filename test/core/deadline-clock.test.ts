@@ -1,6 +1,7 @@
 /** Tests that kids are not killed for a suspended parent or for CPU starvation. */
 
 import t from 'tap'
+import { compensateForSuspend, postponeDeadlines } from '../../src/core/kids/deadline-clock.js'
 import { ofType, Scenario } from './scenario.js'
 
 t.test(
@@ -133,3 +134,48 @@ t.test('CPU starvation: does not extend stopTimeout', async (t) => {
   scenario.dispatch({ type: 'starved', kid: 1, time: 9_000 })
   t.match(ofType(scenario.turn(), 'kill'), [{ reason: 'stop timeout' }])
 })
+
+t.test(
+  'suspend: begins at a delay of 100 ms, and a repeated one is credited at 90 %',
+  async (t) => {
+    for (const [delayMs, awakeMs, creditMs] of [
+      [99, 100, 0],
+      [100, 100, 100],
+      [100, 99, 90],
+    ] as const) {
+      const { state } = new Scenario()
+      Object.assign(state, { due: 1_000, lastStep: 1_000, wokeAt: 1_000 - awakeMs })
+      state.ending.stopBy = 5_000
+      compensateForSuspend(state, 1_000 + delayMs)
+      t.equal(state.ending.stopBy, 5_000 + creditMs)
+    }
+  },
+)
+
+t.test(
+  'postponeDeadlines: credits only the time since each timeout began, up to a stop',
+  async (t) => {
+    const scenario = Scenario.ready({
+      startKids: 1,
+      slots: 2,
+      acceptTimeout: 1_000,
+      connectionTimeout: 1_000,
+    })
+    scenario.arriveAndTurn()
+    scenario.answerOrder(1, 1)
+    scenario.arriveAndTurn()
+    const { state, now } = scenario
+    const kid = Object.assign(scenario.kid(1), { deadline: now + 500 })
+    const postpone = (pausedMs: number, elapsedMs: number) => {
+      postponeDeadlines(state, kid, pausedMs, now + elapsedMs)
+      return [kid.deadline, kid.order?.due, kid.holds[0]?.due].map((at = 0) => at - now)
+    }
+    t.strictSame(postpone(10, 50), [510, 1_010, 2_010])
+    t.strictSame(postpone(90, 50), [560, 1_060, 2_060])
+    t.strictSame(postpone(90, -50), [560, 1_060, 2_060])
+    state.ending.stopBy = now + 570
+    t.equal(postpone(50, 50)[0], 570)
+    state.ending.stopBy = now
+    t.equal(postpone(50, 50)[0], 570, 'a deadline never moves back')
+  },
+)

@@ -181,3 +181,12 @@ testScripts({
       turn: order 1 x 1, spawn 3; 1 accepts 1; 1 finishes: done 1 1`,
   ],
 })
+
+testScripts({
+  'empty answers: the answer to a late order clears the suspicion against other kids': [
+    { startKids: 2, maxKids: 2 },
+    `
+      come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 0; turn; pass 5; 2 accepts 1; 2 finishes: done 2 1;
+      turn: order 2 x 1 (a suspect would come first)`,
+  ],
+})

@@ -278,3 +278,21 @@ testScripts({
     'park: leave 1, unwatch, parked; 1 dies: gone 1; handOver: closeListener, stopped',
   ],
 })
+
+testScripts({
+  'reload: is not failed by a kid of an earlier generation that never came up': [
+    { startKids: 1, maxKids: 1 },
+    '1 recycle; turn: spawn 2; reload; 2 dies: gone 2; turn: spawn 3',
+  ],
+})
+
+t.test('reload: a park keeps the new generation once one of its kids has been up', async (t) => {
+  for (const isUp of [false, true]) {
+    const scenario = Scenario.ready()
+    scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+    scenario.turn()
+    if (isUp) scenario.receiveLine(3, 'idle 1')
+    scenario.dispatch({ type: 'park' })
+    t.equal(scenario.state.generations.current, isUp ? 2 : 1)
+  }
+})

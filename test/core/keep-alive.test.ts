@@ -296,3 +296,12 @@ testScripts({
     '3 parks 1; 2 takes; 2 finishes: done 2 1; pass 21000: watch, leaving 2 retire, leave 2',
   ],
 })
+
+testScripts({
+  'room: a kid with waiting requests gets none while its order is open': [
+    { startKids: 2, maxKids: 2, lateAfter: 20 },
+    `
+      1 says adopted 2; 2 says adopted 1; come: unwatch, order 2 x 1; 2 says waiting 1; pass 19;
+      kids: idle, ordered`,
+  ],
+})

@@ -2,6 +2,8 @@
 
 import t from 'tap'
 import { InternalError } from '../../src/common/errors.js'
+import { recordTraffic } from '../../src/core/canary/canary-kids.js'
+import { newCanary } from '../../src/core/canary/canary-record.js'
 import { lowestFreeIndex } from '../../src/core/kids/indexes.js'
 import { type Kid, newKid } from '../../src/core/kids/kid-record.js'
 import { compareLoad } from '../../src/core/kids/load.js'
@@ -160,3 +162,31 @@ t.test('assignToQueues: a kid gets a batch only if its queue can take it now', a
     t.equal(queueShares(stateWith(queueing, { ...queueing, ...changes }), 999)[1], share, title)
   }
 })
+
+t.test(
+  'assignToQueues: a canary that is behind its share comes before shorter queues',
+  async (t) => {
+    const state = stateWith(queueing, { ...queueing, queued: 5, generation: 2 })
+    state.generations.canary = newCanary(
+      { generation: 2, settings, durationMs: 0, isSideBySide: true },
+      0,
+    )
+    t.strictSame(queueShares(state, 1), ['2 x 64'])
+    state.generations.canary.wantsTraffic = false
+    t.strictSame(queueShares(state, 1), ['1 x 64'])
+  },
+)
+
+t.test(
+  "recordTraffic: counts connections for the kid's release, unless responses are counted",
+  async (t) => {
+    const state = stateWith()
+    const canary = newCanary({ generation: 2, settings, durationMs: 0, isSideBySide: true }, 0)
+    state.generations.canary = canary
+    recordTraffic(state, kidWith(), 1, 10)
+    recordTraffic(state, kidWith({ generation: 2 }), 2, 20)
+    canary.countsResponses = true
+    recordTraffic(state, kidWith(), 4, 30)
+    t.strictSame([canary.old.requests, canary.fresh.requests, state.traffic.lastAt], [1, 2, 30])
+  },
+)

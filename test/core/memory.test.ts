@@ -11,6 +11,7 @@ import {
 } from '../../src/core/pool/memory.js'
 import fc from '../fast-check.js'
 import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 /**
  * A memory reading from values in MB: other processes use 100, and each of `kids` uses `perKid`.
@@ -160,4 +161,17 @@ t.test('memory: a reload without any free memory replaces one kid at a time', as
   for (const kid of scenario.kidsInState('leaving')) scenario.reap(kid)
   effects.push(...scenario.advance(3_000))
   t.equal(ofType(effects, 'reloaded').length, 1)
+})
+
+t.test('oldSpaceThatFits: sets no limit if the heaps fit exactly', async (t) => {
+  t.equal(oldSpaceThatFits(memoryReading(2_100, 50), 2, 1_000e6), undefined)
+})
+
+testScripts({
+  'memory: a canary waits until there is room for its kid': [
+    { startKids: 1, maxKids: 1 },
+    `
+      1 recycle; turn: spawn 2; memory 1; check 60000: canaryBegan; pass 5000; memory 9;
+      turn: spawn 3`,
+  ],
 })

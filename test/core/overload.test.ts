@@ -158,3 +158,13 @@ testScripts({
       shed 2 EMFILE: shed 2, listenerRests EMFILE; pass 99; pass 1: turnAway 3`,
   ],
 })
+
+testScripts({
+  'pressure: goes only to living kids with connections': [
+    { startKids: 3, maxKids: 3, pressure: true, lateAfter: Number.POSITIVE_INFINITY },
+    `
+      1 says leaving tired: leaving 1 tired; 2 says adopted 1; 2 kill: kill 2 for asked;
+      resize -1: resized 2; resize -1: resized 1; come 2: unwatch, order 3 x 1; 3 accepts 1;
+      turn: pressure 3`,
+  ],
+})

@@ -75,7 +75,10 @@ const actions: Readonly<
       check: { durationMs: Number(durationMs) },
     })
   },
-  promote: (scenario) => scenario.dispatch({ type: 'promote' }),
+  memory: (scenario, [kidsThatFit]) => {
+    const memory = { limit: Number(kidsThatFit) * 1e8, used: 1e8, kidsTotal: 1e8, kidAverage: 1e8 }
+    return scenario.dispatch({ type: 'memory', memory })
+  },
   abort: (scenario) => scenario.dispatch({ type: 'abortCanary', why: 'asked' }),
   listens: (scenario, [listener = '0'], kid) =>
     scenario.dispatch({ type: 'listens', kid, listener: Number(listener), on: true }),

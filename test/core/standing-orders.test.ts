@@ -298,3 +298,18 @@ testScripts({
       come 4: order 1 x 3, order 2 x 1`,
   ],
 })
+
+testScripts({
+  'standing order: one that could not be sent is not counted': [
+    { startKids: 1, maxKids: 1 },
+    `
+      up next; come 3: unwatch, order 1 x 1; 1 accepts 1; turn: next 1 x 1; 1 unsent gone 2;
+      count orders standing: 1, 0`,
+  ],
+  'standing order: ends with an accept() error, even after some connections': [
+    { startKids: 1, maxKids: 1, slots: 2 },
+    `
+      up next; come 9: unwatch, order 1 x 2; 1 accepts 2; turn: next 1 x 2; 1 finishes: done 1 1;
+      1 fails ECONNABORTED 1; kids: busy`,
+  ],
+})

@@ -137,4 +137,11 @@ testScripts({
       ${running}; traffic; check: canaryBegan; turn: spawn 4; 4 forks: spawn 5; 5 exits: gone 5;
       4 forks: spawn 6; 6 dies: gone 6; 4 dies: gone 4, reloadFailed 4`,
   ],
+  'unit as a long canary: has its own primary, and the pool stays one unit afterwards': [
+    { ...program, maxKids: 2 },
+    `
+      ${running}; check 1000: canaryBegan; turn: spawn 4; 4 forks: spawn 5; 4 forks: spawn 6;
+      4 says idle 1; 5 opens; 6 opens; pass 100: up 5, up 6, up 4, canaryUp 4;
+      pass 1000: canaryPassed, spawn 7; turn`,
+  ],
 })
