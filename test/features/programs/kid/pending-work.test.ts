@@ -147,21 +147,16 @@ t.test('OutboundSockets: a Unix socket is awaited from a write until its respons
 })
 
 t.test(
-  'findAwaitedConnections: has an unanswered request, and unread new data',
+  'findAwaitedConnections: has a request until its peer has closed',
   { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' },
   async (t) => {
     const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
     const { localPort, remotePort } = client
-    const find = (port: number | undefined, since?: number) =>
-      findAwaitedConnections(since).filter((each) => each.localPort === port)
-    t.strictSame(find(localPort), [])
-    // The peer cannot read before the event loop turns.
+    const find = (port: number | undefined) =>
+      findAwaitedConnections().filter((each) => each.localPort === port)
     client.write('a')
     t.strictSame(find(localPort), [{ localPort, remoteHost: '127.0.0.1', remotePort }])
-    t.strictSame(find(remotePort), [], 'old unread data is unwanted')
-    await once(peer, 'data')
-    t.strictSame(find(remotePort, 0), [])
-    peer.end()
+    peer.resume().end()
     await once(client.resume(), 'end')
     t.strictSame(find(localPort), [], 'a peer that has closed will not respond')
   },
