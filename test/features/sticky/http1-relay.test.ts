@@ -1,0 +1,210 @@
+/** The HTTP/1 relay, between a real client connection and owners that the test plays. */
+
+import { createServer, type IncomingMessage } from 'node:http'
+import t, { type Test } from 'tap'
+import { BodyCopy } from '../../../src/features/sticky/kid/body-copy.js'
+import { RequestRelay, UpgradeRelay } from '../../../src/features/sticky/kid/http1-relay.js'
+import { type RelayTarget, TunnelPool } from '../../../src/features/sticky/kid/tunnels.js'
+import { openSocketPair } from '../../../src/system/descriptors.js'
+import { eventually, runTurns, useFakeTimers } from '../fake-clock.js'
+import { connectPair, openPeer, type Peer } from '../socket-pair.js'
+
+const ack = '\x06'
+const ok = 'HTTP/1.1 200 OK\r\n'
+const done = `${ok}Content-Length: 4\r\n\r\ndone`
+const head = (line: string, ...headers: string[]) =>
+  [`${line} HTTP/1.1`, 'Host: a', ...headers, '', ''].join('\r\n')
+
+/** A path lists the owners to try, as in `/gone/1`. The local app echoes the body. */
+function setUp(t: Test, { isRepeatable = false } = {}) {
+  const { socket, peer: client } = connectPair(t)
+  const tunnels: Peer[] = []
+  const counts = { local: 0, eventStreams: 0 }
+  const targetOf = ({ url = '' }: IncomingMessage, serveHere: () => void): RelayTarget => ({
+    source: { socket, kid: { listener: { address: 'web' } } as never, markStream() {} },
+    owners: url
+      .split('/')
+      .slice(1)
+      .map((name) => ({ gone: -1, busy: -2 })[name] ?? Number(name)),
+    isRepeatable,
+    connect(kid) {
+      if (kid < 0) return kid === -1 ? 'gone' : 'busy'
+      const [ours, theirs] = openSocketPair()
+      tunnels.push(openPeer(t, theirs))
+      return ours
+    },
+    onEventStream: () => void counts.eventStreams++,
+    serveHere() {
+      counts.local++
+      serveHere()
+    },
+  })
+  createServer((request, response) => {
+    const body = BodyCopy.of(request)
+    const target = targetOf(request, () => {
+      body?.stop()
+      request.pipe(response)
+    })
+    new RequestRelay(response, body, target, TunnelPool.of(socket)).start()
+  })
+    .on('upgrade', (request, _, firstBytes) => {
+      new UpgradeRelay(
+        request,
+        firstBytes,
+        targetOf(request, () => socket.end('local')),
+      ).start()
+    })
+    .emit('connection', socket)
+  /** Sends a request, and returns the tunnel in which all of it arrives. */
+  const send = async (request: string, expected = request) => {
+    for (const peer of [client, ...tunnels]) peer.text = ''
+    client.write(request)
+    return tunnelWith(expected)
+  }
+  const tunnelWith = async (text: string) => {
+    const find = () => tunnels.find((each) => each.writable && each.text.endsWith(text))
+    await eventually(find)
+    return find() as Peer
+  }
+  const exchange = async (path: string) => {
+    const tunnel = await send(head(`GET ${path}`))
+    tunnel.write(ack + done)
+    await eventually(() => client.text.endsWith('done'))
+    return tunnel
+  }
+  return { client, socket, tunnels, counts, send, tunnelWith, exchange }
+}
+
+t.test('HTTP/1 relay: the client gets each part of a response as the owner sends it', async (t) => {
+  const { client, counts, send } = setUp(t)
+  const owner = await send(head('GET /gone/1'))
+  const hints = 'HTTP/1.1 103 Early Hints\r\nLink: <a>\r\n\r\n'
+  const interim = 'HTTP/1.1 100 Continue\r\n\r\n'
+  const start = `${ok}Content-Type: text/event-stream\r\nA: \xe9\r\nTransfer-Encoding: chunked\r\n`
+  owner.write(`${interim}${ack}${hints}${interim}${start}\r\n`, 'latin1')
+  await eventually(() => client.text.includes('chunked'))
+  t.equal(client.text.replace(/Connection: .*/s, ''), hints + interim + start)
+  const rest = '1\r\na\r\n0\r\nSum: 1\r\n\r\n'
+  owner.write(rest)
+  await eventually(() => client.text.endsWith(rest))
+  t.strictSame(counts, { local: 0, eventStreams: 1 })
+})
+
+t.test('HTTP/1 relay: a body arrives once, even if the response comes first', async (t) => {
+  const { client, tunnels, counts, send, exchange } = setUp(t)
+  const rows = [
+    ['Content-Length: 4', 'ab', 'cd'],
+    ['Content-Length: 2', 'ab', ''],
+    ['Transfer-Encoding: chunked', '2\r\nab\r\n', 'a\r\n0123456789\r\n0\r\nA: 1\r\nB: 2\r\n\r\n'],
+  ] as const
+  for (const [header, early, late] of rows) {
+    const start = head('POST /1', header) + early
+    const owner = await send(start)
+    owner.write(ack + done)
+    await eventually(() => client.text.endsWith('done'))
+    client.write(late)
+    await eventually(() => owner.text.endsWith(late))
+    await runTurns()
+    t.equal(owner.text.slice(owner.text.indexOf('POST')), start + late)
+  }
+  await exchange('/1')
+  t.strictSame([tunnels.length, counts.eventStreams], [1, 0], 'the tunnel is reused each time')
+})
+
+t.test('HTTP/1 relay: an unacknowledged request goes to the next owner, then stays', async (t) => {
+  const { client, tunnels, send, tunnelWith, exchange } = setUp(t)
+  await exchange('/1')
+  const request = `${head('POST /1/2', 'Content-Length: 4')}body`
+  await send(request)
+  // The reused tunnel, a new one to the same owner, and one to the next owner.
+  for (let attempt = 0; attempt < 3; attempt++) (await tunnelWith(request)).destroy()
+  await eventually(() => client.text.endsWith('4\r\nbody\r\n0\r\n\r\n'))
+  t.equal(tunnels.length, 3)
+})
+
+// biome-ignore format: one per line
+const failures: [name: string, request: string, sent: string, received: RegExp, isRepeatable: boolean][] = [
+  ['an ordinary request is not repeated', head('GET /1'), ack, /^$/, false],
+  ['a request with a body is not repeated', `${head('GET /1', 'Content-Length: 1')}a`, ack, /^$/, true],
+  ['a started response is cut off', head('GET /1'), ack + done.slice(0, -1), /\r\ndon$/, true],
+  ['a head counts as an acknowledgement', head('GET /1'), done.slice(0, -1), /\r\ndon$/, true],
+  ['garbage is not passed on', head('GET /1'), 'garbage\r\n\r\n', /^$/, false],
+  ['a response without a length is complete', head('GET /1'), `${ack}${ok}Connection: close\r\n\r\nab`, /Connection: close.*ab(\r\n0\r\n\r\n)?$/s, false],
+]
+for (const [name, request, sent, received, isRepeatable] of failures) {
+  t.test(`HTTP/1 relay: if the owner closes, ${name}`, async (t) => {
+    const { client, counts, send } = setUp(t, { isRepeatable })
+    ;(await send(request)).end(sent)
+    await eventually(() => client.closed || counts.local > 0)
+    t.match(client.text, received)
+    t.equal(counts.local, 0)
+  })
+}
+
+t.test('HTTP/1 relay: a tunnel is closed after a last response, or stray data', async (t) => {
+  const { client, tunnels, send, exchange } = setUp(t)
+  const idle = await exchange('/1')
+  idle.write('stray')
+  const tooLong = await send(head('GET /2'))
+  tooLong.write(`${ack}${done}more`)
+  await eventually(() => idle.closed && tooLong.closed && client.text.endsWith('done'))
+  const last = await send(head('HEAD /3'))
+  last.write(`${ack}${ok}Content-Length: 4\r\nConnection: close\r\n\r\n`)
+  await eventually(() => last.closed && client.closed)
+  t.equal(client.text, `${ok}Content-Length: 4\r\nConnection: close\r\n\r\n`)
+  t.equal(tunnels.length, 3)
+})
+
+t.test('HTTP/1 relay: a busy owner means 503, for a request and for an Upgrade', async (t) => {
+  for (const headers of [[], ['Connection: Upgrade', 'Upgrade: chat']]) {
+    const { client, tunnels, counts } = setUp(t)
+    client.write(head('GET /busy/1', ...headers))
+    await eventually(() => client.text.endsWith('\r\n\r\n'))
+    t.match(client.text, /^HTTP\/1.1 503 .*\r\nRetry-After: \d+\r\n/s)
+    t.strictSame([tunnels.length, counts.local], [0, 0])
+    if (headers.length > 0) await eventually(() => client.closed)
+  }
+})
+
+t.test('HTTP/1 relay: after an Upgrade, all bytes pass unchanged in both directions', async (t) => {
+  const { client, send } = setUp(t)
+  const request = head('GET /1', 'Connection: Upgrade', 'Upgrade: chat')
+  const owner = await send(`${request}early`, request)
+  owner.write(`${ack}first`)
+  client.write(' late')
+  await eventually(() => owner.text.endsWith(`${request}early late`) && client.text)
+  owner.end(`${ack}last`)
+  await eventually(() => client.closed)
+  t.equal(client.text, `first${ack}last`)
+})
+
+t.test('tunnel pool: keeps the 4 most recently used tunnels, for 10 s', async (t) => {
+  const clock = useFakeTimers(t)
+  const { tunnels, send, exchange } = setUp(t)
+  const areOpen = async () => {
+    await runTurns()
+    return tunnels.map(({ readableEnded }) => Number(!readableEnded)).join('')
+  }
+  for (const owner of [1, 2, 3, 4, 1]) await exchange(`/${owner}`)
+  t.equal(await areOpen(), '1111')
+  clock.advance(9_999)
+  await exchange('/5')
+  t.equal(await areOpen(), '10111')
+  await send(head('GET /3'))
+  clock.advance(9_999)
+  t.equal(await areOpen(), '10111')
+  clock.advance(1)
+  t.equal(await areOpen(), '00100', 'a tunnel that is in use stays open')
+})
+
+t.test('tunnel pool: all tunnels close with their client, and nothing is retried', async (t) => {
+  const { socket, tunnels, counts, send, exchange } = setUp(t, { isRepeatable: true })
+  t.notOk(TunnelPool.exists(socket))
+  await exchange('/1')
+  t.ok(TunnelPool.exists(socket))
+  await send(head('GET /2/3'))
+  socket.destroy()
+  await eventually(() => tunnels.every(({ closed }) => closed))
+  await runTurns()
+  t.strictSame([tunnels.length, counts.local], [2, 0])
+})

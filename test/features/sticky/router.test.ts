@@ -1,0 +1,203 @@
+/** Which kid serves a request, and what each kid records about its sessions. */
+
+import t from 'tap'
+import { engineIoTimers } from '../../../src/features/sticky/kid/protocols.js'
+import { eventually, runTurns, useFakeClock } from '../fake-clock.js'
+import { createKids } from './test-kids.js'
+
+const handshake = 'GET /?EIO=4&transport=polling'
+const poll = `${handshake}&sid=a`
+const upgrade = ['Connection: Upgrade', 'Upgrade: websocket']
+const cookieMode = { settings: { sticky: 'cookie:id' } }
+const inUse = (isInUse: boolean) => ({ type: 'sessions', isInUse })
+
+t.test(
+  "sticky router: a drain ignores Engine.IO's timers only with a polling session",
+  async (t) => {
+    const start = createKids(t)
+    const [owner, other] = [start(1), start(2)]
+    await owner.ask('POST /mcp', 'X-Session: m')
+    await owner.ask('GET /?EIO=4&transport=websocket', ...upgrade)
+    await owner.ask(handshake)
+    t.equal(owner.kid.heartbeatTimers, undefined, 'not for MCP, a WebSocket or a refused handshake')
+    await owner.ask(handshake, 'X-Session: a')
+    t.equal(owner.kid.heartbeatTimers, engineIoTimers)
+    t.equal(await other.ask(poll), 1)
+    t.equal(other.kid.heartbeatTimers, undefined, 'not in a kid that only relays')
+
+    const primary = start(3)
+    primary.kid.isInUnit = true
+    await primary.ask(handshake, 'X-Session: b')
+    t.equal(primary.kid.heartbeatTimers, undefined, 'not in a program that forks')
+  },
+)
+
+t.test('sticky router: only a new session of a kid that is up gets an owner', async (t) => {
+  const start = createKids(t)
+  const [first, second] = [start(1), start(2)]
+  await first.ask('POST /', 'Mcp-Session-Id: echoed', 'X-Session: echoed')
+  await first.ask('POST /', 'Mcp-Session-Id: unknown', 'X-Session: renewed')
+  await first.ask('POST /?sessionId=same', 'X-Session: same')
+  first.kid.isUp = false
+  await first.ask('POST /', 'X-Session: warm-up')
+  first.kid.isUp = true
+  for (const [id, kid] of Object.entries({ echoed: 2, renewed: 1, same: 1, 'warm-up': 2 }))
+    t.equal(await second.ask('GET /', `Mcp-Session-Id: ${id}`), kid, id)
+})
+
+t.test('sticky router: the most specific session wins, and a relay has one hop', async (t) => {
+  const start = createKids(t)
+  const [first, second, third] = [start(1, cookieMode), start(2, cookieMode), start(3, cookieMode)]
+  await first.ask(handshake, 'X-Session: a')
+  await second.ask('GET /', 'X-Session: b')
+  for (const kid of [first, second, third]) t.equal(await kid.ask(poll, 'Cookie: id=b'), 1)
+  t.equal(first.seen.tunnels.length, 2, 'a kid opens no tunnel to itself')
+  t.equal(await third.ask(poll, ...upgrade), 1)
+  first.sessions.tunnels?.close()
+  t.equal(await third.ask(poll, 'Cookie: id=b'), 2, 'then the owner of the next session is tried')
+  t.equal(await third.ask(poll, ...upgrade), 3)
+  await third.ask('POST /', 'Cookie: id=a', 'X-Session: c')
+  t.equal(await second.ask('GET /', 'Cookie: id=c'), 3, 'a request that falls back is watched')
+})
+
+t.test('sticky router: a draining kid passes on only requests that create sessions', async (t) => {
+  const start = createKids(t)
+  const [old, successor] = [start(1), start(2)]
+  await successor.ask('POST /mcp', 'X-Session: s')
+  await old.ask('POST /mcp?first', 'X-Session: m')
+  await old.ask('GET /page?EIO=4', 'X-Session: a')
+  const lines = [handshake, 'POST /mcp?other', 'POST /page', 'GET /mcp', poll, `${poll}unknown`]
+  const askAll = () => Promise.all(lines.map((line) => old.ask(line)))
+  t.strictSame(await askAll(), [1, 1, 1, 1, 1, 1])
+  old.kid.isDraining = true
+  t.strictSame(await askAll(), [2, 2, 1, 1, 1, 1])
+  t.equal(await old.ask('POST /mcp', 'Mcp-Session-Id: unknown'), 1)
+  t.equal(await old.ask(handshake, ...upgrade), 1, 'a WebSocket is complete in itself')
+  successor.kid.isDraining = true
+  t.equal(await old.ask(handshake), 1, 'another draining kid refuses new sessions')
+  t.equal(await old.ask('GET /', 'Mcp-Session-Id: s'), 2, 'but serves its own')
+  successor.kid.isDraining = false
+  old.kid.isStopping = true
+  t.equal(await old.ask(handshake), 1, 'in a stop, no other kid would last longer')
+})
+
+t.test('sticky router: a kid remembers at most 64 paths of MCP', async (t) => {
+  const start = createKids(t)
+  const [old, successor] = [start(1), start(2)]
+  await successor.ask('POST /', 'X-Session: s')
+  for (let i = 1; i <= 65; i++) await old.ask(`POST /${i}`, `X-Session: ${i}`)
+  old.kid.isDraining = true
+  t.strictSame([await old.ask('POST /64'), await old.ask('POST /65')], [2, 1])
+})
+
+t.test('sticky router: polls and event streams are streams, once and in their owner', async (t) => {
+  const start = createKids(t)
+  const [owner, other] = [start(1), start(2)]
+  await owner.ask(handshake, 'X-Session: a')
+  await owner.ask('POST /', 'X-Session: m')
+  const session = 'Mcp-Session-Id: m'
+  const rows: [line: string, headers: string[], isStream: boolean][] = [
+    [poll, [], true],
+    [poll.replace('GET', 'POST'), [], false],
+    [`${poll}unknown`, [], false],
+    ['GET /', [session], false],
+    ['GET /', [session, 'X-Events: 1'], true],
+    ['GET /', [session, 'X-Events: 1', 'Accept: text/event-stream'], true],
+    ['POST /', [session, 'X-Events: 1', 'Accept: text/event-stream'], false],
+  ]
+  for (const [line, headers, isStream] of rows) {
+    for (const kid of [owner, other]) {
+      await kid.ask(line, ...headers)
+      t.strictSame(owner.seen.streams.splice(0), isStream ? [true] : [], `${line} ${headers}`)
+    }
+  }
+  t.strictSame(other.seen.streams, [])
+  owner.kid.inheritance.isUnbounded = true
+  await owner.ask(poll)
+  t.strictSame(owner.seen.streams, [false], 'without a limit on slots, a stream keeps its slot')
+})
+
+t.test(
+  'sticky router: a poll runs again if its owner closes, unless it has a cookie',
+  async (t) => {
+    const start = createKids(t)
+    const [owner, other] = [start(1, cookieMode), start(2, cookieMode)]
+    await owner.ask(handshake, 'X-Session: a')
+    const clients = [
+      other.send(poll, 'X-Hold: 1'),
+      other.send('GET /', 'Cookie: id=a', 'Accept: text/event-stream', 'X-Hold: 1'),
+      other.send(poll.replace('GET', 'POST'), 'X-Hold: 1'),
+    ]
+    await eventually(() => owner.seen.requests.length === 4)
+    for (const tunnel of owner.seen.tunnels) tunnel.destroy()
+    await eventually(
+      () => other.seen.requests.length > 0 && clients.slice(1).every((c) => c.closed),
+    )
+    t.strictSame(
+      other.seen.requests.map(({ method, url }) => `${method} ${url}`),
+      [poll],
+    )
+  },
+)
+
+t.test('sticky router: a drain gives MCP over SSE 5 s, and then refuses tunnels', async (t) => {
+  const clock = useFakeClock(t)
+  const start = createKids(t)
+  const [owner, other] = [start(1), start(2)]
+  const events = owner.send('GET /sse', 'X-Events: 1', 'X-Session: a')
+  await eventually(() => events.text.includes('<1>'))
+  owner.startDrain()
+  clock.advance(4_999)
+  t.equal(await other.ask('POST /?sessionId=a'), 1)
+  await eventually(() => owner.seen.tunnels.every(({ closed }) => closed))
+  clock.advance(1)
+  await eventually(() => events.closed)
+  t.equal(await other.ask('POST /?sessionId=a'), 2)
+})
+
+t.test('sticky router: a draining kid closes the streams that it relays after 1 s', async (t) => {
+  const clock = useFakeClock(t)
+  const start = createKids(t)
+  const [owner, other] = [start(1), start(2)]
+  await owner.ask(handshake, 'X-Session: a')
+  await owner.ask('POST /', 'X-Session: m')
+  const session = 'Mcp-Session-Id: m'
+  const streams = [other.send(poll, 'X-Hold: 1'), other.send('GET /', session, 'X-Events: 1')]
+  const webSocket = other.send(poll, ...upgrade)
+  const call = other.send('POST /', session, 'X-Events: 1')
+  await eventually(() => owner.seen.tunnels.length === 4 && call.text && webSocket.text)
+  await eventually(() => streams[1]?.text)
+  other.startDrain()
+  other.kid.workDeadline = clock.now
+  clock.advance(1_000)
+  await runTurns()
+  t.notOk([...streams, webSocket].some(({ closed }) => closed))
+  clock.advance(50)
+  await eventually(() => [...streams, webSocket].every(({ closed }) => closed))
+  t.notOk(call.closed, 'the response to a POST is no such stream')
+})
+
+t.test(
+  'sticky router: sessions are in use for 5 minutes, or while a WebSocket is relayed',
+  async (t) => {
+    const clock = useFakeClock(t)
+    const start = createKids(t)
+    const [owner, poller, relay, poster] = [start(1), start(2), start(3), start(4)]
+    await owner.ask(handshake, 'X-Session: a')
+    t.strictSame(owner.seen.statuses, [inUse(true)])
+    clock.advance(299_999)
+    await poller.ask(poll)
+    await poster.ask(poll.replace('GET', 'POST'))
+    const webSocket = relay.send(poll, ...upgrade)
+    await eventually(() => webSocket.text)
+    clock.advance(299_999)
+    for (const { seen } of [owner, poller, relay]) t.strictSame(seen.statuses, [inUse(true)])
+    clock.advance(1)
+    for (const { seen } of [owner, poller]) t.strictSame(seen.statuses, [inUse(true), inUse(false)])
+    t.strictSame([relay.seen.statuses, poster.seen.statuses], [[inUse(true)], []])
+    owner.seen.tunnels.at(-1)?.destroy()
+    await eventually(() => relay.kid.connections.sockets.size === 0)
+    clock.advance(300_000)
+    t.strictSame(relay.seen.statuses, [inUse(true), inUse(false)])
+  },
+)

@@ -1,0 +1,238 @@
+/** The files that kids share for sticky sessions, and how a kid makes itself reachable. */
+
+import {
+  chmodSync,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import t, { type Test } from 'tap'
+import { stickySessions } from '../../../src/features/sticky/in-parent.js'
+import { maxClientInfoBytes } from '../../../src/features/sticky/kid/client-info.js'
+import { SharedFiles } from '../../../src/features/sticky/parent/shared-files.js'
+import { relayDirectory } from '../../../src/features/sticky/relay-paths.js'
+import { RelaySockets } from '../../../src/features/sticky/system/relay-sockets.js'
+import { OwnerTable, tableBytes } from '../../../src/features/sticky/table.js'
+import { close } from '../../../src/system/descriptors.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import { eventually, replaceProperty, runTurns, useFakeTimers } from '../fake-clock.js'
+import { openPeer } from '../socket-pair.js'
+import { createKids, relaySettingsOf, type TestKid } from './test-kids.js'
+
+const session = { protocol: 'Socket.IO', id: 'a' } as const
+const mcpSession = { protocol: 'MCP', id: 'a' } as const
+
+t.test('sticky in the parent: only HTTP kids get the table, in groups that may mix', async (t) => {
+  const feature = stickySessions()
+  const partFor = (options: object, numbers: object = {}) => {
+    const spec = {
+      options: { serves: { kind: 'app' }, sticky: 'auto', reloadStep: 1, ...options },
+      numbers: { number: 1, generation: 7, ...numbers },
+    }
+    return feature.forKid?.(spec as never, undefined as never, undefined as never)
+  }
+  const rows: [options: object, group: number | undefined][] = [
+    [{}, 0],
+    [{ serves: { kind: 'handler', protocol: 'http' } }, 0],
+    [{ serves: { kind: 'handler', protocol: 'scgi' } }, undefined],
+    [{ serves: { kind: 'command' } }, undefined],
+    [{ sticky: 'off' }, undefined],
+    [{ reloadStep: 0 }, 7],
+    [{ reloadStep: 'all' }, 7],
+  ]
+  for (const [options, group] of rows)
+    t.equal(relaySettingsOf(partFor(options))?.group, group, JSON.stringify(options))
+  t.equal(partFor({}, { workerOf: 3 }), undefined)
+  const fd = partFor({})?.fds?.sessionsFd as number
+  t.equal(fstatSync(fd).size, tableBytes)
+  void feature.close?.()
+  t.throws(() => fstatSync(fd), { code: 'EBADF' })
+  t.doesNotThrow(() => feature.close?.(), 'the table is closed only once')
+})
+
+t.test('shared files: TMPDIR is used only if it is absolute and fits a socket path', async (t) => {
+  const longest = '/'.padEnd(40, 'x')
+  const rows = { [longest]: [longest], [`${longest}x`]: [], relative: [], '/tmp': [] }
+  for (const [TMPDIR, expected] of Object.entries(rows)) {
+    const original = process.env.TMPDIR
+    process.env.TMPDIR = TMPDIR
+    const files = new SharedFiles()
+    if (original === undefined) delete process.env.TMPDIR
+    else process.env.TMPDIR = original
+    t.strictSame(relaySettingsOf(files.forKid(1, 0)).tempDirs, [...expected, '/tmp', '/dev/shm'])
+    files.close()
+  }
+})
+
+t.test('sessions: a new kid listens at once only if its server has sessions', async (t) => {
+  const start = createKids(t)
+  const [owner, early] = [start(1), start(2)]
+  early.sessions.onLoaded()
+  t.notOk(existsSync(owner.directory), 'nothing is created before the first session')
+  t.equal(owner.sessions.claim(session), true)
+  const later = [start(3), start(4), start(5, { group: 7 })]
+  for (const { sessions } of later) sessions.onLoaded()
+  t.equal(readdirSync(owner.directory).length, 3)
+  t.strictSame([...owner.sessions.findPeers()].sort(), [3, 4])
+  t.strictSame(early.sessions.findOwners([mcpSession, session]), [1])
+  t.strictSame(later[2]?.sessions.findPeers(), [], 'groups do not see each other')
+  t.equal(later[2]?.sessions.connect(1), 'gone')
+  later[0]?.part?.reaped?.()
+  t.strictSame(owner.sessions.findPeers(), [4], 'the parent removes the socket of a dead kid')
+})
+
+t.test('sessions: a kid that others cannot reach says why, once', async (t) => {
+  const start = createKids(t)
+  const noTable = { sessionsFd: undefined }
+  const noDirectory = { relay: { token: 'a', group: 0, tempDirs: ['/dev/null'] } }
+  const rows: [settings: object, warning: RegExp][] = [
+    [noTable, /^sticky sessions do not work: the table of owners could not be created/],
+    [{ relay: undefined, sticky: undefined }, /: the parent is from an earlier release/],
+    [noDirectory, /: cannot open a socket for the other kids \(set TMPDIR\).*\/dev\/null/],
+  ]
+  for (const [settings, warning] of rows) {
+    const { sessions, seen } = start(1, { settings })
+    t.strictSame([sessions.claim(session), sessions.claim(session)], [false, false])
+    t.equal(seen.warnings.length, 1)
+    t.match(seen.warnings[0], warning)
+    t.strictSame(
+      [sessions.findOwners([session]), sessions.findPeers(), seen.statuses],
+      [[], [], []],
+    )
+    t.equal(sessions.connect(2), 'gone')
+  }
+  const [mcp, alone] = [noTable, { ...noTable, maxKids: 1 }].map((settings) => {
+    const { sessions, seen } = start(1, { settings })
+    sessions.claim(mcpSession)
+    return seen.warnings.join()
+  })
+  t.match(mcp, /^sessions of MCP live in one kid/)
+  t.equal(alone, '', 'a single kid needs no relay')
+})
+
+t.test(
+  'relay sockets: only a private directory is used, and it is checked each time',
+  async (t) => {
+    const tempDirs = [1, 2, 3].map(() => shortTempDirectory(t))
+    const [open, file, usable] = tempDirs.map((each) => relayDirectory(each, 'a')) as [
+      string,
+      string,
+      string,
+    ]
+    mkdirSync(open)
+    chmodSync(open, 0o750)
+    writeFileSync(file, '', { mode: 0o600 })
+    const table = new OwnerTable(new ArrayBuffer(4))
+    const sockets = new RelaySockets({ token: 'a', group: 0, tempDirs, isInUse: false }, table)
+    const listen = (kid: number) => {
+      const fd = sockets.listen(kid)
+      t.teardown(() => close(fd))
+    }
+    listen(1)
+    t.strictSame([table.tempDirIndex, statSync(usable).mode & 0o777], [2, 0o700])
+    chmodSync(open, 0o700)
+    listen(2)
+    t.strictSame(sockets.listKids().sort(), [1, 2], 'later kids use the same directory')
+    t.strictSame([sockets.exists(1), sockets.exists(3), sockets.connect(3)], [true, false, 'gone'])
+    t.throws(() => sockets.listen(1), { code: 'EADDRINUSE' })
+
+    chmodSync(usable, 0o701)
+    t.strictSame([sockets.exists(1), sockets.connect(1), sockets.listKids()], [false, 'gone', []])
+    sockets.unlink(1)
+    chmodSync(usable, 0o700)
+    sockets.unlink(2)
+    t.strictSame(sockets.listKids(), [1])
+    replaceProperty(t, process, 'geteuid', () => statSync(usable).uid + 1)
+    t.notOk(sockets.exists(1), "another user's directory is not used")
+  },
+)
+
+t.test('tunnel server: a deleted socket comes back within 2 s, until it is closed', async (t) => {
+  const clock = useFakeTimers(t)
+  const { sessions, directory, seen } = createKids(t)(1)
+  sessions.claim(session)
+  const waiting = openTunnel(t, { sessions })
+  waiting.write(clientInfo('web'))
+  clock.advance(2_000)
+  await eventually(() => seen.tunnels.length === 1)
+  rmSync(directory, { recursive: true })
+  clock.advance(2_000)
+  t.equal(readdirSync(directory).length, 1)
+  const timerCount = clock.timerCount
+  sessions.tunnels?.close()
+  t.equal(clock.timerCount, timerCount - 1)
+  sessions.claim(mcpSession)
+  clock.advance(2_000)
+  t.strictSame(readdirSync(directory), [])
+})
+
+function openTunnel(t: Test, { sessions }: Pick<TestKid, 'sessions'>) {
+  return openPeer(t, sessions.connect(1) as number)
+}
+
+function frame(json: string, length = json.length): Buffer {
+  const header = Buffer.alloc(4)
+  header.writeUInt32BE(length)
+  return Buffer.concat([header, Buffer.from(json)])
+}
+
+function clientInfo(listener: string, length = 0): Buffer {
+  return frame(JSON.stringify({ listener, properties: { remotePort: 7 } }).padEnd(length))
+}
+
+t.test('tunnel server: the first message may come in parts, up to its limit', async (t) => {
+  const owner = createKids(t)(1)
+  owner.sessions.claim(session)
+  const tunnel = openTunnel(t, owner)
+  const message = clientInfo('web', maxClientInfoBytes)
+  for (const part of [message.subarray(0, 3), message.subarray(3, 9), message.subarray(9)]) {
+    await runTurns()
+    tunnel.write(part)
+  }
+  tunnel.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
+  await eventually(() => tunnel.text.endsWith('<1>'))
+  t.equal(tunnel.text.slice(0, 13), '\x06HTTP/1.1 200')
+  t.strictSame(
+    owner.seen.tunnels.map(({ remotePort }) => remotePort),
+    [7],
+  )
+  owner.sessions.tunnels?.close()
+  tunnel.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
+  await eventually(() => tunnel.closed)
+  t.equal(owner.seen.requests.length, 1, 'once closed, it also refuses requests in open tunnels')
+})
+
+t.test('tunnel server: closes a tunnel that is malformed, or that it cannot serve', async (t) => {
+  const owner = createKids(t)(1)
+  owner.sessions.claim(session)
+  const rows: [name: string, bytes: Buffer, change?: () => unknown][] = [
+    ['too long', frame('', maxClientInfoBytes + 1)],
+    ['empty', frame('')],
+    ['not JSON', frame('{')],
+    ['no properties', frame('{"listener":"web"}')],
+    ['no listener', frame('{"properties":{}}')],
+    ['an unknown listener', clientInfo('other')],
+    ['a listener without HTTP', clientInfo('tcp')],
+    ['a kid that is not up', clientInfo('web'), () => Object.assign(owner.kid, { isUp: false })],
+    ['a unit', clientInfo('web'), () => Object.assign(owner.kid, { isUp: true, isInUnit: true })],
+    [
+      'closed meanwhile',
+      clientInfo('web'),
+      () => Object.assign(owner.kid, { isInUnit: false }) && owner.sessions.tunnels?.close(),
+    ],
+  ]
+  const truncated = openTunnel(t, owner).end(frame('{', 2))
+  await eventually(() => truncated.closed)
+  for (const [name, bytes, change] of rows) {
+    const tunnel = openTunnel(t, owner)
+    await runTurns()
+    change?.()
+    tunnel.write(bytes)
+    await eventually(() => tunnel.closed || owner.seen.tunnels.length > 0)
+    t.equal(owner.seen.tunnels.length, 0, name)
+  }
+})
