@@ -81,7 +81,8 @@ export function withTlsHandshake(
         socket.destroy()
       }, timeoutMs)
       // Not every Node.js version emits `tlsClientError` for a client that disconnects at once.
-      socket.once('close', () => settle(new Error(disconnectedMessage)))
+      // Deferred, because for a rejected certificate that event comes after `close`.
+      socket.once('close', () => setImmediate(() => settle(new Error(disconnectedMessage))))
       const begin = (server: Server) => {
         // The server emits a connection's events on the object that received it, so use one object
         // per connection.

@@ -1,0 +1,231 @@
+/** TLS within the test process: from the parent's certificate files to a handler's socket. */
+
+import { constants, X509Certificate } from 'node:crypto'
+import { fstatSync, readFileSync, writeFileSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
+import t, { type Test } from 'tap'
+import {
+  applyClientInfo,
+  decodeClientInfo,
+  encodeClientInfo,
+  lengthBytes,
+} from '../../../src/features/sticky/kid/client-info.js'
+import { tlsCertificates } from '../../../src/features/tls/in-parent.js'
+import { withTlsHandshake } from '../../../src/features/tls/kid/handshake.js'
+import { createTlsServers } from '../../../src/features/tls/kid/server.js'
+import { readCertificates } from '../../../src/features/tls/parent/certificates.js'
+import { createTicketSecret, ticketKeyLifetimeMs } from '../../../src/features/tls/ticket-secret.js'
+import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import { startAccepting } from '../../kid/handler/accepting.js'
+import { type CertificatePair, makeCertificate } from '../../process/certificates.js'
+import { skipIfMissing } from '../../process/peers.js'
+import { anyPath } from '../../system/sockets.js'
+import { eventually, replaceProperty, runTurns, useFakeTimers } from '../fake-clock.js'
+import { openSocket } from '../socket-pair.js'
+
+const needsOpenssl = { skip: skipIfMissing('openssl') }
+const pemOf = ({ pem, key }: CertificatePair) => ({ cert: pem, key: readFileSync(key, 'latin1') })
+
+type ClientMode = 'off' | 'require'
+
+function createServers(pairs: CertificatePair[], mode: ClientMode = 'off', ca?: string) {
+  const certificates = { own: pairs.map(pemOf), ca, tickets: createTicketSecret(Date.now()) }
+  return createTlsServers(certificates, mode, undefined)
+}
+
+/** Accepts on a Unix socket, with a handshake timeout of 5 s on a fake clock. */
+async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } = {}) {
+  const clock = useFakeTimers(t)
+  const servers = ca ? createServers([pair], 'require', ca) : createServers([pair])
+  const seen = { sockets: [] as TLSSocket[], log: [] as string[], parked: 0, cut: 0 }
+  const kidEvents = { crowd(_: number) {}, unpark() {} }
+  const slot = {
+    end: () => seen.parked++,
+    cut: () => seen.cut++,
+    onCrowd: (crowd: unknown) => Object.assign(kidEvents, { crowd }),
+    onUnpark: (unpark: unknown) => Object.assign(kidEvents, { unpark }),
+  }
+  const log = { debug: (line: string) => seen.log.push(line.replace('no TLS with a client: ', '')) }
+  const { address, connections } = await startAccepting(t, anyPath(t), {
+    kid: () => ({ log, [slotOfKid]: slot }) as never,
+    handler: withTlsHandshake(servers, (s) => void seen.sockets.push(s as never), parks, 5_000),
+    halfOpen: 'on',
+    createEvents: () => ({ complete() {}, clientGone() {}, closed() {} }),
+  })
+  t.teardown(() => {
+    for (const connection of connections) connection.destroy()
+  })
+  const connectPlain = async () => {
+    const count = connections.length
+    const socket = new Socket().connect(address.path as string).on('error', () => {})
+    t.teardown(() => void socket.destroy())
+    await eventually(() => connections.length > count)
+    return socket
+  }
+  const connectTls = async (options: ConnectionOptions = {}) => {
+    const socket = await connectPlain()
+    const outcomes = () => seen.sockets.length + seen.log.length
+    const before = outcomes()
+    const client = connect({ socket, rejectUnauthorized: false, ...options }).on('error', () => {})
+    await eventually(() => outcomes() > before)
+    return client.resume()
+  }
+  return { clock, seen, kidEvents, connectPlain, connectTls }
+}
+
+t.test(
+  'TLS handshake: limits close only clients that have not finished it',
+  needsOpenssl,
+  async (t) => {
+    const pair = makeCertificate(shortTempDirectory(t))
+    const { clock, seen, kidEvents, connectPlain, connectTls } = await serve(t, pair)
+    const clients = [await connectTls(), await connectPlain(), await connectPlain()]
+    clients.push(await connectPlain())
+    clients[3]?.write('\x16\x03')
+    const expectOpen = async (expected: string) => {
+      const areOpen = () => clients.map((each) => Number(!each.resume().closed)).join('')
+      await runTurns()
+      await eventually(() => areOpen() <= expected)
+      t.equal(areOpen(), expected)
+    }
+    t.equal(seen.parked, 4, 'a handshake holds no slot')
+    kidEvents.crowd(1)
+    kidEvents.unpark()
+    clock.advance(999)
+    await expectOpen('1011')
+    clock.advance(1)
+    await expectOpen('1001')
+    await eventually(() => seen.log.length === 2)
+    clock.advance(4_000)
+    await expectOpen('1000')
+    const timeout = 'the handshake did not finish within handshakeTimeout'
+    t.strictSame([seen.log, seen.cut], [['it disconnected', 'it disconnected', timeout], 1])
+  },
+)
+
+t.test('TLS handshake: the log says why it failed', needsOpenssl, async (t) => {
+  const directory = shortTempDirectory(t)
+  const [pair, stranger] = [
+    makeCertificate(directory),
+    makeCertificate(directory, { names: ['x'] }),
+  ]
+  const { seen, connectPlain, connectTls } = await serve(t, pair, { parks: false, ca: pair.pem })
+  const rejected = await connectTls(pemOf(stranger))
+  await connectTls({ maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-SHA256' })
+  // Node's own list, which allows CBC, applies if a flag or the build has changed it.
+  const allowsCbc = constants.defaultCipherList !== constants.defaultCoreCipherList
+  const cbcReason = allowsCbc ? /certificate|no shared cipher/ : /no shared cipher/
+  ;(await connectPlain()).end()
+  await eventually(() => seen.log.length === 3 && rejected.closed)
+  t.match(seen.log, [/^its certificate was rejected: /, cbcReason, /^it disconnected$/])
+  t.strictSame([seen.sockets.length, seen.parked], [0, 0])
+})
+
+t.test("sticky tunnel: its socket shows the client's TLS connection", needsOpenssl, async (t) => {
+  const directory = shortTempDirectory(t)
+  const root = makeCertificate(directory)
+  const leaf = makeCertificate(directory, { names: ['client'], issuer: root })
+  const { seen, connectTls } = await serve(t, root, { ca: root.pem })
+  await connectTls({ ...pemOf(leaf), servername: 'localhost' })
+  const [original] = seen.sockets as [TLSSocket]
+  const copyOf = (socket: object) => {
+    const message = encodeClientInfo({ socket, kid: { listener: { address: 'web' } } } as never)
+    const tunnel = new Socket()
+    applyClientInfo(tunnel, decodeClientInfo(message.subarray(lengthBytes)) as never)
+    return tunnel as TLSSocket
+  }
+  const describe = (socket: TLSSocket) => {
+    const rootLink = socket.getPeerCertificate(true).issuerCertificate
+    return [
+      [socket.encrypted, socket.authorized, socket.servername, socket.address()],
+      [socket.getProtocol(), { ...socket.getCipher() }],
+      [rootLink.fingerprint256, rootLink.issuerCertificate === rootLink],
+      ['issuerCertificate' in socket.getPeerCertificate(), socket.getPeerCertificate().subject.CN],
+    ]
+  }
+  const tunnel = copyOf(original)
+  t.strictSame(describe(tunnel), describe(original))
+  t.equal(tunnel.getPeerX509Certificate()?.subject, 'CN=client')
+
+  const plain = copyOf({ localAddress: '::1', localFamily: 'IPv6', localPort: 80, remotePort: 7 })
+  t.strictSame(plain.address(), { address: '::1', family: 'IPv6', port: 80 })
+  t.strictSame([plain.remotePort, 'encrypted' in plain], [7, false])
+  plain.resetAndDestroy()
+  t.ok(plain.destroyed)
+})
+
+t.test(
+  'TLS servers: one per set of names, with a new ticket key each hour',
+  needsOpenssl,
+  async (t) => {
+    const clock = useFakeTimers(t)
+    replaceProperty(t, Date, 'now', () => 500_000 * ticketKeyLifetimeMs - 1_000 + clock.now)
+    const directory = shortTempDirectory(t)
+    const pairs = ['a,b', 'B,a', 'c'].map((n) =>
+      makeCertificate(directory, { names: n.split(',') }),
+    )
+    const { all, serverFor } = createServers(pairs)
+    const indexes = ['b', 'c', 'unknown', ''].map((name) => all.indexOf(serverFor(name)))
+    t.strictSame(indexes, [0, 1, 0, 0])
+    const keys = new Set<string>()
+    const keyCounts = [999, 1, ticketKeyLifetimeMs - 1, 1].map((ms) => {
+      clock.advance(ms)
+      for (const server of all) keys.add(server.getTicketKeys().toString('hex'))
+      return keys.size
+    })
+    t.strictSame(keyCounts, [1, 2, 2, 3])
+  },
+)
+
+t.test('TLS in the parent: warns outside the dates, and checks the CA', needsOpenssl, async (t) => {
+  const directory = shortTempDirectory(t)
+  const { cert, key, pem } = makeCertificate(directory)
+  const options = { tlsCert: [cert], tlsKey: [key] }
+  const { validFrom, validTo } = new X509Certificate(pem)
+  const [from, to] = [Date.parse(validFrom), Date.parse(validTo)]
+  let now = 0
+  replaceProperty(t, Date, 'now', () => now)
+  const warnings = [from - 1, from, to, to + 1].map((time) => {
+    now = time
+    return readCertificates(options as never).join()
+  })
+  t.match(warnings, [/ is not valid yet: /, /^$/, /^$/, / has expired: /])
+  const check = (more: object) => () => readCertificates({ ...options, ...more } as never)
+  t.throws(check({ tlsCa: key }), { message: `tlsCa ${key} contains no PEM certificate` })
+  t.throws(check({ tlsKey: undefined }), { message: /^tlsCert .* set tlsKey to the key file$/ })
+  const empty = join(directory, 'empty')
+  writeFileSync(empty, '')
+  t.throws(check({ tlsKey: [empty] }), { message: `tlsKey ${empty} contains no PEM private key` })
+})
+
+t.test(
+  'TLS in the parent: a kid gets the keys in a pipe, which is closed',
+  needsOpenssl,
+  async (t) => {
+    const pair = makeCertificate(shortTempDirectory(t))
+    const feature = tlsCertificates()
+    const listeners = [false, true].map((tls) => ({ address: { tls } }))
+    const partFor = (options: object) => {
+      feature.check?.(options as never)
+      return feature.forKid?.(
+        { options, listeners } as never,
+        undefined as never,
+        undefined as never,
+      )
+    }
+    t.equal(partFor({}), undefined)
+    const options = { tlsCert: [pair.cert], tlsKey: [pair.key] }
+    for (const hook of ['start', 'abandon'] as const) {
+      const part = partFor(options)
+      t.strictSame(part?.settings?.(Number), { tlsListeners: [1] })
+      part?.[hook]?.()
+      t.throws(() => fstatSync(part?.fds?.certificatesFd as number), { code: 'EBADF' })
+    }
+    const pipe = openSocket(t, partFor(options)?.fds?.certificatesFd as number)
+    t.strictSame(JSON.parse(await text(pipe)).own, [pemOf(pair)])
+  },
+)
