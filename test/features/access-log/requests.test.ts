@@ -1,0 +1,126 @@
+/** Which requests a kid logs and with which values, and what the parent logs for a dead kid. */
+
+import { readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { formatAccessLine } from '../../../src/features/access-log/access-lines.js'
+import { attach } from '../../../src/features/access-log/in-kids.js'
+import { openAccessLog } from '../../../src/features/access-log/in-parent.js'
+import { ForwardedHeaders } from '../../../src/features/access-log/kid/forwarded.js'
+import {
+  requestObserversOf,
+  serverObservers,
+} from '../../../src/features/http/request-observers.js'
+import { requestObservers } from '../../../src/kid/runtime/requests.js'
+import { read, setNonBlocking } from '../../../src/system/descriptors.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import { openTestPipe } from '../../system/sockets.js'
+import { replaceProperty, useFakeClock } from '../fake-clock.js'
+
+const now = 1_800_000_000_000
+const parseLines = (text: string) => text.split('\n').flatMap((l) => (l ? [JSON.parse(l)] : []))
+
+/** Attaches the feature to a fake kid, and takes back what it has registered globally. */
+function setUp(t: Test) {
+  const clock = useFakeClock(t)
+  replaceProperty(t, Date, 'now', () => now + clock.now)
+  const { readFd, writeFd: accessFd } = openTestPipe(t)
+  setNonBlocking(readFd, true)
+  const settings = {
+    accessFd,
+    accessLogFormat: 'json',
+    accessLogExclude: ['/health'],
+    trustedProxies: ['10.0.0.1'],
+  }
+  const kid = { isUp: true, inheritance: { settings } }
+  const feature = attach(kid as never)
+  const [observeRequest, observeServer] = [requestObservers.pop(), serverObservers.pop()]
+  const onExit = process.listeners('exit').at(-1) as () => void
+  process.off('exit', onExit)
+  const readLines = () => {
+    const buffer = Buffer.alloc(65_536)
+    return parseLines(buffer.toString('latin1', 0, Math.max(0, read(readFd, buffer))))
+  }
+  return { clock, kid, feature, observeRequest, observeServer, onExit, readLines }
+}
+
+t.test('access log: omits warm-up requests and excluded paths that succeed', async (t) => {
+  const { kid, observeRequest, onExit, readLines } = setUp(t)
+  const request = { kid: { number: 3 }, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
+  const log = (url: string, status: number) =>
+    observeRequest?.({ ...request, url } as never)(status, 9)
+  log('/health?a', 399)
+  log('/health', 400)
+  log('/health/more', 200)
+  kid.isUp = false
+  log('/warm-up', 200)
+  onExit()
+  const lines = readLines().map(({ url, status, bytes, kid }) => `${url} ${status} ${bytes} ${kid}`)
+  t.strictSame(lines, ['/health 400 9 3', '/health/more 200 9 3'])
+})
+
+t.test('access log: each request of a connection has its own number, size and times', async (t) => {
+  const { clock, feature, observeServer, readLines } = setUp(t)
+  const server = createServer()
+  observeServer?.(server, true)
+  const observers = requestObserversOf(server)
+  const socket = { remoteAddress: '::ffff:10.0.0.1' }
+  const serve = (headers: object, bytesWritten: number | undefined, headersSent = true) => {
+    const req = { socket, headers, method: 'GET', url: '/mount/a', httpVersion: '1.1' }
+    const record = observers.begin(req as never, clock.now, { number: 3, waited: 7 } as never)
+    Object.assign(socket, { bytesWritten, remoteAddress: undefined })
+    req.url = '/a'
+    clock.advance(20)
+    const response = { req, headersSent, statusCode: 201 }
+    observers.end(record as never, response as never, 499, clock.now)
+    t.equal(record?.ended, clock.now)
+  }
+  serve({ referer: 'r', 'user-agent': 'u' }, 100)
+  serve({ 'x-forwarded-for': '192.0.2.7', 'x-request-start': `t=${now - 30}` }, 130)
+  serve({}, undefined, false)
+  await feature.finish?.(0)
+  const common = { url: '/mount/a', protocol: 'HTTP/1.1', duration: 20, kid: 3 }
+  const first = { time: new Date(now).toISOString(), referer: 'r', userAgent: 'u' }
+  t.has(readLines(), [
+    { ...common, ...first, request: 1, status: 201, bytes: 100, waited: 7, address: '10.0.0.1' },
+    { ...common, request: 2, status: 201, bytes: 30, waited: 50, address: '192.0.2.7' },
+    { ...common, request: 3, status: 499, bytes: 0, waited: 7, address: '10.0.0.1' },
+  ])
+})
+
+t.test('X-Request-Start: a wait is never negative, and at most an hour', async (t) => {
+  replaceProperty(t, Date, 'now', () => now)
+  const forwarded = new ForwardedHeaders(['10.0.0.1'])
+  const waits = [-5, 3_600_000, 3_600_001].map((agoMs) =>
+    forwarded.queueTimeMs('10.0.0.1', { 'x-request-start': `${now - agoMs}` }),
+  )
+  t.strictSame(waits, [0, 3_600_000, undefined])
+})
+
+t.test('access log: a field is cut after 2,048 characters, and the date keeps up', async (t) => {
+  const request = { address: '', method: 'GET', protocol: 'HTTP', status: 200, bytes: 0 }
+  const format = (url: string, at = now) =>
+    formatAccessLine({ ...request, url } as never, { at, duration: 0 }, 'combined')
+  t.match(format('x'.repeat(2_048)), /^- - - \[.*\] "GET x{2048} HTTP"/)
+  t.match(format('x'.repeat(2_049)), /"GET x{2048}\.\.\. HTTP"/)
+  const seconds = [0, 999, 1_000, 0].map((ms) => /:(\d\d) /.exec(format('/', now + ms))?.[1])
+  t.strictSame(seconds, ['00', '00', '01', '00'])
+})
+
+t.test('access log: the parent logs the requests of a dead kid, with known waits', async (t) => {
+  const accessLog = join(shortTempDirectory(t), 'access.log')
+  const tasks = [
+    { text: 'POST /a b', since: now, waited: 2.6 },
+    { text: 'GET /', since: now, waited: 0 },
+  ]
+  const parent = { getKidActivity: (kid: number) => (kid === 3 ? { tasks } : undefined) }
+  t.equal(openAccessLog({ options: {} } as never), undefined)
+  const log = openAccessLog({ options: { accessLog, accessLogFormat: 'json' }, parent } as never)
+  for (const kid of [2, 3]) log?.ended?.(kid, undefined as never)
+  await log?.close?.()
+  const lines = parseLines(readFileSync(accessLog, 'utf8')).map(
+    ({ method, url, status, kid, waited }) => `${method}|${url}|${status}|${kid}|${waited}`,
+  )
+  t.strictSame([lines, log?.dropped], [['POST|/a b|502|3|3', 'GET|/|502|3|undefined'], 0])
+})

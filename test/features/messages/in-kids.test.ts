@@ -1,0 +1,85 @@
+/** The kid's side of messaging: when its channel opens, and how it reports dropped messages. */
+
+import t from 'tap'
+import { attach, channelOf } from '../../../src/features/messages/in-kids.js'
+import { Channel } from '../../../src/features/messages/ipc/channel.js'
+import { reportDroppedMessages } from '../../../src/features/messages/kid/dropped-messages.js'
+import { lostMessagesType } from '../../../src/features/messages/protocol.js'
+import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
+import { openPipe } from '../../../src/system/descriptors.js'
+import { withTimeout } from '../../harness/processes.js'
+import { eventually, runTurns, useFakeTimers } from '../fake-clock.js'
+
+function createKid(kind: string, fds: object) {
+  const inheritance = { settings: { serves: { kind }, ...fds } }
+  return { inheritance, parts: { exitHooks: new Set() } } as unknown as KidProcess
+}
+
+t.test("kid messages: a program's channel opens at once, a handler's after loading", async (t) => {
+  for (const kind of ['app', 'handler']) {
+    const [down, up] = [openPipe(), openPipe()]
+    const parent = new Channel({ in: up.readFd, out: down.writeFd })
+    const kid = createKid(kind, { messagesInFd: down.readFd, messagesOutFd: up.writeFd })
+    t.equal(channelOf(kid), undefined)
+    const feature = attach(kid)
+    t.equal(channelOf(kid) !== undefined, kind === 'app')
+    feature.loaded?.()
+    t.equal(kid.parts.exitHooks.size, 1, 'the last drops are reported on exit')
+    channelOf(kid)?.send('last')
+    // The channel does not keep the process alive.
+    await withTimeout(Promise.all([feature.close?.(false), parent.closed]), 'the channel to close')
+    t.equal(parent.traffic.received.messages, 1)
+  }
+})
+
+t.test('kid messages: there is no channel unless both pipes exist', async (t) => {
+  for (const fds of [{}, { messagesInFd: -1 }, { messagesOutFd: -1 }]) {
+    const kid = createKid('app', fds)
+    attach(kid).loaded?.()
+    t.equal(channelOf(kid), undefined)
+  }
+})
+
+t.test(
+  'dropped messages: are reported in batches, and again if the report is dropped',
+  async (t) => {
+    const clock = useFakeTimers(t)
+    const [kid, parent] = Channel.pair({ maxWaiting: 1_000 })
+    const reports: number[] = []
+    parent.answer(lostMessagesType, (count) => void reports.push(count))
+    const reportNow = reportDroppedMessages(kid)
+    const drop = (count: number) => {
+      for (let i = 0; i < count; i++) kid.send('a', Buffer.alloc(1_000))
+    }
+    const expectReports = async (afterMs: number, expected: number[]) => {
+      clock.advance(afterMs)
+      await eventually(() => parent.traffic.received.messages === kid.traffic.sent.messages)
+      await runTurns()
+      t.strictSame(reports.splice(0), expected)
+    }
+    reportNow()
+    drop(2)
+    await expectReports(99, [])
+    drop(1)
+    await expectReports(1, [3])
+
+    drop(2)
+    // This message fills the buffer until the end of the tick.
+    kid.send('a', Buffer.alloc(980))
+    await expectReports(100, [])
+    await expectReports(100, [2])
+
+    drop(1)
+    reportNow()
+    await expectReports(50, [1])
+    drop(1)
+    await expectReports(50, [])
+    parent.answer(lostMessagesType, () => Promise.reject(new Error('refused')))
+    drop(1)
+    await expectReports(50, [])
+    parent.answer(lostMessagesType, (count) => void reports.push(count))
+    reportNow()
+    await expectReports(0, [])
+    await kid.close()
+  },
+)
