@@ -1,13 +1,12 @@
 /**
- * A clock that only the test moves. Unlike node:test's mock timers, it supports `refresh()` on every
- * Node.js version and also moves `performance.now()`.
+ * Timers that only the test moves. Unlike those of `FakeClock`, they support `refresh()`, and can
+ * leave `performance.now()` alone for code that keeps a time in a global.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
-import { defaultTimeoutMs } from '../harness/processes.js'
+import { pollUntil, replaceProperties } from './fake-clock.js'
 
-export interface FakeClock {
+export interface FakeTimers {
   /** Runs the timers that become due, in order. */
   advance(ms: number): void
   /** Moves the time without running timers, as a blocked event loop does. */
@@ -17,18 +16,8 @@ export interface FakeClock {
   readonly now: number
 }
 
-/** Replaces a property until the test ends. */
-export function replaceProperty(t: Test, owner: object, name: string, value: unknown): void {
-  const original = Object.getOwnPropertyDescriptor(owner, name)
-  Object.defineProperty(owner, name, { value, configurable: true, writable: true })
-  t.teardown(() => {
-    if (original === undefined) Reflect.deleteProperty(owner, name)
-    else Object.defineProperty(owner, name, original)
-  })
-}
-
 /** Replaces the global timers until the test ends. Immediates and I/O stay real. */
-export function useFakeTimers(t: Test): FakeClock {
+export function useFakeTimers(t: Test): FakeTimers {
   let now = 0
   const pending = new Map<unknown, { dueAt: number; fire(): void }>()
   const createTimer = (repeats: boolean) => (callback: () => void, delayMs: number) => {
@@ -49,10 +38,12 @@ export function useFakeTimers(t: Test): FakeClock {
   const clearRealTimer = clearTimeout
   const clearTimer = (timer?: NodeJS.Timeout) =>
     void (pending.delete(timer) || clearRealTimer(timer))
-  replaceProperty(t, globalThis, 'setTimeout', createTimer(false))
-  replaceProperty(t, globalThis, 'setInterval', createTimer(true))
-  replaceProperty(t, globalThis, 'clearTimeout', clearTimer)
-  replaceProperty(t, globalThis, 'clearInterval', clearTimer)
+  replaceProperties(t, globalThis, {
+    setTimeout: createTimer(false),
+    setInterval: createTimer(true),
+    clearTimeout: clearTimer,
+    clearInterval: clearTimer,
+  })
   return {
     advance(ms) {
       const end = now + ms
@@ -77,18 +68,15 @@ export function useFakeTimers(t: Test): FakeClock {
 }
 
 /** Like `useFakeTimers`, and `performance.now()` follows the clock, starting at 0. */
-export function useFakeClock(t: Test): FakeClock {
+export function useFakeClock(t: Test): FakeTimers {
   const clock = useFakeTimers(t)
-  replaceProperty(t, performance, 'now', () => clock.now)
+  replaceProperties(t, performance, { now: () => clock.now })
   return clock
 }
 
-/** Like `waitUntil`, but works while the clock is fake. */
-export async function eventually(isDone: () => unknown): Promise<void> {
-  for (let waitedMs = 0; !isDone(); waitedMs++) {
-    if (waitedMs > defaultTimeoutMs) throw new Error(`waited in vain for ${isDone}`)
-    await sleep(1)
-  }
+/** Waits for a condition, which also describes itself if it never holds. */
+export function eventually(isDone: () => unknown): Promise<void> {
+  return pollUntil(() => Boolean(isDone()), String(isDone))
 }
 
 /** Lets the event loop handle the local I/O that is ready, and the callbacks that follow from it. */

@@ -16,7 +16,8 @@ import { requestObservers } from '../../../src/kid/runtime/requests.js'
 import { read, setNonBlocking } from '../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { openTestPipe } from '../../system/sockets.js'
-import { replaceProperty, useFakeClock } from '../fake-clock.js'
+import { replaceProperties } from '../fake-clock.js'
+import { useFakeClock } from '../fake-timers.js'
 
 const now = 1_800_000_000_000
 const parseLines = (text: string) => text.split('\n').flatMap((l) => (l ? [JSON.parse(l)] : []))
@@ -24,7 +25,7 @@ const parseLines = (text: string) => text.split('\n').flatMap((l) => (l ? [JSON.
 /** Attaches the feature to a fake kid, and takes back what it has registered globally. */
 function setUp(t: Test) {
   const clock = useFakeClock(t)
-  replaceProperty(t, Date, 'now', () => now + clock.now)
+  replaceProperties(t, Date, { now: () => now + clock.now })
   const { readFd, writeFd: accessFd } = openTestPipe(t)
   setNonBlocking(readFd, true)
   const settings = {
@@ -90,7 +91,7 @@ t.test('access log: each request of a connection has its own number, size and ti
 })
 
 t.test('X-Request-Start: a wait is never negative, and at most an hour', async (t) => {
-  replaceProperty(t, Date, 'now', () => now)
+  replaceProperties(t, Date, { now: () => now })
   const forwarded = new ForwardedHeaders(['10.0.0.1'])
   const waits = [-5, 3_600_000, 3_600_001].map((agoMs) =>
     forwarded.queueTimeMs('10.0.0.1', { 'x-request-start': `${now - agoMs}` }),

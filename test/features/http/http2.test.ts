@@ -16,7 +16,7 @@ import type { RequestRouter } from '../../../src/features/http/request-router.js
 import type { Slot, Work } from '../../../src/kid/runtime/contract.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually, runTurns, useFakeClock } from '../fake-clock.js'
+import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
 import { openSocket } from '../socket-pair.js'
 
 const { NGHTTP2_CANCEL, NGHTTP2_INTERNAL_ERROR } = constants

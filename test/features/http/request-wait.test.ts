@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { RequestWait } from '../../../src/features/http/request-wait.js'
-import { runTurns, useFakeClock } from '../fake-clock.js'
+import { runTurns, useFakeClock } from '../fake-timers.js'
 
 const timeoutResponse = 'HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n'
 

@@ -8,7 +8,7 @@ import { lostMessagesType } from '../../../src/features/messages/protocol.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import { openPipe } from '../../../src/system/descriptors.js'
 import { withTimeout } from '../../harness/processes.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-clock.js'
+import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
 
 function createKid(kind: string, fds: object) {
   const inheritance = { settings: { serves: { kind }, ...fds } }

@@ -16,7 +16,7 @@ import {
   openSocketPair,
   type Pipe,
 } from '../../../src/system/descriptors.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-clock.js'
+import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
 import { openSocket } from '../socket-pair.js'
 
 /**

@@ -9,7 +9,7 @@ import { encodeFrame, headerLength } from '../../../src/features/messages/ipc/fr
 import { Outbox } from '../../../src/features/messages/ipc/outbox.js'
 import { Store } from '../../../src/features/messages/parent/store.js'
 import { openPipe, openSocketPair } from '../../../src/system/descriptors.js'
-import { runTurns, useFakeClock, useFakeTimers } from '../fake-clock.js'
+import { runTurns, useFakeClock, useFakeTimers } from '../fake-timers.js'
 
 t.test('Store: a value is gone at exactly its expiry time', async (t) => {
   const clock = useFakeClock(t)

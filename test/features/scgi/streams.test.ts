@@ -12,7 +12,7 @@ import { Response } from '../../../src/features/scgi/response.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { type ObservedRequest, requestObservers } from '../../../src/kid/runtime/requests.js'
 import { MAX_DURATION_MS } from '../../../src/options/durations.js'
-import { eventually, runTurns, useFakeClock } from '../fake-clock.js'
+import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
 import { connectPair } from '../socket-pair.js'
 
 function header(contentLength: number, ...more: string[]): string {

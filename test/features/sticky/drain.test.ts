@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { type Exchange, SessionDrain } from '../../../src/features/sticky/kid/drain.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import type { Slot } from '../../../src/kid/runtime/contract.js'
-import { useFakeClock } from '../fake-clock.js'
+import { useFakeClock } from '../fake-timers.js'
 
 const pollMs = 50
 const request = { isRelayed: false, isStream: false, hasSlot: true, graceMs: 0, isLate: false }

@@ -8,7 +8,7 @@ import timers from 'node:timers'
 import { Server } from 'socket.io'
 import t from 'tap'
 import { engineIoTimers, findEngineIoSession } from '../../../src/features/sticky/kid/protocols.js'
-import { replaceProperty } from '../fake-clock.js'
+import { replaceProperties } from '../fake-clock.js'
 
 t.test("engineIoTimers: matches the real Socket.IO's timers, up to the last poll", async (t) => {
   // The delays are unique, and tell the timers apart.
@@ -20,7 +20,7 @@ t.test("engineIoTimers: matches the real Socket.IO's timers, up to the last poll
     callbacks.set(delayMs, callback)
     return setRealTimeout(callback, delayMs, ...args).unref()
   }
-  for (const owner of [globalThis, timers]) replaceProperty(t, owner, 'setTimeout', recordTimer)
+  for (const owner of [globalThis, timers]) replaceProperties(t, owner, { setTimeout: recordTimer })
 
   const server = createServer()
   const io = new Server(server, { ...delays, serveClient: false })

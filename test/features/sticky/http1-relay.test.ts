@@ -6,7 +6,7 @@ import { BodyCopy } from '../../../src/features/sticky/kid/body-copy.js'
 import { RequestRelay, UpgradeRelay } from '../../../src/features/sticky/kid/http1-relay.js'
 import { type RelayTarget, TunnelPool } from '../../../src/features/sticky/kid/tunnels.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-clock.js'
+import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
 import { connectPair, openPeer, type Peer } from '../socket-pair.js'
 
 const ack = '\x06'

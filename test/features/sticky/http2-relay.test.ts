@@ -16,7 +16,7 @@ import {
   relayStream,
 } from '../../../src/features/sticky/kid/http2-relay.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually } from '../fake-clock.js'
+import { eventually } from '../fake-timers.js'
 import { openSocket } from '../socket-pair.js'
 
 type Owner = ((stream: ServerHttp2Stream) => void) | 'gone' | 'busy'

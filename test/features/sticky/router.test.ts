@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { engineIoTimers } from '../../../src/features/sticky/kid/protocols.js'
-import { eventually, runTurns, useFakeClock } from '../fake-clock.js'
+import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
 import { createKids } from './test-kids.js'
 
 const handshake = 'GET /?EIO=4&transport=polling'

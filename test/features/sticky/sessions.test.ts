@@ -19,7 +19,8 @@ import { RelaySockets } from '../../../src/features/sticky/system/relay-sockets.
 import { OwnerTable, tableBytes } from '../../../src/features/sticky/table.js'
 import { close } from '../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
-import { eventually, replaceProperty, runTurns, useFakeTimers } from '../fake-clock.js'
+import { replaceProperties } from '../fake-clock.js'
+import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
 import { openPeer } from '../socket-pair.js'
 import { createKids, relaySettingsOf, type TestKid } from './test-kids.js'
 
@@ -146,7 +147,7 @@ t.test(
     chmodSync(usable, 0o700)
     sockets.unlink(2)
     t.strictSame(sockets.listKids(), [1])
-    replaceProperty(t, process, 'geteuid', () => statSync(usable).uid + 1)
+    replaceProperties(t, process, { geteuid: () => statSync(usable).uid + 1 })
     t.notOk(sockets.exists(1), "another user's directory is not used")
   },
 )

@@ -11,7 +11,7 @@ import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import type { KidPart } from '../../../src/parent/kids/spawn/kid-part.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually } from '../fake-clock.js'
+import { eventually } from '../fake-timers.js'
 import { openPeer, openSocket } from '../socket-pair.js'
 
 export const listener = { address: 'web' }

@@ -24,7 +24,8 @@ import { startAccepting } from '../../kid/handler/accepting.js'
 import { type CertificatePair, makeCertificate } from '../../process/certificates.js'
 import { skipIfMissing } from '../../process/peers.js'
 import { anyPath } from '../../system/sockets.js'
-import { eventually, replaceProperty, runTurns, useFakeTimers } from '../fake-clock.js'
+import { replaceProperties } from '../fake-clock.js'
+import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
 import { openSocket } from '../socket-pair.js'
 
 const needsOpenssl = { skip: skipIfMissing('openssl') }
@@ -163,7 +164,7 @@ t.test(
   needsOpenssl,
   async (t) => {
     const clock = useFakeTimers(t)
-    replaceProperty(t, Date, 'now', () => 500_000 * ticketKeyLifetimeMs - 1_000 + clock.now)
+    replaceProperties(t, Date, { now: () => 500_000 * ticketKeyLifetimeMs - 1_000 + clock.now })
     const directory = shortTempDirectory(t)
     const pairs = ['a,b', 'B,a', 'c'].map((n) =>
       makeCertificate(directory, { names: n.split(',') }),
@@ -188,7 +189,7 @@ t.test('TLS in the parent: warns outside the dates, and checks the CA', needsOpe
   const { validFrom, validTo } = new X509Certificate(pem)
   const [from, to] = [Date.parse(validFrom), Date.parse(validTo)]
   let now = 0
-  replaceProperty(t, Date, 'now', () => now)
+  replaceProperties(t, Date, { now: () => now })
   const warnings = [from - 1, from, to, to + 1].map((time) => {
     now = time
     return readCertificates(options as never).join()
