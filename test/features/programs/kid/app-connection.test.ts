@@ -5,7 +5,7 @@ import t, { type Test } from 'tap'
 import { AppConnection } from '../../../../src/features/programs/kid/app-connection.js'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { binding } from '../../../../src/system/binding.js'
-import { close, openSocketPair } from '../../../../src/system/descriptors.js'
+import { close, openSocketPair, shutdownWrite } from '../../../../src/system/descriptors.js'
 
 function openConnection(t: Test, { isRead = true, allowsParking = true, shouldEnd = false } = {}) {
   const [fd, clientFd] = openSocketPair()
@@ -41,7 +41,7 @@ function openConnection(t: Test, { isRead = true, allowsParking = true, shouldEn
     tcpInfo.restore()
     return connection.isSilent
   }
-  return { connection, socket, calls, asked, ended, tick }
+  return { connection, socket, clientFd, calls, asked, ended, tick }
 }
 
 t.test('AppConnection: is parked once, after 5 s without data since its response', async (t) => {
@@ -82,3 +82,11 @@ t.test(
     t.equal(calls.lastIndexOf('onClosed'), 1, 'a server counts each close once')
   },
 )
+
+t.test('AppConnection: is closed on a tick if its client is gone and nothing reads', async (t) => {
+  const { socket, clientFd, tick } = openConnection(t, { isRead: false })
+  // A Unix socket that is shut down in both directions counts as gone.
+  for (const fd of [clientFd, socket.fd]) shutdownWrite(fd)
+  tick()
+  t.ok(socket.destroyed)
+})

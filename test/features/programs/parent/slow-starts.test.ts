@@ -1,11 +1,16 @@
 /** The warning about a program that is slow to start. */
 
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { performance } from 'node:perf_hooks'
+import type { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { warnAboutSlowStarts } from '../../../../src/features/programs/parent/slow-starts.js'
 import { parseOptions } from '../../../../src/options/parse.js'
 import { listenOffHint, slowStartMs } from '../../../../src/parent/server/early-deaths.js'
 import { listenAt } from '../../../core/listen-at.js'
+import { withTimeout } from '../../../harness/processes.js'
 import { SimulatedServer } from '../simulated-server.js'
 
 const rules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
@@ -69,4 +74,33 @@ t.test('slow start: no warning too early, for a kid that is ready, or for a hand
   const handler = new SimulatedServer()
   handler.options = parseOptions({ handler: 'h.js' })
   t.strictSame(warningsAfter(t, handler), [])
+})
+
+t.test('slow start: lists the ports that only the kid has open', async (t) => {
+  const program = `
+    const tcp = net.createServer().listen(0, '127.0.0.1', () => {
+      const udp = dgram.createSocket('udp4').bind(0, '127.0.0.1', () => {
+        console.log(tcp.address().port + ' ' + udp.address().port)
+      })
+    })`
+  const shared = createServer().listen(0, '127.0.0.1')
+  await once(shared, 'listening')
+  const sharedFd = Reflect.get(shared, '_handle').fd
+  const child = spawn(process.execPath, ['-e', program], {
+    stdio: ['ignore', 'pipe', 'ignore', sharedFd],
+  })
+  const exited = once(child, 'exit')
+  t.teardown(async () => {
+    shared.close()
+    child.kill('SIGKILL')
+    await exited
+  })
+  const [line] = await withTimeout(once(child.stdout as Readable, 'data'), 'the ports')
+  const [tcpPort, udpPort] = String(line).trim().split(' ')
+  const server = new SimulatedServer()
+  server.parent.pidOf = () => child.pid
+  t.match(
+    warningsAfter(t, server)[0],
+    `; it has opened 127.0.0.1:${tcpPort}, 127.0.0.1:${udpPort} (UDP) by native code`,
+  )
 })

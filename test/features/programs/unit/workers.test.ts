@@ -7,7 +7,10 @@ import { mock } from 'node:test'
 import t, { type Test } from 'tap'
 import { UnitRegistry } from '../../../../src/features/programs/unit/parent/units.js'
 import { WorkerLauncher } from '../../../../src/features/programs/unit/parent/worker-launcher.js'
-import { WorkerProcess } from '../../../../src/features/programs/unit/parent/worker-process.js'
+import {
+  killProcessGroup,
+  WorkerProcess,
+} from '../../../../src/features/programs/unit/parent/worker-process.js'
 import { socketNameOf } from '../../../../src/features/programs/unit/protocol.js'
 import {
   acceptFrom,
@@ -17,12 +20,14 @@ import {
 } from '../../../../src/features/programs/unit/system/rendezvous.js'
 import type { KidExit, LaunchEvents } from '../../../../src/parent/kids/kid-process.js'
 import type { KidPart } from '../../../../src/parent/kids/spawn/kid-part.js'
+import { binding } from '../../../../src/system/binding.js'
 import {
   close,
   isNonBlocking,
   openPipe,
   setNonBlocking,
 } from '../../../../src/system/descriptors.js'
+import { negatedErrno } from '../../../../src/system/errno.js'
 import { hasFacility } from '../../../../src/system/facilities.js'
 import { listOpenFds, waitUntil } from '../../../harness/processes.js'
 import { connectKid } from '../pipe-client.js'
@@ -262,4 +267,55 @@ t.test('UnitRegistry: logs once that the program decides the number of workers',
     t.match(info, workerCount === 1 ? 'forks 1 worker with' : 'forks 2 workers with')
     t.strictSame(rest, warnings)
   }
+})
+
+t.test(
+  'WorkerProcess: without a pidfd, it signals by pid and cannot watch an orphan',
+  async (t) => {
+    const { pid, exited } = spawnWorker(t)
+    const { reports, events } = recordLaunch()
+    const [worker, unreachable] = [
+      new WorkerProcess(events),
+      new WorkerProcess(recordLaunch().events),
+    ]
+    // Probe first, so that the failure below is not cached as a missing facility.
+    hasFacility('pidfd')
+    const pidfdOpen = t.capture(binding, 'pidfdOpen', () => -1)
+    for (const each of [worker, unreachable]) each.attach(pid, process.pid)
+    pidfdOpen.restore()
+    const kill = t.capture(process, 'kill', () => {
+      throw new Error('ESRCH')
+    })
+    t.equal(unreachable.signal('SIGTERM'), false)
+    kill.restore()
+    t.equal(worker.signal('SIGTERM'), true)
+    worker.orphan()
+    t.strictSame(
+      [reports, await exited],
+      [
+        [pid, orphanExit],
+        [null, 'SIGTERM'],
+      ],
+    )
+  },
+)
+
+t.test("UnitRegistry: kills a unit's process group when its last process is gone", async (t) => {
+  const { server, registry, primary } = startUnit(t)
+  for (const _ of [2, 3]) await primary.fork()
+  const kill = t.capture(process, 'kill', () => true)
+  const sessionOf = t.capture(binding, 'sessionOf', () => negatedErrno('ESRCH'))
+  const killsAfter = (kid: number) => {
+    server.reap(kid)
+    registry.onEvent({ type: 'gone', kid, early: false })
+    return kill.args()
+  }
+  const kills = [2, 1, 3].map(killsAfter)
+  registry.onEvent({ type: 'gone', kid: 1, early: false })
+  sessionOf.restore()
+  // The pid now belongs to another process.
+  killProcessGroup(process.pid)
+  kills.push(kill.args())
+  kill.restore()
+  t.strictSame(kills, [[], [], [[-process.pid, 'SIGKILL']], []])
 })
