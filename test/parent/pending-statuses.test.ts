@@ -1,4 +1,4 @@
-/** Tests that the parent reads a kid's pending statuses before it kills the kid or stops. */
+/** Tests the order of events and turns in the parent's loop, and when it reads pending statuses. */
 
 import t from 'tap'
 import type { Event } from '../../src/core/events.js'
@@ -7,6 +7,7 @@ import type { KidProcess } from '../../src/parent/kids/kid-process.js'
 import { AcceptLoop } from '../../src/parent/loop/accept-loop.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
 import type { World } from '../../src/parent/loop/world.js'
+import type { Listener } from '../../src/system/sockets/listeners.js'
 import { settingsWith } from '../core/scenario.js'
 
 class Parent extends AcceptLoop {
@@ -67,5 +68,57 @@ t.test(
     const parent = new ReentrantParent()
     parent.dispatch({ type: 'stop', graceful: true, depths: [] })
     t.strictSame(parent.order, ['stop', 'kill'])
+  },
+)
+
+t.test(
+  'AcceptLoop: all events of an iteration share one turn, and none follows the stop',
+  async (t) => {
+    const calls: string[] = []
+    const turns: (() => void)[] = []
+    const record = (name: string) => () => void calls.push(name)
+    const world = {
+      now: () => 0,
+      setImmediate: (turn: () => void) => turns.push(turn),
+      alarm: () => ({ set: record('set alarm'), close: record('close alarm') }),
+      watch: () => ({}),
+      waiting: () => -22,
+    }
+    class ObservedLoop extends AcceptLoop {
+      readonly overloadReply = undefined
+      readonly prepareSpawn = Parent.prototype.prepareSpawn
+      readonly isDebugged = () => false
+      /** The server stops in the step for this event. */
+      stopsAt = ''
+      protected override step = (_: unknown, { type }: Event) => {
+        calls.push(type)
+        if (type === this.stopsAt) this.state.phase = 'stopped'
+        return []
+      }
+    }
+    const createLoop = (stopsAt: string) => {
+      const callbacks = { round: record('round') } as ParentEvents
+      const loop = new ObservedLoop(
+        world as unknown as World,
+        settingsWith({}),
+        [{} as Listener],
+        callbacks,
+      )
+      return Object.assign(loop, { stopsAt })
+    }
+    const runIteration = () => {
+      for (const turn of turns.splice(0)) turn()
+      return calls.splice(0).join(', ')
+    }
+    const loop = createLoop('park')
+    t.strictSame(loop.depths(), [0], 'an error is no backlog')
+    for (const type of ['hurry', 'freeze'] as const) loop.dispatch({ type })
+    t.equal(runIteration(), 'hurry, freeze, turn, set alarm, round')
+    loop.tick()
+    t.equal(runIteration(), 'awake')
+    loop.dispatch({ type: 'park' })
+    t.equal(runIteration(), 'park, close alarm')
+    createLoop('turn').requestTurn()
+    t.equal(runIteration(), 'turn, close alarm, round')
   },
 )

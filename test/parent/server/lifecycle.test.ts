@@ -1,9 +1,13 @@
 /** Tests how a server starts, fails and stops, with fake kids and a fake clock. */
 
-import { existsSync } from 'node:fs'
+import { existsSync, readlinkSync } from 'node:fs'
 import { test } from 'tap'
 import { KidError } from '../../../src/common/errors.js'
 import type { Handover } from '../../../src/parent/loop/features.js'
+import { openListener } from '../../../src/system/sockets/open-listener.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import { listOpenFds } from '../../harness/processes.js'
+import { connectClient } from '../../system/observe.js'
 import { nextTurn, turnUntil } from '../fakes.js'
 import { comesUp, crashes, createFakeServer, hangs, outcomeOf, settle } from './fake-server.js'
 
@@ -221,4 +225,85 @@ test('parking: waits for the last kid, and a reload resumes the server', async (
   await server.reloads.restartKids()
   await settle()
   t.strictSame([server.state, server.status().states.idle], ['running', 2])
+})
+
+test('lifecycle: a stop closes shed connections and the files that kids are started from', async (t) => {
+  const fake = createFakeServer(t, { overload: 'abrupt', overloadReply: 'busy' })
+  await fake.start()
+  const files = fake.parent.files.map((fd) => `${fd} -> ${readlinkSync(`/proc/self/fd/${fd}`)}`)
+  const client = await connectClient({ path: `${fake.directory}/s`, allowHalfOpen: true })
+  t.teardown(() => client.destroy())
+  t.equal(fake.parent.shed(0), 1)
+  await fake.server.stop({ graceful: false })
+  t.equal(fake.clock.timerCount, 0, 'no connection is left to time out')
+  t.strictSame(
+    listOpenFds().filter((entry) => files.includes(entry)),
+    [],
+  )
+})
+
+test("lifecycle: kids in other languages do not get preforkd's own commands", async (t) => {
+  const fake = createFakeServer(t, { handler: undefined, kid: 'kid' })
+  await fake.start()
+  fake.server.interrupt()
+  await fake.server.stop()
+  t.strictSame(fake.kid(1).received, ['leave'])
+})
+
+test("listeners of a program: get the next number, their old one, or a closed listener's", async (t) => {
+  const guarded: number[] = []
+  const listenerGuard = { watchListener: (number: number) => void guarded.push(number) }
+  const fake = createFakeServer(t, {}, { listenerGuard })
+  await fake.start()
+  const path = `${fake.directory}/other`
+  const listener = await openListener({ kind: 'unix', name: 'other', path }, 8)
+  const { parent, server } = fake
+  const numbers = [listener, listener].map((each) => parent.addListener(each))
+  numbers.push(parent.addListener({ ...listener, name: 'renamed' }, 1))
+  t.strictSame(
+    [numbers, guarded],
+    [
+      [1, 1, 1],
+      [1, 1, 1],
+    ],
+  )
+  t.strictSame(
+    [server.status().listeners[1]?.name, server.openListeners[1]?.key],
+    ['renamed', `unix:${path}`],
+  )
+  await server.stop()
+  t.notOk(existsSync(path), 'they are closed with the server')
+})
+
+test('url: has the scheme of the protocol, and localhost for a wildcard address', async (t) => {
+  const { server } = createFakeServer(t)
+  const tcp = { kind: 'tcp', port: 80 }
+  for (const [serves, address, url] of [
+    [{ kind: 'handler', protocol: 'http' }, { host: '::' }, 'http://localhost:80'],
+    [{ kind: 'handler', protocol: 'scgi' }, { host: '0.0.0.0' }, 'scgi://localhost:80'],
+    [{ kind: 'handler', protocol: 'http' }, { host: '::1', tls: true }, 'https://[::1]:80'],
+    [{ kind: 'kid' }, { host: '::1', tls: true }, 'tls://[::1]:80'],
+    [{ kind: 'kid' }, { host: '127.0.0.1' }, 'tcp://127.0.0.1:80'],
+  ] as const) {
+    const view = { options: { value: { serves } }, address: { value: { ...tcp, ...address } } }
+    t.equal(Object.create(server, view).url, url)
+  }
+})
+
+test('lifecycle: hints at the permissions of a Unix socket only if they are the closed default', async (t) => {
+  for (const [query, umask, hasHint] of [
+    ['', 0o022, true],
+    ['', 0o002, false],
+    ['?mode=0600', 0o022, false],
+  ] as const) {
+    await t.test(`unix:s${query} with umask ${umask.toString(8)}`, async (t) => {
+      const originalUmask = process.umask(umask)
+      t.teardown(() => void process.umask(originalUmask))
+      const { server, lines } = createFakeServer(t, {
+        listen: `unix:${shortTempDirectory(t)}/s${query}`,
+      })
+      await server.start()
+      t.equal(lines.join().includes('only the user of this server can connect'), hasHint)
+    })
+  }
 })

@@ -3,16 +3,17 @@
  * kid, and upgrades.
  */
 
-import { openSync } from 'node:fs'
+import { existsSync, openSync } from 'node:fs'
 import t from 'tap'
 import { Handover } from '../../../src/features/service/system/handover.js'
 import { formatListenAddress } from '../../../src/options/listen-address.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import type { KeyedListener } from '../../../src/parent/loop/features.js'
-import { openListeners } from '../../../src/parent/server/open-listeners.js'
+import { activatedKey, openListeners } from '../../../src/parent/server/open-listeners.js'
 import { binding } from '../../../src/system/binding.js'
-import { closeListener } from '../../../src/system/sockets/listeners.js'
+import { closeListener, type Listener } from '../../../src/system/sockets/listeners.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
 import { needsMissingFeature } from '../../options/missing-features.js'
 import { createDescriptorLeakCheck } from '../../system/observe.js'
 
@@ -148,5 +149,66 @@ for (const [from, to, expected, serves] of upgrades) {
     closeAll(oldListeners)
   })
 }
+
+/** Socket activation that offers one listener, and records what becomes of it. */
+function fakeActivation(hasActivatedSockets: boolean) {
+  const calls: string[] = []
+  const listener = { address: { kind: 'tcp', host: '127.0.0.1', port: 1 }, inherited: true }
+  const adopted = {
+    listeners: [listener as Listener],
+    keep: () => void calls.push('keep'),
+    abandon: () => void calls.push('abandon'),
+  }
+  return { calls, hasActivatedSockets, adopt: () => adopted }
+}
+
+t.test(
+  'socket activation: an app gets the sockets, unless it has addresses or no clients',
+  async (t) => {
+    const appWith = (listen: string) => parseOptions({ app: 'a.js', listen })
+    // An app that chooses its own addresses has none in its options.
+    const choosingApp = { ...appWith('off'), listen: [] }
+    for (const [options, isActivated, keys] of [
+      [choosingApp, true, [activatedKey]],
+      [choosingApp, false, []],
+      [appWith('off'), true, []],
+      [appWith('127.0.0.1:0'), true, ['127.0.0.1:0']],
+    ] as const) {
+      const activation = fakeActivation(isActivated)
+      const listeners = await openListeners(options, undefined, activation)
+      t.strictSame(
+        listeners.map(({ key }) => key),
+        keys,
+        JSON.stringify([options.listen, isActivated]),
+      )
+      t.strictSame(activation.calls, keys[0] === activatedKey ? ['keep'] : [])
+      closeAll(listeners.filter(({ listener }) => !listener.inherited))
+    }
+  },
+)
+
+t.test(
+  'open listeners: a failure closes the new sockets, and leaves the activated ones',
+  async (t) => {
+    const path = `${shortTempDirectory(t)}/s`
+    const parsed = parseOptions({ ...handlerOptions, listen: `unix:${path}` })
+    const listen = [...parsed.listen, { kind: 'handed', name: 'systemd', wanted: 'all' } as const]
+    const options = { ...parsed, listen, shedAfter: 100 }
+    const activation = fakeActivation(true)
+    await t.rejects(openListeners(options, undefined, activation), /shedAfter cannot be enforced/)
+    t.strictSame([activation.calls, existsSync(path)], [['abandon'], false])
+    await t.rejects(openListeners(options), /does not support inherited sockets/)
+  },
+)
+
+t.test('upgrade: an ephemeral port stays the same', async (t) => {
+  const options = parseOptions({ ...handlerOptions, listen: 0 })
+  const oldListeners = await openListeners(options)
+  const handover = buildHandover(oldListeners)
+  const newListeners = await openListeners(options, handover)
+  t.strictSame(formatListeners(newListeners, 0), formatListeners(oldListeners, 0))
+  handover.answer()
+  closeAll([...newListeners, ...oldListeners])
+})
 
 t.test('open listeners: no file descriptor has leaked', checkNoFdLeak)

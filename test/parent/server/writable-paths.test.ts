@@ -8,6 +8,7 @@ import {
   mkdirSync,
   mkdtempSync,
   rmSync,
+  type Stats,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -19,6 +20,7 @@ import { writablePathsWarning } from '../../../src/features/service/writable-pat
 import { parseOptions } from '../../../src/options/parse.js'
 import {
   assertNotKidWritable,
+  canWrite,
   findWritableAncestor,
 } from '../../../src/parent/server/writable-paths.js'
 import type { Identity } from '../../../src/system/processes/identity.js'
@@ -100,6 +102,22 @@ test("writable paths: includes directories of the kids' own user and groups", {
   const stickyDir = makeDirectory(join(root, 'kept'), 0o1777)
   const theirDir = makeDirectory(join(stickyDir, 'theirs'), 0o755, { uid, gid })
   t.equal(findWritableAncestor(join(theirDir, 'new'), kidUser), theirDir)
+})
+
+test('canWrite: the owner always can, and otherwise the group or the other bits decide', async (t) => {
+  const user = { ...kidUser, groups: [54_323] }
+  const cases: [owner: number, group: number, mode: number, expected: boolean][] = [
+    [uid, 0, 0o000, true],
+    [0, gid, 0o020, true],
+    [0, 54_323, 0o020, true],
+    [0, gid, 0o002, false],
+    [0, 0, 0o020, false],
+    [0, 0, 0o002, true],
+  ]
+  for (const [owner, group, mode, expected] of cases) {
+    const stats = { uid: owner, gid: group, mode }
+    t.equal(canWrite(stats as Stats, user), expected, JSON.stringify(stats))
+  }
 })
 
 const handler = '/no-such-handler.js'
