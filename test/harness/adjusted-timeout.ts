@@ -13,13 +13,13 @@ const minSpeed = process.env.STRETCH === '1' ? 0.04 : 1
 const sampleIntervalMs = 200
 
 const cpuCount = cpus().length
-let sampledAt = performance.now()
+let sampledAt = realNow()
 let elapsedMs = 0
 let clockSpeed = 1
 
 /** The load-adjusted time. As with `performance.now()`, only differences are meaningful. */
 export function adjustedNow(): number {
-  const sinceSampleMs = performance.now() - sampledAt
+  const sinceSampleMs = realNow() - sampledAt
   if (sinceSampleMs < sampleIntervalMs) return elapsedMs + sinceSampleMs * clockSpeed
   clockSpeed = Math.max(minSpeed, Math.min(1, cpuCount / runnableThreads()))
   elapsedMs += sinceSampleMs * clockSpeed
@@ -39,6 +39,11 @@ export function setAdjustedTimeout(milliseconds: number, onTimeout: () => void):
     Math.min(milliseconds, 250),
   )
   return () => clearInterval(timer)
+}
+
+/** Tests may replace `performance.now()`, which must not move this clock for later tests. */
+function realNow(): number {
+  return Number(process.hrtime.bigint()) / 1e6
 }
 
 /** The number of runnable threads on this machine; 1 if the system does not report it. */
