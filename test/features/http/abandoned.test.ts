@@ -9,6 +9,7 @@ import {
   countCloseListeners,
   trackPendingResponse,
 } from '../../../src/features/http/abandoned.js'
+import { runTurns, useFakeTimers } from '../fake-timers.js'
 
 function abandon(promise?: Promise<unknown>): AbandonedRequest {
   const request = new IncomingMessage(new Socket())
@@ -53,5 +54,47 @@ test("an app's own `stream` on an HTTP/1 response is not taken for an HTTP/2 str
     t.equal(countCloseListeners(response), 0)
     trackPendingResponse(response, 0, undefined)
     t.doesNotThrow(() => new AbandonedRequest(response, false))
+  }
+})
+
+test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t) => {
+  const clock = useFakeTimers(t)
+  const listener = () => {}
+  type Prepare = (response: ServerResponse) => unknown
+  const isDoneAfterGrace = (prepare: Prepare, promise?: Promise<unknown>) => {
+    const response = new ServerResponse(new IncomingMessage(new Socket()))
+    trackPendingResponse(response, 0, promise)
+    prepare(response)
+    const abandoned = new AbandonedRequest(response, false)
+    clock.advance(500)
+    return abandoned.isDone
+  }
+  const rows: [name: string, Prepare, isDoneDespitePromise: boolean][] = [
+    ['close', (response) => response.on('close', listener), false],
+    ['aborted', ({ req }) => req.on('aborted', listener), false],
+    ['drain', (response) => response.on('drain', listener), true],
+    ['the rest of the body', ({ req }) => req.on('end', listener), true],
+  ]
+  for (const [name, prepare, isDoneDespitePromise] of rows) {
+    t.equal(isDoneAfterGrace(prepare), true, name)
+    t.equal(isDoneAfterGrace(prepare, pendingForever), isDoneDespitePromise, name)
+  }
+  const hasWholeBody: Prepare = ({ req }) =>
+    Object.assign(req.on('end', listener), { complete: true })
+  t.equal(isDoneAfterGrace(hasWholeBody, pendingForever), false)
+})
+
+test('Abandoned: is done once, as soon as the app settles or ends its response', async (t) => {
+  useFakeTimers(t)
+  for (const promise of [Promise.resolve(), pendingForever]) {
+    let doneCount = 0
+    const response = new ServerResponse(new IncomingMessage(new Socket()))
+    trackPendingResponse(response, 0, promise)
+    const abandoned = new AbandonedRequest(response, false, () => doneCount++)
+    await runTurns()
+    t.equal(abandoned.isDone, promise !== pendingForever)
+    response.end()
+    await runTurns()
+    t.strictSame([doneCount, response.writableEnded], [1, true])
   }
 })

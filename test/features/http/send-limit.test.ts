@@ -20,3 +20,18 @@ test("sendTimeout: is off while nothing is unsent, and leaves the app's own sock
   socket.setTimeout(700)
   t.strictSame([0, 9].map(withUnsent), ['700,0', '700,0'])
 })
+
+test('sendTimeout: starts over after the kid was blocked, but only while it runs', async (t) => {
+  const callsWith = (timeoutMs: number) => {
+    const calls: number[] = []
+    const setTimeout = (timeout: number) => calls.push(timeout)
+    const socket = Object.assign(new EventEmitter(), { writableLength: 9, setTimeout })
+    const limit = new SendTimeout(socket, timeoutMs, () => {})
+    limit.restart()
+    limit.onTick()
+    limit.onTick()
+    limit.restart()
+    return calls
+  }
+  t.strictSame([callsWith(200), callsWith(Infinity)], [[200, 200], []])
+})

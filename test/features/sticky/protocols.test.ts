@@ -4,7 +4,12 @@ import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib'
 import t from 'tap'
-import { findSessions, type RequestHead } from '../../../src/features/sticky/kid/protocols.js'
+import {
+  findSessions,
+  mayOpenSession,
+  type RequestHead,
+  waitsForEvents,
+} from '../../../src/features/sticky/kid/protocols.js'
 import { watchResponse } from '../../../src/features/sticky/kid/response-watch.js'
 import { stickyOptionDefinitions } from '../../../src/options/definitions/sticky.js'
 
@@ -108,4 +113,69 @@ t.test('sticky: accepts its three forms, and names them otherwise', async (t) =>
   ])
   for (const input of ['cookie', 'cookie:', 'cookie:a b', 'ip', 1])
     t.throws(() => read(input), /^sticky must be auto, off or cookie:NAME/, `${input}`)
+})
+
+t.test(
+  'watchResponse: searches the first 8 chunks and 2 KiB, and reports a session once',
+  async (t) => {
+    const open = '0{"sid":"a"'
+    const countSessions = (...chunks: string[]) => {
+      let count = 0
+      const response = new ServerResponse(new IncomingMessage(new Socket()))
+      const observer = { onSession: () => count++, onEventStream() {} }
+      watchResponse(
+        response,
+        { method: 'GET', url: '/?EIO=4', headers: {} },
+        undefined,
+        observer,
+        0,
+      )
+      for (const chunk of chunks) response.write(chunk)
+      response.end()
+      return count
+    }
+    t.equal(countSessions(open, open), 1)
+    t.equal(countSessions(), 0)
+    t.strictSame(
+      [7, 8].map((n) => countSessions(...' '.repeat(n), open)),
+      [1, 0],
+    )
+    t.strictSame(
+      [2_048, 2_049].map((n) => countSessions(' '.repeat(n - open.length), open)),
+      [1, 0],
+    )
+  },
+)
+
+t.test("watchResponse: keeps a middleware's own methods, and sees what they send", async (t) => {
+  const response = new ServerResponse(new IncomingMessage(new Socket()))
+  const events: string[] = []
+  response.writeHead = () => {
+    events.push('middleware')
+    return response
+  }
+  const observer = { onSession: () => events.push('session'), onEventStream() {} }
+  watchResponse(response, { method: 'POST', headers: {} }, undefined, observer, 0)
+  response.writeHead(200, { 'mcp-session-id': 'a' })
+  response.writeHead(200, 'OK', { 'mcp-session-id': 'a' })
+  t.strictSame(events, ['session', 'middleware', 'session', 'middleware'])
+})
+
+t.test('sticky protocols: which requests may open a session, and which only wait', async (t) => {
+  const events = { accept: 'text/event-stream' }
+  const rows: [method: string, url: string, headers: object, mayOpen: boolean, waits: boolean][] = [
+    ['GET', '/', {}, false, false],
+    ['POST', '/', events, true, false],
+    ['GET', '/sse', {}, true, false],
+    ['PUT', '/sse', events, false, false],
+    ['GET', '/', events, true, true],
+    ['GET', '/?EIO=4', {}, true, false],
+    ['PUT', '/?EIO=4', {}, false, false],
+    ['GET', '/?EIO=4&sid=a', {}, false, true],
+    ['GET', '/a&EIO=4', {}, false, false],
+  ]
+  for (const [method, url, headers, ...expected] of rows) {
+    const head = { method, url, headers } as RequestHead
+    t.strictSame([mayOpenSession(head), waitsForEvents(head)], expected, `${method} ${url}`)
+  }
 })

@@ -1,7 +1,7 @@
 /** TLS within the test process: from the parent's certificate files to a handler's socket. */
 
 import { constants, X509Certificate } from 'node:crypto'
-import { fstatSync, readFileSync, writeFileSync } from 'node:fs'
+import { fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -13,6 +13,7 @@ import {
   encodeClientInfo,
   lengthBytes,
 } from '../../../src/features/sticky/kid/client-info.js'
+import { attach } from '../../../src/features/tls/in-kids.js'
 import { tlsCertificates } from '../../../src/features/tls/in-parent.js'
 import { withTlsHandshake } from '../../../src/features/tls/kid/handshake.js'
 import { createTlsServers } from '../../../src/features/tls/kid/server.js'
@@ -228,5 +229,32 @@ t.test(
     }
     const pipe = openSocket(t, partFor(options)?.fds?.certificatesFd as number)
     t.strictSame(JSON.parse(await text(pipe)).own, [pemOf(pair)])
+  },
+)
+
+t.test(
+  'TLS in a kid: closes the pipe of the keys, and wraps only ?tls',
+  needsOpenssl,
+  async (t) => {
+    const directory = shortTempDirectory(t)
+    const file = join(directory, 'certificates')
+    const attachWith = (own: object) => {
+      writeFileSync(file, JSON.stringify({ own: [own], tickets: createTicketSecret(Date.now()) }))
+      const certificatesFd = openSync(file, 'r')
+      const settings = { certificatesFd, tlsListeners: [1], tlsClients: 'off' }
+      const feature = attach({ inheritance: { settings } } as never)
+      t.throws(() => fstatSync(certificatesFd), { code: 'EBADF' })
+      return feature
+    }
+    const pem = pemOf(makeCertificate(directory))
+    const events: string[] = []
+    const handler = await attachWith(pem).wrapHandler?.(() => void events.push('plain'))
+    const log = { debug: (line: string) => events.push(line) }
+    for (const number of [0, 1])
+      await handler?.(new Socket().destroy(), { listener: { number }, log } as never)
+    t.strictSame(events, ['plain', 'no TLS with a client: it disconnected'])
+    await t.rejects(async () => attachWith({ ...pem, key: 'none' }).wrapHandler?.(() => {}), {
+      message: /^Node.js rejected the certificates: /,
+    })
   },
 )

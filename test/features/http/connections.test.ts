@@ -1,0 +1,170 @@
+/** How a kid closes HTTP/1 connections: when it has too many, drains, or was blocked. */
+
+import { createServer, type ServerResponse } from 'node:http'
+import t, { type Test } from 'tap'
+import { connectionOf } from '../../../src/features/http/connection.js'
+import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
+import { setRouter } from '../../../src/features/http/request-router.js'
+import { attachServer } from '../../../src/features/http/server/attach.js'
+import type { Work } from '../../../src/kid/runtime/contract.js'
+import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
+import { connectPair } from '../socket-pair.js'
+import { rawGet } from './test-server.js'
+
+/** The app responds at once to `/`. The router marks `/poll` as a stream, and relays `/relay`. */
+function setUp(t: Test, options: HttpOptions = {}, slotState: object = {}) {
+  const clock = useFakeClock(t)
+  const held: ServerResponse[] = []
+  const server = createServer(({ url }, response) => {
+    if (url === '/') response.end('done')
+    else held.push(response)
+  })
+  setRouter(server, {
+    routeRequest({ url }, response, source) {
+      if (url === '/poll') source.markStream(true)
+      return url === '/relay' ? () => void held.push(response) : undefined
+    },
+    routeUpgrade: () => undefined,
+    routeStream: () => undefined,
+  })
+  const connections = attachServer(server, httpLimits(options), false)
+  const drain = new AbortController()
+  const counts = { cut: 0, abandoned: 0 }
+  const kidEvents = { crowd(_: number) {}, unpark() {} }
+  const slot = {
+    ask(work: Work) {
+      work.state = 'runs'
+      work.begin()
+    },
+    end: (work?: Work) => Object.assign(work ?? {}, { state: 'over' }),
+    clientGone() {},
+    cut: () => counts.cut++,
+    countAbandoned: () => counts.abandoned++,
+    onCrowd: (crowd: unknown) => Object.assign(kidEvents, { crowd }),
+    onUnpark: (unpark: unknown) => Object.assign(kidEvents, { unpark }),
+    ...slotState,
+  }
+  const pairs: ReturnType<typeof connectPair>[] = []
+  const connect = async (request = '') => {
+    const pair = connectPair(t)
+    pairs.push(pair)
+    connections.begin(pair.socket, { signal: drain.signal, [slotOfKid]: slot } as never)
+    pair.peer.write(request)
+    await eventually(() => pair.socket.bytesRead === request.length)
+    await runTurns()
+    return pair
+  }
+  /** One digit per connection, in order of arrival. */
+  const areOpen = async () => {
+    await runTurns()
+    return pairs.map(({ socket }) => Number(socket.writable)).join('')
+  }
+  return { clock, held, connections, drain, counts, kidEvents, connect, areOpen }
+}
+
+t.test('too many connections: silent ones close first, then the longest idle', async (t) => {
+  const { clock, counts, kidEvents, connect, areOpen } = setUp(t)
+  await connect(rawGet('/hold'))
+  const reused = await connect(rawGet())
+  clock.advance(1)
+  for (const request of [rawGet(), '', '', 'GET']) await connect(request)
+  clock.advance(1_000)
+  reused.peer.write(rawGet())
+  await eventually(() => reused.peer.text.split('done').length === 3)
+  await connect()
+  const steps = [
+    [1, '1110111'],
+    [2, '1100011'],
+    [9, '1000011'],
+  ] as const
+  for (const [excess, expected] of steps) {
+    kidEvents.crowd(excess)
+    t.equal(await areOpen(), expected)
+  }
+  t.equal(counts.cut, 2, 'only the silent ones count as cut off')
+})
+
+t.test(
+  'drainGrace: idle connections close after it, and new ones once they are silent',
+  async (t) => {
+    const { clock, held, drain, kidEvents, connect, areOpen } = setUp(t, { drainGrace: 300 })
+    await connect(rawGet())
+    await connect()
+    const busy = await connect(rawGet('/hold'))
+    drain.abort()
+    kidEvents.unpark()
+    clock.advance(299)
+    t.equal(await areOpen(), '111', 'the parent cannot cut short an explicit drainGrace')
+    clock.advance(1)
+    t.equal(await areOpen(), '011')
+    clock.advance(1_000)
+    t.equal(await areOpen(), '001')
+    held[0]?.end()
+    await eventually(() => busy.peer.closed)
+    t.match(busy.peer.text, /Connection: close/)
+  },
+)
+
+t.test(
+  'HTTP timeouts: pause while the kid is blocked, and find closed sockets',
+  async (t) => {
+    const { clock, connections, counts, connect, areOpen } = setUp(t, { headersTimeout: 4_000 })
+    let emptyCount = 0
+    connections.onEmpty = () => emptyCount++
+    const [first, second] = [await connect('GET'), await connect()]
+    clock.advance(1_000)
+    clock.block(11_000)
+    clock.advance(2_000)
+    t.equal(await areOpen(), '11')
+    clock.advance(1_000)
+    await eventually(() => first.peer.closed && connections.count === 1)
+    t.match(first.peer.text, /^HTTP\/1.1 408 /)
+    t.strictSame([counts.cut, emptyCount, connectionOf(first.socket)], [1, 0, undefined])
+    second.socket.removeAllListeners('close').destroy()
+    clock.advance(1_000)
+    t.strictSame([connections.count, emptyCount], [0, 1])
+  },
+)
+
+// biome-ignore format: one per line
+const disconnects: [request: string, afterMs: number, hasGivenUp: boolean][] = [
+  [rawGet('/hold'), 0, true],
+  [rawGet('/'), 0, false],
+  [rawGet('/poll'), 999, false],
+  [rawGet('/relay'), 999, false],
+  [rawGet('/beacon').replace('GET', 'POST'), 200, false],
+  [rawGet('/hold').replace('GET', 'POST'), 201, true],
+]
+for (const [request, afterMs, hasGivenUp] of disconnects) {
+  const [line] = request.split(' HTTP')
+  const outcome = hasGivenUp ? 'has given up' : 'is no sign of overload'
+  t.test(`a client that closes ${afterMs} ms after ${line} ${outcome}`, async (t) => {
+    const { clock, connections, counts, connect } = setUp(t)
+    const { socket, peer } = await connect(request)
+    const connection = connectionOf(socket)
+    t.equal(connection?.state, /hold|beacon/.test(request) ? 'runs' : 'over')
+    t.equal(connection?.isRelaying, request.includes('/relay'))
+    clock.advance(afterMs)
+    peer.destroy()
+    await eventually(() => connections.count === 0)
+    t.equal(counts.abandoned, Number(hasGivenUp))
+  })
+}
+
+t.test("server.timeout: closes an app's request and an idle client, but no relay", async (t) => {
+  const { connect, areOpen } = setUp(t)
+  for (const path of ['/hold', '/', '/relay']) (await connect(rawGet(path))).socket.emit('timeout')
+  t.equal(await areOpen(), '001')
+})
+
+t.test('a connection behind a PROXY header stays open for 950 s', async (t) => {
+  const { clock, connect, areOpen } = setUp(t, {}, { usesProxyProtocol: true })
+  const { socket, peer } = await connect(rawGet())
+  t.match(peer.text, /Keep-Alive: timeout=950/)
+  socket.emit('timeout')
+  clock.advance(949_000)
+  t.equal(await areOpen(), '1')
+  clock.advance(1_000)
+  t.equal(await areOpen(), '0')
+})

@@ -1,0 +1,29 @@
+/** How sticky sessions attach to a kid. */
+
+import { readdirSync } from 'node:fs'
+import { createServer } from 'node:http'
+import t from 'tap'
+import { serverObservers } from '../../../src/features/http/request-observers.js'
+import { routerOf } from '../../../src/features/http/request-router.js'
+import { attach } from '../../../src/features/sticky/in-kids.js'
+import { createKids } from './test-kids.js'
+
+t.test(
+  'sticky in a kid: routes only HTTP servers, and removes its socket at the end',
+  async (t) => {
+    const start = createKids(t)
+    const { sessions, directory } = start(1)
+    sessions.claim({ protocol: 'MCP', id: 'a' })
+    const feature = attach(start(2).kid as never)
+    const observe = serverObservers.pop()
+    for (const isHttp of [true, false]) {
+      const server = createServer()
+      observe?.(server, isHttp)
+      t.equal(routerOf(server) !== undefined, isHttp)
+    }
+    feature.loaded?.()
+    t.equal(readdirSync(directory).length, 2)
+    await feature.finish?.(0)
+    t.equal(readdirSync(directory).length, 1)
+  },
+)
