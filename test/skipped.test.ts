@@ -20,7 +20,6 @@ const allowedRootChecks: Readonly<Record<string, string>> = {
   'features/logs/log-file.test.ts': 'skips one test as root, and one as another user',
   'sessions/socket-io.ts': 'Chromium needs a flag as root',
   'cli/user-session.ts': 'root switches to an ordinary user, and then runs the same tests',
-  'compare/proxies.ts': 'a benchmark',
   'system/identity.test.ts': 'it works for any user except root',
 }
 

@@ -1,45 +1,153 @@
 /**
- * `npm run compare`: runs one benchmark, which compares preforkd with other servers or measures its
- * resource use.
+ * `npm run bench`: measures every figure of docs/performance.md in one run, and writes it there.
+ * `measure` has a benchmark for each section, which yields plain data (results.ts), and `render`
+ * turns that data into Markdown and SVG.
  */
 
-import { type BenchOptions, parseBenchOptions, usage } from './arguments.js'
-import { benchBehindProxy, benchReloads } from './behind-proxy.js'
-import { describeMachine } from './comparison.js'
-import { benchConnections } from './connections.js'
-import { benchCosts } from './costs.js'
-import { benchHttp } from './http.js'
-import { benchMessages } from './messages.js'
-import { benchMonitoring } from './monitoring.js'
-import { benchOverload } from './overload/bench.js'
-import { benchPeers } from './peers.js'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { root } from '../docs/pages.js'
+import { Bench } from './bench.js'
+import { startApp } from './candidates.js'
+import { inspectEnvironment } from './environment.js'
+import { measureDeploys } from './measure/deploys.js'
+import { measureLatency } from './measure/latency.js'
+import { measureLightLoad } from './measure/light-load.js'
+import { measureMemory } from './measure/memory.js'
+import { measureOverload } from './measure/overload.js'
+import { measureStart } from './measure/start.js'
+import { measureThroughput } from './measure/throughput.js'
+import { installPackages } from './packages.js'
+import { fullPlan, type Plan, quickPlan } from './plan.js'
+import { renderBlocks, renderPlots, replaceBlocks } from './render/page.js'
+import {
+  type Results,
+  type SectionName,
+  type Server,
+  sectionNames,
+  serverNames,
+} from './results.js'
 
-const benches: Readonly<Record<string, (options: BenchOptions) => Promise<void>>> = {
-  connections: benchConnections,
-  http: benchHttp,
-  peers: benchPeers,
-  'behind-proxy': benchBehindProxy,
-  reloads: benchReloads,
-  messages: benchMessages,
-  watched: benchMonitoring,
-  costs: benchCosts,
+const allServers = Object.keys(serverNames) as Server[]
+const resultsFile = '.results/bench.json'
+const pages = ['docs/performance.md', 'README.md']
+
+const usage = `npm run bench                measures everything, and rewrites ${pages.join(' and ')}
+npm run bench -- --render    rewrites them from ${resultsFile}, without measuring
+npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
+
+  --quick         uses the shortest rounds, to check that the benchmarks work
+  --servers LIST  measures only some of: ${allServers.join(',')}
+
+Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
+`
+
+const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>> = {
+  overload: measureOverload,
+  latency: measureLatency,
+  deploys: measureDeploys,
+  throughput: measureThroughput,
+  memory: measureMemory,
+  start: measureStart,
+  'light-load': measureLightLoad,
 }
 
-async function run(args: readonly string[]): Promise<void> {
-  if (args[0] === 'overload') return benchOverload(args.slice(1))
-  const options = parseBenchOptions(args)
-  const bench = benches[options.bench]
-  if (bench === undefined) {
-    process.stderr.write(usage)
-    process.exit(2)
+/** Saves the results after each section, so that an interrupted run keeps what it has. */
+async function measure(
+  sections: readonly SectionName[],
+  plan: Plan,
+  servers: readonly Server[],
+  file: string,
+): Promise<Results> {
+  const packagesFolder = installPackages()
+  const environment = await inspectEnvironment(packagesFolder)
+  if (environment.isBusy) console.error('WARNING: other programs are using the CPU')
+  const results: Results = { environment, plan, sections: {} }
+  for (const section of sections) {
+    const startedAt = performance.now()
+    const elapsedSeconds = () => Math.round((performance.now() - startedAt) / 1_000)
+    const bench = new Bench({
+      plan,
+      servers,
+      startApp: (server, spec) => startApp(server, spec, packagesFolder),
+      log: (line) => console.error(`[${section}, ${elapsedSeconds()} s] ${line}`),
+    })
+    await benchmarks[section](bench).catch((error) => bench.recordFailure(error))
+    const { samples, failures } = bench
+    results.sections[section] = { samples, failures, seconds: elapsedSeconds() }
+    writeFile(file, `${JSON.stringify(results, null, 1)}\n`)
   }
-  console.log(`${describeMachine()}\n${options.dist}`)
-  await bench(options)
+  return results
+}
+
+function readResults(): Results {
+  const path = join(root, resultsFile)
+  if (!existsSync(path)) throw new Error(`there is no ${resultsFile}, so run the benchmarks first`)
+  return JSON.parse(readFileSync(path, 'utf8'))
+}
+
+function writePages(results: Results): void {
+  const blocks = renderBlocks(results)
+  for (const page of pages)
+    writeFile(page, replaceBlocks(readFileSync(join(root, page), 'utf8'), blocks))
+  for (const [name, svg] of Object.entries(renderPlots(results))) writeFile(`docs/${name}`, svg)
+  console.log(`wrote ${pages.join(' and ')}`)
+}
+
+function writeFile(file: string, text: string): void {
+  mkdirSync(dirname(join(root, file)), { recursive: true })
+  writeFileSync(join(root, file), text)
+}
+
+function reportFailures({ sections }: Results): void {
+  for (const [section, { failures }] of Object.entries(sections)) {
+    for (const { server = 'the benchmark', message } of failures) {
+      console.error(`FAILED: ${section}, ${server}: ${message}`)
+      process.exitCode = 1
+    }
+  }
+}
+
+function parseChoice<T extends string>(text: string, kind: string, choices: readonly T[]): T {
+  const choice = choices.find((each) => each === text)
+  if (choice !== undefined) return choice
+  throw new Error(`the ${kind} must be one of ${choices.join(', ')}, not ${text}`)
+}
+
+async function run(): Promise<void> {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: {
+      render: { type: 'boolean', default: false },
+      quick: { type: 'boolean', default: false },
+      servers: { type: 'string', default: allServers.join() },
+      help: { type: 'boolean', default: false },
+    },
+  })
+  if (values.help) return void process.stdout.write(usage)
+  const sections = positionals.map((name) => parseChoice(name, 'section', sectionNames))
+  const servers = values.servers.split(',').map((name) => parseChoice(name, 'server', allServers))
+  const plan = values.quick ? quickPlan : fullPlan
+
+  if (sections.length === 0) {
+    const results = values.render
+      ? readResults()
+      : await measure(sectionNames, plan, servers, resultsFile)
+    writePages(results)
+    return reportFailures(results)
+  }
+  // A file of its own, so that the page never mixes runs.
+  const file = `.results/bench-${sections.join('-')}.json`
+  const results = values.render ? readResults() : await measure(sections, plan, servers, file)
+  const blocks = renderBlocks(results)
+  for (const section of sections) console.log(`\n${blocks[section]}`)
+  reportFailures(results)
 }
 
 try {
-  await run(process.argv.slice(2))
+  await run()
 } catch (error) {
-  process.stderr.write(`compare: ${(error as Error).message}\n`)
+  console.error(`bench: ${(error as Error).message}`)
   process.exitCode = 1
 }

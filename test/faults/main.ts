@@ -20,7 +20,7 @@ const usage = `npm run faults [-- OPTIONS]
   --repeats N        each so many times, unless the row says that fewer do (default 1)
   --jobs N           so many rows at the same time; times are then longer (default 1)
   --seed S           the seed of the run (default SEED, or the clock)
-  --keep             keeps the figures in .results, for docs/performance.md
+  --keep             keeps the figures in .results
 `
 
 const { values } = parseArgs({

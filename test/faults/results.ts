@@ -1,6 +1,6 @@
 /**
- * Saves the measurements of a run as JSON in .results, for docs/performance.md. Each run overwrites
- * the previous file of its name.
+ * Saves the measurements of a run as JSON in .results. Each run overwrites the previous file of its
+ * name.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs'

@@ -125,7 +125,7 @@ export class Tally {
     )
   }
 
-  /** All results as name-value pairs for docs/performance.md: see results.ts. */
+  /** All results as name-value pairs: see results.ts. */
   figures(): Record<string, number | string> {
     const figures: Record<string, number | string> = {}
     const [, ...lines] = this.table()

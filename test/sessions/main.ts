@@ -1,6 +1,6 @@
 /**
  * Checks sticky sessions with real clients and servers: `npm run sessions`. Arguments select the
- * scenarios whose names contain one of them. Needs nginx and chromium. For the cost, see speed.ts.
+ * scenarios whose names contain one of them. Needs nginx and chromium.
  */
 
 import { cpSync, readFileSync } from 'node:fs'

@@ -8,7 +8,7 @@ const timeSliceMs = 4
 const contextSwitchMs = 10 * tickMs
 /**
  * The extra latency of a Node.js process that wakes with cold caches, by how long it slept.
- * Measured values, see docs/performance.md. Values in between are interpolated linearly.
+ * These values were measured. Values in between are interpolated linearly.
  */
 const coldStartPenalties = [
   { slept: 3, delayMs: 0.1 },

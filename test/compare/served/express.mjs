@@ -1,12 +1,13 @@
-/** A typical Express app that calls listen(). Requests to /slow block the process. */
+/** A typical Express app. Requests to /slow block the event loop. */
 
 import express from 'express'
-import { block } from './tcp.mjs'
+import { block } from './block.mjs'
+import { address, reportListening } from './listen.mjs'
 
 const app = express()
-app.all('/fast', (_request, response) => response.send('x'))
-app.all('/slow', (_request, response) => {
-  block()
+app.get('/', (_request, response) => response.send('x'))
+app.get('/slow', (_request, response) => {
+  block(50)
   response.send('x')
 })
-app.listen(Number(process.env.PORT), '127.0.0.1')
+app.listen(address, reportListening)

@@ -1,0 +1,42 @@
+/** Tests that the failure of one server does not cost a benchmark the other measurements. */
+
+import { test } from 'tap'
+import { Bench } from './bench.js'
+import type { App } from './candidates.js'
+import { quickPlan } from './plan.js'
+import { mainServers, type Server } from './results.js'
+
+void test('bench: servers that fail are reported, and the others are measured and stopped', async (t) => {
+  const stopped: Server[] = []
+  const logged: string[] = []
+  const start = async (server: Server) => {
+    if (server === 'watt') throw new Error('no start')
+    return { server, stop: async () => void stopped.push(server) } as App
+  }
+  const bench = new Bench({
+    plan: quickPlan,
+    servers: mainServers,
+    startApp: start,
+    log: (line) => logged.push(line),
+  })
+  await bench.withApps(['watt', 'pm2', 'preforkd'], start, async (apps) => {
+    for (let round = 0; round < 6; round++) {
+      await bench.measureInTurns('scenario', round, apps, async ({ server }) => {
+        if (server === 'pm2') throw new Error('no answer')
+        return { round }
+      })
+    }
+  })
+
+  t.strictSame(
+    bench.samples.map(({ server, round }) => `${server} ${round}`),
+    [0, 1, 2, 3, 4, 5].map((round) => `preforkd ${round}`),
+  )
+  t.strictSame(
+    logged.filter((line) => line.startsWith('FAILED')),
+    [...Array(2).fill('FAILED: Watt: no start'), ...Array(4).fill('FAILED: pm2: no answer')],
+    'a start is tried twice, and a server is left out after four failures',
+  )
+  t.equal(bench.failures.length, 6)
+  t.strictSame(stopped, ['pm2', 'preforkd'])
+})

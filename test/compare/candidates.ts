@@ -1,0 +1,184 @@
+/** Runs an unmodified app under each of the servers that are compared, with default settings. */
+
+import { execFile } from 'node:child_process'
+import { cpSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { totalCost } from '../../src/tools/herd/counters.js'
+import { freePorts } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import { cliPath, type TestProcess } from '../harness/test-process.js'
+import { wattVersion } from './packages.js'
+import type { Server } from './results.js'
+import {
+  listProcessTree,
+  searchPath,
+  startProgram,
+  startTimeoutMs,
+  stopProgram,
+} from './servers.js'
+
+/** What to run. */
+export interface AppSpec {
+  /** A file in `served`. */
+  readonly file: string
+  readonly workers: number
+}
+
+/** An app whose workers all listen. */
+export interface App {
+  readonly server: Server
+  /** The first of `ports`. Only the candidate 'ports' has several. */
+  readonly port: number
+  readonly ports: readonly number[]
+  /** From the start of the command until all workers listened. */
+  readonly startMs: number
+  /** All its processes, starting with the supervisor. */
+  pids(): number[]
+  /** The CPU time that they have used so far. */
+  cpuTimeUs(): number
+  /**
+   * Overwrites the app with another file from `served`, and runs the server's reload. Resolves to
+   * the output of the reload command, whether that succeeds or not.
+   */
+  deploy(file: string, abort: AbortSignal): Promise<string>
+  /** Does not drain, because a collapsed server has minutes of work queued. */
+  stop(): Promise<void>
+}
+
+/** How to operate a server. The commands are arguments of node, and run in the app's folder. */
+interface Commands {
+  readonly start: readonly string[]
+  /** Without a command, SIGHUP reloads. */
+  readonly reload?: (pid: number) => readonly string[]
+  /** For a server that has files outside the app's folder to remove. */
+  readonly stopSignal?: NodeJS.Signals
+}
+
+/** Otherwise pm2 reports its version to its makers, at its first start and then daily. */
+const noTelemetry = { PM2_DISCRETE_MODE: 'true', PM2_DISABLE_VERSION_CHECK: 'true' }
+
+function commandsOf(server: Server, workers: number, packagesFolder: string): Commands {
+  const findBin = (path: string) => {
+    const file = join(packagesFolder, 'node_modules', path)
+    if (existsSync(file)) return file
+    throw new Error(`${path} could not be installed for Node.js ${process.version}`)
+  }
+  switch (server) {
+    case 'preforkd':
+      return {
+        start: [cliPath, '--kids', `${workers}`, 'server.js'],
+        reload: (pid) => [cliPath, 'reload', '--pid', `${pid}`],
+        stopSignal: 'SIGQUIT',
+      }
+    case 'cluster-rr':
+    case 'fastify':
+      return { start: ['cluster.mjs', 'rr', `${workers}`, 'server.js'] }
+    case 'cluster-none':
+      return { start: ['cluster.mjs', 'none', `${workers}`, 'server.js'] }
+    case 'pm2': {
+      // Like `pm2 start`, but in the foreground.
+      const runtime = [findBin('pm2/bin/pm2-runtime'), 'start', '--no-auto-exit']
+      return {
+        start: [...runtime, 'server.js', '-i', `${workers}`],
+        reload: () => [findBin('pm2/bin/pm2'), 'reload', 'all'],
+      }
+    }
+    case 'watt': {
+      const cli = findBin('wattpm/bin/cli.js')
+      // `restart` replaces the workers one by one, whereas `reload` stops the whole server.
+      return { start: [cli, 'start'], reload: (pid) => [cli, 'restart', `${pid}`] }
+    }
+    case 'ports':
+      return { start: ['server.js'] }
+  }
+}
+
+/** Creates a project whose server.js is the app, and from which the packages resolve. */
+function createProject(packagesFolder: string, { file, workers }: AppSpec, port: number): string {
+  const folder = mkdtempSync(join(packagesFolder, 'app-'))
+  const writeJson = (name: string, content: object) =>
+    writeFileSync(join(folder, name), JSON.stringify(content))
+  cpSync(new URL('served', import.meta.url), folder, { recursive: true })
+  cpSync(join(folder, file), join(folder, 'server.js'))
+  writeFileSync(join(folder, 'listening'), '')
+  writeJson('package.json', { name: 'app', type: 'module', main: 'server.js' })
+  writeJson('watt.json', {
+    $schema: `https://schemas.platformatic.dev/@platformatic/node/${wattVersion}.json`,
+    runtime: {
+      server: { hostname: '127.0.0.1', port },
+      workers,
+      // Its metrics server has a fixed port.
+      metrics: false,
+      logger: { level: 'warn' },
+    },
+  })
+  return folder
+}
+
+/** @throws Error with the server's last output, if not all workers listen */
+export async function startApp(
+  server: Server,
+  spec: AppSpec,
+  packagesFolder: string,
+): Promise<App> {
+  const { start, reload, stopSignal } = commandsOf(server, spec.workers, packagesFolder)
+  const portCount = server === 'ports' ? spec.workers : 1
+  const port = await freePorts(portCount)
+  const ports = Array.from({ length: portCount }, (_, index) => port + index)
+  const folder = createProject(packagesFolder, spec, port)
+  const env = {
+    ...noTelemetry,
+    PATH: searchPath,
+    NODE_ENV: 'production',
+    LISTENING_FILE: join(folder, 'listening'),
+    HOME: folder,
+    PM2_HOME: join(folder, 'pm2'),
+    TMPDIR: folder,
+    XDG_RUNTIME_DIR: folder,
+    PREFORKD_TMPDIR: folder,
+  }
+
+  const startedAt = performance.now()
+  const programs = ports.map((each) =>
+    startProgram([process.execPath, ...start], { ...env, APP_PORT: `${each}` }, folder),
+  )
+  const supervisor = programs[0] as TestProcess
+  const pids = () => programs.flatMap(listProcessTree)
+  const stop = async () => {
+    for (const program of programs) await stopProgram(program, stopSignal)
+    rmSync(folder, { recursive: true, force: true })
+  }
+  const areAllListening = () => {
+    if (supervisor.exit !== undefined) throw new Error(`it has exited with ${supervisor.exit}`)
+    return statSync(env.LISTENING_FILE).size >= spec.workers
+  }
+  try {
+    await waitUntil(areAllListening, `${spec.workers} workers to listen`, startTimeoutMs)
+  } catch (error) {
+    await stop()
+    throw new Error(`${(error as Error).message}:\n${supervisor.outputTail}`)
+  }
+
+  return {
+    server,
+    port,
+    ports,
+    startMs: performance.now() - startedAt,
+    pids,
+    cpuTimeUs: () => (totalCost(pids(), 'all').cpuNs ?? Number.NaN) / 1_000,
+    async deploy(file, abort) {
+      cpSync(join(folder, file), join(folder, 'server.js'))
+      if (reload === undefined) {
+        supervisor.signal('SIGHUP')
+        return ''
+      }
+      const options = { cwd: folder, env, signal: abort }
+      return new Promise((resolve) =>
+        execFile(process.execPath, reload(supervisor.pid), options, (_error, stdout, stderr) =>
+          resolve(stdout + stderr),
+        ),
+      )
+    },
+    stop,
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Clients that send each request on a new connection. They share CPUs with the servers, so they
+ * parse as little as possible.
+ */
+
+import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Arrival, Outcome } from './arrivals.js'
+
+/** Clients hang up after this long. */
+const clientTimeoutMs = 2_000
+
+const buffer = Buffer.allocUnsafe(64 * 1024)
+
+const isServed = (response: string) => response.startsWith('HTTP/1.1 200 ')
+
+/** Resolves to the start of the response, or to the reason why there is no complete one. */
+function sendRequest(port: number, request: string): Promise<string> {
+  return new Promise((resolve) => {
+    let response = ''
+    const callback = (length: number) => {
+      response += buffer.toString('latin1', 0, Math.min(length, 512))
+      return true
+    }
+    const socket = connect({ host: '127.0.0.1', port, onread: { buffer, callback } })
+    const finish = (result: string) => {
+      clearTimeout(timer)
+      socket.destroy()
+      resolve(result)
+    }
+    const timer = setTimeout(finish, clientTimeoutMs, 'timeout')
+    socket.on('error', ({ code = 'error' }: NodeJS.ErrnoException) => finish(code))
+    socket.on('end', () => finish(response || 'closed'))
+    socket.write(`${request} HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n`)
+  })
+}
+
+/** Sends each request when it is due, regardless of earlier responses: an open loop. */
+export async function offerLoad(port: number, arrivals: readonly Arrival[]): Promise<Outcome[]> {
+  const startedAt = performance.now()
+  const elapsedMs = () => performance.now() - startedAt
+  const send = async ({ dueAt, request }: Arrival): Promise<Outcome> => {
+    const sentAt = elapsedMs()
+    const response = await sendRequest(port, request)
+    const servedAt = isServed(response) ? elapsedMs() : undefined
+    return { dueAt, request, sentAt, servedAt, response }
+  }
+  const outcomes: Promise<Outcome>[] = []
+  for (const arrival of arrivals) {
+    if (arrival.dueAt - elapsedMs() >= 1) await sleep(arrival.dueAt - elapsedMs())
+    outcomes.push(send(arrival))
+  }
+  return Promise.all(outcomes)
+}
+
+/**
+ * Sends `count` requests in a closed loop: each client sends the next when it has a response.
+ * Resolves to the requests per second.
+ * @throws Error if 20 requests fail
+ */
+export async function sendRequests(port: number, count: number, clients: number): Promise<number> {
+  const startedAt = performance.now()
+  let sentCount = 0
+  let failedCount = 0
+  const runClient = async () => {
+    while (sentCount++ < count) {
+      while (!isServed(await sendRequest(port, 'GET /'))) {
+        if (++failedCount >= 20) throw new Error(`${failedCount} requests have failed`)
+        await sleep(200)
+      }
+    }
+  }
+  await Promise.all(Array.from({ length: clients }, runClient))
+  return (1_000 * count) / (performance.now() - startedAt)
+}

@@ -1,0 +1,37 @@
+/** Measures the maximum throughput of a hello-world app, when it is warm and right after a start. */
+
+import type { Bench } from '../bench.js'
+import type { App } from '../candidates.js'
+import { type Figures, mainServers, type Server } from '../results.js'
+import { throughputPair } from '../scenarios.js'
+import { type Connections, runWrk } from '../wrk.js'
+
+export async function measureThroughput(bench: Bench): Promise<void> {
+  const { rounds, otherRounds, seconds, freshRounds, freshSeconds } = bench.plan.throughput
+  const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers: 4 })
+
+  await bench.withApps(mainServers, start, async (apps) => {
+    const pair = apps.filter(({ server }) => throughputPair.includes(server))
+    for (const connections of ['keep-alive', 'new'] as const) {
+      for (const { server, port } of apps)
+        await bench.attempt(server, () => runWrk(port, connections, bench.plan.warmUpSeconds))
+      for (let round = 0; round < rounds; round++) {
+        await bench.measureInTurns(connections, round, round < otherRounds ? apps : pair, (app) =>
+          saturate(app, connections, seconds),
+        )
+      }
+    }
+  })
+  for (let round = 0; round < freshRounds; round++) {
+    await bench.measureFresh('fresh', round, throughputPair, start, (app) =>
+      saturate(app, 'keep-alive', freshSeconds),
+    )
+  }
+}
+
+async function saturate(app: App, connections: Connections, seconds: number): Promise<Figures> {
+  const cpuBeforeUs = app.cpuTimeUs()
+  const { requests, perSecond, failed } = await runWrk(app.port, connections, seconds)
+  if (requests === 0) throw new Error('it has answered no request')
+  return { perSecond, cpuUs: (app.cpuTimeUs() - cpuBeforeUs) / requests, failed }
+}

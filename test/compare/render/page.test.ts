@@ -1,0 +1,169 @@
+/** Tests how the results of the benchmarks become tables and plots. */
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'tap'
+import { root } from '../../docs/pages.js'
+import { fullPlan, quickPlan } from '../plan.js'
+import { type Figures, type Results, type Sample, type Server, sectionNames } from '../results.js'
+import { renderBlocks, renderPlots, replaceBlocks } from './page.js'
+
+const sample = (scenario: string, server: Server, figures: Figures, round = 0): Sample => ({
+  scenario,
+  server,
+  round,
+  figures,
+})
+const section = (...samples: Sample[]) => ({ samples, failures: [], seconds: 60 })
+const rounds = (server: Server, rates: readonly (number | undefined)[]) =>
+  rates.flatMap((perSecond, round) =>
+    perSecond === undefined
+      ? []
+      : sample('keep-alive', server, { perSecond, cpuUs: 20.04, failed: round }, round),
+  )
+const deploy = (failed: number, lastOldShare: number, lastNewShare: number) => ({
+  sent: 2_000,
+  failed,
+  lastOldShare,
+  lastNewShare,
+  lastFailedShare: 1 - lastOldShare - lastNewShare,
+})
+
+const results: Results = {
+  environment: {
+    startedAt: '2026-01-02T03:04:05.000Z',
+    cpuModel: 'Chip\u00ae 9',
+    cpuCount: 2,
+    isBusy: false,
+    versions: { 'Node.js': '22.1.0' },
+  },
+  plan: fullPlan,
+  sections: {
+    overload: section(
+      sample('capacity', 'cluster-rr', { perSecond: 46.54 }),
+      sample('Without a proxy, 5x', 'preforkd', { goodput: 0.874, p50Ms: 123.4, recoveryMs: 420 }),
+      sample('Without a proxy, 5x', 'pm2', { goodput: 0, p50Ms: null, recoveryMs: null }),
+    ),
+    latency: section(
+      sample('4 nginx workers', 'preforkd', { p50Ms: 0.854, p90Ms: 1.97, p99Ms: 25, failed: 0 }),
+      sample('4 nginx workers', 'watt', { p50Ms: 1, p90Ms: 30, p99Ms: 1_234.5, failed: 3 }),
+    ),
+    deploys: section(
+      sample('Release answers 500', 'preforkd', deploy(12, 1, 0)),
+      sample('Release answers 500', 'pm2', deploy(1_800, 0, 0)),
+      sample('Good release', 'pm2', deploy(0, 0.5, 0.5)),
+    ),
+    throughput: section(
+      ...rounds('preforkd', [10_000, 40_000, 33_000, 20_000, 60_000]),
+      ...rounds('cluster-none', [20_000, 40_000, 30_000, 10_000, 50_000]),
+      ...rounds('watt', [undefined, 10_000]),
+    ),
+    memory: section(
+      sample('express', 'watt', { startMb: 300.4, totalMb: 350, supervisorMb: null }),
+    ),
+    start: section(sample('hello', 'pm2', { startMs: 1_234 })),
+    'light-load': section(sample('hello', 'preforkd', { cpuUs: 456.7, p50Ms: 0.5 })),
+  },
+}
+const emptyResults: Results = { ...results, sections: {} }
+
+/** Removes the padding of tables and the line breaks of prose. */
+const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
+
+const expectations: readonly [block: string, title: string, text: string][] = [
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 7 min'],
+  ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
+  ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
+  ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
+  ['overload', 'a server that collapses', '| pm2 | - | - | - | 0% | over 2 s |'],
+  ['overload', 'a server that was not measured', '| Watt | - | - | - | - | - |'],
+  ['latency', 'percentiles', '| preforkd | - | 0.85 / 2.0 / 25.0 | - |'],
+  ['latency', 'failed requests', '| 1.0 / 30.0 / 1,235 (3 failed) |'],
+  ['deploys', 'a rejected release', '| preforkd | 12 of 2,000 (old release) | - | - |'],
+  ['deploys', 'an outage', '| pm2 | 1,800 of 2,000 (errors) |'],
+  ['deploys', 'an unfinished reload', '| 0 of 2,000 (old release and new release) |'],
+  [
+    'throughput',
+    'ratios within rounds',
+    '| preforkd | 33,000 | 1.10 (1.00-1.20) | 20.0 | 10 | 5 |',
+  ],
+  ['throughput', 'no ratio for the baseline', '| SCHED_NONE | 30,000 | - |'],
+  [
+    'throughput',
+    'a server that missed rounds',
+    '| Watt | 10,000 | 0.25 (0.25-0.25) | 20.0 | 1 | 1 |',
+  ],
+  ['memory', 'a server without worker processes', '| Watt | 300 | 350 | - | - |'],
+  ['start', 'seconds', '| pm2 | 1.23 (1.23-1.23) | 1 |'],
+  ['light-load', 'CPU time and latency', '| preforkd | 457 | 0.50 | 1 |'],
+  ['headlines', 'goodput', 'the capacity | 87% | - | 0% | - |'],
+  ['headlines', 'tail latency', 'block | 25.0 | - | - | 1,235 |'],
+  ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
+  [
+    'headlines',
+    'throughput',
+    'Keep-alive throughput, relative to SCHED_NONE | 1.10 | - | - | 0.25 |',
+  ],
+]
+
+void test('bench rendering: each block shows the figures of its samples', async (t) => {
+  const blocks = renderBlocks(results)
+  for (const [block, title, text] of expectations)
+    t.match(collapseSpaces(blocks[block]), text, `${block}: ${title}`)
+  t.notMatch(blocks.method, 'Warning')
+})
+
+const failures = [
+  { server: 'watt', message: 'one' },
+  { server: 'watt', message: 'two' },
+] as const
+const flawedRuns: readonly [title: string, changes: Partial<Results>, warning: string][] = [
+  ['a quick run', { plan: quickPlan }, 'This was a quick run'],
+  ['a busy machine', { environment: { ...results.environment, isBusy: true } }, 'Other programs'],
+  ['an interrupted run', { sections: { overload: section() } }, 'missing: latency, deploys,'],
+  [
+    'a failed server',
+    { sections: { ...results.sections, start: { ...section(), failures } } },
+    'missing: start (Watt).',
+  ],
+]
+
+void test('bench rendering: the page and the README warn about a flawed run', async (t) => {
+  for (const [title, changes, warning] of flawedRuns) {
+    const { method, headlines } = renderBlocks({ ...results, ...changes })
+    t.match(collapseSpaces(method), warning, title)
+    t.match(collapseSpaces(headlines), warning, title)
+  }
+})
+
+void test('bench rendering: missing figures never show as NaN, in a table or a plot', async (t) => {
+  for (const each of [results, emptyResults]) {
+    for (const [name, text] of Object.entries({ ...renderBlocks(each), ...renderPlots(each) }))
+      t.notMatch(text, /NaN|undefined|null|Infinity/, name)
+  }
+})
+
+void test('bench rendering: a plot has a marker for each figure', async (t) => {
+  const countMarkers = (each: Results) =>
+    Object.values(renderPlots(each)).map((svg) => svg.split('<path ').length - 1)
+  t.strictSame(countMarkers(emptyResults), [6, 6], 'only those of the legend')
+  t.strictSame(countMarkers(results), [6 + 2, 6 + 6])
+})
+
+void test('bench rendering: only the text between the markers is replaced', async (t) => {
+  const block = (name: string, text: string) =>
+    `<!-- Made by npm run bench: ${name}. Do not edit. -->\n${text}<!-- end -->\n`
+  const page = `a\n${block('x', 'old\n')}b\n${block('y', '')}c\n`
+  t.equal(
+    replaceBlocks(page, { x: '$& 1\n', y: '2\n' }),
+    `a\n${block('x', '\n$& 1\n\n')}b\n${block('y', '\n2\n\n')}c\n`,
+  )
+  t.throws(() => replaceBlocks(page, { x: '' }), /no benchmark writes the block y/)
+})
+
+void test('bench rendering: the page and the README have a place for every block', async (t) => {
+  const blocksIn = (page: string) =>
+    readFileSync(join(root, page), 'utf8').match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
+  t.strictSame(blocksIn('docs/performance.md'), ['method', ...sectionNames])
+  t.strictSame(blocksIn('README.md'), ['headlines'])
+})

@@ -1,0 +1,166 @@
+/** Renders everything that a run writes into the performance page and the README. Pure. */
+
+import { markdownTable, wrapText } from '../../docs/markdown.js'
+import { type Results, type Server, sectionNames, serverNames } from '../results.js'
+import {
+  baseline,
+  deployServers,
+  latencyPercentiles,
+  latencyRoutes,
+  overloadRoutes,
+  releases,
+  spikeScenario,
+} from '../scenarios.js'
+import { drawPlot } from './plot.js'
+import { formatMeasure, formatNumber, formatPercent, median, Series } from './samples.js'
+import { sectionRenderers } from './sections.js'
+
+/** Markdown by the name of its block: `method`, `headlines`, or a section. */
+export function renderBlocks(results: Results): Record<string, string> {
+  const blocks: Record<string, string> = {
+    method: renderMethod(results),
+    headlines: renderHeadlines(results),
+  }
+  for (const name of sectionNames) blocks[name] = sectionRenderers[name](results).join('\n')
+  return blocks
+}
+
+const blockPattern =
+  /^(<!-- Made by npm run bench: (\S+)\. Do not edit\. -->\n).*?^<!-- end -->$/gms
+
+/**
+ * Replaces the generated blocks of a page, and keeps the hand-written rest.
+ * @throws Error if the page has an unknown block
+ */
+export function replaceBlocks(page: string, blocks: Readonly<Record<string, string>>): string {
+  return page.replaceAll(blockPattern, (_block, marker: string, name: string) => {
+    if (!Object.hasOwn(blocks, name)) throw new Error(`no benchmark writes the block ${name}`)
+    return `${marker}\n${blocks[name]}\n<!-- end -->`
+  })
+}
+
+function renderMethod(results: Results): string {
+  const { startedAt, cpuCount, cpuModel, versions } = results.environment
+  const seconds = Object.values(results.sections).reduce((sum, each) => sum + each.seconds, 0)
+  const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`)
+  const text = `The run was on ${startedAt.slice(0, 10)} and took ${Math.round(seconds / 60)} min,
+    on a machine with ${cpuCount} CPU cores (${cpuModel.replaceAll(/[^ -~]/g, '')}). It used
+    ${programs.join(', ')}. Clients connect over loopback, and share those cores with the servers.
+    Where there are several rounds, the servers take turns in changing order, and a figure is the
+    median, with the quartiles in parentheses. A ratio is computed within each round.`
+  return [wrapText(text), ...renderWarnings(results)].join('\n')
+}
+
+/** Says what makes the figures of a run unreliable or incomplete. */
+function renderWarnings({ environment, plan, sections }: Results): string[] {
+  const gaps = sectionNames.flatMap((name) => {
+    const failures = sections[name]?.failures ?? [{ server: undefined }]
+    const culprits = failures.map(({ server }) => (server ? ` (${serverNames[server]})` : ''))
+    return [...new Set(culprits)].map((culprit) => name + culprit)
+  })
+  const warnings = [
+    plan.isQuick && 'This was a quick run, whose rounds are too short to compare servers.',
+    environment.isBusy && 'Other programs were using the CPU.',
+    gaps.length > 0 && `Some measurements failed or are missing: ${gaps.join(', ')}.`,
+  ].filter(Boolean)
+  return warnings.length === 0 ? [] : [wrapText(`**Warning:** ${warnings.join(' ')}`)]
+}
+
+function renderHeadlines(results: Results): string {
+  const maxLoad = Math.max(...results.plan.overload.loads)
+  const spike = spikeScenario(overloadRoutes.direct, maxLoad)
+  const row = (title: string, cellOf: (server: Server) => string) => [
+    title,
+    ...deployServers.map(cellOf),
+  ]
+  const throughputRow = (title: string, scenario: string) =>
+    row(`${title}, relative to ${serverNames[baseline]}`, (server) => {
+      const seriesOf = (each: Server) => new Series(results, 'throughput', scenario, each)
+      return formatNumber(median(seriesOf(server).ratiosTo(seriesOf(baseline), 'perSecond')), 2)
+    })
+  const rows = [
+    row(`Goodput at ${maxLoad} times the capacity`, (server) =>
+      formatPercent(new Series(results, 'overload', spike, server).median('goodput')),
+    ),
+    row('p99 in ms behind nginx, if some requests block', (server) => {
+      const { title } = latencyRoutes.fourWorkers
+      return formatMeasure(new Series(results, 'latency', title, server).median('p99Ms'))
+    }),
+    row(
+      `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
+      (server) =>
+        formatNumber(new Series(results, 'deploys', releases.errors.title, server).sum('failed')),
+    ),
+    throughputRow('Keep-alive throughput', 'keep-alive'),
+    throughputRow('Throughput on new connections', 'new'),
+    row('Memory in MB, with 4 Express workers', (server) =>
+      formatNumber(new Series(results, 'memory', 'express', server).median('totalMb')),
+    ),
+  ]
+  const table = markdownTable(
+    row('Benchmark', (server) => serverNames[server]),
+    rows,
+  )
+  return [table, ...renderWarnings(results)].join('\n')
+}
+
+/** SVG by the name of its file. */
+export function renderPlots(results: Results): Record<string, string> {
+  return { 'overload.svg': plotOverload(results), 'latency.svg': plotLatency(results) }
+}
+
+function plotOverload(results: Results): string {
+  const { loads } = results.plan.overload
+  return drawPlot({
+    title: 'Goodput against offered load',
+    x: {
+      title: 'offered load, as a multiple of the capacity',
+      ticks: loads.map((load) => [load, `${load}x`]),
+    },
+    y: {
+      title: 'goodput, share of the capacity',
+      ticks: [0, 0.25, 0.5, 0.75, 1].map((share) => [share, formatPercent(share)]),
+    },
+    ideal: [
+      [0, 0],
+      [1, 1],
+      [Math.max(...loads), 1],
+    ],
+    panels: Object.values(overloadRoutes).map((route) => ({
+      title: route.title,
+      lines: route.servers.map((server) => ({
+        server,
+        points: loads.map((load) => [
+          load,
+          new Series(results, 'overload', spikeScenario(route, load), server).median('goodput'),
+        ]),
+      })),
+    })),
+  })
+}
+
+function plotLatency(results: Results): string {
+  const panels = [latencyRoutes.oneWorker, latencyRoutes.fourWorkers].map(({ title, servers }) => ({
+    title,
+    lines: servers.map((server) => {
+      const series = new Series(results, 'latency', title, server)
+      const points = latencyPercentiles.map(
+        (p, at) => [at + 0.3, series.median(`p${p}Ms`)] as const,
+      )
+      return { server, points }
+    }),
+  }))
+  const latencies = panels.flatMap(({ lines }) =>
+    lines.flatMap(({ points }) => points.map(([, ms]) => ms)),
+  )
+  const stepMs = 5 * Math.ceil(Math.max(1, ...latencies.filter(Number.isFinite)) / 20)
+  return drawPlot({
+    title: 'Latency of fast requests behind nginx',
+    x: { title: 'percentile', ticks: latencyPercentiles.map((p, at) => [at + 0.3, `p${p}`]) },
+    y: {
+      title: 'latency in ms',
+      ticks: [0, 1, 2, 3, 4].map((step) => [step * stepMs, formatNumber(step * stepMs)]),
+    },
+    panels,
+  })
+}

@@ -1,0 +1,195 @@
+/** Renders the results of each benchmark as Markdown. Pure. */
+
+import { markdownTable, wrapText } from '../../docs/markdown.js'
+import {
+  mainServers,
+  type Results,
+  type SectionName,
+  type Server,
+  serverNames,
+} from '../results.js'
+import {
+  baseline,
+  deployServers,
+  latencyRoutes,
+  overloadRoutes,
+  releases,
+  spikeScenario,
+  throughputPair,
+} from '../scenarios.js'
+import {
+  formatMeasure,
+  formatNumber,
+  formatPercent,
+  formatQuartiles,
+  noFigure,
+  Series,
+} from './samples.js'
+
+/** A table with a row for each server. */
+function serverTable(
+  head: readonly string[],
+  servers: readonly Server[],
+  cellsOf: (server: Server) => readonly string[],
+): string {
+  return markdownTable(
+    head,
+    servers.map((server) => [serverNames[server], ...cellsOf(server)]),
+  )
+}
+
+function renderOverload(results: Results): string[] {
+  const { loads, seconds, settleSeconds, recoverySeconds } = results.plan.overload
+  const capacity = new Series(results, 'overload', 'capacity', 'cluster-rr').median('perSecond')
+  const maxLoad = Math.max(...loads)
+  const formatSpike = (spike: Series) => {
+    const goodput = formatPercent(spike.median('goodput'))
+    const p50Ms = spike.median('p50Ms')
+    return Number.isNaN(p50Ms) ? goodput : `${goodput}, ${formatNumber(p50Ms)} ms`
+  }
+  const formatRecovery = (spike: Series) => {
+    if (spike.rounds === 0) return noFigure
+    const recoveryMs = spike.median('recoveryMs')
+    if (Number.isNaN(recoveryMs)) return `over ${recoverySeconds - 1} s`
+    return `${formatNumber(recoveryMs / 1_000, 1)} s`
+  }
+  const tables = Object.values(overloadRoutes).map((route) =>
+    serverTable(
+      [route.title, ...loads.map((load) => `${load}x`), `Recovery from ${maxLoad}x`],
+      route.servers,
+      (server) => {
+        const spikeAt = (load: number) =>
+          new Series(results, 'overload', spikeScenario(route, load), server)
+        return [...loads.map(spikeAt).map(formatSpike), formatRecovery(spikeAt(maxLoad))]
+      },
+    ),
+  )
+  const caption = `The capacity is ${formatMeasure(capacity)} requests/s. Each load lasts
+    ${seconds} s, of which the first ${settleSeconds} s do not count. The tables show the goodput,
+    and the median latency of the requests that were served.`
+  return [wrapText(caption), ...tables]
+}
+
+function renderLatency(results: Results): string[] {
+  const { seconds, settleSeconds } = results.plan.latency
+  const routes = Object.values(latencyRoutes)
+  const table = serverTable(
+    ['p50 / p90 / p99 in ms', ...routes.map(({ title }) => title)],
+    latencyRoutes.oneWorker.servers,
+    (server) =>
+      routes.map(({ title }) => {
+        const series = new Series(results, 'latency', title, server)
+        if (series.rounds === 0) return noFigure
+        const latencies = ['p50Ms', 'p90Ms', 'p99Ms'].map((name) => series.median(name))
+        const failedCount = series.sum('failed')
+        const note = failedCount > 0 ? ` (${formatNumber(failedCount)} failed)` : ''
+        return latencies.map(formatMeasure).join(' / ') + note
+      }),
+  )
+  const caption = `Each column covers ${seconds} s of load, after ${settleSeconds} s to settle.`
+  return [wrapText(caption), table]
+}
+
+/** What the clients of a deploy got in its last second. */
+function describeEndState(deploy: Series): string {
+  const states = {
+    lastOldShare: 'old release',
+    lastNewShare: 'new release',
+    lastFailedShare: 'errors',
+  }
+  return Object.entries(states)
+    .flatMap(([figure, state]) => (deploy.median(figure) > 0 ? state : []))
+    .join(' and ')
+}
+
+function renderDeploys(results: Results): string[] {
+  const { seconds } = results.plan.deploys
+  const titles = Object.values(releases).map(({ title }) => title)
+  const table = serverTable(['Failed requests', ...titles], deployServers, (server) =>
+    titles.map((title) => {
+      const deploy = new Series(results, 'deploys', title, server)
+      if (deploy.rounds === 0) return noFigure
+      const [failed, sent] = ['failed', 'sent'].map((figure) => formatNumber(deploy.sum(figure)))
+      return `${failed} of ${sent} (${describeEndState(deploy)})`
+    }),
+  )
+  const caption = `The table covers the first ${seconds} s of each deploy. The parentheses say what
+    clients got in the last of those seconds, so "errors" means that the count was still rising.`
+  return [wrapText(caption), table]
+}
+
+function renderThroughput(results: Results): string[] {
+  const { seconds, freshSeconds } = results.plan.throughput
+  const table = (title: string, scenario: string, servers: readonly Server[]) => {
+    const seriesOf = (server: Server) => new Series(results, 'throughput', scenario, server)
+    const ratio = `Ratio to ${serverNames[baseline]}`
+    const head = [title, 'Requests/s', ratio, 'CPU per request, us', 'Failed', 'Rounds']
+    return serverTable(head, servers, (server) => {
+      const series = seriesOf(server)
+      const ratios = server === baseline ? [] : series.ratiosTo(seriesOf(baseline), 'perSecond')
+      return [
+        formatNumber(series.median('perSecond')),
+        formatQuartiles(ratios),
+        formatMeasure(series.median('cpuUs')),
+        formatNumber(series.sum('failed')),
+        formatNumber(series.rounds),
+      ]
+    })
+  }
+  const caption = `After a warm-up of ${results.plan.warmUpSeconds} s, the servers take turns in
+    rounds of ${seconds} s.`
+  const freshCaption = `New workers have not been optimized by V8 yet, which every reload pays for.
+    So here each round starts a new server, and measures ${freshSeconds} s on keep-alive connections
+    from the moment that all its workers listen.`
+  return [
+    wrapText(caption),
+    table('Keep-alive connections', 'keep-alive', mainServers),
+    table('New connections', 'new', mainServers),
+    wrapText(freshCaption),
+    table(`First ${freshSeconds} s`, 'fresh', throughputPair),
+  ]
+}
+
+function renderMemory(results: Results): string[] {
+  const afterLoad = `Total after ${formatNumber(results.plan.memory.requests)} requests`
+  const head = ['PSS in MB', 'Total at start', afterLoad, 'Of that, supervisor', 'Each worker']
+  const table = serverTable(head, mainServers, (server) => {
+    const series = new Series(results, 'memory', 'express', server)
+    const figures = ['startMb', 'totalMb', 'supervisorMb', 'workerMb']
+    return figures.map((figure) => formatNumber(series.median(figure)))
+  })
+  return [table]
+}
+
+function renderStart(results: Results): string[] {
+  const table = serverTable(['Server', 'Start time in s', 'Rounds'], mainServers, (server) => {
+    const series = new Series(results, 'start', 'hello', server)
+    const seconds = series.values('startMs').map((ms) => ms / 1_000)
+    return [formatQuartiles(seconds), formatNumber(series.rounds)]
+  })
+  return [table]
+}
+
+function renderLightLoad(results: Results): string[] {
+  const head = ['Light load', 'CPU per request, us', 'Median latency, ms', 'Rounds']
+  const table = serverTable(head, mainServers, (server) => {
+    const series = new Series(results, 'light-load', 'hello', server)
+    return [
+      formatMeasure(series.median('cpuUs')),
+      formatMeasure(series.median('p50Ms')),
+      formatNumber(series.rounds),
+    ]
+  })
+  return [table]
+}
+
+/** Each returns the paragraphs and tables of its section. */
+export const sectionRenderers: Readonly<Record<SectionName, (results: Results) => string[]>> = {
+  overload: renderOverload,
+  latency: renderLatency,
+  deploys: renderDeploys,
+  throughput: renderThroughput,
+  memory: renderMemory,
+  start: renderStart,
+  'light-load': renderLightLoad,
+}

@@ -1,0 +1,79 @@
+/** The raw results of a run: plain data that the benchmarks write and the rendering reads. */
+
+import type { Plan } from './plan.js'
+
+export const serverNames = {
+  preforkd: 'preforkd',
+  'cluster-rr': 'node:cluster',
+  'cluster-none': 'SCHED_NONE',
+  pm2: 'pm2',
+  watt: 'Watt',
+  fastify: 'under-pressure',
+  ports: 'A port per process',
+} as const
+
+export type Server = keyof typeof serverNames
+
+/** The servers that most benchmarks compare. */
+export const mainServers: readonly Server[] = [
+  'preforkd',
+  'cluster-rr',
+  'cluster-none',
+  'pm2',
+  'watt',
+]
+
+/** The benchmarks, in the order of the page. */
+export const sectionNames = [
+  'overload',
+  'latency',
+  'deploys',
+  'throughput',
+  'memory',
+  'start',
+  'light-load',
+] as const
+
+export type SectionName = (typeof sectionNames)[number]
+
+/** Figures by name. null is a figure that does not exist, such as the median of no responses. */
+export type Figures = Readonly<Record<string, number | null>>
+
+/** One measurement of one server. */
+export interface Sample {
+  readonly scenario: string
+  readonly server: Server
+  readonly round: number
+  readonly figures: Figures
+}
+
+export interface Failure {
+  /** Absent if the benchmark as a whole has failed. */
+  readonly server?: Server
+  readonly message: string
+}
+
+export interface SectionResults {
+  readonly samples: readonly Sample[]
+  readonly failures: readonly Failure[]
+  readonly seconds: number
+}
+
+/** The conditions of a run. */
+export interface Environment {
+  /** In ISO 8601 format. */
+  readonly startedAt: string
+  readonly cpuModel: string
+  readonly cpuCount: number
+  /** Whether other programs were using the CPUs when the run began. */
+  readonly isBusy: boolean
+  /** By the name of the program. */
+  readonly versions: Readonly<Record<string, string>>
+}
+
+export interface Results {
+  readonly environment: Environment
+  readonly plan: Plan
+  /** Lacks the benchmarks that have not run. */
+  readonly sections: Partial<Record<SectionName, SectionResults>>
+}

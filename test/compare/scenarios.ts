@@ -1,0 +1,47 @@
+/** The scenarios of each benchmark, which its measurement and its rendering share. */
+
+import { mainServers, type Server } from './results.js'
+
+/** How clients reach the app. */
+export interface Route {
+  readonly title: string
+  /** 0 for no proxy. */
+  readonly nginxWorkers: number
+  readonly servers: readonly Server[]
+}
+
+const overloadServers: readonly Server[] = [...mainServers, 'fastify']
+
+export const overloadRoutes = {
+  direct: { title: 'Without a proxy', nginxWorkers: 0, servers: overloadServers },
+  nginx: { title: 'Behind nginx', nginxWorkers: 1, servers: overloadServers },
+} satisfies Record<string, Route>
+
+export function spikeScenario(route: Route, load: number): string {
+  return `${route.title}, ${load}x`
+}
+
+const proxiedServers: readonly Server[] = [...mainServers, 'ports']
+
+export const latencyRoutes = {
+  oneWorker: { title: '1 nginx worker', nginxWorkers: 1, servers: proxiedServers },
+  fourWorkers: { title: '4 nginx workers', nginxWorkers: 4, servers: proxiedServers },
+  direct: { title: 'No proxy, new connections', nginxWorkers: 0, servers: mainServers },
+} satisfies Record<string, Route>
+
+export const latencyPercentiles = [50, 75, 90, 95, 99] as const
+
+/** The scheduling policy of node:cluster makes no difference to a deploy. */
+export const deployServers = mainServers.filter((server) => server !== 'cluster-none')
+
+export const releases = {
+  errors: { title: 'Release answers 500', file: 'release-500.mjs' },
+  crash: { title: 'Release crashes at start', file: 'release-crash.mjs' },
+  good: { title: 'Good release', file: 'release-good.mjs' },
+} as const
+
+/** The server to which throughput is compared. */
+export const baseline = 'cluster-none' satisfies Server
+
+/** These two get the most rounds of the throughput benchmark. */
+export const throughputPair: readonly Server[] = ['preforkd', baseline]

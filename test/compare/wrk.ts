@@ -1,0 +1,45 @@
+/** Runs wrk, the load generator for maximum throughput. */
+
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+
+/** How long wrk may run beyond the measurement time. */
+const extraTimeoutMs = 20_000
+
+export type Connections = 'keep-alive' | 'new'
+
+export interface Throughput {
+  readonly requests: number
+  readonly perSecond: number
+  /** Socket errors and responses other than 2xx and 3xx. */
+  readonly failed: number
+}
+
+export async function runWrk(
+  port: number,
+  connections: Connections,
+  seconds: number,
+): Promise<Throughput> {
+  const headers = connections === 'new' ? ['-H', 'Connection: close'] : []
+  const args = ['-t1', '-c32', `-d${seconds}s`, ...headers, `http://127.0.0.1:${port}/`]
+  const timeout = seconds * 1_000 + extraTimeoutMs
+  const { stdout } = await promisify(execFile)('wrk', args, { timeout })
+  return parseWrkOutput(stdout)
+}
+
+export function parseWrkOutput(output: string): Throughput {
+  const errors = /Socket errors: (.+)/.exec(output)?.[1] ?? ''
+  const counts = [...errors.matchAll(/\d+/g)].map(Number)
+  const badStatusCount = Number(/Non-2xx or 3xx responses: (\d+)/.exec(output)?.[1] ?? 0)
+  return {
+    requests: matchNumber(output, /(\d+) requests in/),
+    perSecond: matchNumber(output, /^Requests\/sec: +([\d.]+)/m),
+    failed: counts.reduce((sum, count) => sum + count, badStatusCount),
+  }
+}
+
+function matchNumber(text: string, pattern: RegExp): number {
+  const capturedText = pattern.exec(text)?.[1]
+  if (capturedText === undefined) throw new Error(`no ${pattern} in ${text}`)
+  return Number(capturedText)
+}
