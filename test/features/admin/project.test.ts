@@ -1,8 +1,16 @@
 /** Which directories count as the same project. */
 
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { findProject, isOtherProject, type Project } from '../../../src/features/admin/project.js'
+import {
+  findProject,
+  findServerProjects,
+  isOtherProject,
+  type Project,
+} from '../../../src/features/admin/project.js'
+import type { Options } from '../../../src/options/registry.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
 
 /** Parses `PATH`, optionally followed by `->REAL_PATH`, `name=PACKAGE` and `config`. */
 function parseProject(text: string): Project {
@@ -37,6 +45,12 @@ const sameProjectPairs = [
   ['/srv/shop/20240201-9fceb02 name=shop', '/srv/shop/current name=shop'],
   ['/srv/shop/dist name=shop', '/srv/shop name=shop'],
   ['/repo name=all', '/repo/apps/shop name=shop config'],
+  ['/srv/shop/live ->/srv/shop/blue', '/srv/shop/green'],
+  ['/srv/shop/builds/green', '/srv/shop/live ->/srv/shop/builds/blue'],
+  ['/srv/shop name=shop config', '/srv/shop/dist name=shop config'],
+  ['/srv/shop name=shop', '/srv/shop/dist'],
+  ['/srv/shop/v2 name=shop', '/srv/shop/v1'],
+  ['/srv/shop/v2', '/srv/shop/v1 name=shop'],
 ] as const
 
 const otherProjectPairs = [
@@ -56,6 +70,10 @@ const otherProjectPairs = [
   ['/repo/apps/blog', '/repo/apps/shop'],
   ['/repo/apps/blog name=blog', '/repo name=all'],
   ['/srv config', '/srv/shop config'],
+  ['/data/blog', '/shop ->/data/shop'],
+  ['/srv/blog/green', '/srv/shop/live ->/srv/shop/blue'],
+  ['/srv/shop/green name=blog', '/srv/shop/live ->/srv/shop/blue name=shop'],
+  ['/srv/shop/v2 config', '/srv/shop/v1/api config'],
 ] as const
 
 test('isOtherProject: releases of one app are one project, and other apps are not', async (t) => {
@@ -85,4 +103,29 @@ test('findProject: finds the nearest package.json or configuration file', async 
   t.has(findProject(join(root, 'api')), { path: join(root, 'api'), hasConfiguration: true })
   t.has(findProject(join(root, 'broken')), { path: join(root, 'broken'), packageName: '' })
   t.equal(findProject('/'), undefined)
+})
+
+test('findServerProjects: includes the code and the configuration, but not a home', async (t) => {
+  const root = shortTempDirectory(t)
+  const [home, code, settings] = [join(root, 'home'), join(root, 'code'), join(root, 'etc')]
+  for (const directory of [home, code, settings]) mkdirSync(directory)
+  writeFileSync(join(home, 'package.json'), '{}')
+  writeFileSync(join(code, 'package.json'), '{ "name": 7 }')
+  const { HOME } = process.env
+  process.env.HOME = home
+  t.teardown(() => {
+    if (HOME === undefined) delete process.env.HOME
+    else process.env.HOME = HOME
+  })
+  const options = { chdir: home, serves: { path: join(code, 'lib/app.js') } } as Options
+  const projects = findServerProjects(options, [join(settings, 'a.json'), join(code, 'b.json')])
+  t.strictSame(
+    projects
+      .filter(({ path }) => path.startsWith(root))
+      .map(({ path, packageName }) => [path, packageName]),
+    [
+      [settings, ''],
+      [code, ''],
+    ],
+  )
 })

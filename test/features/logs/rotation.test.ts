@@ -1,6 +1,6 @@
 /** Rotation of the log and the access log by size. */
 
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { openLogFile } from '../../../src/features/logs/log-file.js'
@@ -75,4 +75,30 @@ test('accessLogMaxSize: rotates the access log', async (t) => {
   await waitUntil(() => readOrEmpty(`${path}.1`).length === 1_000_000, 'the rotation')
   await server.stop(t)
   t.match(readOrEmpty(path), /^127\.0\.0\.1 .*"GET \/cart /)
+})
+
+test('rotation: an empty file is kept, and a gap in the numbers is filled first', async (t) => {
+  const path = join(shortTempDirectory(t), 'log')
+  await append(path, 'a long first line\n', 5)
+  t.notOk(existsSync(`${path}.1`))
+  writeFileSync(`${path}.2`, 'old\n')
+  await append(path, 'b\n', 5)
+  const contents = ['', '.1', '.2', '.3'].map((suffix) => readOrEmpty(path + suffix))
+  t.strictSame(contents, ['b\n', 'a long first line\n', 'old\n', ''])
+})
+
+test('rotation: a failure that returns after a success is reported again', async (t) => {
+  const path = join(shortTempDirectory(t), 'log')
+  writeFileSync(path, 'full....\n')
+  let failures = 0
+  const rotation = { maxBytes: 8, maxFiles: 1, onFailure: () => failures++ }
+  const file = openLogFile(path, undefined, 'logFile', rotation)
+  t.teardown(() => file.close())
+  for (const [i, isBlocked] of [true, true, false, true].entries()) {
+    rmSync(`${path}.1`, { recursive: true, force: true })
+    if (isBlocked) mkdirSync(`${path}.1`)
+    file.write(`line ${i}\n`)
+    await waitUntil(() => readOrEmpty(path).endsWith(`line ${i}\n`), 'the line')
+  }
+  t.equal(failures, 2)
 })

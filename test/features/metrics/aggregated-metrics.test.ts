@@ -112,3 +112,16 @@ t.test("AggregatedMetrics: the newest kid's definition of a metric wins", async 
   report(4, 'gauge')
   t.match(aggregated.text(), 'jobs gauge\njobs 1\n')
 })
+
+t.test('AggregatedMetrics: a total grows by each increase, and survives a reset', async (t) => {
+  const aggregated = new AggregatedMetrics()
+  const totalAfter = (count: number, type = 'counter') => {
+    aggregated.merge(1, [{ name: 'jobs', help: '', type, series: { '': [count] } }])
+    return Number(parseSamples(aggregated.text()).get('jobs{}'))
+  }
+  t.strictSame(
+    [3, 3, 5, 1].map((count) => totalAfter(count)),
+    [3, 3, 5, 6],
+  )
+  t.strictSame([totalAfter(1, 'gauge'), totalAfter(4)], [1, 4], 'a kid may redefine its metric')
+})

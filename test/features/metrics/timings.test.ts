@@ -119,3 +119,55 @@ t.test(
 function sum(numbers: ArrayLike<number>): number {
   return Array.from(numbers).reduce((all, each) => all + each, 0)
 }
+
+t.test('Timings: a status that contradicts the state is not measured', async (t) => {
+  const scene = Scenario.ready({ startKids: 1 })
+  const { timings, see, says } = attachTimings(scene)
+  see('accepted 1 1')
+  scene.arriveAndTurn(1)
+  for (const line of ['idle 1', 'accepted 2 1', 'accepted 1 2']) see(line)
+  scene.answerOrder(1, 1)
+  for (const line of ['done 1 2', 'done 2 1']) see(line)
+  const { starts, answers, connections } = timings
+  t.strictSame(
+    [starts, answers, connections].map(({ counts }) => sum(counts)),
+    [0, 0, 0],
+  )
+  for (const line of ['park 1 1', 'waiting 1']) says(line)
+  see('resume 1 2')
+  t.equal(sum(timings.allWaits()), 0)
+})
+
+t.test('Timings: each queued request waits from its own report', async (t) => {
+  const scene = Scenario.ready({ startKids: 1 })
+  const { timings, see } = attachTimings(scene)
+  Object.assign(scene.kid(1), { waiting: 1, parked: 9 })
+  const seeAfter = (ms: number, ...lines: string[]) => {
+    scene.now += ms
+    for (const line of lines) see(line)
+  }
+  seeAfter(0, 'waiting 1')
+  seeAfter(400, 'waiting 2')
+  seeAfter(1, 'resume 1 1', 'resume 1 1', 'waiting 1', 'waiting 0')
+  seeAfter(5_000, 'waiting 1')
+  seeAfter(10, 'resume 1 1')
+  const waits = durationBucketsMs.filter((_, bucket) => timings.allWaits()[bucket] === 1)
+  t.strictSame(waits, [1, 10, 500])
+})
+
+t.test(
+  'Timings: a reopened listener starts anew, and one without a depth is skipped',
+  async (t) => {
+    for (const depthKnown of [true, false]) {
+      const scene = Scenario.ready({ startKids: 1, depthKnown: [depthKnown] })
+      const { timings, says } = attachTimings(scene)
+      const observe = (event: object) => timings.beforeStep(scene.state, event as never, scene.now)
+      observe({ type: 'turn', depths: [5] })
+      scene.now += 100
+      observe({ type: 'opened', listener: 0 })
+      scene.arriveAndTurn(1)
+      says('accepted 1 1')
+      t.strictSame([sum(timings.waits.counts), timings.waits.sum], [Number(depthKnown), 0])
+    }
+  },
+)

@@ -84,3 +84,31 @@ t.test('blocked kids: a roll call detects them immediately', async (t) => {
   scene.dispatch({ type: 'rollCall' })
   t.strictSame(scene.states(), ['late', 'idle', 'idle', 'idle', 'idle'])
 })
+
+t.test('blocked kids: the earliest unanswered ping or order sets the time', async (t) => {
+  const kid = Scenario.ready().kid(1)
+  const timeouts = { hangMs: 9_000, answerMs: 9_000, mayBlock: false }
+  const order = { at: 100, isStanding: false }
+  for (const [changes, expected] of [
+    [{ order }, 600],
+    [{ order, ping: { since: 50 } }, 550],
+    [{ order, timeouts: { ...timeouts, answerMs: 200 } }, 200],
+    [{ order, timeouts: { ...timeouts, mayBlock: true } }, never],
+    [{ order: { ...order, isStanding: true } }, never],
+    [{ stage: 'leaving', since: 100, lastStatusAt: 300, deadline: 900 }, 600],
+    [{ stage: 'leaving', since: 300, lastStatusAt: 100, deadline: 900 }, 600],
+    [{ stage: 'killed', deadline: 900 }, never],
+    [{ order, inspectedAt: 1 }, never],
+  ] as const) {
+    t.equal(suspectedFrom({ ...kid, timeouts, ...changes } as never), expected)
+  }
+})
+
+t.test('blocked kids: a kid that has responded since is examined again', async (t) => {
+  const scene = Scenario.ready()
+  Object.assign(scene.kid(1), { ping: { since: 0 }, lastStatusAt: 900 })
+  t.strictSame(dueKids(scene, new Map([[1, 900]])), [1])
+  Object.assign(scene.kid(1), { ping: { since: 600 } })
+  Object.assign(scene.kid(2), { ping: { since: 700 } })
+  t.equal(findSuspectedKids(scene.state.kids.values(), new Map(), scene.now).next, 1_100)
+})

@@ -5,6 +5,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { Inspection } from '../../../src/features/stacks/inspection.js'
 import { InspectorNotices } from '../../../src/features/stacks/inspector-notices.js'
@@ -77,4 +78,59 @@ t.test('Inspection: an exiting process does not wait for the parent to disconnec
   }, limit)
   t.strictSame(await exit, [3, null])
   t.ok(performance.now() - startedAt < limit, "it exited before the session's timeout")
+})
+
+t.test('InspectorNotices: hides each notice as often as it is expected', async (t) => {
+  const notices = new InspectorNotices()
+  notices.expectClient()
+  notices.expectClient()
+  const attached = 'Debugger attached.'
+  const stripped = ['other', attached, attached, attached].map((line) => notices.strip(line))
+  t.strictSame(stripped, ['other', '', '', attached])
+
+  const foreign = new InspectorNotices()
+  foreign.strip(listeningNotice(validAddress))
+  t.equal(foreign.foreignAddress, '127.0.0.1:40123')
+  foreign.strip(`Debugger ending on ${validAddress}`)
+  t.equal(foreign.foreignAddress, undefined)
+})
+
+t.test('InspectorNotices: an address goes to the process that was signaled last', async (t) => {
+  const notices = new InspectorNotices()
+  const [primary, worker] = [{}, {}]
+  const receivers: string[] = []
+  notices.expect(() => receivers.push('replaced'), primary)
+  notices.expect(() => receivers.push('worker'), worker)
+  notices.expect(() => receivers.push('primary'), primary)
+  notices.scan(Buffer.from(listeningNotice(validAddress)))
+  notices.scan(Buffer.from('other output'))
+  t.strictSame(receivers, ['primary'])
+  for (let i = 0; i < 2; i++) notices.scan(Buffer.from(listeningNotice(validAddress)))
+  t.strictSame(receivers, ['primary', 'worker'])
+})
+
+t.test('InspectorNotices: a waiting kid is reported once, and only during a session', async (t) => {
+  const notices = new InspectorNotices()
+  let calls = 0
+  const printWaiting = () => notices.scan(Buffer.from('Waiting for the debugger to disconnect...'))
+  notices.expectClient(() => calls++)
+  notices.expectClient()
+  printWaiting()
+  printWaiting()
+  notices.expectClient(() => calls++)
+  notices.endClient()
+  printWaiting()
+  t.equal(calls, 1)
+})
+
+t.test('InspectorNotices: inspectors open one after another, also after a failure', async (t) => {
+  const notices = new InspectorNotices()
+  const steps: string[] = []
+  const first = notices.takeTurn(async () => {
+    await nextTurn()
+    steps.push('first')
+    throw new Error('failed')
+  })
+  await Promise.allSettled([first, notices.takeTurn(async () => steps.push('second'))])
+  t.strictSame(steps, ['first', 'second'])
 })

@@ -1,0 +1,103 @@
+/** The admin interface's own life: opening its addresses, sampling, handing over and closing. */
+
+import { existsSync, readdirSync } from 'node:fs'
+import { connect } from 'node:net'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { type Test, test } from 'tap'
+import { openDefaultSockets } from '../../../src/features/admin/control-socket.js'
+import { ControlClient } from '../../../src/features/admin/ctl/ctl-client.js'
+import { type AdminInterface, adminInterface } from '../../../src/features/admin/in-parent.js'
+import type { ServerReport } from '../../../src/features/admin/report/report.js'
+import type { Options } from '../../../src/options/registry.js'
+import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock, pollUntil, replaceProperties } from '../fake-clock.js'
+import { createRecordingLog, ScriptedServer } from '../scripted-server.js'
+import { emptyInputs } from './scripted-collector.js'
+
+const allOff = { control: undefined, status: undefined, agent: undefined }
+const unixAddress = (path: string) => ({ kind: 'unix', name: 'a', path }) as const
+
+function create(t: Test, options: Partial<Options>) {
+  const server = new ScriptedServer({ ...allOff, ...options })
+  const inputs = emptyInputs()
+  const admin = adminInterface(server.view, inputs) as Required<AdminInterface>
+  t.teardown(() => admin?.close())
+  return { server, inputs, admin }
+}
+
+test('adminInterface: does not exist without an address', async (t) => {
+  t.equal(create(t, {}).admin, undefined)
+})
+
+test('adminInterface: if one address fails, the others are closed again', async (t) => {
+  const directory = shortTempDirectory(t)
+  const status = unixAddress(join(directory, 'missing/status'))
+  const { admin } = create(t, { control: join(directory, 'control'), status })
+  await t.rejects(async () => admin.open(undefined), /missing/)
+  t.strictSame(readdirSync(directory), [])
+})
+
+test('adminInterface: samples, counts crashes and drops silent clients until it closes', async (t) => {
+  const directory = shortTempDirectory(t)
+  const [control, agent] = [join(directory, 'control'), join(directory, 'agent')]
+  const clock = new FakeClock(t)
+  const { server, inputs, admin } = create(t, { control, agent: unixAddress(agent) })
+  await admin.open(undefined)
+  t.strictSame(server.lines, [`info: agent at unix:${agent}`])
+  let samples = 0
+  inputs.loggedOverload = () => void samples++
+  const status = () => new ControlClient(control).get<ServerReport>('/status')
+
+  server.scenario.backlogs = [1]
+  clock.advance(1_000)
+  t.equal(samples, 1)
+  t.equal(await text(connect(agent)), 'up ready 82%\n')
+
+  const silence = text(connect(control))
+  for (const kid of [
+    { slots: 1 },
+    { slots: 0, stage: 'leaving' },
+    { slots: 0, stage: 'pending' },
+  ]) {
+    server.setKid(1, kid)
+    admin.ended(1, { code: 0, signal: null })
+  }
+  t.equal((await status()).crashes?.count, 1, 'only a kid that exits by itself before it is up')
+  clock.advance(11_000)
+  t.equal(await silence, '')
+
+  const subscriber = connect(control)
+  let received = ''
+  subscriber
+    .on('data', (chunk) => (received += chunk))
+    .write('GET /events HTTP/1.1\r\nHost: a\r\n\r\n')
+  await pollUntil(() => received !== '', 'the event stream')
+  await admin.close()
+  await pollUntil(() => subscriber.destroyed, 'the end of the stream')
+  t.match(received, /\r\n0\r\n\r\n$/, 'the stream ends in an orderly way')
+  samples = 0
+  clock.advance(1_000)
+  t.strictSame([samples, readdirSync(directory)], [0, []])
+})
+
+test('adminInterface: a handover leaves the fixed addresses to the new parent', async (t) => {
+  const control = join(shortTempDirectory(t), 'control')
+  const { admin } = create(t, { control })
+  await admin.open(undefined)
+  t.has(admin.handoverListeners, [{ key: `control unix:${control}` }])
+  admin.handOver()
+  await admin.close()
+  t.ok(existsSync(control))
+})
+
+test('openDefaultSockets: logs it if commands may not find the server', async (t) => {
+  const root = shortTempDirectory(t)
+  const env = { XDG_RUNTIME_DIR: join(root, 'missing'), PREFORKD_TMPDIR: join(root, 'missing') }
+  // As root, the runtime directory would be the machine's own.
+  replaceProperties(t, process, { env, geteuid: () => 4_321 })
+  const lines: string[] = []
+  const accept = () => t.fail('no socket can be open') as never
+  await openDefaultSockets('server', accept, createRecordingLog(lines))
+  t.match(lines, [/^info: no control socket, .*: cannot create .*; cannot create /])
+})
