@@ -15,10 +15,10 @@ import {
 import type { World } from './world.js'
 
 /**
- * Polling a socket for a disconnect takes about 1 us. So a kid polls at most once per interval, but
- * for every request within `alertForMs` of a hang-up.
+ * Polling a socket for a disconnect is a system call. So a kid polls at most once per interval, but
+ * for every request within `alertForMs` of a hang-up. An overload lasts for many intervals.
  */
-const checkIntervalMs = 1
+const checkIntervalMs = 10
 const alertForMs = 1_000
 /** How many running requests one sweep checks. */
 const maxSweep = 256

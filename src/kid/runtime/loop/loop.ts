@@ -60,6 +60,12 @@ export type CommandHandlers = Record<
   () => void
 >
 
+/** Work that has a slot but has not started yet. */
+interface ReadyWork {
+  readonly connection: Connection
+  readonly work: Work
+}
+
 export class Loop {
   readonly scheduler: Scheduler
   readonly world: World
@@ -84,8 +90,7 @@ export class Loop {
   readonly #halfCloseIsGone: boolean
   readonly #lineSplitter: LineSplitter
   readonly #buffer = Buffer.allocUnsafe(4096)
-  /** Work that has a slot but has not started yet. */
-  readonly #readyWork: { connection: Connection; work: Work }[] = []
+  readonly #readyWork: ReadyWork[] = []
   #isStartingWork = false
   /** Undefined until the first order of a kid whose accepts are paced. */
   #acceptPace: AcceptPace | undefined
@@ -140,7 +145,7 @@ export class Loop {
         case 'begin':
           // Work may finish synchronously and pass its slot on. Queue the next start, so that it
           // does not nest.
-          this.#readyWork.push(action as unknown as { connection: Connection; work: Work })
+          this.#readyWork.push(action as unknown as ReadyWork)
           break
         case 'look': {
           const hasBacklog = action.isUrgent
@@ -165,8 +170,7 @@ export class Loop {
       this.dispatch({ type: 'ask', connection, work })
       return
     }
-    this.#readyWork.push({ connection, work })
-    this.#startReadyWork()
+    this.#startReadyWork({ connection, work })
   }
 
   /**
@@ -194,12 +198,15 @@ export class Loop {
     return this.scheduler.takesOrders && listeners.some(({ fd }) => this.world.isReadable(fd))
   }
 
-  #startReadyWork(): void {
+  /** Starts `first`, which skips the queue because that is empty, and then all queued work. */
+  #startReadyWork(first?: ReadyWork): void {
     this.#isStartingWork = true
     try {
+      first?.connection.beginWork(first.work)
       // The queue may grow during the loop.
-      for (let next = this.#readyWork.shift(); next !== undefined; next = this.#readyWork.shift()) {
-        next.connection.beginWork(next.work)
+      while (this.#readyWork.length > 0) {
+        const { connection, work } = this.#readyWork.shift() as ReadyWork
+        connection.beginWork(work)
       }
     } finally {
       // The app may survive an exception thrown here, and later work must still start.

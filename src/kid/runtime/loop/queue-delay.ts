@@ -27,7 +27,7 @@ export class QueueDelay {
   readonly #world: World
   #roomUntil = Number.NEGATIVE_INFINITY
   #askedAt = Number.NEGATIVE_INFINITY
-  #measuredAt = Number.NEGATIVE_INFINITY
+  #measureAt = Number.NEGATIVE_INFINITY
   /** The last two samples of the kid's total CPU wait time. */
   #latestSample: CpuWaitSample
   #previousSample: CpuWaitSample
@@ -60,9 +60,10 @@ export class QueueDelay {
    * short wait, or if another request has just been measured.
    */
   measureMs(fd: number, now: number): number {
-    if (now - this.#measuredAt < measureIntervalMs) return 0
-    this.#measuredAt = now
+    if (now < this.#measureAt) return 0
     const ageMs = this.#world.tcpAgesOf(fd).received
+    // The next requests arrived later, so their waits stay short for at least the difference.
+    this.#measureAt = now + Math.max(measureIntervalMs, minWaitMs - Math.max(0, ageMs))
     const isDue = now - this.#latestSample.at >= sampleIntervalMs
     if (ageMs < minWaitMs && !isDue) return 0
     const cpuWaitMs = this.#world.cpuWaitMs()

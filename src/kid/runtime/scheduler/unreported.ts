@@ -62,11 +62,16 @@ export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
 function mergeLines(lines: readonly ConnectionCountStatus[]): ConnectionCountStatus[] {
   const countStatuses: ConnectionCountStatus[] = []
   for (const type of lineOrder) {
-    const counts = new Map<number, number>()
+    // Created only for types that occur: most reports have one or two.
+    let counts: Map<number, number> | undefined
     for (const line of lines) {
-      if (line.type === type) counts.set(line.seq, (counts.get(line.seq) ?? 0) + line.count)
+      if (line.type !== type) continue
+      counts ??= new Map()
+      counts.set(line.seq, (counts.get(line.seq) ?? 0) + line.count)
     }
-    for (const [seq, count] of counts) countStatuses.push({ type, seq, count })
+    counts?.forEach((count, seq) => {
+      countStatuses.push({ type, seq, count })
+    })
   }
   return countStatuses
 }
