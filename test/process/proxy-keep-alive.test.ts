@@ -1,7 +1,8 @@
 /** Which keep-alive timeout a reverse proxy gets, and the warning if the app's own is too short. */
 
 import { once } from 'node:events'
-import { connectTo, resolveEndpoint } from '../clients/tcp.js'
+import { Connection } from '../clients/http.js'
+import { connectTo, resolveEndpoint, type Target } from '../clients/tcp.js'
 import { letTimePass, withTimeout } from '../harness/processes.js'
 import { fixture, type ServerOptions, withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'
@@ -56,5 +57,34 @@ withServer(
     socket.write(request())
     t.match(`${await withTimeout(once(socket, 'data'), 'the second response')}`, /^HTTP\/1.1 200/)
     socket.destroy()
+  },
+)
+
+/** Sends requests on one connection. Returns whether it had a timeout during and after each. */
+async function timeoutsAround(served: Target, paths: string[]): Promise<boolean[]> {
+  const connection = new Connection(served)
+  for (const path of paths) await connection.request(path)
+  const { keepAliveDelayMs, timeouts } = JSON.parse((await connection.request('/')).text)
+  await connection.disconnect()
+  return timeouts.slice(0, -1).map((timeoutMs: number) => timeoutMs === keepAliveDelayMs)
+}
+
+const timeoutsApp = { app: fixture('listening/socket-timeouts.js'), kids: 1 } as const
+
+withServer(
+  "proxy keep-alive: an idle socket has no timeout, but a request's own timeout applies",
+  timeoutsApp,
+  async (t, served) => {
+    const paths = ['/', '/?later', '/?set', '/?set&later']
+    const expected = [false, false, false, false, true, false, true, false]
+    t.strictSame(await timeoutsAround(served, paths), expected)
+  },
+)
+
+withServer(
+  'proxy keep-alive: server.timeout applies, even if it equals the keep-alive delay',
+  { ...timeoutsApp, env: { SERVER_TIMEOUT: '1' } },
+  async (t, served) => {
+    t.strictSame(await timeoutsAround(served, ['/', '/?later']), [true, true, true, true])
   },
 )

@@ -8,6 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { type Slot, slotOf, type Work } from '../../kid/runtime/contract.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
+import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
 import { AbandonedRequest, onResponseClose } from './abandoned.js'
 import { afterNextPoll } from './after-poll.js'
 import { currentConnectionContext } from './async-context.js'
@@ -60,6 +61,8 @@ export interface SharedServerState {
   readonly notes: RequestObservers
   readonly proxies: ProxyConnections
   readonly router: RequestRouter | undefined
+  /** Whether Node.js uses this delay for its keep-alive timer, and for no other. */
+  isKeepAliveDelay(delayMs: number): boolean
   /** Logs a warning, once, if the app's keepAliveTimeout is too short for common proxies. */
   warnIfKeepAliveIsShort(kid: Kid): void
 }
@@ -75,7 +78,8 @@ type Response = ServerResponse & { _keepAliveTimeout?: number; readonly _last?: 
  * work.
  */
 export class HttpConnection extends ClientProgress implements Work, RequestSource {
-  declare readonly socket: Socket & { expectsNothing?: boolean; readonly clientHasEnded?: boolean }
+  declare readonly socket: Socket &
+    Partial<Pick<ConnectionSocket, 'expectsNothing' | 'clientHasEnded' | 'ignoresTimeout'>>
   readonly kid: Kid
   state: Work['state'] = 'over'
   timer: NodeJS.Timeout | undefined
@@ -244,7 +248,8 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     else {
       this.#dispatchWithSlot(response, dispatch)
       // Fast path: most requests are answered synchronously.
-      if (this.phase === 'idle') this.#finishRecord(record, response, this.#cachedRequestTime)
+      if (this.phase === 'idle' || (response._last === true && response.writableFinished))
+        this.#finishRecord(record, response, this.#cachedRequestTime)
       else this.#trackResponse(response, record)
     }
     this.#cachedRequestTime = undefined
@@ -290,9 +295,19 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     const usesProxyProtocol = this.#slot?.usesProxyProtocol === true
     this.hasProxyKeepAlive = (isLocal || usesProxyProtocol) && limits.isDefaultKeepAlive
     if (isLocal) proxies.add(this)
+    if (this.hasProxyKeepAlive) this.socket.ignoresTimeout = (ms) => this.#isKeepAliveTimer(ms)
     // A local client may also be curl or a health check, which is no reason for a warning.
     if (usesProxyProtocol || (isLocal && isForwarded(request.headers)))
       this.#serverState.warnIfKeepAliveIsShort(this.kid)
+  }
+
+  /**
+   * Whether `socket.setTimeout(timeoutMs)` is the keep-alive timer that Node.js starts after each
+   * response. It does not apply to a proxy, and costs 3 % of the smallest request.
+   */
+  #isKeepAliveTimer(timeoutMs: number): boolean {
+    if (!this.#serverState.isKeepAliveDelay(timeoutMs)) return false
+    return this.phase !== 'else' && this.#latestResponse?.writableFinished === true
   }
 
   /** Runs a callback now, or when a slot is free. */
@@ -320,12 +335,9 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
   /** Called when a slot has been assigned. */
   begin(): void {
     this.wait?.end()
-    for (
-      let dispatch = this.#queuedDispatches.shift();
-      dispatch !== undefined;
-      dispatch = this.#queuedDispatches.shift()
-    )
-      dispatch()
+    // `pop` is the same as `shift` for a single entry, and much cheaper.
+    const queue = this.#queuedDispatches
+    while (queue.length > 0) (queue.length === 1 ? queue.pop() : queue.shift())?.()
     const now = performance.now()
     if (this.#cachedRequestTime !== undefined) this.#cachedRequestTime = now
     if (this.#releasesSlot) this.#slot?.end(this)

@@ -24,6 +24,7 @@ import { Http2Connection } from './http2-connection.js'
 import { silentAfterMs } from './limits/client-progress.js'
 import { type HttpLimits, tickIntervalMs } from './limits/limits.js'
 import { shortKeepAliveWarning } from './limits/proxy-keep-alive.js'
+import { defaultKeepAliveBufferMs } from './limits/server-limits.js'
 import { ProxyConnections } from './proxy-connections.js'
 import { type RequestObservers, requestObserversOf } from './request-observers.js'
 import { type RequestRouter, routerOf } from './request-router.js'
@@ -32,6 +33,8 @@ import { connectionEventName } from './server/server-kinds.js'
 interface TaggedSocket {
   [connectionOfSocket]?: HttpConnection | undefined
   [kidOfSocket]?: Kid
+  /** Node's undocumented reference to the current response. */
+  _httpMessage?: unknown
 }
 
 type Connection = HttpConnection | Http2Connection
@@ -79,6 +82,11 @@ export class HttpConnections implements SharedServerState {
     })
   }
 
+  isKeepAliveDelay(delayMs: number): boolean {
+    const { keepAliveTimeout, timeout } = this.#server
+    return delayMs === keepAliveTimeout + defaultKeepAliveBufferMs && delayMs !== timeout
+  }
+
   /** Each kid warns, because a proxy with little traffic may only ever reach one of them. */
   warnIfKeepAliveIsShort(kid: Kid): void {
     const warning = this.#hasWarnedAboutKeepAlive ? undefined : shortKeepAliveWarning(this.limits)
@@ -94,6 +102,8 @@ export class HttpConnections implements SharedServerState {
     const taggedSocket = socket as TaggedSocket
     taggedSocket[connectionOfSocket] = connection
     taggedSocket[kidOfSocket] = kid
+    // Node.js would add this at the first request. Sockets of one shape let V8 keep its code.
+    taggedSocket._httpMessage ??= null
     this.#openConnections.add(connection)
     socket.once('close', () => {
       connection.onClose()

@@ -61,6 +61,8 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'emit(), close() and closeIdleConnections() of an HTTP server, and its listeners for request', purpose: 'slots, draining, metrics and the access log' },
   { kind: 'patch', name: 'writeHead(), write() and end() of single responses, and respond() of HTTP/2 streams', purpose: 'sticky sessions, abandoned requests and declined upgrades' },
   { kind: 'private', name: 'a timeout event that is handled keeps its HTTP connection', purpose: 'keep-alive connections of proxies', probe: keepsSocketAtTimeout },
+  { kind: 'patch', name: 'the call of socket.setTimeout() after a response', purpose: 'saving the keep-alive timer on connections of proxies' },
+  { kind: 'private', name: 'socket._httpMessage, which is null between responses', purpose: 'giving all sockets one shape in V8', probe: clearsCurrentResponse },
   { kind: 'private', name: 'response._keepAliveTimeout', purpose: 'the Keep-Alive header for proxies', probe: () => writeHead({ _keepAliveTimeout: 7_000 })._header.includes('timeout=7') },
   { kind: 'private', name: 'response.shouldKeepAlive', purpose: 'Connection: close while a kid drains', probe: () => writeHead({ shouldKeepAlive: false })._header.includes('Connection: close') },
   { kind: 'patch', name: 'push() of single requests', purpose: 'relaying a body without consuming it' },
@@ -195,6 +197,16 @@ function emitsSocketEvent(): boolean {
   return hasEmitted
 }
 
+function clearsCurrentResponse(): boolean {
+  const { IncomingMessage, ServerResponse } = loadBuiltinModule('http')
+  const socket = new (loadBuiltinModule('net').Socket)()
+  const response = new ServerResponse(new IncomingMessage(socket))
+  response.assignSocket(socket)
+  response.detachSocket(socket)
+  socket.destroy()
+  return Reflect.get(socket, '_httpMessage') === null
+}
+
 /** Creates a response with these fields, and makes it build its header. */
 function writeHead(fields: object): { _header: string; _last: boolean } {
   const { IncomingMessage, ServerResponse } = loadBuiltinModule('http')
@@ -234,7 +246,7 @@ function hasTlsParent(): boolean {
 function inheritsSocketMethods(): boolean {
   const { prototype } = loadBuiltinModule('tls').TLSSocket
   const methods = ['destroy', 'destroySoon', 'emit', 'end', 'push', 'resetAndDestroy']
-  return methods.every((name) => !Object.hasOwn(prototype, name))
+  return [...methods, 'setTimeout', '_writev'].every((name) => !Object.hasOwn(prototype, name))
 }
 
 function keepsTlsOptions(): boolean {

@@ -34,6 +34,11 @@ export interface SocketSettings {
   readonly pauseOnCreate?: boolean
 }
 
+interface BufferedWrite {
+  readonly chunk: unknown
+  readonly encoding: BufferEncoding
+}
+
 /**
  * A `net.Socket` that owns an accepted descriptor. Differences from a plain socket:
  * - An ECONNRESET error has a one-line stack. The other frames are Node.js internals and take about
@@ -57,15 +62,22 @@ export class ConnectionSocket extends Socket {
   mayDrop: number | undefined
   /** The client will send nothing more, so `destroySoon` need not wait for its FIN. */
   expectsNothing = false
+  /** `destroySoon` was called, and does not wait for the client's FIN. */
+  isDestroyedSoon = false
   /** The connection is idle. Its next bytes go to `owner` instead of the socket's readers. */
   isSilent = false
-  /** Deadline of the lingering close, on the `performance.now()` clock. */
-  lingersUntil = 0
+  /**
+   * Deadline of the lingering close, on the `performance.now()` clock. It does not start as an
+   * integer, because the first fraction would make V8 discard all code that handles sockets.
+   */
+  lingersUntil = Number.POSITIVE_INFINITY
   /**
    * Called on the client's FIN or RST, before Node.js handles it. Returning true hides the event
    * from Node.js until `resume` is called.
    */
   holdsEnd: ((resume: () => void) => boolean) | undefined
+  /** Returns true for a call of `setTimeout` that should turn the timer off instead. */
+  ignoresTimeout: ((timeoutMs: number) => boolean) | undefined
 
   constructor(fd: number, settings?: SocketSettings) {
     /*
@@ -85,6 +97,8 @@ export class ConnectionSocket extends Socket {
     }
     super(settings === undefined ? options : { ...options, ...settings })
     this.fd = fd
+    // Node.js would add this property later. Sockets of one shape let V8 keep its optimized code.
+    ;(this as { timeout?: unknown }).timeout = undefined
   }
 
   /** Whether the socket has a reader: a listener, a pipe, an iterator or a parser. */
@@ -130,8 +144,10 @@ export class ConnectionSocket extends Socket {
   }
 
   override destroySoon(): void {
-    if (this.owner === undefined || this.expectsNothing) super.destroySoon()
-    else {
+    if (this.owner === undefined || this.expectsNothing) {
+      this.isDestroyedSoon = true
+      super.destroySoon()
+    } else {
       if (this.mayDrop === undefined) this.dropRest(Number.POSITIVE_INFINITY)
       this.end()
     }
@@ -141,6 +157,23 @@ export class ConnectionSocket extends Socket {
   override resetAndDestroy(): this {
     this.expectsNothing = true
     return super.resetAndDestroy()
+  }
+
+  override setTimeout(timeoutMs: number, callback?: () => void): this {
+    if (callback !== undefined) return super.setTimeout(timeoutMs, callback)
+    if (timeoutMs !== 0 && !this.ignoresTimeout?.(timeoutMs)) return super.setTimeout(timeoutMs)
+    return this.timeout === 0 ? this : super.setTimeout(0)
+  }
+
+  /**
+   * `response.end(text)` writes the whole response and then an empty string. A single write takes a
+   * shorter path through Node.js, which saves 4 % of the smallest request.
+   */
+  override _writev(chunks: BufferedWrite[], callback: (error?: Error | null) => void): void {
+    const first = chunks[0]
+    if (first !== undefined && chunks.length === 2 && chunks[1]?.chunk === '')
+      this._write(first.chunk, first.encoding, callback)
+    else super._writev?.(chunks, callback)
   }
 
   override push(chunk: unknown, encoding?: BufferEncoding): boolean {

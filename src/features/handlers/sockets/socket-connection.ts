@@ -225,6 +225,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       return
     }
     if (!socket.writableEnded || socket.destroyed) return
+    // Such a socket closes within this turn, so it needs no timeout. TLS still sends an alert.
+    if (socket.isDestroyedSoon && socket.writableLength === 0 && !('encrypted' in socket)) return
     // If the client has already sent its FIN, Node.js closes the socket itself.
     if (!this.#isClosing && !socket.readableEnded) {
       if (socket.isRead) this.#startIdleTimer()

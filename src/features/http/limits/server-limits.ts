@@ -6,7 +6,7 @@ import type { HttpLimits } from './limits.js'
 /** The defaults of Node.js, in milliseconds. */
 const nodeDefaults = { headersTimeout: 60_000, requestTimeout: 300_000 }
 /** The default of `server.keepAliveTimeoutBuffer`. */
-const defaultKeepAliveBufferMs = 1_000
+export const defaultKeepAliveBufferMs = 1_000
 
 let cachedKeepAliveMs: number | undefined
 
