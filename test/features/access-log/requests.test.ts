@@ -34,7 +34,9 @@ function setUp(t: Test) {
     accessLogExclude: ['/health'],
     trustedProxies: ['10.0.0.1'],
   }
-  const kid = { isUp: true, inheritance: { settings } }
+  const warnings: string[] = []
+  const log = { warn: (_: object, text: string) => warnings.push(text) }
+  const kid = { isUp: true, inheritance: { settings }, handle: { log } }
   const feature = attach(kid as never)
   const [observeRequest, observeServer] = [requestObservers.pop(), serverObservers.pop()]
   const onExit = process.listeners('exit').at(-1) as () => void
@@ -43,7 +45,7 @@ function setUp(t: Test) {
     const buffer = Buffer.alloc(65_536)
     return parseLines(buffer.toString('latin1', 0, Math.max(0, read(readFd, buffer))))
   }
-  return { clock, kid, feature, observeRequest, observeServer, onExit, readLines }
+  return { clock, kid, feature, observeRequest, observeServer, onExit, readLines, warnings }
 }
 
 t.test('access log: omits warm-up requests and excluded paths that succeed', async (t) => {
@@ -124,4 +126,16 @@ t.test('access log: the parent logs the requests of a dead kid, with known waits
     ({ method, url, status, kid, waited }) => `${method}|${url}|${status}|${kid}|${waited}`,
   )
   t.strictSame([lines, log?.dropped], [['POST|/a b|502|3|3', 'GET|/|502|3|undefined'], 0])
+})
+
+t.test('access log: a kid reports lost lines, and a server that speaks no HTTP', async (t) => {
+  const { observeRequest, observeServer, onExit, warnings } = setUp(t)
+  const request = { kid: { number: 3 }, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
+  for (let i = 0; i < 100; i++)
+    observeRequest?.({ ...request, url: '/'.repeat(2_048) } as never)(200, 9)
+  onExit()
+  t.match(warnings, [/^\d+ lines of the access log were lost/])
+  replaceProperties(t, process.stderr, { write: (text: string) => warnings.push(text) })
+  observeServer?.(createServer(), false)
+  t.match(warnings[1], /^accessLog has no lines for a server/)
 })

@@ -21,6 +21,36 @@ function abandon(promise?: Promise<unknown>): AbandonedRequest {
 
 const pendingForever = new Promise(() => {})
 
+// This comes first: once an app has leaked a response, every later one gets only 0.5 s.
+test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t) => {
+  const clock = useFakeTimers(t)
+  const listener = () => {}
+  type Prepare = (response: ServerResponse) => unknown
+  const isDoneAfterGrace = (prepare: Prepare, promise?: Promise<unknown>) => {
+    const response = new ServerResponse(new IncomingMessage(new Socket()))
+    trackPendingResponse(response, 0, promise)
+    prepare(response)
+    const abandoned = new AbandonedRequest(response, false)
+    clock.advance(500)
+    return abandoned.isDone
+  }
+  const rows: [name: string, Prepare, isDoneDespitePromise: boolean][] = [
+    ['close', (response) => response.on('close', listener), false],
+    ['aborted', ({ req }) => req.on('aborted', listener), false],
+    ['drain', (response) => response.on('drain', listener), true],
+    ['the rest of the body', ({ req }) => req.on('end', listener), true],
+  ]
+  for (const [name, prepare, isDoneDespitePromise] of rows) {
+    t.equal(isDoneAfterGrace(prepare), true, name)
+    t.equal(isDoneAfterGrace(prepare, pendingForever), isDoneDespitePromise, name)
+  }
+  const logger: Prepare = (response) => response.on('close', listener).on('finish', listener)
+  t.equal(isDoneAfterGrace(logger), false, 'a logger does not stop the app')
+  const hasWholeBody: Prepare = ({ req }) =>
+    Object.assign(req.on('end', listener), { complete: true })
+  t.equal(isDoneAfterGrace(hasWholeBody, pendingForever), false)
+})
+
 test('Abandoned: a forgotten request holds its slot for 30 s, and later ones for 0.5 s', async (t) => {
   mock.timers.enable({ apis: ['setTimeout'] })
   t.teardown(() => mock.timers.reset())
@@ -55,33 +85,6 @@ test("an app's own `stream` on an HTTP/1 response is not taken for an HTTP/2 str
     trackPendingResponse(response, 0, undefined)
     t.doesNotThrow(() => new AbandonedRequest(response, false))
   }
-})
-
-test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t) => {
-  const clock = useFakeTimers(t)
-  const listener = () => {}
-  type Prepare = (response: ServerResponse) => unknown
-  const isDoneAfterGrace = (prepare: Prepare, promise?: Promise<unknown>) => {
-    const response = new ServerResponse(new IncomingMessage(new Socket()))
-    trackPendingResponse(response, 0, promise)
-    prepare(response)
-    const abandoned = new AbandonedRequest(response, false)
-    clock.advance(500)
-    return abandoned.isDone
-  }
-  const rows: [name: string, Prepare, isDoneDespitePromise: boolean][] = [
-    ['close', (response) => response.on('close', listener), false],
-    ['aborted', ({ req }) => req.on('aborted', listener), false],
-    ['drain', (response) => response.on('drain', listener), true],
-    ['the rest of the body', ({ req }) => req.on('end', listener), true],
-  ]
-  for (const [name, prepare, isDoneDespitePromise] of rows) {
-    t.equal(isDoneAfterGrace(prepare), true, name)
-    t.equal(isDoneAfterGrace(prepare, pendingForever), isDoneDespitePromise, name)
-  }
-  const hasWholeBody: Prepare = ({ req }) =>
-    Object.assign(req.on('end', listener), { complete: true })
-  t.equal(isDoneAfterGrace(hasWholeBody, pendingForever), false)
 })
 
 test('Abandoned: is done once, as soon as the app settles or ends its response', async (t) => {

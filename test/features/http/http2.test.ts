@@ -9,7 +9,9 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2'
+import { Socket } from 'node:net'
 import t, { type Test } from 'tap'
+import { LINGER_MS } from '../../../src/features/handlers/sockets/lingering.js'
 import { Http2Connection } from '../../../src/features/http/http2-connection.js'
 import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
 import type { RequestRouter } from '../../../src/features/http/request-router.js'
@@ -268,4 +270,22 @@ t.test('HTTP/2: a stream whose client reads nothing ends after sendTimeout', asy
   // The stream's own timer is real.
   await eventually(() => unread.stream.destroyed)
   t.strictSame([unread.stream.rstCode, slowApp.stream.closed], [NGHTTP2_INTERNAL_ERROR, false])
+})
+
+t.test('HTTP/2: a session that has ended waits only so long for its client', async (t) => {
+  const clock = useFakeClock(t)
+  const limits = httpLimits({ sendTimeout: 70_000 })
+  const rows: [state: object, timeoutMs: number][] = [
+    [{ destroyed: true }, LINGER_MS],
+    [{ closed: true }, 70_000],
+  ]
+  for (const [state, timeoutMs] of rows) {
+    const socket = new Socket()
+    const [session, kid] = [{ ...state, destroy() {} }, { signal: { aborted: true } }]
+    const connection = new Http2Connection(session as never, socket, kid as never, limits)
+    connection.onTick(clock.now + timeoutMs - 1, tickMs)
+    t.notOk(socket.destroyed)
+    connection.onTick(clock.now + timeoutMs, tickMs)
+    t.ok(socket.destroyed)
+  }
 })

@@ -1,12 +1,12 @@
 /** The header, body and response of an SCGI request on a socket, with a clock that the test moves. */
 
-import { PassThrough } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { ScgiClientError } from '../../../src/features/scgi/client-error.js'
 import { readHeader, scgi } from '../../../src/features/scgi/handler.js'
 import type { Produce } from '../../../src/features/scgi/index.js'
 import { type ScgiOptions, scgiLimits } from '../../../src/features/scgi/limits.js'
-import { produceCgiLike } from '../../../src/features/scgi/produce-cgi-like.js'
+import { type CgiResponse, produceCgiLike } from '../../../src/features/scgi/produce-cgi-like.js'
 import { RequestBody } from '../../../src/features/scgi/request-body.js'
 import { Response } from '../../../src/features/scgi/response.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
@@ -210,4 +210,25 @@ t.test('SCGI response: a timeout of the socket counts only while data is unsent'
   t.strictSame([socket.destroyed, timeoutCount], [true, 1])
   await eventually(() => idle.destroyed)
   t.match(idle.errored, { code: 'ERR_SCGI_CLIENT_GONE', message: /complete: broken$/ })
+})
+
+t.test('produceCgiLike: sends one header, with the length in bytes if it is known', async (t) => {
+  const [text, bytes] = ['text/plain; charset=utf-8', 'application/octet-stream']
+  const rows: [CgiResponse, expected: string][] = [
+    [{ body: 'é' }, `Content-Type: ${text}\r\nContent-Length: 2\r\n\r\né`],
+    [{ body: Buffer.from('a') }, `Content-Type: ${bytes}\r\nContent-Length: 1\r\n\r\na`],
+    [
+      { body: 'a', headers: { 'content-type': 'b', 'CONTENT-LENGTH': 1 } },
+      'content-type: b\r\nCONTENT-LENGTH: 1\r\n\r\na',
+    ],
+    [{ body: Readable.from(['a', 'b']) }, `Content-Type: ${bytes}\r\n\r\nab`],
+    [{ body: Readable.from([]) }, `Content-Type: ${bytes}\r\n\r\n`],
+    [{ headers: { Location: undefined } }, '\r\n'],
+  ]
+  for (const [response, expected] of rows) {
+    const out = new PassThrough()
+    const sent = out.toArray()
+    await produceCgiLike(() => response)({}, Readable.from([]), out, {} as never)
+    t.equal((await sent).join(''), `Status: 200 OK\r\n${expected}`)
+  }
 })

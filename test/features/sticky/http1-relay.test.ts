@@ -39,7 +39,7 @@ function setUp(t: Test, { isRepeatable = false } = {}) {
       serveHere()
     },
   })
-  createServer((request, response) => {
+  createServer({ keepAliveTimeout: 0 }, (request, response) => {
     const body = BodyCopy.of(request)
     const target = targetOf(request, () => {
       body?.stop()

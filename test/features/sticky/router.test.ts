@@ -1,7 +1,10 @@
 /** Which kid serves a request, and what each kid records about its sessions. */
 
+import { EventEmitter } from 'node:events'
 import t from 'tap'
 import { engineIoTimers } from '../../../src/features/sticky/kid/protocols.js'
+import { SessionRouter } from '../../../src/features/sticky/kid/router.js'
+import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
 import { createKids } from './test-kids.js'
 
@@ -201,3 +204,26 @@ t.test(
     t.strictSame(relay.seen.statuses, [inUse(true), inUse(false)])
   },
 )
+
+t.test('sticky router: an HTTP/2 stream in a tunnel is acknowledged, or refused', async (t) => {
+  const { kid, sessions } = createKids(t)(1)
+  sessions.claim({ protocol: 'MCP', id: 'm' })
+  const router = new SessionRouter(kid as never, sessions)
+  const source = { kid: { [slotOfKid]: { isAdopted: true } } } as never
+  const route = (method: string) => {
+    const events: string[] = []
+    const stream = Object.assign(new EventEmitter(), {
+      additionalHeaders: () => events.push('acknowledged'),
+      close: () => events.push('refused'),
+    })
+    const headers = { ':method': method, ':path': '/', 'mcp-session-id': 'm' }
+    const serveHere = () => events.push('served')
+    const relay = router.routeStream(stream as never, headers, source)
+    if (relay === undefined) serveHere()
+    else relay(serveHere)
+    return events.join()
+  }
+  t.strictSame(['GET', 'CONNECT'].map(route), ['acknowledged,served', 'served'])
+  sessions.tunnels?.close()
+  t.equal(route('GET'), 'refused')
+})

@@ -100,7 +100,7 @@ export function createKids(t: Test) {
       kid: connections.get(socket) as never,
       markStream: (releasesSlot: boolean) => void seen.streams.push(releasesSlot),
     })
-    const server = createServer((request, response) => {
+    const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
       const serveHere = () => {
         seen.requests.push(request)
         serveApp(number, request, response)
