@@ -152,6 +152,7 @@ test('log on stderr: open logs are flushed at exit, by one listener that close r
   const before = process.listeners('exit')
   const addedListeners = () => process.listeners('exit').filter((each) => !before.includes(each))
   const first = openOnStderr({ logLevel: 'info' })
+  t.equal(addedListeners().length, 1)
   const second = openOnStderr({ logLevel: 'info' })
   t.equal(addedListeners().length, 1)
   await first.close()
