@@ -75,3 +75,14 @@ t.test('autoRestart off: a kid whose program has closed its server is not replac
   scenario.receiveLine(1, `leaving ${STOPPED_LISTENING}`)
   t.strictSame(scenario.turn(), [])
 })
+
+testScripts({
+  'autoRestart off: a kid that fails to start in a reload does not shrink the pool': [
+    pool(1),
+    'reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; 1 recycle; turn: spawn 3',
+  ],
+  'autoRestart off: a kid that fails to start outside a reload does': [
+    pool(1),
+    '1 kill: kill 1 for asked; turn: spawn 2; 1 dies: gone 1; 2 dies: gone 2; turn: finished 1',
+  ],
+})

@@ -305,3 +305,14 @@ testScripts({
       kids: idle, ordered`,
   ],
 })
+
+testScripts({
+  'stop: idle connections get the whole drainGrace if the user has set it': [
+    { startKids: 1, maxKids: 1, hasExplicitDrainGrace: true },
+    '1 says adopted 1; stop: unwatch; turn: leave 1, closeListener; pass 5000',
+  ],
+  'reloadStep 0: the idle connections of a kid that stays are not closed': [
+    { startKids: 1, maxKids: 1, reloadStep: 0 },
+    '1 says adopted 1; pass 5000',
+  ],
+})

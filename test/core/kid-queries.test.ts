@@ -5,7 +5,7 @@ import { InternalError } from '../../src/common/errors.js'
 import { recordTraffic } from '../../src/core/canary/canary-kids.js'
 import { newCanary } from '../../src/core/canary/canary-record.js'
 import { lowestFreeIndex } from '../../src/core/kids/indexes.js'
-import { type Kid, newKid } from '../../src/core/kids/kid-record.js'
+import type { Kid } from '../../src/core/kids/kid-record.js'
 import { compareLoad } from '../../src/core/kids/load.js'
 import { needsPrimary, primaryOf } from '../../src/core/kids/primary.js'
 import { markForReplacement, remainingCapacity } from '../../src/core/kids/recycling.js'
@@ -15,26 +15,10 @@ import {
   getKid,
   getListener,
   hasClosedListeners,
-  newState,
   type State,
 } from '../../src/core/state.js'
 import { newStep } from '../../src/core/step.js'
-import { settingsWith } from './scenario.js'
-
-const settings = settingsWith({ startsAlone: true, backlog: 1_000 })
-
-/** A kid that is up and idle, unless `changes` say otherwise. */
-function kidWith(changes: Partial<Kid> = {}, number = 1): Kid {
-  return { ...newKid(number, 0, 1, settings, 0), stage: 'up', slots: 1, fullAt: 1, ...changes }
-}
-
-/** The kids are numbered from 1. */
-function stateWith(...kids: Partial<Kid>[]): State {
-  const state = newState(settings)
-  for (const [index, changes] of kids.entries())
-    state.kids.set(index + 1, kidWith(changes, index + 1))
-  return state
-}
+import { kidWith, settings, stateWith } from './records.js'
 
 t.test('primaryOf: is the newest primary that has been up', async (t) => {
   for (const [second, expected] of [

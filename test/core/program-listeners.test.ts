@@ -206,3 +206,14 @@ t.test(
     }
   },
 )
+
+testScripts({
+  'program listeners: one that another kid serves is not shut, even for a program that needs it': [
+    { ...program, startKids: 2, maxKids: 2 },
+    `${listening}; turn: spawn 2; 2 opens: up 2; 1 frees; 2 frees: unwatch, shutListener, unserved`,
+  ],
+  'program listeners: stay open while there is no kid at all': [
+    { ...program, minKids: 0 },
+    `${listening}; 1 dies: gone 1; pass 60000`,
+  ],
+})

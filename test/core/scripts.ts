@@ -149,9 +149,13 @@ export function formatEffect(effect: Effect): string {
   }
 }
 
-/** Evaluates an inspection step: `kids` lists the kids' states, and `count` lists counters. */
+/**
+ * Evaluates an inspection step: `kids` lists the kids' states, `count` lists counters, and `due` is
+ * the time until the parent wakes up by itself.
+ */
 function inspect(scenario: Scenario, words: readonly string[]): string | undefined {
   if (words[0] === 'kids') return scenario.states().join(', ')
+  if (words[0] === 'due') return `${scenario.state.due - scenario.now}`
   if (words[0] !== 'count') return undefined
   const counters = scenario.counters as unknown as Record<string, number>
   return words

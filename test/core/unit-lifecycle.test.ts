@@ -144,4 +144,21 @@ testScripts({
       4 says idle 1; 5 opens; 6 opens; pass 100: up 5, up 6, up 4, canaryUp 4;
       pass 1000: canaryPassed, spawn 7; turn`,
   ],
+  'unit: a worker has neither a start timeout nor a connection limit': [
+    { ...program, readyTimeout: 5_000, maxConnections: 1 },
+    `
+      ${running}; 3 closes; 1 forks: spawn 4; pass 6000; 2 takes; kids: idle, busy, idle, pending`,
+  ],
+  'unit: a worker that exits leaves other workers 10 s to take over its port': [
+    { ...program, programsListen: true },
+    `
+      ${running}; pass 60000; 2 exits: gone 2; 3 exits: gone 3; pass 9999;
+      pass 1: unwatch, shutListener, unserved`,
+  ],
+  'unit: one crash rejects it while the unit that it recycles still serves': [
+    program,
+    `
+      ${running}; 1 recycle; turn: spawn 4; 4 forks: spawn 5;
+      5 exits crashed: unitFailed 4, leave 4, leave 5, gone 5`,
+  ],
 })

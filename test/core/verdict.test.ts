@@ -169,3 +169,27 @@ test('judgeRelease: ends a canary with 5 % errors against 0.1 % within 1,000 req
     )
   }
 })
+
+test('judgeRelease: a long canary is judged by its 500s only during the first 3 s', async (t) => {
+  const old = { requests: 100, status500: 0, errors: 0, crashes: 0 }
+  const fresh = { ...old, requests: 10, status500: 10 }
+  const verdictAt = (durationMs: number, ageMs: number, errors = 0) =>
+    judgeRelease({
+      fresh: { ...fresh, errors },
+      old,
+      durationMs,
+      ageMs,
+      attempt: undefined,
+      isQuiet: false,
+    })
+  t.strictSame(
+    [
+      verdictAt(0, 3_001),
+      verdictAt(9_000, 3_000),
+      verdictAt(9_000, 3_001, 9),
+      verdictAt(9_000, 3_001, 10),
+    ],
+    ['status500', 'status500', 'wait', 'errorRate'],
+  )
+  t.equal(fisherExact({ failed: 1, total: 2 }, { failed: 2, total: 4 }), 1, 'equal rates')
+})

@@ -1,0 +1,214 @@
+/** Tests the functions that keep the records of stages, orders, slots and backoffs. */
+
+import t from 'tap'
+import { InternalError } from '../../src/common/errors.js'
+import { settingsForKid } from '../../src/core/canary/canary-kids.js'
+import { newCanary } from '../../src/core/canary/canary-record.js'
+import { updateTrafficShare } from '../../src/core/canary/traffic-share.js'
+import { creditCpuStarvation, postponeDeadlines } from '../../src/core/kids/deadline-clock.js'
+import { newKid, type Order } from '../../src/core/kids/kid-record.js'
+import {
+  newFaultBudget,
+  newRestartBudget,
+  recordFault,
+  resetBudget,
+} from '../../src/core/kids/restart-budget.js'
+import { freeSlots, occupySlots } from '../../src/core/kids/slot-accounting.js'
+import { addKid, enterStage } from '../../src/core/kids/stages.js'
+import { beginAttempt, retryLater } from '../../src/core/listeners/backoff.js'
+import {
+  consumeStandingOrder,
+  excuseEmptyAnswer,
+  giveOrder,
+  markOrderLate,
+  unansweredByKid,
+} from '../../src/core/orders/orders.js'
+import { freezePool } from '../../src/core/pool/freeze.js'
+import { getKid, getListener } from '../../src/core/state.js'
+import { newStep } from '../../src/core/step.js'
+import { unitUpTime } from '../../src/core/units/readiness.js'
+import { newUnit } from '../../src/core/units/unit-record.js'
+import { kidWith, settings, stateWith } from './records.js'
+
+const never = Number.POSITIVE_INFINITY
+
+t.test('stages: a kid only moves forward, and the time of each move is recorded', async (t) => {
+  const state = stateWith()
+  state.settings = { ...settings, startsAlone: false }
+  const kid = addKid(newStep(state, 10))
+  enterStage(newStep(state, 20), kid, 'leaving')
+  t.strictSame([state.pool.lastSpawn, kid.since, kid.isPrimary], [10, 20, false])
+  t.throws(() => enterStage(newStep(state, 30), kid, 'up'), InternalError)
+})
+
+t.test(
+  'newKid: has no capability until it declares one, and serves before it is recycled',
+  async (t) => {
+    const kid = newKid(1, 0, 1, { ...settings, maxConnections: 1 }, 0)
+    const flags = Object.entries(kid).filter(([, value]) => value === true)
+    t.strictSame(flags, [['atFault', true]])
+    t.equal(kid.recycleThreshold, 1)
+  },
+)
+
+t.test('newState: a new server reports no stop, overload or failure', async (t) => {
+  const { ending, overload, pool, hasUnits, isNewestFirst } = stateWith()
+  const flags = { ...ending, ...overload, ...pool, ...pool.finished, hasUnits, isNewestFirst }
+  t.strictSame(
+    Object.entries(flags).filter(([, value]) => value === true),
+    [['hadRoom', true]],
+  )
+})
+
+t.test(
+  'orders: giving one, and its becoming late, restart the age of a kid that is up',
+  async (t) => {
+    for (const [stage, expected] of [
+      ['up', [10, 20]],
+      ['leaving', [0, 0]],
+    ] as const) {
+      const [state, kid] = [stateWith(), kidWith({ stage })]
+      giveOrder(newStep(state, 10), kid, 0, 1)
+      const orderedAt = kid.since
+      markOrderLate(state, kid, kid.order as Order, 20)
+      t.strictSame([orderedAt, kid.since], expected, stage)
+      t.equal(state.counters.standing, 0)
+    }
+  },
+)
+
+t.test('orders: the answer timeout of a full kid runs unless it waits for a slot', async (t) => {
+  for (const [kind, canOvercommit, startsAt, unanswered] of [
+    ['standing', false, never, 1],
+    ['standing', true, 10, 1],
+    ['queue', false, 10, 4],
+  ] as const) {
+    const kid = kidWith({ held: 1, canOvercommit })
+    giveOrder(newStep(stateWith(), 10), kid, 0, 4, kind)
+    t.strictSame([kid.order?.at, unansweredByKid(kid)], [startsAt, unanswered], kind)
+    excuseEmptyAnswer(kid)
+    t.equal(kid.order?.at, startsAt)
+  }
+})
+
+t.test(
+  'orders: an answer to a standing order restarts its timeout, and clears suspects',
+  async (t) => {
+    const state = stateWith({}, { emptyAnswers: [2] })
+    const [kid, listener] = [getKid(state, 1), getListener(state, 0)]
+    t.strictSame([listener.hasSuspects, listener.findings.hasLateOrder], [false, false])
+    listener.hasSuspects = true
+    giveOrder(newStep(state, 10), kid, 0, 4, 'standing')
+    consumeStandingOrder(state, kid, kid.order as Order, 1, 20)
+    t.strictSame([kid.order?.count, kid.order?.at], [3, 20])
+    t.strictSame([getKid(state, 2).emptyAnswers, listener.hasSuspects], [[0], false])
+  },
+)
+
+t.test(
+  'slots: only connections beyond them are demand, and each order frees its own',
+  async (t) => {
+    const [state, kid] = [stateWith(), kidWith({ slots: 2, fullAt: 2, canOvercommit: true })]
+    const step = newStep(state, 10)
+    const excesses = [1, 2, 1].map((count, seq) => {
+      occupySlots(step, kid, seq, count)
+      return state.pool.excess
+    })
+    t.strictSame([excesses, state.traffic.lastAt], [[0, 1, 2], 10])
+    freeSlots(step, kid, { type: 'done', seq: 1, count: 2 })
+    t.strictSame([kid.holds.map(({ seq }) => seq), kid.lastIdle], [[0, 2], 0], 'still full')
+    giveOrder(step, kid, 0, 1)
+    freeSlots(step, kid, { type: 'done', seq: 2, count: 1 })
+    t.equal(kid.lastIdle, 0, 'an ordered kid is not idle')
+  },
+)
+
+t.test(
+  'fault budget: remembers the first kid after a backoff, and resets completely',
+  async (t) => {
+    const faults = newFaultBudget()
+    const firstNewKids = [1, 2, 3, 4, 5, 6].map((kid) => {
+      recordFault(faults, kid, 0)
+      return faults.firstNewKid
+    })
+    t.strictSame(firstNewKids, [0, 0, 0, 0, 5, 5])
+    resetBudget(faults)
+    t.strictSame(faults, { ...newRestartBudget(), firstNewKid: 5 })
+  },
+)
+
+t.test('listener backoff: doubles from attempt to attempt, until a kid accepts', async (t) => {
+  const state = stateWith()
+  const listener = getListener(state, 0)
+  const delays = [false, false, false, true].map((hasRecovered) => {
+    beginAttempt(listener, hasRecovered)
+    retryLater(newStep(state, 0), listener)
+    return listener.retryAt
+  })
+  t.strictSame(delays, [1, 2, 4, 1])
+})
+
+t.test('starvation: a pause that was already credited is subtracted', async (t) => {
+  const [state, kid] = [stateWith(), kidWith({ deadline: 1_000 })]
+  postponeDeadlines(state, kid, 30, 100)
+  creditCpuStarvation(state, kid, 50, 100)
+  t.equal(kid.deadline, 1_050)
+})
+
+t.test('freeze: lifts every limit, and a kid near its limit loses its priority', async (t) => {
+  const limits = { expiresAt: 1, recycleThreshold: 9, connectionLimit: 10 }
+  const state = stateWith(limits, { ...limits, replaceReason: 'maxConnections' })
+  freezePool(newStep(state, 0))
+  const kids = [...state.kids.values()]
+  t.strictSame(
+    kids.map(({ replaceReason }) => replaceReason),
+    ['', 'recycled'],
+  )
+  for (const name of Object.keys(limits)) t.equal(Reflect.get(getKid(state, 1), name), never, name)
+})
+
+t.test(
+  'canary: has its own settings, and wants traffic until it is ahead of an old kid',
+  async (t) => {
+    const ownSettings = { ...settings, slots: 9 }
+    const plan = { generation: 2, settings: ownSettings, durationMs: 1, isSideBySide: true }
+    const idlePrimary = { workerOf: 9, listensAt: new Set<number>() }
+    for (const oldKids of [[], [{}], [{}, { stage: 'leaving' }, idlePrimary]] as const) {
+      const state = stateWith({ generation: 2 }, ...oldKids)
+      const canary = newCanary(plan, 0)
+      state.generations.canary = canary
+      t.equal(settingsForKid(state, getKid(state, 1)), ownSettings)
+      t.equal(settingsForKid(state, kidWith()), settings)
+      canary.old.requests = 4
+      const wishes = [4, 5].map((requests) => {
+        canary.fresh.requests = requests
+        updateTrafficShare(state, canary)
+        return canary.wantsTraffic
+      })
+      t.strictSame(wishes, [true, false])
+    }
+  },
+)
+
+t.test(
+  'unitUpTime: counts from the last listen or load, and allows for a slow predecessor',
+  async (t) => {
+    const rules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
+    const starting = { stage: 'pending', readySlots: 1, deadline: never } as const
+    const serving = { ...starting, workerOf: 1, listensAt: new Set([0]) }
+    const elsewhere = { ...serving, listensAt: new Set([1]) }
+    const oldUnit = { unit: { ...newUnit(rules, 0), startupMs: 7 }, listensAt: new Set([0]) }
+    const cases: [string, Parameters<typeof stateWith>, number, deadline?: number][] = [
+      ['all listen', [serving], 130],
+      ['a close deadline', [serving], 50, 100],
+      ['a worker still loads', [serving, { ...serving, readySlots: 0 }], 10_000],
+      ['an old port is missing', [elsewhere, oldUnit], 10_007],
+      ['a port of a draining kid is missing', [elsewhere, { ...oldUnit, stage: 'leaving' }], 130],
+    ]
+    for (const [title, others, expected, deadline = never] of cases) {
+      const unit = { ...newUnit(rules, 0), loadedAt: 30 }
+      const state = stateWith({ ...starting, unit, deadline, listensAt: new Set() }, ...others)
+      t.equal(unitUpTime(state, getKid(state, 1), unit), expected, title)
+    }
+  },
+)
