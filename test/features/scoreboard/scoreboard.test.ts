@@ -112,6 +112,9 @@ test("ScoreboardFigures: a late ping counts as the kid's event loop delay", asyn
   const kids = [1, 2].map(identity).map((kid) => ({ ...kid, ...figures.kidFigures(kid) }))
   const values = formatMetrics(figures.metrics({}, kids)).match(/(?<=\} ).*/g)
   t.strictSame(values, ['1', '2', '2.5'], 'utilization, delay and busy time of kid 1')
+  server.scenario.state.kids.delete(1)
+  sampleAfter(1_000)
+  t.equal(figures.kidFigures(identity(1)).eventLoop, undefined, 'an exited kid is forgotten')
 })
 
 test('recordsRequests: apps and asynchronous HTTP or SCGI handlers do', async (t) => {
