@@ -5,12 +5,16 @@
 
 import t, { type Test } from 'tap'
 import { BlockingConnection } from '../../../src/features/blocking/connection.js'
+import { ConnectionError, ConnectionTimeout } from '../../../src/features/blocking/errors.js'
 import {
   accept,
   close,
   connect,
+  openSocketPair,
   read,
+  setNonBlocking,
   shutdownWrite,
+  waitForDescriptor,
   write,
 } from '../../../src/system/descriptors.js'
 import { closeListener } from '../../../src/system/sockets/listeners.js'
@@ -114,3 +118,77 @@ t.test(
     t.ok(second.connection.complete())
   },
 )
+
+t.test('BlockingConnection: a result may span several chunks', async (t) => {
+  const table: [string, string, (connection: BlockingConnection) => unknown, string][] = [
+    ['ab', 'cdef', (each) => each.readExactly(5), 'abcde|f'],
+    ['ab', 'c\r\nd', (each) => each.readLine(), 'abc|d'],
+    ['abc', '\nd', (each) => each.readLine({ most: 3 }), 'abc|d'],
+    ['ab', 'cd', (each) => each.read(0), 'a|b'],
+  ]
+  for (const [buffered, sent, readFirst, expected] of table) {
+    const { connection, client } = await connectPair(t)
+    connection.timeout = Number.POSITIVE_INFINITY
+    connection.unshift(Buffer.from(buffered))
+    send(client, sent)
+    shutdownWrite(client)
+    t.equal(`${readFirst(connection)}|${connection.read()}`, expected)
+  }
+})
+
+t.test('BlockingConnection: its errors name the direction and the cause', async (t) => {
+  const [client, fd] = openSocketPair()
+  setNonBlocking(fd, true)
+  t.teardown(() => close(fd))
+  const connection = Object.assign(new BlockingConnection(fd), { timeout: 0 })
+  t.throws(() => connection.read(), { message: 'the client sent nothing for 0 ms' })
+  t.throws(() => connection.write(Buffer.alloc(5_000_000)), {
+    message: 'the client read nothing for 0 ms',
+  })
+  const { remoteAddress, remotePort, localAddress, localPort } = connection
+  t.strictSame(new Set([remoteAddress, remotePort, localAddress, localPort]), new Set([undefined]))
+  close(client)
+  t.throws(() => connection.read(), { message: 'reading from the client failed: ECONNRESET' })
+  t.throws(() => connection.write('x'), { code: 'EPIPE', message: /^writing to the client/ })
+})
+
+t.test('BlockingConnection: after reset() nothing can be read or written', async (t) => {
+  const { connection, client } = await connectPair(t)
+  t.strictSame([connection.remoteAddress, connection.localAddress], ['127.0.0.1', '127.0.0.1'])
+  t.ok(connection.localPort && connection.remotePort !== connection.localPort)
+  connection.unshift(Buffer.from('buffered'))
+  send(client, 'unread')
+  connection.reset()
+  connection.end()
+  t.throws(() => connection.read(), /this connection was reset/)
+  t.throws(() => connection.write('x'), /already closed/)
+  t.notOk(connection.complete(), 'it needs no lingering close')
+})
+
+t.test('BlockingConnection: dispose ends it, and every call after complete() throws', async (t) => {
+  const { connection, client } = await connectPair(t)
+  connection[Symbol.dispose]()
+  t.equal(waitForDescriptor(client, 'readable', 25_000), 'ready')
+  t.equal(read(client, Buffer.alloc(1)), 0)
+  connection.complete()
+  const calls = [() => connection.write('x'), () => connection.end(), () => connection.reset()]
+  for (const call of [...calls, () => connection.fd]) t.throws(call, /its handler has returned/)
+  t.doesNotThrow(() => connection[Symbol.dispose]())
+})
+
+t.test('BlockingConnection: needs no lingering close after the EOF of its client', async (t) => {
+  const { connection, client } = await connectPair(t)
+  connection.timeout = 25_000
+  shutdownWrite(client)
+  connection.read()
+  connection.unshift(Buffer.from('unread'))
+  t.notOk(connection.complete())
+})
+
+t.test('blocking classes: instanceof recognizes objects from the built package', async (t) => {
+  const built = await import(new URL('../../../dist/blocking.js', import.meta.url).href)
+  t.ok(new built.BlockingConnection(-1) instanceof BlockingConnection)
+  t.ok(new built.ConnectionTimeout('slow') instanceof ConnectionTimeout)
+  t.ok(new built.ConnectionTimeout('slow') instanceof ConnectionError)
+  t.notOk(new built.ConnectionError('ENDED', 'early') instanceof ConnectionTimeout)
+})

@@ -4,9 +4,10 @@ import { once } from 'node:events'
 import { openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
 import { close } from '../../../src/system/descriptors.js'
+import { waitUntil } from '../../harness/processes.js'
 import { withDefaultTimeout } from '../../system/observe.js'
 import { acceptConnection } from '../../system/sockets.js'
 
@@ -103,4 +104,113 @@ t.test('ConnectionSocket: throws for a descriptor that is not a socket', async (
     { code: 'ERR_INVALID_FD_TYPE' },
     'also throws for a closed descriptor',
   )
+})
+
+/** A socket whose owner logs what it is told, and its client. */
+async function openOwnedSocket(t: Test) {
+  const { fd, theirs: client } = await acceptConnection(t)
+  const socket = new ConnectionSocket(fd)
+  const log: string[] = []
+  socket.owner = {
+    hear: (change) => log.push(change),
+    failed: ({ message }) => log.push(message),
+    speaks: (bytes) => log.push(`speaks ${bytes}`) > 0,
+  }
+  client.on('error', () => {}).allowHalfOpen = true
+  t.teardown(() => void socket.destroy())
+  const waitFor = (entry: string) => waitUntil(() => log.includes(entry), entry)
+  return { socket, client, log, waitFor }
+}
+
+t.test('ConnectionSocket: tells its owner each stage, around the listeners', async (t) => {
+  const { socket, client, log, waitFor } = await openOwnedSocket(t)
+  for (const event of ['end', 'close']) socket.on(event, () => log.push(`${event} listener`))
+  socket.resume().end('bye')
+  await waitFor('finished')
+  client.end()
+  await waitFor('closed')
+  t.strictSame(log, [
+    'ended',
+    'finished',
+    'clientEnded',
+    'end listener',
+    'close listener',
+    'closed',
+  ])
+})
+
+t.test('ConnectionSocket: only data that end() cannot send counts as lost', async (t) => {
+  const { socket, log } = await openOwnedSocket(t)
+  const other = await openOwnedSocket(t)
+  socket.on('error', () => {}).end('first')
+  socket.end().end(() => {})
+  t.strictSame(log.splice(0), ['ended', 'ended', 'ended'])
+  socket.end('second')
+  other.socket.destroy().end('late')
+  for (const [entry] of [log, other.log]) t.match(entry, /^a response was lost/)
+})
+
+t.test('ConnectionSocket: holdsEnd postpones a FIN or a reset until it resumes', async (t) => {
+  for (const closeClient of ['end', 'resetAndDestroy'] as const) {
+    const { socket, client, log, waitFor } = await openOwnedSocket(t)
+    let resume = () => {}
+    socket.resume().holdsEnd = (callback) => {
+      resume = callback
+      return log.push('held') > 0
+    }
+    client[closeClient]()
+    await waitFor('held')
+    await new Promise(setImmediate)
+    t.strictSame([socket.destroyed, socket.readableEnded], [false, false], closeClient)
+    socket.holdsEnd = undefined
+    resume()
+    await waitFor('closed')
+    t.ok(socket.clientHasEnded)
+  }
+})
+
+t.test('ConnectionSocket: the bytes that end a silence go to the owner alone', async (t) => {
+  const { socket, client, log, waitFor } = await openOwnedSocket(t)
+  socket.on('data', () => log.push('data')).isSilent = true
+  client.write('hello')
+  await waitFor('speaks hello')
+  t.strictSame(log, ['speaks hello'])
+})
+
+t.test('ConnectionSocket: dropRest removes all readers, and stops after its limit', async (t) => {
+  for (const event of ['data', 'readable']) {
+    const { socket, client } = await openOwnedSocket(t)
+    t.ok(socket.on(event, () => t.fail('a reader is left')).isRead)
+    socket.dropRest(3)
+    t.notOk(socket.isRead)
+    const isPausedAfter = async (text: string) => {
+      const total = socket.bytesRead + text.length
+      client.write(text)
+      await waitUntil(() => socket.bytesRead === total, 'the bytes')
+      return socket.isPaused()
+    }
+    t.strictSame([await isPausedAfter('abc'), await isPausedAfter('d')], [false, true], event)
+  }
+})
+
+t.test('ConnectionSocket: destroySoon lingers only if more input may come', async (t) => {
+  const table: [string, Partial<ConnectionSocket>, boolean, number | undefined][] = [
+    ['by default', {}, false, Number.POSITIVE_INFINITY],
+    ['an earlier limit stays', { mayDrop: 5 }, false, 5],
+    ['the request was complete', { expectsNothing: true }, true, undefined],
+    ['no owner limits the time', { owner: undefined }, true, undefined],
+  ]
+  for (const [title, fields, ...expected] of table) {
+    const { socket } = await openOwnedSocket(t)
+    Object.assign(socket, fields).destroySoon()
+    await withDefaultTimeout(once(socket, 'finish'))
+    t.strictSame([socket.destroyed, socket.mayDrop], expected, title)
+  }
+})
+
+t.test('ConnectionSocket: resetAndDestroy resets the client without lingering', async (t) => {
+  const { socket, client } = await openOwnedSocket(t)
+  socket.resetAndDestroy()
+  const [error] = await withDefaultTimeout(once(client.resume(), 'error'))
+  t.strictSame([error.code, socket.destroyed, socket.clientHasEnded], ['ECONNRESET', true, false])
 })
