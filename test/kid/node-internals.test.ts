@@ -1,10 +1,14 @@
 /** The table of Node.js internals is complete, and its probes notice a change. */
 
+import { EventEmitter } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { ServerResponse } from 'node:http'
+import net from 'node:net'
 import { join } from 'node:path'
+import tls from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { nodeInternals } from '../../src/kid/lifecycle/node-internals.js'
+import { nodeInternals, warningsAboutInternals } from '../../src/kid/lifecycle/node-internals.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { startServer } from '../harness/run.js'
 
@@ -34,4 +38,60 @@ test('node internals: on an untested release, a kid warns of exactly what has ch
   const warnings = run.lines(/^untested Node\.js/)
   t.equal(warnings.length, 1, warnings.join('\n'))
   t.match(warnings[0], /\.999\.0 has changed process\._debugEnd\(\), which preforkd needs for/)
+})
+
+/** Runs synchronous code while a property has another value. */
+function withProperty<T>(owner: object, name: string, value: unknown, run: () => T): T {
+  const original = Object.getOwnPropertyDescriptor(owner, name)
+  Object.defineProperty(owner, name, { value, configurable: true, writable: true })
+  try {
+    return run()
+  } finally {
+    if (original === undefined) Reflect.deleteProperty(owner, name)
+    else Object.defineProperty(owner, name, original)
+  }
+}
+
+test('node internals: a probe fails if Node.js behaves differently', async (t) => {
+  const noop = () => {}
+  const respondWith = (_header: string, _last: boolean) => () => ({ _header, _last })
+  const { prototype: response } = ServerResponse
+  // biome-ignore format: one row a line
+  const table: [row: string, owner: object, name: string, value: unknown][] = [
+    ['the getters of process.stdout', process, 'stderr', process.stderr],
+    ['the event socket', response, 'assignSocket', noop],
+    ['socket._httpMessage', response, 'detachSocket', noop],
+    ['response._keepAliveTimeout', response, 'writeHead', respondWith('', true)],
+    ['response._last', response, 'writeHead', respondWith('', true)],
+    ['response._last', response, 'writeHead', respondWith('', false)],
+    ['calling EventEmitter again', EventEmitter, 'init', noop],
+    ['the property listener', EventEmitter.prototype, 'listeners', () => []],
+    ['a timeout event', net.Socket.prototype, 'emit', () => false],
+    ['a timeout event', net.Socket.prototype, 'destroyed', true],
+    ['pauseOnCreate', net.Socket, 'toString', () => 'options.pauseOnCreate'],
+    ['pauseOnCreate', net.Socket, 'toString', () => 'emitClose = false'],
+    ['the list of options', net.Server, 'toString', () => 'options.newOption'],
+    ['the prototype of an accepted', tls.TLSSocket.prototype, 'end', noop],
+    ['the names in process', process, 'getActiveResourcesInfo', () => ['Timeout']],
+  ]
+  for (const [row, owner, name, value] of table) {
+    const { probe = noop } = nodeInternals.find((each) => each.name.startsWith(row)) ?? {}
+    t.equal(withProperty(owner, name, value, probe), false, `${row}, with another ${name}`)
+  }
+})
+
+test('node internals: a probe that throws warns, unless it was denied or not needed', async (t) => {
+  for (const [version, code, isWarned] of [
+    ['20.999.0', 'EINVAL', true],
+    ['20.999.0', 'ERR_ACCESS_DENIED', false],
+    ['20.20.1', 'EINVAL', false],
+  ] as const) {
+    const fail = () => {
+      throw Object.assign(new Error('failed'), { code })
+    }
+    const warnings = withProperty(process, 'getActiveResourcesInfo', fail, () =>
+      warningsAboutInternals(version),
+    )
+    t.equal(warnings.join().includes('getActiveResourcesInfo'), isWarned, `${version} ${code}`)
+  }
 })

@@ -40,8 +40,9 @@ function createServer(response: string, onRequest = (_count: number) => {}) {
 }
 
 t.test('warm-up: sends its requests in turn for 300 ms, and then calls warm', async (t) => {
-  let nowMs = 0
-  const { server, serve } = createServer('response', (count) => (nowMs = count * 100))
+  const startedAt = performance.now()
+  let nowMs = startedAt
+  const { server, serve } = createServer('response', (count) => (nowMs = startedAt + count * 100))
   const warm = () => server.requests.push(`warm with ${server.open} open`)
   Object.defineProperty(performance, 'now', { value: () => nowMs, configurable: true })
   const { lines } = await warmUp(t, { serve, hooks: { warm, warmRequests: ['GET /', 'POST /a'] } })
@@ -67,7 +68,8 @@ t.test('warm-up: a failure only logs a warning', async (t) => {
   ]
   const listenerCount = process.listenerCount('uncaughtException')
   // A frozen clock, so that the first request is sent on a slow machine too.
-  Object.defineProperty(performance, 'now', { value: () => 0, configurable: true })
+  const nowMs = performance.now()
+  Object.defineProperty(performance, 'now', { value: () => nowMs, configurable: true })
   t.teardown(() => Reflect.deleteProperty(performance, 'now'))
   for (const [service, options, reason] of table) {
     const { lines } = await warmUp(t, service, options)

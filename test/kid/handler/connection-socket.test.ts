@@ -214,3 +214,40 @@ t.test('ConnectionSocket: resetAndDestroy resets the client without lingering', 
   const [error] = await withDefaultTimeout(once(client.resume(), 'error'))
   t.strictSame([error.code, socket.destroyed, socket.clientHasEnded], ['ECONNRESET', true, false])
 })
+
+t.test('ConnectionSocket: sends corked writes whole and in order, even empty ones', async (t) => {
+  const { fd, theirs } = await acceptConnection(t)
+  const socket = new ConnectionSocket(fd)
+  const batches = [
+    ['é', ''],
+    [Buffer.from('b'), ''],
+    ['', 'c'],
+    ['d', 'e'],
+    ['f', '', 'g'],
+    ['', ''],
+  ]
+  for (const batch of batches) {
+    socket.cork()
+    const written = batch.map((chunk) => new Promise((resolve) => socket.write(chunk, resolve)))
+    socket.uncork()
+    await withDefaultTimeout(Promise.all(written))
+  }
+  const closed = once(socket.end().resume(), 'close')
+  t.equal(Buffer.concat(await withDefaultTimeout(theirs.toArray())).toString(), 'ébcdefg')
+  theirs.end()
+  await withDefaultTimeout(closed)
+})
+
+t.test(
+  'ConnectionSocket: setTimeout turns the timer off for a value that it ignores',
+  async (t) => {
+    const { socket } = await openOwnedSocket(t)
+    socket.ignoresTimeout = (timeoutMs) => timeoutMs === 500_000
+    const timeouts = [600_000, 500_000, 600_000, 0, 0].map(
+      (each) => socket.setTimeout(each).timeout,
+    )
+    t.strictSame(timeouts, [600_000, 0, 600_000, 0, 0])
+    t.equal(socket.setTimeout(500_000, () => {}).timeout, 500_000, "a callback is the app's own")
+    t.equal(socket.listenerCount('timeout'), 1)
+  },
+)

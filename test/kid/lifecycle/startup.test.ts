@@ -188,6 +188,8 @@ t.test('parent death: is checked again after a change of credentials', async (t)
     script: ({ print }) => {
       process.seteuid?.(5)
       print(`${process.title}, ${process.setgid}`)
+      // Node.js 20 ignores a new value for the existing property.
+      Reflect.deleteProperty(process, 'ppid')
       Object.defineProperty(process, 'ppid', { value: -1 })
       process.seteuid?.(6)
       print('survived')

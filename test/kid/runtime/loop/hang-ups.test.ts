@@ -27,13 +27,13 @@ function createClient(fields: Partial<Work> = {}, hasGivenUp = true) {
 }
 
 for (const method of ['isCheckDue', 'isAcceptCheckDue'] as const) {
-  t.test(`${method}: once per millisecond, and always for a second after a hang-up`, async (t) => {
+  t.test(`${method}: once per 10 ms, and always for a second after a hang-up`, async (t) => {
     const { world, hangUps } = createHangUps()
     const dueAt = (...offsets: number[]) =>
       offsets.filter((offset) => hangUps[method](world.now() + offset))
-    t.strictSame(dueAt(0, 0.5, 1, 1.5), [0, 1])
+    t.strictSame(dueAt(0, 9.5, 10, 10.5), [0, 10])
     hangUps.add()
-    t.strictSame(dueAt(2, 2, 999.75, 1_000, 1_000.25), [2, 2, 999.75, 1_000])
+    t.strictSame(dueAt(12, 12, 999.75, 1_000, 1_000.25), [12, 12, 999.75, 1_000])
   })
 }
 

@@ -273,7 +273,7 @@ t.test('abandoned: counts each request whose client has given up once', async (t
     const work = connection.request('request')
     const checkTwice = () => {
       repeat(2, () => check(connection, work, kid.world.now()))
-      return kid.takeAfter(2, 'abandoned')
+      return kid.takeAfter(10, 'abandoned')
     }
     t.equal(checkTwice(), '', title)
     connection.peer.state = 'ended'

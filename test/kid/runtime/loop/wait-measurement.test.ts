@@ -28,6 +28,8 @@ t.test('QueueDelay: measures the age of a request, less the CPU wait since it ca
     ['mostly a wait for a CPU', [[50, 40, 31]], 0],
     ['within a millisecond of the last', [[50, 40, 0], [50.5, 40, 0]], 0],
     ['a millisecond after the last', [[50, 40, 0], [51, 40, 0]], 40],
+    ['before a short wait can have become long', [[50, 3, 0], [56.5, 40, 0]], 0],
+    ['once it can have', [[50, 3, 0], [57, 40, 0]], 40],
     ['a CPU wait before the request came', [[20, 0, 15], [50, 30, 15]], 30],
     ['one that may have come after it', [[20, 0, 15], [50, 31, 15]], 16],
     ['one that was not sampled yet', [[19, 10, 15], [50, 30, 15]], 15],
