@@ -279,6 +279,7 @@ t.test(
 t.test('Unix listener: shutting it removes its file, unless it is inherited', async (t) => {
   const address = anyPath(t)
   const listener = await openTestListener(t, address)
+  t.strictSame(listener.address, address)
   t.strictSame(addressOfDescriptor(listener.fd), { path: address.path })
   t.strictSame([refuseNewClients(listener), reopenOnNewPort(listener, 8)], [false, undefined])
   closeListener({ ...listener, fd: binding.duplicate(listener.fd, 3), inherited: true })

@@ -1,5 +1,6 @@
 /** Addresses as operators read them: clients, listeners in /proc, and failures to listen. */
 
+import fs from 'node:fs'
 import t from 'tap'
 import { ListenError } from '../../../src/common/errors.js'
 import type { SocketName } from '../../../src/system/binding.js'
@@ -83,6 +84,10 @@ const hostWithServers = {
 t.test('findPreforkdOnPort: finds the parent that listens there, and nothing else', async (t) => {
   fakeFiles(t, hostWithServers)
   t.strictSame([80, 81, 82, 8].map(findPreforkdOnPort), [4, undefined, 3, undefined])
+  const readdirSync = t.captureFn(() => [])
+  replace(t, fs, { readdirSync })
+  findPreforkdOnPort(8)
+  t.equal(readdirSync.calls.length, 0, 'the slow search is skipped if nothing listens')
 })
 
 t.test('listenFailure: explains each errno for the kind of address', async (t) => {
