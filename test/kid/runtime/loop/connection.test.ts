@@ -96,6 +96,24 @@ t.test('slot: work that is cancelled, or whose connection ends, never starts', a
   t.strictSame(kid.log, ['running', 'last'])
 })
 
+t.test(
+  'slot: an error of the app is rethrown on its own, and the work keeps its slot',
+  async (t) => {
+    const kid = new TestKid()
+    const connection = kid.park()
+    const { nextTick } = process
+    const callbacks: (() => void)[] = []
+    process.nextTick = (callback) => callbacks.push(callback as () => void)
+    try {
+      connection.request('failing', { begin: () => JSON.parse('a bug') })
+    } finally {
+      process.nextTick = nextTick
+    }
+    t.throws(() => callbacks[0]?.(), SyntaxError)
+    t.equal(kid.takeAfter(), 'resume 1 1')
+  },
+)
+
 t.test('shedAfter: limits only the wait for a slot', async (t) => {
   const kid = new TestKid({ shedAfter: 100 })
   const [first, second, third] = [kid.park(), kid.park(), kid.park()]
