@@ -166,7 +166,8 @@ export class Loop {
 
   /** Requests a slot. If one is free, the work starts before this returns. */
   requestSlot(connection: Connection, work: Work): void {
-    if (this.#isStartingWork || !takeSlot(this.scheduler, connection)) {
+    const mustQueue = this.#isStartingWork || this.#readyWork.length > 0
+    if (mustQueue || !takeSlot(this.scheduler, connection)) {
       this.dispatch({ type: 'ask', connection, work })
       return
     }
