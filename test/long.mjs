@@ -115,6 +115,21 @@ export const longTests = [
   // Sessions in reloads, and over TLS. `sticky.test.ts` covers the protocols.
   'test/process/sticky-lifecycle.test.ts',
   'test/process/sticky-secure.test.ts',
+  // Single modules that need child processes, or wait for polls.
+  'test/features/admin/ctl/ctl.test.ts',
+  'test/features/admin/ctl/ctl-commands.test.ts',
+  'test/features/admin/ctl/ctl-record.test.ts',
+  'test/features/admin/ctl/removed-release.test.ts',
+  'test/features/logs/standard-streams.test.ts',
+  'test/features/programs/kid/drain.test.ts',
+  'test/features/programs/kid/listeners.test.ts',
+  'test/features/programs/kid/pending-work.test.ts',
+  'test/features/programs/parent/program-listeners.test.ts',
+  'test/features/programs/parent/slow-starts.test.ts',
+  'test/features/programs/unit/workers.test.ts',
+  'test/features/stacks/inspection.test.ts',
+  'test/kid/lifecycle/kid-process.test.ts',
+  'test/kid/lifecycle/startup.test.ts',
   // Other slow tests.
   'test/runner.test.ts',
   'test/cli/watch.test.ts',
