@@ -84,7 +84,7 @@ const externalToolsPlugin = {
     onResolve({ filter: /\/tools\/all\.js$/ }, () => ({ path: './tools.cjs', external: true })),
 }
 
-/** `npm run without` builds the base server alone. */
+/** `npm run suite -- without` builds the base server alone. */
 const sourceExists = ([, source]) => existsSync(join(root, 'src', `${source}.ts`))
 
 /** The exports of the parent bundle. Each one is evaluated on first use. */

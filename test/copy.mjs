@@ -1,6 +1,6 @@
 /**
- * Makes a temporary copy of the project, in which `npm run sanitize` and `npm run test:posix` build
- * the native code differently and test it.
+ * Makes a temporary copy of the project, in which `npm run suite -- sanitize` and
+ * `npm run suite -- posix` build the native code differently and test it.
  */
 
 import { execFileSync } from 'node:child_process'

@@ -84,7 +84,7 @@ export const longTests = [
   'test/cli/simulate.test.ts',
   // Several hosts behind a load balancer, and Kubernetes-style pods.
   'test/outside/outside.test.ts',
-  // The packed package. `npm run installs` also tries it with every package manager.
+  // The packed package. `npm run suite -- installs` also tries it with every package manager.
   'test/package/package.test.ts',
   // Many cases of the resources that kids can cost their parent.
   'test/parent/linear-cost.test.ts',

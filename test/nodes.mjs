@@ -1,6 +1,6 @@
 /**
- * `npm run test:nodes`: runs all tests under each supported Node.js version, and prints a table of
- * the results.
+ * `npm run suite -- nodes`: runs all tests under each supported Node.js version, and prints a table
+ * of the results.
  */
 
 import { spawnSync } from 'node:child_process'

@@ -1,6 +1,7 @@
 /**
- * `npm run test:posix`: runs the tests in test/process, or the named files, with native code built
- * for plain POSIX (posix-only.h). This exercises the code paths for macOS and the BSDs on Linux.
+ * `npm run suite -- posix`: runs the tests in test/process, or the named files, with native code
+ * built for plain POSIX (posix-only.h). This exercises the code paths for macOS and the BSDs on
+ * Linux.
  */
 
 import { readdirSync } from 'node:fs'

@@ -1,6 +1,7 @@
 /**
- * `npm run without`: proves that the base server builds and runs without any feature. It deletes
- * the features, the CLI and the tools in a copy of the project, and runs the base server's tests.
+ * `npm run suite -- without`: proves that the base server builds and runs without any feature. It
+ * deletes the features, the CLI and the tools in a copy of the project, and runs the base server's
+ * tests.
  */
 
 import { spawnSync } from 'node:child_process'

@@ -1,4 +1,6 @@
-/** `preforkd startup` without systemd. `npm run outside -- startup` runs its units for real. */
+/**
+ * `preforkd startup` without systemd. `npm run suite -- outside startup` runs its units for real.
+ */
 
 import { dirname } from 'node:path'
 import t from 'tap'

@@ -1,6 +1,6 @@
 /**
- * Compares HTTP behavior with plain Node.js on generated probes. `npm run conformance` runs more
- * probes and more apps.
+ * Compares HTTP behavior with plain Node.js on generated probes. `npm run suite -- conformance`
+ * runs more probes and more apps.
  */
 
 import t from 'tap'

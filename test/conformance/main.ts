@@ -1,6 +1,6 @@
 /**
- * `npm run conformance`: compares preforkd's HTTP behavior with plain Node.js. Exits with 1 if
- * there is an unexplained difference.
+ * `npm run suite -- conformance`: compares preforkd's HTTP behavior with plain Node.js. Exits with
+ * 1 if there is an unexplained difference.
  */
 
 import { parseArgs } from 'node:util'
@@ -11,7 +11,7 @@ import { formatDifference, formatExceptionCounts, formatSummaryTable } from './r
 import { type AppName, appNames } from './servers.js'
 import { runSuites } from './suites/run.js'
 
-const usage = `npm run conformance [-- OPTIONS]
+const usage = `npm run suite -- conformance [OPTIONS]
   --apps NAMES      only these, of ${appNames.join(',')}
   --seed N          the first of the generated probes (default: by the clock)
   --count N         how many of them (default 5000)

@@ -1,6 +1,6 @@
 /**
  * Types the commands of docs/tutorial.md, and compares their output with the page. The last step
- * needs systemd: `npm run outside -- startup/tutorial` types that one too.
+ * needs systemd: `npm run suite -- outside startup/tutorial` types that one too.
  */
 
 import { writeFileSync } from 'node:fs'

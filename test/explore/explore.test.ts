@@ -1,6 +1,6 @@
 /**
- * Tests the invariants of the parent and its kids under any ordering of events. `npm run explore`
- * goes further.
+ * Tests the invariants of the parent and its kids under any ordering of events.
+ * `npm run suite -- explore` goes further.
  */
 
 import t from 'tap'

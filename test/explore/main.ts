@@ -1,6 +1,6 @@
 /**
- * `npm run explore -- [orders|walks|stories] [--minutes N] [--seed N] [--only TEXT]` searches for
- * invariant violations in the parent and its kids. Without a mode it runs all three, each for N
+ * `npm run suite -- explore [orders|walks|stories] [--minutes N] [--seed N] [--only TEXT]` searches
+ * for invariant violations in the parent and its kids. Without a mode it runs all three, each for N
  * minutes (default 1). Exits with 1 if it finds a violation.
  *
  *   orders   every ordering of events, in small state spaces
@@ -8,8 +8,8 @@
  *   stories  a whole machine with CPUs, clients and injected faults, in simulated time
  *
  * `--seed` repeats one walk or simulation. `--only` selects the state spaces whose names contain
- * TEXT. `npm run explore -- real` is a separate program that compares simulated servers with real
- * ones: see test/tools/simulate/real.ts.
+ * TEXT. `npm run suite -- explore real` is a separate program that compares simulated servers with
+ * real ones: see test/tools/simulate/real.ts.
  */
 
 import { parseArgs } from 'node:util'
@@ -65,7 +65,7 @@ function searchSpaces(): number {
   if (values.only === '') {
     writeResult({
       name: 'exploration',
-      command: `npm run explore -- orders --minutes ${minutes}`,
+      command: `npm run suite -- explore orders --minutes ${minutes}`,
       figures: {
         'states of parent and kids explored': total.states,
         'steps taken': total.steps,

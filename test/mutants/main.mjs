@@ -1,7 +1,7 @@
 /**
- * `npm run mutants -- [--seed N] [--count N] [--only PATH]`: mutation testing. Applies one mutation
- * at a time to a copy of the project, and reports the mutants that no test detects. Exits with 1 if
- * there are any.
+ * `npm run suite -- mutants [--seed N] [--count N] [--only PATH]`: mutation testing. Applies one
+ * mutation at a time to a copy of the project, and reports the mutants that no test detects. Exits
+ * with 1 if there are any.
  */
 
 import { chmodSync, cpSync, mkdirSync, symlinkSync } from 'node:fs'

@@ -84,7 +84,7 @@ console.log(
 for (const each of survivors) console.log(each)
 writeResult({
   name: 'mutants',
-  command: `npm run mutants -- --seed ${values.seed}`,
+  command: `npm run suite -- mutants --seed ${values.seed}`,
   figures: { breaks: chosenMutations.length, found: chosenMutations.length - survivors.length },
 })
 if (survivors.length > 0) process.exitCode = 1

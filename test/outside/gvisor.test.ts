@@ -1,4 +1,4 @@
-/** Runs a server in real gVisor. `npm run outside -- gvisor qemu` has more scenarios. */
+/** Runs a server in real gVisor. `npm run suite -- outside gvisor qemu` has more scenarios. */
 
 import { spawnSync } from 'node:child_process'
 import { test } from 'tap'

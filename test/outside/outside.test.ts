@@ -1,6 +1,6 @@
 /**
- * Runs a deploy to three hosts behind HAProxy, and a pod replacement. `npm run outside` has more
- * scenarios.
+ * Runs a deploy to three hosts behind HAProxy, and a pod replacement. `npm run suite -- outside`
+ * has more scenarios.
  */
 
 import { readdirSync, readFileSync } from 'node:fs'

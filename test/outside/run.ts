@@ -1,6 +1,6 @@
 /**
- * Runs a scenario in its own namespaces, so that no process outlives it. Used by `npm run outside`
- * and its test.
+ * Runs a scenario in its own namespaces, so that no process outlives it. Used by
+ * `npm run suite -- outside` and its test.
  */
 
 import { spawn, spawnSync } from 'node:child_process'

@@ -1,9 +1,9 @@
 /**
- * `npm run installs`: installs the packed package with each package manager under each supported
- * Node.js version, and serves a client with the README's first example. It packs first unless a
- * tarball is given as the argument. With the argument `git`, it installs the last commit from git,
- * which takes minutes per manager. With `readme`, it runs the commands in the README's Install
- * section as written, on the last commit.
+ * `npm run suite -- installs`: installs the packed package with each package manager under each
+ * supported Node.js version, and serves a client with the README's first example. It packs first
+ * unless a tarball is given as the argument. With the argument `git`, it installs the last commit
+ * from git, which takes minutes per manager. With `readme`, it runs the commands in the README's
+ * Install section as written, on the last commit.
  */
 
 import { execFileSync, spawn } from 'node:child_process'

@@ -9,7 +9,8 @@ import { CliRun } from '../harness/run.js'
 import { socketPath } from '../harness/test-server.js'
 
 /**
- * Variables that must reach kids unchanged. `npm run mutants` uses PATH to find leftover processes.
+ * Variables that must reach kids unchanged. `npm run suite -- mutants` uses PATH to find leftover
+ * processes.
  */
 export const userVariables = {
   PATH: process.env.PATH ?? '/usr/bin:/bin',

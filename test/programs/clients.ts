@@ -1,6 +1,6 @@
 /**
- * A client for each protocol that `npm run programs` tests. Each makes one request at a time, and
- * throws if it is not served.
+ * A client for each protocol that `npm run suite -- programs` tests. Each makes one request at a
+ * time, and throws if it is not served.
  */
 
 import { randomUUID } from 'node:crypto'

@@ -1,6 +1,6 @@
 /**
- * `npm run programs`: runs simulated users against small pools for ten minutes. Then starts real
- * programs that call listen(), and serves, reloads under load and stops each one.
+ * `npm run suite -- programs`: runs simulated users against small pools for ten minutes. Then
+ * starts real programs that call listen(), and serves, reloads under load and stops each one.
  */
 
 import { parseArgs } from 'node:util'
@@ -14,7 +14,7 @@ import { testProgram } from './run-program.js'
 /** The name that selects the simulated users in --only. */
 const usersRunName = 'users'
 
-const usage = `npm run programs [-- OPTIONS]
+const usage = `npm run suite -- programs [OPTIONS]
   --only NAME,NAME   these programs alone
   --list             the names
   --reloads N        of each program, under load (default 2; 10 and an upgrade if it forks)

@@ -1,6 +1,6 @@
 /**
- * The programs that `npm run programs` tests, each with its entry file, packages and client
- * protocol.
+ * The programs that `npm run suite -- programs` tests, each with its entry file, packages and
+ * client protocol.
  */
 
 import type { Protocol } from './clients.js'

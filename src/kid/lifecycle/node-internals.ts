@@ -8,7 +8,7 @@
 import { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
 
-/** The releases on which `npm run test:nodes` has passed. Minor releases get backports. */
+/** The releases on which `npm run suite -- nodes` has passed. Minor releases get backports. */
 const testedReleases = ['20.20', '22.24', '24.24', '26.15']
 
 export interface NodeInternal {

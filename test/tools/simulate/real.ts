@@ -1,7 +1,7 @@
 /**
- * `npm run explore -- real [--starts N] [--only TEXT]`: validates the simulator. It predicts the
- * latencies of ten configurations, and measures real servers under the same requests at the same
- * times. Each is started N times (default 5), in rotation, and the results are medians.
+ * `npm run suite -- explore real [--starts N] [--only TEXT]`: validates the simulator. It predicts
+ * the latencies of ten configurations, and measures real servers under the same requests at the
+ * same times. Each is started N times (default 5), in rotation, and the results are medians.
  */
 
 import { parseArgs } from 'node:util'

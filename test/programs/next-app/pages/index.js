@@ -1,4 +1,4 @@
-// The page that npm run programs asks for; made for each request. See tried/tracer.cjs.
+// The page that npm run suite -- programs asks for; made for each request. See tried/tracer.cjs.
 export const getServerSideProps = async ({ req }) => ({
   props: { what: req.isTraced === false ? 'not traced' : 'served' },
 })

@@ -1,0 +1,43 @@
+/** `npm run suite -- NAME [ARGUMENTS]`: builds, and runs a suite that `npm test` leaves out. */
+
+import { spawnSync } from 'node:child_process'
+
+/** `isSelfContained`: the suite builds a copy of the project, or the package, itself. */
+// biome-ignore format: one row a line
+const suites = {
+  nodes: { file: 'test/nodes.mjs', about: 'all tests on Node.js 20, 22, 24 and 26' },
+  without: { file: 'test/without.mjs', about: 'the base server without any feature', isSelfContained: true },
+  faults: { file: 'test/faults/main.ts', about: 'faults injected into real servers' },
+  explore: { file: 'test/explore/main.ts', about: 'events in every order' },
+  mutants: { file: 'test/mutants/main.mjs', about: 'mutation tests on a copy of the source' },
+  conformance: { file: 'test/conformance/main.ts', about: 'HTTP behavior compared with plain Node.js' },
+  outside: { file: 'test/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
+  sessions: { file: 'test/sessions/main.ts', about: 'sticky sessions with real clients' },
+  programs: { file: 'test/programs/main.ts', about: 'real apps under load' },
+  sanitize: { file: 'test/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
+  posix: { file: 'test/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },
+  installs: { file: 'test/package/installs.mjs', about: 'installing the package', isSelfContained: true },
+}
+
+/** Runs a command, and exits with its code if it fails. */
+function run(command, ...args) {
+  const { status, error } = spawnSync(command, args, { stdio: 'inherit' })
+  if (error !== undefined) console.error(`${command} did not start: ${error.message}`)
+  if (status !== 0) process.exit(status ?? 1)
+}
+
+const [name, ...args] = process.argv.slice(2)
+if (!Object.hasOwn(suites, name)) {
+  const isHelp = name === undefined || name === '--help'
+  console.log(`${isHelp ? '' : `there is no suite ${name}\n`}npm run suite -- NAME [ARGUMENTS]`)
+  for (const [each, { about }] of Object.entries(suites))
+    console.log(`  ${each.padEnd(12)} ${about}`)
+  process.exit(isHelp ? 0 : 2)
+}
+
+const { file, isSelfContained } = suites[name]
+if (!isSelfContained) {
+  run('npm', 'run', '--silent', 'build')
+  await import('./modules.mjs')
+}
+run(file.endsWith('.ts') ? 'tsx' : process.execPath, file, ...args)
