@@ -6,9 +6,11 @@
 import t from 'tap'
 import type { CoreSettings } from '../../../../src/core/settings.js'
 import type { Kid as Handle } from '../../../../src/kid/runtime/handler/handler.js'
+import { canTakeSlot } from '../../../../src/kid/runtime/scheduler/scheduler.js'
 import type { Kid } from '../../../../src/tools/simulate/kid.js'
 import { settingsWith } from '../../../core/scenario.js'
 import { type FakeConnection, World } from '../../../explore/world.js'
+import { SchedulerHarness } from './scheduler-harness.js'
 
 /** A simulated kid, with the test as its parent. */
 class ScriptedKid extends World {
@@ -246,3 +248,25 @@ for (const [title, settings, scenario] of scenarios) {
     t.equal(actual.join('; '), scenario)
   })
 }
+
+t.test('leave: no slot stays owed to the backlog or reserved for it', async (t) => {
+  for (const isReserved of [false, true]) {
+    const kid = new SchedulerHarness()
+    kid.backlog = 2
+    kid.order()
+    kid.order()
+    kid.complete('1.0')
+    if (isReserved) kid.dispatch({ type: 'looked', hasBacklog: true, now: 0 })
+    kid.dispatch({ type: 'leave' })
+    t.ok(canTakeSlot(kid.scheduler), isReserved ? 'reserved' : 'owed')
+  }
+})
+
+t.test('detach: drops waiting work, and needs no urgent report without an order', async (t) => {
+  const kid = new SchedulerHarness()
+  kid.request('a')
+  kid.request('a')
+  kid.dispatch({ type: 'detach', connection: kid.connection('a') })
+  t.strictSame([kid.started, kid.connection('a').waitingWork, kid.urgent], [['a'], [], 0])
+  t.equal(kid.take(), 'resume 1 1\ndetach 1 1\n')
+})
