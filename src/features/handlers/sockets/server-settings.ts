@@ -34,10 +34,10 @@ function applySettings(server: WithSettings, socket: ConnectionSocket): void {
   const { allowHalfOpen = false, noDelay } = server
   socket.allowHalfOpen = allowHalfOpen
   socket.halfOpen = allowHalfOpen ? 'on' : 'off'
-  if (noDelay)
-    socket.setNoDelay(true)
-    // Node.js sets the undocumented `socket.server` on every accepted socket.
-  ;(socket as { server?: Server }).server = server
+  if (noDelay) socket.setNoDelay(true)
+  // Node.js sets the undocumented `socket.server` on every accepted socket.
+  const acceptedSocket: ConnectionSocket & { server?: Server } = socket
+  acceptedSocket.server = server
 }
 
 /**
