@@ -9,6 +9,8 @@ import type { Arrival, Outcome } from './arrivals.js'
 
 /** Clients hang up after this long. */
 const clientTimeoutMs = 2_000
+/** A closed loop retries for this long, because a server may shed load right after its start. */
+const retryTimeoutMs = 10_000
 
 const buffer = Buffer.allocUnsafe(64 * 1024)
 
@@ -56,20 +58,24 @@ export async function offerLoad(port: number, arrivals: readonly Arrival[]): Pro
 /**
  * Sends `count` requests in a closed loop: each client sends the next when it has a response.
  * Resolves to the requests per second.
- * @throws Error if 20 requests fail
+ * @throws Error if a request keeps failing
  */
 export async function sendRequests(port: number, count: number, clients: number): Promise<number> {
   const startedAt = performance.now()
   let sentCount = 0
-  let failedCount = 0
   const runClient = async () => {
-    while (sentCount++ < count) {
-      while (!isServed(await sendRequest(port, 'GET /'))) {
-        if (++failedCount >= 20) throw new Error(`${failedCount} requests have failed`)
-        await sleep(200)
-      }
-    }
+    while (sentCount++ < count) await retryUntilServed(port)
   }
   await Promise.all(Array.from({ length: clients }, runClient))
   return (1_000 * count) / (performance.now() - startedAt)
+}
+
+async function retryUntilServed(port: number): Promise<void> {
+  const deadline = performance.now() + retryTimeoutMs
+  for (;;) {
+    const response = await sendRequest(port, 'GET /')
+    if (isServed(response)) return
+    if (performance.now() > deadline) throw new Error(`a request keeps failing: ${response}`)
+    await sleep(100)
+  }
 }

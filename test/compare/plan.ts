@@ -36,7 +36,7 @@ export interface Plan {
   readonly lightLoad: { readonly rounds: number; readonly seconds: number }
 }
 
-/** Takes about 15 minutes on two idle CPU cores, and throughput takes almost half of that. */
+/** Budgeted for at most 17 minutes on two idle CPU cores, of which throughput takes about 6. */
 export const fullPlan: Plan = {
   isQuick: false,
   warmUpSeconds: 3,

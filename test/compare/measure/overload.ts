@@ -16,7 +16,11 @@ const workers = 2
 const cooldownMs = 1_200
 
 export async function measureOverload(bench: Bench): Promise<void> {
-  const capacity = await measureCapacity(bench)
+  // The whole benchmark depends on this figure, so it gets a second try.
+  const capacity = await measureCapacity(bench).catch((error) => {
+    bench.recordFailure(error, 'cluster-rr')
+    return measureCapacity(bench)
+  })
   const { loads, seconds, settleSeconds } = bench.plan.overload
   // Loads up to the capacity leave no backlog, so they share their servers with the next load.
   const firstSpike = loads.findIndex((load) => load > 1)
