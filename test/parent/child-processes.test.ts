@@ -5,9 +5,10 @@ import { once } from 'node:events'
 import { test } from 'tap'
 import { ChildProcesses } from '../../src/parent/kids/child-processes.js'
 import { ProcessTree } from '../../src/parent/kids/process-tree.js'
+import { FakeClock } from '../harness/fake-clock.js'
 import { isAlive, killAll, waitUntil } from '../harness/processes.js'
 import { FakeProc, firstFakePid } from './fake-proc.js'
-import { FakeClock, hasSettled } from './fakes.js'
+import { hasSettled } from './fakes.js'
 
 test('ChildProcesses: a recorded detached child ends after its kid was killed', async (t) => {
   const script = "setsid sh -c 'echo $$; exec sleep 600' & wait"
@@ -31,12 +32,12 @@ test('ChildProcesses: scans every second, and kills what ignores SIGTERM for 2 s
   const children = new ChildProcesses(() => kid.pid)
   children.start()
   const stubborn = Object.assign(proc.spawn(kid, { detached: true }), { ignoresSigterm: true })
-  await clock.advance(1_000)
+  await clock.advanceAsync(1_000)
   proc.exit(kid)
   children.reaped()
-  await clock.advance(1_999)
+  await clock.advanceAsync(1_999)
   t.strictSame([stubborn.signals, await hasSettled(children.end())], [['SIGTERM'], false])
-  await clock.advance(1)
+  await clock.advanceAsync(1)
   t.strictSame([stubborn.signals, await hasSettled(children.end())], [['SIGTERM', 'SIGKILL'], true])
   t.equal(clock.timerCount, 0)
 })
@@ -52,7 +53,7 @@ test('ChildProcesses: waits no longer than its processes take to exit', async (t
   children.recordDescendants()
   proc.exit(kid)
   children.reaped()
-  await clock.advance(50)
+  await clock.advanceAsync(50)
   t.strictSame([child.signals, await hasSettled(children.end())], [['SIGTERM'], true])
   const neverSpawned = new ChildProcesses(() => undefined)
   neverSpawned.start()

@@ -2,7 +2,7 @@
 
 import fs from 'node:fs'
 import type { Test } from 'tap'
-import { replace } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
 
 /** Beyond the kernel's highest pid, so that no real process has one of these. */
 export const firstFakePid = 5_000_000
@@ -51,15 +51,21 @@ export class FakeProc {
       const [, pid, rest = ''] = /^\/proc\/(\d+)\/(.*)/.exec(path) ?? []
       return { found: this.processes.get(Number(pid)), rest }
     }
-    replace(t, fs, 'readFileSync', (path: string, encoding: 'utf8') => {
-      const { found, rest } = find(String(path))
-      return found?.readFile(rest) ?? readFileSync(path, encoding)
+    replaceProperties(t, fs, {
+      readFileSync: (path: string, encoding: 'utf8') => {
+        const { found, rest } = find(String(path))
+        return found?.readFile(rest) ?? readFileSync(path, encoding)
+      },
     })
-    replace(t, fs, 'readdirSync', (path: string, encoding: 'utf8') => {
-      const { found } = find(String(path))
-      return found ? Object.keys([found.state, ...found.threads]) : readdirSync(path, encoding)
+    replaceProperties(t, fs, {
+      readdirSync: (path: string, encoding: 'utf8') => {
+        const { found } = find(String(path))
+        return found ? Object.keys([found.state, ...found.threads]) : readdirSync(path, encoding)
+      },
     })
-    replace(t, process, 'kill', (target: number, signal: string | 0) => this.#kill(target, signal))
+    replaceProperties(t, process, {
+      kill: (target: number, signal: string | 0) => this.#kill(target, signal),
+    })
   }
 
   /** Starts a process, in the group of its `parent` unless it is detached. */

@@ -9,8 +9,9 @@ import { KidOutput, maxLineBytes, type OutputLine } from '../../src/parent/kids/
 import type { KidPart } from '../../src/parent/kids/spawn/kid-part.js'
 import { outputLogLine } from '../../src/parent/reporting/log-lines.js'
 import { openPipe } from '../../src/system/descriptors.js'
+import { FakeClock } from '../harness/fake-clock.js'
 import { waitUntil } from '../harness/processes.js'
-import { FakeClock, hasSettled, trackPipes } from './fakes.js'
+import { hasSettled, trackPipes } from './fakes.js'
 
 /**
  * The output pipes of a fake kid, which is up unless `pending`, and the lines that are forwarded.
@@ -159,7 +160,7 @@ test('KidOutput: shared pipes stay open until the last kid that was started has 
   t.ok(await hasSettled(Promise.resolve(neverStarted.end?.())))
   const workerEnded = Promise.resolve(worker.end?.())
   t.notOk(await hasSettled(workerEnded), "the worker's last lines get some time")
-  await clock.advance(50)
+  await clock.advanceAsync(50)
   t.strictSame([await hasSettled(workerEnded), countOpenEnds()], [true, 4])
   output.start()
   await output.end()

@@ -1,10 +1,12 @@
 /** Tests a kid's pipes without a kid: the test holds the kid's ends. */
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Test, test } from 'tap'
 import { KidPipes } from '../../src/parent/kids/kid-pipes.js'
 import { binding } from '../../src/system/binding.js'
 import { close, read, setNonBlocking, writeText } from '../../src/system/descriptors.js'
-import { nextTurn, trackPipes, turnUntil } from './fakes.js'
+import { pollUntil } from '../harness/fake-clock.js'
+import { trackPipes } from './fakes.js'
 
 function createPipes() {
   const { open, countOpenEnds } = trackPipes()
@@ -50,7 +52,7 @@ test('KidPipes: reports invalid lines, and a closed pipe once, but not an empty 
   pipes.readPending()
   sendStatus(`pong\nnonsense\n${'x'.repeat(100)}`)
   exit()
-  await turnUntil(() => events.includes('hangup'))
+  await pollUntil(() => events.includes('hangup'))
   await nextTurn()
   t.strictSame(events, ['pong', 'broke', 'broke', 'hangup'])
 })

@@ -1,5 +1,6 @@
 /** Tests how KidProcess reports a kid's exit, and a failed spawn. */
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import type { PreforkerOptions } from '../../src/options/registry.js'
@@ -9,7 +10,7 @@ import type { KidPart } from '../../src/parent/kids/spawn/kid-part.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import { waitUntil } from '../harness/processes.js'
 import { FakeProc, firstFakePid } from './fake-proc.js'
-import { nextTurn, trackPipes } from './fakes.js'
+import { trackPipes } from './fakes.js'
 
 /** A kid that reports `idle` and then sleeps. */
 const idleKidCommand = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']

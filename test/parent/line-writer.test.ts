@@ -1,12 +1,15 @@
 /** Tests the log's writer against a slow, full or broken destination, and the log around it. */
 
 import fs from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
 import { type Test, test } from 'tap'
 import { LineWriter, maxWaitingBytes } from '../../src/parent/reporting/line-writer.js'
 import { borrowLog, openOnStderr } from '../../src/parent/reporting/log.js'
 import { exitAtOnce } from '../../src/system/processes/process.js'
-import { FakeClock, hasSettled, nextTurn, replace } from './fakes.js'
+import { FakeClock } from '../harness/fake-clock.js'
+import { replaceProperties } from '../harness/replace.js'
+import { hasSettled } from './fakes.js'
 
 type WriteCallback = (error: { code: string } | null, written?: number) => void
 
@@ -18,11 +21,12 @@ function fakeDisk(t: Test) {
   const append = (fd: number, bytes: Buffer) => {
     files[fd] = `${files[fd] ?? ''}${bytes}`
   }
-  replace(t, fs, 'write', (fd: number, bytes: Buffer, ...rest: unknown[]) =>
-    inFlight.push({ fd, bytes, done: rest.at(-1) as WriteCallback }),
-  )
-  replace(t, fs, 'writeSync', append)
-  replace(t, fs, 'close', (fd: number) => closed.push(fd))
+  replaceProperties(t, fs, {
+    write: (fd: number, bytes: Buffer, ...rest: unknown[]) =>
+      inFlight.push({ fd, bytes, done: rest.at(-1) as WriteCallback }),
+  })
+  replaceProperties(t, fs, { writeSync: append })
+  replaceProperties(t, fs, { close: (fd: number) => closed.push(fd) })
   /** Completes the write in flight: fully, with a number of bytes, or with an errno. */
   const complete = (result?: number | string) => {
     const [write, ...others] = inFlight.splice(0)
@@ -69,9 +73,9 @@ test('LineWriter: retries a full pipe with a backoff of up to 100 ms', async (t)
   writer.write('one\n')
   for (const delayMs of [1, 2, 4, 8, 16, 32, 64, 100, 100]) {
     disk.complete('EAGAIN')
-    await clock.advance(delayMs - 1)
+    await clock.advanceAsync(delayMs - 1)
     t.equal(disk.inFlight.length, 0, `waits ${delayMs} ms`)
-    await clock.advance(1)
+    await clock.advanceAsync(1)
   }
   disk.completeAll()
   t.strictSame([disk.files[10], writer.dropped], ['one\n', 0])
@@ -191,9 +195,9 @@ test('log on stderr: a hanging write delays close by a second, and not the exit'
   const log = openOnStderr({ logLevel: 'info' })
   log.logger.info('hangs')
   const closed = log.close()
-  await clock.advance(999)
+  await clock.advanceAsync(999)
   t.notOk(await hasSettled(closed))
-  await clock.advance(1)
+  await clock.advanceAsync(1)
   t.ok(await hasSettled(closed))
   t.equal(process.listeners('exit')[0], exitAtOnce)
 })

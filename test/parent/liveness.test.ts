@@ -3,7 +3,8 @@
 import t from 'tap'
 import type { Actions, ActionsHost } from '../../src/parent/loop/actions.js'
 import { probeKids, refreshBeforeKill, refreshPingedKids } from '../../src/parent/loop/liveness.js'
-import { FakeClock, hasSettled } from './fakes.js'
+import { FakeClock } from '../harness/fake-clock.js'
+import { hasSettled } from './fakes.js'
 
 for (const [title, isStopped, isDebugged, hasPing, expected] of [
   ['refreshBeforeKill: a running kid is not reported as stopped', false, false, true, []],
@@ -75,13 +76,13 @@ t.test(
     const { events, parts } = createParent([silentKid, {}])
     const unanswered = probeKids(...parts)
     t.match(events, [{ type: 'stopped' }, { type: 'rollCall' }])
-    await clock.advance(989)
+    await clock.advanceAsync(989)
     t.notOk(await hasSettled(unanswered))
-    await clock.advance(1)
+    await clock.advanceAsync(1)
     t.ok(await hasSettled(unanswered))
     const late = probeKids(...parts)
     silentKid.ping = { isLate: true }
-    await clock.advance(30)
+    await clock.advanceAsync(30)
     t.ok(await hasSettled(late))
   },
 )

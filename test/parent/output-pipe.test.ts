@@ -6,7 +6,8 @@ import { eofTimeoutMs, type OutputEvents, OutputPipe } from '../../src/parent/ki
 import { openPipePair } from '../../src/parent/kids/spawn/pipes.js'
 import { binding } from '../../src/system/binding.js'
 import { close, write as writeBytes } from '../../src/system/descriptors.js'
-import { FakeClock, hasSettled, nextTurn, trackPipes, turnUntil } from './fakes.js'
+import { FakeClock, pollUntil, runTurns } from '../harness/fake-clock.js'
+import { hasSettled, trackPipes } from './fakes.js'
 
 /** A started pipe whose kid is this test. Each chunk takes `costMs` on the fake clock. */
 function openOutput(t: Test, clock: FakeClock, costMs = 0, events: Partial<OutputEvents> = {}) {
@@ -32,20 +33,15 @@ function openOutput(t: Test, clock: FakeClock, costMs = 0, events: Partial<Outpu
   return { pipe, chunks, write, exit, countOpenEnds }
 }
 
-/** Enough turns for a readable pipe to be polled and read. */
-async function runTurns(): Promise<void> {
-  for (let turn = 0; turn < 4; turn++) await nextTurn()
-}
-
 test('OutputPipe: reads small chunks in one turn, and closes at the end of the output', async (t) => {
   const clock = new FakeClock(t)
   const { pipe, chunks, write, exit, countOpenEnds } = openOutput(t, clock)
   write(2_048)
-  await turnUntil(() => chunks.length > 0)
+  await pollUntil(() => chunks.length > 0)
   t.strictSame(chunks, [1_024, 1_024])
   write(5)
   exit()
-  await turnUntil(() => countOpenEnds() === 0)
+  await pollUntil(() => countOpenEnds() === 0)
   t.strictSame(chunks, [1_024, 1_024, 5])
   t.ok(await hasSettled(pipe.end()))
 })
@@ -58,11 +54,11 @@ for (const [costMs, chunksPerTurn, pauseMs] of [
     const clock = new FakeClock(t)
     const { pipe, chunks, write } = openOutput(t, clock, costMs)
     write(4_096)
-    await turnUntil(() => chunks.length > 0)
-    await clock.advance(pauseMs - 1)
+    await pollUntil(() => chunks.length > 0)
+    await clock.advanceAsync(pauseMs - 1)
     await runTurns()
     t.equal(chunks.length, chunksPerTurn)
-    await clock.advance(1)
+    await clock.advanceAsync(1)
     await runTurns()
     t.equal(chunks.length, 2 * chunksPerTurn)
     pipe.close()
@@ -75,9 +71,9 @@ test('OutputPipe: all kids share one budget per turn, and a short read causes no
   const outputs = [openOutput(t, clock, 2), openOutput(t, clock, 2)]
   const countChunks = () => outputs.flatMap(({ chunks }) => chunks).length
   for (const { write } of outputs) write(10)
-  await turnUntil(() => countChunks() > 0)
+  await pollUntil(() => countChunks() > 0)
   t.equal(countChunks(), 1)
-  await turnUntil(() => countChunks() === 2)
+  await pollUntil(() => countChunks() === 2)
   t.equal(clock.timerCount, 0)
 })
 
@@ -94,12 +90,12 @@ test('OutputPipe: in bulk mode, reads everything and then pauses as requested', 
   const bulk = { isBulk: () => true, pauseMsAfter: (bytes: number) => bytes / 100 }
   const { chunks, write } = openOutput(t, clock, 0, bulk)
   write(4_000)
-  await turnUntil(() => chunks.length > 0)
+  await pollUntil(() => chunks.length > 0)
   write(1)
-  await clock.advance(39)
+  await clock.advanceAsync(39)
   await runTurns()
   t.strictSame(chunks, [4_000])
-  await clock.advance(1)
+  await clock.advanceAsync(1)
   await runTurns()
   t.strictSame(chunks, [4_000, 1])
 })
@@ -109,12 +105,12 @@ test('OutputPipe: if another process keeps the pipe open, end reads the rest and
   const paused = { isBulk: () => true, pauseMsAfter: () => 10 * eofTimeoutMs }
   const { pipe, chunks, write, countOpenEnds } = openOutput(t, clock, 0, paused)
   write(1)
-  await turnUntil(() => chunks.length > 0)
+  await pollUntil(() => chunks.length > 0)
   write(2_000)
   const ended = pipe.end()
-  await clock.advance(eofTimeoutMs - 1)
+  await clock.advanceAsync(eofTimeoutMs - 1)
   t.notOk(await hasSettled(ended))
-  await clock.advance(1)
+  await clock.advanceAsync(1)
   await ended
   t.strictSame([chunks, countOpenEnds(), clock.timerCount], [[1, 2_000], 1, 0])
 })

@@ -13,8 +13,9 @@ import {
 } from '../../src/system/descriptors.js'
 import { descriptorLimit } from '../../src/system/processes/descriptor-limits.js'
 import { backlogLength, shutListener } from '../../src/system/sockets/listeners.js'
+import { FakeClock, pollUntil } from '../harness/fake-clock.js'
 import { connectQueued, openTestListener } from '../system/sockets.js'
-import { FakeClock, trackFile, turnUntil } from './fakes.js'
+import { trackFile } from './fakes.js'
 
 /** A connection that `lingering` takes over, after the client has sent `request`. */
 function addClient(t: Test, lingering: LingeringClose, overloadReply: string, request = '') {
@@ -58,14 +59,14 @@ test('LingeringClose: replies to a request that arrives in pieces, and closes af
   t.equal(client.receive(), '')
   client.send('TP/1.1\r\n')
   let received = ''
-  await turnUntil(() => {
+  await pollUntil(() => {
     received = client.receive()
     return received !== ''
   })
   t.match(received, httpReply)
   t.ok(client.isLingering())
   client.hangUp()
-  await turnUntil(() => !client.isLingering())
+  await pollUntil(() => !client.isLingering())
 })
 
 test('LingeringClose: keeps each connection for 2 s', async (t) => {
@@ -73,11 +74,11 @@ test('LingeringClose: keeps each connection for 2 s', async (t) => {
   for (const round of ['first', 'after an idle period']) {
     const first = addClient(t, lingering, 'busy\n')
     t.equal(first.receive(), 'busy\n<EOF>', round)
-    await clock.advance(500)
+    await clock.advanceAsync(500)
     const second = addClient(t, lingering, 'http')
     const states = []
     for (const stepMs of [1_499, 1, 499, 1]) {
-      await clock.advance(stepMs)
+      await clock.advanceAsync(stepMs)
       states.push([first, second].filter((client) => client.isLingering()).length)
     }
     t.strictSame([states, clock.timerCount], [[2, 1, 1, 0], 0], round)
@@ -92,7 +93,7 @@ test('LingeringClose: closeAll answers the requests that have arrived, and leave
   t.match(client.receive(), httpReply)
   t.strictSame([client.isLingering(), clock.timerCount], [false, 0])
   const later = addClient(t, lingering, 'http')
-  await clock.advance(2_000)
+  await clock.advanceAsync(2_000)
   t.notOk(later.isLingering(), 'a later connection has its own timeout')
 })
 
@@ -101,11 +102,11 @@ test('LingeringClose: discards at most 16 MiB', async (t) => {
   const client = addClient(t, lingering, 'busy\n')
   const chunk = Buffer.alloc(65_536)
   let bytesLeft = 16 * 1_048_576
-  await turnUntil(() => {
+  await pollUntil(() => {
     bytesLeft -= Math.max(0, client.send(chunk.subarray(0, bytesLeft)))
     return bytesLeft === 0
   })
-  await turnUntil(() => !client.isLingering())
+  await pollUntil(() => !client.isLingering())
   t.equal(client.receive(), 'busy\n<EOF>')
 })
 

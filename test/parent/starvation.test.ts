@@ -6,9 +6,9 @@ import { readdirSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
 import t from 'tap'
 import { CpuStarvation } from '../../src/parent/kids/starvation.js'
+import { FakeClock } from '../harness/fake-clock.js'
 import { letTimePass, signal, withTimeout } from '../harness/processes.js'
 import { FakeProc, type FakeProcess } from './fake-proc.js'
-import { FakeClock } from './fakes.js'
 
 t.test(
   'CpuStarvation: counts time waiting for a CPU, but not time asleep, running or stopped',

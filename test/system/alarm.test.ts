@@ -3,7 +3,8 @@
 import t, { type Test } from 'tap'
 import { Alarm } from '../../src/system/alarm.js'
 import { blockEventLoop } from '../harness/processes.js'
-import { fakeCalls, replace } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { fakeCalls } from './fakes.js'
 import { countPollHandles, createDescriptorLeakCheck, until, waitSomeTurns } from './observe.js'
 
 const assertNoLeak = createDescriptorLeakCheck()
@@ -69,7 +70,7 @@ t.test('Alarm: sets its timerfd once per change, to between 1 us and a year', as
   const { alarm } = createAlarm(t)
   const times: number[][] = []
   const restores = [
-    replace(t, performance, { now: () => 1_000 }),
+    replaceProperties(t, performance, { now: () => 1_000 }),
     fakeCalls(t, { timerSet: (_fd, ...time) => times.push(time) }),
   ]
   for (const deadline of [3_500, 3_500, 0, Number.MAX_VALUE, never, never]) alarm.set(deadline)

@@ -9,7 +9,7 @@ import {
   descriptorsWarning,
   parkedThatFit,
 } from '../../src/system/processes/descriptor-limits.js'
-import { replace } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
 
 const demand = { maxKids: 16, slots: 1, listen: ['one'] }
 
@@ -64,7 +64,9 @@ test('assertEnoughDescriptors: a server needs 36 descriptors, and ctl 21', async
   // The module binds the addon's function when it is loaded, so this needs another copy.
   const modules = new URL('../../.tap/src/system/', import.meta.url).href
   let limit = 0
-  replace(t, (await import(`${modules}binding.js`)).binding, { descriptorLimit: () => limit })
+  replaceProperties(t, (await import(`${modules}binding.js`)).binding, {
+    descriptorLimit: () => limit,
+  })
   const copy = await import(`${modules}processes/descriptor-limits.js`)
   for (const [purpose, name, needed] of [
     ['server', 'a server', 36],

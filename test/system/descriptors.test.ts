@@ -37,7 +37,8 @@ import { setParentDeathSignal } from '../../src/system/processes/process.js'
 import { backlogLength } from '../../src/system/sockets/listeners.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
-import { failsWith, fakeCalls, replace, returnsTcpInfo, throwsErrno } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { failsWith, fakeCalls, returnsTcpInfo, throwsErrno } from './fakes.js'
 import { createDescriptorLeakCheck, descriptorFlags, until } from './observe.js'
 import { acceptConnection, anyPort, openTestListener, openTestPipe, portOf } from './sockets.js'
 
@@ -315,10 +316,10 @@ t.test('setNonBlocking: does not write flags that are right already', async (t) 
 })
 
 t.test('loadAddon: names the Node.js flag that forbids addons', async (t) => {
-  replace(t, process, { dlopen: throwsErrno('ERR_DLOPEN_DISABLED') })
+  replaceProperties(t, process, { dlopen: throwsErrno('ERR_DLOPEN_DISABLED') })
   const loadPageSize = () => loadAddon<Binding>('preforkd').pageSize()
   t.throws(loadPageSize, { message: /: remove --no-addons$/, exitCode: 2 })
-  replace(t, process, { permission: {} })
+  replaceProperties(t, process, { permission: {} })
   t.throws(loadPageSize, { message: /: add --allow-addons$/, exitCode: 2 })
 })
 

@@ -17,7 +17,8 @@ import { connectionEnds } from '../../src/system/sockets/connection-ends.js'
 import { hasPendingHandshakes, refuseNewClients } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
 import { listOpenFds } from '../harness/processes.js'
-import { errnoError, failsWith, fakeCalls, fakeFiles, replace, returnsTcpInfo } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { errnoError, failsWith, fakeCalls, fakeFiles, returnsTcpInfo } from './fakes.js'
 import { acceptConnection, anyPath, anyPort, openTestListener } from './sockets.js'
 
 /** A process probes each facility only once, so each case loads its own copy of the module. */
@@ -75,7 +76,10 @@ async function loadProbe(t: Test, facility: Facility) {
         return fd
       }
     }
-    const restores = [replace(t, binding, hostCalls), fakeFiles(t, { ...workingFiles, ...files })]
+    const restores = [
+      replaceProperties(t, binding, hostCalls),
+      fakeFiles(t, { ...workingFiles, ...files }),
+    ]
     const result = copy.hasFacility(facility)
     for (const restore of restores) restore()
     if (openFds !== 0) t.fail(`the probe of ${facility} leaves ${openFds} descriptors open`)
@@ -219,8 +223,8 @@ t.test('a host without facilities', async (t) => {
   t.test('without timerfd, an Alarm keeps one timeout for its last deadline', async (t) => {
     const timeouts = new Set<{ callback: () => void; delayMs: number }>()
     const restores = [
-      replace(t, performance, { now: () => 1_000 }),
-      replace(t, globalThis, {
+      replaceProperties(t, performance, { now: () => 1_000 }),
+      replaceProperties(t, globalThis, {
         setTimeout(callback: () => void, delayMs: number) {
           const timeout = { callback, delayMs }
           timeouts.add(timeout)

@@ -1,10 +1,10 @@
 /** Makes system calls and files give results that a healthy Linux host never gives. */
 
 import fs from 'node:fs'
-import { syncBuiltinESMExports } from 'node:module'
 import type { Test } from 'tap'
 import { type Binding, binding } from '../../src/system/binding.js'
 import { negatedErrno } from '../../src/system/errno.js'
+import { replaceProperties } from '../harness/replace.js'
 
 export type Errno = Parameters<typeof negatedErrno>[0]
 
@@ -13,34 +13,9 @@ export function errnoError(code: string, path?: string): NodeJS.ErrnoException {
   return Object.assign(new Error(code), { code, path })
 }
 
-/** Replaces properties until the test ends, or until the returned function is called. */
-export function replace<T extends object>(
-  t: Test,
-  target: T,
-  replacements: { readonly [Name in keyof T]?: unknown },
-): () => void {
-  let originals = Object.keys(replacements).map(
-    (name) => [name, Object.getOwnPropertyDescriptor(target, name)] as const,
-  )
-  for (const [name, value] of Object.entries(replacements)) {
-    Object.defineProperty(target, name, { value, configurable: true, writable: true })
-  }
-  syncBuiltinESMExports()
-  const restore = () => {
-    for (const [name, original] of originals) {
-      if (original === undefined) Reflect.deleteProperty(target, name)
-      else Object.defineProperty(target, name, original)
-    }
-    originals = []
-    syncBuiltinESMExports()
-  }
-  t.teardown(restore)
-  return restore
-}
-
-/** Replaces functions of the addon, like `replace`. */
+/** Replaces functions of the addon, like `replaceProperties`. */
 export function fakeCalls(t: Test, calls: Partial<Binding>): () => void {
-  return replace(t, binding, calls)
+  return replaceProperties(t, binding, calls)
 }
 
 /** A call of the addon that fails. */
@@ -62,7 +37,7 @@ export function fakeFiles(
       if (content instanceof Error) throw content
       return content
     }
-  return replace(t, fs, {
+  return replaceProperties(t, fs, {
     readFileSync: overlay(fs.readFileSync),
     readdirSync: overlay(fs.readdirSync),
     readlinkSync: overlay(fs.readlinkSync),

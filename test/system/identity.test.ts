@@ -15,8 +15,9 @@ import {
   identityWarning,
   lookUpIdentity,
 } from '../../src/system/processes/identity.js'
+import { replaceProperties } from '../harness/replace.js'
 import { usageErrorOf } from '../options/usage-error.js'
-import { errnoError, fakeFiles, replace } from './fakes.js'
+import { errnoError, fakeFiles } from './fakes.js'
 
 const passwd = `root:x:0:0:root:/root:/bin/bash
 toor:x:0:0:another root:/root:/bin/sh
@@ -211,7 +212,7 @@ test('accounts: no tool is run for a local name, or for one that it would misrea
 
 test('accounts: macOS, which has no getent, is queried with id', async (t) => {
   const { commands, accounts } = recordLookups(toolOutput['id -P far'] ?? '')
-  const restore = replace(t, process, { platform: 'darwin' })
+  const restore = replaceProperties(t, process, { platform: 'darwin' })
   const account = findUser('far', accounts)
   restore()
   t.strictSame(commands, ['id -P far'])

@@ -7,7 +7,8 @@ import {
   inspectorFlags,
   installInspectorSignal,
 } from '../../src/system/processes/inspector-signal.js'
-import { failsWith, fakeCalls, fakeFiles, replace } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { failsWith, fakeCalls, fakeFiles } from './fakes.js'
 
 const moduleUrl = new URL('../../.tap/src/system/processes/inspector-signal.js', import.meta.url)
 
@@ -36,7 +37,7 @@ t.test("inspector signal: the app's execArgv loses only the flags that we added"
       ['--a', '--b'],
     ],
   ]) {
-    replace(t, process, { execArgv: given })
+    replaceProperties(t, process, { execArgv: given })
     installInspectorSignal()
     t.strictSame(process.execArgv, expected)
   }

@@ -10,7 +10,8 @@ import {
   splitCommand,
 } from '../../src/system/processes/launcher.js'
 import { shortTempDirectory } from '../harness/addresses.js'
-import { replace, throwsErrno } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { throwsErrno } from './fakes.js'
 import { canRun, isLinux, launch, launcher, skipUnlessRoot, unknownUser } from './launching.js'
 
 /**
@@ -261,7 +262,7 @@ test('findLauncher: distinguishes a lost execute bit from a noexec mount', async
     [0o644, `it is not executable: chmod +x ${launcher}`],
     [0o755, 'its file system is mounted with noexec'],
   ] as const) {
-    const restore = replace(t, fs, {
+    const restore = replaceProperties(t, fs, {
       accessSync: throwsErrno('EACCES'),
       statSync: () => ({ mode }),
     })

@@ -33,7 +33,8 @@ import {
 } from '../../src/system/sockets/open-listeners.js'
 import { addressOfDescriptor, describeDescriptor } from '../../src/system/sockets/socket-name.js'
 import { listOpenFds } from '../harness/processes.js'
-import { type Errno, errnoError, failsWith, fakeCalls, replace } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { type Errno, errnoError, failsWith, fakeCalls } from './fakes.js'
 import { connectClient, createDescriptorLeakCheck, descriptorFlags, until } from './observe.js'
 import { acceptConnection, anyPort, connectQueued, openTestListener, portOf } from './sockets.js'
 
@@ -353,7 +354,7 @@ t.test('TCP listener: an error names the step that failed, and leaks nothing', a
     await t.rejects(openListener(anyPort, 8), { message: `: ${step} failed with EIO;` }, call)
     restore()
   }
-  replace(t, dns, { lookup: () => Promise.reject(errnoError('EIO')) })
+  replaceProperties(t, dns, { lookup: () => Promise.reject(errnoError('EIO')) })
   await t.rejects(openListener({ ...anyPort, host: 'localhost' }, 8), /looking up the host name/)
   t.same(listOpenFds(), before)
   const numeric = await openTestListener(t)

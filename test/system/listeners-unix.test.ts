@@ -46,7 +46,8 @@ import {
 import { addressOfDescriptor, describeDescriptor } from '../../src/system/sockets/socket-name.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { listOpenFds } from '../harness/processes.js'
-import { type Errno, errnoError, failsWith, fakeCalls, replace, throwsErrno } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { type Errno, errnoError, failsWith, fakeCalls, throwsErrno } from './fakes.js'
 import {
   connectClient,
   createDescriptorLeakCheck,
@@ -292,7 +293,7 @@ t.test('Unix listener: shutting it removes its file, unless it is inherited', as
 t.test('Unix listener: passes the owner to lchown, and cleans up if that fails', async (t) => {
   const { path } = anyPath(t)
   const owners: number[][] = []
-  replace(t, fs, { lchownSync: (_path: string, ...ids: number[]) => owners.push(ids) })
+  replaceProperties(t, fs, { lchownSync: (_path: string, ...ids: number[]) => owners.push(ids) })
   for (const owner of [{}, { user: '7' }, { group: '8' }, { user: 'root', group: 'root' }]) {
     closeListener(await openListener({ ...unixAddress(path), ...owner }, 8))
   }
@@ -305,7 +306,7 @@ t.test('Unix listener: passes the owner to lchown, and cleans up if that fails',
     ['EPERM', /only root can change the owner/],
     ['EROFS', /is read-only/],
   ] as const) {
-    replace(t, fs, { lchownSync: throwsErrno(errno) })
+    replaceProperties(t, fs, { lchownSync: throwsErrno(errno) })
     await assertRefused(t, path, message, { user: '7' })
     t.notOk(existsSync(path))
   }
@@ -329,7 +330,7 @@ t.test('probePath: only ECONNREFUSED proves that a socket is stale', async (t) =
     ['EACCES', 'unclear'],
   ] as const) {
     const socket = new EventEmitter()
-    replace(t, net, { connect: () => socket })
+    replaceProperties(t, net, { connect: () => socket })
     const occupant = probePath(path)
     socket.emit('error', errnoError(code))
     t.equal((await occupant).kind, kind, code)
@@ -369,9 +370,9 @@ t.test('socket file: is identified by device and inode, and may vanish at any ti
   for (const change of [{ dev: file.dev + 1n }, { ino: file.ino + 1n }, { path: `${path}/s` }]) {
     t.equal(isSameFileAtPath({ ...file, ...change }), false, Object.keys(change).join())
   }
-  replace(t, fs, { unlinkSync: throwsErrno('ENOENT') })
+  replaceProperties(t, fs, { unlinkSync: throwsErrno('ENOENT') })
   t.doesNotThrow(() => unlinkIfSame(file))
-  replace(t, fs, { unlinkSync: throwsErrno('EROFS') })
+  replaceProperties(t, fs, { unlinkSync: throwsErrno('EROFS') })
   t.throws(() => unlinkIfSame(file), { code: 'EROFS' })
 })
 
@@ -390,7 +391,7 @@ t.test('withPathLock: holds the directory until the action has finished', async 
 t.test('withPathLock: retries a busy lock for 2 s, and then acts without it', async (t) => {
   const { path } = anyPath(t)
   let now = 0
-  replace(t, performance, { now: () => now })
+  replaceProperties(t, performance, { now: () => now })
   const cases: [Errno, number][] = [
     ['EWOULDBLOCK', 3],
     ['EINTR', 3],

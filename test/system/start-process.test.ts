@@ -13,7 +13,8 @@ import {
   signalProcess,
   startProcess,
 } from '../../src/system/processes/start-process.js'
-import { errnoError, replace } from './fakes.js'
+import { replaceProperties } from '../harness/replace.js'
+import { errnoError } from './fakes.js'
 
 t.test(
   'startProcess: repeated signal errors neither crash nor count as a failed spawn',
@@ -53,6 +54,6 @@ t.test('signalProcess: signals only a child that was spawned and still runs', as
 
 t.test('nodeExecutable: is /proc/self/exe only after the binary was deleted', async (t) => {
   t.equal(nodeExecutable(), process.execPath)
-  replace(t, process, { execPath: '/no/such/node' })
+  replaceProperties(t, process, { execPath: '/no/such/node' })
   t.equal(nodeExecutable(), '/proc/self/exe')
 })

@@ -15,17 +15,18 @@ import {
 import { requestObservers } from '../../../src/kid/runtime/requests.js'
 import { read, setNonBlocking } from '../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 import { openTestPipe } from '../../system/sockets.js'
-import { replaceProperties } from '../fake-clock.js'
-import { useFakeClock } from '../fake-timers.js'
 
 const now = 1_800_000_000_000
 const parseLines = (text: string) => text.split('\n').flatMap((l) => (l ? [JSON.parse(l)] : []))
 
 /** Attaches the feature to a fake kid, and takes back what it has registered globally. */
 function setUp(t: Test) {
-  const clock = useFakeClock(t)
-  replaceProperties(t, Date, { now: () => now + clock.now })
+  const clock = new FakeClock(t)
+  const startedAt = clock.now
+  replaceProperties(t, Date, { now: () => now + clock.now - startedAt })
   const { readFd, writeFd: accessFd } = openTestPipe(t)
   setNonBlocking(readFd, true)
   const settings = {

@@ -11,7 +11,8 @@ import { type AdminInterface, adminInterface } from '../../../src/features/admin
 import type { ServerReport } from '../../../src/features/admin/report/report.js'
 import type { Options } from '../../../src/options/registry.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
-import { FakeClock, pollUntil, replaceProperties } from '../fake-clock.js'
+import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 import { createRecordingLog, ScriptedServer } from '../scripted-server.js'
 import { emptyInputs } from './scripted-collector.js'
 

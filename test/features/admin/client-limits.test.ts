@@ -9,8 +9,8 @@ import { type AdminClient, createAcceptor } from '../../../src/features/admin/ac
 import { controlAddress, reopenWhenDeleted } from '../../../src/features/admin/control-socket.js'
 import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
-import { FakeClock, pollUntil } from '../fake-clock.js'
 import { createRecordingLog } from '../scripted-server.js'
 
 async function setUp(t: Test) {
@@ -52,8 +52,7 @@ async function setUp(t: Test) {
 
 /** Lets the event loop poll its descriptors. A connection to a Unix socket is ready at once. */
 async function pollOnce(): Promise<void> {
-  await nextTurn()
-  await nextTurn()
+  await runTurns(2)
 }
 
 test('acceptor: the 17th client replaces the longest idle one, or waits', async (t) => {

@@ -6,7 +6,7 @@ import { buildCanaryReport } from '../../../src/features/admin/report/canary.js'
 import { ProcessSampler } from '../../../src/features/admin/report/processes.js'
 import { oldestConnections, ReportCache } from '../../../src/features/admin/report/report.js'
 import type { ParentView } from '../../../src/parent/loop/parent-view.js'
-import { epoch, FakeClock } from '../fake-clock.js'
+import { epoch, FakeClock } from '../../harness/fake-clock.js'
 import { createCollector, emptyInputs } from './scripted-collector.js'
 
 // biome-ignore format: a table

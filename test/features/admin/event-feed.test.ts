@@ -6,7 +6,7 @@ import t from 'tap'
 import { EventFeed } from '../../../src/features/admin/report/event-feed.js'
 import type { AdminRequest } from '../../../src/features/admin/route.js'
 import type { Preforker } from '../../../src/parent/server/preforker.js'
-import { epoch } from '../fake-clock.js'
+import { epoch } from '../../harness/fake-clock.js'
 import { adminRequest, createCollector } from './scripted-collector.js'
 
 function subscribe(feed: EventFeed, query = '', changes: Partial<AdminRequest> = {}) {

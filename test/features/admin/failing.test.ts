@@ -6,7 +6,7 @@ import { CrashTracker } from '../../../src/features/admin/report/crashes.js'
 import { isFailing } from '../../../src/features/admin/report/failing.js'
 import type { KidExit } from '../../../src/parent/kids/kid-process.js'
 import { Scenario } from '../../core/scenario.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 
 const oneKid = { startKids: 1, maxKids: 1, minKids: 1, readyTimeout: Number.POSITIVE_INFINITY }
 

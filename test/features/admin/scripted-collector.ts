@@ -6,7 +6,7 @@ import { StatusCollector } from '../../../src/features/admin/report/collector.js
 import { ReportCache } from '../../../src/features/admin/report/report.js'
 import type { AdminRequest } from '../../../src/features/admin/route.js'
 import type { Options } from '../../../src/options/registry.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 /** The inputs of a server whose other features have nothing to report. */

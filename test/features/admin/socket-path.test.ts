@@ -14,7 +14,7 @@ import {
 import { closeListener } from '../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
-import { replaceProperties } from '../fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 test('socket directories: depend on the user, and ignore relative variables', async (t) => {
   const root = shortTempDirectory(t)

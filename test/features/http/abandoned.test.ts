@@ -9,7 +9,7 @@ import {
   countCloseListeners,
   trackPendingResponse,
 } from '../../../src/features/http/abandoned.js'
-import { runTurns, useFakeTimers } from '../fake-timers.js'
+import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 
 function abandon(promise?: Promise<unknown>): AbandonedRequest {
   const request = new IncomingMessage(new Socket())
@@ -23,7 +23,7 @@ const pendingForever = new Promise(() => {})
 
 // This comes first: once an app has leaked a response, every later one gets only 0.5 s.
 test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t) => {
-  const clock = useFakeTimers(t)
+  const clock = new FakeClock(t, { timersOnly: true })
   const listener = () => {}
   type Prepare = (response: ServerResponse) => unknown
   const isDoneAfterGrace = (prepare: Prepare, promise?: Promise<unknown>) => {
@@ -88,7 +88,7 @@ test("an app's own `stream` on an HTTP/1 response is not taken for an HTTP/2 str
 })
 
 test('Abandoned: is done once, as soon as the app settles or ends its response', async (t) => {
-  useFakeTimers(t)
+  new FakeClock(t, { timersOnly: true })
   for (const promise of [Promise.resolve(), pendingForever]) {
     let doneCount = 0
     const response = new ServerResponse(new IncomingMessage(new Socket()))

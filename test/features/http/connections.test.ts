@@ -8,13 +8,13 @@ import { setRouter } from '../../../src/features/http/request-router.js'
 import { attachServer } from '../../../src/features/http/server/attach.js'
 import type { Work } from '../../../src/kid/runtime/contract.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
-import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { connectPair } from '../socket-pair.js'
 import { rawGet } from './test-server.js'
 
 /** The app responds at once to `/`. The router marks `/poll` as a stream, and relays `/relay`. */
 function setUp(t: Test, options: HttpOptions = {}, slotState: object = {}) {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const held: ServerResponse[] = []
   const server = createServer(({ url }, response) => {
     if (url === '/') response.end('done')
@@ -51,7 +51,7 @@ function setUp(t: Test, options: HttpOptions = {}, slotState: object = {}) {
     pairs.push(pair)
     connections.begin(pair.socket, { signal: drain.signal, [slotOfKid]: slot } as never)
     pair.peer.write(request)
-    await eventually(() => pair.socket.bytesRead === request.length)
+    await pollUntil(() => pair.socket.bytesRead === request.length)
     await runTurns()
     return pair
   }
@@ -71,7 +71,7 @@ t.test('too many connections: silent ones close first, then the longest idle', a
   for (const request of [rawGet(), '', '', 'GET']) await connect(request)
   clock.advance(1_000)
   reused.peer.write(rawGet())
-  await eventually(() => reused.peer.text.split('done').length === 3)
+  await pollUntil(() => reused.peer.text.split('done').length === 3)
   await connect()
   const steps = [
     [1, '1110111'],
@@ -101,31 +101,28 @@ t.test(
     clock.advance(1_000)
     t.equal(await areOpen(), '001')
     held[0]?.end()
-    await eventually(() => busy.peer.closed)
+    await pollUntil(() => busy.peer.closed)
     t.match(busy.peer.text, /Connection: close/)
   },
 )
 
-t.test(
-  'HTTP timeouts: pause while the kid is blocked, and find closed sockets',
-  async (t) => {
-    const { clock, connections, counts, connect, areOpen } = setUp(t, { headersTimeout: 4_000 })
-    let emptyCount = 0
-    connections.onEmpty = () => emptyCount++
-    const [first, second] = [await connect('GET'), await connect()]
-    clock.advance(1_000)
-    clock.block(11_000)
-    clock.advance(2_000)
-    t.equal(await areOpen(), '11')
-    clock.advance(1_000)
-    await eventually(() => first.peer.closed && connections.count === 1)
-    t.match(first.peer.text, /^HTTP\/1.1 408 /)
-    t.strictSame([counts.cut, emptyCount, connectionOf(first.socket)], [1, 0, undefined])
-    second.socket.removeAllListeners('close').destroy()
-    clock.advance(1_000)
-    t.strictSame([connections.count, emptyCount], [0, 1])
-  },
-)
+t.test('HTTP timeouts: pause while the kid is blocked, and find closed sockets', async (t) => {
+  const { clock, connections, counts, connect, areOpen } = setUp(t, { headersTimeout: 4_000 })
+  let emptyCount = 0
+  connections.onEmpty = () => emptyCount++
+  const [first, second] = [await connect('GET'), await connect()]
+  clock.advance(1_000)
+  clock.now += 11_000
+  clock.advance(2_000)
+  t.equal(await areOpen(), '11')
+  clock.advance(1_000)
+  await pollUntil(() => first.peer.closed && connections.count === 1)
+  t.match(first.peer.text, /^HTTP\/1.1 408 /)
+  t.strictSame([counts.cut, emptyCount, connectionOf(first.socket)], [1, 0, undefined])
+  second.socket.removeAllListeners('close').destroy()
+  clock.advance(1_000)
+  t.strictSame([connections.count, emptyCount], [0, 1])
+})
 
 // biome-ignore format: one per line
 const disconnects: [request: string, afterMs: number, hasGivenUp: boolean][] = [
@@ -147,7 +144,7 @@ for (const [request, afterMs, hasGivenUp] of disconnects) {
     t.equal(connection?.isRelaying, request.includes('/relay'))
     clock.advance(afterMs)
     peer.destroy()
-    await eventually(() => connections.count === 0)
+    await pollUntil(() => connections.count === 0)
     t.equal(counts.abandoned, Number(hasGivenUp))
   })
 }

@@ -18,7 +18,7 @@ import type { RequestRouter } from '../../../src/features/http/request-router.js
 import type { Slot, Work } from '../../../src/kid/runtime/contract.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { openSocket } from '../socket-pair.js'
 
 const { NGHTTP2_CANCEL, NGHTTP2_INTERNAL_ERROR } = constants
@@ -33,7 +33,7 @@ interface Settings {
 
 /** `/wait` gets no slot. The router marks `/poll` as a stream, and relays `/relay`. */
 async function setUp(t: Test, { options, slot: more, isDraining = false }: Settings = {}) {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const [ours, theirs] = openSocketPair()
   const socket = openSocket(t, ours)
   const counts = { dispatched: 0, abandoned: 0, cut: 0 }
@@ -88,7 +88,7 @@ async function setUp(t: Test, { options, slot: more, isDraining = false }: Setti
       const index = streams.length
       const sent = client.request({ ':path': path, ':method': method }).on('error', () => {})
       const head = new Promise((resolve) => sent.once('response', resolve))
-      await eventually(() => streams[index])
+      await pollUntil(() => streams[index])
       const stream = streams[index] as ServerHttp2Stream
       return { sent, head, stream, work: works.at(-1) as Work, markStream: marks[index] }
     },
@@ -123,7 +123,7 @@ for (const [name, settings, timeoutMs] of idleRows) {
     t.not(connection.idleSince, undefined)
     tickAfter(1)
     t.equal(connection.idleSince, undefined)
-    await eventually(() => goaways.length > 0)
+    await pollUntil(() => goaways.length > 0)
     t.equal(goaways[0], maxStreamId, 'the first GOAWAY rejects no request')
   })
 }
@@ -143,7 +143,7 @@ for (const [name, settings] of goawayRows) {
       t.notOk(session.closed, 'a busy connection is not idle')
       connection.onDrain()
     }
-    await eventually(() => session.closed)
+    await pollUntil(() => session.closed)
     stream.respond({ ':status': 204 })
     t.has(await head, { ':status': 204 })
   })
@@ -167,7 +167,7 @@ t.test('HTTP/2: endIfIdle() ends an idle connection, and drop() cuts a busy one'
   await t.test('endIfIdle', async (t) => {
     const { connection, goaways } = await setUp(t)
     connection.endIfIdle()
-    await eventually(() => goaways.length > 0)
+    await pollUntil(() => goaways.length > 0)
     t.equal(goaways[0], maxStreamId)
   })
   const { socket, session, counts, connection, request } = await setUp(t)
@@ -188,7 +188,7 @@ t.test('HTTP/2: a body that stops gets a 408, but not for time that the kid took
   }
   all.unread.sent.write('a')
   all.complete.sent.end()
-  await eventually(() => all.unread.stream.readableLength && all.complete.stream.state.remoteClose)
+  await pollUntil(() => all.unread.stream.readableLength && all.complete.stream.state.remoteClose)
   const timedOut = () => Object.entries(all).flatMap(([n, { stream }]) => (stream.closed ? n : []))
   connection.extendTimeouts(500)
   tickAfter(2_499)
@@ -223,7 +223,7 @@ t.test('HTTP/2: a refused request gets a 503, or a reset if its response has beg
   started.stream.respond()
   started.work.refuse(true)
   started.sent.resume()
-  await eventually(() => started.stream.destroyed)
+  await pollUntil(() => started.stream.destroyed)
   t.equal(started.stream.rstCode, NGHTTP2_INTERNAL_ERROR)
   t.equal(started.work.refuse(true), true, 'a closed stream may be refused again')
 })
@@ -268,12 +268,12 @@ t.test('HTTP/2: a stream whose client reads nothing ends after sendTimeout', asy
   unread.stream.write(Buffer.alloc(1_000_000))
   tickAfter(1)
   // The stream's own timer is real.
-  await eventually(() => unread.stream.destroyed)
+  await pollUntil(() => unread.stream.destroyed)
   t.strictSame([unread.stream.rstCode, slowApp.stream.closed], [NGHTTP2_INTERNAL_ERROR, false])
 })
 
 t.test('HTTP/2: a session that has ended waits only so long for its client', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const limits = httpLimits({ sendTimeout: 70_000 })
   const rows: [state: object, timeoutMs: number][] = [
     [{ destroyed: true }, LINGER_MS],

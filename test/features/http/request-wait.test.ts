@@ -3,12 +3,12 @@
 import type { Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { RequestWait } from '../../../src/features/http/request-wait.js'
-import { runTurns, useFakeClock } from '../fake-timers.js'
+import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 
 const timeoutResponse = 'HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n'
 
 function setUp(t: Test, timeout = 0) {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const events: unknown[] = []
   const state = { isComplete: false, hasResponse: false, runsWithoutClient: false }
   const socket = {

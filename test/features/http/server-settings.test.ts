@@ -24,7 +24,7 @@ import {
   httpKindOf,
 } from '../../../src/features/http/server/server-kinds.js'
 import { MAX_DURATION_MS } from '../../../src/options/durations.js'
-import { runTurns } from '../fake-timers.js'
+import { runTurns } from '../../harness/fake-clock.js'
 
 const limitsOf = (settings: object, options: HttpOptions = {}) =>
   withServerLimits(httpLimits(options), Object.assign(createServer(), settings))

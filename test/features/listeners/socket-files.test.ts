@@ -8,9 +8,9 @@ import { switchToSuccessor } from '../../../src/features/listeners/socket-files/
 import { binding } from '../../../src/system/binding.js'
 import { accept, close } from '../../../src/system/descriptors.js'
 import { addBackupLink, type SocketFile } from '../../../src/system/sockets/socket-file.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { waitSomeTurns } from '../../system/observe.js'
 import { anyPath, connectQueued, openTestListener } from '../../system/sockets.js'
-import { FakeClock } from '../fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 async function setUp(t: Test) {
@@ -95,7 +95,11 @@ test('socket files: an upgrade waits for the old backlog, for at most stopTimeou
   await connectQueued(t, listener)
   const clock = new FakeClock(t)
   unlinkSync(path)
-  for (const end of [() => clock.advance(1_000), () => close(accept(listener.fd))]) {
+  const emptyBacklog = () => {
+    close(accept(listener.fd))
+    clock.advance(999)
+  }
+  for (const end of [() => clock.advance(1_000), emptyBacklog]) {
     let isPrepared = false
     const prepared = prepare('upgrade')?.then(() => {
       isPrepared = true

@@ -9,7 +9,7 @@ import {
 } from '../../../src/features/logs/overload/overload-lines.js'
 import { OverloadLog } from '../../../src/features/logs/overload/overload-log.js'
 import { Histogram } from '../../../src/features/metrics/histogram.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 const begins = 'warn: overload begins: all slots are in use and connections are waiting'

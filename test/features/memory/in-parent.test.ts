@@ -8,8 +8,9 @@ import { measureKidMemory, privateBytes } from '../../../src/features/memory/kid
 import { measureMemory } from '../../../src/features/memory/memory.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
-import { fakeCalls, fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeCalls, fakeFiles, throwsErrno } from '../../system/fakes.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 /**
@@ -156,7 +157,7 @@ test('heapWarning: recommends a heap size, unless that is too small to work', as
 
 test('memoryAdvice: compares the kids that fit with those that would start', async (t) => {
   fakeMachine(t, 550)
-  replace(t, childProcess, { execFileSync: () => '1000000000' })
+  replaceProperties(t, childProcess, { execFileSync: () => '1000000000' })
   const advise = (options: object, pid = 101) =>
     memoryAdvice(pid, parseOptions({ handler: 'h.js', ...options }))
   t.match(advise({ maxKids: 4 }), /^memory is enough for 4 kids: .*\nthe heaps of 4 kids /)
@@ -173,14 +174,14 @@ test("probeHeapLimit: runs Node.js with the kids' heap flags, and no others", as
     calls.push(call)
     return '123'
   }
-  replace(t, childProcess, { execFileSync })
+  replaceProperties(t, childProcess, { execFileSync })
   t.equal(probeHeapLimit(options), 123)
   const [, args = [], spawnOptions] = calls[0] ?? []
   t.ok(args.includes('--max-old-space-size=64') && !args.includes('--require'))
   t.hasStrict(spawnOptions, { env: { NODE_OPTIONS: undefined } })
   t.equal(probeHeapLimit(parseOptions({ kid: ['python3', 'kid.py'] })), undefined)
   for (const execFileSync of [() => '', throwsErrno('ETIMEDOUT')]) {
-    replace(t, childProcess, { execFileSync })
+    replaceProperties(t, childProcess, { execFileSync })
     t.equal(probeHeapLimit(options), undefined)
   }
 })

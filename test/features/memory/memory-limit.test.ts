@@ -7,7 +7,8 @@ import t, { type Test } from 'tap'
 import { tightestMemoryLimit } from '../../../src/features/memory/memory-limit.js'
 import { createOomKillDetector } from '../../../src/features/memory/oom-kills.js'
 import { cgroupDirectories, usableCpus } from '../../../src/system/processes/cgroups.js'
-import { errnoError, fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { errnoError, fakeFiles, throwsErrno } from '../../system/fakes.js'
 
 /** Creates a fake root with these files. The machine has 8 GB, of which 6 are available. */
 function fakeRoot(t: Test, files: Record<string, string>): string {
@@ -219,7 +220,7 @@ t.test('OOM kill detection: reads the kernel log to its end, within a limit', as
     const wasOomKilled = createOomKillDetector(`/${what}`)
     fakeFiles(t, { [`/${what}/proc/vmstat`]: 'oom_kill 1', [`/${what}/proc/self/ns/pid`]: host })
     let [next, openFds] = [0, 0]
-    const restore = replace(t, fs, {
+    const restore = replaceProperties(t, fs, {
       openSync: (path: string) =>
         path.endsWith('/dev/kmsg') ? ++openFds : throwsErrno('ENOENT')(),
       closeSync: () => openFds--,

@@ -7,8 +7,8 @@ import { reportDroppedMessages } from '../../../src/features/messages/kid/droppe
 import { lostMessagesType } from '../../../src/features/messages/protocol.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import { openPipe } from '../../../src/system/descriptors.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { withTimeout } from '../../harness/processes.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
 
 function createKid(kind: string, fds: object) {
   const inheritance = { settings: { serves: { kind }, ...fds } }
@@ -43,7 +43,7 @@ t.test('kid messages: there is no channel unless both pipes exist', async (t) =>
 t.test(
   'dropped messages: are reported in batches, and again if the report is dropped',
   async (t) => {
-    const clock = useFakeTimers(t)
+    const clock = new FakeClock(t, { timersOnly: true })
     const [kid, parent] = Channel.pair({ maxWaiting: 1_000 })
     const reports: number[] = []
     parent.answer(lostMessagesType, (count) => void reports.push(count))
@@ -53,7 +53,7 @@ t.test(
     }
     const expectReports = async (afterMs: number, expected: number[]) => {
       clock.advance(afterMs)
-      await eventually(() => parent.traffic.received.messages === kid.traffic.sent.messages)
+      await pollUntil(() => parent.traffic.received.messages === kid.traffic.sent.messages)
       await runTurns()
       t.strictSame(reports.splice(0), expected)
     }

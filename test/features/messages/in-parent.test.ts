@@ -16,7 +16,7 @@ import {
   openSocketPair,
   type Pipe,
 } from '../../../src/system/descriptors.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { openSocket } from '../socket-pair.js'
 
 /**
@@ -50,7 +50,7 @@ function setUp(t: Test, messages = 'on') {
     channel.onAny((data) => void received.push(data))
     t.teardown(async () => {
       channel.destroy()
-      await eventually(() => !feature.channels.has(number))
+      await pollUntil(() => !feature.channels.has(number))
     })
     return { part: part as KidPart, channel, received, outFd: kidEnds.out }
   }
@@ -65,19 +65,19 @@ t.test('messages in the parent: each reaches the kids that it is meant for', asy
   const results = [feature.send(1, 'a', 1), feature.send(3, 'a', 0), feature.broadcast('a', 2)]
   t.strictSame(results, [true, false, true])
   first.channel.sendToAll('a', 3)
-  await eventually(() => second.received.length === 2)
+  await pollUntil(() => second.received.length === 2)
   feature.relay = () => true
   first.channel.sendToAll('a', 'taken by another feature')
   first.channel.send('up', 4)
-  await eventually(() => seen.messages.length > 0)
+  await pollUntil(() => seen.messages.length > 0)
   feature.broadcast('a', 5)
-  await eventually(() => [first, second].every(({ received }) => received.includes(5)))
+  await pollUntil(() => [first, second].every(({ received }) => received.includes(5)))
   t.strictSame([first.received.join(), second.received.join()], ['1,2,3,5', '2,3,5'])
   t.strictSame([seen.messages, connected], [[{ kid: 1, type: 'up', data: 4 }], [1, 2]])
 })
 
 t.test('messages in the parent: questions involve the kids that are up', async (t) => {
-  useFakeTimers(t)
+  new FakeClock(t, { timersOnly: true })
   const { feature, spawn } = setUp(t)
   const [first, refusing, starting] = [spawn(1), spawn(2), spawn(3, 0)]
   for (const { channel } of [first, starting]) channel.answer('double', (n) => 2 * n)
@@ -100,7 +100,7 @@ t.test('messages in the parent: without the option, every call names it', async 
 })
 
 t.test('messages in the parent: totals include exited kids, and losses are logged', async (t) => {
-  useFakeTimers(t)
+  new FakeClock(t, { timersOnly: true })
   const { feature, seen, spawn } = setUp(t)
   const [first] = [spawn(1), spawn(2)]
   for (const count of [0, 1.5, '1'])
@@ -110,7 +110,7 @@ t.test('messages in the parent: totals include exited kids, and losses are logge
   const totals = { received: sent, sent: received, waiting: 0, dropped: 1 }
   t.strictSame(feature.kidDetails({ number: 1 } as never).messages, totals)
   await first.channel.close()
-  await eventually(() => feature.channels.size === 1)
+  await pollUntil(() => feature.channels.size === 1)
   t.strictSame(feature.traffic, totals)
   t.match(JSON.stringify(feature.metrics({ messages: totals })), `${sent.bytes}`)
   // The buffer holds 16 of these.
@@ -123,7 +123,7 @@ t.test('messages in the parent: totals include exited kids, and losses are logge
 })
 
 t.test('kid.store: each operation reaches the store with all its arguments', async (t) => {
-  useFakeTimers(t)
+  new FakeClock(t, { timersOnly: true })
   const { feature, spawn } = setUp(t)
   const { channel } = spawn(1)
   const store = createStoreClient((question) => channel.ask(storeQuestionType, question))
@@ -164,26 +164,26 @@ t.test('message pipes: only a living kid is blamed for malformed data', async (t
   writeSync(cutOff.outFd, 'half')
   cutOff.channel.destroy()
   await ended
-  await eventually(() => feature.channels.size === 0)
+  await pollUntil(() => feature.channels.size === 0)
   t.equal(seen.events.length, 1)
   t.match(seen.events[0], { type: 'broke', kid: 1, reason: 'bad message', detail: /limit/ })
 })
 
 t.test("message pipes: a dead kid's pipe is read for as long as messages arrive", async (t) => {
-  const clock = useFakeTimers(t)
+  const clock = new FakeClock(t, { timersOnly: true })
   const { feature, seen, spawn } = setUp(t)
   const { part, channel } = spawn(1)
   const ended = part.end?.()
   for (const count of [1, 2]) {
     channel.send('late')
-    await eventually(() => seen.messages.length === count)
+    await pollUntil(() => seen.messages.length === count)
     clock.advance(500)
     await runTurns()
   }
   t.ok(feature.channels.has(1))
   clock.advance(500)
   await ended
-  await eventually(() => feature.channels.size === 0)
+  await pollUntil(() => feature.channels.size === 0)
 })
 
 t.test("message pipes: the kid's ends never block, and a failed spawn closes all", async (t) => {

@@ -9,10 +9,10 @@ import { encodeFrame, headerLength } from '../../../src/features/messages/ipc/fr
 import { Outbox } from '../../../src/features/messages/ipc/outbox.js'
 import { Store } from '../../../src/features/messages/parent/store.js'
 import { openPipe, openSocketPair } from '../../../src/system/descriptors.js'
-import { runTurns, useFakeClock, useFakeTimers } from '../fake-timers.js'
+import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 
 t.test('Store: a value is gone at exactly its expiry time', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const store = new Store()
   store.set('a', 1, { expires: 10 })
   store.set('b', 1, { expires: 10 })
@@ -26,7 +26,7 @@ t.test('Store: a value is gone at exactly its expiry time', async (t) => {
 })
 
 t.test('Store: fills to the last byte, and when full sweeps once per second', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const store = new Store({ entries: 9, bytes: 8 })
   store.set('a', 1, { expires: 10 })
   store.set('b', 1)
@@ -64,7 +64,7 @@ t.test('Outbox: takes exactly its limits, and writes the frames of a tick togeth
 })
 
 t.test('Channel: a question times out after 5 s, or never with Infinity', async (t) => {
-  const clock = useFakeTimers(t)
+  const clock = new FakeClock(t, { timersOnly: true })
   const ends = { in: new PassThrough(), out: new PassThrough() }
   const channel = new Channel(ends, { maxMessage: 8_192 })
   const outcomes: unknown[] = []

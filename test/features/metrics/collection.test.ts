@@ -10,7 +10,7 @@ import { KidMetrics } from '../../../src/features/metrics/in-parent.js'
 import { shareMetrics, toReportedMetrics } from '../../../src/features/metrics/share-metrics.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { exitHooksOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { createRecordingLog } from '../scripted-server.js'
 
 const metric = (name: string, series: object, type = 'counter') => ({

@@ -2,13 +2,13 @@
 
 import t from 'tap'
 import { attach } from '../../../src/features/proxy-protocol/in-kids.js'
-import { runTurns, useFakeTimers } from '../fake-timers.js'
+import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 import { connectPair } from '../socket-pair.js'
 
 t.test(
   'proxyProtocol: a valid header leads to the handler, and any other to the log',
   async (t) => {
-    useFakeTimers(t)
+    new FakeClock(t, { timersOnly: true })
     const feature = attach({
       inheritance: { settings: { trustedProxies: ['127.0.0.1'] } },
     } as never)

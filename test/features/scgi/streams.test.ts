@@ -12,7 +12,7 @@ import { Response } from '../../../src/features/scgi/response.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { type ObservedRequest, requestObservers } from '../../../src/kid/runtime/requests.js'
 import { MAX_DURATION_MS } from '../../../src/options/durations.js'
-import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { connectPair } from '../socket-pair.js'
 
 function header(contentLength: number, ...more: string[]): string {
@@ -51,13 +51,13 @@ t.test(
 t.test(
   'SCGI header: the shorter timeout applies, and only a timeout counts as a cut',
   async (t) => {
-    const clock = useFakeClock(t)
+    const clock = new FakeClock(t)
     const late = [{ headersTimeout: 50 }, { requestTimeout: 50 }].map((o) => serve(t, () => {}, o))
     const unlimited = serve(t, () => {}, { headersTimeout: 0, requestTimeout: 0 })
     clock.advance(50)
     unlimited.peer.write('x')
     for (const each of [...late, unlimited]) {
-      await eventually(() => each.peer.closed)
+      await pollUntil(() => each.peer.closed)
       t.match(each.peer.text, each === unlimited ? /^Status: 400 / : /^Status: 408 /)
       t.equal(each.counts.cut, each === unlimited ? 0 : 1)
     }
@@ -67,7 +67,7 @@ t.test(
 t.test(
   'SCGI header: afterwards the socket is paused, and no listener or timer is left',
   async (t) => {
-    const clock = useFakeClock(t)
+    const clock = new FakeClock(t)
     const socket = new PassThrough().pause()
     const result = readHeader(socket as never, scgiLimits())
     const timerCount = clock.timerCount
@@ -93,7 +93,7 @@ function openBody(t: Test, length: number, options: ScgiOptions = {}) {
 }
 
 t.test('SCGI body: requestTimeout runs only while the handler waits for the client', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const { socket, body } = openBody(t, 1_000_000, { requestTimeout: 100 })
   clock.advance(1_000)
   body.read()
@@ -111,7 +111,7 @@ t.test('SCGI body: requestTimeout runs only while the handler waits for the clie
 })
 
 t.test('SCGI body: by default, every 500 bytes earn one more second', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const { socket, body } = openBody(t, 2_000)
   const endless = openBody(t, 1, { requestTimeout: 0 })
   const timerCount = clock.timerCount
@@ -128,7 +128,7 @@ t.test('SCGI body: by default, every 500 bytes earn one more second', async (t) 
 })
 
 t.test('SCGI body: ends after exactly its length, and releases the socket', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   for (const length of [0, 4]) {
     const { socket, body } = openBody(t, length)
     socket.write('bodyextra')
@@ -143,7 +143,7 @@ t.test('SCGI body: ends after exactly its length, and releases the socket', asyn
 })
 
 t.test('SCGI: a late body counts as a cut, and a handler that fails does not', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   let isReading = false
   const late = serve(t, (_, body) => {
     isReading = true
@@ -154,10 +154,10 @@ t.test('SCGI: a late body counts as a cut, and a handler that fails does not', a
     throw new Error('afterwards')
   })
   for (const { peer } of [late, failing]) peer.write(header(1))
-  await eventually(() => isReading && failing.peer.closed)
+  await pollUntil(() => isReading && failing.peer.closed)
   await runTurns()
   clock.advance(60_000)
-  await eventually(() => late.peer.closed)
+  await pollUntil(() => late.peer.closed)
   t.match(late.peer.text, /^Status: 408 /)
   t.strictSame(late.counts, { cut: 1, errors: 0 })
   t.strictSame([failing.peer.text, failing.counts], ['complete', { cut: 0, errors: 1 }])
@@ -173,7 +173,7 @@ t.test("SCGI: observers get the web server's view of a request, and its status",
   const { peer } = serve(t, respond)
   const env = { REMOTE_ADDR: '::ffff:192.0.2.7', REQUEST_METHOD: 'PUT', REQUEST_URI: '/a' }
   peer.write(header(0, ...Object.entries(env).flat()))
-  await eventually(() => peer.closed && observed.length > 0)
+  await pollUntil(() => peer.closed && observed.length > 0)
   const request = { address: '192.0.2.7', method: 'PUT', url: '/a', protocol: 'SCGI', waited: 4 }
   t.has(observed, [{ ...request, status: 404, bytes: peer.text.length }])
 })
@@ -187,7 +187,7 @@ t.test('SCGI response: keeps its first 4 KiB, and only if it is observed', async
     for (const part of ['a', 'b', 'c']) response.write(part.repeat(3_000))
     t.equal(response.hasStarted, true)
     response.end()
-    await eventually(() => peer.closed && response.closed)
+    await pollUntil(() => peer.closed && response.closed)
     t.equal(response.firstBytes, firstBytes === '' ? peer.text.slice(0, 4_096) : undefined)
     t.strictSame([peer.text.length, response.errored], [9_000, null])
   }
@@ -208,7 +208,7 @@ t.test('SCGI response: a timeout of the socket counts only while data is unsent'
   socket.emit('timeout')
   t.match(response.errored, { code: 'ERR_SCGI_SEND_TIMEOUT', isTimeout: true })
   t.strictSame([socket.destroyed, timeoutCount], [true, 1])
-  await eventually(() => idle.destroyed)
+  await pollUntil(() => idle.destroyed)
   t.match(idle.errored, { code: 'ERR_SCGI_CLIENT_GONE', message: /complete: broken$/ })
 })
 

@@ -6,7 +6,7 @@ import {
   CanarySampler,
   ReleaseSums,
 } from '../../../src/features/scoreboard/parent/canary-sampler.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 import { KidEntry } from './kid-entry.js'
 

@@ -8,7 +8,7 @@ import { trackRequests } from '../../../src/features/scoreboard/in-parent.js'
 import type { Scoreboard } from '../../../src/features/scoreboard/parent/scoreboard.js'
 import type { KidSpec } from '../../../src/parent/kids/spawn/kid-spec.js'
 import { formatMetrics } from '../../../src/parent/reporting/metric-rows.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 import { KidEntry } from './kid-entry.js'
 

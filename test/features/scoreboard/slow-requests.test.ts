@@ -6,7 +6,7 @@ import {
   createSlowLog,
   slowRequestLine,
 } from '../../../src/features/scoreboard/parent/slow-requests.js'
-import { epoch, FakeClock } from '../fake-clock.js'
+import { epoch, FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 /** It is 10,000 on the monotonic clock, and a request is slow after a second. */

@@ -6,7 +6,7 @@ import tty from 'node:tty'
 import type { Test } from 'tap'
 import { binding } from '../../../src/system/binding.js'
 import { close, writeText } from '../../../src/system/descriptors.js'
-import { replace } from '../../system/fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
 import { nextTurn, waitSomeTurns } from '../../system/observe.js'
 
 /** Diverts the signal handlers of this process to the returned emitter, and hides its terminal. */
@@ -14,8 +14,8 @@ export function divertSignals(t: Test): EventEmitter {
   const signals = new EventEmitter()
   const divert = (method: 'on' | 'off') => (event: string, listener: () => void) =>
     EventEmitter.prototype[method].call(/^SIG/.test(event) ? signals : process, event, listener)
-  replace(t, process, { on: divert('on'), off: divert('off') })
-  replace(t, tty, { isatty: () => false })
+  replaceProperties(t, process, { on: divert('on'), off: divert('off') })
+  replaceProperties(t, tty, { isatty: () => false })
   // A service removes its handlers in the turn after it has stopped.
   t.teardown(nextTurn)
   return signals
@@ -75,7 +75,7 @@ export function fakeSpawn(t: Test): FakeChild[] {
     children.push(child)
     return child
   }
-  replace(t, childProcess, { spawn })
+  replaceProperties(t, childProcess, { spawn })
   t.teardown(async () => {
     for (const child of children) child.closeFds()
     // Our ends close when they read EOF.

@@ -13,7 +13,8 @@ import {
 import { read, setNonBlocking } from '../../../src/system/descriptors.js'
 import type { Listener } from '../../../src/system/sockets/listeners.js'
 import { listOpenFds } from '../../harness/processes.js'
-import { fakeCalls, replace } from '../../system/fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeCalls } from '../../system/fakes.js'
 import { anyPath, openTestListener, openTestPipe } from '../../system/sockets.js'
 
 const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
@@ -76,7 +77,9 @@ function fakeDescriptors(t: Test, pipeFd = -1) {
   const answerPipe = openTestPipe(t)
   setNonBlocking(answerPipe.readFd, true)
   const [closed, closeOnExec] = [[] as number[], new Set<number>()]
-  replace(t, fs, { fstatSync: (fd: number) => ({ ino: fd, isFIFO: () => fd === pipeFd }) })
+  replaceProperties(t, fs, {
+    fstatSync: (fd: number) => ({ ino: fd, isFIFO: () => fd === pipeFd }),
+  })
   fakeCalls(t, {
     close: (fd) => closed.push(fd),
     setCloseOnExec: (fd) => closeOnExec.add(fd).size,
@@ -112,7 +115,7 @@ t.test('handover: the oldest format needs matching addresses, followed by a pipe
   t.hasStrict(decode(3, 4), { left: [{}, {}], answerFd: 5, socketFd: undefined })
   t.throws(() => decode(3, 9), forgedError)
   t.throws(() => decode(3), forgedError)
-  replace(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })
+  replaceProperties(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })
   t.throws(() => decode(), forgedError)
 })
 

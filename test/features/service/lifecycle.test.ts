@@ -15,16 +15,17 @@ import { writablePathsWarning } from '../../../src/features/service/writable-pat
 import type { Options } from '../../../src/options/registry.js'
 import { CanaryAbortedError } from '../../../src/parent/server/reloads.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
-import { fakeCalls, fakeFiles, replace } from '../../system/fakes.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeCalls, fakeFiles } from '../../system/fakes.js'
 import { nextTurn, waitSomeTurns } from '../../system/observe.js'
-import { FakeClock } from '../fake-clock.js'
 import { divertSignals, fakeSpawn, track } from './fake-process.js'
 import { fakeServiceManager } from './service-manager.js'
 import { ServiceServer } from './service-server.js'
 
 /** Makes `user: 'www'` an account that this process would switch to. */
 function actAsRoot(t: Test): void {
-  replace(t, process, { geteuid: () => 0 })
+  replaceProperties(t, process, { geteuid: () => 0 })
   fakeFiles(t, { '/etc/passwd': 'www:x:54321:54321::/:/bin/sh\n', '/etc/group': '' })
 }
 
@@ -33,7 +34,7 @@ function createService(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
   const directory = shortTempDirectory(t)
   const systemd = fakeServiceManager(join(directory, 'notify'))
   const { title } = process
-  replace(t, process, { env: { NOTIFY_SOCKET: join(directory, 'notify'), ...env } })
+  replaceProperties(t, process, { env: { NOTIFY_SOCKET: join(directory, 'notify'), ...env } })
   const pidFile = join(directory, 'pid')
   const server = new ServiceServer({ pidFile, scheduling: 'normal', upgrade: 'on', ...options })
   const records = (name: string) => () => {
@@ -110,7 +111,7 @@ test('Service: protects and schedules its process as the options say', async (t)
   const { server, run } = createService(t, { user: 'www', scheduling: 'batch' })
   const { statSync } = fs
   const ownedByKids = (path: string) => ({ ...statSync(path), uid: 54_321 })
-  const restore = replace(t, fs, { statSync: ownedByKids })
+  const restore = replaceProperties(t, fs, { statSync: ownedByKids })
   await run()
   restore()
   t.strictSame(server.takeCalls(), ['forbidDump', 'batch', 'start'])
@@ -251,7 +252,7 @@ test('Service: passes commands on to its server', async (t) => {
 })
 
 test("updateEnvironment: skips the caller's own variables, and can be undone", async (t) => {
-  replace(t, process, { env: { SERVICE_TEST: 'now', PWD: '/here' } })
+  replaceProperties(t, process, { env: { SERVICE_TEST: 'now', PWD: '/here' } })
   const startEnv = { SERVICE_TEST_2: 'at startup' }
   const earlierUpdates = updatedVariables()
   const accepted = { SERVICE_TEST: 'a', SERVICE_TEST_2: 'b' }
@@ -272,7 +273,7 @@ test('connectToSupervisor: reports only to a connected supervisor of ours', asyn
   ] as const) {
     const events: string[] = []
     let disconnect = () => {}
-    const restore = replace(t, process, {
+    const restore = replaceProperties(t, process, {
       connected,
       send: connected === undefined ? undefined : (message: string) => events.push(message),
       once: (event: string, listener: () => void) => {

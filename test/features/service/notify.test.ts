@@ -9,11 +9,11 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { ServiceNotifier } from '../../../src/features/service/system/notify.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { usageErrorOf } from '../../options/usage-error.js'
 import { failsWith, fakeCalls } from '../../system/fakes.js'
 import { createDescriptorLeakCheck, until, withDefaultTimeout } from '../../system/observe.js'
-import { FakeClock } from '../fake-clock.js'
 import { fakeServiceManager } from './service-manager.js'
 
 const assertNoLeakedFds = createDescriptorLeakCheck()

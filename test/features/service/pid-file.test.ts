@@ -23,7 +23,8 @@ import { PidFile } from '../../../src/features/service/pid-file.js'
 import { isLocked, lockFile } from '../../../src/features/service/system/file-lock.js'
 import { checkSafely } from '../../../src/system/files/safe-files.js'
 import { listOpenFds } from '../../harness/processes.js'
-import { failsWith, fakeCalls, fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { failsWith, fakeCalls, fakeFiles, throwsErrno } from '../../system/fakes.js'
 
 const ownPidLine = `${process.pid}\n`
 
@@ -219,7 +220,7 @@ test('PidFile: handOver() fails if the file has been replaced', async (t) => {
 test('PidFile: leaves no temporary file and no descriptor, whatever the outcome', async (t) => {
   const cwd = t.testdir({ 'p.pid': '1\n', [`p.pid.${process.pid}`]: 'of a dead process' })
   const path = join(cwd, 'p.pid')
-  const restore = replace(t, fs, { renameSync: throwsErrno('EROFS') })
+  const restore = replaceProperties(t, fs, { renameSync: throwsErrno('EROFS') })
   await t.rejects(PidFile.take(path), new UsageError(`pidFile ${path} cannot be written: EROFS`))
   restore()
   t.strictSame(readdirSync(cwd), ['p.pid'])

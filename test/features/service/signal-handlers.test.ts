@@ -10,9 +10,10 @@ import {
 } from '../../../src/features/service/signals.js'
 import { isInForeground, TerminalWatcher } from '../../../src/features/service/terminal.js'
 import type { ServerService } from '../../../src/parent/server/server-view.js'
-import { fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeFiles, throwsErrno } from '../../system/fakes.js'
 import { nextTurn } from '../../system/observe.js'
-import { FakeClock } from '../fake-clock.js'
 import { divertSignals } from './fake-process.js'
 import { ServiceServer } from './service-server.js'
 
@@ -20,8 +21,8 @@ import { ServiceServer } from './service-server.js'
 function fakeTerminal(t: Test, terminalFd = 0) {
   const terminal = { error: '', openCount: 0 }
   const [fakeFd, { openSync, closeSync }] = [1_000_000, fs]
-  replace(t, tty, { isatty: (fd: number) => fd === terminalFd })
-  replace(t, fs, {
+  replaceProperties(t, tty, { isatty: (fd: number) => fd === terminalFd })
+  replaceProperties(t, fs, {
     openSync(...args: Parameters<typeof openSync>) {
       if (args[0] !== '/dev/tty') return openSync(...args)
       if (terminal.error !== '') throwsErrno(terminal.error)()

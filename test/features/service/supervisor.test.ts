@@ -8,7 +8,8 @@ import {
   readProcess,
   supervisorConflict,
 } from '../../../src/features/service/supervisor.js'
-import { fakeFiles, replace } from '../../system/fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeFiles } from '../../system/fakes.js'
 
 /** The upgrade conflict for a server that was started through `chain`, nearest process first. */
 function conflictFor(chain: readonly string[], env: NodeJS.ProcessEnv = {}): string | undefined {
@@ -96,8 +97,8 @@ test('endsByUsr2: is true under nodemon only', async (t) => {
 })
 
 test('readProcess: uses ps outside Linux', async (t) => {
-  replace(t, childProcess, { execFileSync: () => '   12 npm  start\n' })
-  const restore = replace(t, process, { platform: 'darwin' })
+  replaceProperties(t, childProcess, { execFileSync: () => '   12 npm  start\n' })
+  const restore = replaceProperties(t, process, { platform: 'darwin' })
   const info = readProcess(13)
   restore()
   t.strictSame(info, { parent: 12, words: ['npm', 'start'] })

@@ -8,10 +8,11 @@ import type { ServiceNotifier } from '../../../src/features/service/system/notif
 import { Upgrade } from '../../../src/features/service/upgrade.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
+import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
-import { failsWith, fakeCalls, fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { failsWith, fakeCalls, fakeFiles, throwsErrno } from '../../system/fakes.js'
 import { waitSomeTurns } from '../../system/observe.js'
-import { FakeClock, pollUntil } from '../fake-clock.js'
 import { type FakeChild, fakeSpawn, track } from './fake-process.js'
 import { ServiceServer } from './service-server.js'
 
@@ -99,7 +100,7 @@ test('NewParent: leaves no descriptor open, whether or not it could be started',
   const newFds = () => listOpenFds().filter((line) => !before.includes(line))
   for (const fail of [
     () => fakeCalls(t, { socketPair: failsWith('EMFILE') }),
-    () => replace(t, childProcess, { spawn: throwsErrno('EMFILE') }),
+    () => replaceProperties(t, childProcess, { spawn: throwsErrno('EMFILE') }),
   ]) {
     const restore = fail()
     t.throws(() => new NewParent([], {}, 1, 0), { code: 'EMFILE' })
@@ -191,12 +192,12 @@ test('Upgrade: is refused if the exit of this process would have consequences', 
   t.equal(refusalWith('auto'), undefined)
   startedBy('runsv\0web')
   t.match(refusalWith('auto'), /^no upgrade: runsv would start a second server/)
-  replace(t, process, { env: { ...process.env, PREFORKD_BEQUEST: '{}' } })
+  replaceProperties(t, process, { env: { ...process.env, PREFORKD_BEQUEST: '{}' } })
   t.equal(createUpgrade(t, { upgrade: 'auto' }).upgrade.refusal, undefined, 'an upgraded one')
   t.equal(refusalWith('on'), undefined)
   t.equal(refusalWith('off'), 'no upgrade: the option upgrade is off')
   await t.rejects(run(), { message: 'no upgrade: the option upgrade is off' })
-  const restore = replace(t, process, { pid: 1 })
+  const restore = replaceProperties(t, process, { pid: 1 })
   const asInit = refusalWith('on')
   restore()
   t.match(asInit, /^no upgrade as process 1/)

@@ -3,9 +3,10 @@
 import { type Test, test } from 'tap'
 import { reapOrphans } from '../../../src/features/service/orphans.js'
 import { findZombies, reapChild } from '../../../src/features/service/system/children.js'
-import { fakeCalls, fakeFiles, replace } from '../../system/fakes.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeCalls, fakeFiles } from '../../system/fakes.js'
 import { nextTurn } from '../../system/observe.js'
-import { FakeClock } from '../fake-clock.js'
 import { createRecordingLog } from '../scripted-server.js'
 import { divertSignals } from './fake-process.js'
 
@@ -60,7 +61,7 @@ test('reapOrphans: reaps a zombie when it is seen again, and logs once a minute'
   t.equal(clock.timerCount, 0, 'without zombies there are no scans')
   clock.advance(58_000)
   signals.emit('SIGCHLD')
-  const restore = replace(t, process, { pid: 1 })
+  const restore = replaceProperties(t, process, { pid: 1 })
   clock.advance(1_000)
   restore()
   t.strictSame(lines, ['info: reaped dead processes that were left to process 1: 1'])

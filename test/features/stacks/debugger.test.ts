@@ -4,7 +4,8 @@ import inspector from 'node:inspector'
 import { type Test, test } from 'tap'
 import { attach } from '../../../src/features/stacks/in-kids.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
-import { FakeClock, replaceProperties } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 /** Starts the feature with a stand-in for the inspector, so that this process opens none. */
 function startKid(t: Test, port: number, isOpen: boolean) {

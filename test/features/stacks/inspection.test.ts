@@ -10,8 +10,8 @@ import { InspectorNotices } from '../../../src/features/stacks/inspector-notices
 import { findListenerUid } from '../../../src/features/stacks/system/listening-user.js'
 import { takeStack } from '../../../src/features/stacks/take-stack.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { defaultTimeoutMs, waitUntil } from '../../harness/processes.js'
-import { FakeClock, pollUntil } from '../fake-clock.js'
 
 test('Inspection: takes a mapped stack, then resumes the kid and closes its inspector', async (t) => {
   const directory = shortTempDirectory(t)

@@ -14,8 +14,8 @@ import { describeSyscall } from '../../../src/features/stacks/system/system-call
 import { readOrEmpty } from '../../../src/system/processes/proc.js'
 import { readProcessStat } from '../../../src/system/processes/stat.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { signal, waitUntil } from '../../harness/processes.js'
-import { FakeClock } from '../fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 /** Starts a `cat` and waits until it sleeps in a read of a FIFO. */

@@ -12,7 +12,7 @@ import type { Options } from '../../../src/options/registry.js'
 import type { KidProcess } from '../../../src/parent/kids/kid-process.js'
 import type { KidSpec } from '../../../src/parent/kids/spawn/kid-spec.js'
 import { inspectorFlags } from '../../../src/system/processes/inspector-signal.js'
-import { FakeClock } from '../fake-clock.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 function setUp(t: Test, options: Partial<Options> = {}) {

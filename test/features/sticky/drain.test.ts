@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { type Exchange, SessionDrain } from '../../../src/features/sticky/kid/drain.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import type { Slot } from '../../../src/kid/runtime/contract.js'
-import { useFakeClock } from '../fake-timers.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 
 const pollMs = 50
 const request = { isRelayed: false, isStream: false, hasSlot: true, graceMs: 0, isLate: false }
@@ -12,7 +12,7 @@ const lateRequest = { ...request, isLate: true }
 const stream = { ...request, isStream: true, hasSlot: false }
 
 function setUp(t: Test, { programClosesConnections = false, isDraining = false } = {}) {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   clock.advance(60_000)
   const controller = new AbortController()
   if (isDraining) controller.abort()

@@ -8,7 +8,7 @@ import timers from 'node:timers'
 import { Server } from 'socket.io'
 import t from 'tap'
 import { engineIoTimers, findEngineIoSession } from '../../../src/features/sticky/kid/protocols.js'
-import { replaceProperties } from '../fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 t.test("engineIoTimers: matches the real Socket.IO's timers, up to the last poll", async (t) => {
   // The delays are unique, and tell the timers apart.

@@ -6,7 +6,7 @@ import { BodyCopy } from '../../../src/features/sticky/kid/body-copy.js'
 import { RequestRelay, UpgradeRelay } from '../../../src/features/sticky/kid/http1-relay.js'
 import { type RelayTarget, TunnelPool } from '../../../src/features/sticky/kid/tunnels.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { connectPair, openPeer, type Peer } from '../socket-pair.js'
 
 const ack = '\x06'
@@ -63,13 +63,13 @@ function setUp(t: Test, { isRepeatable = false } = {}) {
   }
   const tunnelWith = async (text: string) => {
     const find = () => tunnels.find((each) => each.writable && each.text.endsWith(text))
-    await eventually(find)
+    await pollUntil(find)
     return find() as Peer
   }
   const exchange = async (path: string) => {
     const tunnel = await send(head(`GET ${path}`))
     tunnel.write(ack + done)
-    await eventually(() => client.text.endsWith('done'))
+    await pollUntil(() => client.text.endsWith('done'))
     return tunnel
   }
   return { client, socket, tunnels, counts, send, tunnelWith, exchange }
@@ -82,11 +82,11 @@ t.test('HTTP/1 relay: the client gets each part of a response as the owner sends
   const interim = 'HTTP/1.1 100 Continue\r\n\r\n'
   const start = `${ok}Content-Type: text/event-stream\r\nA: \xe9\r\nTransfer-Encoding: chunked\r\n`
   owner.write(`${interim}${ack}${hints}${interim}${start}\r\n`, 'latin1')
-  await eventually(() => client.text.includes('chunked'))
+  await pollUntil(() => client.text.includes('chunked'))
   t.equal(client.text.replace(/Connection: .*/s, ''), hints + interim + start)
   const rest = '1\r\na\r\n0\r\nSum: 1\r\n\r\n'
   owner.write(rest)
-  await eventually(() => client.text.endsWith(rest))
+  await pollUntil(() => client.text.endsWith(rest))
   t.strictSame(counts, { local: 0, eventStreams: 1 })
 })
 
@@ -101,9 +101,9 @@ t.test('HTTP/1 relay: a body arrives once, even if the response comes first', as
     const start = head('POST /1', header) + early
     const owner = await send(start)
     owner.write(ack + done)
-    await eventually(() => client.text.endsWith('done'))
+    await pollUntil(() => client.text.endsWith('done'))
     client.write(late)
-    await eventually(() => owner.text.endsWith(late))
+    await pollUntil(() => owner.text.endsWith(late))
     await runTurns()
     t.equal(owner.text.slice(owner.text.indexOf('POST')), start + late)
   }
@@ -118,7 +118,7 @@ t.test('HTTP/1 relay: an unacknowledged request goes to the next owner, then sta
   await send(request)
   // The reused tunnel, a new one to the same owner, and one to the next owner.
   for (let attempt = 0; attempt < 3; attempt++) (await tunnelWith(request)).destroy()
-  await eventually(() => client.text.endsWith('4\r\nbody\r\n0\r\n\r\n'))
+  await pollUntil(() => client.text.endsWith('4\r\nbody\r\n0\r\n\r\n'))
   t.equal(tunnels.length, 3)
 })
 
@@ -135,7 +135,7 @@ for (const [name, request, sent, received, isRepeatable] of failures) {
   t.test(`HTTP/1 relay: if the owner closes, ${name}`, async (t) => {
     const { client, counts, send } = setUp(t, { isRepeatable })
     ;(await send(request)).end(sent)
-    await eventually(() => client.closed || counts.local > 0)
+    await pollUntil(() => client.closed || counts.local > 0)
     t.match(client.text, received)
     t.equal(counts.local, 0)
   })
@@ -147,10 +147,10 @@ t.test('HTTP/1 relay: a tunnel is closed after a last response, or stray data', 
   idle.write('stray')
   const tooLong = await send(head('GET /2'))
   tooLong.write(`${ack}${done}more`)
-  await eventually(() => idle.closed && tooLong.closed && client.text.endsWith('done'))
+  await pollUntil(() => idle.closed && tooLong.closed && client.text.endsWith('done'))
   const last = await send(head('HEAD /3'))
   last.write(`${ack}${ok}Content-Length: 4\r\nConnection: close\r\n\r\n`)
-  await eventually(() => last.closed && client.closed)
+  await pollUntil(() => last.closed && client.closed)
   t.equal(client.text, `${ok}Content-Length: 4\r\nConnection: close\r\n\r\n`)
   t.equal(tunnels.length, 3)
 })
@@ -159,10 +159,10 @@ t.test('HTTP/1 relay: a busy owner means 503, for a request and for an Upgrade',
   for (const headers of [[], ['Connection: Upgrade', 'Upgrade: chat']]) {
     const { client, tunnels, counts } = setUp(t)
     client.write(head('GET /busy/1', ...headers))
-    await eventually(() => client.text.endsWith('\r\n\r\n'))
+    await pollUntil(() => client.text.endsWith('\r\n\r\n'))
     t.match(client.text, /^HTTP\/1.1 503 .*\r\nRetry-After: \d+\r\n/s)
     t.strictSame([tunnels.length, counts.local], [0, 0])
-    if (headers.length > 0) await eventually(() => client.closed)
+    if (headers.length > 0) await pollUntil(() => client.closed)
   }
 })
 
@@ -172,14 +172,14 @@ t.test('HTTP/1 relay: after an Upgrade, all bytes pass unchanged in both directi
   const owner = await send(`${request}early`, request)
   owner.write(`${ack}first`)
   client.write(' late')
-  await eventually(() => owner.text.endsWith(`${request}early late`) && client.text)
+  await pollUntil(() => owner.text.endsWith(`${request}early late`) && client.text)
   owner.end(`${ack}last`)
-  await eventually(() => client.closed)
+  await pollUntil(() => client.closed)
   t.equal(client.text, `first${ack}last`)
 })
 
 t.test('tunnel pool: keeps the 4 most recently used tunnels, for 10 s', async (t) => {
-  const clock = useFakeTimers(t)
+  const clock = new FakeClock(t, { timersOnly: true })
   const { tunnels, send, exchange } = setUp(t)
   const areOpen = async () => {
     await runTurns()
@@ -204,7 +204,7 @@ t.test('tunnel pool: all tunnels close with their client, and nothing is retried
   t.ok(TunnelPool.exists(socket))
   await send(head('GET /2/3'))
   socket.destroy()
-  await eventually(() => tunnels.every(({ closed }) => closed))
+  await pollUntil(() => tunnels.every(({ closed }) => closed))
   await runTurns()
   t.strictSame([tunnels.length, counts.local], [2, 0])
 })

@@ -16,7 +16,7 @@ import {
   relayStream,
 } from '../../../src/features/sticky/kid/http2-relay.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually } from '../fake-timers.js'
+import { pollUntil } from '../../harness/fake-clock.js'
 import { openSocket } from '../socket-pair.js'
 
 type Owner = ((stream: ServerHttp2Stream) => void) | 'gone' | 'busy'
@@ -72,7 +72,7 @@ function setUp(t: Test, owners: Owner[], isRepeatable = false) {
     stream.on('trailers', ({ sum }) => events.push(`sum ${sum}`))
     if (body !== undefined)
       stream.on('wantTrailers', () => stream.sendTrailers({ sum: 7 })).end(body)
-    await eventually(() => stream.destroyed)
+    await pollUntil(() => stream.destroyed)
     return stream.rstCode ? [...events, `reset ${stream.rstCode}`] : events
   }
   return { client, socket, tunnels, counts, ask }
@@ -103,7 +103,7 @@ t.test('HTTP/2 relay: interim responses, bodies and trailers pass in one tunnel'
   for (const body of ['one', 'two']) t.strictSame(await ask(body), [103, 200, body, 'sum 7'])
   t.strictSame([tunnels.length, counts.eventStreams], [1, 2])
   socket.destroy()
-  await eventually(() => tunnels[0]?.destroyed)
+  await pollUntil(() => tunnels[0]?.destroyed)
 })
 
 t.test('HTTP/2 relay: only a request that no owner has run is served elsewhere', async (t) => {
@@ -133,7 +133,7 @@ t.test('HTTP/2 relay: a refusal in a reused tunnel is tried again in a new one',
   const responses = [noContent, refuseStream, noContent]
   const { ask, tunnels } = setUp(t, [(stream) => responses.shift()?.(stream)])
   t.strictSame([await ask(), await ask()], [[204], [204]])
-  await eventually(() => tunnels[0]?.destroyed)
+  await pollUntil(() => tunnels[0]?.destroyed)
   responses.push(noContent)
   t.strictSame([await ask(), tunnels.length], [[204], 2])
 })
@@ -142,7 +142,7 @@ t.test("HTTP/2 relay: a client's cancellation reaches the owner", async (t) => {
   const taken: ServerHttp2Stream[] = []
   const { client } = setUp(t, [acknowledged((stream) => taken.push(stream))])
   const stream = client.request()
-  await eventually(() => taken.length === 1)
+  await pollUntil(() => taken.length === 1)
   stream.close(NGHTTP2_CANCEL)
   await once(taken[0] as ServerHttp2Stream, 'close')
   t.equal(taken[0]?.rstCode, NGHTTP2_CANCEL)

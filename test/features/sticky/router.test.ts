@@ -5,7 +5,7 @@ import t from 'tap'
 import { engineIoTimers } from '../../../src/features/sticky/kid/protocols.js'
 import { SessionRouter } from '../../../src/features/sticky/kid/router.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
-import { eventually, runTurns, useFakeClock } from '../fake-timers.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { createKids } from './test-kids.js'
 
 const handshake = 'GET /?EIO=4&transport=polling'
@@ -131,11 +131,9 @@ t.test(
       other.send('GET /', 'Cookie: id=a', 'Accept: text/event-stream', 'X-Hold: 1'),
       other.send(poll.replace('GET', 'POST'), 'X-Hold: 1'),
     ]
-    await eventually(() => owner.seen.requests.length === 4)
+    await pollUntil(() => owner.seen.requests.length === 4)
     for (const tunnel of owner.seen.tunnels) tunnel.destroy()
-    await eventually(
-      () => other.seen.requests.length > 0 && clients.slice(1).every((c) => c.closed),
-    )
+    await pollUntil(() => other.seen.requests.length > 0 && clients.slice(1).every((c) => c.closed))
     t.strictSame(
       other.seen.requests.map(({ method, url }) => `${method} ${url}`),
       [poll],
@@ -144,22 +142,22 @@ t.test(
 )
 
 t.test('sticky router: a drain gives MCP over SSE 5 s, and then refuses tunnels', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const start = createKids(t)
   const [owner, other] = [start(1), start(2)]
   const events = owner.send('GET /sse', 'X-Events: 1', 'X-Session: a')
-  await eventually(() => events.text.includes('<1>'))
+  await pollUntil(() => events.text.includes('<1>'))
   owner.startDrain()
   clock.advance(4_999)
   t.equal(await other.ask('POST /?sessionId=a'), 1)
-  await eventually(() => owner.seen.tunnels.every(({ closed }) => closed))
+  await pollUntil(() => owner.seen.tunnels.every(({ closed }) => closed))
   clock.advance(1)
-  await eventually(() => events.closed)
+  await pollUntil(() => events.closed)
   t.equal(await other.ask('POST /?sessionId=a'), 2)
 })
 
 t.test('sticky router: a draining kid closes the streams that it relays after 1 s', async (t) => {
-  const clock = useFakeClock(t)
+  const clock = new FakeClock(t)
   const start = createKids(t)
   const [owner, other] = [start(1), start(2)]
   await owner.ask(handshake, 'X-Session: a')
@@ -168,22 +166,22 @@ t.test('sticky router: a draining kid closes the streams that it relays after 1 
   const streams = [other.send(poll, 'X-Hold: 1'), other.send('GET /', session, 'X-Events: 1')]
   const webSocket = other.send(poll, ...upgrade)
   const call = other.send('POST /', session, 'X-Events: 1')
-  await eventually(() => owner.seen.tunnels.length === 4 && call.text && webSocket.text)
-  await eventually(() => streams[1]?.text)
+  await pollUntil(() => owner.seen.tunnels.length === 4 && call.text && webSocket.text)
+  await pollUntil(() => streams[1]?.text)
   other.startDrain()
   other.kid.workDeadline = clock.now
   clock.advance(1_000)
   await runTurns()
   t.notOk([...streams, webSocket].some(({ closed }) => closed))
   clock.advance(50)
-  await eventually(() => [...streams, webSocket].every(({ closed }) => closed))
+  await pollUntil(() => [...streams, webSocket].every(({ closed }) => closed))
   t.notOk(call.closed, 'the response to a POST is no such stream')
 })
 
 t.test(
   'sticky router: sessions are in use for 5 minutes, or while a WebSocket is relayed',
   async (t) => {
-    const clock = useFakeClock(t)
+    const clock = new FakeClock(t)
     const start = createKids(t)
     const [owner, poller, relay, poster] = [start(1), start(2), start(3), start(4)]
     await owner.ask(handshake, 'X-Session: a')
@@ -192,14 +190,14 @@ t.test(
     await poller.ask(poll)
     await poster.ask(poll.replace('GET', 'POST'))
     const webSocket = relay.send(poll, ...upgrade)
-    await eventually(() => webSocket.text)
+    await pollUntil(() => webSocket.text)
     clock.advance(299_999)
     for (const { seen } of [owner, poller, relay]) t.strictSame(seen.statuses, [inUse(true)])
     clock.advance(1)
     for (const { seen } of [owner, poller]) t.strictSame(seen.statuses, [inUse(true), inUse(false)])
     t.strictSame([relay.seen.statuses, poster.seen.statuses], [[inUse(true)], []])
     owner.seen.tunnels.at(-1)?.destroy()
-    await eventually(() => relay.kid.connections.sockets.size === 0)
+    await pollUntil(() => relay.kid.connections.sockets.size === 0)
     clock.advance(300_000)
     t.strictSame(relay.seen.statuses, [inUse(true), inUse(false)])
   },

@@ -19,8 +19,8 @@ import { RelaySockets } from '../../../src/features/sticky/system/relay-sockets.
 import { OwnerTable, tableBytes } from '../../../src/features/sticky/table.js'
 import { close } from '../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
-import { replaceProperties } from '../fake-clock.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 import { openPeer } from '../socket-pair.js'
 import { createKids, relaySettingsOf, type TestKid } from './test-kids.js'
 
@@ -153,13 +153,13 @@ t.test(
 )
 
 t.test('tunnel server: a deleted socket comes back within 2 s, until it is closed', async (t) => {
-  const clock = useFakeTimers(t)
+  const clock = new FakeClock(t, { timersOnly: true })
   const { sessions, directory, seen } = createKids(t)(1)
   sessions.claim(session)
   const waiting = openTunnel(t, { sessions })
   waiting.write(clientInfo('web'))
   clock.advance(2_000)
-  await eventually(() => seen.tunnels.length === 1)
+  await pollUntil(() => seen.tunnels.length === 1)
   rmSync(directory, { recursive: true })
   clock.advance(2_000)
   t.equal(readdirSync(directory).length, 1)
@@ -195,7 +195,7 @@ t.test('tunnel server: the first message may come in parts, up to its limit', as
     tunnel.write(part)
   }
   tunnel.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
-  await eventually(() => tunnel.text.endsWith('<1>'))
+  await pollUntil(() => tunnel.text.endsWith('<1>'))
   t.equal(tunnel.text.slice(0, 13), '\x06HTTP/1.1 200')
   t.strictSame(
     owner.seen.tunnels.map(({ remotePort }) => remotePort),
@@ -203,7 +203,7 @@ t.test('tunnel server: the first message may come in parts, up to its limit', as
   )
   owner.sessions.tunnels?.close()
   tunnel.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
-  await eventually(() => tunnel.closed)
+  await pollUntil(() => tunnel.closed)
   t.equal(owner.seen.requests.length, 1, 'once closed, it also refuses requests in open tunnels')
 })
 
@@ -227,13 +227,13 @@ t.test('tunnel server: closes a tunnel that is malformed, or that it cannot serv
     ],
   ]
   const truncated = openTunnel(t, owner).end(frame('{', 2))
-  await eventually(() => truncated.closed)
+  await pollUntil(() => truncated.closed)
   for (const [name, bytes, change] of rows) {
     const tunnel = openTunnel(t, owner)
     await runTurns()
     change?.()
     tunnel.write(bytes)
-    await eventually(() => tunnel.closed || owner.seen.tunnels.length > 0)
+    await pollUntil(() => tunnel.closed || owner.seen.tunnels.length > 0)
     t.equal(owner.seen.tunnels.length, 0, name)
   }
 })

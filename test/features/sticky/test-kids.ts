@@ -11,7 +11,7 @@ import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import type { KidPart } from '../../../src/parent/kids/spawn/kid-part.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
-import { eventually } from '../fake-timers.js'
+import { pollUntil } from '../../harness/fake-clock.js'
 import { openPeer, openSocket } from '../socket-pair.js'
 
 export const listener = { address: 'web' }
@@ -132,7 +132,7 @@ export function createKids(t: Test) {
       /** Sends a request, and returns the number of the kid that responds. */
       async ask(line: string, ...headers: string[]): Promise<number> {
         const client = send(line, ...headers)
-        await eventually(() => /<\d+>/.test(client.text))
+        await pollUntil(() => /<\d+>/.test(client.text))
         client.destroy()
         return Number(/<(\d+)>/.exec(client.text)?.[1])
       },

@@ -21,12 +21,12 @@ import { readCertificates } from '../../../src/features/tls/parent/certificates.
 import { createTicketSecret, ticketKeyLifetimeMs } from '../../../src/features/tls/ticket-secret.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 import { startAccepting } from '../../kid/handler/accepting.js'
 import { type CertificatePair, makeCertificate } from '../../process/certificates.js'
 import { skipIfMissing } from '../../process/peers.js'
 import { anyPath } from '../../system/sockets.js'
-import { replaceProperties } from '../fake-clock.js'
-import { eventually, runTurns, useFakeTimers } from '../fake-timers.js'
 import { openSocket } from '../socket-pair.js'
 
 const needsOpenssl = { skip: skipIfMissing('openssl') }
@@ -41,7 +41,7 @@ function createServers(pairs: CertificatePair[], mode: ClientMode = 'off', ca?: 
 
 /** Accepts on a Unix socket, with a handshake timeout of 5 s on a fake clock. */
 async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } = {}) {
-  const clock = useFakeTimers(t)
+  const clock = new FakeClock(t, { timersOnly: true })
   const servers = ca ? createServers([pair], 'require', ca) : createServers([pair])
   const seen = { sockets: [] as TLSSocket[], log: [] as string[], parked: 0, cut: 0 }
   const kidEvents = { crowd(_: number) {}, unpark() {} }
@@ -65,7 +65,7 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
     const count = connections.length
     const socket = new Socket().connect(address.path as string).on('error', () => {})
     t.teardown(() => void socket.destroy())
-    await eventually(() => connections.length > count)
+    await pollUntil(() => connections.length > count)
     return socket
   }
   const connectTls = async (options: ConnectionOptions = {}) => {
@@ -73,7 +73,7 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
     const outcomes = () => seen.sockets.length + seen.log.length
     const before = outcomes()
     const client = connect({ socket, rejectUnauthorized: false, ...options }).on('error', () => {})
-    await eventually(() => outcomes() > before)
+    await pollUntil(() => outcomes() > before)
     return client.resume()
   }
   return { clock, seen, kidEvents, connectPlain, connectTls }
@@ -91,7 +91,7 @@ t.test(
     const expectOpen = async (expected: string) => {
       const areOpen = () => clients.map((each) => Number(!each.resume().closed)).join('')
       await runTurns()
-      await eventually(() => areOpen() <= expected)
+      await pollUntil(() => areOpen() <= expected)
       t.equal(areOpen(), expected)
     }
     t.equal(seen.parked, 4, 'a handshake holds no slot')
@@ -101,7 +101,7 @@ t.test(
     await expectOpen('1011')
     clock.advance(1)
     await expectOpen('1001')
-    await eventually(() => seen.log.length === 2)
+    await pollUntil(() => seen.log.length === 2)
     clock.advance(4_000)
     await expectOpen('1000')
     const timeout = 'the handshake did not finish within handshakeTimeout'
@@ -122,7 +122,7 @@ t.test('TLS handshake: the log says why it failed', needsOpenssl, async (t) => {
   const allowsCbc = constants.defaultCipherList !== constants.defaultCoreCipherList
   const cbcReason = allowsCbc ? /certificate|no shared cipher/ : /no shared cipher/
   ;(await connectPlain()).end()
-  await eventually(() => seen.log.length === 3 && rejected.closed)
+  await pollUntil(() => seen.log.length === 3 && rejected.closed)
   t.match(seen.log, [/^its certificate was rejected: /, cbcReason, /^it disconnected$/])
   t.strictSame([seen.sockets.length, seen.parked], [0, 0])
 })
@@ -164,8 +164,9 @@ t.test(
   'TLS servers: one per set of names, with a new ticket key each hour',
   needsOpenssl,
   async (t) => {
-    const clock = useFakeTimers(t)
-    replaceProperties(t, Date, { now: () => 500_000 * ticketKeyLifetimeMs - 1_000 + clock.now })
+    const clock = new FakeClock(t, { timersOnly: true })
+    const offsetMs = 500_000 * ticketKeyLifetimeMs - 1_000 - clock.now
+    replaceProperties(t, Date, { now: () => offsetMs + clock.now })
     const directory = shortTempDirectory(t)
     const pairs = ['a,b', 'B,a', 'c'].map((n) =>
       makeCertificate(directory, { names: n.split(',') }),

@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events'
 import fs from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { Test } from 'tap'
-import { replace } from '../../system/fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 export function fakeInotify(t: Test) {
   const watchers = new Set<EventEmitter & { directory: string }>()
@@ -14,7 +14,7 @@ export function fakeInotify(t: Test) {
     watchers.add(watcher.on('change', listener))
     return watcher
   }
-  replace(t, fs, { watch, statfsSync: () => ({ type: 0 }) })
+  replaceProperties(t, fs, { watch, statfsSync: () => ({ type: 0 }) })
   const emit = (directory: string, event: string, ...args: unknown[]) => {
     for (const watcher of [...watchers]) {
       if (watcher.directory === directory) watcher.emit(event, ...args)

@@ -11,9 +11,10 @@ import {
   symlinkChain,
   type WatchTargets,
 } from '../../../src/features/watch/file-watcher.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 import { waitUntil } from '../../harness/processes.js'
-import { fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
-import { FakeClock } from '../fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeFiles, throwsErrno } from '../../system/fakes.js'
 import { fakeInotify } from './fake-inotify.js'
 
 function createWatcher(t: Test, targets: Partial<WatchTargets> = {}) {
@@ -261,7 +262,7 @@ test('FileWatcher: watches at most 1000 directories', async (t) => {
     isDirectory: () => true,
   }))
   const readdirSync = () => (listings++ === 0 ? entries : [])
-  const restore = replace(t, fs, { readdirSync })
+  const restore = replaceProperties(t, fs, { readdirSync })
   begin(['app'])
   restore()
   watcher.add([at('other/o.js')])
@@ -274,7 +275,7 @@ for (const [cause, calls, reason] of [
 ] as const) {
   test(`FileWatcher: with ${cause} it polls, and warns once`, async (t) => {
     const { at, clock, watcher, warnings, begin, changesAfter } = createScriptedWatcher(t)
-    replace(t, fs, calls)
+    replaceProperties(t, fs, calls)
     begin(['app'])
     t.match(warnings.join('\n'), reason)
     writeFileSync(at('app/h.js'), 'changed')
@@ -289,7 +290,7 @@ for (const [cause, calls, reason] of [
 
 test('FileWatcher: a directory that cannot be read is neither watched nor polled', async (t) => {
   const { watcher, warnings, begin } = createScriptedWatcher(t)
-  replace(t, fs, { watch: throwsErrno('EACCES') })
+  replaceProperties(t, fs, { watch: throwsErrno('EACCES') })
   begin([], ['app/h.js'])
   t.strictSame([watcher.directories, warnings], [0, []])
 })

@@ -9,9 +9,10 @@ import { fileVersion, formatLoadedFile } from '../../../src/features/watch/loade
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
 import { openPipe, write } from '../../../src/system/descriptors.js'
-import { fakeFiles, replace, throwsErrno } from '../../system/fakes.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { fakeFiles, throwsErrno } from '../../system/fakes.js'
 import { waitSomeTurns } from '../../system/observe.js'
-import { FakeClock } from '../fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 import { fakeInotify } from './fake-inotify.js'
 
@@ -126,7 +127,7 @@ test('watch: follows at most 10000 files of a generation', async (t) => {
 
 test('watch: warns if it has to poll', async (t) => {
   const { server, feature } = setUp(t)
-  replace(t, fs, { watch: throwsErrno('ENOSPC') })
+  replaceProperties(t, fs, { watch: throwsErrno('ENOSPC') })
   feature.ready?.()
   t.match(server.takeLines().join('\n'), /^warn: --watch looks for changes only once a second: .*$/)
 })

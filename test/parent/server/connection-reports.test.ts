@@ -3,7 +3,8 @@
 import { test } from 'tap'
 import type { Parent } from '../../../src/parent/loop/parent.js'
 import { ConnectionReports } from '../../../src/parent/server/connection-reports.js'
-import { FakeClock, hasSettled } from '../fakes.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { hasSettled } from '../fakes.js'
 
 /** Kids 1 to 3 have a detached connection each, and kid 4 has nothing to report. */
 function createReports() {
@@ -43,7 +44,7 @@ test('ConnectionReports: a timeout ends its own requests, but not a later one to
   const first = collect([1, 2], 100)
   reports.finish(1)
   const later = collect([1], 200)
-  await clock.advance(100)
+  await clock.advanceAsync(100)
   t.equal((await first).length, 2)
   t.equal(reports.pendingReportOf(2), undefined)
   t.notOk(await hasSettled(later))

@@ -13,8 +13,8 @@ import {
   type Requirement,
 } from '../../../src/parent/server/degradations.js'
 import { binding } from '../../../src/system/binding.js'
+import { replaceProperties } from '../../harness/replace.js'
 import { firstFakePid } from '../fake-proc.js'
-import { replace } from '../fakes.js'
 
 const hostWithout =
   (...missing: Requirement[]): HostProbe =>
@@ -68,7 +68,7 @@ test('degradations for --check: each cause with its cost, its options and its re
 
 test('DegradationLog: checks the first kid of each generation, and repeats no warning', async (t) => {
   // A process that has a session but no entry in /proc looks like one that hidepid hides.
-  replace(t, binding, 'sessionOf', () => 1)
+  replaceProperties(t, binding, { sessionOf: () => 1 })
   const warnings: string[] = []
   const log = new DegradationLog((warning) => warnings.push(warning))
   const warningsFor = (generation: number, pid: number | undefined, given = {}) => {

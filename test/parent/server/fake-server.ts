@@ -3,6 +3,7 @@
  * protocol over real pipes, so everything that is going to happen does so within a few turns.
  */
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
 import type { Test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -19,12 +20,12 @@ import { binding } from '../../../src/system/binding.js'
 import { close, openPipe, read, writeText } from '../../../src/system/descriptors.js'
 import { Watch } from '../../../src/system/watch.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 import { firstFakePid } from '../fake-proc.js'
-import { FakeClock, nextTurn } from '../fakes.js'
 
 /** Runs enough turns for the parent and its kids to finish their exchanges. */
 export async function settle(): Promise<void> {
-  for (let turn = 0; turn < 30; turn++) await nextTurn()
+  await runTurns(30)
 }
 
 /** `resolved`, the message of the rejection, or `pending`, once the server has settled. */
@@ -177,7 +178,7 @@ export function createFakeServer(
     async advance(durationMs: number): Promise<void> {
       for (let leftMs = durationMs; leftMs > 0; leftMs -= 500) {
         await settle()
-        await clock.advance(Math.min(leftMs, 500))
+        await clock.advanceAsync(Math.min(leftMs, 500))
         fake.parent.requestTurn()
       }
       await settle()

@@ -1,14 +1,15 @@
 /** Tests how a server starts, fails and stops, with fake kids and a fake clock. */
 
 import { existsSync, readlinkSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'tap'
 import { KidError } from '../../../src/common/errors.js'
 import type { Handover } from '../../../src/parent/loop/features.js'
 import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import { pollUntil } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { connectClient } from '../../system/observe.js'
-import { nextTurn, turnUntil } from '../fakes.js'
 import { comesUp, crashes, createFakeServer, hangs, outcomeOf, settle } from './fake-server.js'
 
 test("lifecycle: calls and awaits the features' hooks in order, and leaves no timer", async (t) => {
@@ -95,7 +96,7 @@ test('lifecycle: after readyTimeout, one kid is enough for a start', async (t) =
   const fake = createFakeServer(t, { kids: 2, readyTimeout: 400 })
   fake.newKid = (kid) => (kid === fake.kid(1) ? comesUp(kid) : hangs())
   const started = fake.server.start()
-  await turnUntil(() => fake.kids.length === 2)
+  await pollUntil(() => fake.kids.length === 2)
   await fake.advance(399)
   t.equal(await outcomeOf(started), 'pending')
   await fake.advance(1)
@@ -126,7 +127,7 @@ test('retryStart: logs each failed attempt with its stack trace, until a kid is 
   const fake = createFakeServer(t, { retryStart: 'on' })
   fake.newKid = crashes
   const started = fake.server.start()
-  await turnUntil(() => fake.calls.includes('event startFailed'))
+  await pollUntil(() => fake.calls.includes('event startFailed'))
   t.match(fake.lines.slice(-2), [
     'warn: at main',
     /^error: no kid can start: Error: no db; retrying in /,

@@ -4,8 +4,8 @@ import { test } from 'tap'
 import type { Effect } from '../../../src/core/events.js'
 import type { Kid } from '../../../src/core/kids/kid-record.js'
 import type { KidExit } from '../../../src/parent/kids/kid-process.js'
+import { pollUntil } from '../../harness/fake-clock.js'
 import { connectClient } from '../../system/observe.js'
-import { turnUntil } from '../fakes.js'
 import { createFakeServer, outcomeOf, settle } from './fake-server.js'
 
 test('log: each notification of the core has its line, or none', async (t) => {
@@ -160,7 +160,7 @@ test('detached: lists the connections of a kid, and does not wait for one that d
   const client = await connectClient({ path: `${fake.directory}/s` })
   t.teardown(() => client.destroy())
   const kid = fake.kid(1)
-  await turnUntil(() => kid.received.length > 0)
+  await pollUntil(() => kid.received.length > 0)
   kid.send('accepted 1 1', 'detach 1 1')
   await settle()
   const listed = server.detached()

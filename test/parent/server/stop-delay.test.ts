@@ -6,7 +6,8 @@ import type { Parent } from '../../../src/parent/loop/parent.js'
 import { delayStop } from '../../../src/parent/server/stop-delay.js'
 import { binding } from '../../../src/system/binding.js'
 import { hasFacility } from '../../../src/system/facilities.js'
-import { FakeClock, replace } from '../fakes.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 interface Setup {
   stopDelay?: number
@@ -27,8 +28,8 @@ async function runDelay(t: Test, setup: Setup): Promise<string> {
     events.push(`${event} ${clock.now - startedAt}`)
     return 0
   }
-  replace(t, binding, 'refuseNew', () => record('refuse'))
-  replace(t, binding, 'halfOpen', () => Number(clock.now - startedAt < handshakeMs))
+  replaceProperties(t, binding, { refuseNew: () => record('refuse') })
+  replaceProperties(t, binding, { halfOpen: () => Number(clock.now - startedAt < handshakeMs) })
   const parent = {
     listeners: [{ address: { kind } }],
     state: { settings: { takesOrders } },
@@ -38,9 +39,9 @@ async function runDelay(t: Test, setup: Setup): Promise<string> {
   const cancel = delayStop(parent as unknown as Parent, pino({ enabled: false }), () =>
     record('stop'),
   )
-  await clock.advance(cancelMs)
+  await clock.advanceAsync(cancelMs)
   cancel()
-  await clock.advance(5_000)
+  await clock.advanceAsync(5_000)
   return events.join(', ')
 }
 

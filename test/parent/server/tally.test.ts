@@ -2,7 +2,7 @@
 
 import { test } from 'tap'
 import { ThrottledCounter } from '../../../src/parent/kids/tally.js'
-import { FakeClock } from '../fakes.js'
+import { FakeClock } from '../../harness/fake-clock.js'
 
 test('ThrottledCounter: reports a thousand events once, a second after the first', async (t) => {
   const clock = new FakeClock(t)
@@ -10,9 +10,9 @@ test('ThrottledCounter: reports a thousand events once, a second after the first
   const counter = new ThrottledCounter((count) => reportedCounts.push(count))
   for (const expected of [[2_000], [2_000, 2_000]]) {
     for (let i = 0; i < 1_000; i++) counter.add(2)
-    await clock.advance(999)
+    await clock.advanceAsync(999)
     t.strictSame(reportedCounts, expected.slice(1))
-    await clock.advance(1)
+    await clock.advanceAsync(1)
     t.strictSame(reportedCounts, expected)
   }
 })

@@ -7,7 +7,7 @@ import { parseOptions } from '../../../src/options/parse.js'
 import { readEnvFiles } from '../../../src/parent/kids/spawn/env-files.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
-import { replace } from '../fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 test('env files: a later file wins, and only an optional file may be missing', async (t) => {
   const dir = shortTempDirectory(t)
@@ -38,15 +38,15 @@ test('env files: a later file wins, and only an optional file may be missing', a
 test('env files: blank lines and comments that Node.js 20 takes for names are removed', async (t) => {
   const parsed = { '  \n export A': '1', ' # B': '2', ' \n': '3', C: 'caf\ufffd' }
   const warnings: string[] = []
-  replace(t, util, 'parseEnv', () => parsed)
-  replace(t, process, 'emitWarning', (text: string) => warnings.push(text))
+  replaceProperties(t, util, { parseEnv: () => parsed })
+  replaceProperties(t, process, { emitWarning: (text: string) => warnings.push(text) })
   const { variables } = readEnvFiles([{ name: 'null', isRequired: true }], '/dev', 'envFile')
   t.strictSame(variables, { A: '1', C: 'caf\ufffd' })
   t.strictSame(warnings, ['envFile null has invalid characters in "C": save the file as UTF-8'])
 })
 
 test('env files: a Node.js without util.parseEnv is refused only if there is a file', async (t) => {
-  replace(t, util, 'parseEnv', undefined)
+  replaceProperties(t, util, { parseEnv: undefined })
   t.strictSame(readEnvFiles([], '/', 'envFile'), { paths: [], variables: {} })
   t.throws(
     () => readEnvFiles([{ name: 'null', isRequired: true }], '/dev', 'envFile'),

@@ -14,7 +14,7 @@ import {
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 import type { Identity } from '../../../src/system/processes/identity.js'
 import type { Listener } from '../../../src/system/sockets/listeners.js'
-import { replace } from '../fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 /** The environment of the kid with index 2. */
 function environment(options: PreforkerOptions, identity?: Identity): NodeJS.ProcessEnv {
@@ -43,7 +43,7 @@ test('kid environment: HOME is replaced only if the kid runs as another user', a
 
 test("kid environment: the parent's sockets are never inherited, and root's session not by another user", async (t) => {
   const inherited = { KEPT: '1', SSH_AUTH_SOCK: '1', LD_PRELOAD: '1', NOTIFY_SOCKET: '1' }
-  replace(t, process, 'env', inherited)
+  replaceProperties(t, process, { env: inherited })
   const user = { uid: 7, gid: 7, groups: [], name: 'shop', home: '/', shell: '/bin/sh' }
   const namesIf = (changes: boolean) => {
     const env = environment({ kid: 'kid' }, { ...user, changes })
@@ -56,7 +56,7 @@ test("kid environment: the parent's sockets are never inherited, and root's sess
 const numbers = { number: 7, index: 2, generation: 3 }
 
 test('kid environment: a pinned variable keeps the value of its release, and others follow the parent', async (t) => {
-  replace(t, process, 'env', { PINNED_CHANGED: 'old', LIVE: 'old', PWD: '/elsewhere' })
+  replaceProperties(t, process, { env: { PINNED_CHANGED: 'old', LIVE: 'old', PWD: '/elsewhere' } })
   const release = { ...pinRelease(parseOptions({ kid: 'kid' })), cwd: '/srv/1' }
   Object.assign(process.env, { PINNED_CHANGED: 'new', PINNED_ADDED: 'new', LIVE: 'new' })
   pinVariables(['PINNED_CHANGED', 'PINNED_ADDED'])

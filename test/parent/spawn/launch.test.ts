@@ -10,14 +10,16 @@ import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 import { kidFileOffsets } from '../../../src/system/processes/kid-files.js'
 import { findLauncher } from '../../../src/system/processes/launcher.js'
 import type { Listener } from '../../../src/system/sockets/listeners.js'
-import { replace } from '../fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
 
 test('launchKid: only our own kid is executed from the open files, and each has its own session', async (t) => {
   let launched: unknown[] = []
-  replace(t, childProcess, 'spawn', (launcher: string, args: string[], options: SpawnOptions) => {
-    const flags = args.slice(args.indexOf('-k'), args.indexOf('--')).join(' ')
-    launched = [launcher, flags, options.stdio, options.detached]
-    return new EventEmitter()
+  replaceProperties(t, childProcess, {
+    spawn: (launcher: string, args: string[], options: SpawnOptions) => {
+      const flags = args.slice(args.indexOf('-k'), args.indexOf('--')).join(' ')
+      launched = [launcher, flags, options.stdio, options.detached]
+      return new EventEmitter()
+    },
   })
   const listeners = [{ name: 'a', fd: 30, successor: { fd: 31 } }] as Listener[]
   const numbers = { number: 1, index: 0, generation: 1 }

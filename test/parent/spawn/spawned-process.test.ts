@@ -5,8 +5,9 @@ import { EventEmitter } from 'node:events'
 import { type Test, test } from 'tap'
 import { type ProcessExit, SpawnedProcess } from '../../../src/parent/kids/spawn/spawned-process.js'
 import { type ChildState, ProcessHandle } from '../../../src/system/processes/process-handle.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { replaceProperties } from '../../harness/replace.js'
 import { FakeProc } from '../fake-proc.js'
-import { FakeClock, replace } from '../fakes.js'
 
 /** Wraps a fake child that process 7 traces. `calls` has what was done to it and to its pidfd. */
 function wrapFakeChild(t: Test, { hasPid = true } = {}) {
@@ -29,9 +30,9 @@ function wrapFakeChild(t: Test, { hasPid = true } = {}) {
     signal: (signal: string) => record(`pidfd ${signal}`),
     close: () => record('close'),
   }
-  replace(t, ProcessHandle, 'open', (_: number, onDeath: () => void) =>
-    Object.assign(pidfd, { onDeath }),
-  )
+  replaceProperties(t, ProcessHandle, {
+    open: (_: number, onDeath: () => void) => Object.assign(pidfd, { onDeath }),
+  })
   const spawned = new SpawnedProcess(child as unknown as ChildProcess, {
     ended: (exit) => void exits.push(exit),
     broke: () => void record('broke'),
@@ -85,9 +86,9 @@ test('SpawnedProcess: a zombie that a tracer holds is reported once, with the tr
 test('SpawnedProcess: gives up 5 s after SIGKILL, and still knows whether the process is alive', async (t) => {
   const { clock, spawned, child, exits } = wrapFakeChild(t)
   spawned.signal('SIGKILL')
-  await clock.advance(4_999)
+  await clock.advanceAsync(4_999)
   t.strictSame(exits, [])
-  await clock.advance(1)
+  await clock.advanceAsync(1)
   t.match(exits, [{ unreaped: { tracer: 7 } }])
   const isAliveWith = (exitCode: number | null, signalCode: string | null) => {
     Object.assign(child, { exitCode, signalCode })
@@ -104,7 +105,7 @@ test('SpawnedProcess: a process that faked its exit counts as alive after the pa
   child.exitCode = 0
   report('node', 'alive')
   spawned.signal('SIGKILL')
-  await clock.advance(5_000)
+  await clock.advanceAsync(5_000)
   t.ok(exits[0]?.unreaped?.isAlive?.())
 })
 

@@ -9,7 +9,8 @@ import { checkSafely, openSafely } from '../../../src/system/files/safe-files.js
 import { whyUnreadable } from '../../../src/system/files/unreadable.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { listOpenFds } from '../../harness/processes.js'
-import { replace, throwsErrno } from '../fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { throwsErrno } from '../fakes.js'
 
 /** Creates one file of each kind, and returns a function that gives their paths. */
 function createFiles(t: Test): (name: string) => string {
@@ -52,7 +53,7 @@ t.test('checkSafely: accepts a new or existing file, and creates and keeps nothi
   checkSafely(path('plain'), 'log')
   t.notOk(existsSync(path('new')))
   t.strictSame(openFdsIn(path('.')), [])
-  replace(t, fs, { accessSync: throwsErrno('EIO') })
+  replaceProperties(t, fs, { accessSync: throwsErrno('EIO') })
   t.throws(() => checkSafely(path('new'), 'log'), new UsageError('log cannot be used: EIO'))
 })
 
@@ -71,6 +72,6 @@ t.test('whyUnreadable: names the cause, and does not wait for a FIFO', async (t)
     t.equal(whyUnreadable(path(name)), expected)
   }
   // Root may read every real file.
-  replace(t, fs, { accessSync: throwsErrno('EACCES') })
+  replaceProperties(t, fs, { accessSync: throwsErrno('EACCES') })
   t.equal(whyUnreadable(path('plain')), 'cannot be read: permission denied')
 })

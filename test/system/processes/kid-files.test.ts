@@ -17,7 +17,8 @@ import {
   pathOfDescriptor,
 } from '../../../src/system/processes/kid-files.js'
 import { listOpenFds } from '../../harness/processes.js'
-import { failsWith, fakeCalls, replace, throwsErrno } from '../fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { failsWith, fakeCalls, throwsErrno } from '../fakes.js'
 
 t.test('openKidFiles: opens a sealed copy of the script, and the binaries', async (t) => {
   const before = listOpenFds()
@@ -37,10 +38,10 @@ t.test('openKidFiles: opens a sealed copy of the script, and the binaries', asyn
 })
 
 t.test("openKidFiles: opens nothing without /proc, or under Yarn Plug'n'Play", async (t) => {
-  const restore = replace(t, fs, { existsSync: () => false })
+  const restore = replaceProperties(t, fs, { existsSync: () => false })
   t.strictSame(openKidFiles(), [])
   restore()
-  replace(t, process, { versions: { ...process.versions, pnp: '3' } })
+  replaceProperties(t, process, { versions: { ...process.versions, pnp: '3' } })
   t.strictSame(openKidFiles(), [])
 })
 
@@ -51,9 +52,12 @@ t.test('openKidFiles: a failure names its cause and leaves nothing open', async 
   const failLast = (path: string, flags: string) =>
     path === '/proc/self/exe' ? throwsErrno('EACCES')(path) : openSync(path, flags)
   for (const [fail, expected] of [
-    [() => replace(t, fs, { openSync: failLast }), /^open failed with EACCES \(\/proc\/self\/exe/],
+    [
+      () => replaceProperties(t, fs, { openSync: failLast }),
+      /^open failed with EACCES \(\/proc\/self\/exe/,
+    ],
     [() => fakeCalls(t, { seal: failsWith('EBUSY') }), /^fcntl failed with EBUSY/],
-    [() => replace(t, process, { platform: 'win32' }), UsageError],
+    [() => replaceProperties(t, process, { platform: 'win32' }), UsageError],
   ] as const) {
     const restore = fail()
     t.throws(openKidFiles, expected)

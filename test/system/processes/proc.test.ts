@@ -18,7 +18,8 @@ import {
   readOwnUsage,
   readProcessStat,
 } from '../../../src/system/processes/stat.js'
-import { errnoError, fakeFiles, replace, throwsErrno } from '../fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { errnoError, fakeFiles, throwsErrno } from '../fakes.js'
 
 const skip = process.platform !== 'linux' && 'needs /proc'
 
@@ -59,7 +60,7 @@ t.test('readProcessStat: takes each figure from its field in proc(5)', async (t)
 })
 
 t.test('readOwnUsage: has milliseconds and bytes, or is undefined without /proc', async (t) => {
-  replace(t, process, { cpuUsage: () => ({ user: 4_000, system: 2_600 }) })
+  replaceProperties(t, process, { cpuUsage: () => ({ user: 4_000, system: 2_600 }) })
   fakeFiles(t, { '/proc/self/statm': '900 30 5 1 0 20 0\n' })
   t.strictSame(readOwnUsage(), { cpu: 7, rss: pagesToBytes(30) })
   fakeFiles(t, { '/proc/self/statm': errnoError('ENOENT') })
@@ -103,7 +104,7 @@ t.test('CpuWait: follows schedstat, and stays 0 once that has failed', async (t)
         if (result instanceof Error) throw result
         return buffer.write(result)
       }
-      const restore = replace(t, fs, { openSync, readSync })
+      const restore = replaceProperties(t, fs, { openSync, readSync })
       const { total } = cpuWait
       restore()
       return total
@@ -132,7 +133,7 @@ t.test('cgroupDirectories: lists those of the controller, from ours to the root'
 })
 
 t.test('cpuQuota: is the tightest quota, but at most the CPUs of the machine', async (t) => {
-  replace(t, os, { availableParallelism: () => 8 })
+  replaceProperties(t, os, { availableParallelism: () => 8 })
   for (const [files, expected] of [
     [{ 'a/cpu.max': 'max 100000' }, 8],
     [{ 'a/cpu.max': '0 100000' }, 8],

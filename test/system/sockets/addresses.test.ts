@@ -9,7 +9,8 @@ import { cannotListen, listenFailure } from '../../../src/system/sockets/listen-
 import { findPreforkdOnPort } from '../../../src/system/sockets/port-holder.js'
 import { describeDescriptor } from '../../../src/system/sockets/socket-name.js'
 import { parseListeners, parseUdpPorts } from '../../../src/system/sockets/tcp-listeners.js'
-import { errnoError, fakeCalls, fakeFiles, replace } from '../fakes.js'
+import { replaceProperties } from '../../harness/replace.js'
+import { errnoError, fakeCalls, fakeFiles } from '../fakes.js'
 
 const tcpName = (host: string): SocketName => ({ family: 'tcp6', host, port: 80, path: '' })
 const unixName = (path: string): SocketName => ({ family: 'unix', host: '', port: 0, path })
@@ -85,7 +86,7 @@ t.test('findPreforkdOnPort: finds the parent that listens there, and nothing els
   fakeFiles(t, hostWithServers)
   t.strictSame([80, 81, 82, 8].map(findPreforkdOnPort), [4, undefined, 3, undefined])
   const readdirSync = t.captureFn(() => [])
-  replace(t, fs, { readdirSync })
+  replaceProperties(t, fs, { readdirSync })
   findPreforkdOnPort(8)
   t.equal(readdirSync.calls.length, 0, 'the slow search is skipped if nothing listens')
 })
@@ -120,7 +121,7 @@ t.test('listenFailure: a socket path has at most 103 bytes outside Linux', async
   const url = new URL('../../../.tap/src/system/sockets/listen-failure.js', import.meta.url)
   // Load the dependencies first, so that only this module sees the other platform.
   await import(url.href)
-  const restore = replace(t, process, { platform: 'darwin' })
+  const restore = replaceProperties(t, process, { platform: 'darwin' })
   const copy = await import(`${url}?darwin`).finally(restore)
   const address = { kind: 'unix', name: 'web', path: '/é' }
   const { message } = copy.listenFailure(address, 'binding', errnoError('ENAMETOOLONG'))

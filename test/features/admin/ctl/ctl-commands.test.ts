@@ -9,7 +9,7 @@ import {
   runCtlCommand,
 } from '../../../../src/features/admin/ctl/ctl-commands.js'
 import { waitUntil } from '../../../harness/processes.js'
-import { replaceProperties } from '../../fake-clock.js'
+import { replaceProperties } from '../../../harness/replace.js'
 import { canaryReport, now, serverReport } from '../fixed-reports.js'
 import { describeFailure, refusal, replaceStdio, startMockControl } from './mock-control.js'
 

@@ -10,7 +10,7 @@ import type { Test } from 'tap'
 import { PreforkdError } from '../../../../src/common/errors.js'
 import { ControlClient } from '../../../../src/features/admin/ctl/ctl-client.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
-import { replaceProperties } from '../../fake-clock.js'
+import { replaceProperties } from '../../../harness/replace.js'
 
 /** A JSON body, or a function that responds. */
 type Reply = object | ((response: ServerResponse) => void)

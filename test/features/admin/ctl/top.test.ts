@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { runTop } from '../../../../src/features/admin/ctl/top.js'
-import { FakeClock, pollUntil } from '../../fake-clock.js'
+import { FakeClock, pollUntil } from '../../../harness/fake-clock.js'
 import { serverReport } from '../fixed-reports.js'
 import {
   describeFailure,

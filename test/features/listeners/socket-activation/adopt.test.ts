@@ -30,7 +30,8 @@ import {
 } from '../../../../src/system/sockets/listeners.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
 import { listOpenFds } from '../../../harness/processes.js'
-import { failsWith, fakeCalls, replace } from '../../../system/fakes.js'
+import { replaceProperties } from '../../../harness/replace.js'
+import { failsWith, fakeCalls } from '../../../system/fakes.js'
 import {
   connectClient,
   createDescriptorLeakCheck,
@@ -373,7 +374,7 @@ const adoptFds = (...texts: string[]) =>
   )
 
 t.test('socket activation: hasActivatedSockets does not consume the variables', async (t) => {
-  replace(t, process, { env: { LISTEN_PID: `${process.pid}`, LISTEN_FDS: '1' } })
+  replaceProperties(t, process, { env: { LISTEN_PID: `${process.pid}`, LISTEN_FDS: '1' } })
   const activation = socketActivation()
   t.strictSame([activation.hasActivatedSockets, activation.hasActivatedSockets], [true, true])
   activation.adopt([])
@@ -429,7 +430,7 @@ t.test(
       close: (fd) => actions.push(`close ${fd}`),
     })
     const actionsOf = (action: () => void) => {
-      const restore = replace(t, fs, {
+      const restore = replaceProperties(t, fs, {
         closeSync: (fd: number) => actions.push(`close ${fd}`),
         openSync: (path: string) => actions.push(`open ${path}`),
       })
