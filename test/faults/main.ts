@@ -1,6 +1,6 @@
 /**
- * `npm run faults`: runs the rows of the fault matrix in each column and prints a table. Exits with
- * 1 if any failed.
+ * `npm run suite -- faults`: runs the rows of the fault matrix in each column and prints a table.
+ * Exits with 1 if any failed.
  */
 
 import { parseArgs } from 'node:util'
@@ -12,7 +12,7 @@ import { deriveSeed, runRow, runSeed } from './run-row.js'
 import { soakRows } from './scenarios/soak.js'
 import { Tally } from './tally.js'
 
-const usage = `npm run faults [-- OPTIONS]
+const usage = `npm run suite -- faults [OPTIONS]
   --rows 1,5,20-30   only these numbers
   --columns A,B      only these of ${columns.join(', ')}
   --quick            only those that npm test -- --all runs
@@ -116,6 +116,6 @@ await runAll(cells.filter(isExclusive), 1)
 console.log(`\n${tally}`)
 const figures = { seed, ...tally.figures() }
 const args = process.argv.slice(2).filter((arg) => arg !== '--keep')
-const command = ['npm run faults', ...(args.length > 0 ? ['--', ...args] : [])].join(' ')
+const command = ['npm run suite -- faults', ...args].join(' ')
 if (values.keep) console.log(`figures: ${writeResult({ name: 'faults', command, figures })}`)
 process.exitCode = tally.failed ? 1 : 0

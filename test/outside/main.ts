@@ -1,6 +1,6 @@
 /**
- * `npm run outside`: runs deployment scenarios with real programs (proxies, sandboxes, Kubernetes,
- * Prometheus, systemd), most of them under load, and prints what the clients got.
+ * `npm run suite -- outside`: runs deployment scenarios with real programs (proxies, sandboxes,
+ * Kubernetes, Prometheus, systemd), most of them under load, and prints what the clients got.
  */
 
 import { parseArgs } from 'node:util'
@@ -8,7 +8,7 @@ import { describeMachine } from '../compare/environment.js'
 import { runScenario, scenarioSkipReason } from './run.js'
 import { scenarios } from './scenarios.js'
 
-const usage = `npm run outside [-- [--rate N] WORD ...]
+const usage = `npm run suite -- outside [--rate N] [WORD ...]
   --rate N     requests a second (default 200)
   WORD         only scenarios with one of these in their names: hosts/reload, cluster
 scenarios:

@@ -1,6 +1,6 @@
 /**
- * Checks sticky sessions with real clients and servers: `npm run sessions`. Arguments select the
- * scenarios whose names contain one of them. Needs nginx and chromium.
+ * Checks sticky sessions with real clients and servers: `npm run suite -- sessions`. Arguments
+ * select the scenarios whose names contain one of them. Needs nginx and chromium.
  */
 
 import { cpSync, readFileSync } from 'node:fs'
