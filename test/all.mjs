@@ -17,7 +17,7 @@ import { reportPlainly } from './plain-reporter.mjs'
 import { logSkipped, readSkipLog, titleFilterEnv, watchTests } from './skipped.mjs'
 
 /** The timeout of each test process, in seconds. Generous, because the machine may be busy. */
-process.env.TAP_TIMEOUT ??= '1200'
+process.env.TAP_TIMEOUT ??= process.env.STRETCH === '1' ? '3600' : '1200'
 const timeout = Number(process.env.TAP_TIMEOUT) * 1000
 t.setTimeout(0)
 
