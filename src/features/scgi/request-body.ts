@@ -94,17 +94,27 @@ export class RequestBody extends Readable {
 
   /**
    * Fails the stream if the timeout has passed. The deadline can move, so the timer checks again
-   * when it fires.
+   * when it fires. All bytes that arrived before the time `readUntil` have been read.
    */
-  #checkTimeout(): void {
-    const remainingMs = this.#startedAt + this.#limits.requestTimeout - performance.now()
-    if (remainingMs > 0) {
+  #checkTimeout(readUntil = performance.now()): void {
+    const deadline = this.#startedAt + this.#limits.requestTimeout
+    if (deadline > readUntil) {
+      const remainingMs = Math.max(0, deadline - performance.now())
       if (Number.isFinite(remainingMs))
-        this.#timer = setTimeout(() => this.#checkTimeout(), remainingMs)
+        this.#timer = setTimeout(() => this.#checkAfterPoll(), remainingMs)
       return
     }
     const message = `timed out after receiving ${this.#length - this.#remainingBytes} of ${this.#length} bytes of the body`
     this.destroy(new ScgiClientError('ERR_SCGI_REQUEST_TIMEOUT', message))
+  }
+
+  /** If the event loop was blocked, the timer fires before the bytes sent meanwhile are read. */
+  #checkAfterPoll(): void {
+    const timer = this.#timer
+    const firedAt = performance.now()
+    setImmediate(() => {
+      if (this.#timer === timer && this.#pausedAt === undefined) this.#checkTimeout(firedAt)
+    })
   }
 
   #pauseTimeout(): void {

@@ -17,7 +17,7 @@ import { serveScgi } from '../../../src/features/scgi/handler.js'
 import { scgiLimits } from '../../../src/features/scgi/limits.js'
 import type { Handler } from '../../../src/kid/runtime/handler/handler.js'
 import { HttpTestServer, rawPost } from '../../features/http/test-server.js'
-import { withTimeout } from '../../harness/processes.js'
+import { blockEventLoop, withTimeout } from '../../harness/processes.js'
 import { fixture } from '../../harness/test-server.js'
 
 const requestTimeout = 400
@@ -40,19 +40,30 @@ function httpHandler(server: unknown): Handler {
   return (socket, kid) => attachedServer.begin(socket, kid)
 }
 
-/** Sends the body in pieces until it is complete or the stream closes. */
-function sendSlowly(stream: Writable, { piece, pieces }: UploadPattern): void {
-  let piecesLeft = pieces
+/**
+ * Sends the body in pieces until it is complete or the stream closes. After a delay it catches up,
+ * because a real client would not be delayed together with the server.
+ */
+function sendSlowly(stream: Writable, { piece, pieces }: UploadPattern, onSent = () => {}): void {
+  const startedAt = performance.now()
+  let sentPieces = 0
   const timer = setInterval(() => {
-    if (piecesLeft-- > 0 && stream.writable) stream.write('x'.repeat(piece))
-    else clearInterval(timer)
+    const duePieces = Math.min(pieces, Math.round((performance.now() - startedAt) / 50))
+    if (stream.writable) stream.write('x'.repeat(piece * (duePieces - sentPieces)))
+    sentPieces = duePieces
+    if (sentPieces < pieces) return
+    clearInterval(timer)
+    onSent()
   }, 50)
   stream.once('close', () => clearInterval(timer))
 }
 
 /** Uploads over a socket and returns the first bytes of the response. */
 async function upload(socket: Socket, head: string, pattern: UploadPattern): Promise<string> {
-  socket.on('error', () => {}).write(head)
+  socket
+    .on('error', () => {})
+    .setNoDelay()
+    .write(head)
   sendSlowly(socket, pattern)
   const [text] = await withTimeout(once(socket, 'data'), 'an answer')
   socket.destroy()
@@ -62,9 +73,8 @@ async function upload(socket: Socket, head: string, pattern: UploadPattern): Pro
 async function uploadOverHttp2(port: number, pattern: UploadPattern): Promise<string> {
   const session = connectHttp2(`http://127.0.0.1:${port}`)
   const stream = session.request({ ':method': 'POST', ':path': '/' }).on('error', () => {})
-  sendSlowly(stream, pattern)
   // The app responds only after the end of the body.
-  setTimeout(() => stream.end(), 50 * (pattern.pieces + 1)).unref()
+  sendSlowly(stream, pattern, () => stream.end())
   const [headers] = await withTimeout(once(stream, 'response'), 'an answer')
   session.destroy()
   return String(headers[':status'])
@@ -118,6 +128,13 @@ for (const [name, { handler, ask }] of Object.entries(rows)) {
     const [taken, cut] = await Promise.all([ask(port, steadyUpload), ask(port, tricklingUpload)])
     t.match(taken, /200/)
     t.match(cut, /408/)
+  })
+
+  t.test(`${name}: a steady upload survives a blocked event loop`, async (t: Test) => {
+    const { port } = await HttpTestServer.start(t, handler)
+    const timer = setTimeout(() => blockEventLoop(1.5 * requestTimeout), 200)
+    t.teardown(() => clearTimeout(timer))
+    t.match(await ask(port, steadyUpload), /200/)
   })
 }
 
