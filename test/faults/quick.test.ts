@@ -1,4 +1,4 @@
-/** Runs the fast rows of the fault matrix. `npm run faults` runs all of them. */
+/** Runs the fast rows of the fault matrix. `npm run suite -- faults` runs all of them. */
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -48,8 +48,8 @@ void test('fault matrix: the invariant checks report violations after a failing 
  */
 const allColumnRows = [2, 39, 46]
 
-// Rows mostly wait for processes, so run three at a time, unless `npm run mutants` needs to know
-// which row is running.
+// Rows mostly wait for processes, so run three at a time, unless `npm run suite -- mutants` needs
+// to know which row is running.
 void test('fault matrix: quick rows', {
   jobs: process.env.ONE_BY_ONE === undefined ? 3 : 1,
 }, async (t) => {

@@ -1,4 +1,4 @@
-/** The tests that need more than POSIX, which `npm run test:posix` skips. */
+/** The tests that need more than POSIX, which `npm run suite -- posix` skips. */
 
 const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
   'the length of a queue': [

@@ -1,6 +1,6 @@
 /**
  * An end-to-end test from the clients' side: mixed clients against small pools, while kids are
- * reloaded and killed. `npm run programs` runs it for ten minutes.
+ * reloaded and killed. `npm run suite -- programs` runs it for ten minutes.
  */
 
 import { test } from 'tap'
