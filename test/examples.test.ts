@@ -362,10 +362,13 @@ t.test('examples/systemd: ExecStop stops the server and waits for its exit', asy
   t.equal(stopRun.stderr, '')
 })
 
+const skipWithoutRunDirectory =
+  process.geteuid?.() !== 0 && !existsSync('/run/systemd') && 'needs root to create /run/systemd'
+
 t.test(
   'examples/systemd: systemd-analyze verify accepts the units',
   {
-    skip: skipIfMissing('systemd-analyze'),
+    skip: skipIfMissing('systemd-analyze') || skipWithoutRunDirectory,
   },
   async (t) => {
     const units = ['service', 'socket'].map((kind) => `examples/systemd/preforkd.${kind}`)
