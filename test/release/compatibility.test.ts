@@ -42,18 +42,23 @@ const removedNames = new Set(Object.values(intentionalRemovals).flat())
 test('compatibility: the public surface of every release still exists, except for intentional removals', {
   skip: skipWithoutHistory,
 }, async (t) => {
-  // Compare with all strings, because a message may be built in one place and logged in another.
-  const currentSurface = new Set([
-    ...(await listPublicSurface(t, currentCheckout)),
-    ...listStrings(currentCheckout),
-  ])
+  const surfaces = new Map<string, string[]>()
   for (const commit of releases) {
     const folder = buildRelease(commit)
-    const releaseSurface = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
-    t.ok(releaseSurface.length > 2_000, `${commit} offers ${releaseSurface.length} things`)
-    const missingLines = releaseSurface.filter(
-      (line) => !currentSurface.has(line) && !removedNames.has(line),
+    const lines = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
+    t.ok(lines.length > 2_000, `${commit} offers ${lines.length} things`)
+    surfaces.set(
+      commit,
+      lines.filter((line) => !removedNames.has(line)),
     )
+  }
+  // Compare with all strings, because a message may be built in one place and logged in another.
+  const currentSurface = new Set([
+    ...(await listPublicSurface(t, currentCheckout, [...surfaces.values()].flat())),
+    ...listStrings(currentCheckout),
+  ])
+  for (const [commit, lines] of surfaces) {
+    const missingLines = lines.filter((line) => !currentSurface.has(line))
     t.same(missingLines, [], `nothing from the surface of ${commit} is missing`)
   }
   const reappearedNames = [...removedNames].filter((line) => currentSurface.has(line))

@@ -8,9 +8,13 @@ import { listRuntimeSurface } from './running.js'
 
 /**
  * Lists what programs use (exports, types and options), and what people and tools use (the CLI, the
- * server's status, and the kid protocol).
+ * server's status, and the kid protocol). Waits for status fields that are among `expected`.
  */
-export async function listPublicSurface(t: Test, folder: string): Promise<string[]> {
+export async function listPublicSurface(
+  t: Test,
+  folder: string,
+  expected: readonly string[] = [],
+): Promise<string[]> {
   const help = await listHelp(folder)
   const flags = optionFlags(help)
   return [
@@ -20,6 +24,6 @@ export async function listPublicSurface(t: Test, folder: string): Promise<string
     ...help.map((line) => line.replace(/ [<[].*/, ' VALUE')),
     ...(await listCliValues(folder, await serversCoveringAllOptions(folder, flags))),
     ...(await listExitCodes(folder)),
-    ...(await listRuntimeSurface(t, folder)),
+    ...(await listRuntimeSurface(t, folder, expected)),
   ]
 }

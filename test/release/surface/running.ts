@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { sendRequest } from '../../clients/http.js'
 import { connectTo, resolveEndpoint } from '../../clients/tcp.js'
+import { pollUntilEmpty } from '../../harness/final-checks.js'
 import { CliRun } from '../../harness/run.js'
 import { DeployDirectory } from '../../process/deploy.js'
 import { cliPathOf } from '../releases.js'
@@ -26,9 +27,14 @@ const compatibleRoutes = ['/fpm', '/fpm?json&full', '/server-status?auto']
 
 /**
  * Drives a server through every line that its kid can send and receive. Lists those lines, and the
- * fields of the admin responses.
+ * fields of the admin responses. Some fields appear only after a sample or a kid's report, so it
+ * waits for those among `expected`.
  */
-export async function listRuntimeSurface(t: Test, folder: string): Promise<string[]> {
+export async function listRuntimeSurface(
+  t: Test,
+  folder: string,
+  expected: readonly string[],
+): Promise<string[]> {
   const controlPath = new DeployDirectory(t).path('control')
   const args = ['--no-config', '--listen', 'web=127.0.0.1:0', '--control', controlPath]
   const kids = ['--messages', 'on', '--kids', '1', '--kid', `'${process.execPath}' '${kid}'`]
@@ -55,12 +61,16 @@ export async function listRuntimeSurface(t: Test, folder: string): Promise<strin
   await waitForKid('1 hears: unpark')
   await waitForKid('3 hears: pressure')
   await waitForKid('3 says: label .* last')
-  const fields: string[] = []
-  for (const path of [...adminRoutes, ...compatibleRoutes]) {
-    fields.push(
-      ...fieldNames(await adminRequest('GET', path)).map((field) => `GET ${path}: ${field}`),
-    )
-  }
+  const fields = new Set<string>()
+  await pollUntilEmpty(async () => {
+    for (const path of [...adminRoutes, ...compatibleRoutes]) {
+      for (const field of fieldNames(await adminRequest('GET', path))) {
+        // There are findings only on a busy machine. frozen.txt lists their fields.
+        if (!field.startsWith('.findings[]')) fields.add(`GET ${path}: ${field}`)
+      }
+    }
+    return expected.filter((line) => line.startsWith('GET ') && !fields.has(line))
+  })
   await adminRequest('POST', '/resize?by=1')
   await waitForKid('3 hears: room')
   await adminRequest('POST', '/kids/3/signal?name=TERM')
