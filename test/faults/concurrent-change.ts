@@ -18,6 +18,12 @@ export const concurrentChanges = {
   },
 } as const
 
+/**
+ * For rows that need no start to time out. Unlike a kid, the new parent of an upgrade gets no more
+ * time when it has to wait for a CPU.
+ */
+export const slowStartOptions = { readyTimeout: '10m' } as const
+
 export type ConcurrentChange = keyof typeof concurrentChanges
 
 /**

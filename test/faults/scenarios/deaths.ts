@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { isAlive, signal, waitUntil, withTimeout } from '../../harness/processes.js'
 import { limitWithCgroup } from '../cgroups.js'
+import { slowStartOptions } from '../concurrent-change.js'
 import { hostileKidOptions, scriptedKidOptions } from '../kids.js'
 import type { Row } from '../row.js'
 import { skipForForeignKids, skipIfNeverServes, skipReload } from '../skip-reasons.js'
@@ -22,7 +23,7 @@ const busyDeathRows = (['SIGKILL', 'SIGSEGV', 'SIGABRT', 'SIGBUS', 'abort'] as c
     inject: 'a signal from outside, or a handler that calls process.abort()',
     ...(cause === 'SIGKILL' ? { quick: true } : {}),
     async run(testBed) {
-      const server = await testBed.serve({ kids: 2 })
+      const server = await testBed.serve({ kids: 2, ...slowStartOptions })
       const client = server.client(cause === 'abort' ? cause : 'hold 60000')
       if (cause !== 'abort') await signal(await server.busyKid(), cause)
       const end = await client.ended

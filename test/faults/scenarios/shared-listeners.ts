@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { freePort } from '../../harness/addresses.js'
+import { slowStartOptions } from '../concurrent-change.js'
 import { scriptedKidOptions } from '../kids.js'
 import { startLoad } from '../load.js'
 import type { Row, RunnableRow } from '../row.js'
@@ -59,7 +60,7 @@ function toRow({ number, actions, logText, where }: Tampering): RunnableRow {
       }
       const listen = where === undefined ? {} : { listen: addresses[where] }
       const server = testBed.launch({
-        options: { kids: 2, connectionTimeout: 20_000, ...listen },
+        options: { kids: 2, connectionTimeout: 20_000, ...slowStartOptions, ...listen },
         ...(isUnix ? { allowedExits: [1] } : {}),
       })
       await server.ready()

@@ -153,11 +153,12 @@ export const strayProcessRows: readonly Row[] = [
     number: 20,
     group: 'A',
     fault: 'a child of the parent that is not a kid dies',
-    inject: "sh -c 'sleep 60 & exec …': the parent inherits a child",
+    inject: "sh -c 'sleep 3600 & exec …': the parent inherits a child",
     quick: true,
     async run(testBed) {
-      const prefix = ['sh', '-c', 'sleep 60 & exec "$@"', 'sh']
+      const prefix = ['sh', '-c', 'sleep 3600 & exec "$@"', 'sh']
       const server = await testBed.serve({ kids: 2 }, { prefix })
+      await server.waitForEvent('spawn', undefined, 2)
       const findForeignChild = () => {
         const kidPids = server.events('spawn').map(({ pid }) => pid)
         return server.kids.find((pid) => !kidPids.includes(pid))

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { letTimePass, signal, waitUntil } from '../../harness/processes.js'
 import { limitWithCgroup } from '../cgroups.js'
+import { slowStartOptions } from '../concurrent-change.js'
 import { limitDescriptors } from '../fd-limit.js'
 import { startLoad } from '../load.js'
 import type { Row } from '../row.js'
@@ -19,7 +20,7 @@ async function survivesSpawnFailures(
   testBed: TestBed,
   prevent: (server: Server) => Promise<() => unknown>,
 ) {
-  const server = await testBed.serve({ kids: 2 })
+  const server = await testBed.serve({ kids: 2, ...slowStartOptions })
   const liftRestriction = await prevent(server)
   try {
     await signal(server.kids[0] as number, 'SIGKILL')
