@@ -14,6 +14,7 @@ export interface Plan {
     readonly recoverySeconds: number
   }
   readonly latency: {
+    readonly rounds: number
     readonly seconds: number
     /** Not counted, because preforkd first adapts the number of the proxy's connections. */
     readonly settleSeconds: number
@@ -41,7 +42,7 @@ export const fullPlan: Plan = {
   isQuick: false,
   warmUpSeconds: 3,
   overload: { loads: [0.5, 1, 2, 5], seconds: 12, settleSeconds: 5, recoverySeconds: 3 },
-  latency: { seconds: 12, settleSeconds: 5 },
+  latency: { rounds: 5, seconds: 2, settleSeconds: 5 },
   deploys: { seconds: 10 },
   throughput: { rounds: 17, otherRounds: 5, seconds: 2, freshRounds: 15, freshSeconds: 3 },
   memory: { requests: 4_000 },
@@ -54,7 +55,7 @@ export const quickPlan: Plan = {
   isQuick: true,
   warmUpSeconds: 1,
   overload: { loads: [0.5, 5], seconds: 4, settleSeconds: 3, recoverySeconds: 2 },
-  latency: { seconds: 2, settleSeconds: 1 },
+  latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
   deploys: { seconds: 3 },
   throughput: { rounds: 2, otherRounds: 1, seconds: 1, freshRounds: 1, freshSeconds: 1 },
   memory: { requests: 200 },

@@ -2,7 +2,7 @@
 
 import { seededRandom } from '../../../src/tools/herd/statistics/random.js'
 import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
-import { countFailures, generateArrivals, latenciesMs } from '../arrivals.js'
+import { type Arrival, countFailures, generateArrivals, latenciesMs } from '../arrivals.js'
 import type { Bench } from '../bench.js'
 import type { App } from '../candidates.js'
 import { offerLoad, sendRequests } from '../load.js'
@@ -13,23 +13,24 @@ import { latencyPercentiles, latencyRoutes } from '../scenarios.js'
 /** At this rate, the slow requests keep one of the four workers busy. */
 const perSecond = 200
 const slowShare = 0.1
-/** More servers at a time would have to wait for one of two CPU cores. */
-const maxAtOnce = 3
+
+/** All servers get the same arrivals in a round. */
+function arrivalsOf(round: number, seconds: number): Arrival[] {
+  const random = seededRandom(round + 1)
+  return generateArrivals([{ perSecond, seconds }], random, () =>
+    random() < slowShare ? 'GET /slow' : 'GET /',
+  )
+}
 
 export async function measureLatency(bench: Bench): Promise<void> {
-  const { seconds, settleSeconds } = bench.plan.latency
-  const random = seededRandom(1)
-  const arrivals = generateArrivals(
-    [{ perSecond, seconds: settleSeconds + seconds }],
-    random,
-    () => (random() < slowShare ? 'GET /slow' : 'GET /'),
-  )
-  const measure = async ({ port }: App) => {
-    const outcomes = await offerLoad(port, arrivals)
-    const counted = outcomes.filter(({ dueAt }) => dueAt >= 1_000 * settleSeconds)
-    const latencies = latenciesMs(counted.filter(({ request }) => request === 'GET /'))
+  const { rounds, seconds, settleSeconds } = bench.plan.latency
+  const settle = ({ server, port }: App) =>
+    bench.attempt(server, () => offerLoad(port, arrivalsOf(rounds, settleSeconds)))
+  const measure = async ({ port }: App, round: number) => {
+    const outcomes = await offerLoad(port, arrivalsOf(round, seconds))
+    const latencies = latenciesMs(outcomes.filter(({ request }) => request === 'GET /'))
     const percentiles = latencyPercentiles.map((p) => [`p${p}Ms`, percentile(latencies, p / 100)])
-    return { ...Object.fromEntries(percentiles), failed: countFailures(counted) }
+    return { ...Object.fromEntries(percentiles), failed: countFailures(outcomes) }
   }
   const warmUp = async ({ ports }: App) => {
     const count = (1_000 * bench.plan.warmUpSeconds) / ports.length
@@ -50,8 +51,10 @@ export async function measureLatency(bench: Bench): Promise<void> {
       }
       const running = apps.map(({ server }) => server).filter((server) => servers.includes(server))
       await bench.withApps(running, startFront, async (fronts) => {
-        for (let first = 0; first < fronts.length; first += maxAtOnce)
-          await bench.measureSideBySide(title, fronts.slice(first, first + maxAtOnce), measure)
+        await Promise.all(fronts.map(settle))
+        // One at a time, because servers that wait for the same CPU cores delay each other.
+        for (let round = 0; round < rounds; round++)
+          await bench.measureInTurns(title, round, fronts, (app) => measure(app, round))
       })
     }
   })

@@ -71,7 +71,7 @@ function renderOverload(results: Results): string[] {
 }
 
 function renderLatency(results: Results): string[] {
-  const { seconds, settleSeconds } = results.plan.latency
+  const { rounds, seconds, settleSeconds } = results.plan.latency
   const routes = Object.values(latencyRoutes)
   const table = serverTable(
     ['p50 / p90 / p99 in ms', ...routes.map(({ title }) => title)],
@@ -86,7 +86,7 @@ function renderLatency(results: Results): string[] {
         return latencies.map(formatMeasure).join(' / ') + note
       }),
   )
-  const caption = `Each column covers ${seconds} s of load, after ${settleSeconds} s to settle.`
+  const caption = `After ${settleSeconds} s of load to settle, the servers take turns in ${rounds} rounds of ${seconds} s.`
   return [wrapText(caption), table]
 }
 
