@@ -8,7 +8,8 @@ const taskDirectory = '/proc/self/task'
 
 /**
  * The time that all threads run or wait in the run queue, as a share of `pause`. Waiting
- * counts because a loaded machine may give them little CPU.
+ * counts because a loaded machine may give them little CPU. It is 1 if another thread is still
+ * runnable at the end.
  *
  * The main thread is read last before the pause and first after it. In a sandbox or an emulator,
  * reading the other threads takes so long that it would look like a computation itself.
@@ -20,6 +21,8 @@ export async function measureBusyShare(pause: () => Promise<unknown>): Promise<n
   await pause()
   const elapsedMs = performance.now() - startedAt
   const mainAfter = mainThreadBusyMs()
+  // Check this before reading schedstat, or a thread that finishes in between shows in neither.
+  if (hasBusyThread()) return 1
   return (mainAfter - mainBefore + otherThreadsBusyMs() - othersBefore) / elapsedMs
 }
 
@@ -44,7 +47,7 @@ function threadBusyMs(thread: string): number {
  * Whether a thread other than the main one is runnable. schedstat counts a wait only when it is
  * over, which can take a while on a loaded machine.
  */
-export function hasBusyThread(): boolean {
+function hasBusyThread(): boolean {
   return listOtherThreads().some((thread) => {
     const stat = readThreadFile(thread, 'stat')
     return stat.slice(stat.lastIndexOf(')')).startsWith(') R')

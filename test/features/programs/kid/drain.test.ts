@@ -9,10 +9,7 @@ import timers from 'node:timers'
 import timerPromises from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { PendingWork } from '../../../../src/features/programs/kid/pending-work/work.js'
-import {
-  hasBusyThread,
-  measureBusyShare,
-} from '../../../../src/features/programs/system/busy-time.js'
+import { measureBusyShare } from '../../../../src/features/programs/system/busy-time.js'
 import { binding } from '../../../../src/system/binding.js'
 import { hasFacility } from '../../../../src/system/facilities.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
@@ -66,10 +63,30 @@ t.test(
     })
     t.equal(share, 0.7)
     const fdCount = listOpenFds().length
-    t.equal(hasBusyThread(), false)
+    const pause = async () => (clock.now += 100)
+    t.equal(await measureBusyShare(pause), 0)
     setThread(helper, { state: 'R' })
-    t.equal(hasBusyThread(), true)
+    t.equal(await measureBusyShare(pause), 1)
     t.equal(listOpenFds().length, fdCount)
+  },
+)
+
+t.test(
+  'busy time: counts a starved thread that finishes while it is read',
+  needsSchedstat,
+  async (t) => {
+    const { clock, setThread } = simulateThreads(t)
+    const helper = mainThread + 1
+    setThread(mainThread, {})
+    setThread(helper, { state: 'R' })
+    const { openSync } = fs
+    const finishBeforeStat = (path: string, flags: string) => {
+      if (String(path).endsWith(`/task/${helper}/stat`)) setThread(helper, { waitedMs: 80 })
+      return openSync(path, flags)
+    }
+    Reflect.set(fs, 'openSync', finishBeforeStat)
+    syncBuiltinESMExports()
+    t.equal(await measureBusyShare(async () => (clock.now += 100)), 0.8)
   },
 )
 

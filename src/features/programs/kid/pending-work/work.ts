@@ -8,7 +8,7 @@ import { url } from 'node:inspector'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { formatHostPort } from '../../../../system/sockets/client-name.js'
 import { type AwaitedConnection, findAwaitedConnections } from '../../system/awaited-responses.js'
-import { hasBusyThread, measureBusyShare } from '../../system/busy-time.js'
+import { measureBusyShare } from '../../system/busy-time.js'
 import { ChildProcesses } from './child-processes.js'
 import { OutboundRequests } from './requests.js'
 import { OutboundSockets } from './sockets.js'
@@ -113,7 +113,7 @@ export class PendingWork {
       const busyShare = await measureBusyShare(
         () => new Promise((resolve) => setTimeout(resolve, pollIntervalMs).unref()),
       )
-      busyPolls = busyShare > minBusyShare || hasBusyThread() ? busyPolls + 1 : 0
+      busyPolls = busyShare > minBusyShare ? busyPolls + 1 : 0
       const io = this.#pendingIo(waitStartedAt)
       if (performance.now() >= this.#kid.workDeadline) {
         return io.length === 0 && busyPolls >= minLoggedBusyPolls
