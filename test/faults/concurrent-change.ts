@@ -19,8 +19,8 @@ export const concurrentChanges = {
 } as const
 
 /**
- * For rows that need no start to time out. Unlike a kid, the new parent of an upgrade gets no more
- * time when it has to wait for a CPU.
+ * For rows that need no start to time out. The new parent of an upgrade is held back until the row
+ * is over, which takes long on a busy machine.
  */
 export const slowStartOptions = { readyTimeout: '10m' } as const
 

@@ -9,11 +9,17 @@ import pTimeout from 'p-timeout'
 import { linkedDirectory, toLogicalPath } from '../../common/directory.js'
 import { escapeInvisible } from '../../parent/kids/kid-output.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
+import { CpuStarvation } from '../../parent/kids/starvation.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
 import { close, openPipe, openSocketPair } from '../../system/descriptors.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { newParentUpLine } from './system/handover.js'
 import { encodeHandover } from './system/handover-format.js'
+
+/** Like a kid, a new parent that has to wait for a CPU gets up to this many times its timeout. */
+const maxTimeoutFactor = 10
+/** A shorter wait for a CPU does not extend the timeout. */
+const minStarvedMs = 1_000
 
 /** The old parent's handle on the new parent, until that is up. */
 export class NewParent {
@@ -86,15 +92,21 @@ export class NewParent {
   }
 
   /**
-   * Resolves once the new parent is up. Rejects if it exits first or is not up within `timeoutMs`.
-   * After a rejection the process is gone.
+   * Resolves once the new parent is up. Rejects if it exits first or is not up within `timeoutMs`,
+   * not counting its waits for a CPU. After a rejection the process is gone.
    */
   async waitUntilUp(timeoutMs: number): Promise<void> {
+    const startedAt = performance.now()
+    const latestAt = startedAt + maxTimeoutFactor * timeoutMs
+    const starvation = new CpuStarvation(() => this.#process.pid, startedAt)
+    const isUp = this.#ready.then(() => true)
     try {
-      await pTimeout(this.#ready, {
-        milliseconds: timeoutMs,
-        message: `the new parent did not start within ${timeoutMs} ms`,
-      })
+      let milliseconds = timeoutMs
+      while (!(await pTimeout(isUp, { milliseconds, fallback: () => false }))) {
+        milliseconds = Math.min(starvation.takeStarvedMs(), latestAt - performance.now())
+        if (milliseconds < minStarvedMs)
+          throw new Error(`the new parent did not start within ${timeoutMs} ms`)
+      }
     } catch (error) {
       // Wait for its exit, because it may hold resources such as the pid file's lock.
       await this.ensureExited()

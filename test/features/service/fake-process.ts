@@ -7,6 +7,7 @@ import type { Test } from 'tap'
 import { binding } from '../../../src/system/binding.js'
 import { close, writeText } from '../../../src/system/descriptors.js'
 import { replaceProperties } from '../../harness/replace.js'
+import { firstFakePid } from '../../parent/fake-proc.js'
 import { nextTurn, waitSomeTurns } from '../../system/observe.js'
 
 /** Diverts the signal handlers of this process to the returned emitter, and hides its terminal. */
@@ -23,7 +24,7 @@ export function divertSignals(t: Test): EventEmitter {
 
 /** A new parent that does only what the test tells it to. */
 export class FakeChild extends EventEmitter {
-  pid: number | undefined = 4711
+  pid: number | undefined = firstFakePid
   isReferenced = true
   readonly signals: string[] = []
   readonly options: SpawnOptions

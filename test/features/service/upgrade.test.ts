@@ -11,6 +11,7 @@ import type { Options } from '../../../src/options/registry.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
+import { FakeProc, firstFakePid } from '../../parent/fake-proc.js'
 import { failsWith, fakeCalls, fakeFiles, throwsErrno } from '../../system/fakes.js'
 import { waitSomeTurns } from '../../system/observe.js'
 import { type FakeChild, fakeSpawn, track } from './fake-process.js'
@@ -33,7 +34,7 @@ test('NewParent: is up once it answers, and does not keep this process alive', a
   const { newParent, child } = startNewParent(t)
   child.answer('up\n')
   t.equal(await outcomeOf(newParent.waitUntilUp(1_000)), 'resolved')
-  t.strictSame([newParent.pid, child.isReferenced, child.signals], [4711, false, []])
+  t.strictSame([newParent.pid, child.isReferenced, child.signals], [firstFakePid, false, []])
   t.doesNotThrow(() => newParent.socket.emit('error', new Error('EPIPE')))
 })
 
@@ -76,6 +77,28 @@ test('NewParent: a late one is killed, and the error waits for its exit', async 
   await waitSomeTurns()
   t.equal(up.outcome, 'the new parent did not start within 1000 ms')
 })
+
+for (const [title, ranMs, killedAfterMs] of [
+  ['its wait for a CPU extends the timeout', 5_000, 15_000],
+  ['without any CPU, it gets ten times the timeout', 0, 100_000],
+] as const) {
+  test(`NewParent: ${title}`, async (t) => {
+    const { clock, newParent, child } = startNewParent(t)
+    const starved = Object.assign(new FakeProc(t).spawn(), { state: 'R' })
+    const up = outcomeOf(newParent.waitUntilUp(10_000))
+    let elapsedMs = 0
+    while (child.signals.length === 0 && elapsedMs < 200_000) {
+      elapsedMs += 5_000
+      // It gets no CPU in its first 5 s.
+      starved.schedstat = { ranMs: (elapsedMs / 5_000 - 1) * ranMs, waitedMs: 0 }
+      clock.advance(5_000)
+      await waitSomeTurns()
+    }
+    t.equal(elapsedMs, killedAfterMs)
+    child.exit(null, 'SIGKILL')
+    t.equal(await up, 'the new parent did not start within 10000 ms')
+  })
+}
 
 test('NewParent: a graceful stop sends one SIGTERM, and SIGKILL at its timeout', async (t) => {
   const { clock, newParent, child } = startNewParent(t)
@@ -162,7 +185,7 @@ test('Upgrade: prepares, starts the new parent, and hands over only when that is
   t.hasStrict(child.handover, { firstKid: server.scenario.state.numbers.nextKid + 100, workers: 0 })
   child.answer('up\n')
   t.equal(await outcomeOf(done), 'resolved')
-  t.strictSame(server.takeCalls(), ['MAINPID 4711', 'hand over admin', 'handOver'])
+  t.strictSame(server.takeCalls(), [`MAINPID ${firstFakePid}`, 'hand over admin', 'handOver'])
   void Promise.all([upgrade.end(false), upgrade.close()])
   t.strictSame([child.signals, clock.timerCount], [[], 0], 'the new parent is on its own now')
 })
