@@ -37,7 +37,7 @@ export interface Plan {
   readonly lightLoad: { readonly rounds: number; readonly seconds: number }
 }
 
-/** Budgeted for at most 17 minutes on two idle CPU cores, of which throughput takes about 6. */
+/** This takes about 16 minutes on two idle CPU cores, of which throughput takes about 6. */
 export const fullPlan: Plan = {
   isQuick: false,
   warmUpSeconds: 3,

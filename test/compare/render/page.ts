@@ -12,7 +12,7 @@ import {
   spikeScenario,
 } from '../scenarios.js'
 import { drawPlot } from './plot.js'
-import { formatMeasure, formatNumber, formatPercent, median, Series } from './samples.js'
+import { formatMeasure, formatNumber, formatPercent, median, noFigure, Series } from './samples.js'
 import { sectionRenderers } from './sections.js'
 
 /** Markdown by the name of its block: `method`, `headlines`, or a section. */
@@ -82,9 +82,11 @@ function renderHeadlines(results: Results): string {
     row(`Goodput at ${maxLoad} times the capacity`, (server) =>
       formatPercent(new Series(results, 'overload', spike, server).median('goodput')),
     ),
-    row('p99 in ms behind nginx, if some requests block', (server) => {
+    row('p90 / p99 in ms behind nginx, if some requests block', (server) => {
       const { title } = latencyRoutes.fourWorkers
-      return formatMeasure(new Series(results, 'latency', title, server).median('p99Ms'))
+      const series = new Series(results, 'latency', title, server)
+      if (series.rounds === 0) return noFigure
+      return ['p90Ms', 'p99Ms'].map((name) => formatMeasure(series.median(name))).join(' / ')
     }),
     row(
       `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
