@@ -96,7 +96,7 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['memory', 'a server without worker processes', '| Watt | 300 | 350 | - | - |'],
   ['start', 'seconds', '| pm2 | 1.23 (1.23-1.23) | 1 |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 0.50 | 1 |'],
-  ['headlines', 'goodput', 'the capacity | 87% | - | 0% | - |'],
+  ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
   ['headlines', 'tail latency', 'block | 2.0 / 25.0 | - | - | 30.0 / 1,235 |'],
   ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
   [

@@ -79,7 +79,7 @@ function renderHeadlines(results: Results): string {
       return formatNumber(median(seriesOf(server).ratiosTo(seriesOf(baseline), 'perSecond')), 2)
     })
   const rows = [
-    row(`Goodput at ${maxLoad} times the capacity`, (server) =>
+    row(`Goodput at ${maxLoad} times the capacity, without a proxy`, (server) =>
       formatPercent(new Series(results, 'overload', spike, server).median('goodput')),
     ),
     row('p90 / p99 in ms behind nginx, if some requests block', (server) => {
