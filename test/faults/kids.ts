@@ -18,10 +18,11 @@ const goodKidCommand = [process.execPath, fixture('kids/behaves.js')]
 
 /**
  * Runs a fixture as the first kid, with the given interpreter. It gets the command for well-behaved
- * kids as its arguments.
+ * kids as its arguments. The interpreter may be a version manager's shim, whose child processes get
+ * no credit for their waits for a CPU, so the default `readyTimeout` can be too short.
  */
 export function foreignKidOptions(interpreter: string, name: string): PreforkerOptions {
-  return { kid: [interpreter, fixture(`kids/${name}`), ...goodKidCommand] }
+  return { kid: [interpreter, fixture(`kids/${name}`), ...goodKidCommand], readyTimeout: '5m' }
 }
 
 /**
