@@ -180,12 +180,12 @@ t.test(
       t.equal(settingsForKid(state, getKid(state, 1)), ownSettings)
       t.equal(settingsForKid(state, kidWith()), settings)
       canary.old.requests = 4
-      const wishes = [4, 5].map((requests) => {
+      const results = [4, 5].map((requests) => {
         canary.fresh.requests = requests
         updateTrafficShare(state, canary)
         return canary.wantsTraffic
       })
-      t.strictSame(wishes, [true, false])
+      t.strictSame(results, [true, false])
     }
   },
 )

@@ -303,7 +303,7 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
 
   /**
    * Whether `socket.setTimeout(timeoutMs)` is the keep-alive timer that Node.js starts after each
-   * response. It does not apply to a proxy, and costs 3 % of the smallest request.
+   * response. It does not apply to a proxy, and was 2 % of a hello-world profile.
    */
   #isKeepAliveTimer(timeoutMs: number): boolean {
     if (!this.#serverState.isKeepAliveDelay(timeoutMs)) return false

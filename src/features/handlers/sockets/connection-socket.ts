@@ -167,7 +167,7 @@ export class ConnectionSocket extends Socket {
 
   /**
    * `response.end(text)` writes the whole response and then an empty string. A single write takes a
-   * shorter path through Node.js, which saves 4 % of the smallest request.
+   * shorter path through Node.js, whose `writev` binding was 5 % of a hello-world profile.
    */
   override _writev(chunks: BufferedWrite[], callback: (error?: Error | null) => void): void {
     const first = chunks[0]
