@@ -4,8 +4,8 @@
  */
 
 import type { Socket } from 'node:net'
+import { afterNextPoll } from '../../kid/runtime/handler/after-poll.js'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
-import { afterNextPoll } from './after-poll.js'
 
 /** What `RequestWait` needs to know about its request. */
 export interface WaitingRequest {

@@ -1,6 +1,7 @@
 /** Reads the PROXY header from a socket before the handler runs (option `proxyProtocol`). */
 
 import { Socket } from 'node:net'
+import { setReadTimeout } from '../../kid/runtime/handler/after-poll.js'
 import { isTrusted, type TrustedProxies } from '../../options/trusted-networks.js'
 import { type ProxiedAddresses, parseProxyHeader } from './parse.js'
 
@@ -29,7 +30,7 @@ export function receiveProxyHeader(
   socket.on('error', () => {})
   return new Promise((resolve) => {
     const settle = (outcome: string) => {
-      clearTimeout(timer)
+      cancelTimeout()
       socket.off('readable', onReadable).off('end', onEnd).off('close', onEnd)
       // A stream resets its flow state one tick after its `readable` listener is removed.
       process.nextTick(resolve, outcome)
@@ -55,7 +56,7 @@ export function receiveProxyHeader(
       excludeFromBytesRead(socket, parsed.length)
       settle('ok')
     }
-    const timer = setTimeout(() => {
+    const cancelTimeout = setReadTimeout(() => {
       reject(`its PROXY header was not complete within ${timeoutMs} ms`)
     }, timeoutMs)
     if (!isTrusted(trustedProxies, socket)) {

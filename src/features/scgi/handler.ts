@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { slotOf } from '../../kid/runtime/contract.js'
+import { setReadTimeout } from '../../kid/runtime/handler/after-poll.js'
 import type { Handler, Kid } from '../../kid/runtime/handler/handler.js'
 import { requestObservers } from '../../kid/runtime/requests.js'
 import { unmapIPv4 } from '../../system/sockets/client-name.js'
@@ -91,7 +92,7 @@ export function readHeader(
   return new Promise((resolve) => {
     let hasData = false
     const settle = (result: Header | ScgiClientError | undefined) => {
-      clearTimeout(timer)
+      cancelTimeout()
       socket.pause()
       socket.off('data', onData).off('end', onEnd).off('close', onClose)
       resolve(result)
@@ -116,7 +117,7 @@ export function readHeader(
       const message = `the header did not arrive within ${timeoutMs} ms`
       settle(new ScgiClientError('ERR_SCGI_HEADERS_TIMEOUT', message))
     }
-    const timer = Number.isFinite(timeoutMs) ? setTimeout(onTimeout, timeoutMs) : undefined
+    const cancelTimeout = setReadTimeout(onTimeout, timeoutMs)
     socket.on('data', onData).on('end', onEnd).on('close', onClose)
     // An earlier reader, such as that of the PROXY header, may have paused the socket.
     socket.resume()

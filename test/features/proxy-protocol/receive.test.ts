@@ -10,8 +10,10 @@ import type { Test } from 'tap'
 import t from 'tap'
 import { receiveProxyHeader } from '../../../src/features/proxy-protocol/receive.js'
 import { parseTrustedProxies } from '../../../src/options/trusted-networks.js'
+import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 import { waitUntil, withTimeout } from '../../harness/processes.js'
 import { socketPath } from '../../harness/test-server.js'
+import { connectPair } from '../socket-pair.js'
 import { ipv4Bytes, version2Header, withChecksum } from './headers.js'
 
 const tcp4Header = Buffer.from('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n')
@@ -227,6 +229,20 @@ t.test(
     const endedMessage = `${closedPrefix}it closed before sending a complete PROXY header`
     t.equal((await ask([tcp4Header.subarray(0, -1)])).outcome, endedMessage)
     t.equal((await ask([tcp4Header.subarray(0, -1)], 'reset')).outcome, endedMessage)
+  },
+)
+
+t.test(
+  'PROXY protocol: a header that has arrived is read before a late timeout fires',
+  async (t) => {
+    const clock = new FakeClock(t)
+    const { socket, peer } = connectPair(t)
+    const outcome = receiveProxyHeader(socket, parseTrustedProxies(['unix']), 50)
+    peer.write(tcp4Header)
+    clock.advance(50)
+    t.equal(await outcome, 'ok')
+    await runTurns()
+    t.notOk(socket.destroyed)
   },
 )
 

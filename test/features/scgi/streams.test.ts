@@ -64,6 +64,15 @@ t.test(
   },
 )
 
+t.test('SCGI header: one that has arrived is read before a late timeout fires', async (t) => {
+  const clock = new FakeClock(t)
+  const { peer, counts } = serve(t, (_env, _body, out) => out.end('ok'), { headersTimeout: 50 })
+  peer.write(header(0))
+  clock.advance(50)
+  await pollUntil(() => peer.closed)
+  t.strictSame([peer.text, counts.cut], ['ok', 0])
+})
+
 t.test(
   'SCGI header: afterwards the socket is paused, and no listener or timer is left',
   async (t) => {

@@ -109,6 +109,20 @@ t.test(
   },
 )
 
+t.test('TLS handshake: its end is read before a late timeout fires', needsOpenssl, async (t) => {
+  const { clock, seen, connectPlain } = await serve(t, makeCertificate(shortTempDirectory(t)))
+  // In TLS 1.3 the client finishes first, so the server has not yet read its last message.
+  connect({ socket: await connectPlain(), rejectUnauthorized: false, minVersion: 'TLSv1.3' })
+    .on('error', () => {})
+    .once('secureConnect', () => clock.advance(5_000))
+  await pollUntil(() => seen.sockets.length + seen.log.length > 0)
+  await runTurns()
+  t.strictSame(
+    [seen.log, seen.cut, seen.sockets.map(({ destroyed }) => destroyed)],
+    [[], 0, [false]],
+  )
+})
+
 t.test('TLS handshake: the log says why it failed', needsOpenssl, async (t) => {
   const directory = shortTempDirectory(t)
   const [pair, stranger] = [

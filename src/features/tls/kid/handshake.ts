@@ -2,6 +2,7 @@
 
 import type { Server, TLSSocket } from 'node:tls'
 import { slotOf } from '../../../kid/runtime/contract.js'
+import { setReadTimeout } from '../../../kid/runtime/handler/after-poll.js'
 import type { Handler } from '../../../kid/runtime/handler/handler.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { adoptTlsSocket, type SecureSocket } from '../../handlers/sockets/secure-socket.js'
@@ -72,10 +73,10 @@ export function withTlsHandshake(
     handshakes.add(socket)
     // A client that half-closes now can never complete the handshake.
     socket.allowHalfOpen = false
-    let timer: NodeJS.Timeout | undefined
+    let cancelTimeout = () => {}
     const outcome = await new Promise<HandshakeOutcome>((settle) => {
       // Node's `handshakeTimeout` is not used, because it restarts with every byte.
-      timer = setTimeout(() => {
+      cancelTimeout = setReadTimeout(() => {
         settle(new Error('the handshake did not finish within handshakeTimeout'))
         slot?.cut()
         socket.destroy()
@@ -95,7 +96,7 @@ export function withTlsHandshake(
       if (singleServer !== undefined) begin(singleServer)
       else readServerName(socket, (name) => begin(serverFor(name)))
     })
-    clearTimeout(timer)
+    cancelTimeout()
     handshakes.delete(socket)
     if (!(outcome instanceof Error)) return handler(outcome, kid)
     const { code = '', message, reason = message } = outcome
