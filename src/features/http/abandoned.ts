@@ -43,11 +43,15 @@ export function onResponseClose(response: TrackedResponse, callback: () => void)
   response.on('close', callback)
 }
 
-/** The number of `close` listeners on a response, excluding ours. */
+/**
+ * The number of `close` listeners on a response, its request and its HTTP/2 stream, excluding ours.
+ * Which of them Node.js adds itself depends on its version.
+ */
 export function countCloseListeners(response: TrackedResponse): number {
   const ownListenerCount = Number(response[ownListener] !== undefined)
   return (
     response.listenerCount('close') +
+    response.req.listenerCount('close') +
     (http2StreamOf(response)?.listenerCount('close') ?? 0) -
     ownListenerCount
   )
@@ -155,8 +159,8 @@ function listensForClose(response: TrackedResponse): boolean {
   const closeListeners = listenersFor(response, 'close').filter(
     (listener) => listener !== response[ownListener] && !finishListeners.includes(listener),
   )
-  if (closeListeners.length > before) return true
-  return request.listenerCount('close') > 0 || request.listenerCount('aborted') > 0
+  if (closeListeners.length + request.listenerCount('close') > before) return true
+  return request.listenerCount('aborted') > 0
 }
 
 /**

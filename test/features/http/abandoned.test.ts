@@ -28,7 +28,9 @@ test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t
   type Prepare = (response: ServerResponse) => unknown
   const isDoneAfterGrace = (prepare: Prepare, promise?: Promise<unknown>) => {
     const response = new ServerResponse(new IncomingMessage(new Socket()))
-    trackPendingResponse(response, 0, promise)
+    // These stand for listeners of Node.js, which are there before the app runs.
+    for (const emitter of [response, response.req]) emitter.on('close', () => {})
+    trackPendingResponse(response, countCloseListeners(response), promise)
     prepare(response)
     const abandoned = new AbandonedRequest(response, false)
     clock.advance(500)
@@ -36,6 +38,7 @@ test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t
   }
   const rows: [name: string, Prepare, isDoneDespitePromise: boolean][] = [
     ['close', (response) => response.on('close', listener), false],
+    ['close of the request', ({ req }) => req.on('close', listener), false],
     ['aborted', ({ req }) => req.on('aborted', listener), false],
     ['drain', (response) => response.on('drain', listener), true],
     ['the rest of the body', ({ req }) => req.on('end', listener), true],
