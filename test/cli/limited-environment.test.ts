@@ -6,11 +6,14 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { listOpenFds } from '../harness/processes.js'
 import { CliRun, fixture, startServer } from '../harness/run.js'
 import { cliPathOf, currentCheckout, install } from '../release/releases.js'
 import { preforkdCommand } from './pseudo-terminal.js'
 
 const handler = fixture('handlers/logs.js')
+/** Each of Node's three event loops then has one more descriptor. */
+const usesIoUring = listOpenFds().some((fd) => fd.includes('io_uring'))
 
 /** Runs a shell command line in which `preforkd` is defined as the CLI. */
 async function runInShell(t: Test, line: string, env: Record<string, string> = {}) {
@@ -22,7 +25,9 @@ async function runInShell(t: Test, line: string, env: Record<string, string> = {
 test('CLI: with too few descriptors, one sentence names the limit to raise', async (t) => {
   const listeningApp = fixture('listening/servers.js')
   const calls = [`--handler '${handler}'`, `'${listeningApp}'`, `--check --handler '${handler}'`]
-  for (const [limit, call] of [20, 30].flatMap((limit) => calls.map((call) => [limit, call]))) {
+  for (const [limit, call] of [usesIoUring ? 23 : 20, 30].flatMap((limit) =>
+    calls.map((call) => [limit, call]),
+  )) {
     const { status, stderr, stdout } = await runInShell(t, `ulimit -n ${limit}; preforkd ${call}`)
     t.equal(
       stderr,
@@ -31,6 +36,16 @@ test('CLI: with too few descriptors, one sentence names the limit to raise', asy
     t.equal(status, 1)
     t.equal(stdout, '')
   }
+  const enoughFdsResult = await runInShell(
+    t,
+    `ulimit -n ${usesIoUring ? 39 : 36}; preforkd --check --handler '${handler}'`,
+  )
+  t.equal(enoughFdsResult.status, 0, enoughFdsResult.stderr)
+})
+
+test('ctl: with too few descriptors, one sentence names the limit to raise', {
+  skip: usesIoUring && 'this Node.js cannot run any script with so few descriptors',
+}, async (t) => {
   const socket = join(t.testdir(), 'none')
   const { status, stderr } = await runInShell(
     t,
@@ -38,11 +53,6 @@ test('CLI: with too few descriptors, one sentence names the limit to raise', asy
   )
   t.match(stderr, /^preforkd: starting preforkd ctl failed with EMFILE .*raise the limit.*\n$/)
   t.equal(status, 1)
-  const enoughFdsResult = await runInShell(
-    t,
-    `ulimit -n 36; preforkd --check --handler '${handler}'`,
-  )
-  t.equal(enoughFdsResult.status, 0, enoughFdsResult.stderr)
 })
 
 test('--check: names the directory in which it cannot create its socket', async (t) => {

@@ -27,7 +27,7 @@ const kidOverhead = 32
 
 /**
  * Measured: with fewer descriptors, a one-kid server does not start, or `preforkd ctl` gets no
- * response.
+ * response. Where Node.js uses io_uring, as 22 and later do, it needs up to three more.
  */
 const minDescriptors = { server: 36, ctl: 21 } as const
 
