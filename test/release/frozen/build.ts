@@ -51,7 +51,10 @@ async function listClassNames(): Promise<string[]> {
     const module = await import(pathToFileURL(join(currentCheckout, file)).href)
     for (const { name, prototype } of Object.values<{ name: string; prototype?: object }>(module)) {
       if (prototype instanceof Error) lines.push(`error name ${name}`)
-      const keys = Object.getOwnPropertySymbols(prototype ?? {}).map(Symbol.keyFor)
+      // Before Node.js 24, `Symbol.dispose` is a registered symbol with a key of Node's own.
+      const keys = Object.getOwnPropertySymbols(prototype ?? {}).map((symbol) =>
+        symbol === Symbol.dispose ? 'dispose' : Symbol.keyFor(symbol),
+      )
       lines.push(...keys.flatMap((key) => (key === undefined ? [] : [`symbol ${key}`])))
     }
   }
