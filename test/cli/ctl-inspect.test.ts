@@ -92,7 +92,13 @@ export default (socket) => socket.once('data', () => {
     }),
     'loops.mjs',
   )
-  const permissionFlags = ['--experimental-permission', '--allow-fs-read=*', '--allow-addons']
+  const isKnown = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag)
+  const permissionFlags = [
+    isKnown('--permission') ? '--permission' : '--experimental-permission',
+    '--allow-fs-read=*',
+    '--allow-addons',
+    ...['--allow-net'].filter(isKnown),
+  ]
   for (const [flags, env, reason] of [
     [[], { OPENS: '1' }, /it is already open at 127\.0\.0\.1:\d+$/],
     [permissionFlags.map((flag) => `--node-args=${flag}`), {}, /Node\.js does not allow it$/],
