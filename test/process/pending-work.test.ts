@@ -81,6 +81,7 @@ function withBackgroundWork(
 const backendByWork: Record<string, Server> = {
   socket: backendServer,
   'next question': backendServer,
+  'question after a slow one': backendServer,
   'unread answer': backendServer,
   https: secureService,
   fetch: secureService,

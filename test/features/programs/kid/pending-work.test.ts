@@ -21,6 +21,7 @@ import { PendingTimers } from '../../../../src/features/programs/kid/pending-wor
 import { findAwaitedConnections } from '../../../../src/features/programs/system/awaited-responses.js'
 import { hasFacility } from '../../../../src/system/facilities.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
+import { FakeClock } from '../../../harness/fake-clock.js'
 import { waitUntil } from '../../../harness/processes.js'
 import { restoreProperties, restoreSubscriptions } from './restore-globals.js'
 
@@ -102,6 +103,7 @@ t.test('watchRefs: follows the last call, and still calls the original', async (
 async function listen(t: Test, options: ListenOptions) {
   const server = createServer().listen(options)
   await once(server, 'listening')
+  server.on('connection', (peer) => t.teardown(() => void peer.destroy()))
   t.teardown(() => void server.close())
   const address = server.address()
   return async () => {
@@ -111,7 +113,7 @@ async function listen(t: Test, options: ListenOptions) {
         : connect((address as AddressInfo).port, '127.0.0.1')
     const [[peer]] = await Promise.all([once(server, 'connection'), once(client, 'connect')])
     for (const end of [client, peer]) end.on('error', () => {})
-    t.teardown(() => [client, peer].forEach((end) => void end.destroy()))
+    t.teardown(() => void client.destroy())
     return { client, peer: peer as Socket }
   }
 }
@@ -144,6 +146,32 @@ t.test('OutboundSockets: a Unix socket is awaited from a write until its respons
   const tcp = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
   await sendTo(tcp.client.resume())
   t.strictSame(sockets.awaitedPaths, [])
+})
+
+t.test('OutboundSockets: a TCP socket is awaited for 3 s after an unanswered write', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  const sockets = new OutboundSockets()
+  const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
+  const clock = new FakeClock(t)
+  const counts: number[] = []
+  const count = () => counts.push(sockets.recentlyAwaited.length)
+  await sendTo(client.resume())
+  count()
+  await Promise.all([sendTo(peer), once(client, 'data')])
+  count()
+  await sendTo(client)
+  for (const ms of [2_999, 1]) {
+    clock.advance(ms)
+    count()
+  }
+  t.strictSame(counts, [1, 0, 1, 0])
+
+  const { _write, remotePort } = client
+  await once(client.destroy(), 'close')
+  await once(client.connect(remotePort as number, '127.0.0.1'), 'connect')
+  await sendTo(client.resume())
+  t.equal(sockets.recentlyAwaited.length, 1, 'also after a reconnect')
+  t.equal(client._write, _write, 'which adds no further wrapper')
 })
 
 t.test(
@@ -179,15 +207,14 @@ t.test('OutboundRequests: a request is awaited until its response, error or clos
     [undici, 'undici:request:error'],
   ] as const) {
     const request = start(first)
-    t.strictSame(requests.awaited, [{ localPort: 1, remoteHost: '::1', remotePort: 2 }], first)
+    t.strictSame(requests.awaited, [socket], first)
     if (last === 'close') request.emit('close')
     else channel(last).publish({ request })
     t.strictSame(requests.awaited, [], last)
   }
   start(http, { socket: null })
   start(undici, { upgrade: 'websocket' })
-  for (const name of Object.keys(socket)) start(http, { socket: { ...socket, [name]: undefined } })
-  t.strictSame(requests.awaited, [], 'upgrades and unconnected sockets do not count')
+  t.strictSame(requests.awaited, [], 'upgrades and requests without a socket do not count')
 })
 
 t.test("ChildProcesses: lists running, ref'd children, but no cluster workers", async (t) => {

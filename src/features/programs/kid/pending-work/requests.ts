@@ -6,7 +6,6 @@
 import { subscribe } from 'node:diagnostics_channel'
 import type { ClientRequest } from 'node:http'
 import type { Socket } from 'node:net'
-import type { AwaitedConnection } from '../../system/awaited-responses.js'
 
 /** The diagnostics_channel message of undici, which implements `fetch`. */
 interface UndiciMessage {
@@ -43,12 +42,8 @@ export class OutboundRequests {
     subscribe('undici:request:error', onResponse)
   }
 
-  /** The connections that are waiting for a response. */
-  get awaited(): AwaitedConnection[] {
-    return [...this.#sockets.values()].flatMap(({ localPort, remoteAddress, remotePort }) =>
-      localPort === undefined || remoteAddress === undefined || remotePort === undefined
-        ? []
-        : [{ localPort, remoteHost: remoteAddress, remotePort }],
-    )
+  /** The sockets that are waiting for a response. */
+  get awaited(): Socket[] {
+    return [...this.#sockets.values()]
   }
 }

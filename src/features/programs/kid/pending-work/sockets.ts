@@ -1,16 +1,25 @@
 /**
- * Tracks a program's outbound sockets where TCP_INFO does not help: Unix sockets and unref'd
- * sockets.
+ * Tracks a program's outbound sockets where TCP_INFO does not help: Unix sockets, unref'd sockets,
+ * and requests that follow a response at once.
  */
 
 import { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
 import { isUnreferenced, watchRefs } from './refs.js'
+
+/**
+ * TCP_INFO cannot order a read and a write within one tick of the kernel's clock. Such a write may
+ * be the next query, but also the reply to a heartbeat, which gets no response. So it counts for
+ * only this long.
+ */
+const recentWriteMs = 3_000
 
 interface OutboundSocketState {
   /** Set for a Unix socket. */
   readonly path: string | undefined
-  /** `bytesRead` at the last write to a Unix socket. */
-  readAtWrite?: number
+  /** `bytesRead` at the last write, and the time of that write. */
+  readAtWrite: number | undefined
+  wroteAt: number
 }
 
 export class OutboundSockets {
@@ -30,8 +39,8 @@ export class OutboundSockets {
   }
 
   /**
-   * Unix sockets that are already waiting before the first client are subscriptions, so draining
-   * ignores them.
+   * Sockets that are already waiting before the first client are subscriptions, so draining ignores
+   * them.
    */
   markBackground(): void {
     for (const [socket, outbound] of this.#sockets) {
@@ -41,12 +50,22 @@ export class OutboundSockets {
 
   /** The paths of the Unix sockets that have received nothing since the program's last write. */
   get awaitedPaths(): string[] {
-    return [...this.#sockets]
-      .filter(
-        ([socket, outbound]) =>
-          isAwaitingResponse(socket, outbound) && !this.#subscriptionSockets.has(socket),
-      )
-      .map(([, { path }]) => `${path}`)
+    return this.#awaited.flatMap(([, { path }]) => path ?? [])
+  }
+
+  /** The TCP sockets that have received nothing since a recent write of the program. */
+  get recentlyAwaited(): Socket[] {
+    const since = performance.now() - recentWriteMs
+    return this.#awaited
+      .filter(([, { path, wroteAt }]) => path === undefined && wroteAt > since)
+      .map(([socket]) => socket)
+  }
+
+  get #awaited(): [Socket, OutboundSocketState][] {
+    return [...this.#sockets].filter(
+      ([socket, outbound]) =>
+        isAwaitingResponse(socket, outbound) && !this.#subscriptionSockets.has(socket),
+    )
   }
 
   /** The sockets that would not keep plain `node` alive. */
@@ -56,18 +75,25 @@ export class OutboundSockets {
 
   #track(socket: Socket, path: string | undefined): void {
     if (this.#sockets.has(socket)) return
-    const outboundState: OutboundSocketState = { path }
-    this.#sockets.set(socket, outboundState)
+    this.#sockets.set(socket, { path, readAtWrite: undefined, wroteAt: 0 })
     socket.once('close', () => this.#sockets.delete(socket))
-    if (path === undefined) return
     for (const name of ['_write', '_writev'] as const) {
-      const write = Reflect.get(Object.getPrototypeOf(socket), name)
+      const write = socket[name]
+      // A socket that connects again is already wrapped. A library's own method is left alone.
+      if (typeof write !== 'function' || Object.hasOwn(socket, name)) continue
       const value = (...args: unknown[]) => {
-        outboundState.readAtWrite = socket.bytesRead
+        this.#recordWrite(socket)
         return Reflect.apply(write, socket, args)
       }
       Object.defineProperty(socket, name, { value, writable: true, configurable: true })
     }
+  }
+
+  #recordWrite(socket: Socket): void {
+    const outbound = this.#sockets.get(socket)
+    if (outbound === undefined) return
+    outbound.readAtWrite = socket.bytesRead
+    outbound.wroteAt = performance.now()
   }
 }
 

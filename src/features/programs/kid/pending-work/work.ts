@@ -5,6 +5,7 @@
 
 import { subscribe } from 'node:diagnostics_channel'
 import { url } from 'node:inspector'
+import type { Socket } from 'node:net'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { formatHostPort } from '../../../../system/sockets/client-name.js'
 import { type AwaitedConnection, findAwaitedConnections } from '../../system/awaited-responses.js'
@@ -153,16 +154,12 @@ export class PendingWork {
       .filter((kind) => libuvRequestPattern.test(kind)).length
     // Ignore the inspector connection, which the parent opens to a blocked kid.
     const debuggerPort = Number(new URL(url() ?? 'ws://none').port)
-    const unreferencedKeys = new Set(
-      this.#sockets.unreferenced.map(({ localPort = 0, remoteAddress = '', remotePort = 0 }) =>
-        connectionKey({ localPort, remoteHost: remoteAddress, remotePort }),
-      ),
-    )
+    const unreferencedKeys = new Set(connectionsOf(this.#sockets.unreferenced).map(connectionKey))
     // Pending HTTP requests count even on unref'd sockets, because libraries such as fetch() unref
     // them.
     const awaitedConnections = [
       ...findAwaitedConnections(since).filter((each) => !unreferencedKeys.has(connectionKey(each))),
-      ...this.#requests.awaited,
+      ...connectionsOf([...this.#sockets.recentlyAwaited, ...this.#requests.awaited]),
     ].filter(({ localPort }) => !this.#ports.has(localPort) && localPort !== debuggerPort)
     const peers = [...new Map(awaitedConnections.map((each) => [connectionKey(each), each]))]
       .filter(([name]) => !this.#subscriptionConnections.has(name))
@@ -184,6 +181,15 @@ function singleItem(description: string): PendingItem {
 function describeTimers(count: number): PendingItem {
   const orMoreSuffix = count === maxCountedTimers ? ' or more' : ''
   return { description: count === 1 ? 'a timer' : `${count}${orMoreSuffix} timers`, count }
+}
+
+/** Leaves out the sockets that are not connected over TCP. */
+function connectionsOf(sockets: readonly Socket[]): AwaitedConnection[] {
+  return sockets.flatMap(({ localPort, remoteAddress, remotePort }) =>
+    localPort === undefined || remoteAddress === undefined || remotePort === undefined
+      ? []
+      : [{ localPort, remoteHost: remoteAddress, remotePort }],
+  )
 }
 
 function connectionKey({ localPort, remoteHost, remotePort }: AwaitedConnection): string {
