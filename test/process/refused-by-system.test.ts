@@ -31,8 +31,9 @@ test('upgrade: fails cleanly on EMFILE, and the old parent keeps serving', {
       () => isReplaced() || server.lines(/^upgrade failed: /).length > failures.length,
       `the end of an upgrade with ${failures.length} descriptors`,
     )
-    restoreLimit()
+    // A parent that was replaced may have exited already.
     if (isReplaced()) break
+    restoreLimit()
     failures.push(server.lines(/^upgrade failed: /).at(-1) as string)
     t.match(await server.ask(), /^one /)
   }
