@@ -11,14 +11,15 @@ const app = fixture('listening/patient.js')
 
 withServer(
   'app: serves more event streams than a kid has slots',
-  // On a busy machine the kid may answer late, which rightly counts as an overload.
-  { app, kids: 1, lateAfter: 'never' },
+  { app, kids: 1, mayLog: [/^overload/] },
   async (t, served) => {
     const streams = Array.from({ length: 130 }, () => served.client({ send: rawGet('/events') }))
     for (const stream of streams) t.match(await stream.answered, /^HTTP\/1.1 200 /)
     t.equal(await fetchBody(served), 'here', 'other requests are still served')
     await served.until(() => served.server.status().kids[0]?.held === 130)
-    t.equal(served.seen('overload').length, 0)
+    // Clients that wait for a starved kid are an overload, but it must end although all slots are
+    // taken. overcommit.test.ts shows that full slots alone do not start one.
+    await served.until(() => served.seen('overload').length % 2 === 0, 'any overload to end')
   },
 )
 
