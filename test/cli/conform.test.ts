@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
 import { UsageError } from '../../src/common/errors.js'
-import { caseTitles } from '../../src/tools/conform/run.js'
+import { caseTitles, selectCases } from '../../src/tools/conform/run.js'
 import { CliRun, fixture } from '../harness/run.js'
 
 /** Generous timeouts, so that a busy machine does not fail the kid. */
@@ -47,6 +47,16 @@ t.test('conform: stops after a kid fails to come up, and shows its output', asyn
     `0 passed, 1 failed, 0 skipped, ${caseTitles.length - 1} not run, because the kid does not start`,
   ])
   t.equal(code, 1)
+})
+
+t.test('conform --only: a title of an earlier release selects the reworded case', async (t) => {
+  const handler = fixture('../../examples/echo/handler.js')
+  const only = ['--only', 'a command in pieces']
+  t.strictSame(await conform(t, ['--handler', handler, ...only, ...longTimeouts]), {
+    code: 0,
+    lines: ['ok   a command split across writes', '1 passed, 0 failed, 0 skipped'],
+  })
+  t.equal(selectCases('in hand').length, 5, 'a part of a former title selects them too')
 })
 
 /** Returns the usage error for these flags, without starting a kid. */

@@ -3,7 +3,9 @@
  * monitors, and kids in any language.
  */
 
+import { execFileSync } from 'node:child_process'
 import { test } from 'tap'
+import { selectCases } from '../../src/tools/conform/run.js'
 import { buildRelease, currentCheckout, releases, skipWithoutHistory } from './releases.js'
 import { listPublicSurface } from './surface/all.js'
 import { listLogLines, listStrings } from './surface/log-lines.js'
@@ -63,4 +65,19 @@ test('compatibility: the public surface of every release still exists, except fo
   }
   const reappearedNames = [...removedNames].filter((line) => currentSurface.has(line))
   t.same(reappearedNames, [], 'every intentional removal is still removed')
+})
+
+test('compatibility: conform --only accepts every title of every release', {
+  skip: skipWithoutHistory,
+}, async (t) => {
+  for (const commit of releases) {
+    const args = ['grep', '-hE', "^ +title: '", commit, '--', 'src/*conform*']
+    const source = execFileSync('git', args, { cwd: currentCheckout, encoding: 'utf8' })
+    const titles = [...source.matchAll(/'(.+)'/g)].map(([, title = '']) => title)
+    t.ok(titles.length > 30, `${commit} has ${titles.length} titles`)
+    t.same(
+      titles.filter((title) => selectCases(title).length === 0),
+      [],
+    )
+  }
 })

@@ -39,6 +39,7 @@ const orderCases: readonly Case[] = [
   },
   {
     title: 'order for fewer connections than are waiting',
+    formerTitle: 'order for fewer than wait',
     async run(harness) {
       for (let i = 0; i < maxTestConnections; i++) await harness.connect()
       for (let i = 0; i < maxTestConnections; i++) await harness.finish(await harness.order())
@@ -47,6 +48,7 @@ const orderCases: readonly Case[] = [
   },
   {
     title: 'order for more connections than are waiting',
+    formerTitle: 'order for more than wait',
     skip: skipIfOneSlot,
     async run(harness) {
       await harness.connect()
@@ -57,6 +59,7 @@ const orderCases: readonly Case[] = [
   },
   {
     title: 'order for several waiting connections',
+    formerTitle: 'order for several that wait',
     skip: skipIfOneSlot,
     async run(harness) {
       const count = Math.min(harness.kid.slots, maxTestConnections)
@@ -71,6 +74,7 @@ const orderCases: readonly Case[] = [
   },
   {
     title: 'orders while connections are open',
+    formerTitle: 'orders while connections are in hand',
     skip: skipIfOneSlot,
     async run(harness) {
       const heldClients = []
@@ -102,6 +106,7 @@ const orderCases: readonly Case[] = [
 const parsingCases: readonly Case[] = [
   {
     title: 'a command split across writes',
+    formerTitle: 'a command in pieces',
     async run(harness) {
       await harness.connect()
       // Split the line in the middle of the order's sequence number.
@@ -209,6 +214,7 @@ const keepAliveCases: readonly Case[] = [
 const disruptionCases: readonly Case[] = [
   {
     title: 'a client that disconnects before it is accepted',
+    formerTitle: 'a client that is gone before it is accepted',
     async run(harness) {
       const client = await harness.connect()
       client.reset()
@@ -221,6 +227,7 @@ const disruptionCases: readonly Case[] = [
   },
   {
     title: 'a client that disconnects while it is served',
+    formerTitle: 'a client that is gone while it is served',
     async run(harness) {
       const order = await acceptSilentClient(harness)
       for (const client of order.clients) client.reset()

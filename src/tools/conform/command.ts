@@ -12,7 +12,7 @@ import { flagName, parseOptionText } from '../../options/option-text.js'
 import { checkOption, parseOptions } from '../../options/parse.js'
 import type { Options } from '../../options/registry.js'
 import { conformDefaults } from './flags.js'
-import { type CaseResult, caseTitles, type HarnessSettings, runConformanceCases } from './run.js'
+import { type CaseResult, type HarnessSettings, runConformanceCases, selectCases } from './run.js'
 
 /** The parsed command line: which cases to run, and how. */
 interface ConformSettings {
@@ -33,7 +33,7 @@ export async function runConform(flagValues: OptionTexts): Promise<number> {
     process.stdout.write(formatResult(result))
   }
   const { ok, FAIL: failed, skip } = counts
-  const notRun = caseTitles.filter((title) => title.includes(only)).length - ok - failed - skip
+  const notRun = selectCases(only).length - ok - failed - skip
   const suffix = notRun === 0 ? '' : `, ${notRun} not run, because the kid does not start`
   process.stdout.write(`${ok} passed, ${failed} failed, ${skip} skipped${suffix}\n`)
   return failed === 0 ? exitCodes.stopped : exitCodes.failed
@@ -92,7 +92,7 @@ function validateFlags(flagValues: OptionTexts): void {
     )
   }
   const onlyFilter = (flagValues.get('only') as string | undefined) ?? ''
-  if (!caseTitles.some((title) => title.includes(onlyFilter))) {
+  if (selectCases(onlyFilter).length === 0) {
     throw new UsageError(`--only must be part of a case's title, not ${describeValue(onlyFilter)}`)
   }
 }

@@ -31,6 +31,7 @@ export const exitCases: readonly Case[] = [
   },
   {
     title: 'leave with an open connection',
+    formerTitle: 'leave with a connection in hand',
     endsKid: true,
     async run(harness) {
       const order = await acceptSilentClient(harness)
@@ -57,6 +58,7 @@ export const exitCases: readonly Case[] = [
   },
   {
     title: 'leave immediately after an order',
+    formerTitle: 'leave right behind an order',
     endsKid: true,
     async run(harness) {
       await harness.connect()
@@ -70,6 +72,7 @@ export const exitCases: readonly Case[] = [
   },
   {
     title: 'unpark while it is leaving',
+    formerTitle: 'unpark while it leaves',
     endsKid: true,
     async run(harness) {
       const order = await acceptSilentClient(harness)
@@ -105,6 +108,7 @@ export const exitCases: readonly Case[] = [
   },
   {
     title: 'end of file with an open connection',
+    formerTitle: 'end of file with a connection in hand',
     endsKid: true,
     async run(harness) {
       const order = await acceptSilentClient(harness)
@@ -116,6 +120,7 @@ export const exitCases: readonly Case[] = [
   },
   {
     title: 'SIGTERM with an open connection',
+    formerTitle: 'SIGTERM with a connection in hand',
     endsKid: true,
     async run(harness) {
       const order = await acceptSilentClient(harness)
@@ -127,6 +132,7 @@ export const exitCases: readonly Case[] = [
   },
   {
     title: 'SIGQUIT with an open connection',
+    formerTitle: 'SIGQUIT with a connection in hand',
     endsKid: true,
     async run(harness) {
       await acceptSilentClient(harness)
@@ -142,6 +148,7 @@ export const exitCases: readonly Case[] = [
   },
   {
     title: 'another protocol version is rejected',
+    formerTitle: 'another version of the protocol is refused',
     start: 'other version',
     endsKid: true,
     async run(harness) {

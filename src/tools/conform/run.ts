@@ -28,9 +28,16 @@ const unsupportedVersion = '0'
 /** The titles of all cases, in order. */
 export const caseTitles: readonly string[] = cases.map(({ title }) => title)
 
+/** The cases whose current or former title contains `only`. */
+export function selectCases(only: string): Case[] {
+  return cases.filter(
+    ({ title, formerTitle }) => title.includes(only) || formerTitle?.includes(only),
+  )
+}
+
 /**
- * Runs the cases whose titles contain `only`, against the kid that `options` describe. If a case
- * ends its kid, the next case spawns a new one. Stops early if a kid does not come up.
+ * Runs the cases that `only` selects, against the kid that `options` describe. If a case ends its
+ * kid, the next case spawns a new one. Stops early if a kid does not come up.
  *
  * Throws ListenError or SystemError for failures of the system, as opposed to the kid.
  */
@@ -42,7 +49,7 @@ export async function* runConformanceCases(
   let harness: Harness | undefined
   let number = 0
   try {
-    for (const testCase of cases.filter(({ title }) => title.includes(only))) {
+    for (const testCase of selectCases(only)) {
       const { title, start, endsKid } = testCase
       const caseOptions = start === 'other version' ? withUnsupportedVersion(options) : options
       if (caseOptions === undefined) {
