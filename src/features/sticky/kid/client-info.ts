@@ -78,10 +78,23 @@ function describeTls(socket: TLSSocket): NonNullable<ClientInfo['tls']> {
 export function decodeClientInfo(json: Buffer): ClientInfo | undefined {
   try {
     const info = JSON.parse(json.toString())
-    return typeof info.listener === 'string' && info.properties instanceof Object ? info : undefined
+    const { listener, properties, tls } = info
+    const isValid =
+      typeof listener === 'string' &&
+      addressNames.every((name) => isAddressPart(properties[name])) &&
+      tlsNames.every((name) => !(properties[name] instanceof Object)) &&
+      (tls === undefined || tls.certificates.every((der: unknown) => typeof der === 'string'))
+    return isValid ? info : undefined
   } catch {
+    // It is not JSON, or lacks one of the objects above.
     return undefined
   }
+}
+
+/** Addresses end up in log lines, so they must be printable. */
+function isAddressPart(value: unknown): boolean {
+  if (typeof value === 'string') return /^[ -~]*$/.test(value)
+  return value === undefined || typeof value === 'number'
 }
 
 /** Makes the socket of a tunnel look like the client's. */
