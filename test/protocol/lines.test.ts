@@ -7,6 +7,7 @@ import { type Command, formatCommand, parseCommand } from '../../src/protocol/co
 import { MAX_COUNT, MAX_LINE_BYTES, MAX_SEQ, PARKED_SEQ } from '../../src/protocol/limits.js'
 import { formatStatus, parseStatus, type Status } from '../../src/protocol/statuses.js'
 import fc from '../fast-check.js'
+import { damaged, fuzzRuns, isPlainLine } from '../hostile-input.js'
 
 const withoutNewline = (line: string): string => line.slice(0, -1)
 
@@ -331,6 +332,19 @@ t.test('protocol lines: a mutated line is either rejected or canonical', async (
     { numRuns: 5_000 },
   )
   t.ok(acceptedCount > 500, 'enough mutated lines were valid')
+})
+
+t.test('status lines: hostile bytes give a status or an error that is safe to log', async () => {
+  const lines = damaged(arbitraryStatus.map((sent) => Buffer.from(formatStatus(sent).trimEnd())))
+  fc.assert(
+    fc.property(lines, fc.constantFrom('latin1' as const, 'utf8' as const), (bytes, encoding) => {
+      const parsed = parseStatus(bytes.toString(encoding))
+      return Object.values(typeof parsed === 'string' ? { parsed } : parsed).every((value) =>
+        typeof value === 'number' ? Number.isSafeInteger(value) : isPlainLine(`${value}`),
+      )
+    }),
+    { numRuns: fuzzRuns },
+  )
 })
 
 t.test('formatStatus: makes any reason or label fit into a line', async (t) => {

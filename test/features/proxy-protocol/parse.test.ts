@@ -3,10 +3,12 @@
  */
 
 import assert from 'node:assert/strict'
+import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { crc32c, parseProxyHeader } from '../../../src/features/proxy-protocol/parse.js'
 import fc from '../../fast-check.js'
+import { damaged, fuzzRuns, isPlainLine } from '../../hostile-input.js'
 import { invalidHeaders, validHeaders, withChecksum } from './headers.js'
 
 t.test(
@@ -107,5 +109,27 @@ t.test(
     fc.assert(fc.property(almostValid, fc.nat(300), check), { numRuns })
     const anyBytes = fc.uint8Array({ maxLength: 200 })
     fc.assert(fc.property(anyBytes, fc.nat(200), check), { numRuns: numRuns / 10 })
+  },
+)
+
+t.test(
+  'PROXY header: hostile bytes give real addresses or an error that is safe to log',
+  async () => {
+    const headers = fc.constantFrom(
+      ...[...validHeaders, ...invalidHeaders].map(([, bytes]) => bytes),
+    )
+    fc.assert(
+      fc.property(damaged(headers), (bytes) => {
+        const parsed = parseProxyHeader(bytes)
+        if (parsed === 'more') return bytes.length < 4096
+        if ('error' in parsed) return isPlainLine(parsed.error)
+        if (parsed.proxied.kind !== 'tcp') return true
+        const { source, destination } = parsed.proxied
+        return [source, destination].every(
+          ({ address, port }) => isIP(address) > 0 && port < 65_536,
+        )
+      }),
+      { numRuns: fuzzRuns },
+    )
   },
 )

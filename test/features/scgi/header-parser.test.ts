@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { HeaderParser, type HeaderResult } from '../../../src/features/scgi/header-parser.js'
 import fc from '../../fast-check.js'
+import { damaged, fuzzRuns, hostileText, isPlainLine } from '../../hostile-input.js'
 import {
   badRequests,
   encodePairs,
@@ -107,6 +108,23 @@ t.test('SCGI header: the result is the same for any split of the bytes', async (
       assert.deepStrictEqual(parse(splitAt(bytes, at)), parse([bytes]))
     }),
     { numRuns: 300 },
+  )
+})
+
+t.test('SCGI header: hostile bytes give strings or an error that is safe to log', async () => {
+  const name = fc.oneof(hostileText, fc.constantFrom('__proto__', 'toString', 'SCGI', 'HTTP_A'))
+  const requests = fc
+    .dictionary(name, hostileText, { maxKeys: 3 })
+    .map((env) => request('body', env))
+  fc.assert(
+    fc.property(damaged(requests), (bytes) => {
+      const result = parse([bytes])
+      if (result.type === 'incomplete') return true
+      if (result.type === 'malformed') return isPlainLine(result.reason)
+      const hasOnlyStrings = Object.values(result.env).every((value) => typeof value === 'string')
+      return hasOnlyStrings && Number.isSafeInteger(result.contentLength)
+    }),
+    { numRuns: fuzzRuns },
   )
 })
 

@@ -2,6 +2,8 @@
 
 import t from 'tap'
 import { ResponseParser } from '../../../src/features/sticky/kid/response-parser.js'
+import fc from '../../fast-check.js'
+import { damaged, fuzzRuns } from '../../hostile-input.js'
 
 /** Parses the parts, then EOF, and returns the events as text. */
 function parse(parts: readonly string[], isHeadRequest = false): string {
@@ -58,4 +60,28 @@ t.test('ResponseParser: throws on what is no response', async (t) => {
   t.throws(() => parse([`${chunked}xyz\r\n`]), /not a number/)
   t.throws(() => parse([`${ok}Content-Length: 1\r\n\r\nab`]), /data follows/)
   t.throws(() => parse([ok, 'x'.repeat(2_000_000)]), /too long/)
+})
+
+t.test('ResponseParser: hostile bytes give the same events or error for any split', async () => {
+  const responses = fc.constantFrom(
+    `\x06${ok}Content-Length: 2\r\nConnection: close\r\n\r\nab`,
+    `HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n\x06${ok}A: b\r\n\r\nuntil EOF`,
+    `\x06${chunked}2\r\nab\r\n1;x=y\r\nc\r\n0\r\nA: b\r\n\r\n`,
+  )
+  const parseOrReject = (parts: string[]) => {
+    try {
+      return parse(parts)
+    } catch (error) {
+      // The parser rejects input with a plain Error. Any other class is a bug.
+      if ((error as Error).name !== 'Error') throw error
+      return (error as Error).message
+    }
+  }
+  fc.assert(
+    fc.property(damaged(responses.map((text) => Buffer.from(text))), fc.nat(100), (bytes, at) => {
+      const text = bytes.toString('latin1')
+      return parseOrReject([text]) === parseOrReject([text.slice(0, at), text.slice(at)])
+    }),
+    { numRuns: fuzzRuns },
+  )
 })
