@@ -1,6 +1,5 @@
 /** Enforces the deadlines of kids, connections and orders. Runs at the start of a turn. */
 
-import { settingsForKid } from './canary/canary-kids.js'
 import { nextDeadline } from './census.js'
 import { ping } from './kids/blocked-kids.js'
 import type { Kid } from './kids/kid-record.js'
@@ -8,6 +7,7 @@ import { markForReplacement } from './kids/recycling.js'
 import { askToExit, killKid } from './kids/termination.js'
 import type { KidNumber } from './numbers.js'
 import { markOrderLate } from './orders/orders.js'
+import { settingsForKid } from './rollout/canary-kids.js'
 import type { State } from './state.js'
 import { markKidUp } from './statuses.js'
 import type { Step } from './step.js'
@@ -91,7 +91,7 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
  * except those that are ready and only wait for the rest of their generation.
  */
 export function expediteReload({ state, now }: Step): void {
-  const { canary } = state.generations
+  const canary = state.rollout?.canary
   if (canary !== undefined) canary.isAwaited = true
   for (const kid of state.kids.values()) {
     const isReady = kid.readySlots > 0 && kid.unit?.hasStarted !== false

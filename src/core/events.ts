@@ -1,9 +1,10 @@
 /** The inputs (events) and outputs (actions and notifications) of the step function. */
 
 import type { Status } from '../protocol/statuses.js'
-import type { CanaryFailure, ReleaseStats, ResponseCounts } from './canary/verdict.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
 import type { MemoryReading } from './pool/memory.js'
+import type { Strategy } from './rollout/strategies.js'
+import type { CanaryFailure, ReleaseStats, ResponseCounts } from './rollout/verdict.js'
 import type { CoreSettings } from './settings.js'
 import type { StartRules } from './units/unit-record.js'
 
@@ -292,9 +293,7 @@ export type Notification =
       durationMs: number
       isPromoted: boolean
     } & ReleaseStats)
-  /**
-   * The output of `kid` may explain the failure. Unless `isSideBySide`, the new kids keep serving.
-   */
+  /** The output of `kid` may explain the failure. Only `drainCanary` has already been done. */
   | {
       type: 'canaryFailed'
       generation: number
@@ -303,7 +302,7 @@ export type Notification =
       old: ReleaseStats
       failingPath: string
       kid: KidNumber | undefined
-      isSideBySide: boolean
+      onRejection: Strategy['onRejection']
     }
   | { type: 'canaryAborted'; generation: number; why: string }
   /** No program listens on this listener any more. */

@@ -3,13 +3,6 @@
  */
 
 import type { Status } from '../protocol/statuses.js'
-import {
-  abortCanary,
-  onReload,
-  onResponses,
-  reviewCanary,
-  updateCanaryOnKidExit,
-} from './canary/canary.js'
 import type { OpenOrders } from './census.js'
 import { enforceDeadlines, expediteReload } from './deadlines.js'
 import type { Effect, Event } from './events.js'
@@ -20,13 +13,11 @@ import {
   updatePingOnStatus,
 } from './kids/blocked-kids.js'
 import { compensateForSuspend, creditCpuStarvation } from './kids/deadline-clock.js'
-import { failReload, finishReloadIfDone } from './kids/generations.js'
 import { manageParkedConnections } from './kids/keep-alive.js'
 import type { Kid } from './kids/kid-record.js'
 import { getKidState, isExiting } from './kids/kid-states.js'
 import { markForReplacement } from './kids/recycling.js'
 import { onStopped } from './kids/stopped.js'
-import { switchOver } from './kids/switchover.js'
 import { killKid, markLeaving, quitOldestDrainingKid, removeDeadKid } from './kids/termination.js'
 import { backOff, beginAttempt, retryLater, unwatchListener } from './listeners/backoff.js'
 import { countWakeup } from './listeners/depth-trust.js'
@@ -49,6 +40,15 @@ import { cancelOrder, giveOrder, unansweredAtListener } from './orders/orders.js
 import { giveStandingOrders, standingCountForIdleKid } from './orders/standing-orders.js'
 import { freezePool, isFrozen } from './pool/freeze.js'
 import { resizePoolByOne, sizeAndShed } from './pool/sizing.js'
+import {
+  abortCanary,
+  onReload,
+  onResponses,
+  reviewCanary,
+  updateCanaryOnKidExit,
+} from './rollout/canary.js'
+import { failReload, finishReloadIfDone } from './rollout/rollout.js'
+import { switchOver } from './rollout/switchover.js'
 import { canRequestReport, getKid, getListener, needsBacklogDepth, type State } from './state.js'
 import { onStatus, onSucceeded } from './statuses.js'
 import { census, newStep, type Step, scheduleTurn } from './step.js'
@@ -161,8 +161,8 @@ const eventHandlers: {
     traffic.responses = responses
   },
   responses: onResponses,
-  promote({ state: { generations } }) {
-    if (generations.canary !== undefined) generations.canary.isPromoted = true
+  promote({ state: { rollout } }) {
+    if (rollout?.canary !== undefined) rollout.canary.isPromoted = true
   },
   abortCanary: (step, { why }) => abortCanary(step, why),
   ask({ state, effects }, { kid: number }) {

@@ -1,7 +1,6 @@
 /** The state of the core: kids, listeners and counters. Only the step function changes it. */
 
 import { InternalError } from '../common/errors.js'
-import type { Canary } from './canary/canary-record.js'
 import { newCounters } from './counters.js'
 import type { Kid } from './kids/kid-record.js'
 import { newFaultBudget, newRestartBudget } from './kids/restart-budget.js'
@@ -9,6 +8,7 @@ import { newListenerState } from './listeners/listener-record.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
 import type { MemoryReading } from './pool/memory.js'
 import { newIdleLowWater, newSpawnRate } from './pool/pool.js'
+import type { Rollout } from './rollout/rollout-record.js'
 import type { CoreSettings } from './settings.js'
 
 /** The lifecycle phase of a server. */
@@ -100,7 +100,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     isNewestFirst: false,
     /** Whether a program has ever forked. Otherwise a turn need not search for units. */
     hasUnits: false,
-    /** The generations of kids. Owned by generations.ts. */
+    /** The generations of kids. Owned by rollout.ts. */
     generations: {
       /** The generation that new kids belong to, and the highest generation number so far. */
       current: 1,
@@ -109,10 +109,9 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       proven: 0,
       /** The generations whose program forks. Only the current and the previous one are kept. */
       forking: [] as readonly number[],
-      reload: undefined as Reload | undefined,
-      /** The release under test. Owned by canary.ts. */
-      canary: undefined as Canary | undefined,
     },
+    /** The reload in progress. Owned by rollout.ts. */
+    rollout: undefined as Rollout | undefined,
     /**
      * The time of the last request, and the number of responses that kids have counted. For
      * canary.ts.
@@ -137,23 +136,6 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
 /** The kids of the current generation that have exited and are not replaced: auto-restart.ts. */
 export function newFinishedKids() {
   return { indexes: [] as number[], failures: 0, isReported: false }
-}
-
-/** A reload in progress. */
-export interface Reload {
-  /** The previous generation and its settings, for a rollback. */
-  from: number
-  settings: CoreSettings
-  /** Whether a new kid has been up. */
-  up: boolean
-  /** How many new kids may be starting at once. */
-  maxStarting: number
-  /** Consecutive new kids that failed to start. */
-  failures: number
-  /** With `reloadStep: 'all'`: when all clients switch to the new kids. */
-  switchAt: number | undefined
-  /** The reload failed its canary and cannot be rolled back. It replaces no more kids. */
-  isHalted: boolean
 }
 
 /** Returns a kid's record. An unknown number is a bug in the parent, and throws InternalError. */

@@ -1,9 +1,9 @@
 /** Stopping, parking and handover. A graceful stop serves the backlog, then drains every kid. */
 
-import { cancelReload } from './kids/generations.js'
 import { drainAllKids, markLeaving, quitKid, quitTimeoutMs } from './kids/termination.js'
 import { unwatchListener } from './listeners/backoff.js'
 import { unansweredAtListener } from './orders/orders.js'
+import { cancelReload } from './rollout/rollout.js'
 import { census, type Step, scheduleTurn } from './step.js'
 
 /** Begins a stop. A quick stop overrides a graceful one, but not the other way round. */
@@ -17,8 +17,7 @@ export function beginStop(step: Step, graceful: boolean, depths: readonly number
   applyStopDeadline(step)
   if (state.phase !== 'running' && state.phase !== 'parked') return
   state.phase = 'draining'
-  state.generations.reload = undefined
-  state.generations.canary = undefined
+  state.rollout = undefined
   state.ending.since = now
   unwatchAll(step)
   state.listeners.forEach((listener, number) => {
@@ -117,8 +116,7 @@ function closeListeners(step: Step, depths: readonly number[], handedOver = fals
   if (state.phase === 'leaving') return
   state.phase = 'leaving'
   state.ending.handedOver = handedOver
-  state.generations.reload = undefined
-  state.generations.canary = undefined
+  state.rollout = undefined
   unwatchAll(step)
   state.listeners.forEach((listener, number) => {
     listener.open = false

@@ -37,11 +37,11 @@ export type ListenerView = ViewOf<
 >
 
 export interface StateView
-  extends ViewOf<State, 'phase' | 'settings' | 'counters' | 'isNewestFirst'> {
+  extends ViewOf<State, 'phase' | 'settings' | 'counters' | 'isNewestFirst' | 'rollout'> {
   readonly kids: ReadonlyMap<KidNumber, KidView>
   readonly listeners: readonly ListenerView[]
   readonly numbers: ViewOf<State['numbers'], 'nextKid'>
-  readonly generations: ViewOf<State['generations'], 'current' | 'last' | 'reload' | 'canary'>
+  readonly generations: ViewOf<State['generations'], 'current' | 'last'>
   readonly overload: ViewOf<State['overload'], 'began' | 'announced' | 'lastSeen'>
   readonly pool: ViewOf<State['pool'], 'everUp' | 'memory' | 'budget' | 'faults' | 'frozenBefore'>
 }

@@ -2,9 +2,6 @@
 
 import t from 'tap'
 import { InternalError } from '../../src/common/errors.js'
-import { settingsForKid } from '../../src/core/canary/canary-kids.js'
-import { newCanary } from '../../src/core/canary/canary-record.js'
-import { updateTrafficShare } from '../../src/core/canary/traffic-share.js'
 import { creditCpuStarvation, postponeDeadlines } from '../../src/core/kids/deadline-clock.js'
 import { newKid, type Order } from '../../src/core/kids/kid-record.js'
 import {
@@ -24,11 +21,14 @@ import {
   unansweredByKid,
 } from '../../src/core/orders/orders.js'
 import { freezePool } from '../../src/core/pool/freeze.js'
+import { settingsForKid } from '../../src/core/rollout/canary-kids.js'
+import { updateTrafficShare } from '../../src/core/rollout/traffic-share.js'
 import { getKid, getListener } from '../../src/core/state.js'
 import { newStep } from '../../src/core/step.js'
 import { unitUpTime } from '../../src/core/units/readiness.js'
 import { newUnit } from '../../src/core/units/unit-record.js'
 import { kidWith, settings, stateWith } from './records.js'
+import { setCanary } from './rollouts.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -171,12 +171,10 @@ t.test(
   'canary: has its own settings, and wants traffic until it is ahead of an old kid',
   async (t) => {
     const ownSettings = { ...settings, slots: 9 }
-    const plan = { generation: 2, settings: ownSettings, durationMs: 1, isSideBySide: true }
     const idlePrimary = { workerOf: 9, listensAt: new Set<number>() }
     for (const oldKids of [[], [{}], [{}, { stage: 'leaving' }, idlePrimary]] as const) {
       const state = stateWith({ generation: 2 }, ...oldKids)
-      const canary = newCanary(plan, 0)
-      state.generations.canary = canary
+      const canary = setCanary(state, 1, { settings: ownSettings })
       t.equal(settingsForKid(state, getKid(state, 1)), ownSettings)
       t.equal(settingsForKid(state, kidWith()), settings)
       canary.old.requests = 4

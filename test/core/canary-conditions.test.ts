@@ -1,7 +1,7 @@
 /** Tests when a reload runs a canary, and what ends it. */
 
 import t from 'tap'
-import { isServing } from '../../src/core/canary/traffic-share.js'
+import { isServing } from '../../src/core/rollout/traffic-share.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'

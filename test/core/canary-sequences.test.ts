@@ -5,6 +5,7 @@
 
 import { strict as assert } from 'node:assert'
 import { test } from 'tap'
+import { isSideBySide } from '../../src/core/rollout/rollout-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import fc from '../fast-check.js'
 import { busySimulation, type CanarySimulation, type ReleaseBehavior } from './canary-simulation.js'
@@ -83,14 +84,16 @@ function runSequence(pool: Partial<CoreSettings>, sequence: readonly ActionName[
   for (const action of sequence) {
     actions[action](run)
     assert.ok(run.unfinished === 0 || run.unfinished === 1, 'each reload has at most one result')
-    const { canary, current } = state.generations
+    const { rollout } = state
+    if (rollout !== undefined && rollout.phase !== 'starting')
+      assert.equal(rollout.phase === 'checking', rollout.canary !== undefined, rollout.phase)
     const canaries = [...state.kids.values()].filter((kid) => kid.isCanary && kid.stage === 'up')
     assert.ok(canaries.length <= 1, 'at most one canary kid is up')
-    if (state.phase !== 'running') assert.equal(canary, undefined)
-    else if (!canary?.isSideBySide) assert.deepEqual(canaries, [], 'no kid outlives its canary')
+    if (state.phase !== 'running') assert.equal(rollout, undefined)
+    else if (!isSideBySide(state)) assert.deepEqual(canaries, [], 'no kid outlives its canary')
     else {
       const markedKids = [...state.kids.values()].filter((kid) => kid.replaceReason === 'reload')
-      assert.ok(current < canary.generation, 'the old generation stays current')
+      assert.ok(rollout?.canary, 'the old generation stays current only during the check')
       assert.deepEqual(
         markedKids.filter(({ stage }) => stage === 'up'),
         [],
@@ -105,9 +108,9 @@ function runSequence(pool: Partial<CoreSettings>, sequence: readonly ActionName[
   for (let seconds = 0; seconds < 60 && (seconds < 2 || run.unfinished > 0); seconds++)
     server.advance(1_000)
   assert.equal(run.unfinished, 0, 'each reload has a result')
-  assert.equal(state.generations.canary, undefined)
+  assert.equal(state.rollout?.canary, undefined)
   if (state.phase !== 'running') assert.equal(state.kids.size, 0)
-  else if (state.generations.reload === undefined) {
+  else if (state.rollout === undefined) {
     const otherGenerationKids = server.serving.filter(
       (kid) => !kid.startsWith(`${state.generations.current}/`),
     )

@@ -145,9 +145,9 @@ export class CanarySimulation {
     if (behavior === 'crash') this.#recordEffects(scenario.reap(number))
     else if (behavior === 'hang') this.blocked.add(number)
     else this.#recordEffects(scenario.finishConnection(number))
-    const { canary } = this.state.generations
-    if (canary === undefined || !this.speaksHttp) return
-    const sideCounts = this.#responseCounts[generation === canary.generation ? 'fresh' : 'old']
+    const { rollout } = this.state
+    if (rollout?.canary === undefined || !this.speaksHttp) return
+    const sideCounts = this.#responseCounts[generation === rollout.generation ? 'fresh' : 'old']
     if (behavior === 'good' || behavior === '500') sideCounts.requests++
     if (behavior === '500') sideCounts.errors = ++sideCounts.status500
     const counts = {
@@ -156,7 +156,7 @@ export class CanarySimulation {
       busiestOld: undefined,
     }
     this.#recordEffects(
-      scenario.dispatch({ type: 'responses', generation: canary.generation, ...counts }),
+      scenario.dispatch({ type: 'responses', generation: rollout.generation, ...counts }),
     )
   }
 

@@ -132,7 +132,7 @@ test("reload check with reloadStep 'all': runs after the switchover", async (t) 
     t.same([server.results, server.serving], [[], ['2/0', '2/1']])
     server.request(20)
     t.same(server.results, [result], behavior)
-    t.equal(server.state.generations.reload, undefined)
+    t.equal(server.state.rollout, undefined)
   }
 })
 

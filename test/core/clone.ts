@@ -7,7 +7,8 @@ import type { State } from '../../src/core/state.js'
 
 /** A deep copy that shares only the settings with the original. */
 export function cloneState(state: State): State {
-  const { canary } = state.generations
+  const { rollout } = state
+  const canary = rollout?.canary
   const kids: State['kids'] = new Map()
   for (const [number, kid] of state.kids) {
     kids.set(number, {
@@ -42,9 +43,9 @@ export function cloneState(state: State): State {
       budget: { ...state.pool.budget, deaths: [...state.pool.budget.deaths] },
       faults: { ...state.pool.faults, deaths: [...state.pool.faults.deaths] },
     },
-    generations: {
-      ...state.generations,
-      reload: state.generations.reload && { ...state.generations.reload },
+    generations: { ...state.generations },
+    rollout: rollout && {
+      ...rollout,
       canary: canary && { ...canary, fresh: { ...canary.fresh }, old: { ...canary.old } },
     },
     traffic: { ...state.traffic },

@@ -67,7 +67,7 @@ t.test(
 
     reload(scenario)
     settle(scenario)
-    t.equal(scenario.state.generations.reload, undefined)
+    t.equal(scenario.state.rollout, undefined)
     t.ok([...scenario.state.kids.values()].every(({ generation }) => generation === 4))
     t.equal(countServingKids(scenario), 3)
   },
@@ -140,7 +140,7 @@ t.test('reload: a busy elastic pool is replaced at its current size', async (t) 
   runTurns(scenario)
   t.equal(scenario.census.pending, 5)
   settle(scenario)
-  t.equal(scenario.state.generations.reload, undefined)
+  t.equal(scenario.state.rollout, undefined)
   t.ok(
     [...scenario.state.kids.values()].every(({ generation }) => generation === 2),
     'no old kid is left',
@@ -154,7 +154,7 @@ t.test('reload: finishes even if the pool is shrunk meanwhile', async (t) => {
   scenario.turn()
   for (let i = 0; i < 2; i++) scenario.dispatch({ type: 'resize', by: -1 })
   settle(scenario)
-  t.equal(scenario.state.generations.reload, undefined)
+  t.equal(scenario.state.rollout, undefined)
   t.same(scenario.kidsInState('idle').length, 1)
 })
 
@@ -162,7 +162,7 @@ t.test('reload: to a smaller pool retires the surplus old kids one per second', 
   const scenario = fixedPool(4)
   reload(scenario, { startKids: 2, maxKids: 2, minKids: 2 })
   settle(scenario)
-  t.equal(scenario.state.generations.reload, undefined)
+  t.equal(scenario.state.rollout, undefined)
   t.same(
     [...scenario.state.kids.values()].map((kid) => [kid.generation, getKidState(kid)]),
     [

@@ -9,6 +9,7 @@ import { compensateForSuspend } from '../../src/core/kids/deadline-clock.js'
 import { isPoolMember } from '../../src/core/kids/indexes.js'
 import { isFull, type Kid } from '../../src/core/kids/kid-record.js'
 import { getKidState, isExiting, isIdle, type KidState } from '../../src/core/kids/kid-states.js'
+import { poolRollout } from '../../src/core/rollout/rollout-record.js'
 import { needsBacklogDepth, type State } from '../../src/core/state.js'
 import { cloneState } from './clone.js'
 import { keepAliveViolations } from './keep-alive-invariants.js'
@@ -166,7 +167,7 @@ export function stepViolations(
     spawnCount === 0 || isCanarySpawned || countPoolMembers(after) <= after.settings.maxKids,
     () => 'no spawn beyond maxKids',
   )
-  const { reload } = after.generations
+  const reload = poolRollout(after)
   if (spawnCount > 0 && reload !== undefined) {
     const { kept, staying } = takeCensus(after)
     expect(
@@ -246,12 +247,12 @@ export function stepViolations(
 
 /** Checks that two releases never serve at the same time (`reloadStep: 'all'`). */
 function switchoverViolations(effects: readonly Effect[], after: State): string[] {
-  const { reload, current } = after.generations
+  const { current } = after.generations
   const orderedKids = effects.flatMap((effect) => (effect.type === 'order' ? [effect.kid] : []))
   const generations = orderedKids.map((kid) => after.kids.get(kid)?.generation ?? current)
   const isMixed = new Set(generations).size > 1
   // With no old kid alive, the old release cannot be served anyway.
-  const isEarly = reload?.up === false && generations.includes(current)
+  const isEarly = poolRollout(after)?.phase === 'starting' && generations.includes(current)
   return isMixed || isEarly ? ['clients go to one release'] : []
 }
 

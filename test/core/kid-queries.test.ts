@@ -2,14 +2,13 @@
 
 import t from 'tap'
 import { InternalError } from '../../src/common/errors.js'
-import { recordTraffic } from '../../src/core/canary/canary-kids.js'
-import { newCanary } from '../../src/core/canary/canary-record.js'
 import { lowestFreeIndex } from '../../src/core/kids/indexes.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import { compareLoad } from '../../src/core/kids/load.js'
 import { needsPrimary, primaryOf } from '../../src/core/kids/primary.js'
 import { markForReplacement, remainingCapacity } from '../../src/core/kids/recycling.js'
 import { assignToQueues } from '../../src/core/listeners/newest-first.js'
+import { recordTraffic } from '../../src/core/rollout/canary-kids.js'
 import {
   canRequestReport,
   getKid,
@@ -18,7 +17,8 @@ import {
   type State,
 } from '../../src/core/state.js'
 import { newStep } from '../../src/core/step.js'
-import { kidWith, settings, stateWith } from './records.js'
+import { kidWith, stateWith } from './records.js'
+import { setCanary } from './rollouts.js'
 
 t.test('primaryOf: is the newest primary that has been up', async (t) => {
   for (const [second, expected] of [
@@ -151,12 +151,9 @@ t.test(
   'assignToQueues: a canary that is behind its share comes before shorter queues',
   async (t) => {
     const state = stateWith(queueing, { ...queueing, queued: 5, generation: 2 })
-    state.generations.canary = newCanary(
-      { generation: 2, settings, durationMs: 0, isSideBySide: true },
-      0,
-    )
+    const canary = setCanary(state)
     t.strictSame(queueShares(state, 1), ['2 x 64'])
-    state.generations.canary.wantsTraffic = false
+    canary.wantsTraffic = false
     t.strictSame(queueShares(state, 1), ['1 x 64'])
   },
 )
@@ -165,8 +162,7 @@ t.test(
   "recordTraffic: counts connections for the kid's release, unless responses are counted",
   async (t) => {
     const state = stateWith()
-    const canary = newCanary({ generation: 2, settings, durationMs: 0, isSideBySide: true }, 0)
-    state.generations.canary = canary
+    const canary = setCanary(state)
     recordTraffic(state, kidWith(), 1, 10)
     recordTraffic(state, kidWith({ generation: 2 }), 2, 20)
     canary.countsResponses = true

@@ -121,7 +121,7 @@ t.test('maxConnections: a reload also drains a kid that is near its limit', asyn
   for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
   scenario.advance(2_000)
   t.same(scenario.kidsInState('leaving'), [1, 2])
-  t.equal(scenario.state.generations.reload, undefined)
+  t.equal(scenario.state.rollout, undefined)
 })
 
 t.test(

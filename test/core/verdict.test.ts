@@ -6,7 +6,7 @@ import {
   judgeRelease,
   type ReleaseStats,
   type VerdictInput,
-} from '../../src/core/canary/verdict.js'
+} from '../../src/core/rollout/verdict.js'
 import { seededRandom } from '../../src/tools/herd/statistics/random.js'
 import fc from '../fast-check.js'
 

@@ -276,7 +276,7 @@ function makeOrdersLate(world: World): boolean {
 export function isSettled(world: World): boolean {
   const { kids, stopped, parent } = world
   if (parent.state.phase === 'stopped') return true
-  if (!isQuiet(world) || parent.state.generations.reload !== undefined) return false
+  if (!isQuiet(world) || parent.state.rollout !== undefined) return false
   for (const { number, book } of kids.values()) {
     if (stopped.has(number)) continue
     if (book.working + book.waiting + world.timersOf(number).length > 0) return false

@@ -3,12 +3,13 @@
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { type KidStage, newKid } from '../../src/core/kids/kid-record.js'
-import { newState, type Reload } from '../../src/core/state.js'
+import { newState } from '../../src/core/state.js'
 import { parseOptions } from '../../src/options/parse.js'
 import type { PreforkerOptions } from '../../src/options/registry.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import { isRestorable, Releases } from '../../src/parent/loop/releases.js'
 import { buildCoreSettings } from '../../src/parent/loop/settings.js'
+import { setCanary, setRollout } from '../core/rollouts.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 
 const onDemand = { startKids: 0, minSpare: 0 }
@@ -79,18 +80,8 @@ const spawnCases: [string, PreforkerOptions, (site: Site) => unknown, directory:
   ['on demand, beside a serving kid', onDemand, (site) => site.addKid(1, 'up'), 'a'],
   ['on demand, if b was rejected', onDemand, (site) => site.reject('b'), 'a'],
   ['on demand, after a rollback', onDemand, (site) => [site.deploy('b'), site.rollBack()], 'a'],
-  [
-    'on demand, in a reload',
-    onDemand,
-    (site) => Object.assign(site.generations, { reload: {} }),
-    'a',
-  ],
-  [
-    'on demand, beside a canary',
-    onDemand,
-    (site) => Object.assign(site.generations, { canary: {} }),
-    'a',
-  ],
+  ['on demand, in a reload', onDemand, (site) => setRollout(site.state), 'a'],
+  ['on demand, beside a canary', onDemand, (site) => setCanary(site.state), 'a'],
 ]
 
 test('Releases: after the symlink has moved, a new kid follows it only if it must or safely can', async (t) => {
@@ -114,9 +105,9 @@ test('Releases: logs a moved symlink once, unless a reload has tried its target'
   }
   t.strictSame(logsFor('a'), [])
   t.strictSame(logsFor('dangling'), [])
-  site.generations.reload = {} as Reload
+  setRollout(site.state)
   t.strictSame(logsFor('b'), [], 'not during a reload')
-  site.generations.reload = undefined
+  site.state.rollout = undefined
   t.strictSame(logsFor('b'), [
     'current now points to b: a reload will deploy it, until then kids start from a',
   ])
@@ -167,7 +158,7 @@ const rollbackCases: [string, (site: Site) => unknown, target: string, previous?
   ],
   [
     'a release that was never complete is skipped',
-    (site) => [Object.assign(site.generations, { reload: {} }), site.deploy('c')],
+    (site) => [setRollout(site.state), site.deploy('c')],
     'a',
     'a',
   ],
@@ -210,10 +201,10 @@ test('Releases: forgets old generations without kids, but none during a reload',
   const site = createSite(t)
   for (const name of ['b', 'c']) site.deploy(name)
   site.addKid(1, 'leaving', 2)
-  site.generations.reload = {} as Reload
+  setRollout(site.state)
   site.releases.prune(site.state)
   t.ok(site.releases.of(1))
-  site.generations.reload = undefined
+  site.state.rollout = undefined
   site.releases.prune(site.state)
   t.throws(() => site.releases.of(1), /no release for generation 1/)
   t.ok(site.releases.of(2) && site.releases.of(3))

@@ -1,7 +1,7 @@
 /** The parent's keep-alive policy for parked connections. Runs at the end of every turn. */
 
 import { tryReserveNotice } from '../notices.js'
-import { replacesInPlace } from '../pool/replace-in-place.js'
+import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
 import { census, type Step, scheduleTurn } from '../step.js'
 import { isFull, type Kid } from './kid-record.js'

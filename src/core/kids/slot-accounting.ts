@@ -1,8 +1,8 @@
 /** Tracks a kid's connections as they take slots, are parked, resume and end. */
 
-import { recordTraffic } from '../canary/canary-kids.js'
 import { excuseEmptyAnswer } from '../orders/orders.js'
 import { QUICK_CONNECTION_MS } from '../orders/standing-orders.js'
+import { recordTraffic } from '../rollout/canary-kids.js'
 import type { Step } from '../step.js'
 import { startAnswerTimeout } from './deadline-clock.js'
 import { type ActiveConnectionBatch, canHold, isFull, type Kid } from './kid-record.js'

@@ -3,7 +3,7 @@
 import type { KillReason } from '../events.js'
 import { endOrder, unansweredByKid } from '../orders/orders.js'
 import { recordFinalExit } from '../pool/auto-restart.js'
-import { replacesInPlace } from '../pool/replace-in-place.js'
+import { replacesInPlace } from '../rollout/strategies.js'
 import { getListener } from '../state.js'
 import type { Step } from '../step.js'
 import { isWorker, workersOf } from '../units/members.js'

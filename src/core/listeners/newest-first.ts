@@ -4,12 +4,12 @@
  */
 
 import type { Status } from '../../protocol/statuses.js'
-import { canaryRank } from '../canary/traffic-share.js'
 import { isFull, type Kid, listensAt } from '../kids/kid-record.js'
 import { isBlocked, isIdle } from '../kids/kid-states.js'
 import type { ListenerNumber } from '../numbers.js'
 import type { ConnectionAssignment } from '../orders/choose.js'
 import { unansweredByKid } from '../orders/orders.js'
+import { canaryRank } from '../rollout/traffic-share.js'
 import { getListener, type State } from '../state.js'
 import type { Step } from '../step.js'
 import type { StateView } from '../view.js'
@@ -147,10 +147,9 @@ export function assignToQueues(
     if (!queueingKids.includes(kid)) return isIdle(kid) && listensAt(kid, number)
     return kid.order === undefined && !isBlocked(kid) && (areAllStuck || !isStuck(kid, now))
   }
-  const { canary } = state.generations
   const loadOf = (kid: Kid) => kid.queued + Number(isFull(kid))
   const compareKids = (a: Kid, b: Kid) =>
-    (canary && canaryRank(canary, a) - canaryRank(canary, b)) || loadOf(a) - loadOf(b)
+    canaryRank(state, a) - canaryRank(state, b) || loadOf(a) - loadOf(b)
   const shares: ConnectionAssignment[] = []
   let remainingCount = waitingCount
   for (const kid of allKids.filter(isEligible).sort(compareKids)) {

@@ -1,12 +1,12 @@
 /** Chooses which kids accept the waiting connections, and how many each one gets. */
 
-import { canaryRank } from '../canary/traffic-share.js'
 import { type Kid, listensAt } from '../kids/kid-record.js'
 import { getKidState } from '../kids/kid-states.js'
 import { compareLoad } from '../kids/load.js'
 import { isNearConnectionLimit, remainingCapacity } from '../kids/recycling.js'
 import type { ListenerState } from '../listeners/listener-record.js'
 import type { ListenerNumber } from '../numbers.js'
+import { canaryRank } from '../rollout/traffic-share.js'
 import type { State } from '../state.js'
 import { census, type Step } from '../step.js'
 
@@ -80,10 +80,10 @@ export function assignConnections(
 
 /** Sorts the kid that should be ordered first to the front. */
 function comparePriority(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
-  const { canary } = state.generations
+  const canary = state.rollout?.canary
   const { pick } = state.settings
   return (
-    (canary && (a.held - b.held || canaryRank(canary, a) - canaryRank(canary, b))) ||
+    (canary && (a.held - b.held || canaryRank(state, a) - canaryRank(state, b))) ||
     compareLoad(a, b) ||
     Number(isSuspected(b, listener)) - Number(isSuspected(a, listener)) ||
     Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a)) ||

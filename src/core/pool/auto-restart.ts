@@ -5,15 +5,17 @@
 
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
+import { poolRollout } from '../rollout/rollout-record.js'
 import type { State } from '../state.js'
 import type { Step } from '../step.js'
 import { isForking, isWorker } from '../units/members.js'
 
 /** Whether the exit of this kid, if it comes now, makes the pool smaller. */
-function isFinalExit({ settings, generations }: State, kid: Kid): boolean {
+function isFinalExit(state: State, kid: Kid): boolean {
+  const { settings, generations } = state
   if (settings.autoRestart === 'on' || kid.isExitExpected || isWorker(kid)) return false
   // A kid that fails to start in a reload fails that reload instead.
-  if (kid.slots === 0 && generations.reload !== undefined) return false
+  if (kid.slots === 0 && poolRollout(state) !== undefined) return false
   return kid.generation === generations.current
 }
 

@@ -47,10 +47,10 @@ function retryPauseMs(retryDelay: number, failures: number): number {
 }
 
 /** Whether the current attempt has yet to spawn a kid. */
-function hasKidToSpawn({ pool, settings, counters, generations }: State): boolean {
+function hasKidToSpawn({ pool, settings, counters, rollout }: State): boolean {
   if (pool.initialKidsLeft === 0) return false
   // A reload brings its own first kid. If that fails too, the reload is canceled.
-  if (!settings.startsAlone || generations.reload !== undefined) return true
+  if (!settings.startsAlone || rollout !== undefined) return true
   return counters.spawns === pool.spawnsBeforeAttempt
 }
 

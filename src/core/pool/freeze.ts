@@ -4,6 +4,7 @@
  */
 
 import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
+import { poolRollout } from '../rollout/rollout-record.js'
 import type { Step } from '../step.js'
 import { canServe } from '../units/members.js'
 import type { StateView } from '../view.js'
@@ -28,8 +29,9 @@ export function freezePool({ state }: Step): void {
 }
 
 /** Whether the pool is frozen: it does not grow, shrink or recycle. */
-export function isFrozen({ pool, generations, kids }: StateView): boolean {
-  if (pool.frozenBefore === 0 || generations.reload !== undefined) return false
+export function isFrozen(state: StateView): boolean {
+  const { pool, kids } = state
+  if (pool.frozenBefore === 0 || poolRollout(state) !== undefined) return false
   // The map is sorted by kid number.
   for (const kid of kids.values()) {
     if (kid.number >= pool.frozenBefore) break

@@ -3,8 +3,6 @@
  * spawn, are shed or keep waiting.
  */
 
-import { addCanaryKid, needsCanaryKid, needsOldKid } from '../canary/canary.js'
-import { drainOneReplacedKid, finishReloadIfDone } from '../kids/generations.js'
 import { isPoolMember } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isBlocked } from '../kids/kid-states.js'
@@ -15,6 +13,10 @@ import { addKid } from '../kids/stages.js'
 import { drainKid } from '../kids/termination.js'
 import { canGrowForQueues, queuedInKids } from '../listeners/newest-first.js'
 import { countExpiredConnections, maxShedPerTurn, updateOverload } from '../listeners/overload.js'
+import { addCanaryKid, needsCanaryKid, needsOldKid } from '../rollout/canary.js'
+import { drainOneReplacedKid, finishReloadIfDone } from '../rollout/rollout.js'
+import { mustDelaySpawn } from '../rollout/spawn-throttle.js'
+import { replacesInPlace, switchesAtOnce } from '../rollout/strategies.js'
 import type { CoreSettings } from '../settings.js'
 import { needsBacklogDepth, type State } from '../state.js'
 import { census, type Step, scheduleTurn } from '../step.js'
@@ -31,8 +33,6 @@ import {
   recordIdleKids,
   shouldShrink,
 } from './pool.js'
-import { replacesInPlace } from './replace-in-place.js'
-import { mustDelaySpawn } from './spawn-throttle.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -186,10 +186,10 @@ function makeRoomForSuccessor(step: Step): void {
  * starting and either none is draining or the pool is empty.
  */
 function hasMemoryForKid(step: Step): boolean {
-  const { kids, pool, generations, settings } = step.state
+  const { kids, pool, rollout } = step.state
   // Memory for all new kids was checked up front. Old kids wait for the last new one, so none exits
   // sooner.
-  if (settings.reloadStep === 'all' && generations.reload !== undefined) return true
+  if (rollout !== undefined && switchesAtOnce(rollout.settings)) return true
   if (extraKidsThatFit(pool.memory, kids.size) > 0) return true
   const { staying, pending, kept } = census(step)
   return pending === 0 && (staying === kids.size || kept.staying === 0)
@@ -231,13 +231,13 @@ function trySpawnKid(step: Step, unservedCount: number): boolean {
 /** Spawns the canary's kid if it needs one. That kid does not count in the pool size. */
 function spawnCanary(step: Step): boolean {
   const { state, now, effects } = step
-  const { canary } = state.generations
-  if (canary === undefined || !needsCanaryKid(step)) return false
+  const { rollout } = state
+  if (rollout?.canary === undefined || !needsCanaryKid(step)) return false
   if (!hasMemoryForKid(step)) {
     scheduleTurn(step, now + minSpawnBackoffMs)
     return false
   }
-  const { number, index, generation, isPrimary } = addCanaryKid(step, canary)
+  const { number, index, generation, isPrimary } = addCanaryKid(step, rollout, rollout.canary)
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary }, { type: 'again' })
   return true
 }
@@ -317,9 +317,9 @@ function pickKidToRetire({ kids, settings }: State): Kid | undefined {
  * an elastic one.
  */
 export function resizePoolByOne({ state, effects }: Step, by: 1 | -1): void {
-  const { canary } = state.generations
+  const { rollout } = state
   state.settings = resizeSettings(state.settings, by)
-  if (canary !== undefined) canary.settings = resizeSettings(canary.settings, by)
+  if (rollout !== undefined) rollout.settings = resizeSettings(rollout.settings, by)
   effects.push({ type: 'resized', maxKids: state.settings.maxKids })
 }
 

@@ -53,9 +53,9 @@ export function isForking({ generations }: State): boolean {
 /**
  * Records that a generation forks. Keeps the previous generation, which a rollback would restore.
  */
-export function markForking({ generations, pool }: State, generation: number): void {
-  const { forking, current, reload } = generations
-  const isNeeded = (each: number) => each === current || each === reload?.from
+export function markForking({ generations, pool, rollout }: State, generation: number): void {
+  const { forking, current } = generations
+  const isNeeded = (each: number) => each === current || each === rollout?.previous.generation
   generations.forking = [...new Set([...forking, generation])].filter(isNeeded)
   if (generation === current) pool.initialKidsLeft = 0
 }

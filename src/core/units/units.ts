@@ -1,14 +1,15 @@
 /** Supervises a primary of node:cluster and the workers that it forks, as one unit. */
 
-import { settingsForKid } from '../canary/canary-kids.js'
 import type { Event } from '../events.js'
-import { drainAllReplacedKids, finishReloadIfDone } from '../kids/generations.js'
 import { isPoolMember } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
 import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
 import { addKid } from '../kids/stages.js'
 import { askToExit, drainKid, killKid } from '../kids/termination.js'
+import { settingsForKid } from '../rollout/canary-kids.js'
+import { drainAllReplacedKids, finishReloadIfDone } from '../rollout/rollout.js'
+import { poolRollout } from '../rollout/rollout-record.js'
 import { getKid, type State } from '../state.js'
 import { markKidUp } from '../statuses.js'
 import { type Step, scheduleTurn } from '../step.js'
@@ -105,9 +106,9 @@ export function onWorkerExit(step: Step, event: Extract<Event, { type: 'workerEx
 }
 
 /** Whether one worker crash rejects the unit, because another release or kid can serve instead. */
-function isOnTrial({ kids, generations }: State, { rules }: Unit): boolean {
-  if (rules.isTrial || generations.reload !== undefined) return true
-  return [...kids.values()].some((kid) => kid.stage === 'up' && canServe(kid))
+function isOnTrial(state: State, { rules }: Unit): boolean {
+  if (rules.isTrial || poolRollout(state) !== undefined) return true
+  return [...state.kids.values()].some((kid) => kid.stage === 'up' && canServe(kid))
 }
 
 /** Asks the primary to exit before it is up, which fails the start or reload as for any kid. */

@@ -2,6 +2,7 @@
 
 import { UsageError } from '../../common/errors.js'
 import { oldestDrainingKid } from '../../core/kids/termination.js'
+import { switchesAtOnce } from '../../core/rollout/strategies.js'
 import type { Options } from '../../options/registry.js'
 import type { MemoryLimits, ParentFeature } from '../../parent/loop/features.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
@@ -17,7 +18,7 @@ export function limitMemory(server: ServerView): ParentFeature & MemoryLimits & 
   const checkMaxRss = createMaxRssCheck(server.log)
   return {
     check(options) {
-      if (server.parent !== undefined && options.reloadStep === 'all') {
+      if (server.parent !== undefined && switchesAtOnce(options)) {
         requireMemoryForReload(server.parent, options)
       }
       return []

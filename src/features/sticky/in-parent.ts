@@ -1,5 +1,6 @@
 /** Sticky sessions: kids relay each request to the kid that created its session. */
 
+import { replacesInPlace, switchesAtOnce } from '../../core/rollout/strategies.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
 import { SharedFiles } from './parent/shared-files.js'
 
@@ -8,13 +9,13 @@ export function stickySessions(): ParentFeature {
   const files = new SharedFiles()
   return {
     forKid({ options, numbers }) {
-      const { serves, sticky, reloadStep } = options
+      const { serves, sticky } = options
       const mayServeHttp =
         serves.kind === 'app' || (serves.kind === 'handler' && serves.protocol === 'http')
       // A program that forks distributes its clients itself.
       if (sticky === 'off' || !mayServeHttp || numbers.workerOf !== undefined) return undefined
       // These reloads promise that two releases never serve together.
-      const isIsolated = reloadStep === 0 || reloadStep === 'all'
+      const isIsolated = replacesInPlace(options) || switchesAtOnce(options)
       return files.forKid(numbers.number, isIsolated ? numbers.generation : 0)
     },
     close: () => files.close(),

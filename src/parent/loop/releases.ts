@@ -9,6 +9,7 @@ import { InternalError, UsageError } from '../../common/errors.js'
 import { isExiting } from '../../core/kids/kid-states.js'
 import { isFrozen } from '../../core/pool/freeze.js'
 import { keepsIndexZero } from '../../core/pool/pool.js'
+import { poolRollout } from '../../core/rollout/rollout-record.js'
 import type { State } from '../../core/state.js'
 import type { Options } from '../../options/registry.js'
 import type { KidNumbers } from '../kids/spawn/kid-spec.js'
@@ -61,9 +62,10 @@ export class Releases {
   }
 
   /** Stores the release for the generation that the next reload will begin. */
-  add({ generations }: State, release: Release): void {
+  add(state: State, release: Release): void {
+    const { generations } = state
     const { release: serving, previous } = this.#getGeneration(generations.current)
-    const isGood = generations.reload === undefined && !this.#failedReleases.has(serving)
+    const isGood = poolRollout(state) === undefined && !this.#failedReleases.has(serving)
     this.#generations.set(generations.last + 1, {
       release,
       previous: isGood ? serving : (previous ?? serving),
@@ -72,8 +74,9 @@ export class Releases {
   }
 
   /** Removes the old generations that have no kids left. */
-  prune({ generations, kids }: State): void {
-    if (generations.reload !== undefined) return
+  prune(state: State): void {
+    const { generations, kids } = state
+    if (poolRollout(state) !== undefined) return
     const liveGenerations = new Set([...kids.values()].map(({ generation }) => generation))
     const finishedGenerations = [...this.#generations.keys()].filter(
       (generation) => generation !== generations.current && !liveGenerations.has(generation),
@@ -99,10 +102,11 @@ export class Releases {
   }
 
   /** Logs once that the symlink points to a release that no reload has tried yet. */
-  logMovedLink({ generations }: State): void {
+  logMovedLink(state: State): void {
+    const { generations } = state
     const entry = this.#getGeneration(generations.current)
     const { release, logged, rejected, rolledBack } = entry
-    if (generations.reload !== undefined || release.options.pinRelease === 'off') return
+    if (poolRollout(state) !== undefined || release.options.pinRelease === 'off') return
     const next = nextDirectory(release)
     const newestDirectory = this.#generations.get(generations.last)?.release.directory
     if (next === undefined || [logged, rejected, rolledBack, newestDirectory].includes(next)) return
@@ -224,12 +228,11 @@ function unpinnedReason({ options, paths, directory }: Release): string | undefi
  * failed release or undoes a rollback.
  */
 function emptyPoolFollowReason(
-  { generations, settings, kids }: State,
+  { rollout, settings, kids }: State,
   { release, rejected, rolledBack }: Generation,
   newKid: number,
 ): string | undefined {
-  const isReloading = generations.reload !== undefined || generations.canary !== undefined
-  if (keepsIndexZero(settings) || isReloading) return undefined
+  if (keepsIndexZero(settings) || rollout !== undefined) return undefined
   if ([...kids.values()].some((kid) => kid.number !== newKid && !isExiting(kid))) return undefined
   const next = nextDirectory(release)
   return next === undefined || next === rejected || next === rolledBack

@@ -1,6 +1,6 @@
 /** The part of a server's status that shows a canary. */
 
-import type { ReleaseStats } from '../../core/canary/verdict.js'
+import type { ReleaseStats } from '../../core/rollout/verdict.js'
 import type { State } from '../../core/state.js'
 
 /** The statistics of one release since the canary began. */
@@ -30,9 +30,9 @@ export interface CanaryStatus {
 }
 
 /** `epoch` is the offset from the state's monotonic times to Unix time. @internal */
-export function getCanaryStatus({ generations }: State, epoch: number): CanaryStatus | undefined {
-  const { canary, reload, current } = generations
-  if (canary === undefined) return undefined
+export function getCanaryStatus({ rollout }: State, epoch: number): CanaryStatus | undefined {
+  if (rollout?.canary === undefined) return undefined
+  const { canary } = rollout
   const summarize = (generation: number, { requests, errors, crashes }: ReleaseStats) => ({
     generation,
     requests,
@@ -42,7 +42,7 @@ export function getCanaryStatus({ generations }: State, epoch: number): CanarySt
   return {
     durationMs: canary.durationMs,
     since: canary.upAt === undefined ? undefined : Math.round(epoch + canary.upAt),
-    new: summarize(canary.generation, canary.fresh),
-    old: summarize(reload?.from ?? current, canary.old),
+    new: summarize(rollout.generation, canary.fresh),
+    old: summarize(rollout.previous.generation, canary.old),
   }
 }

@@ -1,6 +1,7 @@
 /** Explains a failed start or reload, from the exits of kids that died before they were up. */
 
 import { KidError, NoRestartError, type PreforkdError, reasonOf } from '../../common/errors.js'
+import { replacesInPlace } from '../../core/rollout/strategies.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import { startFailurePrefix } from '../../protocol/kid-settings.js'
@@ -115,7 +116,7 @@ export class EarlyDeaths {
     return () => {
       const isLocked = deadKid.output?.recentLines.some((text) => lockErrorPattern.test(text))
       const hint =
-        isLocked && options.reloadStep !== 0
+        isLocked && !replacesInPlace(options)
           ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
           : ''
       return new KidError(

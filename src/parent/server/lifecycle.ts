@@ -92,11 +92,11 @@ export class ServerLifecycle {
 
   /** What the server is doing: see states.ts. */
   get state(): ServerState {
-    const { phase, generations, ending } = this.parent?.state ?? {}
+    const { phase, rollout, ending } = this.parent?.state ?? {}
     // The core stops by itself if none of the first kids can start.
     return serverStateOf(ending?.gaveUp ? advanceStage(this.#stage, 'quitting') : this.#stage, {
       change: this.changes.currentKind,
-      hasCanary: generations?.canary !== undefined,
+      hasCanary: rollout?.canary !== undefined,
       isParked: phase === 'parked' && !this.changes.isPending('reload'),
     })
   }

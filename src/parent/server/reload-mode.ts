@@ -2,6 +2,7 @@
 
 import { throwUsageErrorIf } from '../../common/errors.js'
 import type { CanaryCheck } from '../../core/events.js'
+import { poolRollout } from '../../core/rollout/rollout-record.js'
 import type { State } from '../../core/state.js'
 import { canaryUnavailableReason } from '../../options/definitions/deploys.js'
 import { type Duration, describeValue, durationOrOff } from '../../options/kinds.js'
@@ -58,10 +59,10 @@ export function resolveCanaryCheck(
   return options.reloadCheck === 'on' && hasClients(options) ? { durationMs: 0 } : undefined
 }
 
-function canaryBlockedByState({ phase, pool, generations }: State): string | undefined {
-  if (phase !== 'running' || !pool.everUp) return 'no old release is serving'
+function canaryBlockedByState(state: State): string | undefined {
+  if (state.phase !== 'running' || !state.pool.everUp) return 'no old release is serving'
   return (
-    generations.reload &&
+    poolRollout(state) &&
     'the last reload left kids from two releases running, so reload without a canary'
   )
 }

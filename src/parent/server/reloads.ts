@@ -6,6 +6,7 @@
 import { KidError, reasonOf, UsageError } from '../../common/errors.js'
 import type { CanaryCheck } from '../../core/events.js'
 import { keepsIndexZero } from '../../core/pool/pool.js'
+import { isSideBySide, poolRollout } from '../../core/rollout/rollout-record.js'
 import { findUnreloadableChanges, type Options } from '../../options/registry.js'
 import { Deferred } from '../kids/deferred.js'
 import { pinRelease, type Release } from '../kids/spawn/release.js'
@@ -101,7 +102,7 @@ export class Reloads {
   /** Aborts a side-by-side canary. Returns false if there is none. */
   abortCanary(reason: string): boolean {
     const { parent } = this.#lifecycle
-    if (!parent?.state.generations.canary?.isSideBySide) return false
+    if (parent === undefined || !isSideBySide(parent.state)) return false
     parent.dispatch({ type: 'abortCanary', why: reason })
     return true
   }
@@ -118,8 +119,7 @@ export class Reloads {
     // releases.
     const release = releases.rollbackTarget(state.generations.current)
     await this.changes.enqueue('rollback', async (signal) => {
-      const { current, reload } = state.generations
-      if (reload !== undefined || releases.of(current) !== release) {
+      if (poolRollout(state) !== undefined || releases.of(state.generations.current) !== release) {
         await this.#restore(release, signal)
       }
     })
@@ -174,9 +174,9 @@ export class Reloads {
 
   /** Remembers a crashed canary kid. Call this while the kid's record still exists. */
   onKidEnded(dead: DeadKid): void {
-    const { kids, generations } = this.#lifecycle.parent?.state ?? {}
+    const { kids, rollout } = this.#lifecycle.parent?.state ?? {}
     const kid = kids?.get(dead.kid)
-    if (kid?.generation === generations?.canary?.generation && kid?.isExitExpected === false) {
+    if (rollout?.canary && kid?.generation === rollout.generation && !kid.isExitExpected) {
       this.#deadCanary = dead
     }
   }
@@ -196,23 +196,29 @@ export class Reloads {
     const output =
       failure.failure === 'crashes' ? deadCanary?.output : (livingOutput ?? deadCanary?.output)
     // Unless the canary ran side by side, the new options stay in effect for now.
-    this.#lifecycle.notifyReloadEnded(!failure.isSideBySide)
+    this.#lifecycle.notifyReloadEnded(failure.onRejection !== 'drainCanary')
     parent.rejectRelease(failure.generation)
     await parent.actions.outputFlushed
     const evidence = describeCanaryFailure(failure, deadCanary, output?.lastError?.message)
-    const servingText = failure.isSideBySide
-      ? describeServing(parent)
-      : await this.#undoSwitch(parent, signal)
+    const servingText =
+      failure.onRejection === 'drainCanary'
+        ? describeServing(parent)
+        : await this.#undoSwitch(parent, failure.onRejection, signal)
     this.#failReload(result, new KidError(`reload failed: ${evidence}; ${servingText}`))
   }
 
   /**
    * Rolls back a release that failed after the old kids were drained. Returns what is serving now.
    */
-  async #undoSwitch(parent: Parent, signal: AbortSignal): Promise<string> {
-    const { current, reload } = parent.state.generations
-    if (parent.options.reloadStep === 0) {
-      const oldKidsSuffix = reload === undefined ? '' : ' beside the remaining old kids'
+  async #undoSwitch(
+    parent: Parent,
+    onRejection: 'rollBack' | 'keep',
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { current } = parent.state.generations
+    if (onRejection === 'keep') {
+      const oldKidsSuffix =
+        parent.state.rollout === undefined ? '' : ' beside the remaining old kids'
       return `generation ${current} keeps serving${oldKidsSuffix}: with reloadStep 0 there is no automatic rollback`
     }
     try {
@@ -335,8 +341,9 @@ function describeServing(parent: Parent | undefined): string {
   if (isEmpty && keepsIndexZero(settings)) {
     return 'no kid is serving, and clients are waiting: the parent retries every second'
   }
-  const { current, reload } = generations
   const predicate =
-    reload === undefined ? 'keeps serving' : 'serves alongside older kids until the rest come up'
-  return `generation ${current} ${predicate}`
+    poolRollout(parent.state) === undefined
+      ? 'keeps serving'
+      : 'serves alongside older kids until the rest come up'
+  return `generation ${generations.current} ${predicate}`
 }

@@ -6,6 +6,7 @@ import { buildCanaryReport } from '../../../src/features/admin/report/canary.js'
 import { ProcessSampler } from '../../../src/features/admin/report/processes.js'
 import { oldestConnections, ReportCache } from '../../../src/features/admin/report/report.js'
 import type { ParentView } from '../../../src/parent/loop/parent-view.js'
+import { setCanary, setRollout } from '../../core/rollouts.js'
 import { epoch, FakeClock } from '../../harness/fake-clock.js'
 import { createCollector, emptyInputs } from './scripted-collector.js'
 
@@ -112,11 +113,10 @@ test('report: a halted reload is not in progress, and times are in epoch millise
   t.has(freshReport(), { reloading: false, overloadedSince: 0, overloadToldSince: 0 })
   t.equal(freshReport().machine, undefined)
   for (const isHalted of [true, false]) {
-    Object.assign(state.generations, { reload: { isHalted } })
+    setRollout(state, { phase: isHalted ? 'halted' : 'replacing' })
     t.equal(freshReport().reloading, !isHalted)
   }
-  const canary = { generation: 2, fresh: {}, old: {} }
-  Object.assign(state.generations, { reload: undefined, canary })
+  setCanary(state)
   state.overload.began = 70
   inputs.loggedOverload = () => ({ since: 50, last: 60 })
   collector.sample()

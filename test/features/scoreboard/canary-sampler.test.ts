@@ -6,6 +6,7 @@ import {
   CanarySampler,
   ReleaseSums,
 } from '../../../src/features/scoreboard/parent/canary-sampler.js'
+import { setCanary } from '../../core/rollouts.js'
 import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 import { KidEntry } from './kid-entry.js'
@@ -17,15 +18,15 @@ function setUp(t: Test) {
   server.setKid(3, { generation: 2, isCanary: true, slots: 0 })
   const kids = [new KidEntry(), new KidEntry(), new KidEntry()] as const
   const sampler = new CanarySampler(server.view, (kid) => kids[kid - 1]?.read())
-  const { generations } = server.scenario.state
+  const { state } = server.scenario
   const emit = (type: string, kid?: number) => sampler.onEvent({ type, kid } as ReportedEffect)
-  const begin = (changes = {}) => {
-    const canary = { generation: 2, durationMs: 0, isSideBySide: true, ...changes }
-    Object.assign(generations, { canary })
+  const begin = ({ generation = 2, durationMs = 0, isSideBySide = true } = {}) => {
+    setCanary(state, durationMs, { generation })
+    if (!isSideBySide) state.generations.current = generation
     emit('canaryBegan')
   }
   const takeResponses = () => server.dispatched.splice(0).filter(({ type }) => type === 'responses')
-  return { clock, server, kids, sampler, generations, emit, begin, takeResponses }
+  return { clock, server, kids, sampler, state, emit, begin, takeResponses }
 }
 
 const counts = (requests: number, errors = 0, status500 = 0) => ({ requests, errors, status500 })
@@ -64,7 +65,7 @@ test('CanarySampler: counts each response since the start once, for its release'
 })
 
 test('CanarySampler: a check samples more often than a canary, until it is over', async (t) => {
-  const { clock, server, sampler, generations, begin, takeResponses } = setUp(t)
+  const { clock, server, sampler, state, begin, takeResponses } = setUp(t)
   server.setKid(3, { slots: 1 })
   for (const [durationMs, sampleCount] of [
     [0, 8],
@@ -74,7 +75,7 @@ test('CanarySampler: a check samples more often than a canary, until it is over'
     clock.advance(200)
     t.equal(takeResponses().length, sampleCount)
   }
-  generations.canary = undefined
+  state.rollout = undefined
   clock.advance(100)
   t.strictSame([sampler.sums, clock.timerCount], [undefined, 0])
 })

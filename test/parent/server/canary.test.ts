@@ -1,8 +1,7 @@
 /** Tests when a reload runs a canary, and what the log and the status show about it. */
 
 import { test } from 'tap'
-import { newCanary } from '../../../src/core/canary/canary-record.js'
-import { newState, type Reload, type State } from '../../../src/core/state.js'
+import { newState, type State } from '../../../src/core/state.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import { buildCoreSettings } from '../../../src/parent/loop/settings.js'
@@ -18,6 +17,7 @@ import {
   resolveCanaryCheck,
   validateReloadMode,
 } from '../../../src/parent/server/reload-mode.js'
+import { setCanary, setRollout } from '../../core/rollouts.js'
 
 const handler = { handler: '/h.js' }
 
@@ -61,7 +61,7 @@ test('reload mode: a requested canary needs one serving release that can share i
   const [parked, neverUp, mixed] = [servingState(), servingState(), servingState()]
   parked.phase = 'parked'
   neverUp.pool.everUp = false
-  mixed.generations.reload = {} as Reload
+  setRollout(mixed)
   const cases: [PreforkerOptions, State, RegExp][] = [
     [{ server: 'server' }, servingState(), /with server/],
     [handler, servingState({ server: 'server' }), /with server/],
@@ -79,18 +79,16 @@ const old = { requests: 90, status500: 3, errors: 4, crashes: 1 }
 
 test('canary status: compares both releases, and has a start time once its kid is up', async (t) => {
   const state = servingState()
-  const { generations, settings } = state
   t.equal(getCanaryStatus(state, 0), undefined)
-  const plan = { generation: 2, settings, durationMs: 500, isSideBySide: true }
-  generations.canary = { ...newCanary(plan, 0), fresh, old }
+  const canary = Object.assign(setCanary(state, 500), { fresh, old })
   t.strictSame(getCanaryStatus(state, 1_000), {
     durationMs: 500,
     since: undefined,
     new: { generation: 2, requests: 40, errors: 12, crashes: 2 },
     old: { generation: 1, requests: 90, errors: 4, crashes: 1 },
   })
-  generations.canary.upAt = 20.4
-  Object.assign(generations, { current: 2, reload: { from: 1 } })
+  canary.upAt = 20.4
+  state.generations.current = 2
   t.has(getCanaryStatus(state, 1_000), { since: 1_020, old: { generation: 1 } })
 })
 

@@ -1,6 +1,7 @@
 /** Decides whether a running server has no kid and cannot start one. Pure. */
 
 import { keepsIndexZero } from '../../../core/pool/pool.js'
+import { poolRollout } from '../../../core/rollout/rollout-record.js'
 import { canServe } from '../../../core/units/members.js'
 import type { KidView, StateView } from '../../../core/view.js'
 
@@ -9,7 +10,7 @@ const maxStartMs = 10_000
 
 /** `waiting` is the number of connections in the backlogs. */
 export function isFailing(state: StateView, waitingCount: number, now: number): boolean {
-  const { phase, pool, settings, generations } = state
+  const { phase, pool, settings } = state
   const isRelevant = (kid: KidView) =>
     kid.stage !== 'up' || canServe(kid) || state.listeners.length === 0
   const kids = [...state.kids.values()].filter(isRelevant)
@@ -17,7 +18,7 @@ export function isFailing(state: StateView, waitingCount: number, now: number): 
   const startingKids = kids.filter(({ stage }) => stage === 'pending')
   // With `reloadStep: 0`, a reload has no kid for as long as the app takes to start.
   const isStuck = startingKids.some(({ since }) => now - since > maxStartMs)
-  if (isStuck && generations.reload === undefined) return true
+  if (isStuck && poolRollout(state) === undefined) return true
   if (now < pool.faults.backoffUntil) return true
   // The list of deaths is cleared as soon as a kid comes up.
   if (pool.budget.deaths.length === 0) return false

@@ -148,8 +148,7 @@ function buildServerReport(collector: StatusCollector) {
 }
 
 function isReloading(state: StateView | undefined): boolean {
-  const { reload, canary } = state?.generations ?? {}
-  return canary !== undefined || reload?.isHalted === false
+  return state?.rollout !== undefined && state.rollout.phase !== 'halted'
 }
 
 function buildKidReport(collector: StatusCollector, kid: KidStatus, epoch: number) {

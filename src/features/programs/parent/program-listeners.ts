@@ -321,11 +321,11 @@ export class ProgramListeners {
  * ports.
  */
 export function portWaitInReload(
-  { kids, generations }: StateView,
+  { kids, generations, rollout }: StateView,
   waitMs = minPortWaitMs,
 ): number | undefined {
   const upKids = [...kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
-  const newestGeneration = generations.canary?.generation ?? generations.current
+  const newestGeneration = rollout?.generation ?? generations.current
   // The kid of a promoted canary is replaced like an old one.
   const isOld = ({ generation, replaceReason }: KidView) =>
     generation !== newestGeneration || replaceReason === 'reload'

@@ -3,10 +3,10 @@
  * verdict.
  */
 
-import type { ResponseCounts } from '../../../core/canary/verdict.js'
 import type { ReportedEffect } from '../../../core/events.js'
 import type { KidNumber } from '../../../core/numbers.js'
-import type { StateView } from '../../../core/view.js'
+import { isSideBySide } from '../../../core/rollout/rollout-record.js'
+import type { ResponseCounts } from '../../../core/rollout/verdict.js'
 import { escapeInvisible } from '../../../parent/kids/kid-output.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
@@ -101,7 +101,7 @@ export class CanarySampler implements ParentFeature {
   #startSampling(): void {
     this.close()
     const { parent } = this.#server
-    const canary = parent?.state.generations.canary
+    const canary = parent?.state.rollout?.canary
     if (parent === undefined || canary === undefined) return
     this.sums = { fresh: new ReleaseSums(), old: new ReleaseSums() }
     this.#isCounting = false
@@ -111,7 +111,7 @@ export class CanarySampler implements ParentFeature {
       // If the old kids drain first, they may send no more responses to compare with.
       const isRecent =
         performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
-      if (!canary.isSideBySide && isRecent) this.sums.old.addHistory(entry)
+      if (!isSideBySide(parent.state) && isRecent) this.sums.old.addHistory(entry)
     }
     const intervalMs = canary.durationMs === 0 ? checkIntervalMs : canaryIntervalMs
     this.#timer = setInterval(() => this.#sample(), intervalMs).unref()
@@ -121,17 +121,17 @@ export class CanarySampler implements ParentFeature {
     const { parent } = this.#server
     const { sums } = this
     if (sums === undefined) return
-    const canary = parent?.state.generations.canary
-    if (parent === undefined || canary === undefined) {
+    const { canary, generation } = parent?.state.rollout ?? {}
+    if (parent === undefined || canary === undefined || generation === undefined) {
       this.close()
       return
     }
-    const entries = this.#readAll(parent, canary)
+    const entries = this.#readAll(parent, generation)
     let busiest = { kid: undefined as KidNumber | undefined, count: 0 }
     for (const [kid, entry] of entries) {
       const previous = this.#entries.get(kid)
       this.#entries.set(kid, entry)
-      const isFresh = parent.state.kids.get(kid)?.generation === canary.generation
+      const isFresh = parent.state.kids.get(kid)?.generation === generation
       const count = countResponses(entry) - (previous === undefined ? 0 : countResponses(previous))
       sums[isFresh ? 'fresh' : 'old'].addChange(entry, previous)
       if (isFresh) this.#recordNewRelease(entry)
@@ -141,7 +141,7 @@ export class CanarySampler implements ParentFeature {
     if (!this.#isCounting) return
     parent.dispatch({
       type: 'responses',
-      generation: canary.generation,
+      generation,
       fresh: sums.fresh.responses,
       old: sums.old.responses,
       failingPath: this.#failingPath,
@@ -156,13 +156,10 @@ export class CanarySampler implements ParentFeature {
   }
 
   /** Skips kids that are still warming up, and draining kids of an earlier canary. */
-  #readAll(
-    { state }: ParentView,
-    canary?: StateView['generations']['canary'],
-  ): Map<KidNumber, Entry> {
+  #readAll({ state }: ParentView, checkedGeneration?: number): Map<KidNumber, Entry> {
     const entries = new Map<KidNumber, Entry>()
     for (const { number, slots, isCanary, generation } of state.kids.values()) {
-      if (slots === 0 || (isCanary && generation !== canary?.generation)) continue
+      if (slots === 0 || (isCanary && generation !== checkedGeneration)) continue
       const entry = this.#readEntry(number)
       if (entry !== undefined) entries.set(number, entry)
     }

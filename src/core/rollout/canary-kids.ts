@@ -3,16 +3,15 @@
 import type { Kid } from '../kids/kid-record.js'
 import type { CoreSettings } from '../settings.js'
 import type { State } from '../state.js'
-import type { Canary } from './canary-record.js'
 
-/** The kids that run the release under test. */
-export function canaryKids({ kids }: State, { generation }: Canary): Kid[] {
-  return [...kids.values()].filter((kid) => kid.generation === generation)
+/** The kids of the generation that is being rolled out. */
+export function rolloutKids({ kids, rollout }: State): Kid[] {
+  return [...kids.values()].filter((kid) => kid.generation === rollout?.generation)
 }
 
 /** The settings that apply to a kid. A canary kid uses those of its own release. */
-export function settingsForKid({ generations, settings }: State, kid: Kid): CoreSettings {
-  return generations.canary?.generation === kid.generation ? generations.canary.settings : settings
+export function settingsForKid({ rollout, settings }: State, kid: Kid): CoreSettings {
+  return rollout?.canary && rollout.generation === kid.generation ? rollout.settings : settings
 }
 
 /**
@@ -20,8 +19,8 @@ export function settingsForKid({ generations, settings }: State, kid: Kid): Core
  */
 export function recordTraffic(state: State, kid: Kid, count: number, now: number): void {
   state.traffic.lastAt = now
-  const { canary } = state.generations
+  const canary = state.rollout?.canary
   if (canary === undefined || canary.countsResponses) return
-  const side = kid.generation === canary.generation ? canary.fresh : canary.old
+  const side = kid.generation === state.rollout?.generation ? canary.fresh : canary.old
   side.requests += count
 }

@@ -3,21 +3,11 @@
  * at a time to save memory.
  */
 
-import type { CoreSettings } from '../settings.js'
+import { getPoolNeed } from '../pool/pool.js'
 import { census, type Step } from '../step.js'
-import { getPoolNeed } from './pool.js'
-import { hasRoomForProcess, replacesInPlace } from './replace-in-place.js'
-
-/** The fraction of the pool that a reload replaces at a time, unless `reloadStep` is a number. */
-const defaultReloadFraction = 1 / 4
-
-/** How many new kids may be starting at once in a reload that replaces `kids` kids. */
-export function maxConcurrentStarts({ reloadStep }: CoreSettings, kids: number): number {
-  if (reloadStep === 'all') return kids
-  return Number.isFinite(reloadStep)
-    ? reloadStep
-    : Math.max(1, Math.floor(kids * defaultReloadFraction))
-}
+import { hasRoomForProcess } from './replace-in-place.js'
+import { poolRollout } from './rollout-record.js'
+import { replacesInPlace } from './strategies.js'
 
 /**
  * Whether the next spawn must wait: for a generation's first kid that starts alone, for the kids
@@ -25,13 +15,14 @@ export function maxConcurrentStarts({ reloadStep }: CoreSettings, kids: number):
  */
 export function mustDelaySpawn(step: Step, unservedCount: number): boolean {
   const { generations, settings } = step.state
-  const { reload, proven, current } = generations
+  const { proven, current } = generations
   const { pending } = census(step).kept
   if (settings.startsAlone && proven < current && pending > 0) return true
   if (replacesInPlace(settings)) return !hasRoomForProcess(step, unservedCount)
+  const rollout = poolRollout(step.state)
   return (
-    reload !== undefined &&
-    pending >= reload.maxStarting &&
+    rollout !== undefined &&
+    pending >= rollout.maxStarting &&
     !needsKidDespiteOldOnes(step, unservedCount)
   )
 }

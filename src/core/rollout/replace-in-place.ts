@@ -3,15 +3,9 @@
  * twice.
  */
 
-import type { CoreSettings } from '../settings.js'
+import { getPoolNeed } from '../pool/pool.js'
 import { census, type Step } from '../step.js'
 import { isForking, isInUnit } from '../units/members.js'
-import { getPoolNeed } from './pool.js'
-
-/** Whether a successor must not run at the same time as the kid that it replaces. */
-export function replacesInPlace({ reloadStep }: Pick<CoreSettings, 'reloadStep'>): boolean {
-  return reloadStep === 0
-}
 
 /** Whether another process may start, because an old one has exited or the pool may grow. */
 export function hasRoomForProcess(step: Step, unservedCount: number): boolean {

@@ -3,11 +3,12 @@
  * turn.
  */
 
+import { sendUnpark } from '../kids/keep-alive.js'
 import { markKidUp } from '../statuses.js'
 import { type Step, scheduleTurn } from '../step.js'
 import { isWorker } from '../units/members.js'
-import { drainReplacedKid, finishReloadIfDone } from './generations.js'
-import { sendUnpark } from './keep-alive.js'
+import { drainReplacedKid, finishReloadIfDone, markServing } from './rollout.js'
+import { switchesAtOnce } from './strategies.js'
 
 /**
  * How long before the switch the old kids start closing keep-alive connections, on which clients
@@ -21,32 +22,32 @@ const closeNoticeMs = 1_000
  */
 export function switchOver(step: Step): void {
   const { state, now, effects } = step
-  const { generations, pool, settings } = state
-  const { reload, current } = generations
-  if (settings.reloadStep !== 'all' || reload === undefined || reload.up) return
+  const { rollout, pool } = state
+  if (rollout?.phase !== 'starting' || !switchesAtOnce(rollout.settings)) return
+  const current = rollout.generation
   const newKids = [...state.kids.values()].filter(
     (kid) => kid.generation === current && kid.stage === 'pending' && !isWorker(kid),
   )
   const readyKids = newKids.filter(
     ({ readySlots, unit }) => readySlots > 0 && unit?.hasStarted !== false,
   )
-  if (reload.switchAt === undefined) {
+  if (rollout.switchAt === undefined) {
     if (pool.initialKidsLeft > 0 || readyKids.length === 0 || readyKids.length < newKids.length)
       return
     const oldKids = [...state.kids.values()].filter(({ stage }) => stage === 'up')
     for (const { number } of oldKids) effects.push({ type: 'closing', kid: number })
-    reload.switchAt = oldKids.length === 0 ? now : now + closeNoticeMs
+    rollout.switchAt = oldKids.length === 0 ? now : now + closeNoticeMs
   }
-  if (now < reload.switchAt) {
-    scheduleTurn(step, reload.switchAt)
+  if (now < rollout.switchAt) {
+    scheduleTurn(step, rollout.switchAt)
     return
   }
   if (readyKids.length === 0) {
     // All new kids have died in the meantime. Wait for their replacements.
-    reload.switchAt = undefined
+    rollout.switchAt = undefined
     return
   }
-  reload.up = true
+  markServing(rollout)
   for (const kid of readyKids) markKidUp(step, kid, kid.readySlots)
   for (const kid of state.kids.values()) {
     if (kid.replaceReason === 'reload') drainReplacedKid(step, kid)

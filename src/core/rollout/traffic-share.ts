@@ -6,7 +6,7 @@ import type { KidNumber } from '../numbers.js'
 import type { State } from '../state.js'
 import type { Step } from '../step.js'
 import { canServe } from '../units/members.js'
-import { canaryKids } from './canary-kids.js'
+import { rolloutKids } from './canary-kids.js'
 import type { Canary } from './canary-record.js'
 
 /*
@@ -23,16 +23,17 @@ export function isServing(kid: Kid): boolean {
   return kid.stage === 'up' && canServe(kid)
 }
 
-function countOldKids({ kids }: State, { generation }: Canary): number {
+function countOldKids({ kids, rollout }: State): number {
   let count = 0
-  for (const kid of kids.values()) if (kid.generation !== generation && isServing(kid)) count++
+  for (const kid of kids.values())
+    if (kid.generation !== rollout?.generation && isServing(kid)) count++
   return count
 }
 
 /** How many requests the canary is behind its share; negative if it is ahead. */
 function trafficDeficit(state: State, canary: Canary): number {
   const { fresh, old, shareBaseline, durationMs } = canary
-  const oldShares = durationMs === 0 ? 1 : Math.max(1, countOldKids(state, canary))
+  const oldShares = durationMs === 0 ? 1 : Math.max(1, countOldKids(state))
   return (old.requests - shareBaseline.old) / oldShares - (fresh.requests - shareBaseline.fresh)
 }
 
@@ -42,9 +43,9 @@ export function updateTrafficShare(state: State, canary: Canary): void {
 }
 
 /** Tie-breaker between equally loaded kids: the lower rank is ordered first. */
-export function canaryRank(canary: Canary, { generation }: Kid): number {
-  if (generation !== canary.generation) return 0
-  return canary.wantsTraffic ? -1 : 1
+export function canaryRank({ rollout }: State, { generation }: Kid): number {
+  if (rollout?.canary === undefined || generation !== rollout.generation) return 0
+  return rollout.canary.wantsTraffic ? -1 : 1
 }
 
 /**
@@ -57,8 +58,8 @@ export function rebalanceKeepAliveClients(
   busiestOld: KidNumber | undefined,
 ): void {
   const { state, effects } = step
-  const servingCanaryKid = canaryKids(state, canary).find(isServing)
-  if (servingCanaryKid === undefined || countOldKids(state, canary) === 0) return
+  const servingCanaryKid = rolloutKids(state).find(isServing)
+  if (servingCanaryKid === undefined || countOldKids(state) === 0) return
   const deficit = trafficDeficit(state, canary)
   if (Math.abs(deficit) < 1) return
   const kid = deficit < 0 ? servingCanaryKid : busiestOld && state.kids.get(busiestOld)

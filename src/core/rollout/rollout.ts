@@ -1,22 +1,22 @@
 /**
- * Rolling reloads: a new generation of kids starts next to the old one, or in place of it. Each new
- * kid that comes up lets one old kid drain.
+ * Moves a reload through its phases: a new generation of kids starts next to the old one, or in
+ * place of it. Each new kid that comes up lets one old kid drain.
  */
 
-import { canaryKids } from '../canary/canary-kids.js'
-import type { Canary } from '../canary/canary-record.js'
-import { replacesInPlace } from '../pool/replace-in-place.js'
-import { maxConcurrentStarts } from '../pool/spawn-throttle.js'
+import { isPoolMember } from '../kids/indexes.js'
+import type { Kid } from '../kids/kid-record.js'
+import { isExiting } from '../kids/kid-states.js'
+import { compareLoad } from '../kids/load.js'
+import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
+import { drainKid, drainKidPromptly, killKid } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
-import { newFinishedKids, type Reload, type State } from '../state.js'
+import { newFinishedKids, type State } from '../state.js'
 import { census, type Step } from '../step.js'
 import { isWorker, markForking } from '../units/members.js'
-import { isPoolMember } from './indexes.js'
-import type { Kid } from './kid-record.js'
-import { isExiting } from './kid-states.js'
-import { compareLoad } from './load.js'
-import { isNearConnectionLimit, markForReplacement } from './recycling.js'
-import { drainKid, drainKidPromptly, killKid } from './termination.js'
+import { rolloutKids } from './canary-kids.js'
+import type { Canary } from './canary-record.js'
+import { enterPhase, newRollout, poolRollout, type Rollout } from './rollout-record.js'
+import { replacesInPlace, strategyOf, switchesAtOnce } from './strategies.js'
 
 /** A reload counts as stuck after this many consecutive new kids have failed to start. */
 const maxStartFailures = 3
@@ -25,16 +25,21 @@ const maxStartFailures = 3
  * Begins a reload, which spawns as many new kids as there are old ones. A reload in progress just
  * continues, unless its new kids are already serving: then they are replaced too.
  */
-export function beginReload(step: Step, settings: CoreSettings): void {
+export function beginRollout(step: Step, settings: CoreSettings, canary?: Canary): void {
   const { state } = step
   if (state.phase === 'parked') state.phase = 'running'
-  if (state.phase !== 'running' || state.generations.reload?.up === false) return
-  beginGeneration(step, ++state.generations.last, settings)
+  if (state.phase !== 'running' || state.rollout?.phase === 'starting') return
+  const { generations } = state
+  const previous = { generation: generations.current, settings: state.settings }
+  const rollout = newRollout({ generation: ++generations.last, settings, previous, canary })
+  state.rollout = rollout
+  if (canary === undefined || !strategyOf(settings).checksSideBySide) makeCurrent(step, rollout)
 }
 
-/** Makes a generation the current one, and marks the kids of the pool for replacement. */
-function beginGeneration(step: Step, generation: number, settings: CoreSettings): Reload {
+/** Makes the new generation the current one, and marks the kids of the pool for replacement. */
+function makeCurrent(step: Step, rollout: Rollout): void {
   const { state, now } = step
+  const { generation, settings } = rollout
   const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary && !isWorker(kid))
   const oldKidCount = poolKids.filter((kid) => !isExiting(kid)).length
   // Start at least one kid, even in an on-demand pool, to prove that the new handler loads.
@@ -42,16 +47,10 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
     settings.maxKids,
     Math.max(1, settings.startKids, oldKidCount),
   )
-  const reload: Reload = {
-    from: state.generations.current,
-    settings: state.settings,
-    up: false,
-    maxStarting: maxConcurrentStarts(settings, state.pool.initialKidsLeft),
-    failures: 0,
-    switchAt: undefined,
-    isHalted: false,
-  }
-  state.generations.reload = reload
+  rollout.maxStarting = strategyOf(settings).maxStarting(
+    state.pool.initialKidsLeft,
+    settings.reloadStep,
+  )
   state.settings = settings
   state.generations.current = generation
   // The new release does not inherit the restart backoff of the old one.
@@ -62,17 +61,20 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
   state.pool.finished = newFinishedKids()
   for (const kid of poolKids) markForReplacement(kid, 'reload')
   step.census = undefined
-  return reload
 }
 
-/**
- * Begins the actual reload after a side-by-side canary has passed, and moves its kids into the
- * pool.
- */
-export function adoptCanary(step: Step, { generation, settings, durationMs }: Canary): void {
-  const { kids, pool } = step.state
-  beginGeneration(step, generation, settings).up = true
-  const adoptedKids = [...kids.values()].filter((kid) => kid.generation === generation)
+/** Ends the check, and lets the rollout go on with or without a verdict. */
+export function endCheck(rollout: Rollout): void {
+  rollout.canary = undefined
+  if (rollout.phase === 'checking') enterPhase(rollout, 'replacing')
+}
+
+/** Begins to replace the pool after a side-by-side check, and moves the canary's kids into it. */
+export function adoptCanary(step: Step, rollout: Rollout, { durationMs }: Canary): void {
+  const { pool } = step.state
+  const { generation } = rollout
+  makeCurrent(step, rollout)
+  const adoptedKids = rolloutKids(step.state)
   for (const kid of adoptedKids) {
     kid.isCanary = false
     if (isWorker(kid)) continue
@@ -87,38 +89,42 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
 
 /** Whether old kids must stay, because an in-place reload awaits its verdict or has failed. */
 function mustKeepOldKids({ state }: Step): boolean {
-  const { reload, canary } = state.generations
-  if (reload === undefined || !reload.up) return false
-  if (reload.isHalted) return true
-  if (canary === undefined || !replacesInPlace(state.settings)) return false
+  const phase = poolRollout(state)?.phase
+  if (phase === 'halted') return true
+  if (phase !== 'checking' || !replacesInPlace(state.settings)) return false
   // If the new kid has died, an old one must exit to make room for the next attempt.
-  return canaryKids(state, canary).length > 0
+  return rolloutKids(state).length > 0
 }
 
 /** Stops a reload that cannot be rolled back. The remaining old kids stay until the next reload. */
-export function haltReload(step: Step): void {
-  const { reload } = step.state.generations
-  if (reload !== undefined) reload.isHalted = true
+export function haltRollout(step: Step, rollout: Rollout): void {
+  rollout.canary = undefined
+  enterPhase(rollout, 'halted')
   finishReloadIfDone(step)
 }
 
-/** Whether a new kid must stay pending until its whole generation is up (`reloadStep: 'all'`). */
-export function waitsForGeneration({ generations, settings }: State, { generation }: Kid): boolean {
-  const { reload, current } = generations
-  return settings.reloadStep === 'all' && reload?.up === false && generation === current
+/** Whether a new kid must stay pending until its whole generation is up. */
+export function waitsForGeneration({ rollout }: State, { generation }: Kid): boolean {
+  return (
+    rollout?.generation === generation &&
+    rollout.phase === 'starting' &&
+    switchesAtOnce(rollout.settings)
+  )
+}
+
+/** Ends the starting phase, because new kids serve clients from now on. */
+export function markServing(rollout: Rollout): void {
+  if (rollout.phase === 'starting') enterPhase(rollout, rollout.canary ? 'checking' : 'replacing')
 }
 
 /** Handles a new kid that has come up: one of the kids marked for replacement may now drain. */
 export function onSuccessorUp(step: Step, successor: Kid): void {
   if (successor.isCanary) return
-  const { generations } = step.state
-  const { reload, current } = generations
-  if (successor.generation === current) {
-    generations.proven = current
-    if (reload !== undefined) {
-      reload.up = true
-      reload.failures = 0
-    }
+  const { generations, rollout } = step.state
+  if (successor.generation === generations.current) generations.proven = generations.current
+  if (successor.generation === rollout?.generation) {
+    markServing(rollout)
+    rollout.startFailures = 0
   }
   if (successor.replaceReason === '') {
     if (successor.unit !== undefined) drainAllReplacedKids(step)
@@ -176,13 +182,12 @@ export function drainReplacedKid(step: Step, kid: Kid): void {
  * Ends a reload early. If no new kid has been up yet, the old generation and settings are restored.
  */
 export function cancelReload(state: State): void {
-  const { reload } = state.generations
+  const rollout = poolRollout(state)
   state.pool.initialKidsLeft = 0
-  state.generations.reload = undefined
-  state.generations.canary = undefined
-  if (reload === undefined || reload.up) return
-  state.generations.current = reload.from
-  state.settings = reload.settings
+  state.rollout = undefined
+  if (rollout?.phase !== 'starting') return
+  state.generations.current = rollout.previous.generation
+  state.settings = rollout.previous.settings
 }
 
 /**
@@ -192,12 +197,12 @@ export function cancelReload(state: State): void {
  */
 export function failReload(step: Step, dead: Kid): void {
   const { state, effects } = step
-  const { reload } = state.generations
+  const rollout = poolRollout(state)
   const failedGeneration = state.generations.current
-  if (reload === undefined || dead.generation !== failedGeneration) return
-  if (reload.up || reload.switchAt !== undefined) {
-    if (++reload.failures !== maxStartFailures || reload.isHalted) return
-    state.generations.canary = undefined
+  if (rollout === undefined || dead.generation !== failedGeneration) return
+  if (rollout.phase !== 'starting' || rollout.switchAt !== undefined) {
+    if (++rollout.startFailures !== maxStartFailures || rollout.phase === 'halted') return
+    endCheck(rollout)
     effects.push({ type: 'reloadStuck', generation: failedGeneration, kid: dead.number })
     return
   }
@@ -221,14 +226,13 @@ export function failReload(step: Step, dead: Kid): void {
  */
 export function finishReloadIfDone(step: Step): void {
   const { state, effects } = step
-  const { reload, canary } = state.generations
-  if (reload === undefined || !reload.up || state.pool.initialKidsLeft > 0) return
-  if (canary !== undefined) return
+  const phase = state.rollout?.phase
+  if ((phase !== 'replacing' && phase !== 'halted') || state.pool.initialKidsLeft > 0) return
   // Do not wait for pending kids: if kids are short-lived, there is always one.
   const isOld = (kid: Kid) => !isExiting(kid) && kid.generation !== state.generations.current
   if ([...state.kids.values()].some(isOld)) return
-  state.generations.reload = undefined
-  if (reload.isHalted) return
+  state.rollout = undefined
+  if (phase === 'halted') return
   for (const kid of state.kids.values())
     if (isPromotedCanary(state, kid)) drainReplacedKid(step, kid)
   effects.push({ type: 'reloaded', generation: state.generations.current })

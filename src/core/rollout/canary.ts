@@ -2,7 +2,6 @@
 
 import type { Event } from '../events.js'
 import { ping } from '../kids/blocked-kids.js'
-import { adoptCanary, beginReload, finishReloadIfDone, haltReload } from '../kids/generations.js'
 import { lowestFreeIndex } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isBlocked, isExiting } from '../kids/kid-states.js'
@@ -13,8 +12,18 @@ import type { CoreSettings } from '../settings.js'
 import type { State } from '../state.js'
 import { type Step, scheduleTurn } from '../step.js'
 import { isForking, isWorker } from '../units/members.js'
-import { canaryKids } from './canary-kids.js'
+import { rolloutKids } from './canary-kids.js'
 import { type Canary, newCanary } from './canary-record.js'
+import {
+  adoptCanary,
+  beginRollout,
+  endCheck,
+  finishReloadIfDone,
+  haltRollout,
+  markServing,
+} from './rollout.js'
+import { isSideBySide, poolRollout, type Rollout } from './rollout-record.js'
+import { strategyOf } from './strategies.js'
 import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
 import { checkDurationMs, judgeRelease, minCrashes, type VerdictInput } from './verdict.js'
 
@@ -23,7 +32,7 @@ import { checkDurationMs, judgeRelease, minCrashes, type VerdictInput } from './
  * old generation is still the current one: its settings apply, and kids that exit are replaced from
  * it. If the canary passes, the actual reload begins. If it fails, there is nothing to restore.
  *
- * With `reloadStep` 0 or 'all' the two releases must not run side by side, so the reload begins
+ * With the other strategies the two releases must not run side by side, so the reload begins
  * immediately and the canary only delays its completion.
  */
 
@@ -35,43 +44,34 @@ const minTrafficRequests = 10
 /** Begins a reload, with a canary if `check` requests one and there is traffic to compare. */
 export function onReload(step: Step, { settings, check }: Event & { type: 'reload' }): void {
   const { state, now, effects } = step
-  const { generations } = state
   abortCanary(step, 'another reload has begun')
-  const isSideBySide = settings.reloadStep !== 0 && settings.reloadStep !== 'all'
-  if (check === undefined || !canRunCanary(step, settings, check.durationMs, isSideBySide)) {
-    beginReload(step, settings)
+  const { checksSideBySide } = strategyOf(settings)
+  if (check === undefined || !canRunCanary(step, settings, check.durationMs)) {
+    beginRollout(step, settings)
     return
   }
-  if (isSideBySide) generations.last++
-  else beginReload(step, settings)
-  const generation = generations.last
-  const durationMs = isSideBySide ? check.durationMs : 0
-  generations.canary = newCanary({ generation, settings, durationMs, isSideBySide }, now)
-  effects.push({ type: 'canaryBegan', generation })
+  beginRollout(step, settings, newCanary(checksSideBySide ? check.durationMs : 0, now))
+  effects.push({ type: 'canaryBegan', generation: state.generations.last })
 }
 
-function canRunCanary(
-  { state, now }: Step,
-  settings: CoreSettings,
-  durationMs: number,
-  isSideBySide: boolean,
-): boolean {
-  const { reload } = state.generations
+function canRunCanary({ state, now }: Step, settings: CoreSettings, durationMs: number): boolean {
+  const { rollout } = state
+  const { checksSideBySide } = strategyOf(settings)
   if (state.phase !== 'running' || !state.pool.everUp) return false
   // The parent cannot observe the traffic of servers that call accept() themselves.
   if (!settings.takesOrders || !state.settings.takesOrders) return false
   // A stuck reload leaves mixed generations, so there is no single baseline to compare with.
-  if (reload !== undefined && (isSideBySide || !reload.up)) return false
-  if (isSideBySide && durationMs > 0) return true
+  if (rollout !== undefined && (checksSideBySide || rollout.phase === 'starting')) return false
+  if (checksSideBySide && durationMs > 0) return true
   const hasOldKids = [...state.kids.values()].some(({ stage }) => stage === 'up')
   return hasOldKids && now < state.traffic.lastAt + quietAfterMs
 }
 
 /** Whether a side-by-side canary needs a kid spawned now. */
 export function needsCanaryKid(step: Step): boolean {
-  const { canary } = step.state.generations
-  if (!canary?.isSideBySide) return false
-  const kids = canaryKids(step.state, canary).filter((kid) => !isWorker(kid))
+  const canary = step.state.rollout?.canary
+  if (canary === undefined || !isSideBySide(step.state)) return false
+  const kids = rolloutKids(step.state).filter((kid) => !isWorker(kid))
   if (kids.some(isCrashing) || kids.some(isStaying)) return false
   if (step.now >= canary.spawnAt) return true
   scheduleTurn(step, canary.spawnAt)
@@ -82,23 +82,26 @@ export function needsCanaryKid(step: Step): boolean {
  * Whether even an on-demand pool must keep one old kid. Without it, a long canary would get all
  * requests, and there would be no baseline for its error rate.
  */
-export function needsOldKid({ generations }: State): boolean {
-  return (generations.canary?.durationMs ?? 0) > 0
+export function needsOldKid({ rollout }: State): boolean {
+  return (rollout?.canary?.durationMs ?? 0) > 0
 }
 
 /**
  * Programs run one-off work at index 0 or in `cluster.isPrimary`. A long canary is neither, unless
  * the program forks: then the canary is a whole unit with its own primary.
  */
-function needsOwnPrimary(state: State, { settings, durationMs }: Canary): boolean {
+function needsOwnPrimary(state: State, settings: CoreSettings, durationMs: number): boolean {
   return settings.startsAlone && (durationMs === 0 || isForking(state))
 }
 
 /** Adds the canary kid. Call this after `needsCanaryKid` has returned true. */
-export function addCanaryKid(step: Step, canary: Canary): Kid {
+export function addCanaryKid(
+  step: Step,
+  { generation, settings }: Rollout,
+  { durationMs }: Canary,
+): Kid {
   const { state } = step
-  const { generation, settings, durationMs } = canary
-  const isPrimary = needsOwnPrimary(state, canary)
+  const isPrimary = needsOwnPrimary(state, settings, durationMs)
   // A short canary becomes the first kid of its generation. A long one gets an index beyond the
   // pool.
   const poolSize = Math.max(state.settings.maxKids, settings.maxKids)
@@ -112,9 +115,10 @@ export function addCanaryKid(step: Step, canary: Canary): Kid {
 /** Handles a kid that came up. The first canary kid that serves clients starts the trial period. */
 export function updateCanaryOnKidUp(step: Step, kid: Kid): void {
   const { state, now, effects } = step
-  const { canary } = state.generations
-  if (canary?.generation !== kid.generation || kid.stage !== 'up') return
-  for (const otherKid of canaryKids(state, canary)) {
+  const { rollout } = state
+  if (!rollout?.canary || rollout.generation !== kid.generation || kid.stage !== 'up') return
+  const { canary, generation } = rollout
+  for (const otherKid of rolloutKids(state)) {
     const isRecycled =
       otherKid.isCanary && otherKid !== kid && otherKid.replaceReason !== '' && !isWorker(otherKid)
     if (isRecycled && !isExiting(otherKid)) drainKid(step, otherKid, otherKid.replaceReason)
@@ -124,32 +128,34 @@ export function updateCanaryOnKidUp(step: Step, kid: Kid): void {
   if (canary.fresh.crashes === 0) canary.evidenceKid = kid.number
   if (canary.upAt !== undefined) return
   canary.upAt = now
-  const { generation, durationMs } = canary
+  markServing(rollout)
+  const { durationMs } = canary
   effects.push({ type: 'canaryUp', generation, kid: kid.number, durationMs })
 }
 
 /** Counts a kid's death as a crash of its release, unless the exit was expected. */
 export function updateCanaryOnKidExit(step: Step, kid: Kid): void {
-  const { canary } = step.state.generations
-  if (canary === undefined || kid.isExitExpected) return
-  if (kid.generation !== canary.generation) {
+  const { rollout } = step.state
+  if (rollout?.canary === undefined || kid.isExitExpected) return
+  const { canary, generation } = rollout
+  if (kid.generation !== generation) {
     if (kid.slots > 0 && !kid.isCanary) canary.old.crashes++
-  } else if (canary.upAt !== undefined && (canary.isSideBySide || kid.slots > 0)) {
+  } else if (canary.upAt !== undefined && (isSideBySide(step.state) || kid.slots > 0)) {
     canary.fresh.crashes++
     canary.evidenceKid = kid.number
     canary.attempt = undefined
     canary.pingedAt = undefined
     if (canary.fresh.crashes >= minCrashes) canary.spawnAt = step.now + minSpawnBackoffMs
-  } else if (canary.isSideBySide && !isWorker(kid)) {
-    dropCanary(step, canary, 'its release does not start')
-    step.effects.push({ type: 'reloadFailed', generation: canary.generation, kid: kid.number })
+  } else if (isSideBySide(step.state) && !isWorker(kid)) {
+    dropCanary(step, rollout, 'its release does not start')
+    step.effects.push({ type: 'reloadFailed', generation, kid: kid.number })
   }
 }
 
 /** Stores the response counts of both releases, and rebalances the traffic. */
 export function onResponses(step: Step, event: Event & { type: 'responses' }): void {
-  const { canary } = step.state.generations
-  if (canary?.generation !== event.generation) return
+  const { canary, generation } = step.state.rollout ?? {}
+  if (canary === undefined || generation !== event.generation) return
   canary.countsResponses = true
   Object.assign(canary.fresh, event.fresh)
   Object.assign(canary.old, event.old)
@@ -160,9 +166,10 @@ export function onResponses(step: Step, event: Event & { type: 'responses' }): v
 /** Computes the verdict and acts on it. Call this in every turn of a running server. */
 export function reviewCanary(step: Step): void {
   const { state, now } = step
-  const { canary } = state.generations
-  if (canary === undefined) return
-  const kids = canaryKids(state, canary)
+  const { rollout } = state
+  if (rollout?.canary === undefined) return
+  const { canary, generation } = rollout
+  const kids = rolloutKids(state)
   // Let a default check finish: it is short, unless its kid is blocked.
   if (canary.isAwaited && (canary.durationMs > 0 || kids.some(isBlocked))) {
     abortCanary(step, 'another reload or an upgrade was requested')
@@ -174,8 +181,8 @@ export function reviewCanary(step: Step): void {
   updateTrafficShare(state, canary)
   const verdict = judgeRelease(collectVerdictInput(step, canary, kids, canary.upAt))
   if (verdict !== 'wait' && verdict !== 'pass') {
-    const { generation, fresh, old, failingPath, evidenceKid, isSideBySide } = canary
-    dropCanary(step, canary, 'its release has failed')
+    const { fresh, old, failingPath, evidenceKid } = canary
+    dropCanary(step, rollout, 'its release has failed')
     step.effects.push({
       type: 'canaryFailed',
       generation,
@@ -184,10 +191,10 @@ export function reviewCanary(step: Step): void {
       old: { ...old },
       failingPath,
       kid: evidenceKid,
-      isSideBySide,
+      onRejection: strategyOf(rollout.settings).onRejection,
     })
   } else if (canary.isPromoted || (verdict === 'pass' && isResponsive(step, canary, kids))) {
-    passCanary(step, canary)
+    passCanary(step, rollout, canary)
   } else if (verdict === 'wait') {
     canary.pingedAt = undefined
     const attemptEnd = (canary.attempt?.upAt ?? 0) + checkDurationMs
@@ -208,9 +215,9 @@ function collectVerdictInput(
   kids: readonly Kid[],
   upAt: number,
 ): VerdictInput {
-  const { fresh, old, durationMs, isSideBySide } = canary
+  const { fresh, old, durationMs } = canary
   // An on-demand pool replaces a crashed kid only when a client arrives, which may never happen.
-  const isVacant = !isSideBySide && kids.length === 0
+  const isVacant = !isSideBySide(state) && kids.length === 0
   const attempt = canary.attempt ?? (isVacant ? newAttempt(canary, now) : undefined)
   const { lastAt, responses } = state.traffic
   // A connection is counted when it starts, but counts as good only once it has ended.
@@ -245,38 +252,39 @@ function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean
   return silentKids.length === 0 && !kids.some(isCrashing)
 }
 
-function passCanary(step: Step, canary: Canary): void {
-  const { generation, durationMs, isPromoted, fresh } = canary
-  step.state.generations.canary = undefined
+function passCanary(step: Step, rollout: Rollout, canary: Canary): void {
+  const { generation } = rollout
+  const { durationMs, isPromoted, fresh } = canary
+  endCheck(rollout)
   step.effects.push({ type: 'canaryPassed', generation, durationMs, isPromoted, ...fresh })
-  if (canary.isSideBySide) adoptCanary(step, canary)
+  if (isSideBySide(step.state)) adoptCanary(step, rollout, canary)
   finishReloadIfDone(step)
 }
 
-/** Ends a canary without a verdict. `why` completes the sentence "it ends because". */
+/** Ends a canary without a verdict. `reason` completes the sentence "it ends because". */
 export function abortCanary(step: Step, reason: string): void {
-  const { canary, reload } = step.state.generations
-  if (canary === undefined) return
-  if (reload?.up === false) {
+  const { rollout } = step.state
+  if (rollout?.canary === undefined) return
+  if (poolRollout(step.state)?.phase === 'starting') {
     // No kid of the reload is up yet, so the reload just continues unchecked.
-    step.state.generations.canary = undefined
+    endCheck(rollout)
     return
   }
-  dropCanary(step, canary, reason)
-  step.effects.push({ type: 'canaryAborted', generation: canary.generation, why: reason })
+  dropCanary(step, rollout, reason)
+  step.effects.push({ type: 'canaryAborted', generation: rollout.generation, why: reason })
 }
 
 /**
  * Drains the kids of a side-by-side canary. Otherwise there is no rollback, so it halts the reload.
  */
-function dropCanary(step: Step, canary: Canary, reason: string): void {
-  step.state.generations.canary = undefined
-  if (!canary.isSideBySide) {
-    haltReload(step)
+function dropCanary(step: Step, rollout: Rollout, reason: string): void {
+  if (!isSideBySide(step.state)) {
+    haltRollout(step, rollout)
     return
   }
-  for (const kid of canaryKids(step.state, canary)) {
-    if (isExiting(kid)) continue
+  const kids = rolloutKids(step.state).filter((kid) => !isExiting(kid))
+  step.state.rollout = undefined
+  for (const kid of kids) {
     step.effects.push({ type: 'leaving', kid: kid.number, reason })
     drainKidPromptly(step, kid)
   }

@@ -1,23 +1,14 @@
 /** The state of a canary (a new release on trial with real traffic). */
 
 import type { KidNumber } from '../numbers.js'
-import type { CoreSettings } from '../settings.js'
 import type { ReleaseStats } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
 /** A release under test. Timestamps are on the parent's monotonic clock. */
 export interface Canary {
-  readonly generation: number
-  settings: CoreSettings
   /** How long the canary should run; 0 for the default check. */
   readonly durationMs: number
-  /**
-   * True if the canary is one extra kid next to the old generation, which is still the current one.
-   * False with `reloadStep` 0 or 'all': the reload is already in progress and waits for the
-   * verdict.
-   */
-  readonly isSideBySide: boolean
   readonly beganAt: number
   /** When the first canary kid came up. */
   upAt: number | undefined
@@ -47,12 +38,9 @@ export interface Canary {
   isAwaited: boolean
 }
 
-export function newCanary(
-  plan: Pick<Canary, 'generation' | 'settings' | 'durationMs' | 'isSideBySide'>,
-  now: number,
-): Canary {
+export function newCanary(durationMs: number, now: number): Canary {
   return {
-    ...plan,
+    durationMs,
     beganAt: now,
     upAt: undefined,
     attempt: undefined,

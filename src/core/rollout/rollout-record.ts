@@ -1,0 +1,69 @@
+/** The state of a reload, from its first new kid until its last old one is draining. */
+
+import { InternalError } from '../../common/errors.js'
+import type { CoreSettings } from '../settings.js'
+import type { Canary } from './canary-record.js'
+
+export type RolloutPhase =
+  | 'starting' // no new kid serves yet, so a failure undoes the reload
+  | 'checking' // new kids serve, and the rollout waits for the verdict on them
+  | 'replacing' // the remaining old kids are being replaced
+  | 'halted' // the check ended badly after old kids had drained; the others stay
+
+const nextPhases: Record<RolloutPhase, readonly RolloutPhase[]> = {
+  starting: ['checking', 'replacing'],
+  checking: ['replacing', 'halted'],
+  replacing: [],
+  halted: [],
+}
+
+export interface Rollout {
+  phase: RolloutPhase
+  /** The new generation, and its settings. */
+  readonly generation: number
+  settings: CoreSettings
+  /** The generation that it replaces, which a failed start restores. */
+  readonly previous: { readonly generation: number; readonly settings: CoreSettings }
+  /** The check on real traffic. Undefined if the rollout has none, and after its verdict. */
+  canary: Canary | undefined
+  /** How many new kids may be starting at once. */
+  maxStarting: number
+  /** Consecutive new kids that failed to start. */
+  startFailures: number
+  /** When all clients switch to the new kids, if they switch at once. */
+  switchAt: number | undefined
+}
+
+/** The part of the state, or of its view, that these queries read. */
+interface RolloutState<Record> {
+  readonly generations: { readonly current: number }
+  readonly rollout: Record | undefined
+}
+
+export function newRollout(
+  plan: Pick<Rollout, 'generation' | 'settings' | 'previous' | 'canary'>,
+): Rollout {
+  return { ...plan, phase: 'starting', maxStarting: 1, startFailures: 0, switchAt: undefined }
+}
+
+export function enterPhase(rollout: Rollout, phase: RolloutPhase): void {
+  if (!nextPhases[rollout.phase].includes(phase)) {
+    throw new InternalError(`a rollout that is ${rollout.phase} cannot become ${phase}`)
+  }
+  rollout.phase = phase
+}
+
+/**
+ * Whether a release is being checked on one extra kid next to the pool. The old generation is then
+ * still the current one: its settings apply, and kids that exit are replaced from it.
+ */
+export function isSideBySide({ rollout, generations }: RolloutState<{ generation: number }>) {
+  return rollout !== undefined && rollout.generation !== generations.current
+}
+
+/** The rollout that is changing the pool. Undefined during a side-by-side check, which does not. */
+export function poolRollout<Record extends { readonly generation: number }>(
+  state: RolloutState<Record>,
+): Record | undefined {
+  return isSideBySide(state) ? undefined : state.rollout
+}

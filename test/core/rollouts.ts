@@ -1,0 +1,20 @@
+/** Puts a state into the middle of a rollout, for tests that do not run the steps before it. */
+
+import { type Canary, newCanary } from '../../src/core/rollout/canary-record.js'
+import { newRollout, type Rollout } from '../../src/core/rollout/rollout-record.js'
+import type { State } from '../../src/core/state.js'
+
+/** By default, the rollout is that of the current generation, and has no check. */
+export function setRollout(state: State, changes: Partial<Rollout> = {}): void {
+  const { settings, generations } = state
+  const previous = { generation: 1, settings }
+  const plan = { generation: generations.current, settings, previous, canary: undefined }
+  state.rollout = { ...newRollout(plan), ...changes }
+}
+
+/** Begins a check of generation 2. */
+export function setCanary(state: State, durationMs = 0, changes: Partial<Rollout> = {}): Canary {
+  const canary = newCanary(durationMs, 0)
+  setRollout(state, { generation: 2, phase: 'checking', canary, ...changes })
+  return canary
+}
