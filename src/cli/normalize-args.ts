@@ -11,6 +11,7 @@ import { findClosestWord } from '../options/did-you-mean.js'
 import { flagName } from '../options/option-text.js'
 import { getOptionRow, textOptionNames } from '../options/registry.js'
 import { usableCpus } from '../system/processes/cgroups.js'
+import { nodeExecutable } from '../system/processes/start-process.js'
 import { commandFlags, hasOptionalValue } from './flags.js'
 import { subcommands } from './subcommands.js'
 
@@ -230,7 +231,7 @@ export function probeNodeFlag(flag: string): NodeFlagKind {
   // Ignore other short flags: they mean something else to people who start servers.
   if (!isAllowed && !/^--\w/.test(flag)) return undefined
   const { NODE_OPTIONS: _, ...env } = process.env
-  const { status, stderr } = spawnSync(process.execPath, [flag, '--version'], {
+  const { status, stderr } = spawnSync(nodeExecutable(), [flag, '--version'], {
     env,
     encoding: 'utf8',
     stdio: ['ignore', 'ignore', 'pipe'],

@@ -39,7 +39,11 @@ t.test('renderUnit: the settings follow the user, the command and the options', 
     [{}, 'ExecReload', '/node /main.js ctl reload --pid $MAINPID'],
     [servers({ control: '/c' }), 'ExecReload', '/node /main.js ctl reload --control /c'],
     [servers({}, { stopDelay: '5s', stopTimeout: '1m' }), 'TimeoutStopSec', '75'],
-    [servers({ canary: '10m', readyTimeout: '10s', stopTimeout: '20s' }), 'TimeoutStartSec', '720'],
+    [
+      servers({ canary: '10m', readyTimeout: '10s', stopTimeout: '20s' }),
+      'TimeoutStartSec',
+      'infinity',
+    ],
   ]
   for (const [changes, setting, expected] of rows) {
     t.equal(settingOf(renderUnit({ ...plan, ...changes }), setting), expected, setting)

@@ -5,10 +5,11 @@ import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import pTimeout from 'p-timeout'
-import { linkedDirectory, toLogicalPath } from '../../common/directory.js'
+import { linkedDirectory } from '../../common/directory.js'
 import { exitCodes, reasonOf, UsageError } from '../../common/errors.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
 import { close, openPipe } from '../../system/descriptors.js'
+import { resolveOwnCommand } from '../../system/processes/own-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import type { Invocation } from '../run-server.js'
 import { writeCommandRecord } from '../state/command-record.js'
@@ -25,8 +26,8 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
     throw new UsageError('--daemon cannot be process 1, whose exit stops the container: omit it')
   }
   const { readFd, writeFd } = openPipe()
-  const command = [...process.execArgv, toLogicalPath(process.argv[1] as string), ...argv]
-  const daemon = startProcess(process.execPath, command, {
+  const { node, script } = resolveOwnCommand()
+  const daemon = startProcess(node, [...process.execArgv, script, ...argv], {
     cwd: linkedDirectory(),
     env: { ...env, [daemonVariable]: '1' },
     detached: true,

@@ -2,12 +2,14 @@
 
 import { realpathSync } from 'node:fs'
 import { userInfo } from 'node:os'
-import { dirname, isAbsolute } from 'node:path'
+import { dirname, isAbsolute, resolve } from 'node:path'
 import { Command } from 'commander'
-import { toLogicalPath } from '../../common/directory.js'
+import { isSameFile, resolveDirectories } from '../../common/directory.js'
 import { exitCodes, throwUsageErrorIf, UsageError } from '../../common/errors.js'
 import { rejectValue } from '../../options/kinds.js'
 import type { Options } from '../../options/registry.js'
+import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { resolveOwnCommand } from '../../system/processes/own-command.js'
 import { readConfiguration } from '../configuration.js'
 import { findConfigurationFile, MultipleServersError } from '../configuration-file.js'
 import { parseCommand, parseFlags, removeDaemonFlag } from '../flags.js'
@@ -29,7 +31,8 @@ interface StartupFlags {
   readonly unit?: string
 }
 
-const printNote = (text: string) => void process.stderr.write(`preforkd: ${text}\n`)
+const printNote = (text: string) =>
+  void process.stderr.write(`preforkd: ${escapeInvisible(text)}\n`)
 
 /** Resolves to the exit code. @throws PreforkdError */
 export async function runStartup(argv: readonly string[], cwd: string): Promise<number> {
@@ -70,7 +73,18 @@ directory, or else runs its configuration file.`,
   if (isRoot && process.env.SUDO_USER !== undefined && plan.servers.some((each) => !each.user)) {
     printNote('this unit runs the app as root: to run it as yourself, omit sudo')
   }
+  noteUnusedLink(cwd)
   return exitCodes.stopped
+}
+
+/** sudo removes PWD, and with it the symlink that the user has entered. */
+function noteUnusedLink(cwd: string): void {
+  const links = ['../current', '../../current'].map((path) => resolve(cwd, path))
+  const link = links.find((path) => isSameFile(path, cwd))
+  if (link === undefined || resolveDirectories(cwd) !== cwd || link === cwd) return
+  printNote(
+    `this unit stays in ${cwd}: to follow ${link}, run the command there, or put PWD=${link} after sudo`,
+  )
 }
 
 function chooseCommand(args: readonly string[], cwd: string): CommandRecord {
@@ -97,6 +111,7 @@ async function planUnit(
   const searchPath = createSearchPath(process.env.PATH ?? '')
   const flags = await parseServerFlags(args, cwd)
   const { servers, isList } = await readServers(flags, { ...process.env, ...variables }, cwd)
+  const isLinked = resolveDirectories(cwd) !== cwd
   const serverName = (isList ? undefined : servers[0]?.name) ?? nameDirectory(cwd)
   return {
     name: chooseUnitName(unitName, serverName),
@@ -104,7 +119,8 @@ async function planUnit(
     directory: cwd,
     command: [process.execPath, ...process.execArgv, findOwnPath(cwd)],
     args: flags.isDaemon ? removeDaemonFlag(args) : args,
-    variables: { PATH: searchPath, ...variables },
+    // systemd resolves the symlinks in WorkingDirectory=. Like a shell, tell the server about them.
+    variables: { PATH: searchPath, ...(isLinked && { PWD: cwd }), ...variables },
     servers,
     isList,
   }
@@ -136,7 +152,10 @@ async function readServers(flags: ServerFlags, env: NodeJS.ProcessEnv, cwd: stri
 
 function chooseUnitName(givenName: string | undefined, serverName: string): string {
   if (givenName === undefined) {
-    const safeName = serverName.replace(/[^\w.]+/g, '-').replace(/^-|-$/g, '')
+    const safeName = serverName
+      .replace(/[^\w.]+/g, '-')
+      .replace(/^-|-$/g, '')
+      .slice(0, 200)
     return safeName === '' ? 'preforkd-app' : `preforkd-${safeName}`
   }
   if (/^\w[\w.-]{0,200}$/.test(givenName)) return givenName.replace(/\.service$/, '')
@@ -144,15 +163,15 @@ function chooseUnitName(givenName: string | undefined, serverName: string): stri
 }
 
 /**
- * A copy in the project keeps its path, which follows deploys. Elsewhere, symlinks are resolved,
+ * A copy in a project keeps its path, which follows deploys. Elsewhere, symlinks are resolved,
  * because those of version managers such as fnm last only as long as the shell.
  */
 function findOwnPath(cwd: string): string {
-  const path = toLogicalPath(process.argv[1] as string)
+  const path = resolveOwnCommand().script
   if (path.includes('/_npx/')) {
     throw new UsageError("this preforkd is in npx's cache, which npm may delete: install it first")
   }
-  return path.startsWith(`${cwd}/`) ? path : realpathSync(path)
+  return path.startsWith(`${cwd}/`) || path.includes('/node_modules/') ? path : realpathSync(path)
 }
 
 /** systemd's own PATH lacks a Node.js from nvm. npm's additions depend on the directory. */

@@ -21,21 +21,14 @@ export interface UnitPlan {
 /** The first line of a unit. `--install` replaces only a file that has it. */
 export const unitHeader = '# Written by preforkd startup.'
 
-/** systemd's default TimeoutStartSec, which also limits a reload. */
-const baseStartSeconds = 90
 /** Added to the longest possible stop, so that preforkd's own timeouts fire first. */
 const stopMarginSeconds = 10
 
 /** @throws UsageError if a value cannot be written in a unit file */
 export function renderUnit(plan: UnitPlan): string {
   const { name, user, directory, command, args, variables, servers } = plan
-  const maxSeconds = (durationOf: (options: Options) => number) =>
-    Math.ceil(Math.max(...servers.map(durationOf)) / 1_000)
-  // With reloadStep 0, a reload also waits for the old kid to exit.
-  const startSeconds = maxSeconds(
-    (each) => each.readyTimeout + each.leaveTimeout + (each.canary ?? 0),
-  )
-  const stopSeconds = maxSeconds(({ stopDelay = 0, stopTimeout }) => stopDelay + stopTimeout)
+  const stopTimesMs = servers.map(({ stopDelay = 0, stopTimeout }) => stopDelay + stopTimeout)
+  const stopSeconds = Math.ceil(Math.max(...stopTimesMs) / 1_000)
   const lines = [
     unitHeader,
     '[Unit]',
@@ -47,7 +40,7 @@ export function renderUnit(plan: UnitPlan): string {
     '',
     '[Service]',
     'Type=notify',
-    ...(user === undefined ? [] : [`User=${user}`]),
+    ...(user === undefined ? [] : [`User=${renderUnquoted('user', user)}`]),
     renderDirectory(directory),
     ...Object.entries(variables).map(([key, value]) => `Environment=${quote(`${key}=${value}`)}`),
     `ExecStart=${renderCommand([...command, ...args])}`,
@@ -57,7 +50,8 @@ export function renderUnit(plan: UnitPlan): string {
     `SyslogIdentifier=${name}`,
     '# Send SIGTERM to the parent only.',
     'KillMode=mixed',
-    `TimeoutStartSec=${baseStartSeconds + startSeconds}`,
+    "# An app may migrate its database first. preforkd's readyTimeout limits a start or a reload.",
+    'TimeoutStartSec=infinity',
     `TimeoutStopSec=${stopSeconds + stopMarginSeconds}`,
     'Restart=on-failure',
     'RestartSec=2',
@@ -69,15 +63,25 @@ export function renderUnit(plan: UnitPlan): string {
     '[Install]',
     `WantedBy=${user === undefined ? 'default' : 'multi-user'}.target`,
   ]
+  // systemd takes these for invalid UTF-8, even if they are escaped.
+  const invalidLine = lines.find((line) => /\p{Noncharacter_Code_Point}/u.test(line))
+  if (invalidLine !== undefined) {
+    throw new UsageError(`systemd cannot read a character in ${JSON.stringify(invalidLine)}`)
+  }
   return `${lines.join('\n')}\n`
 }
 
-/** The line by which `--install` recognizes the unit of a directory. It takes no quotes. */
+/** The line by which `--install` recognizes the unit of a directory. */
 export function renderDirectory(directory: string): string {
-  if (/\p{Cc}|[\\\s]$/u.test(directory)) {
-    throw new UsageError(`systemd cannot use the directory ${JSON.stringify(directory)}: rename it`)
+  return `WorkingDirectory=${renderUnquoted('directory', directory)}`
+}
+
+/** For a setting that takes neither quotes nor escapes. A final backslash would join two lines. */
+function renderUnquoted(what: string, value: string): string {
+  if (/\p{Cc}|^\s|[\\\s]$/u.test(value)) {
+    throw new UsageError(`systemd cannot use the ${what} ${JSON.stringify(value)}: rename it`)
   }
-  return `WorkingDirectory=${directory.replaceAll('%', '%%')}`
+  return value.replaceAll('%', '%%')
 }
 
 /** `ctl reload` waits for the result and fails with the reload, which a signal cannot do. */
@@ -89,12 +93,21 @@ function renderReload({ command, servers, isList }: UnitPlan): string[] {
   }
   const { control = 'on' } = servers[0] ?? {}
   const server =
-    isList || control === 'on' ? '--pid $MAINPID' : renderCommand(['--control', control])
+    isList || control === 'on' ? '--pid $MAINPID' : renderArguments(['--control', control])
   return [`ExecReload=${renderCommand([...command, 'ctl', 'reload'])} ${server}`]
 }
 
-/** In a command line, systemd also expands `$`. */
+/**
+ * systemd allows no quotes, backslashes or control characters in the path of the program, and does
+ * not unescape `$$` there. A shell executes such a path, which keeps the pid.
+ */
 function renderCommand(words: readonly string[]): string {
+  const needsShell = /["'\\$\p{Cc}]/u.test(words[0] ?? '')
+  return renderArguments(needsShell ? ['/bin/sh', '-c', 'exec "$@"', 'sh', ...words] : words)
+}
+
+/** In a command line, systemd also expands `$`. */
+function renderArguments(words: readonly string[]): string {
   return words.map((word) => quote(word).replaceAll('$', () => '$$')).join(' ')
 }
 

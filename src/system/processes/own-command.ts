@@ -1,0 +1,75 @@
+/**
+ * The command that starts this program again, for a daemon, an upgrade or a server of a list. Its
+ * paths are kept as the user gave them, so that they follow a deploy or a new Node.js.
+ */
+
+import { existsSync } from 'node:fs'
+import { delimiter, dirname, isAbsolute, join } from 'node:path'
+import { absolutePath, isSameFile, toLogicalPath } from '../../common/directory.js'
+import { UsageError } from '../../common/errors.js'
+import { withoutPnpmVersion } from '../../common/pnpm-paths.js'
+import { findWriters } from '../files/path-writers.js'
+import { nodeExecutable } from './start-process.js'
+
+export interface OwnCommand {
+  readonly node: string
+  readonly script: string
+}
+
+// Found when this module loads, while the symlinks still lead to the running files.
+const startedScript = toLogicalPath(process.argv[1] ?? '')
+const givenScript = withoutPnpmVersion(startedScript, absolutePath('.'))
+/** `process.execPath` has its symlinks resolved. */
+const givenNode = listCandidates(process.argv0, process.env.PATH).find((path) =>
+  isSameFile(path, process.execPath),
+)
+
+/** The paths that a shell would try for a command. */
+function listCandidates(command: string, searchPath = ''): string[] {
+  if (command.includes('/')) return [absolutePath(command)]
+  const directories = searchPath.split(delimiter).filter(isAbsolute)
+  return directories.map((directory) => join(directory, command))
+}
+
+/** A path that is gone, or that root must not follow, is replaced by the one that is running. */
+export function resolveOwnCommand(): OwnCommand {
+  const isUsable = (path: string, runningPath: string) =>
+    existsSync(path) && findNewWriter(path, runningPath) === undefined
+  return {
+    node: givenNode && isUsable(givenNode, process.execPath) ? givenNode : nodeExecutable(),
+    script: isUsable(givenScript, startedScript) ? givenScript : startedScript,
+  }
+}
+
+/**
+ * Like `resolveOwnCommand`, with the Node.js in `searchPath`, if it has one. nvm keeps global
+ * packages inside each Node.js, so such a script is taken from the new one if it is there too.
+ * @throws UsageError if root must not run these files
+ */
+export function resolveOwnCommandIn(searchPath: string | undefined): OwnCommand {
+  const own = resolveOwnCommand()
+  const node = listCandidates('node', searchPath).find((path) => existsSync(path))
+  if (node === undefined) return own
+  const prefixOf = (path: string) => join(dirname(dirname(path)), '/')
+  const oldPrefix = prefixOf(givenNode ?? process.execPath)
+  const movedScript = join(prefixOf(node), own.script.slice(oldPrefix.length))
+  const hasMoved = own.script.startsWith(oldPrefix) && existsSync(movedScript)
+  const script = hasMoved ? movedScript : own.script
+  assertNoNewWriter(node, process.execPath)
+  assertNoNewWriter(script, startedScript)
+  return { node, script }
+}
+
+function assertNoNewWriter(path: string, runningPath: string): void {
+  const writer = findNewWriter(path, runningPath)
+  if (writer !== undefined) {
+    throw new UsageError(`the parent runs as root, and ${writer} could replace ${path}`)
+  }
+}
+
+/** For root: somebody who could replace `path`, but not the file that root is running already. */
+function findNewWriter(path: string, runningPath: string): string | undefined {
+  if (process.geteuid?.() !== 0 || path === runningPath) return undefined
+  const knownWriters = findWriters(runningPath)
+  return [...findWriters(path)].find((writer) => !knownWriters.has(writer))
+}
