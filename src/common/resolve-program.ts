@@ -8,11 +8,14 @@ import {
   existsSync,
   openSync,
   readFileSync,
+  readlinkSync,
   readSync,
   realpathSync,
   statSync,
 } from 'node:fs'
 import { basename, delimiter, dirname, extname, join, resolve } from 'node:path'
+import { isSameFile } from './directory.js'
+import { withoutPnpmVersion } from './pnpm-paths.js'
 
 export interface NodeProgram {
   /** An absolute path. */
@@ -62,6 +65,9 @@ export const shellMetacharacters = /[&|;<>$`()*]/
 
 /** npm scripts can call other scripts, so limit the recursion. */
 const maxScriptDepth = 5
+
+/** pnpm's shims have about 2 kB, most of it a NODE_PATH. */
+const maxShimBytes = 65_536
 
 /** Splits a command line into arguments, and removes their quotes. */
 export function splitArgs(line: string): string[] {
@@ -228,8 +234,35 @@ function findPackageBin(name: string, cwd: string): string | undefined {
   if (typeof file === 'string') return join(directory, file)
   // The package may have another name than its command.
   const link = join(cwd, 'node_modules', '.bin', name)
-  if (isFile(link)) return realpathSync(link)
+  if (isFile(link)) return followBinEntry(link, cwd)
   return dirname(cwd) === cwd ? undefined : findPackageBin(name, dirname(cwd))
+}
+
+/** The last line of a shell script that pnpm writes in place of a symlink. */
+const pnpmShimPattern = /^\s*exec node +"\$basedir\/([^"]+)" "\$@"$/m
+
+/**
+ * The script that an entry of `node_modules/.bin` runs. Only the entry itself is resolved, because
+ * the other symlinks on the way lead to one release or one version of the package.
+ */
+function followBinEntry(entry: string, cwd: string): string {
+  const target = readLink(entry)
+  if (target !== undefined) {
+    const script = resolve(dirname(entry), target)
+    return isSameFile(script, entry) ? withoutPnpmVersion(script, cwd) : realpathSync(entry)
+  }
+  const [, shimTarget] = pnpmShimPattern.exec(readFileHead(entry, maxShimBytes) ?? '') ?? []
+  if (shimTarget === undefined) return entry
+  return withoutPnpmVersion(resolve(dirname(entry), shimTarget), cwd)
+}
+
+/** Returns undefined if the file is not a symlink. */
+function readLink(path: string): string | undefined {
+  try {
+    return readlinkSync(path)
+  } catch {
+    return undefined
+  }
 }
 
 /** Whether a package that is installed for `cwd` provides this command, such as `next`. */
@@ -261,9 +294,12 @@ type JsonObject = Readonly<Record<string, unknown>>
 
 /** Returns an empty object if the directory has no valid package.json. */
 export function readPackageJson(directory: string): JsonObject {
+  const file = join(directory, 'package.json')
+  // Reading a FIFO would block the parent.
+  if (!isFile(file)) return {}
   try {
     // trim() removes a byte order mark.
-    return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8').trim()) ?? {}
+    return JSON.parse(readFileSync(file, 'utf8').trim()) ?? {}
   } catch {
     return {}
   }
@@ -283,13 +319,14 @@ function isNodeScript(path: string): boolean {
 }
 
 /** The first bytes of a file; undefined if it cannot be read, for example before a build. */
-function readFileHead(path: string): string | undefined {
+function readFileHead(path: string, maxBytes = 512): string | undefined {
+  if (!isFile(path)) return undefined
   try {
     const fd = openSync(path, 'r')
-    const bytes = Buffer.alloc(512)
+    const bytes = Buffer.alloc(maxBytes)
     const length = readSync(fd, bytes)
     closeSync(fd)
-    return bytes.toString('latin1', 0, length)
+    return bytes.toString('utf8', 0, length)
   } catch {
     return undefined
   }
