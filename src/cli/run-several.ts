@@ -1,6 +1,5 @@
 /** Runs, checks or prints every server of a configuration file that defines several. */
 
-import { toLogicalPath } from '../common/directory.js'
 import {
   exitCodes,
   PreforkdError,
@@ -40,9 +39,8 @@ export async function runMultipleServers(
   }
   if (flags.action === 'serve') {
     const { runServers } = await import('./several/servers.js')
-    const command = [...process.execArgv, toLogicalPath(process.argv[1] as string)]
     const args = first === undefined ? start.argv : start.argv.slice(0, -1)
-    const argsForServer = (name: string) => [...command, '--only', name, ...args]
+    const argsForServer = (name: string) => ['--only', name, ...args]
     const isDaemon = start.env[daemonVariable] !== undefined
     const daemon = isDaemon ? prepareDaemonList(file, start.env) : undefined
     const logOptions = daemon?.logOptions

@@ -12,7 +12,7 @@ export interface ListSource {
   readonly file: string
   /** The names in the file at startup. */
   readonly names: readonly string[]
-  /** The arguments for node. */
+  /** The arguments for preforkd. */
   argsForServer(name: string): readonly string[]
 }
 
@@ -102,7 +102,7 @@ export class ServerList {
 
   stopAll(signal: NodeJS.Signals): void {
     this.isStopping = true
-    for (const server of this.servers) void server.end(signal)
+    for (const server of this.servers) void server.end(signal, { isLogged: false })
   }
 
   /**

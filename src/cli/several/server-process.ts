@@ -8,6 +8,7 @@ import { newRestartBudget, recordEarlyDeath, resetBudget } from '../../core/kids
 import type { ServerState } from '../../features/admin/list-report.js'
 import type { Variables } from '../../features/service/environment-update.js'
 import { type StartResult, supervisedVariable } from '../../features/service/supervised.js'
+import { resolveOwnCommand } from '../../system/processes/own-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { originalEnvironment } from '../configuration-environment.js'
 
@@ -35,8 +36,10 @@ export class ServerProcess {
   #startCount = 0
   /** Whether the server was asked to stop. */
   #isStopping = false
+  /** False if the whole list is stopping. */
+  #logsStop = true
 
-  /** `start` runs node with `args`. `onChange` is called after each state change. */
+  /** `start` runs preforkd with `args`. `onChange` is called after each state change. */
   constructor(name: string, args: readonly string[], log: Logger, onChange: () => void) {
     this.name = name
     this.#args = args
@@ -62,7 +65,8 @@ export class ServerProcess {
     clearTimeout(this.#restartTimer)
     this.#isStopping = false
     if (this.#startCount++ === 0) this.isSettled = false
-    const child = startProcess(process.execPath, this.#args, {
+    const { node, script } = resolveOwnCommand()
+    const child = startProcess(node, [...process.execArgv, script, ...this.#args], {
       cwd: linkedDirectory(),
       // Each server loads the configuration file itself.
       env: { ...originalEnvironment(), ...this.variables, [supervisedVariable]: this.name },
@@ -114,11 +118,12 @@ export class ServerProcess {
    * Stops the server with `signal`, and resolves when it has exited. Without a signal it stops
    * gracefully by a disconnect, so that a later SIGTERM to all servers still counts as its first.
    */
-  end(signal?: NodeJS.Signals): Promise<void> {
+  end(signal?: NodeJS.Signals, { isLogged = true } = {}): Promise<void> {
     const child = this.#child
     this.#isStopping = true
+    this.#logsStop = isLogged
     clearTimeout(this.#restartTimer)
-    if (child === undefined) this.#setState('ended')
+    if (child === undefined) this.#onStopped()
     else if (signal !== undefined) signalProcess(child, signal)
     else if (child.connected) child.disconnect()
     return this.#exited
@@ -129,14 +134,19 @@ export class ServerProcess {
     this.#onChange()
   }
 
+  /** This line is how the log shows that a server will not be restarted. */
+  #onStopped(): void {
+    if (this.#logsStop && this.state !== 'ended') this.#log.info(`${this.name} was stopped`)
+    this.#setState('ended')
+  }
+
   #onExit(code: number, outcome: string): void {
     const { name } = this
     this.#child = undefined
     this.isSettled = true
     this.code = code
     if (this.#isStopping || code === exitCodes.stopped) {
-      if (!this.#isStopping) this.#log.info(`${name} was stopped`)
-      this.#setState('ended')
+      this.#onStopped()
       return
     }
     if (finalExitCodes.includes(code)) {

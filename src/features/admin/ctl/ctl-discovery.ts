@@ -80,6 +80,7 @@ export async function findLists(pid?: number): Promise<FoundList[]> {
 
 /** The sockets of one process, preferred ones first. Some may be stale. */
 interface ProcessSockets {
+  readonly kind: SocketKind
   readonly pid: number
   readonly sockets: { readonly path: string; readonly directory: SocketDirectory }[]
 }
@@ -90,7 +91,7 @@ function findSockets(kind: SocketKind): ProcessSockets[] {
     for (const pid of listSocketPids(directory.path, kind)) {
       // The uid is part of the key, so that one user's file cannot hide another user's server.
       const key = `${directory.uid} ${pid}`
-      const entry = processes.get(key) ?? { pid, sockets: [] }
+      const entry = processes.get(key) ?? { kind, pid, sockets: [] }
       entry.sockets.push({ path: controlSocketPath(directory.path, pid, kind), directory })
       processes.set(key, entry)
     }
@@ -100,11 +101,13 @@ function findSockets(kind: SocketKind): ProcessSockets[] {
 
 /** Returns undefined if the process has exited and left stale sockets. */
 async function fetchStatus<Report = ServerReport>(
-  { pid, sockets }: ProcessSockets,
+  { kind, pid, sockets }: ProcessSockets,
   timeoutMs?: number,
 ): Promise<FoundProcess<Report> | UnresponsiveServer | undefined> {
   for (const { path, directory } of sockets) {
-    if (crashesOnConnect(pid)) return { pid, directory, error: removedReleaseError(pid) }
+    // Release 0.1.0 has no socket for a list.
+    if (kind === 'server' && crashesOnConnect(pid))
+      return { pid, directory, error: removedReleaseError(pid) }
     const control = new ControlClient(path, timeoutMs)
     try {
       return { control, directory, report: await control.get<Report>('/status') }
