@@ -2,6 +2,7 @@
 
 import { basename, dirname, isAbsolute } from 'node:path'
 import { workingDirectory } from '../../common/directory.js'
+import { escapeInvisible } from '../../parent/kids/sanitize.js'
 import {
   type Comment,
   type ConfigBuilder,
@@ -117,9 +118,9 @@ function formatPath(path: string): string {
   return `new URL(${formatString(url)}, import.meta.url)`
 }
 
-/** Formats a one-line comment, collapsing any line breaks in values from pm2. */
+/** Formats a one-line comment, in which values from pm2 can neither end the line nor hide text. */
 function formatComment(text: string): string {
-  return `// ${describeReferences(text).replaceAll(/\s+/g, ' ')}`
+  return `// ${escapeInvisible(describeReferences(text).replaceAll(/[^\S ]+/g, ' '))}`
 }
 
 const commentPrefixes: Readonly<Record<Comment['kind'], string>> = {
@@ -168,7 +169,7 @@ function formatScalar(value: unknown): string {
   if (parts.length === 1 && typeof first === 'object') return formatReference(first)
   const pieces = parts.map((part) =>
     typeof part === 'string'
-      ? JSON.stringify(part)
+      ? toJsonString(part)
           .slice(1, -1)
           .replaceAll(/`|\$(?=\{)/g, '\\$&')
       : `\${${formatReference(part)}}`,
@@ -182,6 +183,11 @@ function formatReference({ name, fallback = '' }: EnvReference): string {
 }
 
 function formatString(text: string): string {
-  const json = JSON.stringify(text)
+  const json = toJsonString(text)
   return /['\\]/.test(json) ? json : `'${json.slice(1, -1)}'`
+}
+
+/** `JSON.stringify` leaves U+2028, C1 controls and bidirectional overrides as they are. */
+function toJsonString(text: string): string {
+  return escapeInvisible(JSON.stringify(text))
 }

@@ -4,6 +4,7 @@ import { basename, dirname, extname, join } from 'node:path'
 import { workingDirectory } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
 import { isFile } from '../../common/resolve-program.js'
+import { escapeInvisible } from '../../parent/kids/sanitize.js'
 import type { ConfigBuilder } from './config-builder.js'
 import { type Ecosystem, readEcosystem, toObject } from './ecosystem.js'
 import { describeReferences } from './env-references.js'
@@ -52,7 +53,7 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
     const reasons = skippedApps.map(
       ({ name, reason }) => `${name} cannot run under preforkd: ${reason}`,
     )
-    throw new UsageError(reasons.join('; '))
+    throw new UsageError(escapeInvisible(reasons.join('; ')))
   }
   return generateConfig({ ecosystem, directory, servers, skippedApps })
 }

@@ -3,11 +3,13 @@
  * are not servers are skipped.
  */
 
+import { execFileSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import t, { type Test } from 'tap'
 import { type MigrateFlags, migrate } from '../../../src/tools/migrate/migrate.js'
+import { isPlainLine } from '../../hostile-input.js'
 
 /** Migrates a file, and returns the configuration without its first line, or the error message. */
 async function migrateText(
@@ -236,6 +238,8 @@ t.test('migrate: translates each pm2 field to an option or a note', async (t) =>
     [{ stop_exit_codes: [0] }, '// TODO stop_exit_codes: the app is restarted after these too'],
     [{ treekill: false }, /^(?!.*killChildren)/s],
     [{ cron_restart: '30 0 3 * * *' }, 'crontab: 0 3 * * * preforkd'],
+    [{ cron_restart: '0 3 ? * MON-FRI' }, 'crontab: 0 3 * * MON-FRI preforkd'],
+    [{ cron_restart: '@daily reboot;' }, 'crontab: MINUTE HOUR DAY MONTH WEEKDAY preforkd'],
     [{ cron_restart: 0 }, /^(?!.*cron)/s],
 
     [{ log_file: 'a#/b' }, "mkdirSync(new URL('./a%23', import.meta.url), { recursive: true })"],
@@ -512,4 +516,26 @@ t.test('migrate: rejects an invalid ecosystem file with a one-sentence message',
   t.match(await resultOrError('g.cjs'), /no-such-package'; install its dependencies first$/)
   t.match(await resultOrError('h.cjs'), /h\.cjs failed to load: it exited with code 7$/)
   t.match(await resultOrError('gone.js'), /gone\.js does not exist$/)
+})
+
+t.test('migrate: the name in a crontab line reaches preforkd unchanged', async (t) => {
+  for (const name of ['a $5', '$(echo ran) `echo ran`', '50%', "it's", 'a  b', '\\%\\\\', '"*";']) {
+    const source = await migrateApp(t, { name, script: 'a.js', cron_restart: '0 3 * * *' })
+    const [, words = ''] = /crontab: 0 3 \* \* \* preforkd (.*)/.exec(source) ?? []
+    // cron ends the command at a bare %. Debian's also turns two backslashes into one.
+    const command = words.replace(/\\([%\\])|%.*/g, '$1')
+    const output = execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' })
+    t.equal(output, `ctl\n--name\n${name}\nreload\n`, name)
+  }
+})
+
+t.test('migrate: control characters are escaped in comments, strings and errors', async (t) => {
+  const text = 'a\x1b[2J\x9b\u202e\u2028\nb'
+  const migrateJson = (app: object) => migrateText(t, JSON.stringify(app), { name: 'pm2.json' })
+  const source = await migrateJson({ name: text, script: 'a.js', [text]: 1, env: { A: text } })
+  t.ok(source.split('\n').every(isPlainLine), source)
+  t.equal(runInNewContext(source.replace('export default', 'config =')).env.A, text)
+  const error = await migrateJson({ script: 'a.js', interpreter: text })
+  t.match(error, 'cannot run under preforkd')
+  t.ok(isPlainLine(error), error)
 })
