@@ -1,9 +1,17 @@
 /** `preforkd --daemon`, and `preforkd logs` on real servers. */
 
-import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  statSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { readOrEmpty } from '../../src/system/processes/proc.js'
+import { openFilesOf, readOrEmpty } from '../../src/system/processes/proc.js'
 import { isAlive, signal, waitUntil } from '../harness/processes.js'
 import { Account, appSource, pidIn } from './account.js'
 
@@ -153,4 +161,19 @@ t.test('logs: for a server that logs to a pipe, it says where to look', async (t
   await server.stop(t)
   t.notOk(existsSync(join(account.home, '.local')), 'such a server writes no state')
   t.match(await account.run(['logs']), { exit: 3, stderr: /no server is running or has left/ })
+})
+
+t.test('--daemon: the server keeps only the descriptors that its arguments name', async (t) => {
+  const account = new Account(t, { 'server.js': appSource, 'deploy.lock': '', vars: 'A=1' })
+  const [lockPath, varsPath] = ['deploy.lock', 'vars'].map((name) => join(account.project, name))
+  const inherits = { 200: openSync(`${lockPath}`, 'r'), 63: openSync(`${varsPath}`, 'r') }
+  t.teardown(() => Object.values(inherits).forEach(closeSync))
+  const args = ['--daemon', ...oneKid, '--env-file', '/dev/fd/63', 'server.js']
+  const files = openFilesOf(pidIn(await account.output(args, { inherits }))).map(([, path]) => path)
+  t.strictSame(
+    files.filter((path) => path.startsWith(account.project)),
+    [varsPath],
+  )
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
 })

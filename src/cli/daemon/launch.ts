@@ -13,6 +13,7 @@ import { resolveOwnCommand } from '../../system/processes/own-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import type { Invocation } from '../run-server.js'
 import { writeCommandRecord } from '../state/command-record.js'
+import { closeUnnamedFdsOnExec } from '../system/inherited-fds.js'
 import { type DaemonReport, daemonVariable, parseLine } from './reports.js'
 
 /** The daemon has no terminal, so these are forwarded until it is ready. */
@@ -25,6 +26,7 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
   if (process.pid === 1) {
     throw new UsageError('--daemon cannot be process 1, whose exit stops the container: omit it')
   }
+  closeUnnamedFdsOnExec(argv, env)
   const { readFd, writeFd } = openPipe()
   const { node, script } = resolveOwnCommand()
   const daemon = startProcess(node, [...process.execArgv, script, ...argv], {
