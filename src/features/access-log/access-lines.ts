@@ -11,7 +11,7 @@ import { maxAtomicWriteBytes } from '../../system/descriptors.js'
  * A completed request. Strings are exactly as the client sent them, one character per byte
  * (latin1).
  */
-export interface CompletedRequest extends Omit<ObservedRequest, 'kid' | 'id'> {
+export interface CompletedRequest extends Omit<ObservedRequest, 'kid' | 'id' | 'forwardedFor'> {
   /** 499, as in nginx, if the client disconnected before the response began. */
   readonly status: number
   /** Bytes sent, including headers. */

@@ -23,8 +23,12 @@ export function attach(kid: KidProcess): KidFeature {
     // Requests before the kid is up do not come from clients.
     if (kid.isUp) pipe.write(line)
   }, settings)
-  requestObservers.push(({ kid, id: _, ...request }) => (status, bytes) => {
-    log.logRequest({ ...request, status, bytes, kid: kid.number, request: 1 })
+  requestObservers.push(({ kid, id: _, forwardedFor, ...request }) => {
+    const peer = { address: request.address, listener: kid.listener.address }
+    const address =
+      forwardedFor !== undefined && log.forwarded.isTrustedPeer(peer) ? forwardedFor : peer.address
+    return (status, bytes) =>
+      log.logRequest({ ...request, address, status, bytes, kid: kid.number, request: 1 })
   })
   serverObservers.push((server, isHttp) => {
     if (isHttp) logRequests(server, log)

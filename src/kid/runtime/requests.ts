@@ -12,8 +12,10 @@ export interface ObservedRequest {
   readonly kid: Kid
   /** Milliseconds that it waited before it started; undefined if unknown. */
   readonly waited: number | undefined
-  /** The client's IP address; empty if it has none. */
+  /** The IP address of the connection's peer; empty if it has none. */
   readonly address: string
+  /** The client's address according to that peer, which may not be a trusted proxy. */
+  readonly forwardedFor: string | undefined
   readonly method: string
   readonly url: string
   /** Such as `HTTP/1.1`. */

@@ -29,18 +29,31 @@ test('X-Forwarded-For: the client is the last address that is not a trusted prox
     ['127.0.0.1', '192.0.2.7:http', '127.0.0.1'],
   ] as const) {
     t.equal(
-      forwardedHeaders.clientAddress(peer, { 'x-forwarded-for': header }),
+      forwardedHeaders.clientAddress(
+        { address: peer, listener: 'unix:/run/s' },
+        { 'x-forwarded-for': header },
+      ),
       client,
       `${peer}: ${header}`,
     )
   }
 })
 
+test('forwarded headers: a TCP peer that has lost its address by a reset is not trusted', async (t) => {
+  const peer = { address: '', listener: '127.0.0.1:80' }
+  const headers = { 'x-forwarded-for': '192.0.2.7', 'x-request-start': `${Date.now()}` }
+  t.equal(forwardedHeaders.clientAddress(peer, headers), '')
+  t.equal(forwardedHeaders.queueTimeMs(peer, headers), undefined)
+})
+
 test('X-Request-Start: may be in seconds, milliseconds or microseconds', async (t) => {
   const receivedAt = Date.now() - 2_000
   const inUnit = (factor: number) => receivedAt * factor
   const queueTimeMs = (peer: string, header: string) =>
-    forwardedHeaders.queueTimeMs(peer, { 'x-request-start': header })
+    forwardedHeaders.queueTimeMs(
+      { address: peer, listener: '[::]:80' },
+      { 'x-request-start': header },
+    )
   for (const header of [`t=${inUnit(0.001)}`, `${inUnit(1)}`, `t=${inUnit(1_000)}`]) {
     const waitedMs = queueTimeMs('127.0.0.1', header) ?? 0
     t.ok(waitedMs >= 1_999 && waitedMs <= Date.now() - receivedAt + 1, `${header}: ${waitedMs} ms`)

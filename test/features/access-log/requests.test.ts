@@ -20,6 +20,7 @@ import { replaceProperties } from '../../harness/replace.js'
 import { openTestPipe } from '../../system/sockets.js'
 
 const now = 1_800_000_000_000
+const handle = { number: 3, waited: 7, listener: { address: '[::]:80' } }
 const parseLines = (text: string) => text.split('\n').flatMap((l) => (l ? [JSON.parse(l)] : []))
 
 /** Attaches the feature to a fake kid, and takes back what it has registered globally. */
@@ -51,7 +52,7 @@ function setUp(t: Test) {
 
 t.test('access log: omits warm-up requests and excluded paths that succeed', async (t) => {
   const { kid, observeRequest, onExit, readLines } = setUp(t)
-  const request = { kid: { number: 3 }, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
+  const request = { kid: handle, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
   const log = (url: string, status: number) =>
     observeRequest?.({ ...request, url } as never)(status, 9)
   log('/health?a', 399)
@@ -64,6 +65,19 @@ t.test('access log: omits warm-up requests and excluded paths that succeed', asy
   t.strictSame(lines, ['/health 400 9 3', '/health/more 200 9 3'])
 })
 
+t.test("access log: SCGI's REMOTE_ADDR counts only from a trusted proxy", async (t) => {
+  const { observeRequest, onExit, readLines } = setUp(t)
+  const request = { kid: handle, begun: 0, method: 'GET', url: '/', protocol: 'SCGI' }
+  for (const address of ['10.0.0.1', '10.0.0.2', '']) {
+    observeRequest?.({ ...request, address, forwardedFor: '192.0.2.7' } as never)(200, 9)
+  }
+  onExit()
+  t.strictSame(
+    readLines().map(({ address }) => address ?? ''),
+    ['192.0.2.7', '10.0.0.2', ''],
+  )
+})
+
 t.test('access log: each request of a connection has its own number, size and times', async (t) => {
   const { clock, feature, observeServer, readLines } = setUp(t)
   const server = createServer()
@@ -72,7 +86,7 @@ t.test('access log: each request of a connection has its own number, size and ti
   const socket = { remoteAddress: '::ffff:10.0.0.1' }
   const serve = (headers: object, bytesWritten: number | undefined, headersSent = true) => {
     const req = { socket, headers, method: 'GET', url: '/mount/a', httpVersion: '1.1' }
-    const record = observers.begin(req as never, clock.now, { number: 3, waited: 7 } as never)
+    const record = observers.begin(req as never, clock.now, handle as never)
     Object.assign(socket, { bytesWritten, remoteAddress: undefined })
     req.url = '/a'
     clock.advance(20)
@@ -97,7 +111,10 @@ t.test('X-Request-Start: a wait is never negative, and at most an hour', async (
   replaceProperties(t, Date, { now: () => now })
   const forwarded = new ForwardedHeaders(['10.0.0.1'])
   const waits = [-5, 3_600_000, 3_600_001].map((agoMs) =>
-    forwarded.queueTimeMs('10.0.0.1', { 'x-request-start': `${now - agoMs}` }),
+    forwarded.queueTimeMs(
+      { address: '10.0.0.1', listener: '[::]:80' },
+      { 'x-request-start': `${now - agoMs}` },
+    ),
   )
   t.strictSame(waits, [0, 3_600_000, undefined])
 })
@@ -131,7 +148,7 @@ t.test('access log: the parent logs the requests of a dead kid, with known waits
 
 t.test('access log: a kid reports lost lines, and a server that speaks no HTTP', async (t) => {
   const { observeRequest, observeServer, onExit, warnings } = setUp(t)
-  const request = { kid: { number: 3 }, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
+  const request = { kid: handle, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
   for (let i = 0; i < 100; i++)
     observeRequest?.({ ...request, url: '/'.repeat(2_048) } as never)(200, 9)
   onExit()

@@ -187,7 +187,14 @@ t.test("SCGI: observers get the web server's view of a request, and its status",
   const env = { REMOTE_ADDR: '::ffff:192.0.2.7', REQUEST_METHOD: 'PUT', REQUEST_URI: '/a' }
   peer.write(header(0, ...Object.entries(env).flat()))
   await pollUntil(() => peer.closed && observed.length > 0)
-  const request = { address: '192.0.2.7', method: 'PUT', url: '/a', protocol: 'SCGI', waited: 4 }
+  const request = {
+    address: '',
+    forwardedFor: '192.0.2.7',
+    method: 'PUT',
+    url: '/a',
+    protocol: 'SCGI',
+    waited: 4,
+  }
   t.has(observed, [{ ...request, status: 404, bytes: peer.text.length }])
 })
 

@@ -24,6 +24,14 @@ function parseForwardedAddress(text: string): string {
   return unmapIPv4(v6 ?? v4 ?? alone ?? '')
 }
 
+/** The other end of a connection. */
+export interface Peer {
+  /** Empty for a Unix socket, and after a TCP client has reset the connection. */
+  readonly address: string
+  /** The address of the listener that accepted the connection. */
+  readonly listener: string
+}
+
 export class ForwardedHeaders {
   readonly #trustedProxies: TrustedProxies
 
@@ -32,19 +40,18 @@ export class ForwardedHeaders {
   }
 
   /**
-   * Returns the client's address. `address` is the peer's, empty for a Unix socket. Each proxy
-   * appends its own peer to X-Forwarded-For, so the client is the last entry that is not a trusted
-   * proxy.
+   * Returns the client's address. Each proxy appends its own peer to X-Forwarded-For, so the client
+   * is the last entry that is not a trusted proxy.
    */
-  clientAddress(address: string, headers: IncomingHttpHeaders): string {
+  clientAddress(peer: Peer, headers: IncomingHttpHeaders): string {
     const header = headers['x-forwarded-for']
-    if (typeof header !== 'string' || !this.#isTrustedPeer(address)) return address
-    let client = address
+    if (typeof header !== 'string' || !this.isTrustedPeer(peer)) return peer.address
+    let client = peer.address
     for (const headerEntry of header.split(',').reverse()) {
       const nextAddress = parseForwardedAddress(headerEntry.trim())
       if (isIP(nextAddress) === 0) break
       client = nextAddress
-      if (!this.#isTrustedPeer(nextAddress)) break
+      if (!isTrusted(this.#trustedProxies, { remoteAddress: nextAddress })) break
     }
     return client
   }
@@ -53,9 +60,9 @@ export class ForwardedHeaders {
    * Milliseconds since the proxy received the request; undefined without X-Request-Start from a
    * trusted proxy.
    */
-  queueTimeMs(address: string, headers: IncomingHttpHeaders): number | undefined {
+  queueTimeMs(peer: Peer, headers: IncomingHttpHeaders): number | undefined {
     const header = headers['x-request-start']
-    if (typeof header !== 'string' || !this.#isTrustedPeer(address)) return undefined
+    if (typeof header !== 'string' || !this.isTrustedPeer(peer)) return undefined
     const time = Number(header.replace(/^t=/, ''))
     if (!(time > 0)) return undefined
     // nginx writes seconds, Heroku milliseconds, and Apache microseconds.
@@ -64,7 +71,8 @@ export class ForwardedHeaders {
     return waitedMs > maxQueueTimeMs ? undefined : Math.max(0, Math.round(waitedMs))
   }
 
-  #isTrustedPeer(address: string): boolean {
-    return isTrusted(this.#trustedProxies, { remoteAddress: address === '' ? undefined : address })
+  isTrustedPeer({ address, listener }: Peer): boolean {
+    if (address === '') return this.#trustedProxies.unix && listener.startsWith('unix:')
+    return isTrusted(this.#trustedProxies, { remoteAddress: address })
   }
 }

@@ -5,15 +5,16 @@
 
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { unmapIPv4 } from '../../../system/sockets/client-name.js'
 import { requestObserversOf } from '../../http/request-observers.js'
 import type { AccessLog } from './access-log.js'
+import type { Peer } from './forwarded.js'
 
 /** Per-connection totals. A property of the socket, because a WeakMap of sockets is slower. */
 const connectionTotals = Symbol('preforkd.past')
 
-interface ConnectionTotals {
-  readonly address: string
+interface ConnectionTotals extends Peer {
   requests: number
   /** `bytesWritten` at the end of the previous response. */
   sent: number
@@ -25,9 +26,9 @@ export function logRequests(server: Server, log: AccessLog): void {
     onRequest(request, _begun, kid) {
       // With HTTP/2 the socket is no longer available when the response ends.
       const { socket, headers } = request
-      const totalsBefore = totalsFor(socket)
-      const proxyQueueTimeMs = log.forwarded.queueTimeMs(totalsBefore.address, headers)
-      const address = log.forwarded.clientAddress(totalsBefore.address, headers)
+      const totalsBefore = totalsFor(socket, kid)
+      const proxyQueueTimeMs = log.forwarded.queueTimeMs(totalsBefore, headers)
+      const address = log.forwarded.clientAddress(totalsBefore, headers)
       const line = {
         address,
         waited: proxyQueueTimeMs ?? kid.waited,
@@ -59,10 +60,12 @@ export function logRequests(server: Server, log: AccessLog): void {
 
 function totalsFor(
   socket: IncomingMessage['socket'] & { [connectionTotals]?: ConnectionTotals },
+  kid: Kid,
 ): ConnectionTotals {
   // Cache the address, because `remoteAddress` is undefined after the socket closes.
   socket[connectionTotals] ??= {
     address: unmapIPv4(socket.remoteAddress ?? ''),
+    listener: kid.listener.address,
     requests: 0,
     sent: 0,
   }
