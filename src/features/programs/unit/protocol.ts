@@ -45,12 +45,20 @@ export interface WorkerPlan {
   /** The Node.js flags that let the parent open the inspector, and those that preload our code. */
   readonly inspectorFlags: readonly string[]
   readonly preloadFlags: readonly string[]
-  /** The worker's descriptor for each of the parent's connections, in order of arrival. */
-  readonly pipes: readonly { readonly fd: number; readonly isNonBlocking: boolean }[]
+  /** The parent's connections, in order of arrival. */
+  readonly pipes: readonly WorkerPipe[]
   /**
    * The worker's descriptor for the kid bundle, followed by the addon; undefined to load from disk.
    */
   readonly programFd: number | undefined
+}
+
+export interface WorkerPipe {
+  /** Its descriptor in the worker. */
+  readonly fd: number
+  readonly isNonBlocking: boolean
+  /** Whether the parent has connected to the socket file, or else to the abstract socket. */
+  readonly usesFile: boolean
 }
 
 /** Empty for all requests except `fork`. */
@@ -62,6 +70,11 @@ export interface UnitReply {
 /** The abstract socket name for a `fork`. The prefix keeps a kid from naming any other socket. */
 export function socketNameOf(token: string): string {
   return `\0preforkd-fork-${token}`
+}
+
+/** The socket file for a `fork`. TMPDIR is ignored, because the app may have changed it. */
+export function socketPathOf(token: string): string {
+  return `/tmp/preforkd-fork-${token}`
 }
 
 const isCount = (value: unknown) =>

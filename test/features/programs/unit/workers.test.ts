@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
+import { linkSync, statSync, symlinkSync } from 'node:fs'
 import { mock } from 'node:test'
 import t, { type Test } from 'tap'
 import { UnitRegistry } from '../../../../src/features/programs/unit/parent/units.js'
@@ -11,12 +12,15 @@ import {
   killProcessGroup,
   WorkerProcess,
 } from '../../../../src/features/programs/unit/parent/worker-process.js'
-import { socketNameOf } from '../../../../src/features/programs/unit/protocol.js'
+import { socketNameOf, socketPathOf } from '../../../../src/features/programs/unit/protocol.js'
 import {
   acceptFrom,
   assertNoOtherClient,
   connectTo,
+  connectToFile,
   listenAt,
+  listenAtFile,
+  removeSocketFile,
 } from '../../../../src/features/programs/unit/system/rendezvous.js'
 import type { KidExit, LaunchEvents } from '../../../../src/parent/kids/kid-process.js'
 import type { KidPart } from '../../../../src/parent/kids/spawn/kid-part.js'
@@ -89,12 +93,51 @@ t.test("WorkerLauncher: the plan has the worker's pipes in the order of connecti
   t.equal(launcher.process, worker)
   t.hasStrict(launcher.reply.plan, { kid: 1, env: { FD: '5' }, inspectorFlags: ['--a'] })
   t.strictSame(launcher.reply.plan?.pipes, [
-    { fd: 4, isNonBlocking: false },
-    { fd: 5, isNonBlocking: true },
+    { fd: 4, isNonBlocking: false, usesFile: false },
+    { fd: 5, isNonBlocking: true, usesFile: false },
   ])
   t.equal(launcher.reply.plan?.programFd, undefined)
   launcher.launch({ ...spec, files: [0, 0, 0] as never }, [], recordLaunch().events)
   t.equal(launcher.reply.plan?.programFd, 6, "the kid's files follow the pipes")
+})
+
+t.test(
+  'WorkerLauncher: a flood on the abstract socket cannot fail a fork',
+  needsCredentials,
+  async (t) => {
+    const { socket, name } = listenAsPrimary(t)
+    const path = socketPathOf(socket)
+    const listener = listenAtFile(path) as number
+    t.teardown(() => removeSocketFile(path))
+    t.equal(statSync(path).mode & 0o777, 0o600, 'other users cannot connect to the file')
+    const flood = () => {
+      for (let i = 0; i < 1_000; i++) close(connectTo(name, process.pid))
+    }
+    t.throws(flood, { code: 'EAGAIN' })
+    const request = { type: 'fork', socket, firstFd: 4, index: 0, listeners: [] } as const
+    const launcher = new WorkerLauncher(request, process.pid, {} as never)
+    const pipe = launcher.open('readFd')
+    launcher.launch(new SimulatedServer().specOf(1), [], recordLaunch().events)
+    t.strictSame(launcher.reply.plan?.pipes, [{ fd: 4, isNonBlocking: false, usesFile: true }])
+    for (const fd of [acceptFrom(listener, process.pid), listener, ...Object.values(pipe)])
+      close(fd)
+  },
+)
+
+t.test('rendezvous: the parent does not connect through a link to another socket', async (t) => {
+  const [path, link] = [socketPathOf(randomUUID()), socketPathOf(randomUUID())]
+  const listener = listenAtFile(path) as number
+  const fdCount = listOpenFds().length
+  t.equal(listenAtFile(path), undefined, 'the path is taken')
+  for (const createLink of [symlinkSync, linkSync]) {
+    createLink(path, link)
+    t.equal(connectToFile(link, process.pid), undefined)
+    removeSocketFile(link)
+  }
+  t.throws(() => acceptFrom(listener, process.pid), { code: 'EAGAIN' })
+  t.equal(listOpenFds().length, fdCount)
+  removeSocketFile(path)
+  close(listener)
 })
 
 t.test('WorkerLauncher: a failed connect is the reply, and leaks nothing', async (t) => {

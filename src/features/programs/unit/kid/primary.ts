@@ -11,8 +11,15 @@ import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../system/descriptors.js'
 import { ConnectionSocket } from '../../../handlers/sockets/connection-socket.js'
-import { socketNameOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
-import { acceptFrom, assertNoOtherClient, duplicateFd, listenAt } from '../system/rendezvous.js'
+import { socketNameOf, socketPathOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
+import {
+  acceptFrom,
+  assertNoOtherClient,
+  duplicateFd,
+  listenAt,
+  listenAtFile,
+  removeSocketFile,
+} from '../system/rendezvous.js'
 import { type InheritedListener, internalCmd, onInternalMessage, UnitMember } from './member.js'
 import { protectSocketFiles } from './socket-files.js'
 import { type InheritedFds, spawnWorker, workerStdio } from './worker-spawn.js'
@@ -125,19 +132,18 @@ export class UnitPrimary extends UnitMember {
     const socket = randomUUID()
     const listener = listenAt(socketNameOf(socket))
     const firstFd = workerStdio().length
-    const { plan, error } = this.request({
-      type: 'fork',
-      socket,
-      firstFd,
-      index,
-      listeners: this.served,
-    })
     const pipes: number[] = []
+    let fileListener: number | undefined
+    let plan: WorkerPlan | undefined
     try {
+      fileListener = listenAtFile(socketPathOf(socket))
+      const reply = this.request({ type: 'fork', socket, firstFd, index, listeners: this.served })
+      plan = reply.plan
       if (plan === undefined)
-        throw new KidError(`cannot fork a worker: ${error ?? 'the server has stopped'}`)
-      for (const { fd, isNonBlocking } of plan.pipes) {
-        const pipe = acceptFrom(listener, this.kid.inheritance.settings.parent)
+        throw new KidError(`cannot fork a worker: ${reply.error ?? 'the server has stopped'}`)
+      for (const { fd, isNonBlocking, usesFile } of plan.pipes) {
+        const source = usesFile ? (fileListener as number) : listener
+        const pipe = acceptFrom(source, this.kid.inheritance.settings.parent)
         pipes[fd - firstFd] = pipe
         setNonBlocking(pipe, isNonBlocking)
       }
@@ -149,6 +155,10 @@ export class UnitPrimary extends UnitMember {
       throw error
     } finally {
       close(listener)
+      if (fileListener !== undefined) {
+        removeSocketFile(socketPathOf(socket))
+        close(fileListener)
+      }
     }
   }
 

@@ -11,8 +11,8 @@ import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
 import { preloadFlags } from '../../../../parent/kids/spawn/program.js'
 import { close, isNonBlocking, setNonBlocking } from '../../../../system/descriptors.js'
-import { socketNameOf, type UnitReply, type UnitRequest } from '../protocol.js'
-import { connectTo, openUnixSocket } from '../system/rendezvous.js'
+import { socketNameOf, socketPathOf, type UnitReply, type UnitRequest } from '../protocol.js'
+import { connectTo, connectToFile, openUnixSocket } from '../system/rendezvous.js'
 import { WorkerProcess } from './worker-process.js'
 
 export class WorkerLauncher implements Launcher {
@@ -25,6 +25,8 @@ export class WorkerLauncher implements Launcher {
   readonly #primaryPid: number
   /** Placeholders for the worker's ends of its pipes, which only the primary holds. */
   readonly #placeholderFds: number[] = []
+  /** For each pipe, whether it is connected through the socket file. */
+  readonly #usesFile: boolean[] = []
 
   constructor(request: Extract<UnitRequest, { type: 'fork' }>, pid: number, output: KidOutput) {
     this.#request = request
@@ -37,7 +39,10 @@ export class WorkerLauncher implements Launcher {
     try {
       // Blocking, like a pipe, unless a feature changes that.
       setNonBlocking(placeholder, false)
-      const fd = connectTo(socketNameOf(this.#request.socket), this.#primaryPid)
+      const { socket } = this.#request
+      const fileConnection = connectToFile(socketPathOf(socket), this.#primaryPid)
+      const fd = fileConnection ?? connectTo(socketNameOf(socket), this.#primaryPid)
+      this.#usesFile.push(fileConnection !== undefined)
       this.#placeholderFds.push(placeholder)
       return ours === 'readFd'
         ? { readFd: fd, writeFd: placeholder }
@@ -59,9 +64,10 @@ export class WorkerLauncher implements Launcher {
       env: { ...env, ...kidVariables(spec, parts, toKidFd) },
       inspectorFlags: parts.flatMap(({ flags = [] }) => flags),
       preloadFlags: preloadFlags(programFd),
-      pipes: this.#placeholderFds.map((fd) => ({
+      pipes: this.#placeholderFds.map((fd, i) => ({
         fd: toKidFd(fd),
         isNonBlocking: isNonBlocking(fd),
+        usesFile: this.#usesFile[i] === true,
       })),
       programFd,
     }

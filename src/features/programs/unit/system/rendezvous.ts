@@ -1,5 +1,6 @@
 /** Connects the parent to a process that it does not spawn, without passing a descriptor. */
 
+import { chmodSync, constants, fstatSync, openSync, unlinkSync } from 'node:fs'
 import { SystemError } from '../../../../common/errors.js'
 import { binding } from '../../../../system/binding.js'
 import { close, isReadable } from '../../../../system/descriptors.js'
@@ -7,14 +8,21 @@ import { orThrow } from '../../../../system/errno.js'
 import { hasFacility } from '../../../../system/facilities.js'
 
 /*
- * A worker needs pipes to the parent, but its primary spawns it. So the primary listens on an
- * abstract Unix socket for a moment, the parent connects once for each pipe, and the worker
- * inherits what the primary accepts. Any local process can reach such a socket, so both sides check
- * the pid of their peer (SO_PEERCRED). If the system does not report it, the primary counts the
- * connections instead: see `assertNoOtherClient`.
+ * A worker needs pipes to the parent, but its primary spawns it. So the primary listens on a Unix
+ * socket for a moment, the parent connects once for each pipe, and the worker inherits what the
+ * primary accepts.
+ *
+ * That socket is a file with mode 0600, because other users could fill the backlog of an abstract
+ * one. The primary also listens on an abstract socket, in case it cannot create the file (a
+ * read-only container) or the parent cannot open it (root without CAP_DAC_OVERRIDE).
+ *
+ * Both sides check the pid of their peer (SO_PEERCRED). If the system does not report it, the
+ * primary counts the connections instead: see `assertNoOtherClient`.
  */
 
 const unixFamily = 1
+/** O_PATH on Linux, which Node.js does not export. It can open a socket file. */
+const pathOnlyFlag = 0o10000000
 /** Room for all pipes of a worker, which the parent connects before the first is accepted. */
 const backlog = 128
 
@@ -33,6 +41,52 @@ export function listenAt(name: string): number {
   } catch (error) {
     close(fd)
     throw error
+  }
+}
+
+/** Returns a listener that only this user can reach; undefined if the file cannot be created. */
+export function listenAtFile(path: string): number | undefined {
+  const fd = openUnixSocket()
+  const isBound = binding.bindUnix(fd, path) === 0
+  try {
+    if (isBound) {
+      // Nobody can connect before listen().
+      chmodSync(path, 0o600)
+      orThrow(binding.listen(fd, backlog), 'listen')
+      return fd
+    }
+  } catch {
+    removeSocketFile(path)
+  }
+  close(fd)
+  return undefined
+}
+
+export function removeSocketFile(path: string): void {
+  try {
+    unlinkSync(path)
+  } catch {
+    // An unused socket file is harmless, and must not fail the fork.
+  }
+}
+
+/**
+ * Like `connectTo`, for a socket file. Returns undefined if it cannot be used. A kid controls the
+ * path, and must not be able to point it to another socket, which root would then connect to.
+ */
+export function connectToFile(path: string, pid: number): number | undefined {
+  if (!hasFacility('peerCredentials')) return undefined
+  let file: number | undefined
+  try {
+    file = openSync(path, pathOnlyFlag | constants.O_NOFOLLOW)
+    const stats = fstatSync(file)
+    return stats.isSocket() && stats.nlink === 1
+      ? connectTo(`/proc/self/fd/${file}`, pid)
+      : undefined
+  } catch {
+    return undefined
+  } finally {
+    if (file !== undefined) close(file)
   }
 }
 
