@@ -32,9 +32,12 @@ const require = createRequire(import.meta.url)
 let loadCount = 0
 
 /** Returns the configuration file in `directory`, if any. Throws UsageError if there are two. */
-export function findConfigurationFile(directory: string): string | undefined {
+export function findConfigurationFile(
+  directory: string,
+  exists: (path: string) => boolean = existsSync,
+): string | undefined {
   const filterExistingFiles = (names: readonly string[]) =>
-    names.filter((name) => existsSync(resolve(directory, name)))
+    names.filter((name) => exists(resolve(directory, name)))
   const defaultFiles = filterExistingFiles(defaultFileNames)
   const configFiles =
     defaultFiles.length > 0 ? defaultFiles : filterExistingFiles(fallbackFileNames)

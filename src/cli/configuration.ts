@@ -21,12 +21,16 @@ import {
 } from '../options/registry.js'
 import type { OptionValues } from '../options/row.js'
 import { readEnvFiles } from '../parent/kids/spawn/env-files.js'
+import { describeReadError } from '../system/files/unreadable.js'
 import { usableCpus } from '../system/processes/cgroups.js'
+import { FileTrust } from '../system/processes/file-trust.js'
 import { findConfigurationFile, loadConfigurationFile, resolvePaths } from './configuration-file.js'
 import type { ServerFlags } from './server-flags.js'
 import { variableName } from './variable-names.js'
 
 export type OptionOrigin = 'flag' | 'environment' | 'file' | 'default'
+
+type OptionText = Parameters<typeof parseOptionText>[1]
 
 /** The configured options and the source of each. */
 export interface Configuration {
@@ -59,16 +63,25 @@ export async function readConfiguration(
   processEnv: NodeJS.ProcessEnv,
   cwd: string,
   previousFile?: string,
+  trust = new FileTrust(),
 ): Promise<Configuration> {
-  const { paths, variables: added } = readEnvFiles(envFiles, cwd, '--env-file')
+  const { paths, variables: added } = readEnvFiles(envFiles, cwd, '--env-file', trust)
   const env = { ...added, ...processEnv }
-  const fromFlags = parseOptionTexts(texts, flagName, cwd)
-  const variables = parseOptionTexts(
-    optionTextsFromEnv(env),
-    (name) => variableName(name) as string,
+  const fromFlags = parseOptionTexts(
+    texts,
+    (name, text) => parseOptionText(name, text, flagName(name)),
     cwd,
   )
-  const file = resolveConfigFile(config, env, cwd)
+  const parseVariable = (
+    name: OptionName,
+    text: OptionText,
+    variable = variableName(name) as string,
+  ) =>
+    variable in processEnv
+      ? parseOptionText(name, text, variable)
+      : parseEnvFileOption(name, text, variable)
+  const variables = parseOptionTexts(optionTextsFromEnv(env), parseVariable, cwd)
+  const file = resolveConfigFile(config, env, cwd, trust)
   if (file === undefined && previousFile !== undefined) {
     throw new UsageError(`configuration file ${previousFile} was removed after the server started`)
   }
@@ -78,7 +91,14 @@ export async function readConfiguration(
     ['flag', fromFlags],
     ['environment', variables],
     ['file', fromFile],
-    ['environment', parseOptionTexts(platformTexts, () => 'WEB_CONCURRENCY', cwd)],
+    [
+      'environment',
+      parseOptionTexts(
+        platformTexts,
+        (name, text) => parseVariable(name, text, 'WEB_CONCURRENCY'),
+        cwd,
+      ),
+    ],
   ]
   const origins = new Map<OptionName, OptionOrigin>(optionNames.map((name) => [name, 'default']))
   const givenOptions: Record<string, unknown> = {}
@@ -138,16 +158,25 @@ function isOverridden(acceptedOptions: OptionValues, name: OptionName, value: un
   )
 }
 
-/** The file that a flag or PREFORKD_CONFIG names, or else the default one in `cwd`. */
+/**
+ * The file that a flag or PREFORKD_CONFIG names, or else the default one in `cwd`.
+ * @throws UsageError if the named file does not exist, or if the file is not trusted
+ */
 export function resolveConfigFile(
   flag: string | false | undefined,
   env: NodeJS.ProcessEnv,
   cwd: string,
+  trust = new FileTrust(),
 ): string | undefined {
   if (flag === false) return undefined
   const givenPath = flag ?? env.PREFORKD_CONFIG?.trim()
+  const admit = (path: string) => trust.admit(path, 'configuration file')
   // Many service files use an empty variable to mean "not set".
-  return givenPath ? resolve(cwd, givenPath) : findConfigurationFile(cwd)
+  if (!givenPath) return findConfigurationFile(cwd, (path) => admit(path) && existsSync(path))
+  const file = resolve(cwd, givenPath)
+  if (!admit(file))
+    throw new UsageError(`configuration file ${file} ${describeReadError('ENOENT')}`)
+  return file
 }
 
 function optionTextsFromEnv(env: NodeJS.ProcessEnv): OptionTexts {
@@ -166,16 +195,30 @@ function optionTextsFromEnv(env: NodeJS.ProcessEnv): OptionTexts {
 
 function parseOptionTexts(
   texts: OptionTexts,
-  displayName: (name: string) => string,
+  parse: (name: OptionName, text: OptionText) => unknown,
   cwd: string,
 ): Map<OptionName, unknown> {
   const values = new Map<OptionName, unknown>()
   for (const name of textOptionNames) {
     const text = texts.get(name)
     if (text === undefined) continue
-    values.set(name, resolvePaths(name, parseOptionText(name, text, displayName(name)), cwd))
+    values.set(name, resolvePaths(name, parse(name, text), cwd))
   }
   return values
+}
+
+/**
+ * Like `parseOptionText`, but an error omits the value: after an unclosed quote, it includes the
+ * following lines of the env file.
+ */
+function parseEnvFileOption(name: OptionName, text: OptionText, variable: string): unknown {
+  try {
+    return parseOptionText(name, text, variable)
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error
+    const [, rule = 'has an invalid value'] = /^\w+ (must be .*?), not /.exec(error.message) ?? []
+    throw new UsageError(`${variable} in --env-file ${rule}`)
+  }
 }
 
 /**

@@ -32,7 +32,8 @@ export async function reexecWithoutPreloads(): Promise<void> {
     // Let the event loop register the sockets that the preloaded code opened. Otherwise they would
     // look inherited.
     await setImmediate()
-    const commandLine = [argv0, ...execArgv, toLogicalPath(program), ...args]
+    // Without `--`, Node.js would read an --env-file among the arguments: see new-parent.ts.
+    const commandLine = [argv0, ...execArgv, '--', toLogicalPath(program), ...args]
     execute(execPath, commandLine, {
       ...env,
       NODE_OPTIONS: parentOptions,

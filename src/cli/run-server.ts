@@ -5,6 +5,7 @@ import { inheritedAddresses } from '../features/service/system/handover-format.j
 import { listenByProgram } from '../options/definitions/serving.js'
 import { hasClients } from '../options/listen-address.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
+import type { FileTrust } from '../system/processes/file-trust.js'
 import {
   type Configuration,
   readConfiguration,
@@ -32,8 +33,11 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Invocation): P
   // Read these now: the service removes them from the environment, and a reload must keep the same
   // addresses.
   const inheritedListeners = flags.action === 'serve' ? inheritedAddresses(env) : []
-  const loadConfiguration = async (previousFile?: string): Promise<Configuration> => {
-    const configuration = await readConfiguration(flags, env, cwd, previousFile)
+  const loadConfiguration = async (
+    trust?: FileTrust,
+    previousFile?: string,
+  ): Promise<Configuration> => {
+    const configuration = await readConfiguration(flags, env, cwd, previousFile, trust)
     const { given, env: known } = configuration
     if (given.listen !== undefined) return configuration
     if (given.app === undefined) {

@@ -5,6 +5,7 @@ import { createServiceFromOptions } from '../features/in-parent.js'
 import type { Service } from '../features/service/service.js'
 import { connectToSupervisor } from '../features/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
+import type { FileTrust } from '../system/processes/file-trust.js'
 import type { Configuration } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
@@ -16,7 +17,7 @@ import { createServerStateName, recordServer } from './state/server-record.js'
  * reload. `previousFile` is the configuration file that was read last.
  */
 export async function serve(
-  read: (previousFile?: string) => Promise<Configuration>,
+  read: (trust: FileTrust, previousFile?: string) => Promise<Configuration>,
   env: NodeJS.ProcessEnv,
 ): Promise<number> {
   const isDaemon = env[daemonVariable] !== undefined
@@ -24,8 +25,8 @@ export async function serve(
   // These keep their first values, because a reload does not move the log.
   const initialEnv = { ...env }
   let stateName = ''
-  const readOptions = async () => {
-    lastConfiguration = await read(lastConfiguration?.file)
+  const readOptions = async (trust: FileTrust) => {
+    lastConfiguration = await read(trust, lastConfiguration?.file)
     if (areVariablesStale()) {
       service.server.log.warn(
         `the environment variables that ${lastConfiguration.file} sets keep their old values: the file failed to load in a second process`,

@@ -8,6 +8,7 @@ import type { Options, PreforkerOptions } from '../options/registry.js'
 import type { Preforker } from '../parent/server/preforker.js'
 import { Server } from '../parent/server/server.js'
 import { usableCpus } from '../system/processes/cgroups.js'
+import { FileTrust } from '../system/processes/file-trust.js'
 import { openAccessLog } from './access-log/in-parent.js'
 import { adminInterface } from './admin/in-parent.js'
 import { warnAboutPreload } from './handlers/preload-warning.js'
@@ -30,6 +31,7 @@ import {
   type SourceInfo,
 } from './service/service.js'
 import { Handover } from './service/system/handover.js'
+import { inheritedFileTrust } from './service/system/handover-format.js'
 import type { HandoverParts } from './service/upgrade.js'
 import { StackCapturer } from './stacks/in-parent.js'
 import { processActivity } from './stacks/process-activity.js'
@@ -96,8 +98,12 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
   return { admin, messages }
 }
 
-function createServer(options: Options, isTrial = false): HandoverParts & { server: Server } {
-  const server = new Server(options, openLog)
+function createServer(
+  options: Options,
+  isTrial = false,
+  trust?: FileTrust,
+): HandoverParts & { server: Server } {
+  const server = new Server(options, openLog, trust)
   try {
     return { server, ...addFeatures(server, isTrial) }
   } catch (error) {
@@ -139,6 +145,7 @@ export async function createServiceFromOptions(
   source: SourceInfo,
 ): Promise<Service> {
   const env = source.env ?? { ...process.env }
-  const { server, ...parts } = createServer(await read())
+  const trust = new FileTrust(inheritedFileTrust(process.env))
+  const { server, ...parts } = createServer(await read(trust), false, trust)
   return new Service(server, parts, read, source, env)
 }

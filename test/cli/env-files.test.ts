@@ -127,3 +127,19 @@ test('env files: every usual encoding and line ending gives the same variables',
     ['envFile .env has invalid characters in "CITY": save the file as UTF-8'],
   ])
 })
+
+test('--env-file: the error for an invalid option omits its value', { skip }, async (t) => {
+  const cwd = t.testdir()
+  const flags = parseFlags(['--env-file=.env', '--handler', 'h']) as ServerFlags
+  for (const name of [
+    'PREFORKD_KIDS',
+    'PREFORKD_LISTEN',
+    'PREFORKD_LOG_LEVEL',
+    'WEB_CONCURRENCY',
+  ]) {
+    writeFileSync(join(cwd, '.env'), `${name}="4\nTOKEN=secret\nOTHER="x"\n`)
+    const { message } = await readConfiguration(flags, {}, cwd).catch((error) => error)
+    t.match(message, `${name} in --env-file `)
+    t.notMatch(message, 'secret', message)
+  }
+})

@@ -7,11 +7,13 @@ import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import pTimeout from 'p-timeout'
 import { linkedDirectory, toLogicalPath } from '../../common/directory.js'
+import { parseNodeFlags } from '../../options/node-flags.js'
 import { escapeInvisible } from '../../parent/kids/kid-output.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
 import { CpuStarvation } from '../../parent/kids/starvation.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
 import { close, openPipe, openSocketPair } from '../../system/descriptors.js'
+import type { FileTrustRecord } from '../../system/processes/file-trust.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { newParentUpLine } from './system/handover.js'
 import { encodeHandover } from './system/handover-format.js'
@@ -46,6 +48,7 @@ export class NewParent {
     env: NodeJS.ProcessEnv,
     firstKid: number,
     workers: number,
+    fileTrust?: FileTrustRecord,
   ) {
     const answerPipe = openPipe()
     let sockets: readonly [number, number] | undefined
@@ -56,9 +59,11 @@ export class NewParent {
         answerPipe.writeFd,
         firstKid,
         workers,
+        fileTrust,
       )
       const [program = '', ...args] = process.argv.slice(1)
-      const command = [...process.execArgv, toLogicalPath(program), ...args]
+      const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
+      const command = [...flags, toLogicalPath(program), ...args]
       this.#process = startProcess(process.execPath, command, {
         cwd: linkedDirectory(),
         env: { ...env, ...variables },
@@ -138,6 +143,18 @@ export class NewParent {
   ensureExited(): Promise<void> {
     return this.#killTimer === undefined ? this.stop() : this.#exited
   }
+}
+
+/**
+ * Node.js applies the NODE_OPTIONS of an env file before any of our code can check who wrote it. It
+ * even finds --env-file among the program's arguments, unless `--` comes first. Its own optional
+ * files are omitted: the new parent inherits the variables that they had at startup.
+ */
+function flagsWithoutEnvFiles(): string[] {
+  const flags = parseNodeFlags(process.execArgv).filter(
+    ({ name }) => name !== '--env-file-if-exists',
+  )
+  return [...flags.flatMap(({ words }) => words), '--']
 }
 
 function waitForAnswer(child: ChildProcess, readFd: number): Promise<void> {

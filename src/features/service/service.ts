@@ -16,6 +16,7 @@ import { CanaryAbortedError, type RollbackResult } from '../../parent/server/rel
 import type { Server } from '../../parent/server/server.js'
 import { isStopping } from '../../parent/server/states.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
+import type { FileTrust } from '../../system/processes/file-trust.js'
 import { forbidDump, useBatchScheduling } from '../../system/processes/process.js'
 import { updateEnvironment, type Variables } from './environment-update.js'
 import { reapOrphans } from './orphans.js'
@@ -55,7 +56,7 @@ export interface ServiceSource {
 }
 
 /** Reads the options, at startup and on each reload. */
-export type ReadOptions = () => Promise<Options>
+export type ReadOptions = (trust: FileTrust) => Promise<Options>
 /** The parts of ServiceSource that describe where the options come from. */
 export type SourceInfo = Omit<ServiceSource, 'configure' | 'watch'>
 
@@ -260,7 +261,7 @@ export class Service {
     const undoUpdate = updateEnvironment(this.#pendingVariables, this.#startEnv)
     this.#pendingVariables = {}
     try {
-      const options = await this.#readOptions()
+      const options = await this.#readOptions(server.fileTrust)
       // The server may have been parked or stopped while the options were being read.
       if (signal.aborted) return undoUpdate()
       if (isStopping(server.state)) throw new UsageError('the server is stopping')
@@ -301,7 +302,8 @@ export class Service {
     const { log, options } = this.server
     const program = process.argv[1] === undefined ? [] : [process.argv[1]]
     const paths = [process.execPath, ourFile, ...program, ...this.files()]
-    const warning = writablePathsWarning(options, paths)
+    const { record, missingPaths } = this.#server.fileTrust
+    const warning = writablePathsWarning(options, [...paths, ...record.paths], [...missingPaths])
     if (warning !== undefined) log.warn(warning)
     const { SYSTEMD_EXEC_PID: mainPid = process.pid } = process.env
     if (this.#notifier === undefined || Number(mainPid) === process.pid) return

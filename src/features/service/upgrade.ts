@@ -140,7 +140,7 @@ export class Upgrade {
     const firstKid = nextKid + reservedKidNumbers
     const { admin, messages } = this.#parts
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
-    const newParent = new NewParent(listeners, env, firstKid, workers)
+    const newParent = new NewParent(listeners, env, firstKid, workers, server.fileTrust.record)
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options
     const drainKids = () => this.#drainKidsIfInPlace(isInPlace)

@@ -3,24 +3,28 @@
  * reads.
  */
 
-import { statSync } from 'node:fs'
 import type { Options } from '../../options/registry.js'
-import { canWrite, findWritableAncestor } from '../../parent/server/writable-paths.js'
 import { identityOf } from '../../system/processes/identity.js'
+import { findWritablePath } from '../../system/processes/write-access.js'
 
-/** Returns a startup warning if the kids' user could replace any of `programs`. */
+/**
+ * Returns a startup warning if the kids' user could replace any of `paths`, or create any of
+ * `missingPaths`, which are optional files.
+ */
 export function writablePathsWarning(
   options: Options,
-  programs: readonly string[],
+  paths: readonly string[],
+  missingPaths: readonly string[] = [],
 ): string | undefined {
   const identity = identityOf(options)
   if (identity?.changes !== true) return undefined
-  for (const path of programs) {
-    const stats = statSync(path, { throwIfNoEntry: false })
-    const isWritable = stats !== undefined && canWrite(stats, identity)
-    const writablePath = isWritable ? path : findWritableAncestor(path, identity)
+  for (const path of [...paths, ...missingPaths]) {
+    const writablePath = findWritablePath(path, identity)
     if (writablePath === undefined) continue
-    return `kids could become root: their user ${JSON.stringify(options.user)} can write to ${writablePath}, and the parent relies on ${path}`
+    const risk = paths.includes(path)
+      ? `the parent relies on ${path}`
+      : `the next start would load ${path} if they created it`
+    return `kids could become root: their user ${JSON.stringify(options.user)} can write to ${writablePath}, and ${risk}`
   }
   return undefined
 }

@@ -11,7 +11,6 @@ import { isFrozen } from '../../core/pool/freeze.js'
 import { keepsIndexZero } from '../../core/pool/pool.js'
 import { poolRollout } from '../../core/rollout/rollout-record.js'
 import type { State } from '../../core/state.js'
-import type { Options } from '../../options/registry.js'
 import type { KidNumbers } from '../kids/spawn/kid-spec.js'
 import { pinRelease, type Release } from '../kids/spawn/release.js'
 
@@ -47,10 +46,10 @@ export class Releases {
   readonly #failedReleases = new WeakSet<Release>()
   readonly #log: (message: string) => void
 
-  constructor(options: Options, log: (message: string) => void) {
+  constructor(first: Release, log: (message: string) => void) {
     this.#log = log
     this.#generations.set(1, {
-      release: pinRelease(options),
+      release: first,
       previous: undefined,
       rolledBack: undefined,
     })

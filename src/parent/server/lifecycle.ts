@@ -17,10 +17,12 @@ import {
 import type { Options } from '../../options/registry.js'
 import { untestedWarning } from '../../system/native-files.js'
 import { descriptorsWarning } from '../../system/processes/descriptor-limits.js'
+import { FileTrust } from '../../system/processes/file-trust.js'
 import { identityOf, identityWarning } from '../../system/processes/identity.js'
 import { findLauncher } from '../../system/processes/launcher.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { Deferred } from '../kids/deferred.js'
+import { pinRelease, type Release, readEnvironment } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Handover, KeyedListener, ServerFeatures } from '../loop/features.js'
 import { Parent } from '../loop/parent.js'
@@ -61,6 +63,7 @@ export class ServerLifecycle {
   readonly deaths = new EarlyDeaths()
   features: ServerFeatures = { hooks: [] }
   readonly #initialOptions: Options
+  readonly #fileTrust: FileTrust
   #stage: Stage = 'new'
   /** Whether `start` has resolved, even if a stop had begun by then. */
   #hasStarted = false
@@ -80,7 +83,8 @@ export class ServerLifecycle {
   readonly survivors = new Map<string, () => boolean>()
   #stopProgressTimer: NodeJS.Timeout | undefined
 
-  constructor(options: Options, reporter: Reporter) {
+  constructor(options: Options, reporter: Reporter, fileTrust = new FileTrust()) {
+    this.#fileTrust = fileTrust
     this.#initialOptions = options
     this.reporter = reporter
   }
@@ -130,6 +134,13 @@ export class ServerLifecycle {
     for (const warning of this.features.hooks.flatMap((each) => each.check?.(options) ?? [])) {
       this.reporter.logger.warn(warning)
     }
+  }
+
+  /** Creates the release for a new generation. @throws UsageError */
+  createRelease(options: Options): Release {
+    const release = pinRelease(options, readEnvironment(options, this.#fileTrust))
+    this.#fileTrust.distrustKidsOf(options)
+    return release
   }
 
   /** Runs the features' `prepare` hooks before a reload or an upgrade. */
@@ -280,7 +291,8 @@ export class ServerLifecycle {
 
   async #startParent(on: ParentEvents, handover: Handover | undefined): Promise<void> {
     checkServerCommand(this.options, this.listeners)
-    const releases = new Releases(this.options, (message) => this.reporter.logger.info(message))
+    const release = this.createRelease(this.options)
+    const releases = new Releases(release, (message) => this.reporter.logger.info(message))
     const parent = new Parent(releases, this.listeners, on, this.features, handover?.firstKid)
     this.parent = parent
     for (const feature of this.features.hooks) feature.begin?.()

@@ -9,7 +9,7 @@ import { keepsIndexZero } from '../../core/pool/pool.js'
 import { isSideBySide, poolRollout } from '../../core/rollout/rollout-record.js'
 import { findUnreloadableChanges, type Options } from '../../options/registry.js'
 import { Deferred } from '../kids/deferred.js'
-import { pinRelease, type Release } from '../kids/spawn/release.js'
+import type { Release } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Parent } from '../loop/parent.js'
 import { assertRestorable, isRestorable, nextDirectory } from '../loop/releases.js'
@@ -67,7 +67,7 @@ export class Reloads {
       else
         await this.#beginReload(
           parent,
-          pinRelease(options),
+          this.#lifecycle.createRelease(options),
           signal,
           resolveCanaryCheck(options, mode, parent.state),
         )
@@ -82,7 +82,7 @@ export class Reloads {
     const parent = this.#validateReloadOptions(options)
     return this.#beginReload(
       parent,
-      pinRelease(options),
+      this.#lifecycle.createRelease(options),
       signal,
       resolveCanaryCheck(options, mode, parent.state),
     )
@@ -284,7 +284,7 @@ export class Reloads {
       // The code on disk is known to be broken, without even starting a kid.
       if (error instanceof KidError) {
         this.reportRejected(reasonOf(error))
-        parent.rejectDirectory(pinRelease(options).directory)
+        parent.rejectDirectory(this.#lifecycle.createRelease(options).directory)
       }
       throw error
     }

@@ -8,6 +8,7 @@ import { parseOptions } from '../../options/parse.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
 import { usableCpus } from '../../system/processes/cgroups.js'
+import { FileTrust } from '../../system/processes/file-trust.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KeyedListener, ServerFeatures, ServerMessaging } from '../loop/features.js'
 import type { ParentView } from '../loop/parent-view.js'
@@ -35,16 +36,18 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   service: ServerService | undefined
   /** For a service, which reads the options of a reload itself. */
   readonly reloads: Reloads
+  readonly fileTrust: FileTrust
   readonly #lifecycle: ServerLifecycle
   readonly #connectionReports = new ConnectionReports()
 
   /** @throws UsageError if the log cannot be opened, or if kids could replace one of its files */
-  constructor(options: Options, openLog: OpenLog = openOnStderr) {
+  constructor(options: Options, openLog: OpenLog = openOnStderr, fileTrust = new FileTrust()) {
     super()
+    this.fileTrust = fileTrust
     // Check this before any file is written.
     assertNotKidWritable(options)
     this.reporter = new Reporter(this, options, openLog)
-    this.#lifecycle = new ServerLifecycle(options, this.reporter)
+    this.#lifecycle = new ServerLifecycle(options, this.reporter, fileTrust)
     this.reloads = new Reloads(this.#lifecycle)
     this.closed = this.#lifecycle.closed.promise
   }

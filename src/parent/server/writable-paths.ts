@@ -2,52 +2,11 @@
  * Checks that kids running as another user cannot replace the files that a privileged parent uses.
  */
 
-import { lstatSync, realpathSync, type Stats, statSync } from 'node:fs'
-import { basename, dirname, join, resolve } from 'node:path'
 import { UsageError } from '../../common/errors.js'
 import { formatListenAddress } from '../../options/listen-address.js'
 import { filesCreatedByParent, type Options } from '../../options/registry.js'
-import { type Identity, identityOf } from '../../system/processes/identity.js'
-
-const stickyBit = 0o1000
-
-/**
- * Finds an ancestor directory that `user` can write to, and so could use to create or replace
- * `path`. Returns undefined if there is none, or if the path cannot be read; opening it will then
- * report the error. ACLs count only as far as the group bits reflect them.
- */
-export function findWritableAncestor(path: string, user: Identity): string | undefined {
-  try {
-    const absolutePath = resolve(path)
-    // Check both the real path and the path as written, whose symlinks could be replaced too.
-    const realPath = join(realpathSync(dirname(absolutePath)), basename(absolutePath))
-    return writableDirectoryAbove(realPath, user) ?? writableDirectoryAbove(absolutePath, user)
-  } catch {
-    return undefined
-  }
-}
-
-function writableDirectoryAbove(path: string, user: Identity): string | undefined {
-  let entry: Stats | undefined = lstatSync(path, { throwIfNoEntry: false })
-  let currentPath = path
-  while (currentPath !== dirname(currentPath)) {
-    currentPath = dirname(currentPath)
-    const directory = statSync(currentPath)
-    // In a sticky directory only the owner can remove a file, but anyone can create it first.
-    const isProtected =
-      (directory.mode & stickyBit) !== 0 && entry !== undefined && entry.uid !== user.uid
-    if (directory.uid === user.uid || (canWrite(directory, user) && !isProtected))
-      return currentPath
-    entry = directory
-  }
-  return undefined
-}
-
-export function canWrite({ mode, uid, gid }: Stats, user: Identity): boolean {
-  if (uid === user.uid) return true
-  if (user.gid === gid || user.groups.includes(gid)) return (mode & 0o020) !== 0
-  return (mode & 0o002) !== 0
-}
+import { identityOf } from '../../system/processes/identity.js'
+import { findWritableAncestor } from '../../system/processes/write-access.js'
 
 /**
  * Rejects files that the parent would write, if less privileged kids could replace them.

@@ -110,7 +110,7 @@ test('Service: protects and schedules its process as the options say', async (t)
   actAsRoot(t)
   const { server, run } = createService(t, { user: 'www', scheduling: 'batch' })
   const { statSync } = fs
-  const ownedByKids = (path: string) => ({ ...statSync(path), uid: 54_321 })
+  const ownedByKids = (path: string) => Object.assign(statSync(path), { uid: 54_321 })
   const restore = replaceProperties(t, fs, { statSync: ownedByKids })
   await run()
   restore()

@@ -2,9 +2,11 @@
 
 import type { Options } from '../../../src/options/registry.js'
 import type { Server } from '../../../src/parent/server/server.js'
+import { FileTrust } from '../../../src/system/processes/file-trust.js'
 import { ScriptedServer } from '../scripted-server.js'
 
 export class ServiceServer extends ScriptedServer {
+  readonly fileTrust = new FileTrust()
   readonly #calls: string[] = []
   #lastChange = Promise.resolve()
   /** The results of calls, by name. Other calls resolve at once. */

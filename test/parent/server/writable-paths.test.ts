@@ -18,12 +18,9 @@ import { checkConfiguration } from '../../../src/cli/check.js'
 import { UsageError } from '../../../src/common/errors.js'
 import { writablePathsWarning } from '../../../src/features/service/writable-paths.js'
 import { parseOptions } from '../../../src/options/parse.js'
-import {
-  assertNotKidWritable,
-  canWrite,
-  findWritableAncestor,
-} from '../../../src/parent/server/writable-paths.js'
+import { assertNotKidWritable } from '../../../src/parent/server/writable-paths.js'
 import type { Identity } from '../../../src/system/processes/identity.js'
+import { canWrite, findWritableAncestor } from '../../../src/system/processes/write-access.js'
 import { needsMissingFeature } from '../../options/missing-features.js'
 
 const [uid, gid] = [54_321, 54_322]
@@ -61,6 +58,9 @@ test("writable paths: finds the nearest ancestor that the kids' user can write t
   writeFileSync(join(root, 'shared/there'), '')
   symlinkSync(join(root, 'closed'), join(root, 'open/link'))
   symlinkSync(join(root, 'open'), join(root, 'closed/link'))
+  symlinkSync('../open/below', join(root, 'closed/file'))
+  symlinkSync('../open/link', join(root, 'closed/chain'))
+  symlinkSync('loop', join(root, 'closed/loop'))
   for (const [path, open] of Object.entries({
     new: undefined,
     // The directory's group is not one of the kids' groups.
@@ -76,6 +76,12 @@ test("writable paths: finds the nearest ancestor that the kids' user can write t
     // A symlink is only as safe as the directory that contains it.
     'open/link/new': 'open',
     'closed/link/new': 'open',
+    // So are its target, and each further symlink on the way.
+    'closed/file': 'open',
+    'closed/chain/new': 'open',
+    'closed/loop/new': undefined,
+    // The user can create the missing directories too.
+    'open/no/such/directory': 'open',
   })) {
     t.equal(findWritableAncestor(join(root, path), kidUser), open && join(root, open), path)
   }

@@ -1,13 +1,17 @@
 /** Tests which env files are read, and which variables come out of them. */
 
+import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import util from 'node:util'
 import { test } from 'tap'
+import { UsageError } from '../../../src/common/errors.js'
 import { parseOptions } from '../../../src/options/parse.js'
-import { readEnvFiles } from '../../../src/parent/kids/spawn/env-files.js'
+import { parseVariables, readEnvFiles } from '../../../src/parent/kids/spawn/env-files.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
+import fc from '../../fast-check.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { replaceProperties } from '../../harness/replace.js'
+import { damaged, fuzzRuns, hostileText, isPlainLine } from '../../hostile-input.js'
 
 test('env files: a later file wins, and only an optional file may be missing', async (t) => {
   const dir = shortTempDirectory(t)
@@ -52,4 +56,55 @@ test('env files: a Node.js without util.parseEnv is refused only if there is a f
     () => readEnvFiles([{ name: 'null', isRequired: true }], '/dev', 'envFile'),
     /envFile needs Node.js 20.12 or later/,
   )
+})
+
+test('env files: a variable that no process can get is refused by name', async (t) => {
+  const parse = (...parts: (string | Buffer)[]) =>
+    parseVariables(Buffer.concat(parts.map((part) => Buffer.from(part))), '.env')
+  const message = '.env has a NUL character in "TOKEN": save the whole file as UTF-8'
+  t.throws(() => parse('TOKEN=secret\0\n'), { name: 'UsageError', message })
+  t.throws(() => parse('AB=1\n', Buffer.from('TOKEN=secret\r\n', 'utf16le')), { message })
+  t.throws(() => parse('AB=1\nsecret/key\0=\n'), /in a variable without a valid name:/)
+  const longest = 'x'.repeat(131_068)
+  t.throws(() => parse(`A=${longest}x`), /^\.env has more than 128 KiB in "A",/)
+  const env = { ':A': parse(`A=${longest}`).A }
+  t.equal(spawnSync('/bin/sh', ['-c', ':'], { env }).status, 0, 'the longest value can be passed')
+})
+
+test('env files: any bytes give usable variables, or a plain message without a value', async (t) => {
+  const messages: string[] = []
+  replaceProperties(t, process, { emitWarning: (text: string) => messages.push(text) })
+  const line = fc
+    .tuple(
+      fc.constantFrom('A=', 'export B=', ' C = ', '__proto__=', '# D='),
+      fc.constantFrom('', '"', "'", '`'),
+      hostileText,
+      fc.constantFrom('\n', '\r\n', ' # note\n', ''),
+    )
+    .map(([start, quote, text, end]) => `${start}${quote}s3cr3t/${text}${quote}${end}`)
+  const file = fc
+    .tuple(fc.array(line, { maxLength: 4 }), fc.constantFrom('utf8', 'utf16le'), fc.boolean())
+    .map(([lines, encoding, hasBom]) =>
+      Buffer.from((hasBom ? '\ufeff' : '') + lines.join(''), encoding),
+    )
+  let parsedCount = 0
+  const property = fc.property(damaged(file), (bytes) => {
+    messages.length = 0
+    let variables: Record<string, string> = {}
+    try {
+      variables = parseVariables(bytes, '.env')
+      parsedCount++
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error
+      messages.push(error.message)
+    }
+    return (
+      messages.every((message) => isPlainLine(message) && !message.includes('s3cr3t/')) &&
+      Object.entries(variables).every(
+        ([name, value]) => /^[^=\0]+$/.test(name) && !value.includes('\0'),
+      )
+    )
+  })
+  fc.assert(property, { numRuns: fuzzRuns })
+  t.ok(parsedCount > fuzzRuns / 10, `${parsedCount} files were accepted`)
 })

@@ -7,6 +7,7 @@ import { fstatSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
 import { formatListenAddress, formatNamedAddress } from '../../../options/listen-address.js'
 import type { KeyedListener } from '../../../parent/loop/features.js'
+import type { FileTrustRecord } from '../../../system/processes/file-trust.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 
@@ -39,6 +40,8 @@ interface EncodedHandover {
   readonly firstKid?: number
   /** How many listening workers the old unit has. Missing in earlier releases, which means 0. */
   readonly workers?: number
+  /** Missing in earlier releases. The new parent then loads files as it would at startup. */
+  readonly fileTrust?: FileTrustRecord | undefined
 }
 
 /** The decoded handover. */
@@ -51,6 +54,7 @@ interface DecodedHandover {
   readonly refusal?: string
   readonly firstKid?: number | undefined
   readonly workers?: number
+  readonly fileTrust?: FileTrustRecord | undefined
 }
 
 /**
@@ -62,6 +66,7 @@ export function encodeHandover(
   answerFd: number,
   firstKid: number,
   workers: number,
+  fileTrust?: FileTrustRecord,
 ): { fds: number[]; env: Record<string, string> } {
   const fds = [...left.map(({ listener }) => listener.fd), answerFd]
   const handover: EncodedHandover = {
@@ -70,6 +75,7 @@ export function encodeHandover(
     left: left.map(({ key, listener }) => ({ key, ...listener })),
     firstKid,
     workers,
+    fileTrust,
   }
   // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
   const text = JSON.stringify(handover, (_, value: unknown) =>
@@ -99,7 +105,9 @@ export function decodeHandover(text: string): DecodedHandover {
         const listeners = left.map(({ key, ...listener }, i) => {
           return { key, listener: { ...listener, fd: firstInheritedFd + i } }
         })
-        return { left: listeners, answerFd, socketFd: inodes && answerFd + 1, firstKid, workers }
+        const socketFd = inodes && answerFd + 1
+        const { fileTrust } = handover
+        return { left: listeners, answerFd, socketFd, firstKid, workers, fileTrust }
       }
     }
   } catch {
@@ -116,6 +124,15 @@ export function inheritedAddresses(env: NodeJS.ProcessEnv): readonly string[] {
   const text = env[handoverVariable]
   if (text === undefined) return []
   return decodeHandover(text).left.map(({ listener }) => formatNamedAddress(listener.address))
+}
+
+/**
+ * What the old parent knows about the files that may be loaded. Undefined if this process was not
+ * started by an upgrade. @throws UsageError like `decodeHandover`
+ */
+export function inheritedFileTrust(env: NodeJS.ProcessEnv): FileTrustRecord | undefined {
+  const text = env[handoverVariable]
+  return text === undefined ? undefined : decodeHandover(text).fileTrust
 }
 
 function matchesInodes(inodes: readonly string[]): boolean {

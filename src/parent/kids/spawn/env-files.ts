@@ -6,6 +6,13 @@ import * as util from 'node:util'
 import { decodeText, isMisdecoded } from '../../../common/decode-text.js'
 import { UsageError } from '../../../common/errors.js'
 import { describeReadError } from '../../../system/files/unreadable.js'
+import { FileTrust } from '../../../system/processes/file-trust.js'
+
+/**
+ * Linux passes at most 128 KiB for each variable (MAX_ARG_STRLEN). That includes the `=`, a NUL,
+ * and the launcher's prefix.
+ */
+const maxVariableBytes = process.platform === 'linux' ? 131_072 - 3 : Number.POSITIVE_INFINITY
 
 /** An env file as the user named it. `isRequired` is false if a missing file is ignored. */
 export interface EnvFile {
@@ -16,12 +23,14 @@ export interface EnvFile {
 /**
  * Returns the variables and the absolute paths of the files that exist. A later file overrides an
  * earlier one. `label` is the flag or option that names the files.
- * @throws UsageError if a file is unreadable
+ * @throws UsageError if a file is unreadable or not trusted, or has a variable that no process can
+ * be given
  */
 export function readEnvFiles(
   files: readonly EnvFile[],
   cwd: string,
   label: string,
+  trust = new FileTrust(),
 ): { paths: string[]; variables: Record<string, string> } {
   if (files.length > 0 && util.parseEnv === undefined) {
     throw new UsageError(`${label} needs Node.js 20.12 or later, not ${process.versions.node}`)
@@ -30,12 +39,15 @@ export function readEnvFiles(
   const variables: Record<string, string> = {}
   for (const { name, isRequired } of files) {
     const path = resolve(cwd, name)
+    if (!trust.admit(path, label)) {
+      if (!isRequired) continue
+      throw new UsageError(`${label} ${name} ${describeReadError('ENOENT')}`)
+    }
     let bytes: Buffer
     try {
       bytes = readFileSync(path)
     } catch (error) {
       const { code = '' } = error as NodeJS.ErrnoException
-      if (code === 'ENOENT' && !isRequired) continue
       throw new UsageError(`${label} ${name} ${describeReadError(code)}`)
     }
     Object.assign(variables, parseVariables(bytes, `${label} ${name}`))
@@ -44,7 +56,8 @@ export function readEnvFiles(
   return { paths, variables }
 }
 
-function parseVariables(bytes: Buffer, description: string): Record<string, string> {
+/** No message contains a value, because it may be secret. @throws UsageError */
+export function parseVariables(bytes: Buffer, description: string): Record<string, string> {
   const variables: Record<string, string> = {}
   for (const [key, value = ''] of Object.entries(util.parseEnv(decodeText(bytes)))) {
     // Node.js 20 makes a line of spaces, or an indented comment, part of the next name.
@@ -53,13 +66,30 @@ function parseVariables(bytes: Buffer, description: string): Record<string, stri
       .trim()
       .replace(/^export\s+/, '')
     if (name === '' || name.startsWith('#')) continue
+    if ((name + value).includes('\0')) {
+      throw new UsageError(
+        `${description} has a NUL character in ${describeName(name)}: save the whole file as UTF-8`,
+      )
+    }
+    if (Buffer.byteLength(name + value) > maxVariableBytes) {
+      throw new UsageError(
+        `${description} has more than 128 KiB in ${describeName(name)}, which is the limit for an environment variable: put the value in a file of its own`,
+      )
+    }
     if (isMisdecoded(name + value)) {
-      // Not an error, because `node --env-file` accepts it too. The value may be secret.
+      // Not an error, because `node --env-file` accepts it too.
       process.emitWarning(
-        `${description} has invalid characters in ${JSON.stringify(name)}: save the file as UTF-8`,
+        `${description} has invalid characters in ${describeName(name)}: save the file as UTF-8`,
       )
     }
     variables[name] = value
   }
   return variables
+}
+
+/** In a malformed file, what Node.js takes for a name may be part of a value, so it is not shown. */
+function describeName(name: string): string {
+  // UTF-16 that was appended to UTF-8 has a byte order mark, and a NUL after each letter.
+  const letters = name.replace(/^\ufffd\ufffd|\0/g, '')
+  return /^[\w.\ufffd-]{1,60}$/.test(letters) ? `"${letters}"` : 'a variable without a valid name'
 }

@@ -10,6 +10,7 @@ import {
 import { reservedEnvPattern } from '../../../options/definitions/processes.js'
 import type { Options } from '../../../options/registry.js'
 import type { Command, Serves } from '../../../options/serves.js'
+import type { FileTrust } from '../../../system/processes/file-trust.js'
 import { readEnvFiles } from './env-files.js'
 import { type NodeArguments, nodeArguments, nodeFlags, pinNodeOptions } from './node-arguments.js'
 import { type PinnedPathResolver, PinnedPaths } from './pinned-paths.js'
@@ -85,13 +86,17 @@ export function pinRelease(
   }
 }
 
-function readEnvironment(options: Options): Pick<Release, 'env' | 'fileVariables'> {
+/** Reads the variables of a new release. @throws UsageError like `readEnvFiles` */
+export function readEnvironment(
+  options: Options,
+  trust?: FileTrust,
+): Pick<Release, 'env' | 'fileVariables'> {
   const { envFile = [], envFileIfExists = [] } = options
   const files = [
     ...envFile.map((name) => ({ name, isRequired: true })),
     ...envFileIfExists.map((name) => ({ name, isRequired: false })),
   ]
-  const { variables } = readEnvFiles(files, '/', 'envFile')
+  const { variables } = readEnvFiles(files, '/', 'envFile', trust)
   const forKids = Object.entries(variables).filter(([name]) => !reservedEnvPattern.test(name))
   return { env: { ...process.env }, fileVariables: Object.fromEntries(forKids) }
 }

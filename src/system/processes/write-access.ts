@@ -1,0 +1,70 @@
+/** Finds out whether another user can change what a path leads to. */
+
+import { lstatSync, readlinkSync, type Stats } from 'node:fs'
+import { isAbsolute, join, resolve } from 'node:path'
+import { tryStat } from '../../common/directory.js'
+import type { Identity } from './identity.js'
+
+export type Credentials = Pick<Identity, 'uid' | 'gid' | 'groups'>
+
+const stickyBit = 0o1000
+/** Linux fails with ELOOP after this many. */
+const maxSymlinks = 40
+
+/** Returns `path` if `user` can write to that file, or else like `findWritableAncestor`. */
+export function findWritablePath(path: string, user: Credentials): string | undefined {
+  const stats = tryStat(path)
+  // Anyone can write to /dev/null, but that does not change what is read from it.
+  const isWritable = stats !== undefined && !stats.isCharacterDevice() && canWrite(stats, user)
+  return isWritable ? path : findWritableAncestor(path, user)
+}
+
+/**
+ * Finds a directory that `user` can write to, and so could use to create or replace `path`. It
+ * resolves the path one name at a time, as the kernel does, so the directories of every symlink on
+ * the way count too. Of several, it returns the last. ACLs count only as far as the group bits
+ * reflect them.
+ */
+export function findWritableAncestor(path: string, user: Credentials): string | undefined {
+  const names = resolve(path).split('/')
+  let directory = '/'
+  let writableDirectory: string | undefined
+  let symlinkCount = 0
+  try {
+    for (let name = names.shift(); name !== undefined; name = names.shift()) {
+      const entryPath = join(directory, name)
+      if (name === '' || name === '.' || name === '..') {
+        directory = entryPath
+        continue
+      }
+      const stats = lstatSync(directory)
+      if (!stats.isDirectory()) break
+      const entry = lstatSync(entryPath, { throwIfNoEntry: false })
+      if (canReplace(entry, stats, user)) writableDirectory = directory
+      if (entry === undefined) break
+      if (!entry.isSymbolicLink()) directory = entryPath
+      else if (++symlinkCount > maxSymlinks) break
+      else {
+        const target = readlinkSync(entryPath)
+        if (isAbsolute(target)) directory = '/'
+        names.unshift(...target.split('/'))
+      }
+    }
+  } catch {
+    // Opening the path fails at the same place, and reports the error.
+  }
+  return writableDirectory
+}
+
+function canReplace(entry: Stats | undefined, directory: Stats, user: Credentials): boolean {
+  // In a sticky directory only the owner can remove a file, but anyone can create it first.
+  const isProtected =
+    (directory.mode & stickyBit) !== 0 && entry !== undefined && entry.uid !== user.uid
+  return directory.uid === user.uid || (canWrite(directory, user) && !isProtected)
+}
+
+export function canWrite({ mode, uid, gid }: Stats, user: Credentials): boolean {
+  if (uid === user.uid) return true
+  if (user.gid === gid || user.groups.includes(gid)) return (mode & 0o020) !== 0
+  return (mode & 0o002) !== 0
+}
