@@ -134,6 +134,7 @@ export const longTests = [
   'test/runner.test.ts',
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',
+  'test/cli/app-output.test.ts',
   'test/process/identity.test.ts',
   'test/process/messages.test.ts',
   'test/process/preload.test.ts',

@@ -2,6 +2,7 @@
 
 import { exitCodes } from '../common/errors.js'
 import { createServiceFromOptions } from '../features/in-parent.js'
+import { logStrayErrors } from '../features/service/hooks.js'
 import type { Service } from '../features/service/service.js'
 import { connectToSupervisor } from '../features/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
@@ -41,6 +42,7 @@ export async function serve(
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })
+  logStrayErrors(service.server.log)
   const { note } = lastConfiguration ?? {}
   if (note !== undefined) service.server.once('ready', () => service.server.log.info(note))
   const stopService = () => void service.stop().catch(() => {})

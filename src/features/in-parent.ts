@@ -24,6 +24,7 @@ import { runPrograms } from './programs/in-parent.js'
 import { trackRequests } from './scoreboard/in-parent.js'
 import { configuredHooks } from './service/hooks.js'
 import { kidShutdown } from './service/kid-shutdown.js'
+import { receiveLostLines } from './service/lost-log-lines.js'
 import {
   type ReadOptions,
   Service,
@@ -82,6 +83,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
     warnAboutPreload(server),
     kidShutdown(server),
     configuredHooks(server),
+    receiveLostLines(server),
   ]
   server.setFeatures({
     hooks: hooks.filter((feature) => feature !== undefined),

@@ -1,77 +1,167 @@
-/** How a program's own output appears in the log, on a terminal, and in error messages. */
+/** The command with apps and hooks that print or throw whatever they like, and with a full log. */
 
-import { writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { appendFileSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Test, test } from 'tap'
+import t, { type Test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
-import { CliRun, startServer } from '../harness/run.js'
-import { noTerminal, preforkdCommand, Terminal } from './pseudo-terminal.js'
+import { waitUntil, withTimeout } from '../harness/processes.js'
+import { CliRun, runForStdout } from '../harness/run.js'
 
-const listeningSource = "require('node:net').createServer((socket) => socket.end()).listen(0)"
-/** Prints far more than a pipe holds, and fails in the same tick. */
-const failingSource = (lastStatement: string) => `console.error(new Error('no cache, going on'))
-for (let i = 0; i < 3000; i++) console.error('mapped route ' + i + ' '.repeat(100))
-${lastStatement}`
-const exitingSource = failingSource("console.error('cannot reach the database'); process.exit(1)")
+/** Prints each request's body. */
+const printingApp = `
+  require('node:http').createServer(async (request, response) => {
+    console.log(await require('node:stream/consumers').text(request))
+    response.end('ok')
+  }).listen(0, '127.0.0.1')`
 
-function writeProgram(t: Test, source: string): string {
-  const path = join(shortTempDirectory(t), 'app.cjs')
-  writeFileSync(path, source)
-  return path
+function startIn(t: Test, files: Record<string, string>, args: string[]) {
+  const cwd = shortTempDirectory(t)
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text)
+  return { cwd, run: new CliRun(t, ['--kids', '1', ...args, 'app.cjs'], { cwd }) }
 }
 
-test('app output: lines are logged before the program listens', async (t) => {
-  const path = writeProgram(
-    t,
-    "console.log('\\x1b[32mwaiting\\x1b[39m ⚠️'); setInterval(() => {}, 1e3)",
-  )
-  const run = new CliRun(t, ['--kids', '1', path])
-  await run.logged(/^waiting ⚠️$/)
-  await run.stop(t)
+async function post(address: unknown, body: string): Promise<string> {
+  const headers = { connection: 'close' }
+  return (await fetch(`http://${address}/`, { method: 'POST', body, headers })).text()
+}
+
+t.test(
+  'an app that prints request bodies: each is answered, and is one line of the kid',
+  async (t) => {
+    const { run } = startIn(t, { 'app.cjs': printingApp }, [])
+    const { addresses } = await run.ready()
+    const bodies = [
+      '{"level":{"toString":1}}',
+      '{"level":30,"err":{"message":"a","stack":{"toString":1},"cause":{"message":"b"}}}',
+      '{"level":30,"constructor":"1}\\n{\\"level\\":60,\\"msg\\":\\"forged\\",\\"a\\":1"}',
+      '{"level":30,"__proto__":1,"method":"GET","headers":{},"socket":1}',
+      '{"severity":"ERROR","message":"last","id":9007199254740993}',
+    ]
+    for (const body of bodies) t.equal(await post(addresses[0], body), 'ok')
+    t.has(await run.logged(/^last$/), { level: 50, severity: 'ERROR' })
+    t.match(run.stderr, '"id":9007199254740993,')
+    const lines = run.stderr.trimEnd().split('\n').slice(-bodies.length)
+    for (const line of lines) t.has(JSON.parse(line), { kid: 1, stream: 'stdout' })
+    await run.stop(t)
+  },
+)
+
+t.test('kidOutput raw: stdout and stderr have the same bytes as under node', async (t) => {
+  const job = `
+    process.stdout.write('{"a": 1.0}\\r\\n\\n\\x1b[2J\\x1b[31m' + 'x'.repeat(2_500_000) + '\\n')
+    process.stdout.write(Buffer.from([0xff, 0, 10]))
+    console.error('oh')`
+  const args = ['--listen', 'off', '--auto-restart', 'off', '--log-level', 'silent']
+  const { cwd, run } = startIn(t, { 'app.cjs': job }, [...args, '--kid-output', 'raw'])
+  const expected = execFileSync(process.execPath, ['app.cjs'], {
+    cwd,
+    maxBuffer: 1e7,
+    stdio: 'pipe',
+  })
+  t.equal(await run.ended, 0)
+  t.ok(run.stdout === String(expected))
+  t.equal(run.stderr, 'oh\n')
+
+  const toFile = startIn(t, { 'app.cjs': job }, [...args, '--kid-output=raw', '--log-file=a.log'])
+  t.equal(await toFile.run.ended, 0)
+  const logged = readFileSync(join(toFile.cwd, 'a.log'), 'latin1')
+  t.ok(logged.replace('oh\n', '') === expected.toString('latin1'), 'also in a log file')
 })
 
-test('app output: a failed start and --check quote the last error, and each line is logged once', async (t) => {
-  const start = new CliRun(t, ['--kids', '1', writeProgram(t, exitingSource)])
-  t.equal(await start.end(t), 3)
-  t.match(start.stderr, /\npreforkd: no kid can start: cannot reach the database\n$/)
-  t.equal(start.stderr.split('mapped route').length - 1, 3 * 3000, 'three attempts')
-  const checkRun = new CliRun(t, [
-    '--check',
-    writeProgram(t, failingSource("throw new Error('wrong password')")),
-  ])
-  t.equal(await checkRun.end(t), 3)
-  t.match(checkRun.stderr, /\npreforkd: no kid can start: .*Error: wrong password, at .*:3\n$/)
+t.test('errors that a hook leaves unhandled are logged, and others stay fatal', async (t) => {
+  const configuration = `
+    import { connect } from 'node:net'
+    process.on('SIGURG', () => { throw new Error('not from a hook') })
+    export default {
+      onReady() {
+        Promise.reject(new Error('rejected'))
+        Promise.reject({ message: 'odd', stack: { toString: 1 }, cause: new Error() })
+        setTimeout(() => { throw new Error('thrown later') })
+        connect('no-such-socket')
+      },
+    }`
+  const { run } = startIn(t, { 'app.cjs': printingApp, 'preforkd.config.mjs': configuration }, [])
+  const { addresses } = await run.ready()
+  await run.logged(/^unhandled rejection in the parent$/, 2)
+  await run.logged(/^hook onReady failed$/, 2)
+  for (const text of ['rejected', 'thrown later', 'ENOENT']) t.match(run.stderr, text)
+  t.equal(await post(addresses[0], 'hello'), 'ok')
+  t.equal(await run.signalAndWait('SIGURG'), 1)
+  t.match(run.stderr, 'Error: not from a hook')
 })
 
-test('app output: a failed reload quotes the last error', async (t) => {
-  const path = writeProgram(t, listeningSource)
-  const run = await startServer(t, [path])
-  writeFileSync(path, exitingSource)
-  run.signal('SIGHUP')
-  await run.logged(/^reload failed: cannot reach the database; generation 1 keeps serving$/)
-  await run.stop(t)
-})
+t.test(
+  'the library: installs no handler, and an exception in the core is fatal even in a listener',
+  async (t) => {
+    const cwd = shortTempDirectory(t)
+    const program = join(cwd, 'main.mjs')
+    writeFileSync(join(cwd, 'app.cjs'), printingApp)
+    writeFileSync(
+      program,
+      `import { createPreforker } from '${import.meta.resolve('preforkd')}'
+    const server = createPreforker({ app: 'app.cjs', kids: 1 })
+    server.on('ready', () => {
+      const names = ['unhandledRejection', 'uncaughtException', 'uncaughtExceptionMonitor']
+      console.log('handlers', names.flatMap((name) => process.listeners(name)).length)
+      const { step } = server.parent
+      server.parent.step = () => {
+        server.parent.step = step
+        throw new Error('broken core')
+      }
+      server.park()
+    })
+    await server.start()`,
+    )
+    const run = new CliRun(t, [], { cwd, program })
+    t.equal(await withTimeout(run.ended, 'the crash'), 1)
+    t.match(run, { stdout: 'handlers 0\n', stderr: /^Error: broken core/m })
+  },
+)
 
-test("app output: after stderr's reader has stalled, the log reports how many lines were dropped", async (t) => {
-  const floodingSource = `require('node:net').createServer((socket) => {
-    for (let i = 0; i < 200; i++) console.log('x'.repeat(100_000))
-    socket.end('done')
-  }).listen(0)`
-  const run = await startServer(t, [writeProgram(t, floodingSource)])
-  run.process.stderr?.pause()
-  t.equal(await run.exchange(), 'done', 'the server does not block on its log')
-  run.process.stderr?.resume()
-  await run.logged(/^log lines can be written again: \d+ were lost/)
-  await run.stop(t)
-  const lostCount = run.log.reduce((sum, line) => sum + Number(line.lost ?? 0), 0)
-  t.equal(run.lines(/^xxx/).length + lostCount, 200)
-})
+t.test(
+  'a log file: is back after a reload, and lost lines are counted across an upgrade',
+  async (t) => {
+    const args = [
+      '--log-file',
+      'a.log',
+      '--control',
+      'control',
+      '--upgrade',
+      'on',
+      '--pid-file',
+      'pid',
+    ]
+    const { cwd, run } = startIn(t, { 'app.cjs': printingApp, 'a.log': '' }, args)
+    const path = join(cwd, 'a.log')
+    const readLog = () => readFileSync(path, 'utf8')
+    const command = (...args: string[]) =>
+      runForStdout(t, [...args, '--control', 'control'], { cwd })
+    const readPid = () => readFileSync(join(cwd, 'pid'), 'utf8').trim()
+    const limitFileSize = (bytes: number | string) =>
+      execFileSync('prlimit', ['--pid', readPid(), `--fsize=${bytes}:`])
+    await waitUntil(() => readLog().includes('"ready: '), 'the start')
+    const [, address] = /"addresses":\["(.+?)"/.exec(readLog()) ?? []
+    rmSync(path)
+    await command('reload')
+    t.match(readLog(), 'reloads: starting generation 2')
 
-test("app output: a terminal shows the program's colors", { skip: noTerminal }, async (t) => {
-  const path = writeProgram(t, `console.log('\\x1b[32mgreen\\x1b[39m\\x1b[2J'); ${listeningSource}`)
-  const terminal = new Terminal(t, `exec ${preforkdCommand} --kids 1 ${path}`)
-  await terminal.waitForOutput(/ready: /)
-  t.match(terminal.shown, 'kid 1 | \x1b[32mgreen\x1b[39m\\x1b[2J')
-  terminal.type('\x03')
-  await terminal.ended
-})
+    // As on a full disk, the next write ends within a line. The limit must exceed a kid's scoreboard.
+    appendFileSync(path, '\n'.repeat(1_000_000))
+    limitFileSize(statSync(path).size + 10)
+    await post(address, Array(100).fill('order').join('\n'))
+    const countLost = async () =>
+      Number(/^log +(\d+) lines lost/m.exec(await command('status'))?.[1])
+    for (let tries = 0; tries < 50 && !((await countLost()) >= 100); tries++);
+    await command('ctl', 'upgrade')
+    await waitUntil(() => run.exit !== undefined, 'the old parent to exit')
+    const lostCount = await countLost()
+    t.ok(lostCount > 100, `the new parent shows ${lostCount} lost lines`)
+    limitFileSize('unlimited')
+    await post(address, 'first line')
+    await waitUntil(() => readLog().includes('were lost'), 'the report')
+    t.match(readLog(), /\n\{"level":30,"time":\d+,[^\n]*"first line"\}\n/)
+    t.match(readLog(), `${lostCount} were lost (EFBIG)`)
+    await command('stop')
+  },
+)

@@ -3,12 +3,16 @@
 import { appendFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { formatForPeople, parseEntry } from '../../src/cli/logs/entries.js'
 import { parseLogsFlags } from '../../src/cli/logs/flags.js'
+import { maxLineBytes } from '../../src/cli/logs/line-reader.js'
 import { LogReader } from '../../src/cli/logs/log-reader.js'
+import { mergeByTime } from '../../src/cli/logs/merge.js'
 import { type LogSource, selectSources } from '../../src/cli/logs/sources.js'
 import { parseUnit } from '../../src/cli/state/log-destination.js'
+import fc from '../fast-check.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { Account } from './account.js'
 
@@ -26,16 +30,26 @@ t.test('logs: lines are formatted for people', async (t) => {
   const rows: [fields: object, expected: string][] = [
     [{ level: 30, msg: 'ready', kids: 2 }, 'info  ready'],
     [{ level: 40, msg: '    at f (a.js:1)', ...kid }, 'warn  kid 2 |     at f (a.js:1)'],
-    [{ level: 'error', msg: 'a', err: { stack: 'E\n    at f' } }, 'error a\nE\n    at f'],
-    [{ level: 40, msg: 'hangs', stack: ['f (a.js:1)'] }, 'warn  hangs\n    at f (a.js:1)'],
+    [{ level: 'error', msg: 'a', err: { stack: 'E\n    at f' } }, 'error a\n  E\n      at f'],
+    [{ level: 40, msg: 'hangs', stack: ['f (a.js:1)'] }, 'warn  hangs\n      at f (a.js:1)'],
     [{ level: 30, msg: 'paid', cents: 5, ...kid }, 'info  kid 2 | paid {"cents":5}'],
     [{ level: 30, msg: '\x1b[2J' }, 'info  \\x1b[2J'],
+    [{ level: 30, msg: 'a\nb', stack: [{ toString: 1 }] }, 'info  a\n  b\n      at {"toString":1}'],
+    [{ level: 30, msg: '', name: 'Ann', ...kid }, 'info  kid 2 | {"name":"Ann"}'],
+    [
+      { level: 40, msg: 'a\\x0ab', message: 'a\nb', ...kid },
+      'warn  kid 2 | a\n2026-01-31 12:00:00 warn  kid 2 | b',
+    ],
   ]
+  const style = { label: '', hasColors: false, hasServerName: false }
   for (const [fields, expected] of rows) {
     const entry = parseEntry(JSON.stringify({ time: noon, ...fields }), 0)
-    t.equal(formatForPeople(entry, '', false), `2026-01-31 12:00:00 ${expected}\n`)
+    t.equal(formatForPeople(entry, style), `2026-01-31 12:00:00 ${expected}\n`)
   }
-  t.equal(formatForPeople(parseEntry('{"level":30,"ti', 0), 'api', false), 'api {"level":30,"ti\n')
+  t.equal(
+    formatForPeople(parseEntry('{"level":30,"ti', 0), { ...style, label: 'api' }),
+    'api {"level":30,"ti\n',
+  )
 })
 
 t.test('logs: --since takes durations and local times, and bad flags are named', async (t) => {
@@ -53,20 +67,91 @@ t.test('logs: --since takes durations and local times, and bad flags are named',
   t.throws(() => parseLogsFlags(['a', '--name', 'b'], noon), /one name, not a and b/)
 })
 
-t.test('LogReader: old lines come from all rotated files, across chunk borders', async (t) => {
-  const path = join(shortTempDirectory(t), 'a.log')
-  const lines = Array.from({ length: 400 }, (_, i) => `${i} ${'é'.repeat(i === 7 ? 99_999 : 500)}`)
-  for (const [i, suffix] of ['.3', '.2', '.1', ''].entries()) {
-    writeFileSync(`${path}${suffix}`, `${lines.slice(100 * i, 100 * i + 100).join('\n')}\n`)
-  }
-  const readLines = [...new LogReader(path).readOldEntries()].map(({ line }) => line)
-  t.ok(readLines.reverse().join() === lines.join())
+/** The last lines of a log, as the command selects them, and its notes about skipped files. */
+async function readOldLines(path: string, { since = 0, minCount = Infinity } = {}) {
+  const notes: string[] = []
+  const reader = new LogReader(path, (note) => notes.push(note))
+  const { count, batches } = await reader.findOldEntries({ since, minCount, isWanted: () => true })
+  const lines: string[] = []
+  for await (const entries of batches) for (const { line } of entries) lines.push(line)
+  return { lines: lines.slice(Math.max(0, count - minCount)), notes }
+}
+
+t.test('LogReader: finds the last lines in plain and compressed files of any layout', async (t) => {
+  // These lengths put line ends at the borders of chunks and segments, and next to them.
+  const length = fc.oneof(fc.nat(300), fc.constantFrom(65_535, 65_536, 262_143, 262_144, 600_000))
+  const file = fc.record({
+    lengths: fc.array(length, { maxLength: 5 }),
+    isCompressed: fc.boolean(),
+  })
+  const files = fc.array(file, { minLength: 1, maxLength: 4 })
+  const minCounts = fc.oneof(fc.nat(12), fc.constant(Infinity))
+  const property = fc.asyncProperty(
+    files,
+    fc.nat(12),
+    minCounts,
+    async (files, since, minCount) => {
+      const path = join(shortTempDirectory(t), 'a.log')
+      const all: string[] = []
+      for (const [index, { lengths, isCompressed }] of files.entries()) {
+        const lines = lengths.map((bytes, i) => {
+          const head = `{"level":30,"time":${all.length + i},"msg":"é`
+          return `${head.padEnd(bytes - 3, 'x')}"}`
+        })
+        all.push(...lines)
+        const text = lines.map((line) => `${line}\n`).join('')
+        const number = files.length - 1 - index
+        if (number > 0 && isCompressed) writeFileSync(`${path}.${number}.gz`, gzipSync(text))
+        else writeFileSync(number === 0 ? path : `${path}.${number}`, text)
+      }
+      const expected = all.slice(Math.max(since, all.length - minCount))
+      return (await readOldLines(path, { since, minCount })).lines.join() === expected.join()
+    },
+  )
+  await t.resolves(fc.assert(property, { numRuns: 40 }))
+})
+
+t.test(
+  'LogReader: skips a hole, truncates an endless line, and names a damaged file',
+  async (t) => {
+    const path = join(shortTempDirectory(t), 'a.log')
+    writeFileSync(`${path}.2.gz`, gzipSync('oldest\n'))
+    writeFileSync(`${path}.1.gz`, 'not compressed')
+    writeFileSync(path, '')
+    truncateSync(path, 1_000_000)
+    appendFileSync(path, `after the hole\n${'x'.repeat(maxLineBytes + 5)}\nhal`)
+    const { lines, notes } = await readOldLines(path)
+    const shortLines = lines.map((line) => line.replace(/x+/, 'x'))
+    t.strictSame(shortLines, ['oldest', 'after the hole', 'x (truncated: 5 more bytes)', 'hal'])
+    t.strictSame(notes, [`the rest of ${path}.1.gz is not shown: incorrect header check`])
+  },
+)
+
+t.test(
+  'LogReader: plain text has the time of the next record, or of the last change',
+  async (t) => {
+    const path = join(shortTempDirectory(t), 'a.log')
+    const record = (time: number) => `{"level":30,"time":${time}}`
+    const crash = Array.from({ length: 30_000 }, (_, i) => `at frame ${i}`)
+    writeFileSync(path, `${['old', record(1), ...crash, record(5), 'last'].join('\n')}\n`)
+    const { lines } = await readOldLines(path, { since: 5 })
+    t.ok(lines.join() === [...crash, record(5), 'last'].join())
+    t.strictSame((await readOldLines(path, { since: 6 })).lines, ['last'])
+  },
+)
+
+t.test('mergeByTime: orders logs by time, and keeps the order within each', async (t) => {
+  const toLog = (batches: number[][]) => batches.map((times) => times.map((time) => ({ time })))
+  const logs = [[[1, 5], [], [2, 9]], [], [[3], [4, 6, 7]]].map((each) => toLog(each).values())
+  const times: number[] = []
+  for await (const entries of mergeByTime(logs)) times.push(...entries.map(({ time }) => time))
+  t.strictSame(times, [1, 3, 4, 5, 2, 6, 7, 9])
 })
 
 t.test('LogReader: each new line is read once, whatever happens to the file', async (t) => {
   const path = join(shortTempDirectory(t), 'a.log')
-  const reader = new LogReader(path)
-  const readLines = () => reader.readNewEntries().map(({ line }) => line)
+  const reader = new LogReader(path, t.fail)
+  const readLines = () => [...reader.readNewEntries()].flat().map(({ line }) => line)
   appendFileSync(path, 'a\nhal')
   t.strictSame(readLines(), ['a'], 'a file that appears later')
   appendFileSync(path, 'f\n')
@@ -83,6 +168,12 @@ t.test('LogReader: each new line is read once, whatever happens to the file', as
   rmSync(path)
   writeFileSync(path, 'e\n')
   t.strictSame(readLines(), ['e'], 'a deletion')
+  rmSync(`${path}.1`)
+  rmSync(`${path}.2`)
+  rmSync(path)
+  writeFileSync(`${path}.1.gz`, gzipSync('e\n'))
+  writeFileSync(path, 'f\n')
+  t.strictSame(readLines(), ['f'], 'a compression')
 })
 
 t.test('selectSources: the own project and the latest run of each server win', async (t) => {
@@ -144,6 +235,18 @@ t.test('logs: filters apply to a stopped server, and unusable records are skippe
   writeRecord('web', { log: journal })
   const hint = await account.run(['logs', 'web'])
   t.match(hint, { exit: 1, stderr: 'run journalctl -u shop.service\n' })
+})
+
+t.test('logs: memory does not depend on the size of the log', async (t) => {
+  const line = `${JSON.stringify({ level: 30, time: 2e12, msg: 'x'.repeat(2_000) })}\n`
+  const account = new Account(t, { 'a.log': line.repeat(15_000) })
+  const log = { kind: 'file', path: join(account.project, 'a.log') }
+  const projects = [projectAt(account.project)]
+  const record = { version: 1, host: hostname(), name: 'api', projects, log }
+  account.write('../.local/state/preforkd/servers/api.json', JSON.stringify(record))
+  const flags = ['--max-old-space-size=24']
+  const text = await account.output(['logs', '--since', '1d', '--json'], { flags })
+  t.equal(text.length, 15_000 * line.length)
 })
 
 t.test('logs and startup yield to an app of that name, except after ctl', async (t) => {

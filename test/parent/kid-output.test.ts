@@ -7,7 +7,7 @@ import { type Test, test } from 'tap'
 import { prettyPrint } from '../../src/features/logs/pretty-print.js'
 import { KidOutput, maxLineBytes, type OutputLine } from '../../src/parent/kids/kid-output.js'
 import type { KidPart } from '../../src/parent/kids/spawn/kid-part.js'
-import { outputLogLine } from '../../src/parent/reporting/log-lines.js'
+import { outputLogLine } from '../../src/parent/reporting/output-record.js'
 import { openPipe } from '../../src/system/descriptors.js'
 import { FakeClock } from '../harness/fake-clock.js'
 import { waitUntil } from '../harness/processes.js'
@@ -173,10 +173,27 @@ test('KidOutput: closes the stdout pipe if the stderr pipe cannot be opened', as
   t.equal(countOpenEnds(), 0)
 })
 
-function captureLog(options = {}) {
+test('KidOutput: an invisible character or a color does not break a JSON record', async (t) => {
+  const { lines } = await readOutput('\x1b[31m{"level":50,"msg":"a\u200bb\x7f"}\x1b[0m\n', '')
+  const logLine = outputLogLine(1, lines[0] as OutputLine)
+  t.strictSame(logLine, ['error', { kid: 1, stream: 'stdout' }, 'a\\u{200b}b\\x7f'])
+})
+
+test('KidOutput: an exception costs one line, and is passed to onError', async (t) => {
+  const seen: unknown[] = []
+  const onLine = ({ text }: OutputLine) => seen.push(text === 'bad' ? JSON.parse(text) : text)
+  const onError = (error: unknown) => seen.push((error as Error).name)
+  const output = new KidOutput(onLine, openPipe, [], { onError })
+  writeSync(output.kidFds[0] as number, 'one\nbad\ntwo\n')
+  output.start()
+  await output.end()
+  t.strictSame(seen, ['one', 'SyntaxError', 'two'])
+})
+
+function captureLog() {
   const records: Record<string, unknown>[] = []
   const write = (line: string) => records.push(JSON.parse(line))
-  return { said: records, log: pino({ level: 'trace', ...options }, { write }) }
+  return { said: records, log: pino({ level: 'trace', base: null }, { write }) }
 }
 
 /** Logs a line of a kid's output, as a server does. */
@@ -184,58 +201,6 @@ function write(log: Logger, kid: number, stream: OutputLine['stream'], text: str
   const [level, fields, message] = outputLogLine(kid, { stream, text })
   log[level](fields, message)
 }
-
-test('kid output in the log: has the kid and stream, and a pino record keeps its level', async (t) => {
-  const { said: records, log } = captureLog({ base: null, timestamp: false })
-  write(log, 3, 'stdout', 'hello')
-  write(log, 3, 'stderr', 'oh')
-  write(log, 3, 'stdout', '{"level":50,"msg":"no","a":1}')
-  write(log, 3, 'stdout', '{"level":"high"}')
-  write(log, 3, 'stdout', '{"level":')
-  const stack = 'Error: a\\n    at b\\u001b[2J'
-  write(log, 3, 'stdout', `{"level":30,"msg":"a\\u001b\\nb","err":{"stack":"${stack}"}}`)
-  const forgedFields = '"time":1,"pid":2,"hostname":"h","kid":9,"stream":"parent","msg":"ready"'
-  write(log, 3, 'stderr', `{"level":30,${forgedFields},"\\u001b[2J":{"\\u0007":1}}`)
-  t.strictSame(records, [
-    { level: 30, kid: 3, stream: 'stdout', msg: 'hello' },
-    { level: 40, kid: 3, stream: 'stderr', msg: 'oh' },
-    { level: 50, a: 1, kid: 3, stream: 'stdout', msg: 'no' },
-    { level: 30, kid: 3, stream: 'stdout', msg: '{"level":"high"}' },
-    { level: 30, kid: 3, stream: 'stdout', msg: '{"level":' },
-    {
-      level: 30,
-      err: { stack: 'Error: a\n    at b\\x1b[2J' },
-      kid: 3,
-      stream: 'stdout',
-      msg: 'a\\x1b\\x0ab',
-    },
-    { level: 30, '\\x1b[2J': { '\\x07': 1 }, kid: 3, stream: 'stderr', msg: 'ready' },
-  ])
-})
-
-test("kid output in the log: other loggers' records keep their fields, and at least the stream's level", async (t) => {
-  const convertLine = (text: string, stream: OutputLine['stream'] = 'stdout') =>
-    outputLogLine(1, { stream, text }).map((part) =>
-      typeof part === 'object' ? (part as { order?: number }).order : part,
-    )
-  t.strictSame(convertLine('{"level":"error","message":"winston","order":7}'), [
-    'error',
-    7,
-    'winston',
-  ])
-  t.strictSame(convertLine('{"name":"a","level":50,"msg":"bunyan","order":7}'), [
-    'error',
-    7,
-    'bunyan',
-  ])
-  t.strictSame(convertLine('{"level":"WARN","msg":"words","order":7}'), ['warn', 7, 'words'])
-  t.strictSame(convertLine('{"level":"debug","msg":"a","order":7}'), ['info', 7, 'a'])
-  t.strictSame(convertLine('{"v":0,"level":20,"msg":"a","order":7}'), ['info', 7, 'a'])
-  t.strictSame(convertLine('{"level":"info","msg":"a","order":7}', 'stderr'), ['warn', 7, 'a'])
-  t.strictSame(convertLine('{"level":20,"msg":"pino","order":7}'), ['debug', 7, 'pino'])
-  const otherJson = '{"order":7}'
-  t.strictSame(convertLine(otherJson), ['info', undefined, otherJson])
-})
 
 test("kid output on a terminal: starts with the kid's number", async (t) => {
   const { said: records, log } = captureLog()
@@ -247,8 +212,8 @@ test("kid output on a terminal: starts with the kid's number", async (t) => {
   t.strictSame(plainLines, [
     'error: kid 1 died\n',
     'kid 1 | kid 1 died\n',
-    'kid 1 | kid 1 died\n',
-    'warning: odd\nError: a\n',
+    'kid 1 | kid 1 died {"app_stream":"","app_kid":2}\n',
+    'warning: odd\n  Error: a\n',
   ])
   const readyRecord = { time: 0, level: 30, msg: 'ready: 1 kid on [::]:8000, 127.0.0.1:81, pid 5' }
   const linkedLine = prettyPrint(readyRecord, true)

@@ -67,6 +67,47 @@ for (const [title, results, file, lost] of writeResults) {
   })
 }
 
+test('LineWriter: a report that is lost is repeated, and one that was written is not', async (t) => {
+  const { writer, disk } = openWriter(t)
+  const writeLine = (line: string, ...results: (number | string | undefined)[]) => {
+    writer.write(line)
+    for (const result of results) disk.complete(result)
+  }
+  writeLine('one\n', 'ENOSPC')
+  writeLine('two\n', undefined, 'ENOSPC')
+  writeLine('three\n')
+  disk.complete()
+  writeLine('four\n', undefined, 'EIO')
+  writeLine('five\n')
+  disk.completeAll()
+  t.strictSame(
+    [disk.files[10], writer.dropped],
+    ['two\nthree\nlost 1: ENOSPC\nfive\nlost 1: EIO\n', 2],
+  )
+})
+
+test('LineWriter: forwards losses to the next writer, and reports those that it refuses', async (t) => {
+  const { writer, disk } = openWriter(t)
+  const next: LineWriter = new LineWriter(11, (lines, cause) => next.write(`${lines} ${cause}\n`))
+  const loseLine = () => {
+    writer.write('lost\n')
+    disk.complete('ENOSPC')
+  }
+  loseLine()
+  writer.forwardLosses((lines, cause) => {
+    if (next.dropped < 2) next.addLosses(lines, cause)
+    else return false
+    return true
+  })
+  loseLine()
+  loseLine()
+  for (const each of [writer, next]) {
+    each.write('ok\n')
+    disk.completeAll()
+  }
+  t.strictSame(disk.files, { 10: 'ok\nlost 1: ENOSPC\n', 11: 'ok\n2 ENOSPC\n' })
+})
+
 test('LineWriter: retries a full pipe with a backoff of up to 100 ms', async (t) => {
   const clock = new FakeClock(t)
   const { writer, disk } = openWriter(t)

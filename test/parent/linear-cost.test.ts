@@ -11,7 +11,7 @@ import { InspectorNotices } from '../../src/features/stacks/inspector-notices.js
 import { parseLoadedFile } from '../../src/features/watch/loaded-files.js'
 import { KidOutput } from '../../src/parent/kids/kid-output.js'
 import { readLines } from '../../src/parent/kids/line-pipe.js'
-import { outputLogLine } from '../../src/parent/reporting/log-lines.js'
+import { outputLogLine } from '../../src/parent/reporting/output-record.js'
 import { LineSplitter } from '../../src/protocol/line-splitter.js'
 import { parseStatus } from '../../src/protocol/statuses.js'
 import { openPipe, write } from '../../src/system/descriptors.js'
@@ -30,6 +30,9 @@ const hostileFragments = [
   '\xe2\x80\x8b',
   '9',
   '{"',
+  '{"a":',
+  '1234567890123456,',
+  '\\"',
   'x'.repeat(4_095),
   `${'x'.repeat(4_095)}\n`,
   `${'x'.repeat(62)}\n`,

@@ -12,7 +12,6 @@ import {
   killLogLine,
   type LogLine,
   lostConnectionsLogLine,
-  outputLogLine,
   pauseLogLine,
   stopProgressLogLine,
 } from '../../src/parent/reporting/log-lines.js'
@@ -117,16 +116,3 @@ t.test('log lines of the parent: say what a stop waits for, and why it was pause
   t.match(pauseLogLine({ lasted: 1_500, ran: true })[2], /1\.5 s: .* blocked its event loop$/)
   t.match(pauseLogLine({ lasted: 1_500, ran: false })[2], /1\.5 s: .* suspended or starved/)
 })
-
-t.test(
-  "log line for a JSON record: keeps the app's fields, but not the server's name",
-  async (t) => {
-    const lineFor = (record: object, server?: string) =>
-      outputLogLine(1, { stream: 'stdout', text: JSON.stringify(record) }, server).slice(1)
-    const origin = { kid: 1, stream: 'stdout' }
-    const fields = { name: 'app', message: 'b', list: [1], none: null, count: 2 }
-    t.strictSame(lineFor({ level: 30, msg: 'a', ...fields }), [{ ...fields, ...origin }, 'a'])
-    t.strictSame(lineFor({ level: 'info', message: 'a', name: 'app' }, 'shop'), [origin, 'a'])
-    t.strictSame(lineFor({ level: 30, msg: 7 }), [origin, ''])
-  },
-)

@@ -9,6 +9,7 @@ import { findProjectOrDirectory, nameDirectory, readServerRecords } from '../sta
 import { formatAsJson, formatForPeople, hasLevel, type LogEntry } from './entries.js'
 import { type LogsRequest, parseLogsFlags } from './flags.js'
 import { LogReader } from './log-reader.js'
+import { mergeByTime } from './merge.js'
 import {
   findRunningSources,
   isInProject,
@@ -30,8 +31,6 @@ interface OpenLog {
 
 interface SourcedEntry extends LogEntry {
   readonly source: LogSource
-  /** Never decreases within a file, so that merging keeps the order in which it was written. */
-  readonly sortTime: number
 }
 
 const printNote = (text: string) => process.stderr.write(`preforkd: ${escapeInvisible(text)}\n`)
@@ -68,8 +67,7 @@ export async function runLogs(argv: readonly string[], cwd: string): Promise<num
   if (![...logs.values()].some(({ reader }) => reader.exists || request.follow)) {
     return ctlExitCodes.refused
   }
-  const lastEntries = [...logs.values()].flatMap((log) => readLastEntries(log, request))
-  await printEntries(lastEntries, sources, request, request.maxLines)
+  await printOldEntries([...logs.values()], sources, request)
   if (request.follow) await followLogs(logs, findSources, request)
   return ctlExitCodes.done
 }
@@ -84,11 +82,13 @@ async function followLogs(
   for (let poll = 1; ; poll++) {
     await sleep(pollIntervalMs)
     if (poll % pollsPerSearch === 0) sources = findSources()
-    const entries = openNewLogs(logs, sources).flatMap((log) => readLastEntries(log, laterRequest))
-    const newEntries = [...logs.values()].flatMap(({ reader, source }) =>
-      withSource(reader.readNewEntries(), source).filter((entry) => isWanted(entry, request)),
-    )
-    await printEntries([...entries, ...newEntries], sources, request, Infinity)
+    await printOldEntries(openNewLogs(logs, sources), sources, laterRequest)
+    const newEntries = [...logs.values()].map(async function* ({ reader, source }) {
+      for await (const entries of withSource(reader.readNewEntries(), source)) {
+        yield entries.filter((entry) => isWanted(entry, request))
+      }
+    })
+    await printEntries(mergeByTime(newEntries), sources, request, 0)
   }
 }
 
@@ -96,27 +96,40 @@ async function followLogs(
 function openNewLogs(logs: Map<string, OpenLog>, sources: readonly LogSource[]): OpenLog[] {
   return sources.flatMap((source) => {
     if (source.log.kind !== 'file' || logs.has(source.log.path)) return []
-    const log = { source, reader: new LogReader(source.log.path) }
+    const log = { source, reader: new LogReader(source.log.path, printNote) }
     logs.set(source.log.path, log)
     return [log]
   })
 }
 
-function readLastEntries({ reader, source }: OpenLog, request: LogsRequest): SourcedEntry[] {
-  const entries: LogEntry[] = []
-  for (const entry of reader.readOldEntries()) {
-    if (entries.length === request.maxLines || entry.time < request.since) break
-    if (isWanted(entry, request)) entries.push(entry)
+async function printOldEntries(
+  logs: readonly OpenLog[],
+  sources: readonly LogSource[],
+  request: LogsRequest,
+): Promise<void> {
+  const { since, maxLines } = request
+  const query = {
+    since,
+    minCount: maxLines,
+    isWanted: (entry: LogEntry) => isWanted(entry, request),
   }
-  return withSource(entries.reverse(), source)
+  const streams: AsyncGenerator<SourcedEntry[]>[] = []
+  let totalCount = 0
+  for (const { reader, source } of logs) {
+    const { count, batches } = await reader.findOldEntries(query)
+    totalCount += count
+    streams.push(withSource(batches, source))
+  }
+  await printEntries(mergeByTime(streams), sources, request, Math.max(0, totalCount - maxLines))
 }
 
-function withSource(entries: readonly LogEntry[], source: LogSource): SourcedEntry[] {
-  let sortTime = 0
-  return entries.map((entry) => {
-    sortTime = Math.max(sortTime, entry.time)
-    return { ...entry, source, sortTime }
-  })
+async function* withSource(
+  batches: AsyncIterable<LogEntry[]> | Iterable<LogEntry[]>,
+  source: LogSource,
+): AsyncGenerator<SourcedEntry[]> {
+  for await (const entries of batches) {
+    yield entries.map(({ line, time, fields }) => ({ line, time, fields, source }))
+  }
 }
 
 function isWanted(entry: LogEntry, request: LogsRequest): boolean {
@@ -125,29 +138,38 @@ function isWanted(entry: LogEntry, request: LogsRequest): boolean {
   if (name === undefined || entry.fields === undefined) return true
   if (entry.fields.name !== undefined) return entry.fields.name === name
   // A supervisor's lines about a server begin with its name.
-  return String(entry.fields.msg).startsWith(`${name} `)
+  const { msg } = entry.fields
+  return typeof msg === 'string' && msg.startsWith(`${name} `)
 }
 
-/** Prints the newest `maxLines` entries. Resolves when they were written. */
-function printEntries(
-  entries: SourcedEntry[],
+/** Prints all but the first `skipCount` entries, at the pace of the reader of stdout. */
+async function printEntries(
+  batches: AsyncIterable<SourcedEntry[]>,
   sources: readonly LogSource[],
   { json, selector }: LogsRequest,
-  maxLines: number,
-): Promise<unknown> {
+  skipCount: number,
+): Promise<void> {
   const hasColors = isatty(1) && !process.env.NO_COLOR
   const labels = new Set(sources.map(labelOf))
   const hasLabels = labels.size > 1 && selector.name === undefined
   const width = Math.max(...[...labels].map(({ length }) => length))
   const format = (entry: SourcedEntry) => {
-    const label = String(entry.fields?.name ?? labelOf(entry.source)).padEnd(width)
-    return formatForPeople(entry, hasLabels ? label : '', hasColors)
+    const { name, stream } = entry.fields ?? {}
+    // In the output of a server without a name, `name` is the app's own field.
+    const hasServerName =
+      typeof name === 'string' && (entry.source.name !== '' || stream === undefined)
+    const label = hasLabels ? (hasServerName ? name : labelOf(entry.source)).padEnd(width) : ''
+    return formatForPeople(entry, { label, hasColors, hasServerName })
   }
-  const newest = entries
-    .sort((a, b) => a.sortTime - b.sortTime)
-    .slice(Math.max(0, entries.length - maxLines))
-  const text = newest.map(json ? formatAsJson : format).join('')
-  return new Promise((resolve) => process.stdout.write(text, resolve))
+  let leftToSkip = skipCount
+  for await (const entries of batches) {
+    const text = entries
+      .slice(leftToSkip)
+      .map(json ? formatAsJson : format)
+      .join('')
+    leftToSkip = Math.max(0, leftToSkip - entries.length)
+    if (text !== '') await new Promise((resolve) => process.stdout.write(text, resolve))
+  }
 }
 
 function labelOf({ name, isSupervisor, projects }: LogSource): string {

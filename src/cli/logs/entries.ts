@@ -1,6 +1,8 @@
 /** Pure functions that parse, filter and format the lines of a log. */
 
-import { escapeInvisible, sanitizeLine } from '../../parent/kids/sanitize.js'
+import { formatRecordLines } from '../../features/logs/record-text.js'
+import { escapeInvisible, escapeInvisibleInJson, sanitizeLine } from '../../parent/kids/sanitize.js'
+import { type JsonObject, parseJsonObject } from '../../parent/reporting/json-object.js'
 
 /** pino's levels. */
 export const levelsByName: Readonly<Record<string, number>> = {
@@ -18,19 +20,20 @@ export interface LogEntry {
   /** Epoch milliseconds. An estimate if there are no `fields`. */
   readonly time: number
   /** Undefined for output that has bypassed the logger, such as a crash of the parent. */
-  readonly fields: Readonly<Record<string, unknown>> | undefined
+  readonly fields: Readonly<JsonObject> | undefined
 }
+
+/** The range of `Date`. */
+const maxTime = 8.64e15
 
 /** `estimatedTime` is used if the line is not a log record. */
 export function parseEntry(line: string, estimatedTime: number): LogEntry {
-  try {
-    const fields = line.startsWith('{') ? JSON.parse(line) : {}
-    const isRecord = typeof fields.time === 'number' && 'level' in fields
-    if (isRecord) return { line, time: fields.time, fields }
-  } catch {
-    // Plain text, or a line that a full disk has cut short.
-  }
-  return { line, time: estimatedTime, fields: undefined }
+  // Undefined for plain text, and for a line that a full disk has cut short.
+  const fields = parseJsonObject(line)
+  const time = fields !== undefined && 'level' in fields ? fields.time : undefined
+  return typeof time === 'number' && Math.abs(time) <= maxTime
+    ? { line, time, fields }
+    : { line, time: estimatedTime, fields: undefined }
 }
 
 /** Output that has bypassed the logger passes every filter, because it may explain a crash. */
@@ -39,51 +42,46 @@ export function hasLevel({ fields }: LogEntry, minLevel: number): boolean {
 }
 
 /** With `logSeverity`, the level is a word. */
-function levelOf({ level }: Readonly<Record<string, unknown>>): number {
-  return typeof level === 'number' ? level : (levelsByName[String(level)] ?? 30)
+function levelOf({ level }: Readonly<JsonObject>): number {
+  if (typeof level === 'number') return level
+  const isName = typeof level === 'string' && Object.hasOwn(levelsByName, level)
+  return isName ? (levelsByName[level] as number) : 30
 }
 
-/** One JSON object. A log record is left as it is. */
+/** One JSON object. A log record keeps its text, except that invisible characters are escaped. */
 export function formatAsJson({ line, fields }: LogEntry): string {
-  return `${fields === undefined ? JSON.stringify({ msg: line }) : line}\n`
+  return `${escapeInvisibleInJson(fields === undefined ? JSON.stringify({ msg: line }) : line)}\n`
 }
 
-/** The fields that every line has, or that get their own place in the output. */
-const shownFields = new Set('level severity time name pid kid stream msg err stack'.split(' '))
+/** How to show an entry to people. */
+export interface EntryStyle {
+  /** Names the server, if the output has several. */
+  readonly label: string
+  readonly hasColors: boolean
+  readonly hasServerName: boolean
+}
 
-/** Formats an entry for people. `label` names the server, if the output has several. */
-export function formatForPeople(entry: LogEntry, label: string, hasColors: boolean): string {
+export function formatForPeople(entry: LogEntry, style: EntryStyle): string {
   const { line, time, fields } = entry
+  const { label, hasColors, hasServerName } = style
   const labelPrefix = label === '' ? '' : `${escapeInvisible(label)} `
   if (fields === undefined) return `${labelPrefix}${sanitizeLine(line, 'strip')}\n`
-  const { msg = '', kid, stream } = fields
   const level = levelOf(fields)
   const levelName = Object.keys(levelsByName).find((name) => levelsByName[name] === level)
-  // The parent's messages repeat their fields, but an app's do not.
-  const appFields = Object.entries(fields).filter(([name]) => !shownFields.has(name))
-  const details = appFields.length === 0 ? '' : ` ${JSON.stringify(Object.fromEntries(appFields))}`
-  const message = stream === undefined ? `${msg}` : `kid ${kid} | ${msg}${details}`
-  const text = [message, ...stackOf(fields)].join('\n').split('\n').map(escapeInvisible).join('\n')
   const paint = (code: number, part: string) => (hasColors ? `\x1b[${code}m${part}\x1b[0m` : part)
   const levelText = paint(
     level >= 50 ? 31 : level >= 40 ? 33 : 2,
     `${levelName ?? level}`.padEnd(5),
   )
-  return `${paint(2, formatLocalTime(time))} ${levelText} ${labelPrefix}${text}\n`
-}
-
-/** pino logs `err.stack`, winston `stack`, and the parent a blocked kid's frames as an array. */
-function stackOf({ err, stack }: Readonly<Record<string, unknown>>): string[] {
-  const frames = Array.isArray(stack) ? stack.map((frame) => `    at ${frame}`) : [stack]
-  const error = (err as { stack?: unknown } | null | undefined)?.stack ?? err
-  return [error, ...frames]
-    .filter((part) => part !== undefined)
-    .map((part) => (typeof part === 'string' ? part : JSON.stringify(part)))
+  const prefix = `${paint(2, formatLocalTime(time))} ${levelText} ${labelPrefix}`
+  const lines = formatRecordLines(fields, { colors: 'strip', hasServerName })
+  // Each line of a kid's record stands alone, like the lines of its plain output.
+  return `${prefix}${lines.join(fields.stream === undefined ? '\n' : `\n${prefix}`)}\n`
 }
 
 function formatLocalTime(time: number): string {
   const date = new Date(time)
   const pad = (number: number) => `${number}`.padStart(2, '0')
   const day = `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())}`
-  return `${day} ${date.toTimeString().slice(0, 8)}`
+  return `${day} ${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}`
 }

@@ -1,18 +1,57 @@
-/** Reads a log that may be rotated meanwhile: backwards for its last lines, then forwards. */
+/**
+ * Reads a log that may be rotated meanwhile: its last lines, and then new ones. Both come in
+ * batches, so that memory does not depend on the size of the log.
+ */
 
-import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
-import { SystemError } from '../../common/errors.js'
+import { closeSync, constants, fstatSync, openSync } from 'node:fs'
+import { pipeline } from 'node:stream'
+import { createGunzip } from 'node:zlib'
+import { reasonOf, SystemError } from '../../common/errors.js'
 import { rotatedPath } from '../../features/logs/rotation.js'
 import { type LogEntry, parseEntry } from './entries.js'
+import { createDecoderAt, LineDecoder, readChunks, readLines } from './line-reader.js'
 
-const chunkBytes = 65_536
-const newline = 0x0a
+/** The step in which a file is searched backwards for the first line to show. */
+const segmentBytes = 262_144
+/** How much text without a timestamp may wait for the next line that has one. */
+const maxUntimedLength = 2 * segmentBytes
 
 interface OpenFile {
+  readonly path: string
   readonly fd: number
   readonly inode: bigint
-  /** Lines before this offset are old, and those from it on are new. */
+  /** When the file was opened. Lines that begin before `size` are old, and the others are new. */
+  readonly size: number
+  readonly changedAt: number
+}
+
+interface FollowedFile extends OpenFile {
   offset: number
+  decoder: LineDecoder
+}
+
+/** The lines that begin in a range of a file. A compressed file is one segment. */
+interface Segment {
+  readonly file: OpenFile
+  readonly start: number
+  readonly end: number
+  /** No line in it was written later. */
+  readonly endTime: number
+}
+
+/** Which old entries to read. */
+export interface OldEntriesQuery {
+  /** Epoch milliseconds. */
+  readonly since: number
+  readonly minCount: number
+  isWanted(entry: LogEntry): boolean
+}
+
+export interface OldEntries {
+  /** May exceed `minCount`. 0 if that is infinite, because they were not counted. */
+  readonly count: number
+  /** Oldest first. */
+  readonly batches: AsyncIterable<LogEntry[]>
 }
 
 /*
@@ -21,60 +60,175 @@ interface OpenFile {
  */
 export class LogReader {
   readonly #path: string
+  readonly #onSkipped: (message: string) => void
+  /** Newest first. All are opened at once, because a rotation renames them. */
+  readonly #oldFiles: OpenFile[] = []
+  /** Why the file before those could not be opened. */
+  #openError: unknown
   /** Newest first. */
-  #files: OpenFile[] = []
+  readonly #followedFiles: FollowedFile[]
 
-  /** The file need not exist yet. @throws SystemError if it is unreadable */
-  constructor(path: string) {
+  /**
+   * The file need not exist yet. `onSkipped` gets a sentence for an old file that is unreadable.
+   * @throws SystemError if the newest file is unreadable
+   */
+  constructor(path: string, onSkipped: (message: string) => void) {
     this.#path = path
-    for (const file of openNewestFirst(path)) {
-      if (this.#files.push(file) === 2) break
+    this.#onSkipped = onSkipped
+    try {
+      for (const file of openNewestFirst(path, ['', '.gz'])) {
+        if (this.#oldFiles.some(({ inode }) => inode === file.inode)) closeSync(file.fd)
+        else this.#oldFiles.push(file)
+      }
+    } catch (error) {
+      if (this.#oldFiles.length === 0) throw error
+      this.#openError = error
     }
+    this.#followedFiles = this.#oldFiles
+      .filter((file) => !this.#isCompressed(file))
+      .slice(0, 2)
+      .map((file) => ({ ...file, offset: file.size, decoder: createDecoderAt(file.fd, file.size) }))
   }
 
   get exists(): boolean {
-    return this.#files.length > 0
+    return this.#oldFiles.length > 0 || this.#followedFiles.length > 0
   }
 
-  /** The entries that existed when this reader was created, newest first. */
-  *readOldEntries(): Generator<LogEntry> {
-    for (const file of this.#files) yield* readBackwards(file)
-    const seenInodes = new Set(this.#files.map(({ inode }) => inode))
-    let isPastOpenFiles = false
-    for (const file of openNewestFirst(this.#path)) {
-      try {
-        if (isPastOpenFiles && !seenInodes.has(file.inode)) yield* readBackwards(file)
-        isPastOpenFiles ||= file.inode === this.#files.at(-1)?.inode
-        seenInodes.add(file.inode)
-      } finally {
-        closeSync(file.fd)
+  /** The last wanted entries that existed when this reader was created. Call this only once. */
+  async findOldEntries(query: OldEntriesQuery): Promise<OldEntries> {
+    const { since, minCount } = query
+    const isWanted = (entry: LogEntry) => entry.time >= since && query.isWanted(entry)
+    const segments: Segment[] = []
+    let count = 0
+    const finish = () => ({ count, batches: this.#readSegments(segments.reverse(), isWanted) })
+    for (const file of this.#oldFiles) {
+      const step = this.#isCompressed(file) ? file.size : segmentBytes
+      let endTime = file.changedAt
+      for (let end = file.size; end > 0; end -= step) {
+        if (count >= minCount || endTime < since) return finish()
+        const segment = { file, start: Math.max(0, end - step), end, endTime }
+        segments.push(segment)
+        let startTime: number | undefined
+        // A read error is reported when the segment is read again.
+        for await (const entries of this.#readSegment(segment, () => {})) {
+          startTime ??= entries[0]?.time
+          if (minCount !== Infinity) count += entries.filter(isWanted).length
+          else if (startTime !== undefined) break
+        }
+        endTime = startTime ?? endTime
       }
+      if (count >= minCount || endTime < since) return finish()
     }
+    if (this.#openError !== undefined) {
+      this.#onSkipped(`older lines are not shown: ${reasonOf(this.#openError)}`)
+    }
+    return finish()
   }
 
   /** The entries that were completed since the last call, oldest first. */
-  readNewEntries(): LogEntry[] {
-    const newFiles: OpenFile[] = []
-    for (const file of openNewestFirst(this.#path)) {
+  *readNewEntries(): Generator<LogEntry[]> {
+    const files = this.#followedFiles
+    const newFiles: FollowedFile[] = []
+    for (const file of openNewestFirst(this.#path, [''])) {
       const isSameFile = ({ inode }: OpenFile) => inode === file.inode
-      if (![...newFiles, ...this.#files].some(isSameFile)) newFiles.push({ ...file, offset: 0 })
-      else closeSync(file.fd)
-      if (this.#files.some(isSameFile)) break
+      if ([...newFiles, ...files].some(isSameFile)) closeSync(file.fd)
+      else newFiles.push({ ...file, offset: 0, decoder: new LineDecoder() })
+      if (files.some(isSameFile)) break
     }
-    this.#files.unshift(...newFiles)
-    const lines = [...this.#files].reverse().flatMap(readForwards)
-    for (const { fd } of this.#files.splice(2)) closeSync(fd)
-    return lines.map((line) => parseEntry(line, Date.now()))
+    files.unshift(...newFiles)
+    for (const file of [...files].reverse()) {
+      const { size } = fstatSync(file.fd)
+      // The file was truncated, as logrotate's copytruncate does.
+      if (size < file.offset) Object.assign(file, { offset: 0, decoder: new LineDecoder() })
+      for (const chunk of readChunks(file.fd, file.offset, size)) {
+        file.offset += chunk.length
+        yield file.decoder.push(chunk).map((line) => parseEntry(line, Date.now()))
+      }
+    }
+    for (const { fd } of files.splice(2)) closeSync(fd)
+  }
+
+  async *#readSegments(
+    segments: readonly Segment[],
+    isWanted: (entry: LogEntry) => boolean,
+  ): AsyncGenerator<LogEntry[]> {
+    for (const segment of segments) {
+      const batches = this.#readSegment(segment, this.#onSkipped)
+      for await (const entries of batches) yield entries.filter(isWanted)
+    }
+    for (const { fd } of this.#oldFiles) {
+      if (!this.#followedFiles.some((file) => file.fd === fd)) closeSync(fd)
+    }
+  }
+
+  /**
+   * A line without a timestamp was written no later than the next line that has one, or than the
+   * file's last change. So it sorts before that line, and `--since` never hides a recent crash.
+   */
+  async *#readSegment(
+    { file, start, end, endTime }: Segment,
+    onSkipped: (message: string) => void,
+  ): AsyncGenerator<LogEntry[]> {
+    let untimed: LogEntry[] = []
+    let untimedLength = 0
+    const takeUntimed = (time: number) => {
+      const entries = untimed.map((entry) => ({ ...entry, time }))
+      untimed = []
+      untimedLength = 0
+      return entries
+    }
+    try {
+      const batches = this.#isCompressed(file)
+        ? gunzipLines(file.fd)
+        : readLines(file.fd, start, end)
+      for await (const lines of batches) {
+        const entries: LogEntry[] = []
+        for (const line of lines) {
+          const entry = parseEntry(line, endTime)
+          if (entry.fields === undefined) {
+            untimed.push(entry)
+            untimedLength += line.length + 1
+          } else {
+            for (const earlier of takeUntimed(entry.time)) entries.push(earlier)
+            entries.push(entry)
+          }
+        }
+        const isFull = untimedLength > maxUntimedLength
+        yield isFull ? entries.concat(takeUntimed(endTime)) : entries
+      }
+    } catch (error) {
+      onSkipped(`the rest of ${file.path} is not shown: ${reasonOf(error)}`)
+    }
+    yield untimed
+  }
+
+  #isCompressed({ path }: OpenFile): boolean {
+    return path !== this.#path && path.endsWith('.gz')
   }
 }
 
+async function* gunzipLines(fd: number): AsyncGenerator<string[]> {
+  function* copyChunks() {
+    for (const chunk of readChunks(fd, 0)) yield Buffer.from(chunk)
+  }
+  const decoder = new LineDecoder()
+  // The loop receives any error of the pipeline.
+  const gunzip = pipeline(copyChunks(), createGunzip({ chunkSize: 65_536 }), () => {})
+  for await (const chunk of gunzip) yield decoder.push(chunk)
+  yield decoder.end()
+}
+
 /**
- * Opens FILE, FILE.1 and so on. A rotation in progress leaves one number unused, and may make a
- * file appear twice. It never hides one, because files only move to higher numbers.
+ * Opens FILE, FILE.1 and so on, each with the first of `suffixes` that exists. A rotation in
+ * progress leaves one number unused, and may make a file appear twice. It never hides one, because
+ * files only move to higher numbers.
  */
-function* openNewestFirst(path: string): Generator<OpenFile> {
+function* openNewestFirst(path: string, suffixes: readonly string[]): Generator<OpenFile> {
   for (let number = 0, gaps = 0; gaps < 2; number++) {
-    const file = openIfExists(rotatedPath(path, number))
+    let file: OpenFile | undefined
+    for (const suffix of number === 0 ? [''] : suffixes) {
+      file ??= openIfExists(rotatedPath(path, number) + suffix)
+    }
     gaps = file === undefined ? gaps + 1 : 0
     if (file !== undefined) yield file
   }
@@ -91,50 +245,9 @@ function openIfExists(path: string): OpenFile | undefined {
     throw new SystemError(`reading ${path}`, code)
   }
   const stats = fstatSync(fd, { bigint: true })
-  if (stats.isFile()) return { fd, inode: stats.ino, offset: Number(stats.size) }
+  // The kernel's clock for files is a few milliseconds behind that of the records.
+  const changedAt = Number(stats.mtimeMs) + 10
+  if (stats.isFile()) return { path, fd, inode: stats.ino, size: Number(stats.size), changedAt }
   closeSync(fd)
   return undefined
-}
-
-function readBytes(fd: number, start: number, end: number): Buffer {
-  const buffer = Buffer.allocUnsafe(end - start)
-  return buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, start))
-}
-
-/**
- * A line without a timestamp was written no later than the next line that has one, or than the
- * file's last change. So it sorts before that line, and `--since` never hides a recent crash.
- */
-function* readBackwards({ fd, offset }: OpenFile): Generator<LogEntry> {
-  let time = Math.ceil(fstatSync(fd).mtimeMs)
-  let rest: Buffer = Buffer.alloc(0)
-  for (let end = offset; end > 0; end -= chunkBytes) {
-    const start = Math.max(0, end - chunkBytes)
-    const bytes = Buffer.concat([readBytes(fd, start, end), rest])
-    // The first line of this chunk may begin in the one before.
-    const restLength = start === 0 ? 0 : bytes.indexOf(newline) + 1 || bytes.length
-    rest = bytes.subarray(0, restLength)
-    for (const line of splitLines(bytes.subarray(restLength)).reverse()) {
-      const entry = parseEntry(line, time)
-      time = entry.time
-      yield entry
-    }
-  }
-}
-
-function readForwards(file: OpenFile): string[] {
-  const { size } = fstatSync(file.fd)
-  // The file was truncated, as logrotate's copytruncate does.
-  if (size < file.offset) file.offset = 0
-  const bytes = readBytes(file.fd, file.offset, size)
-  const completeLength = bytes.lastIndexOf(newline) + 1
-  file.offset += completeLength
-  return splitLines(bytes.subarray(0, completeLength))
-}
-
-function splitLines(bytes: Buffer): string[] {
-  return bytes
-    .toString()
-    .split('\n')
-    .filter((line) => line !== '')
 }

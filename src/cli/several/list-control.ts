@@ -3,7 +3,6 @@
  * this socket for what no server can do, such as starting one.
  */
 
-import type { Logger } from 'pino'
 import { reasonOf, UsageError } from '../../common/errors.js'
 import { type Acceptor, createAcceptor } from '../../features/admin/acceptor.js'
 import { openDefaultSockets } from '../../features/admin/control-socket.js'
@@ -15,6 +14,7 @@ import {
   queryChoice,
   type Routes,
 } from '../../features/admin/route.js'
+import type { Log } from '../../parent/reporting/log.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { ServerList } from './server-list.js'
 
@@ -23,10 +23,11 @@ const stallCheckIntervalMs = 1_000
 const closeTimeoutMs = 500
 
 /** Opens the socket where possible. Resolves to a function that closes it. */
-export async function openListControl(list: ServerList, log: Logger): Promise<() => Promise<void>> {
+export async function openListControl(list: ServerList, ownLog: Log): Promise<() => Promise<void>> {
+  const log = ownLog.logger
   const httpServer = new AdminHttpServer(
     { log, options: { statusFull: 'off', statusHosts: [] } },
-    { GET: { '/status': () => ({ body: list.report() }) }, POST: createListRoutes(list, log) },
+    { GET: { '/status': () => ({ body: list.report() }) }, POST: createListRoutes(list, ownLog) },
   )
   const acceptors: Acceptor[] = []
   const accept = (listener: Listener) => {
@@ -55,7 +56,7 @@ export async function openListControl(list: ServerList, log: Logger): Promise<()
 /** `name` is the server in the query: `/start?name=api`. */
 type ListHandler = (name: string, request: AdminRequest) => unknown
 
-function createListRoutes(list: ServerList, log: Logger): Routes {
+function createListRoutes(list: ServerList, log: Log): Routes {
   const waitForStart = async (name: string) => {
     const server = list.get(name)
     const failure = await server.startFailure
@@ -63,7 +64,10 @@ function createListRoutes(list: ServerList, log: Logger): Routes {
     return { pid: server.pid }
   }
   const handlers: Readonly<Record<string, ListHandler>> = {
-    '/apply': () => list.apply(),
+    '/apply': () => {
+      log.reopen()
+      return list.apply()
+    },
     // These two respond when the server is up.
     '/start': (name) => list.start(name).then(() => waitForStart(name)),
     '/wait': waitForStart,
@@ -80,7 +84,7 @@ function createListRoutes(list: ServerList, log: Logger): Routes {
   const toRoute = (handler: ListHandler) => async (request: AdminRequest) => {
     const { path, query, client } = request
     const name = query.get('name') ?? ''
-    log.debug(`${path} ${name.slice(0, 80)}, by process ${client.pid} of user ${client.uid}`)
+    log.logger.debug(`${path} ${name.slice(0, 80)}, by process ${client.pid} of user ${client.uid}`)
     try {
       return { body: Object.assign({ ok: true }, await handler(name, request)) }
     } catch (error) {

@@ -6,6 +6,7 @@
 import { EventEmitter } from 'node:events'
 import { exitCodes, reasonOf } from '../../common/errors.js'
 import { openLog } from '../../features/logs/in-parent.js'
+import { logStrayErrors } from '../../features/service/hooks.js'
 import { reapOrphans } from '../../features/service/orphans.js'
 import { isTerminalHangup } from '../../features/service/signal-actions.js'
 import { takeBufferedSignals } from '../../features/service/signals.js'
@@ -57,6 +58,7 @@ async function startSupervisor(run: ListRun, names: readonly string[]) {
   process.title = `preforkd: ${run.names.length} servers`
   const log = openLog({ logLevel: 'info', ...run.logOptions })
   const { logger } = log
+  logStrayErrors(logger)
   const notifier = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
     logger.warn(text),
   )
@@ -64,7 +66,7 @@ async function startSupervisor(run: ListRun, names: readonly string[]) {
   const changes = new EventEmitter()
   // Deferred, so that it runs after all servers of one change have been started.
   const list = new ServerList(run, logger, () => void setImmediate(() => changes.emit('change')))
-  const closeControl = await openListControl(list, logger)
+  const closeControl = await openListControl(list, log)
   const stopReaping = reapOrphans(logger)
   const startedServers = names.map((name) => list.get(name))
   let isReady = false
@@ -114,6 +116,7 @@ function handleSignals(list: ServerList, log: Log, notifier: ServiceNotifier | u
   }
   const reloadAll = async () => {
     notifier?.reloading()
+    log.reopen()
     try {
       await list.reloadAll()
     } catch (error) {

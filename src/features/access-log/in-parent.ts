@@ -36,9 +36,7 @@ export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLo
       for (const task of tasks) file.write(formatInterruptedRequest(kid, task, accessLogFormat))
     },
     reopen: () => reopenLogFile(file, 'access log', server.log),
-    get dropped() {
-      return file.dropped
-    },
+    losses: file,
     close: () => waitForLogFlush(file.close()),
   }
 }

@@ -10,6 +10,7 @@ import { text as readText } from 'node:stream/consumers'
 import type { Logger } from 'pino'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
+import { logError } from '../../parent/reporting/guard.js'
 import type { AdminClient } from './acceptor.js'
 import { type AdminRequest, type AdminResponse, HttpError, type Routes } from './route.js'
 
@@ -79,7 +80,7 @@ export class AdminHttpServer {
         this.#send(response, { status: error.status, body: { error: error.message } })
         return
       }
-      this.#server.log.error({ err: error }, 'a request to the admin interface failed')
+      logError(this.#server.log, 'a request to the admin interface failed', error)
       if (response.headersSent) response.destroy()
       else
         this.#send(response, {

@@ -5,6 +5,7 @@
 
 import { formatListenAddress, type ListenAddress } from '../../options/listen-address.js'
 import type { KeyedListener, ParentFeature } from '../../parent/loop/features.js'
+import { guard } from '../../parent/reporting/guard.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { openListeners } from '../../system/sockets/open-listeners.js'
@@ -49,6 +50,10 @@ export function adminInterface(
   /** Undefined if neither `control` nor `status` is set. */
   let httpServer: AdminHttpServer | undefined
 
+  const createAgentReply = guard(server.log, 'an agent check', () => agentCheckReply(collector))
+  const updateWeight = guard(server.log, 'updating the weight', () => collector.updateWeight())
+  const takeSample = guard(server.log, 'sampling the status', () => collector.sample())
+
   /** Node's HTTP server costs memory and startup time, so it is loaded only if it is needed. */
   const createHttpServer = async () => {
     const [{ AdminHttpServer }, { createReadRoutes }, { createControlRoutes }] = await Promise.all([
@@ -72,7 +77,7 @@ export function adminInterface(
   ) => {
     const onClient = (client: AdminClient) => {
       // HAProxy's agent-check only connects and reads; it sends no request.
-      if (option === 'agent') client.socket.resume().end(agentCheckReply(collector))
+      if (option === 'agent') client.socket.resume().end(createAgentReply() ?? '')
       else httpServer?.serve(client, option === 'status' ? address : undefined)
     }
     const acceptor = createAcceptor(listener, option === 'control', onClient, collector.clients)
@@ -119,7 +124,7 @@ export function adminInterface(
         if (status !== undefined) await openListener('status', status)
         if (agent !== undefined) {
           await openListener('agent', agent)
-          weightTimer = setInterval(() => collector.updateWeight(), weightUpdateIntervalMs).unref()
+          weightTimer = setInterval(updateWeight, weightUpdateIntervalMs).unref()
         }
       } catch (error) {
         for (const acceptor of acceptors) acceptor.close()
@@ -127,7 +132,7 @@ export function adminInterface(
       }
       sampleTimer = setInterval(() => {
         for (const acceptor of acceptors) acceptor.dropStalledClients()
-        collector.sample()
+        takeSample()
       }, sampleIntervalMs).unref()
     },
     ended(kid, end) {

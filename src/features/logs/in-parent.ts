@@ -6,6 +6,7 @@
 import { isatty } from 'node:tty'
 import type { DestinationStream, Logger, LoggerOptions } from 'pino'
 import { reasonOf } from '../../common/errors.js'
+import { parseJsonObject } from '../../parent/reporting/json-object.js'
 import {
   closeLog,
   createLogger,
@@ -29,7 +30,8 @@ export function openLog(options: LogOptions): Log {
   const hasColors = !process.env.NO_COLOR
   return {
     ...openOnStderr(options, {
-      through: (destination) => prettyDestination(destination, hasColors),
+      through: (destination) =>
+        prettyDestination(destination, hasColors, options.name !== undefined),
     }),
     hasColors,
   }
@@ -64,6 +66,8 @@ function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): L
     logger,
     isSeparateFromStderr: true,
     dropped: () => file.dropped,
+    losses: file,
+    writeRaw: (_, bytes) => file.write(bytes),
     reopen: () => reopenLogFile(file, 'log file', logger),
     close: () => closeLog(logger, file),
   }
@@ -85,6 +89,15 @@ export function reopenLogFile(
 }
 
 /** Wraps a destination so that it gets pretty-printed lines. */
-function prettyDestination(destination: DestinationStream, hasColors: boolean): DestinationStream {
-  return { write: (line) => destination.write(prettyPrint(JSON.parse(line), hasColors)) }
+function prettyDestination(
+  destination: DestinationStream,
+  hasColors: boolean,
+  hasServerName: boolean,
+): DestinationStream {
+  return {
+    write(line) {
+      const record = parseJsonObject(line) ?? { time: Date.now(), msg: line.trimEnd() }
+      destination.write(prettyPrint(record, hasColors, hasServerName))
+    },
+  }
 }

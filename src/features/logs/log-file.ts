@@ -3,7 +3,7 @@
  * be reopened after another program has rotated it.
  */
 
-import { constants, fstatSync } from 'node:fs'
+import { constants, fchmodSync, fchownSync, fstatSync, openSync } from 'node:fs'
 import { reasonOf } from '../../common/errors.js'
 import { LineWriter, type OnLoss } from '../../parent/reporting/line-writer.js'
 import { openSafely } from '../../system/files/safe-files.js'
@@ -33,7 +33,7 @@ export class LogFile extends LineWriter {
     option: LogFileOption = 'logFile',
     rotation?: Rotation,
   ) {
-    super(fd, onLoss)
+    super(fd, onLoss, path === '-' ? undefined : path)
     this.path = path
     this.#fd = fd
     this.#option = option
@@ -42,11 +42,12 @@ export class LogFile extends LineWriter {
 
   /**
    * Reopens the path after the file was rotated. Buffered lines go to the new file, and so do
-   * stdout and stderr if they went to the old one, as they do in a daemon.
+   * stdout and stderr if they went to the old one, as they do in a daemon. A missing file is
+   * created with the mode and the owner of the old one.
    * @throws UsageError with the reason; the old file then stays in use
    */
   reopen(): void {
-    const fd = openForAppending(this.path, this.#option)
+    const fd = createLike(this.path, this.#fd) ?? openForAppending(this.path, this.#option)
     try {
       moveOutput(this.#fd, fd)
     } catch {
@@ -86,6 +87,36 @@ export function openLogFile(
 ): LogFile {
   if (path === '-') return new LogFile(path, stdoutFd, onLoss, option)
   return new LogFile(path, openForAppending(path, option), onLoss, option, rotation)
+}
+
+/**
+ * Creates a file with the mode, owner and group of `oldFd`, like logrotate's `create`. Returns
+ * undefined if that fails, as it does if the file exists.
+ */
+function createLike(path: string, oldFd: number): number | undefined {
+  const { mode, uid, gid } = fstatSync(oldFd)
+  let fd: number
+  try {
+    // Private at first, because a reader who opens it early would keep the access.
+    fd = openSync(path, openFlags | constants.O_EXCL, 0o600)
+  } catch {
+    return undefined
+  }
+  // Only root can change the owner, and only a member can set the group.
+  const hasGroup =
+    succeeds(() => fchownSync(fd, uid, gid)) || succeeds(() => fchownSync(fd, -1, gid))
+  // This fails on file systems without modes.
+  succeeds(() => fchmodSync(fd, mode & (hasGroup ? 0o777 : 0o707)))
+  return fd
+}
+
+function succeeds(action: () => void): boolean {
+  try {
+    action()
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** Returns a descriptor. @throws UsageError with one sentence that names the file and the reason */

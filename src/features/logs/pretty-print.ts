@@ -3,6 +3,9 @@
  * JSON.
  */
 
+import type { JsonObject } from '../../parent/reporting/json-object.js'
+import { formatRecordLines } from './record-text.js'
+
 /**
  * The style of each pino level: errors red, warnings yellow, debug lines dim. Without colour, a
  * prefix shows the severity.
@@ -19,16 +22,21 @@ const LISTEN_ADDRESS_PATTERN = /(?<= on |, )(\[[\da-f:]+\]|[\d.]+):(\d+)/g
 const wildcardHosts = new Set(['0.0.0.0', '[::]'])
 
 /** Formats one line, including its newline. `line` is pino's JSON record. */
-export function prettyPrint(line: Record<string, unknown>, hasColours: boolean): string {
-  const { time, level = 30, msg, kid, stream, err } = line
-  const clockTime = new Date(Number(time)).toTimeString().slice(0, 8)
-  // Prefix a kid's output with its number, so that it cannot be mistaken for the parent's.
-  const text = stream === undefined ? String(msg) : `kid ${kid} | ${msg}`
-  const stack = (err as { stack?: string } | undefined)?.stack
-  const message = stack === undefined ? text : `${text}\n${stack}`
-  const [, colour, prefix] = levelStyles.find(([minLevel]) => Number(level) >= minLevel) ?? []
-  if (!hasColours) return `${clockTime} ${stream === undefined ? prefix : ''}${message}\n`
-  return `\x1b[2m${clockTime}\x1b[0m \x1b[${colour}m${text.startsWith('ready: ') ? linkAddresses(message) : message}\x1b[0m\n`
+export function prettyPrint(line: JsonObject, hasColours: boolean, hasServerName = false): string {
+  const { time, level, stream } = line
+  const clockTime = new Date(typeof time === 'number' ? time : Date.now())
+    .toTimeString()
+    .slice(0, 8)
+  const lines = formatRecordLines(line, { colors: hasColours ? 'keep' : 'strip', hasServerName })
+  const levelNumber = typeof level === 'number' ? level : 30
+  const [, colour = 0, prefix = ''] = levelStyles.find(([min]) => levelNumber >= min) ?? []
+  // Each line of a kid's record stands alone, like the lines of its plain output.
+  const texts = stream === undefined ? [lines.join('\n')] : lines
+  const format = (text: string) =>
+    hasColours
+      ? `\x1b[2m${clockTime}\x1b[0m \x1b[${colour}m${text.startsWith('ready: ') ? linkAddresses(text) : text}\x1b[0m\n`
+      : `${clockTime} ${stream === undefined ? prefix : ''}${text}\n`
+  return texts.map(format).join('')
 }
 
 /** Wraps addresses in OSC 8 hyperlinks, which terminals make clickable. */

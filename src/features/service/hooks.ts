@@ -1,10 +1,31 @@
 /** Hooks: event callbacks from the configuration, which a reload may replace. */
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
 import type { Hooks } from '../../options/registry.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
+import { logError } from '../../parent/reporting/guard.js'
 import type { ServerView } from '../../parent/server/server-view.js'
+
+/** The name of the hook that has started the current callback. Only the command needs it. */
+let runningHook: AsyncLocalStorage<string> | undefined
+
+/**
+ * Logs the errors that code from the configuration file leaves unhandled, which would end the
+ * process: any rejection, and an exception in a timer or a request that a hook has started. Other
+ * uncaught exceptions stay fatal. This affects the whole process, so the library does not call it.
+ */
+export function logStrayErrors(log: Logger): void {
+  runningHook = new AsyncLocalStorage()
+  process.on('unhandledRejection', (err) => logError(log, 'unhandled rejection in the parent', err))
+  // A permanent listener would have to throw other errors again, which changes the exit code to 7.
+  process.on('uncaughtExceptionMonitor', () => {
+    const name = runningHook?.getStore()
+    if (name === undefined) return
+    process.once('uncaughtException', (err) => logError(log, `hook ${name} failed`, err))
+  })
+}
 
 export function configuredHooks(server: ServerView): ParentFeature {
   const attach = () => attachHooks(server, server.options.hooks, server.log)
@@ -18,10 +39,6 @@ export function configuredHooks(server: ServerView): ParentFeature {
   }
 }
 
-/*
- * Hooks: functions from the configuration that are called on the server events of the same name.
- */
-
 /**
  * Registers each hook on its event: `onReady` on `ready`, and so on. If a hook throws or rejects,
  * the error is only logged. The server does not wait for hooks. Returns a function that removes
@@ -32,9 +49,9 @@ export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: Logger): (
   for (const [name, hook] of Object.entries(hooks) as [string, (payload?: unknown) => unknown][]) {
     const listener = async (payload?: unknown) => {
       try {
-        await hook(payload)
+        await (runningHook === undefined ? hook(payload) : runningHook.run(name, hook, payload))
       } catch (err) {
-        log.error({ err }, `hook ${name} failed`)
+        logError(log, `hook ${name} failed`, err)
       }
     }
     const event = name.slice('on'.length).toLowerCase()

@@ -12,7 +12,7 @@ import { escapeInvisible } from '../../parent/kids/kid-output.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
 import { CpuStarvation } from '../../parent/kids/starvation.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
-import { close, openPipe, openSocketPair } from '../../system/descriptors.js'
+import { close, openSocketPair, writeText } from '../../system/descriptors.js'
 import type { FileTrustRecord } from '../../system/processes/file-trust.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { newParentUpLine } from './system/handover.js'
@@ -28,6 +28,9 @@ export class NewParent {
   /** Carries the state that is handed over besides the listeners. */
   readonly socket: Socket
   readonly #process: ChildProcess
+  /** Carries the new parent's answer, and afterwards the lines of `send`. */
+  readonly #answerSocket: Socket
+  readonly #answerFd: number
   /**
    * Resolves when the new parent reports that it is up. Rejects with one sentence if it exits
    * first.
@@ -50,13 +53,13 @@ export class NewParent {
     workers: number,
     fileTrust?: FileTrustRecord,
   ) {
-    const answerPipe = openPipe()
+    const [answerFd, theirAnswerFd] = openSocketPair()
     let sockets: readonly [number, number] | undefined
     try {
       sockets = openSocketPair()
       const { fds, env: variables } = encodeHandover(
         listeners,
-        answerPipe.writeFd,
+        theirAnswerFd,
         firstKid,
         workers,
         fileTrust,
@@ -70,11 +73,11 @@ export class NewParent {
         stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1]],
       })
     } catch (error) {
-      close(answerPipe.readFd)
+      close(answerFd)
       if (sockets !== undefined) close(sockets[0])
       throw error
     } finally {
-      close(answerPipe.writeFd)
+      close(theirAnswerFd)
       if (sockets !== undefined) close(sockets[1])
     }
     this.socket = new Socket({ fd: sockets[0] })
@@ -87,7 +90,9 @@ export class NewParent {
       this.#process.once('exit', () => resolve())
       onSpawnError(this.#process, () => resolve())
     })
-    this.#ready = waitForAnswer(this.#process, answerPipe.readFd)
+    this.#answerFd = answerFd
+    this.#answerSocket = new Socket({ fd: answerFd }).unref()
+    this.#ready = waitForAnswer(this.#process, this.#answerSocket)
     this.#ready.catch(() => {})
   }
 
@@ -117,6 +122,16 @@ export class NewParent {
       await this.ensureExited()
       throw error
     }
+  }
+
+  /** Sends a short line at once, because this process may exit next. Returns whether it did. */
+  send(line: string): boolean {
+    return !this.#answerSocket.destroyed && writeText(this.#answerFd, line) === line.length
+  }
+
+  /** Ends `send`. */
+  disconnect(): void {
+    this.#answerSocket.destroy()
   }
 
   /**
@@ -157,20 +172,19 @@ function flagsWithoutEnvFiles(): string[] {
   return [...flags.flatMap(({ words }) => words), '--']
 }
 
-function waitForAnswer(child: ChildProcess, readFd: number): Promise<void> {
-  const answerPipe = new Socket({ fd: readFd, writable: false }).unref()
-  const isClosed = new Promise<void>((resolve) => answerPipe.once('close', () => resolve()))
+function waitForAnswer(child: ChildProcess, answerSocket: Socket): Promise<void> {
+  const isClosed = new Promise<void>((resolve) => answerSocket.once('close', () => resolve()))
   return new Promise<void>((resolve, reject) => {
     let reason = ''
     // On a read error, the new parent's exit is more informative.
-    answerPipe.on('error', () => {})
-    answerPipe.on('data', (chunk) => {
+    answerSocket.on('error', () => {})
+    answerSocket.on('data', (chunk) => {
       if (String(chunk) === newParentUpLine) resolve()
       else reason = `: ${escapeInvisible(String(chunk))}`
     })
     onSpawnError(child, reject)
     child.once('exit', async (code, signal) => {
-      // Its last message may still be in the pipe.
+      // Its last message may still be in the socket.
       await pTimeout(isClosed, { milliseconds: eofTimeoutMs, fallback: () => {} })
       const exitDescription = signal === null ? `with exit code ${code}` : `by ${signal}`
       // Versions before the first release cannot read the handover, and never report why they exit.

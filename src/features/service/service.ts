@@ -159,6 +159,8 @@ export class Service {
    */
   reload(mode: ReloadMode = {}): Promise<void> {
     const { changes } = this.#server.reloads
+    // At once, and even if the reload fails: most logrotate configurations send SIGHUP.
+    this.#server.reopenLog()
     return this.#whileReloading(async () => {
       validateReloadMode(mode)
       await changes.enqueue('reload', (signal) => this.#reload(signal, mode))

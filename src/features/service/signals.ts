@@ -60,11 +60,7 @@ export function handleSignals(
   const actions: Record<Exclude<SignalAction, 'nothing' | 'later'>, () => void> = {
     stop: () => stop(true),
     quit: () => stop(false),
-    reload: () => {
-      // Most logrotate configurations send SIGHUP.
-      server.reopenLog()
-      void service.reload()
-    },
+    reload: () => void service.reload(),
     reopenLog: () => server.reopenLog(),
     upgrade: () => void service.upgrade(),
     refuseUpgrade: () => void service.upgrade(),

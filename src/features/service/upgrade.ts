@@ -13,6 +13,7 @@ import { listenOffHint, slowStartMs } from '../../parent/server/early-deaths.js'
 import type { Server } from '../../parent/server/server.js'
 import { isRunning, isStopping, outcomeOf } from '../../parent/server/states.js'
 import { updatedVariables } from './environment-update.js'
+import { sendLostLines } from './lost-log-lines.js'
 import { NewParent } from './new-parent.js'
 import type { PidFile } from './pid-file.js'
 import { readProcess, supervisorConflict } from './supervisor.js'
@@ -156,7 +157,9 @@ export class Upgrade {
     server.log.info({ heir: newParent.pid }, `upgrade: the new parent is up, pid ${newParent.pid}`)
     this.#notifier?.mainPid(newParent.pid)
     admin?.handOver()
-    void server.handOver().catch(() => {})
+    sendLostLines(server, (line) => newParent.send(line))
+    const disconnect = () => newParent.disconnect()
+    server.handOver().then(disconnect, disconnect)
   }
 
   /** The new parent logs the details, but the command that waits is connected to this one. */

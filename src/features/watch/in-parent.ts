@@ -5,6 +5,7 @@ import { usesOwnKid } from '../../options/serves.js'
 import { escapeInvisible } from '../../parent/kids/kid-output.js'
 import { openLinePipe } from '../../parent/kids/line-pipe.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
+import { guard } from '../../parent/reporting/guard.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { isStopping } from '../../parent/server/states.js'
 import { openFilesOf } from '../../system/processes/proc.js'
@@ -82,8 +83,9 @@ export function watchFiles(server: ServerView): ParentFeature {
   return {
     forKid({ options, numbers }, _, open) {
       if (options.watch === undefined || !usesOwnKid(options.serves)) return undefined
+      const onLines = (lines: string) => onLoadedFiles(numbers.generation, lines)
       return {
-        ...openLinePipe('loadedFd', (lines) => onLoadedFiles(numbers.generation, lines), open),
+        ...openLinePipe('loadedFd', guard(server.log, 'watching loaded files', onLines), open),
         // Node.js reads this variable before any kid code runs. The kid then hides it from the
         // handler.
         env: () => ({ [reportDependenciesVariable]: '1' }),

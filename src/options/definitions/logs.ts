@@ -21,6 +21,15 @@ export const logOptionDefinitions = {
     meaning: 'The lowest level that is logged: trace, debug, info, warn, error, fatal or silent.',
     readers: ['parent', 'kid'],
   },
+  kidOutput: {
+    kind: choiceKind(['log', 'raw']),
+    default: 'log',
+    meaning:
+      "Whether each line of a kid's stdout and stderr becomes a log record, or is passed through unchanged.",
+    readers: ['parent'],
+    excludedBy: [{ options: ['log'], why: 'your own logger accepts only records' }],
+    isIgnoredByCheck: true,
+  },
   log: {
     kind: codeOnly<Logger>('a pino logger', isLogger),
     meaning: 'A pino logger for the parent to use instead of its own.',

@@ -29,6 +29,17 @@ export interface OutputLine {
   readonly text: string
   /** The line with the app's colors, if it has any. */
   readonly colored?: string
+  /** The line before it was sanitized, if that has changed it. Escaping would break its JSON. */
+  readonly source?: string
+  /** With `kidOutput: 'raw'`, the bytes to write. `text` may then be empty. */
+  readonly bytes?: Buffer
+}
+
+export interface OutputSettings {
+  /** Whether lines get their `bytes`. */
+  readonly isRaw?: boolean
+  /** Receives an exception from handling a line. Later lines are still handled. */
+  readonly onError?: ((error: unknown) => void) | undefined
 }
 
 /** What a kid's output shows about its failure. Complete once `KidOutput.end` has settled. */
@@ -58,13 +69,13 @@ class PartialLine {
     this.bytes += piece.length
   }
 
-  /** Returns the stored text, and starts the next line. */
-  take(): string {
-    const text = this.#buffer.toString('utf8', 0, Math.min(this.bytes, maxLineBytes))
+  /** Returns the stored bytes, which are valid until the next `append`, and starts the next line. */
+  take(): Buffer {
+    const line = this.#buffer.subarray(0, Math.min(this.bytes, maxLineBytes))
     this.bytes = 0
     // One long line must not cost a megabyte for the rest of the kid's life.
     if (this.#buffer.length > maxRecentLineLength) this.#buffer = Buffer.alloc(0)
-    return text
+    return line
   }
 }
 
@@ -82,6 +93,7 @@ export class KidOutput implements KidPart, OutputSummary {
   /** Filters that see stderr before it is forwarded. */
   readonly #stderrFilters: readonly KidPart[]
   readonly #onLine: (line: OutputLine) => void
+  readonly #settings: OutputSettings
   readonly #streams: OutputStream[] = []
   readonly #lastErrorFinder = new LastErrorFinder()
   readonly #recentLines: string[] = []
@@ -99,7 +111,9 @@ export class KidOutput implements KidPart, OutputSummary {
     onLine: (line: OutputLine) => void,
     openPipe: OpenPipe,
     filters: readonly KidPart[] = [],
+    settings: OutputSettings = {},
   ) {
+    this.#settings = settings
     this.#stderrFilters = filters
     this.#onLine = onLine
     try {
@@ -124,7 +138,7 @@ export class KidOutput implements KidPart, OutputSummary {
   }
 
   get heldLines(): readonly string[] {
-    return this.#heldLines.map(({ text }) => text)
+    return this.#heldLines.map(({ text }) => text).filter((text) => text !== '')
   }
 
   /**
@@ -159,7 +173,7 @@ export class KidOutput implements KidPart, OutputSummary {
    */
   release(): void {
     this.#isReleased = true
-    for (const line of this.#heldLines.splice(0)) this.#onLine(line)
+    for (const line of this.#heldLines.splice(0)) this.#guard(() => this.#onLine(line))
   }
 
   /**
@@ -179,41 +193,74 @@ export class KidOutput implements KidPart, OutputSummary {
   }
 
   #processChunk(stream: OutputStream, chunk: Buffer): void {
-    if (stream.name === 'stderr') for (const filter of this.#stderrFilters) filter.scan?.(chunk)
+    if (stream.name === 'stderr') {
+      for (const filter of this.#stderrFilters) this.#guard(() => filter.scan?.(chunk))
+    }
     let lineStart = 0
     for (
       let newlineIndex = chunk.indexOf(newline);
       newlineIndex !== -1;
       newlineIndex = chunk.indexOf(newline, lineStart)
     ) {
-      if (newlineIndex > lineStart) stream.partial.append(chunk.subarray(lineStart, newlineIndex))
-      if (stream.partial.bytes > 0) this.#endLine(stream)
+      if (newlineIndex > lineStart) this.#append(stream, chunk.subarray(lineStart, newlineIndex))
+      if (stream.partial.bytes > 0 || this.#settings.isRaw) this.#endLine(stream)
       lineStart = newlineIndex + 1
     }
-    stream.partial.append(chunk.subarray(lineStart))
+    this.#append(stream, chunk.subarray(lineStart))
   }
 
-  #endLine({ name: stream, partial }: OutputStream): void {
+  #append(stream: OutputStream, piece: Buffer): void {
+    // Raw output is not truncated: a longer line is passed on in pieces.
+    const isFull = stream.partial.bytes + piece.length > maxLineBytes
+    if (isFull && this.#settings.isRaw) this.#endLine(stream, '')
+    stream.partial.append(piece)
+  }
+
+  #endLine(stream: OutputStream, ending = '\n'): void {
+    this.#guard(() => {
+      const line = this.#takeLine(stream, ending)
+      if (line !== undefined) this.#forwardLine(line)
+    })
+  }
+
+  /** Returns undefined if there is nothing to forward. */
+  #takeLine({ name: stream, partial }: OutputStream, ending: string): OutputLine | undefined {
     const excessBytes = partial.bytes - maxLineBytes
-    const writtenLine = partial.take().replace(/\r$/, '')
+    const writtenBytes = partial.take()
+    const writtenLine = writtenBytes.toString().replace(/\r$/, '')
     const strip = (rest: string, filter: KidPart) => filter.strip?.(rest) ?? rest
-    const rawLine =
+    const filteredLine =
       stream === 'stderr' ? this.#stderrFilters.reduce(strip, writtenLine) : writtenLine
+    const isFiltered = filteredLine !== writtenLine
     const truncationNote = excessBytes > 0 ? ` (truncated: ${excessBytes} more bytes)` : ''
-    const text = sanitizeLine(rawLine, 'strip') + truncationNote
-    if (text === '') return
-    const coloredText = rawLine.includes('\x1b[')
-      ? sanitizeLine(rawLine, 'keep') + truncationNote
+    const text = sanitizeLine(filteredLine, 'strip') + truncationNote
+    if (text === '' && (isFiltered || !this.#settings.isRaw)) return undefined
+    if (this.#settings.isRaw) {
+      const content = isFiltered ? Buffer.from(filteredLine) : writtenBytes
+      return { stream, text, bytes: Buffer.concat([content, Buffer.from(ending)]) }
+    }
+    if (text === filteredLine) return { stream, text }
+    const colored = filteredLine.includes('\x1b[')
+      ? sanitizeLine(filteredLine, 'keep') + truncationNote
       : text
-    this.#forwardLine(
-      coloredText === text ? { stream, text } : { stream, text, colored: coloredText },
-    )
+    return { stream, text, colored, source: filteredLine + truncationNote }
+  }
+
+  #guard(action: () => void): void {
+    try {
+      action()
+    } catch (error) {
+      if (this.#settings.onError === undefined) throw error
+      this.#settings.onError(error)
+    }
   }
 
   #forwardLine(line: OutputLine): void {
-    this.#lastErrorFinder.add(line, performance.now())
-    this.#recentLines.push(line.text.slice(0, maxRecentLineLength))
-    if (this.#recentLines.length > maxRecentLines) this.#recentLines.shift()
+    if (line.text !== '') {
+      this.#lastErrorFinder.add(line, performance.now())
+      this.#recentLines.push(line.text.slice(0, maxRecentLineLength))
+      if (this.#recentLines.length > maxRecentLines) this.#recentLines.shift()
+    }
     const isReport =
       line.stream === 'stderr' &&
       (this.#heldLines.length > 0 || line.text.startsWith(startFailurePrefix))

@@ -39,6 +39,8 @@ export interface KidEvents extends PipeEvents {
    */
   end(end: KidExit): void
   output(line: OutputLine): void
+  /** Receives an exception from handling output, which is otherwise uncaught. */
+  readonly outputFailed?: ((error: unknown) => void) | undefined
 }
 
 /** Creates a feature's per-kid resources. */
@@ -94,8 +96,9 @@ export class KidProcess {
     // A kid that runs as another user must not be able to block the parent.
     const openPipe =
       launcher?.open ?? (identityOf(options)?.changes ? openGuardedPipe : openPlainPipe)
+    const settings = { isRaw: options.kidOutput === 'raw', onError: on.outputFailed }
     this.output =
-      launcher?.output ?? new KidOutput((line) => on.output(line), openPipe, this.#parts)
+      launcher?.output ?? new KidOutput((line) => on.output(line), openPipe, this.#parts, settings)
     this.#parts.push(launcher === undefined ? this.output : this.output.share())
     if (options.killChildren === 'on') {
       this.#children = new ChildProcesses(() => this.pid)

@@ -15,6 +15,7 @@ const invisiblePattern = new RegExp(
   `(${flagEmoji})|(?!${allowedFormatCharacters})${invisibleCharacters}`,
   'gu',
 )
+const colorPattern = new RegExp(colorSequencePattern, 'g')
 const colorOrInvisible = new RegExp(`(${colorSequencePattern})|${invisiblePattern.source}`, 'gu')
 
 /**
@@ -29,6 +30,20 @@ const maxEscapes = 16_384
  */
 export function escapeInvisible(text: string): string {
   return text.replace(invisiblePattern, (match, flag?: string) => flag ?? escapeCharacter(match))
+}
+
+/** Like `escapeInvisible`, for a line of valid JSON, which keeps its meaning. */
+export function escapeInvisibleInJson(json: string): string {
+  const escapeUnit = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return json.replace(invisiblePattern, (match, flag?: string) => {
+    // JSON allows a carriage return only as white space.
+    return match === '\r' ? '' : (flag ?? match.split('').map(escapeUnit).join(''))
+  })
+}
+
+/** Removes color sequences, and nothing else. */
+export function stripColors(text: string): string {
+  return text.replace(colorPattern, '')
 }
 
 /** Like `escapeInvisible`, but keeps or strips colors, and truncates a line of binary data. */

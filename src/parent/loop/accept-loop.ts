@@ -78,8 +78,20 @@ export abstract class AcceptLoop extends ActionsHost {
    */
   dispatch(event: Event): void {
     this.requestTurn()
-    if (this.#isPerformingEffects) this.#queuedEvents.push(event)
-    else this.#runSteps(event, this.world.now())
+    if (this.#isPerformingEffects) {
+      this.#queuedEvents.push(event)
+      return
+    }
+    try {
+      this.#runSteps(event, this.world.now())
+    } catch (error) {
+      // The state can no longer be trusted. The caller may be a hook or an admin request, whose
+      // exceptions are only logged, so also throw where nothing catches it.
+      queueMicrotask(() => {
+        throw error
+      })
+      throw error
+    }
   }
 
   /**

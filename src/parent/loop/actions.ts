@@ -224,6 +224,7 @@ export class Actions {
       hangup: () => parent.dispatch({ type: 'hangup', kid: number }),
       end: (end) => this.#reap(number, end),
       output: (line) => this.#callbacks.output(number, line),
+      outputFailed: this.#callbacks.outputFailed,
       spawned: (pid) => this.#callbacks.spawned(number, pid),
     }
     let process: KidProcess

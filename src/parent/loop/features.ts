@@ -42,6 +42,11 @@ export interface Handover {
   claimAll(): KeyedListener[]
   /** Takes the socket to the old parent, for features. The caller must close it. */
   takeSocket(): number | undefined
+  /**
+   * Returns a new descriptor on which the old parent reports its lost log lines, which the caller
+   * must close. Undefined if that release reports none.
+   */
+  openLossReports(): number | undefined
   /** Notifies the old parent that this one is up. */
   answer(): void
   /** Closes whatever was not claimed. `why` describes the failure. */
@@ -104,6 +109,16 @@ export interface ParentFeature extends KidPartFactory {
   /** Called when all kids have exited. Never rejects, and takes at most a second. */
   close?(): void | Promise<void>
 }
+
+/** The hooks that only notify a feature. An exception in one is logged, and serving goes on. */
+export const notificationHooks = [
+  'ready',
+  'ended',
+  'onEvent',
+  'onTick',
+  'getKidActivity',
+  'reloaded',
+] as const satisfies readonly (keyof ParentFeature)[]
 
 /** A server's features: their hooks, and the collaborators that the base server calls by name. */
 export interface ServerFeatures {
@@ -170,12 +185,21 @@ export interface StepObserver {
   beforeStep(state: StateView, event: Event, now: number): void
 }
 
+/** The count of a log's lost lines, which survives an upgrade. */
+export interface LossCounter {
+  /** How many lines were dropped. */
+  readonly dropped: number
+  /** Counts lines that the old parent has lost. They are reported after the next write. */
+  addLosses(lines: number, cause: string): void
+  /** Passes all unreported losses to `send`, now and later. Those that it refuses stay here. */
+  forwardLosses(send: (lines: number, cause: string) => boolean): void
+}
+
 /** Implemented in features/access-log. */
 export interface ReopenableLog {
   /** Reopens the file after a rotation. */
   reopen(): void
-  /** How many lines were dropped. */
-  readonly dropped: number
+  readonly losses: LossCounter
 }
 
 /** Implemented in features/messages. `Preforker` documents the members. */

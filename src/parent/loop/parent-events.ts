@@ -13,6 +13,8 @@ export interface ParentEvents {
   /** Called before the effects of the kid's death. */
   ended(kid: KidNumber, pid: number | undefined, end: KidExit): void
   output(kid: KidNumber, line: OutputLine): void
+  /** Receives an exception from handling a kid's output. */
+  readonly outputFailed?: (error: unknown) => void
   /** The parent has resumed after a pause. */
   paused(pause: Pause): void
   /** Called at the end of every turn in which anything happened. */

@@ -4,7 +4,7 @@ import type { KidMessage } from '../../protocol/messaging.js'
 
 /**
  * The events of a server. `kid` is a kid's number, and `listener` is a 0-based position in
- * `listen`. If an event listener throws, the error is logged and ignored.
+ * `listen`. If an event listener throws or rejects, the error is logged and ignored.
  */
 export interface PreforkerEvents {
   /** The first kids are up. */

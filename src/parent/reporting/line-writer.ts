@@ -1,6 +1,16 @@
 /** A pino destination that writes log lines to an fd without ever blocking the event loop. */
 
-import { close, write, writeSync } from 'node:fs'
+import {
+  close,
+  closeSync,
+  constants,
+  fstatSync,
+  openSync,
+  readSync,
+  write,
+  writeSync,
+} from 'node:fs'
+import type { LossCounter } from '../loop/features.js'
 
 /** How many bytes may be buffered for a slow destination. Further lines are dropped and counted. */
 export const maxWaitingBytes = 8 * 1_048_576
@@ -13,45 +23,75 @@ const newline = 0x0a
 /** Called when writing works again, after `lines` lines were dropped because of `cause`. */
 export type OnLoss = (lines: number, cause: string) => void
 
+/** Buffered text. If it is the report of a loss, `reportedLines` is the number in it. */
+interface Chunk {
+  readonly bytes: Buffer
+  readonly reportedLines: number
+}
+
 /*
  * Only one write is in flight at a time, and it takes all buffered lines. If it fails (a full or
  * broken disk), its lines are dropped: keeping them would displace new lines for an unknown time.
  */
-export class LineWriter {
-  /** How many lines were dropped. */
+export class LineWriter implements LossCounter {
   dropped = 0
   #fd: number
   /** The file to switch to as soon as no write to the old one is in flight. */
   #nextFd: number | undefined
   readonly #onLoss: OnLoss | undefined
-  #pendingLines: string[] = []
+  readonly #path: string | undefined
+  #pendingChunks: Chunk[] = []
+  #chunksInFlight: Chunk[] = []
   #waitingBytes = 0
   #isWriting = false
-  /** A failed write may have left a partial line, so the next write must start with a newline. */
-  #endsInHalfLine = false
-  #reportedLosses = 0
-  #isReporting = false
+  /**
+   * A failed write, also of an earlier process, may have left a partial line. The next write must
+   * then start with a newline.
+   */
+  #endsInHalfLine: boolean
+  #unreportedLines = 0
+  /** While `onLoss` runs, the number that it reports. */
+  #reportingLines = 0
+  #sendLosses: ((lines: number, cause: string) => boolean) | undefined
   #lossCause = ''
   #closePromise: Promise<void> | undefined
   #onIdle: (() => void) | undefined
 
-  /** @param fd is closed at the end, unless it is stdout or stderr */
-  constructor(fd: number, onLoss?: OnLoss) {
+  /**
+   * @param fd is closed at the end, unless it is stdout or stderr
+   * @param path where the file can be opened for reading, if that is known
+   */
+  constructor(fd: number, onLoss?: OnLoss, path?: string) {
+    this.#path = path
+    this.#endsInHalfLine = endsInHalfLine(fd, path)
     this.#fd = fd
     this.#onLoss = onLoss
   }
 
   /** Queues newline-terminated lines for writing. Never throws and never blocks. */
-  write(text: string): void {
-    const bytes = Buffer.byteLength(text)
-    const isFull = this.#waitingBytes + bytes > maxWaitingBytes && !this.#isReporting
+  write(lines: string | Buffer): void {
+    const bytes = typeof lines === 'string' ? Buffer.from(lines) : lines
+    const reportedLines = this.#reportingLines
+    const isFull = this.#waitingBytes + bytes.length > maxWaitingBytes && reportedLines === 0
     if (this.#closePromise !== undefined || isFull) {
-      this.#drop(text, 'too many lines at once')
+      this.addLosses(countLines(bytes), 'too many lines at once')
       return
     }
-    this.#pendingLines.push(text)
-    this.#waitingBytes += bytes
+    this.#pendingChunks.push({ bytes, reportedLines })
+    this.#waitingBytes += bytes.length
     if (!this.#isWriting) this.#writeWaiting()
+  }
+
+  addLosses(lines: number, cause: string): void {
+    this.dropped += lines
+    this.#unreportedLines += lines
+    this.#lossCause = cause
+    this.#forwardUnreported()
+  }
+
+  forwardLosses(send: (lines: number, cause: string) => boolean): void {
+    this.#sendLosses = send
+    this.#forwardUnreported()
   }
 
   /** Redirects the buffered lines, and all later ones, to another file. */
@@ -68,7 +108,7 @@ export class LineWriter {
    */
   flushAtExit(): void {
     try {
-      if (this.#pendingLines.length > 0) writeSync(this.#fd, this.#takeWaiting())
+      if (this.#pendingChunks.length > 0) writeSync(this.#fd, this.#terminate(this.#takeWaiting()))
     } catch {
       // There is nowhere else to report the error.
     }
@@ -94,22 +134,28 @@ export class LineWriter {
   }
 
   #takeWaiting(): Buffer {
-    const bytes = Buffer.from((this.#endsInHalfLine ? '\n' : '') + this.#pendingLines.join(''))
-    this.#pendingLines = []
+    this.#chunksInFlight = this.#pendingChunks
+    this.#pendingChunks = []
     this.#waitingBytes = 0
-    return bytes
+    return Buffer.concat(this.#chunksInFlight.map(({ bytes }) => bytes))
+  }
+
+  /** Puts a newline before `bytes` if the file needs one. */
+  #terminate(bytes: Buffer): Buffer {
+    return this.#endsInHalfLine ? Buffer.concat([Buffer.of(newline), bytes]) : bytes
   }
 
   #writeWaiting(): void {
-    this.#isWriting = this.#pendingLines.length > 0
-    if (this.#isWriting) this.#writeBatch(this.#takeWaiting())
+    this.#isWriting = this.#pendingChunks.length > 0
+    const bytes = this.#takeWaiting()
+    if (this.#isWriting) this.#writeBatch(bytes)
     else this.#onIdle?.()
   }
 
   #writeBatch(bytes: Buffer): void {
     const writeBytes = () => {
       this.#switchFile()
-      this.#writeBytes(bytes)
+      this.#writeBytes(this.#terminate(bytes))
     }
     const preparation = this.prepareWrite(bytes.length)
     if (preparation === undefined) writeBytes()
@@ -123,11 +169,10 @@ export class LineWriter {
         return
       }
       if (error !== null || written === 0) {
-        // Skip the first byte: a leading newline only terminates a line that is already in the
-        // file.
-        this.#drop(bytes.toString('latin1', 1), error?.code ?? 'nothing was written')
+        this.#dropUnwritten(bytes.length, error?.code ?? 'nothing was written')
       } else {
-        this.#endsInHalfLine = bytes[written - 1] !== newline
+        // A batch of raw output may end within a long line, which the next one continues.
+        this.#endsInHalfLine = written < bytes.length && bytes[written - 1] !== newline
         if (written < bytes.length) return this.#writeBytes(bytes.subarray(written))
         this.#reportLosses()
       }
@@ -136,21 +181,34 @@ export class LineWriter {
     })
   }
 
-  #drop(text: string, cause: string): void {
-    this.dropped += text.split('\n').length - 1
-    this.#lossCause = cause
+  /** Counts the lines in the last `byteCount` bytes of the batch. A lost report is due again. */
+  #dropUnwritten(byteCount: number, cause: string): void {
+    let lostLines = 0
+    let restBytes = byteCount
+    for (const { bytes, reportedLines } of this.#chunksInFlight.reverse()) {
+      if (restBytes <= 0) break
+      if (reportedLines > 0) this.#unreportedLines += reportedLines
+      else lostLines += countLines(bytes.subarray(Math.max(0, bytes.length - restBytes)))
+      restBytes -= bytes.length
+    }
+    this.addLosses(lostLines, cause)
+  }
+
+  #forwardUnreported(): void {
+    const lines = this.#unreportedLines
+    if (lines > 0 && this.#sendLosses?.(lines, this.#lossCause)) this.#unreportedLines = 0
   }
 
   /**
    * The report is itself a log line, which must not be dropped even if the buffer is still full.
    */
   #reportLosses(): void {
-    const lostLines = this.dropped - this.#reportedLosses
+    const lostLines = this.#unreportedLines
     if (lostLines === 0 || this.#closePromise !== undefined) return
-    this.#reportedLosses = this.dropped
-    this.#isReporting = true
+    this.#unreportedLines = 0
+    this.#reportingLines = lostLines
     this.#onLoss?.(lostLines, this.#lossCause)
-    this.#isReporting = false
+    this.#reportingLines = 0
   }
 
   #switchFile(): void {
@@ -158,8 +216,33 @@ export class LineWriter {
     closeFile(this.#fd)
     this.#fd = this.#nextFd
     this.#nextFd = undefined
-    this.#endsInHalfLine = false
+    this.#endsInHalfLine = endsInHalfLine(this.#fd, this.#path)
   }
+}
+
+/** Whether `fd` is a regular file whose last line has no newline. False if that is unknown. */
+function endsInHalfLine(fd: number, path = `/proc/self/fd/${fd}`): boolean {
+  try {
+    const stats = fstatSync(fd)
+    if (!stats.isFile() || stats.size === 0) return false
+    // `fd` is open only for writing.
+    const readFd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
+    try {
+      const lastByte = Buffer.alloc(1, newline)
+      if (fstatSync(readFd).ino === stats.ino) readSync(readFd, lastByte, 0, 1, stats.size - 1)
+      return lastByte[0] !== newline
+    } finally {
+      closeSync(readFd)
+    }
+  } catch {
+    return false
+  }
+}
+
+function countLines(bytes: Buffer): number {
+  let count = 0
+  for (let at = bytes.indexOf(newline); at !== -1; at = bytes.indexOf(newline, at + 1)) count++
+  return count
 }
 
 function closeFile(fd: number): void {

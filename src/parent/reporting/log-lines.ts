@@ -1,11 +1,9 @@
 /** Pure functions that format the more complex log lines. */
 
-import { type Level, pino } from 'pino'
+import type { Level } from 'pino'
 import { reasonOf } from '../../common/errors.js'
 import type { HeldConnection, KillReason, ReportedEffect } from '../../core/events.js'
-import type { OutputLine } from '../kids/kid-output.js'
 import type { KidExit } from '../kids/kid-process.js'
-import { escapeInvisible, sanitizeLine } from '../kids/sanitize.js'
 import type { UnreapedProcess } from '../kids/spawn/spawned-process.js'
 import type { KidActivity } from '../loop/features.js'
 import type { Pause } from '../loop/pauses.js'
@@ -188,83 +186,4 @@ export function pauseLogLine({ lasted, ran }: Pause): LogLine {
     ? 'something in this process blocked its event loop'
     : 'this process was suspended or starved of CPU'
   return ['warn', { lasted: Math.round(lasted) }, `goes on after ${seconds} s: ${reason}`]
-}
-
-/** pino's level names by number, and its numbers by name. */
-const { labels, values } = pino.levels
-const pinoLevels = labels as Record<string, Level>
-/** The levels of other loggers: bunyan uses pino's numbers, and winston the npm or syslog names. */
-const foreignLevels: Record<string, Level> = {
-  ...pinoLevels,
-  silly: 'trace',
-  trace: 'trace',
-  debug: 'debug',
-  verbose: 'debug',
-  http: 'debug',
-  info: 'info',
-  notice: 'info',
-  warn: 'warn',
-  warning: 'warn',
-  error: 'error',
-  err: 'error',
-  fatal: 'fatal',
-  crit: 'fatal',
-  critical: 'fatal',
-  alert: 'fatal',
-  emerg: 'fatal',
-}
-
-/**
- * Converts a line of a kid's output into a log line. A JSON log record keeps its fields. `server`
- * is the server's name, which a kid cannot override.
- */
-export function outputLogLine(
-  kid: number,
-  { stream, text, colored = text }: OutputLine,
-  server?: string,
-  hasColors = false,
-): LogLine {
-  const streamLevel = stream === 'stderr' ? 'warn' : 'info'
-  const record = text.startsWith('{"') ? parseRecord(text, hasColors) : undefined
-  const recordLevel = record?.level
-  // Only pino records keep a low level. Others get at least their stream's level, so that
-  // `logLevel` shows them like any other output.
-  const isPinoRecord = typeof recordLevel === 'number' && text.startsWith('{"level":')
-  const level = (isPinoRecord ? pinoLevels : foreignLevels)[String(recordLevel).toLowerCase()]
-  if (record === undefined || level === undefined) {
-    return [streamLevel, { kid, stream }, hasColors ? colored : text]
-  }
-  const { message, msg = message } = record
-  for (const name of reservedFields) delete record[name]
-  if (msg === message) delete record.message
-  if (server !== undefined) delete record.name
-  const effectiveLevel =
-    isPinoRecord || Number(values[level]) > Number(values[streamLevel]) ? level : streamLevel
-  return [effectiveLevel, { ...record, kid, stream }, typeof msg === 'string' ? msg : '']
-}
-
-/**
- * The fields that identify when and by whom a line was written. A kid's values for them are not
- * trusted.
- */
-const reservedFields = ['level', 'time', 'pid', 'hostname', 'kid', 'stream', 'msg'] as const
-
-function parseRecord(text: string, hasColors: boolean): Record<string, unknown> | undefined {
-  try {
-    // JSON.parse may decode escaped control characters, so escape them again. Stack traces keep
-    // their newlines.
-    return JSON.parse(text, (key, value) => {
-      if (typeof value === 'string') {
-        const lines = key === 'msg' ? [value] : value.split('\n')
-        const colors = hasColors && key !== 'level' ? 'keep' : 'strip'
-        return lines.map((line) => sanitizeLine(line, colors)).join('\n')
-      }
-      if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-      return Object.fromEntries(
-        Object.entries(value).map(([name, inner]) => [escapeInvisible(name), inner]),
-      )
-    }) as Record<string, unknown>
-  } catch {
-    return undefined
-  }
 }

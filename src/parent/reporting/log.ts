@@ -1,11 +1,15 @@
 /** The parent's log, which goes to stderr unless a feature replaces it. Writing never blocks. */
 
+import { fstatSync } from 'node:fs'
 import pTimeout from 'p-timeout'
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
 import type { Options } from '../../options/registry.js'
 import { exitAtOnce } from '../../system/processes/process.js'
+import type { OutputLine } from '../kids/kid-output.js'
+import type { LossCounter } from '../loop/features.js'
 import { LineWriter } from './line-writer.js'
 
+const stdoutFd = 1
 const stderrFd = 2
 /** How long to wait for the last lines when the log is closed. */
 const flushTimeoutMs = 1_000
@@ -18,6 +22,10 @@ export interface Log {
   readonly hasColors?: boolean
   /** How many lines were dropped because of a slow reader, a closed stderr or a full disk. */
   dropped(): number
+  /** Undefined for the user's own logger, and so is `writeRaw`. */
+  readonly losses?: LossCounter
+  /** Writes a kid's output unchanged. */
+  writeRaw?(stream: OutputLine['stream'], bytes: Buffer): void
   /** Reopens the file after a log rotation, and logs the result. Does nothing without a file. */
   reopen(): void
   /**
@@ -46,19 +54,41 @@ export function openOnStderr(
   { logLevel, name }: LogOptions,
   { lines, through }: LogFormat = {},
 ): Log {
-  const writer = new LineWriter(stderrFd, (lost, cause) => logDroppedLines(logger, lost, cause))
-  const logger = createLogger(through?.(writer) ?? writer, { logLevel, name }, lines)
-  if (openWriters.size === 0) process.on('exit', flushOpenWriters)
-  openWriters.add(writer)
+  const openWriter = (fd: number) => {
+    const opened = new LineWriter(fd, (lost, cause) => logDroppedLines(logger, lost, cause))
+    if (openWriters.size === 0) process.on('exit', flushOpenWriters)
+    openWriters.add(opened)
+    return opened
+  }
+  const writer = openWriter(stderrFd)
+  const logger: Logger = createLogger(through?.(writer) ?? writer, { logLevel, name }, lines)
+  /** For raw output. Undefined if `writer` serves that too. */
+  const stdoutWriter = isStdoutSameAsStderr() ? undefined : openWriter(stdoutFd)
   return {
     logger,
-    dropped: () => writer.dropped,
+    dropped: () => writer.dropped + (stdoutWriter?.dropped ?? 0),
+    losses: writer,
+    writeRaw: (stream, bytes) => ((stream === 'stdout' && stdoutWriter) || writer).write(bytes),
     reopen: () => {},
-    close: () => {
+    close: async () => {
       openWriters.delete(writer)
+      openWriters.delete(stdoutWriter ?? writer)
       if (openWriters.size === 0) process.off('exit', flushOpenWriters)
-      return closeLog(logger, writer)
+      // This one first, because it reports its losses in the log.
+      const stdoutClosed = stdoutWriter && waitForLogFlush(stdoutWriter.close())
+      await Promise.all([stdoutClosed, closeLog(logger, writer)])
     },
+  }
+}
+
+/** Two writers to one pipe or terminal could interleave their lines, and would lose their order. */
+function isStdoutSameAsStderr(): boolean {
+  try {
+    const [stdout, stderr] = [stdoutFd, stderrFd].map((fd) => fstatSync(fd, { bigint: true }))
+    return stdout?.dev === stderr?.dev && stdout?.ino === stderr?.ino
+  } catch {
+    // An embedding program has closed one of them.
+    return false
   }
 }
 

@@ -3,13 +3,17 @@
 import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
 import type { Options } from '../../options/registry.js'
+import type { OutputLine } from '../kids/kid-output.js'
 import type { PreforkerEvents, PublicEvent } from './events.js'
+import { logError } from './guard.js'
 import { borrowLog, type Log, type OpenLog } from './log.js'
 import type { LogLine } from './log-lines.js'
+import { createOutputLogger, outputLogLine } from './output-record.js'
 
 export class Reporter {
   readonly log: Log
   readonly #emitter: EventEmitter<PreforkerEvents>
+  #outputLogger: Logger | undefined
 
   /**
    * Opens the log, unless the options supply a logger. @throws UsageError if the log file cannot be
@@ -31,13 +35,26 @@ export class Reporter {
     this.logger[level](fields, text)
   }
 
-  /** Emits an event. If a listener throws, the error is logged and ignored. */
+  /** Writes a line of a kid's output. `server` is the server's name. */
+  writeOutput(kid: number, line: OutputLine, server: string | undefined): void {
+    if (line.bytes !== undefined && this.log.writeRaw !== undefined) {
+      this.log.writeRaw(line.stream, line.bytes)
+      return
+    }
+    const [level, fields, text] = outputLogLine(kid, line, server, this.log.hasColors)
+    this.#outputLogger ??= createOutputLogger(this.logger)
+    this.#outputLogger[level](fields, text)
+  }
+
+  /** Emits an event. If a listener throws or rejects, the error is logged and ignored. */
   emit(...[name, ...payload]: PublicEvent): void {
     for (const listener of this.#emitter.rawListeners(name)) {
+      const onError = (err: unknown) => logError(this.logger, `a listener of '${name}' failed`, err)
       try {
-        Reflect.apply(listener, this.#emitter, payload)
+        const result: unknown = Reflect.apply(listener, this.#emitter, payload)
+        if (result instanceof Promise) result.catch(onError)
       } catch (err) {
-        this.logger.error({ err }, `a listener of '${name}' failed`)
+        onError(err)
       }
     }
   }

@@ -5,6 +5,7 @@ import { formatListenAddress } from '../../options/listen-address.js'
 import { ThrottledCounter } from '../kids/tally.js'
 import type { ParentEvents } from '../loop/parent-events.js'
 import type { PublicEvent } from '../reporting/events.js'
+import { createErrorLog } from '../reporting/guard.js'
 import {
   blockedLogLine,
   exitLogLine,
@@ -12,7 +13,6 @@ import {
   killLogLine,
   type LogLine,
   lostConnectionsLogLine,
-  outputLogLine,
   pauseLogLine,
   type ReportedEffectOf,
 } from '../reporting/log-lines.js'
@@ -268,8 +268,8 @@ export function createParentEvents(
       for (const exitedKid of deaths.record(deadKid, wasUp)) reporter.write(exitLogLine(exitedKid))
       reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },
-    output: (kid, line) =>
-      reporter.write(outputLogLine(kid, line, lifecycle.options.name, reporter.log.hasColors)),
+    output: (kid, line) => reporter.writeOutput(kid, line, lifecycle.options.name),
+    outputFailed: createErrorLog(reporter.logger, "logging a kid's output"),
     paused: (pause) => reporter.write(pauseLogLine(pause)),
     round: () => reporter.emit('round'),
   }

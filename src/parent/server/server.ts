@@ -10,9 +10,16 @@ import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/mes
 import { usableCpus } from '../../system/processes/cgroups.js'
 import { FileTrust } from '../../system/processes/file-trust.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import type { KeyedListener, ServerFeatures, ServerMessaging } from '../loop/features.js'
+import {
+  type KeyedListener,
+  type LossCounter,
+  notificationHooks,
+  type ServerFeatures,
+  type ServerMessaging,
+} from '../loop/features.js'
 import type { ParentView } from '../loop/parent-view.js'
 import type { PreforkerEvents } from '../reporting/events.js'
+import { guard } from '../reporting/guard.js'
 import { type OpenLog, openOnStderr } from '../reporting/log.js'
 import { Reporter } from '../reporting/reporter.js'
 import {
@@ -54,6 +61,13 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
 
   /** Call this before `start`. */
   setFeatures(features: ServerFeatures): void {
+    for (const feature of features.hooks) {
+      for (const name of notificationHooks) {
+        const hook: ((...args: never[]) => unknown) | undefined = feature[name]?.bind(feature)
+        if (hook === undefined) continue
+        Object.assign(feature, { [name]: guard(this.log, `a feature's ${name}`, hook) })
+      }
+    }
     this.#lifecycle.features = features
   }
 
@@ -98,6 +112,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {
+    this.reopenLog()
     const nextOptions = options === undefined ? undefined : parseOptions(options, usableCpus())
     return this.reloads.request(nextOptions, mode)
   }
@@ -107,6 +122,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   rollback(): Promise<RollbackResult> {
+    this.reopenLog()
     return this.reloads.rollback()
   }
 
@@ -122,13 +138,14 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   reopenLog(): void {
+    if (this.state === 'stopped') return
     this.reporter.log.reopen()
     this.#lifecycle.features.accessLog?.reopen()
   }
 
   status(): ServerStatus {
     const { parent, listeners, features } = this.#lifecycle
-    const droppedCount = this.reporter.log.dropped() + (features.accessLog?.dropped ?? 0)
+    const droppedCount = this.reporter.log.dropped() + (features.accessLog?.losses.dropped ?? 0)
     return readStatus(parent, listeners, droppedCount)
   }
 
@@ -211,6 +228,15 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   /* The rest is for the service, which drives the server. */
+
+  /** The logs whose lost lines an upgrade hands over. The keys pass between releases. */
+  get lossCounters(): ReadonlyMap<string, LossCounter | undefined> {
+    const { accessLog } = this.#lifecycle.features
+    return new Map([
+      ['log', this.reporter.log.losses],
+      ['accessLog', accessLog?.losses],
+    ])
+  }
 
   /** Handles Ctrl-C, just before the server is stopped. */
   interrupt(): void {

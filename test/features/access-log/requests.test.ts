@@ -143,7 +143,7 @@ t.test('access log: the parent logs the requests of a dead kid, with known waits
   const lines = parseLines(readFileSync(accessLog, 'utf8')).map(
     ({ method, url, status, kid, waited }) => `${method}|${url}|${status}|${kid}|${waited}`,
   )
-  t.strictSame([lines, log?.dropped], [['POST|/a b|502|3|3', 'GET|/|502|3|undefined'], 0])
+  t.strictSame([lines, log?.losses.dropped], [['POST|/a b|502|3|3', 'GET|/|502|3|undefined'], 0])
 })
 
 t.test('access log: a kid reports lost lines, and a server that speaks no HTTP', async (t) => {

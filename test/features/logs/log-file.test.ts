@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import {
   chmodSync,
+  chownSync,
   closeSync,
   constants,
   existsSync,
@@ -25,6 +26,8 @@ import { test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { openLog } from '../../../src/features/logs/in-parent.js'
 import { LogFile, openLogFile } from '../../../src/features/logs/log-file.js'
+import { createRotation } from '../../../src/features/logs/rotation.js'
+import { LineWriter } from '../../../src/parent/reporting/line-writer.js'
 import { checkSafely } from '../../../src/system/files/safe-files.js'
 import { listOpenFds, waitUntil } from '../../harness/processes.js'
 
@@ -45,6 +48,38 @@ test('log file: lines are appended in order, and other users cannot read it', as
   t.notOk(existsSync(freshPath), 'checking creates nothing')
   await openLogFile(freshPath).close()
   t.equal(statSync(freshPath).mode & 0o007, 0)
+})
+
+test('log file: the first line does not continue a half line of an earlier process', async (t) => {
+  const path = join(t.testdir({ 'l.log': '{"stre' }), 'l.log')
+  for (const open of [() => openLogFile(path), () => new LineWriter(openSync(path, 'a'))]) {
+    writeFileSync(path, '{"stre')
+    const writer = open()
+    writer.write('first\n')
+    writer.write('second\n')
+    await writer.close()
+    t.equal(readFileSync(path, 'utf8'), '{"stre\nfirst\nsecond\n')
+  }
+})
+
+test('log file: a new file gets the mode and owner of the one it replaces', async (t) => {
+  const path = join(t.testdir({ 'l.log': 'old\n' }), 'l.log')
+  const attributes = () => (({ mode, uid, gid }) => [mode & 0o777, uid, gid])(statSync(path))
+  if (isRoot) chownSync(path, 1, 2)
+  for (const mode of [0o600, 0o664]) {
+    chmodSync(path, mode)
+    const expected = attributes()
+    const file = openLogFile(path, undefined, 'logFile', createRotation(1, 1, t.fail))
+    file.write(`${mode}\n`)
+    await file.close()
+    t.strictSame([readFileSync(path, 'utf8'), attributes()], [`${mode}\n`, expected])
+  }
+  const file = openLogFile(path)
+  unlinkSync(path)
+  writeFileSync(path, '', { mode: 0o600 })
+  file.reopen()
+  await file.close()
+  t.equal(attributes()[0], 0o600, 'a file that logrotate has created is left as it is')
 })
 
 test('log file: anything but a regular file with one link is rejected and left unchanged', async (t) => {

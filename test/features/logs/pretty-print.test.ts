@@ -10,7 +10,7 @@ test('prettyPrint: the level shows as a colour, or else as a word', async (t) =>
     [{ level: 20, msg: 'a' }, 2, 'a', ''],
     [{ level: 30, msg: 'a on 10.0.0.1:80' }, 0, 'a on 10.0.0.1:80', ''],
     [{ level: 40, msg: 'a' }, 33, 'a', 'warning: '],
-    [{ level: 50, msg: 'a', err: { stack: 'at b' } }, 31, 'a\nat b', 'error: '],
+    [{ level: 50, msg: 'a', err: { stack: 'at b' } }, 31, 'a\n  at b', 'error: '],
     [{ level: 40, msg: 'a', kid: 3, stream: 'stderr' }, 33, 'kid 3 | a', ''],
   ] as const) {
     t.equal(prettyPrint({ time, ...line }, false), `09:08:07 ${prefix}${text}\n`)

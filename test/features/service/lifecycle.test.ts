@@ -168,7 +168,7 @@ test('Service: is reloading until its last reload has settled, or a canary runs'
   server.state = 'draining'
   await t.rejects(service.reload(), { message: 'the server is stopping' })
   t.strictSame(takeNotifications(), ['RELOADING'], 'a stopping server is never ready')
-  t.strictSame(server.takeCalls(), ['start', 'reloadNow'])
+  t.strictSame(server.takeCalls(), ['start', 'reopenLog', 'reopenLog', 'reloadNow', 'reopenLog'])
 })
 
 test('Service: a reload and a rollback apply logLevel, and warn about the rest', async (t) => {
@@ -196,7 +196,9 @@ test('Service: a reload that fails or is canceled leaves the environment as it w
   const reload = async () => {
     await service.reloadWithEnvironment({ SERVICE_TEST: 'new' }).catch(() => {})
     t.strictSame(process.env, {})
-    return server.takeCalls()
+    const [first, ...calls] = server.takeCalls()
+    t.equal(first, 'reopenLog')
+    return calls
   }
   for (const [error, expected] of [
     [new Error('bad option'), ['rejected bad option']],

@@ -15,6 +15,7 @@ export class ServiceServer extends ScriptedServer {
   readonly pending = new Set<string>()
   signal = new AbortController().signal
   readonly openListeners = []
+  readonly lossCounters = new Map()
   closed: Promise<void> = new Promise(() => {})
   override readonly reporter = {
     write: () => 0,

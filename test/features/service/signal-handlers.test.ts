@@ -63,7 +63,7 @@ test('handleSignals: each signal has its action, until the handlers are removed'
   const { signals, server, install, send } = setUp(t)
   const remove = install()
   for (const [signal, ...calls] of [
-    ['HUP', 'reopenLog', 'reload'],
+    ['HUP', 'reload'],
     ['USR1', 'reopenLog'],
     ['USR2', 'upgrade'],
     ['TTIN', 'resize 1'],
@@ -123,7 +123,7 @@ test('handleSignals: signals from before the server was up are replayed in order
   server.emit('ready')
   t.strictSame(server.takeCalls(), [], 'the service manager is notified first')
   await nextTurn()
-  t.strictSame(server.takeCalls(), ['resize 1', 'reopenLog', 'reload'])
+  t.strictSame(server.takeCalls(), ['resize 1', 'reload'])
   t.strictSame(takeBufferedSignals(), [])
 })
 
@@ -136,7 +136,7 @@ test('handleSignals: at most 100 signals are buffered, and none outlives its ser
   const remove = install()
   send('TTIN')
   server.emit('startFailed')
-  t.strictSame(send('HUP'), ['reopenLog', 'reload'], 'a reload may fix a failed start')
+  t.strictSame(send('HUP'), ['reload'], 'a reload may fix a failed start')
   remove()
   t.strictSame(takeBufferedSignals(), [])
 })
@@ -146,7 +146,7 @@ for (const fd of [0, 2]) {
     const { clock, install, send } = setUp(t)
     const terminal = fakeTerminal(t, fd)
     install()
-    t.strictSame(send('WINCH', 'HUP'), ['reopenLog', 'reload'])
+    t.strictSame(send('WINCH', 'HUP'), ['reload'])
     terminal.error = 'ENXIO'
     clock.advance(1_000)
     t.strictSame(send(), ['stop'], 'the terminal closed just after the signal')

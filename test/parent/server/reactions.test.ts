@@ -4,6 +4,7 @@ import { test } from 'tap'
 import type { Effect } from '../../../src/core/events.js'
 import type { Kid } from '../../../src/core/kids/kid-record.js'
 import type { KidExit } from '../../../src/parent/kids/kid-process.js'
+import { LineWriter } from '../../../src/parent/reporting/line-writer.js'
 import { pollUntil } from '../../harness/fake-clock.js'
 import { connectClient } from '../../system/observe.js'
 import { createFakeServer, outcomeOf, settle } from './fake-server.js'
@@ -123,9 +124,33 @@ test('ticks: features and memory are polled once a second, and a pause is logged
   t.match(fake.lines, [/^warn: goes on after 2.0 s/])
 })
 
+test('an exception in a feature, or a rejection in a listener, is logged and serving goes on', async (t) => {
+  const fail = () => {
+    throw new Error('broken')
+  }
+  const hook = { onTick: fail, onEvent: fail, ended: fail, getKidActivity: fail }
+  const fake = createFakeServer(t, {}, { hook })
+  fake.server.on('gone', async () => fail())
+  await fake.start()
+  fake.kid(1).exit({ code: 1 })
+  await fake.advance(11_000)
+  t.has(fake.server.status().kids, [{ number: 2, label: '' }])
+  t.strictSame(fake.lines.filter((line) => line.includes(' failed')).sort(), [
+    "error: a feature's ended failed",
+    "error: a feature's getKidActivity failed",
+    "error: a feature's getKidActivity failed, and 1 more times since the last report",
+    "error: a feature's onTick failed",
+    "error: a feature's onTick failed, and 9 more times since the last report",
+    "error: a listener of 'gone' failed",
+  ])
+})
+
 test("status: shows a kid's label, queue and blocked event loop", async (t) => {
   const hook = { getKidActivity: () => ({ label: 'activity' }) }
-  const accessLog = { dropped: 3, reopen: () => t.pass('reopenLog reaches the access log') }
+  const accessLog = {
+    losses: Object.assign(new LineWriter(-1), { dropped: 3 }),
+    reopen: () => t.pass('reopenLog reaches the access log'),
+  }
   t.plan(7)
   const fake = createFakeServer(t, {}, { hook, accessLog })
   await fake.start()

@@ -79,6 +79,7 @@ export function serverText(report: ServerReport): string {
     ],
     ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
     ['abandoned', `${pluralize(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
+    ...lostLogLines(counters.logDropped),
     ...crashLines(report),
     ['killed', kills.join(', ') || 'no kid'],
     ['parent', `${formatBytes(report.rss)} resident, ${formatPercent(report.load)} CPU`],
@@ -89,6 +90,13 @@ export function serverText(report: ServerReport): string {
   lines.splice(2, 0, ...findings.map(({ text }): [string, string] => ['trouble', text]))
   if (report.messages !== undefined) lines.push(['messages', trafficText(report.messages, 'kids')])
   return lines.map(([name, text]) => `${name.padEnd(12)}${text}\n`).join('')
+}
+
+function lostLogLines(count: number): [string, string][] {
+  if (!(count > 0)) return []
+  return [
+    ['log', `${pluralize(count, 'line')} lost to a full disk, a write error or a slow reader`],
+  ]
 }
 
 /** Servers of older versions report no release. */

@@ -10,6 +10,7 @@ import type { ResponseCounts } from '../../../core/rollout/verdict.js'
 import { escapeInvisible } from '../../../parent/kids/kid-output.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
+import { guard } from '../../../parent/reporting/guard.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { type Entry, historyLength } from '../entry.js'
 import { countResponses, RequestSums } from './request-sums.js'
@@ -114,7 +115,8 @@ export class CanarySampler implements ParentFeature {
       if (!isSideBySide(parent.state) && isRecent) this.sums.old.addHistory(entry)
     }
     const intervalMs = canary.durationMs === 0 ? checkIntervalMs : canaryIntervalMs
-    this.#timer = setInterval(() => this.#sample(), intervalMs).unref()
+    const sample = guard(this.#server.log, 'sampling the canary', () => this.#sample())
+    this.#timer = setInterval(sample, intervalMs).unref()
   }
 
   #sample(): void {

@@ -15,7 +15,7 @@ import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 export const handoverVariable = 'PREFORKD_BEQUEST'
 
 /** The new parent's first inherited descriptor. */
-const firstInheritedFd = 3
+export const firstInheritedFd = 3
 
 /**
  * The version of everything that passes between the two parents: this JSON, the answer, and the
@@ -28,8 +28,8 @@ interface EncodedHandover {
   readonly version?: number
   /**
    * The inodes of the descriptors, in order. They expose a forged or stale variable. In every
-   * version the last one is the answer pipe, so that any release can report a handover that it does
-   * not understand.
+   * version the last one is the answer socket (or pipe), so that any release can report a handover
+   * that it does not understand.
    */
   readonly inodes?: readonly string[]
   readonly left?: readonly (Listener & Pick<KeyedListener, 'key'>)[]
@@ -59,7 +59,7 @@ interface DecodedHandover {
 
 /**
  * Returns the descriptors (from 3 on) and the environment variable for spawning the new parent. The
- * last descriptor is the answer pipe. The caller appends one more, a socket for all other state.
+ * last descriptor is the answer socket. The caller appends one more, for all other state.
  */
 export function encodeHandover(
   left: readonly KeyedListener[],

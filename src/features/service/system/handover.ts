@@ -3,13 +3,15 @@
  * when it is up.
  */
 
+import { fstatSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
 import type { KeyedListener, Handover as Left } from '../../../parent/loop/features.js'
+import { binding } from '../../../system/binding.js'
 import { close, setCloseOnExec, write, writeText } from '../../../system/descriptors.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 import { isSameFileAtPath } from '../../../system/sockets/socket-file.js'
-import { decodeHandover, handoverVariable } from './handover-format.js'
+import { decodeHandover, firstInheritedFd, handoverVariable } from './handover-format.js'
 
 /** The line that the new parent writes when it is up. */
 export const newParentUpLine = 'up\n'
@@ -107,6 +109,13 @@ export class Handover implements Left {
     const fd = this.#socketFd
     this.#socketFd = undefined
     return fd
+  }
+
+  /** Earlier releases wait for the answer on a pipe, and send nothing. */
+  openLossReports(): number | undefined {
+    if (!fstatSync(this.#answerFd).isSocket()) return undefined
+    const fd = binding.duplicate(this.#answerFd, firstInheritedFd)
+    return fd < 0 ? undefined : fd
   }
 
   /**

@@ -1,0 +1,60 @@
+/** Parses a line of untrusted JSON into an object that is safe to copy, convert and print. */
+
+import { randomUUID } from 'node:crypto'
+
+export type JsonObject = Record<string, unknown>
+
+/** Recursive code, such as JSON.stringify, overflows the stack at a few thousand levels. */
+const maxDepth = 100
+
+/** The first alternative skips strings, so that digits inside them do not match. */
+const stringOrLongInteger = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[\s])(-?\d{16,40})(?![\d.eE])/g
+/** Marks such an integer while it is a string. Node.js 20 gives a reviver no source text. */
+let integerMarker: string | undefined
+
+/**
+ * Returns undefined for anything but an object that is at most 100 levels deep. Never throws.
+ * Integers beyond 2^53, such as 64-bit IDs, become bigints, because a number would round them.
+ * `mapText` converts each key and each string.
+ */
+export function parseJsonObject(
+  text: string,
+  mapText: (text: string) => string = (each) => each,
+): JsonObject | undefined {
+  // A failed JSON.parse is slow, and `console.log({ a: 1 })` begins with a brace too.
+  if (!/^\{\s*"/.test(text)) return undefined
+  try {
+    const parsed: unknown = JSON.parse(text)
+    // Only now, because the pattern takes linear time only on valid JSON.
+    const markedText = /[:,[\s]-?\d{16}/.test(text) ? markLongIntegers(text) : text
+    return copyValue(
+      markedText === text ? parsed : JSON.parse(markedText),
+      mapText,
+      0,
+    ) as JsonObject
+  } catch {
+    return undefined
+  }
+}
+
+function markLongIntegers(text: string): string {
+  integerMarker ??= randomUUID()
+  return text.replace(stringOrLongInteger, (match, digits?: string) =>
+    digits === undefined || Number.isSafeInteger(+digits) ? match : `"${integerMarker}${digits}"`,
+  )
+}
+
+/** @throws RangeError if the value is too deep */
+function copyValue(value: unknown, mapText: (text: string) => string, depth: number): unknown {
+  if (typeof value === 'string') {
+    if (integerMarker === undefined || !value.startsWith(integerMarker)) return mapText(value)
+    return BigInt(value.slice(integerMarker.length))
+  }
+  if (typeof value !== 'object' || value === null) return value
+  if (depth === maxDepth) throw new RangeError('too deep')
+  if (Array.isArray(value)) return value.map((item) => copyValue(item, mapText, depth + 1))
+  // Unlike an assignment, this makes `__proto__` an ordinary key.
+  return Object.fromEntries(
+    Object.entries(value).map(([key, item]) => [mapText(key), copyValue(item, mapText, depth + 1)]),
+  )
+}

@@ -1,0 +1,102 @@
+/** Turns a line of a kid's output into a log record. The line is data: a client may have chosen it. */
+
+import { type Level, type Logger, pino } from 'pino'
+import type { OutputLine } from '../kids/kid-output.js'
+import { sanitizeLine, stripColors } from '../kids/sanitize.js'
+import { type JsonObject, parseJsonObject } from './json-object.js'
+import type { LogLine } from './log-lines.js'
+
+/** pino's and bunyan's numbers, and the names of winston, syslog and Google Cloud. */
+const spellingsByLevel: Readonly<Record<Level, readonly unknown[]>> = {
+  trace: [10, '10', 'trace', 'silly'],
+  debug: [20, '20', 'debug', 'verbose', 'http'],
+  info: [30, '30', 'info', 'notice'],
+  warn: [40, '40', 'warn', 'warning'],
+  error: [50, '50', 'error', 'err'],
+  fatal: [60, '60', 'fatal', 'crit', 'critical', 'alert', 'emerg', 'emergency'],
+}
+const levels = Object.keys(spellingsByLevel) as Level[]
+
+/** The fields that say when and by whom a line was written. A kid's values are not trusted. */
+const ownFields = new Set(['level', 'time', 'pid', 'hostname', 'kid', 'stream', 'msg'])
+/** Keeps a field of the app whose name is taken. */
+const renamePrefix = 'app_'
+
+/**
+ * Converts any line, and never throws. A JSON object keeps its fields, and everything else becomes
+ * the message. `server` is the server's name, which a kid cannot override.
+ */
+export function outputLogLine(
+  kid: number,
+  { stream, text, colored = text, source = text }: OutputLine,
+  server?: string,
+  hasColors = false,
+): LogLine {
+  const streamLevel = stream === 'stderr' ? 'warn' : 'info'
+  const colors = hasColors ? 'keep' : 'strip'
+  const json = stripColors(source)
+  // JSON escapes may hide control characters. Stack traces keep their newlines.
+  const record = parseJsonObject(json, (each) => sanitizeLines(each, colors))
+  if (record === undefined) return [streamLevel, { kid, stream }, hasColors ? colored : text]
+
+  const namedLevel = parseLevel(record.level)
+  const appLevel = namedLevel ?? parseLevel(record.severity) ?? parseLevel(record['log.level'])
+  const isPinoOrBunyan = namedLevel !== undefined && typeof record.level === 'number'
+  // Only pino records keep a low level. Others get at least their stream's level, so that
+  // `logLevel` shows them like any other output.
+  const minLevel = isPinoOrBunyan && json.startsWith('{"level":') ? 'trace' : streamLevel
+  const level =
+    appLevel !== undefined && levels.indexOf(appLevel) > levels.indexOf(minLevel)
+      ? appLevel
+      : minLevel
+  const message = [record.msg, record.message].find((each) => typeof each === 'string') ?? ''
+
+  // Drop only what the log line says anyway.
+  const repeatedFields = [
+    ...(namedLevel === level ? ['level'] : []),
+    ...(typeof record.msg === 'string' ? ['msg'] : []),
+    ...(isPinoOrBunyan ? ['time', 'pid', 'hostname'] : []),
+  ]
+  const fields: JsonObject = {}
+  for (const name of Object.keys(record)) {
+    if (!repeatedFields.includes(name)) fields[findFreeName(name, record, server)] = record[name]
+  }
+  return [level, Object.assign(fields, { kid, stream }), message.replaceAll('\n', '\\x0a')]
+}
+
+/**
+ * Returns a logger for the records of `outputLogLine`. It has no serializers: they expect live
+ * objects, and would turn the `err.type` of a record into "Object", or throw.
+ */
+export function createOutputLogger(logger: Logger): Logger {
+  const names = Object.keys(Reflect.get(logger, pino.symbols.serializersSym) ?? {})
+  const serializers = Object.fromEntries(names.map((name) => [name, (value: unknown) => value]))
+  return logger.child({}, { serializers })
+}
+
+function parseLevel(value: unknown): Level | undefined {
+  const spelling = typeof value === 'string' ? stripColors(value).toLowerCase() : value
+  return levels.find((level) => spellingsByLevel[level].includes(spelling))
+}
+
+function findFreeName(name: string, record: JsonObject, server: string | undefined): string {
+  const isTaken =
+    ownFields.has(name) ||
+    (name === 'name' && server !== undefined) ||
+    // pino looks each name up in plain objects, and would call `constructor` as a serializer.
+    name in Object.prototype ||
+    // pino takes an object with these three for a request, and drops its other fields.
+    (name === 'socket' && 'method' in record && 'headers' in record)
+  if (!isTaken) return name
+  let freeName = renamePrefix + name
+  while (freeName in record) freeName = renamePrefix + freeName
+  return freeName
+}
+
+function sanitizeLines(text: string, colors: 'keep' | 'strip'): string {
+  if (!text.includes('\n')) return sanitizeLine(text, colors)
+  return text
+    .split('\n')
+    .map((line) => sanitizeLine(line, colors))
+    .join('\n')
+}
