@@ -30,13 +30,14 @@ async function resolveStart(args: readonly string[], cwd: string): Promise<strin
   const request = parseStartRequest(args)
   if (request === undefined) return undefined
   const { name, isFlag, ctlFlags } = request
-  const [{ findLists }, { isForeignList, isInWorkingDirectory }] = await Promise.all([
+  const [{ findLists, isOwn }, { isForeignList, isInWorkingDirectory }] = await Promise.all([
     import('../features/admin/ctl/ctl-discovery.js'),
     import('../features/admin/ctl/ctl-targets.js'),
   ])
   const isFile = !isFlag && isProgram(name, cwd)
   const isMeant = (await findLists()).some((list) => {
-    if (list.report.isStopping) return false
+    // Another user's list must not keep root from starting a server of its own.
+    if (list.report.isStopping || ((isFile || isFlag) && !isOwn(list))) return false
     const member = list.report.servers.find((each) => each.name === name)
     const isStopped = member !== undefined && member.pid === undefined
     if (isFile) return isStopped && !isForeignList(list)

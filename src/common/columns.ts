@@ -1,5 +1,8 @@
 /** Aligned columns and sparkline bars for terminal output. Pure. */
 
+/** A longer cell overflows, so that one huge value does not multiply with the number of rows. */
+const maxColumnWidth = 200
+
 /**
  * Formats each row as a line without trailing spaces. `isRight` selects the right-aligned columns,
  * e.g. for numbers.
@@ -11,7 +14,7 @@ export function alignColumns(
   const widths: number[] = []
   for (const row of rows) {
     for (const [column, { length }] of row.entries())
-      widths[column] = Math.max(widths[column] ?? 0, length)
+      widths[column] = Math.max(widths[column] ?? 0, Math.min(length, maxColumnWidth))
   }
   const padCell = (text: string, column: number) =>
     isRight(column)

@@ -1,6 +1,7 @@
 /** Chooses the logs that `preforkd logs` shows, among those of running and of earlier servers. */
 
 import { resolveDirectories } from '../../common/directory.js'
+import { parseAnswer } from '../../features/admin/ctl/ctl-answers.js'
 import { chooseServer, findServers } from '../../features/admin/ctl/ctl-discovery.js'
 import { isOtherProject, type Project } from '../../features/admin/project.js'
 import { findLogDestination } from '../state/log-destination.js'
@@ -38,7 +39,11 @@ export async function findRunningSources(selector: Selector): Promise<LogSource[
   return statuses.map(({ name, pid, projects = [], options = [] }) => {
     // A path is quoted. Other values are `-`, or describe the default.
     const { value = '' } = options.find((option) => option.name === 'logFile') ?? {}
-    const logFile = value.startsWith('"') ? JSON.parse(value) : value === '-' ? value : undefined
+    const logFile = value.startsWith('"')
+      ? (parseAnswer(value) as string | undefined)
+      : value === '-'
+        ? value
+        : undefined
     return {
       name,
       pid,

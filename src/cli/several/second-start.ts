@@ -1,4 +1,7 @@
-/** Finds the servers of a configuration file that this user is running already. */
+/**
+ * Finds the servers of a configuration file that this user is running already. Root also finds
+ * other users' processes, which must not keep its own from starting.
+ */
 
 import { dirname } from 'node:path'
 import { isSameFile } from '../../common/directory.js'
@@ -7,6 +10,7 @@ import {
   type FoundServer,
   findLists,
   findServers,
+  isOwn,
   supervisorPid,
 } from '../../features/admin/ctl/ctl-discovery.js'
 import { phaseByState } from '../../features/admin/list-report.js'
@@ -14,10 +18,6 @@ import { findProject } from '../../features/admin/project.js'
 import { supervisedVariable } from '../../features/service/supervised.js'
 import type { ServerFlags } from '../server-flags.js'
 import type { ListSource } from './server-list.js'
-
-/** Root also finds other users' processes, which must not keep its own from starting. */
-const isOwn = ({ directory }: Pick<FoundServer, 'directory'>): boolean =>
-  directory.uid === process.geteuid?.()
 
 /**
  * Returns those of `names` that a new supervisor should start, and tells the user about the others.

@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { workingDirectory } from '../../common/directory.js'
+import { tryStat, workingDirectory } from '../../common/directory.js'
 import type { Options } from '../../options/registry.js'
 
 /**
@@ -173,7 +173,9 @@ function realPathOrSelf(path: string): string {
 
 function readPackageName(directory: string): string {
   try {
-    const text = readFileSync(join(directory, 'package.json'), 'utf8')
+    const path = join(directory, 'package.json')
+    // Another user's answer may name the directory, and a FIFO would block.
+    const text = tryStat(path)?.isFile() ? readFileSync(path, 'utf8') : '{}'
     const { name } = JSON.parse(text.replace(/^\ufeff/, ''))
     return typeof name === 'string' ? name : ''
   } catch {

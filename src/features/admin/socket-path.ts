@@ -32,7 +32,7 @@ export interface SocketDirectory {
   readonly isPreferred: boolean
 }
 
-const ownUid = (): number => process.geteuid?.() ?? 0
+export const ownUid = (): number => process.geteuid?.() ?? 0
 
 /** Returns undefined if the user has no runtime directory (XDG_RUNTIME_DIR). */
 function runtimeDirectory(): string | undefined {
@@ -67,7 +67,7 @@ export function searchedSocketDirectories(): SocketDirectory[] {
     ...loginUids.map((owner) => ({
       path: join(userRuntimeRoot, `${owner}`, 'preforkd'),
       uid: Number(owner),
-      isPreferred: uid === 0,
+      isPreferred: false,
     })),
     ...listUids(persistentRoot(), /^preforkd-(\d+)$/)
       .map(Number)

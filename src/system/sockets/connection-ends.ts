@@ -25,10 +25,10 @@ export function connectionEnds(fd: number) {
 }
 
 /**
- * The pid, uid and gid of a Unix socket's client at connect time. The pid is 0 if the system does
+ * The pid, uid and gid of a Unix socket's peer at connect time. The pid is 0 if the system does
  * not report it.
  */
-function peerCredentials(fd: number) {
+export function peerCredentials(fd: number) {
   if (!hasFacility('peerCredentials')) return undefined
   const result = binding.getPeerCredentials(fd)
   if (typeof result === 'number' && errnoName(result) === 'ENOTSUP') return undefined

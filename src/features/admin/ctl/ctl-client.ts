@@ -4,8 +4,12 @@
 
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
-import { text } from 'node:stream/consumers'
+import { connect, type Socket } from 'node:net'
 import { PreforkdError, reasonOf, UsageError } from '../../../common/errors.js'
+import { escapeInvisible } from '../../../parent/kids/sanitize.js'
+import { connectToUnixSocket } from '../../../system/sockets/connect-unix.js'
+import type { SocketKind } from '../socket-path.js'
+import { isValidAnswer, parseAnswer } from './ctl-answers.js'
 import type { EventReport } from './ctl-reports.js'
 
 /** Exit codes of `preforkd ctl`. LSB init scripts also use 3 for a service that is not running. */
@@ -30,22 +34,47 @@ export class RefusedError extends PreforkdError {
  */
 const defaultTimeoutMs = 10_000
 
-/** A client for one server's control socket. */
+/** The status of a server with 1,000 kids has about 0.5 MB. */
+const maxAnswerLength = 16_000_000
+const maxErrorLength = 100_000
+
+/** How many characters of answers may still be read. Several requests may share one. */
+export interface ReadBudget {
+  remaining: number
+}
+
+export const newReadBudget = (): ReadBudget => ({ remaining: maxAnswerLength })
+
+/** What discovery expects at a socket. */
+interface ExpectedPeer {
+  readonly kind: SocketKind
+  /** The owner of the socket's directory. */
+  readonly uid?: number
+}
+
+/** A client for one server's control socket. It returns only answers that it has checked. */
 export class ControlClient {
   readonly path: string
   /** If set, the client is read-only: every POST throws this error instead. */
   readOnlyError: PreforkdError | undefined
   readonly #timeoutMs: number
+  readonly #peer: ExpectedPeer
 
   /** `timeoutMs` is how long the server may take to respond. */
-  constructor(path: string, timeoutMs = defaultTimeoutMs) {
+  constructor(path: string, timeoutMs = defaultTimeoutMs, peer: ExpectedPeer = { kind: 'server' }) {
+    this.#peer = peer
     this.path = path
     this.#timeoutMs = timeoutMs
   }
 
   /** Sends a GET and parses the JSON response. @throws NoServerError, RefusedError */
-  async get<Body>(resource: string): Promise<Body> {
-    return (await this.#requestJson('GET', resource, AbortSignal.timeout(this.#timeoutMs))) as Body
+  async get<Body>(resource: string, budget?: ReadBudget): Promise<Body> {
+    const signal = AbortSignal.timeout(this.#timeoutMs)
+    return (await this.#readJson(
+      await this.#request('GET', resource, signal),
+      resource,
+      budget,
+    )) as Body
   }
 
   /** Sends a POST. With `isLongRunning` there is no timeout. @throws NoServerError, RefusedError */
@@ -53,12 +82,12 @@ export class ControlClient {
     // Detect an unresponsive server before waiting without a timeout.
     if (isLongRunning) await this.get('/status')
     const signal = isLongRunning ? undefined : AbortSignal.timeout(this.#timeoutMs)
-    return (await this.#requestJson('POST', resource, signal)) as Body
+    return (await this.postAndWait(resource, signal)) as Body
   }
 
   /** Sends a POST without a timeout. `signal` aborts the wait, not the operation. */
-  postAndWait(resource: string, signal?: AbortSignal, body?: object): Promise<object> {
-    return this.#requestJson('POST', resource, signal, body)
+  async postAndWait(resource: string, signal?: AbortSignal, body?: object): Promise<object> {
+    return this.#readJson(await this.#request('POST', resource, signal, body), resource)
   }
 
   /**
@@ -70,7 +99,7 @@ export class ControlClient {
     response.on('error', () => {})
     try {
       const [line] = (await once(response.setEncoding('utf8'), 'data')) as [string]
-      await use((JSON.parse(line) as { address: string }).address)
+      await use((this.#parse(line, resource) as { address: string }).address)
     } finally {
       response.destroy()
     }
@@ -86,9 +115,10 @@ export class ControlClient {
       for await (const chunk of response.setEncoding('utf8')) {
         const messages = (bufferedText + chunk).split('\n\n')
         bufferedText = messages.pop() ?? ''
+        if (bufferedText.length > maxAnswerLength) throw this.#invalidAnswerError()
         for (const message of messages) {
           const data = /^data: (.*)$/m.exec(message)?.[1]
-          if (data !== undefined) onEvent(JSON.parse(data))
+          if (data !== undefined) onEvent(this.#parse(data, '/events') as EventReport)
         }
       }
     } catch (error) {
@@ -98,18 +128,57 @@ export class ControlClient {
     }
   }
 
-  async #requestJson(
-    method: string,
-    resource: string,
-    signal?: AbortSignal,
-    payload?: object,
-  ): Promise<object> {
-    const body = await text(await this.#request(method, resource, signal, payload))
+  async #readJson(response: IncomingMessage, resource: string, budget?: ReadBudget) {
+    return this.#parse(await this.#readText(response, budget), resource)
+  }
+
+  async #readText(response: IncomingMessage, budget = newReadBudget()): Promise<string> {
+    let text = ''
     try {
-      return JSON.parse(body)
-    } catch {
-      throw new NoServerError(`${this.path} is not a preforkd control socket`)
+      for await (const chunk of response.setEncoding('utf8')) {
+        budget.remaining -= chunk.length
+        if (budget.remaining < 0) break
+        text += chunk
+      }
+    } catch (error) {
+      throw this.#toClientError(error as Error)
     }
+    if (budget.remaining < 0) throw this.#invalidAnswerError()
+    return text
+  }
+
+  #parse(json: string, resource: string): object {
+    const answer = parseAnswer(json)
+    if (answer === undefined)
+      throw new NoServerError(`${this.path} is not a preforkd control socket`)
+    if (!isValidAnswer(answer, resource, this.#peer.kind)) throw this.#invalidAnswerError()
+    return answer as object
+  }
+
+  #invalidAnswerError(): RefusedError {
+    return new RefusedError(`the server at ${this.path} sent an invalid answer`)
+  }
+
+  /**
+   * Only root can reach the sockets of other users, so only root checks who listens. A request body
+   * is always the caller's environment. @throws NoServerError, RefusedError, UsageError
+   */
+  #connect(hasBody: boolean): Socket {
+    if (process.geteuid?.() !== 0) return connect(this.path)
+    let connection: ReturnType<typeof connectToUnixSocket>
+    try {
+      connection = connectToUnixSocket(this.path)
+    } catch (error) {
+      throw this.#toClientError(error as Error)
+    }
+    const { socket, uid } = connection
+    const isExpected = uid === (this.#peer.uid ?? uid)
+    if (isExpected && (uid === 0 || !hasBody)) return socket
+    socket.destroy()
+    if (!isExpected) throw otherUserError(this.path)
+    throw new RefusedError(
+      `the server at ${this.path} belongs to user ${uid}, and root does not send its environment to another user: run the command as that user`,
+    )
   }
 
   /** Sends a request and resolves when the response headers arrive. */
@@ -120,20 +189,25 @@ export class ControlClient {
     payload?: object,
   ): Promise<IncomingMessage> {
     if (method === 'POST' && this.readOnlyError !== undefined) throw this.readOnlyError
+    const socket = this.#connect(payload !== undefined)
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request({
-        socketPath: this.path,
+        createConnection: () => socket,
         method,
         path,
-        agent: false,
+        headers: { connection: 'close' },
         ...(signal && { signal }),
       })
         .once('response', resolve)
-        .once('error', (error) => reject(this.#toClientError(error)))
+        .on('error', (error) => reject(this.#toClientError(error)))
+        // After a 101 response, there would be neither a response nor an error.
+        .once('close', () => reject(this.#invalidAnswerError()))
         .end(payload && JSON.stringify(payload))
     })
     if (response.statusCode === 200) return response
-    const refusal = parseErrorResponse(await text(response))
+    const refusal = parseErrorResponse(
+      await this.#readText(response, { remaining: maxErrorLength }),
+    )
     // Routes are only ever added, so an unknown route means an older server and no version number
     // is needed.
     if (refusal.message !== `there is no ${path.split('?', 1)}`) throw refusal
@@ -168,10 +242,7 @@ const errorsByErrno: Readonly<Record<string, (path: string) => PreforkdError>> =
 }
 
 function parseErrorResponse(body: string): RefusedError {
-  try {
-    const { error } = JSON.parse(body) as { error?: string }
-    return new RefusedError(error ?? body)
-  } catch {
-    return new RefusedError(`the server rejected the request: ${body.slice(0, 200)}`)
-  }
+  const { error } = (parseAnswer(body) ?? {}) as { error?: unknown }
+  if (typeof error === 'string') return new RefusedError(error)
+  return new RefusedError(`the server rejected the request: ${escapeInvisible(body.slice(0, 200))}`)
 }

@@ -10,11 +10,19 @@ import type { ServerReport } from '../report/report.js'
 import {
   controlSocketPath,
   listSocketPids,
+  ownUid,
   type SocketDirectory,
   type SocketKind,
   searchedSocketDirectories,
 } from '../socket-path.js'
-import { ControlClient, NoServerError, RefusedError, SlowServerError } from './ctl-client.js'
+import {
+  ControlClient,
+  NoServerError,
+  newReadBudget,
+  type ReadBudget,
+  RefusedError,
+  SlowServerError,
+} from './ctl-client.js'
 import type { AdminInvocation } from './ctl-usage.js'
 import { crashesOnConnect, findCrashProneOwner } from './removed-release.js'
 
@@ -82,16 +90,19 @@ export async function findLists(pid?: number): Promise<FoundList[]> {
 interface ProcessSockets {
   readonly kind: SocketKind
   readonly pid: number
+  /** Shared within another user's directory, so that many sockets cannot exhaust our memory. */
+  readonly budget: ReadBudget | undefined
   readonly sockets: { readonly path: string; readonly directory: SocketDirectory }[]
 }
 
 function findSockets(kind: SocketKind): ProcessSockets[] {
   const processes = new Map<string, ProcessSockets>()
   for (const directory of searchedSocketDirectories()) {
+    const budget = isOwn({ directory }) ? undefined : newReadBudget()
     for (const pid of listSocketPids(directory.path, kind)) {
       // The uid is part of the key, so that one user's file cannot hide another user's server.
       const key = `${directory.uid} ${pid}`
-      const entry = processes.get(key) ?? { kind, pid, sockets: [] }
+      const entry = processes.get(key) ?? { kind, pid, budget, sockets: [] }
       entry.sockets.push({ path: controlSocketPath(directory.path, pid, kind), directory })
       processes.set(key, entry)
     }
@@ -101,16 +112,16 @@ function findSockets(kind: SocketKind): ProcessSockets[] {
 
 /** Returns undefined if the process has exited and left stale sockets. */
 async function fetchStatus<Report = ServerReport>(
-  { kind, pid, sockets }: ProcessSockets,
+  { kind, pid, budget, sockets }: ProcessSockets,
   timeoutMs?: number,
 ): Promise<FoundProcess<Report> | UnresponsiveServer | undefined> {
   for (const { path, directory } of sockets) {
     // Release 0.1.0 has no socket for a list.
     if (kind === 'server' && crashesOnConnect(pid))
       return { pid, directory, error: removedReleaseError(pid) }
-    const control = new ControlClient(path, timeoutMs)
+    const control = new ControlClient(path, timeoutMs, { kind, uid: directory.uid })
     try {
-      return { control, directory, report: await control.get<Report>('/status') }
+      return { control, directory, report: await control.get<Report>('/status', budget) }
     } catch (error) {
       if (error instanceof RefusedError) return { pid, directory, error }
       if (error instanceof SlowServerError) {
@@ -138,14 +149,34 @@ function mayHaveName(pid: number, name: string): boolean {
   return !processTitle.startsWith('preforkd') || title.startsWith(processTitle.trimEnd())
 }
 
+/** Whether the process belongs to this user. Only root finds any others. */
+export function isOwn({ directory }: { readonly directory: SocketDirectory }): boolean {
+  return directory.uid === ownUid()
+}
+
+/** Tells root whose process it is. */
+export function ownerSuffix(found: { readonly directory: SocketDirectory }): string {
+  return isOwn(found) ? '' : `, of user ${found.directory.uid}`
+}
+
+/** Pids and names in answers can be made up, so they connect only the processes of one user. */
+export function haveSameOwner(
+  one: { readonly directory: SocketDirectory },
+  other: { readonly directory: SocketDirectory },
+): boolean {
+  return one.directory.uid === other.directory.uid
+}
+
 /**
- * Keeps only the servers in the session's own directory, if it has any. Servers that other sessions
- * started then do not make a command ambiguous.
+ * Keeps only the servers in the session's own directory, or else only this user's, if there are
+ * any. Servers that other sessions started then do not make a command ambiguous.
  */
 export function preferSession(servers: SearchResult): SearchResult {
-  const found = servers.found.filter(({ directory }) => directory.isPreferred)
-  const silent = servers.silent.filter(({ directory }) => directory.isPreferred)
-  return found.length + silent.length > 0 ? { found, silent } : servers
+  const keep = (test: typeof isOwn): SearchResult | undefined => {
+    const [found, silent] = [servers.found.filter(test), servers.silent.filter(test)]
+    return found.length + silent.length > 0 ? { found, silent } : undefined
+  }
+  return keep(({ directory }) => directory.isPreferred) ?? keep(isOwn) ?? servers
 }
 
 /**
@@ -208,8 +239,10 @@ export function selectServer(
   const [unresponsive] = silent
   if (candidates.length + silent.length > 1) {
     const names = [
-      ...candidates.map(({ report }) => `${report.pid} (${report.name || report.url})`),
-      ...silent.map((each) => `${each.pid} (not responding)`),
+      ...candidates.map(
+        (each) => `${each.report.pid} (${each.report.name || each.report.url}${ownerSuffix(each)})`,
+      ),
+      ...silent.map((each) => `${each.pid} (not responding${ownerSuffix(each)})`),
     ]
     throw new UsageError(
       `several servers are running; choose one with ${name === undefined ? '--pid or --name' : '--pid'}: ${names.join(', ')}${hint}`,

@@ -7,7 +7,7 @@ import { PreforkdError, reasonOf, throwUsageErrorIf } from '../../../common/erro
 import { isAboutToRun, type ListChanges, phaseByState } from '../list-report.js'
 import { ctlExitCodes, NoServerError, SlowServerError } from './ctl-client.js'
 import { type CommandContext, printSlowStarts, runCtlCommand } from './ctl-commands.js'
-import { type FoundList, findServers } from './ctl-discovery.js'
+import { type FoundList, findServers, haveSameOwner } from './ctl-discovery.js'
 import type { Target, Targets } from './ctl-targets.js'
 
 type Context = Omit<CommandContext, 'control'>
@@ -207,7 +207,9 @@ async function reportStart(
   // Its socket exists by then, and it reports a slow start only later.
   const subscribeTimer = setTimeout(async () => {
     const { found } = await findServers({ name })
-    for (const { control } of found) printSlowStarts(control, subscription.signal)
+    for (const server of found) {
+      if (haveSameOwner(server, list)) printSlowStarts(server.control, subscription.signal)
+    }
   }, subscribeDelayMs)
   const answer: { pid?: number } = await postToList(list, route, name).finally(() => {
     clearTimeout(subscribeTimer)

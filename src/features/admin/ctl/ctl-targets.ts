@@ -12,6 +12,9 @@ import {
   type FoundServer,
   findLists,
   findServers,
+  haveSameOwner,
+  isOwn,
+  ownerSuffix,
   preferSession,
   protectIfForeign,
   type SearchResult,
@@ -44,22 +47,30 @@ export async function chooseTargets(selector: ServerSelector, command: string): 
   const { pid, name } = selector
   const servers = await findServers(selector)
   if (pid === undefined && name === undefined) return chooseByDefault(servers, command)
-  if (servers.found.length + servers.silent.length === 0) {
+  const matches = [...servers.found, ...servers.silent]
+  if (!matches.some(isOwn)) {
     const lists = await findLists(pid === undefined ? undefined : Number(pid))
-    const [list] = lists
-    if (name === undefined && list !== undefined) {
-      return { servers: listTargets(list, await findServers()), list, selected: 'list' }
+    const list =
+      name === undefined
+        ? chooseList(lists, `the pid ${pid}`)
+        : chooseOwner(lists, name, command === 'start')
+    if (list !== undefined && (matches.length === 0 || isOwn(list))) {
+      if (name === undefined)
+        return { servers: listTargets(list, await findServers()), list, selected: 'list' }
+      const member = list.report.servers.find((each) => each.name === name)
+      return { servers: [{ name, member }], list, selected: 'server' }
     }
-    const owner = name === undefined ? undefined : chooseOwner(lists, name, command === 'start')
-    if (name !== undefined && owner !== undefined) {
-      const member = owner.report.servers.find((each) => each.name === name)
-      return { servers: [{ name, member }], list: owner, selected: 'server' }
+    if (list !== undefined && !matches.some((each) => haveSameOwner(each, list))) {
+      throw new UsageError(
+        `servers of several users match, and one belongs to ${describeList(list)}: run the command as the user that you mean`,
+      )
     }
   }
-  const { control, report } = selectServer(servers, selector)
+  const server = selectServer(servers, selector)
+  const { control, report } = server
   const lists = await findLists(readProcessStat(report.pid)?.parent)
-  const list = lists.find((each) => memberOf(each, report.pid) !== undefined)
-  const member = list && memberOf(list, report.pid)
+  const list = lists.find((each) => memberOf(each, server) !== undefined)
+  const member = list && memberOf(list, server)
   return { servers: [{ name: report.name, control, member }], list, selected: 'server' }
 }
 
@@ -72,10 +83,26 @@ function chooseOwner(lists: readonly FoundList[], name: string, mayBeNew: boolea
   const localOwners = (owners.length === 0 && mayBeNew ? lists : owners).filter(
     isInWorkingDirectory,
   )
-  const candidates = localOwners.length > 0 ? localOwners : owners
+  // A list can claim any directory, so that decides only among the lists of one user.
+  const isLocalMeant = localOwners.some((local) =>
+    owners.every((each) => haveSameOwner(each, local)),
+  )
+  const ownOwners = owners.filter(isOwn)
+  if (ownOwners.length > 0 && ownOwners.length < owners.length)
+    return chooseOwner(ownOwners, name, mayBeNew)
+  return chooseList(isLocalMeant ? localOwners : owners, `a server ${name}`)
+}
+
+/** The only one of these lists, which all have `subject`. Root's own come first. */
+function chooseList(lists: readonly FoundList[], subject: string): FoundList | undefined {
+  const candidates = lists.some(isOwn) ? lists.filter(isOwn) : lists
   if (candidates.length <= 1) return candidates[0]
-  const choices = candidates.map(({ report }) => `${report.pid} (${report.file})`).join(', ')
-  throw new UsageError(`several lists have a server ${name}; choose one with --pid: ${choices}`)
+  const choices = candidates.map(describeList).join(', ')
+  throw new UsageError(`several lists have ${subject}; choose one with --pid: ${choices}`)
+}
+
+function describeList(list: FoundList): string {
+  return `${list.report.pid} (${list.report.file}${ownerSuffix(list)})`
 }
 
 /**
@@ -86,10 +113,8 @@ async function chooseByDefault(servers: SearchResult, command: string): Promise<
   const lists = await findLists()
   const { found, silent } = preferSession(servers)
   const active = found.filter(({ report }) => report.phase !== 'leaving')
-  const listOf = ({ report }: FoundServer) => lists.find((list) => memberOf(list, report.pid))
-  const groups = new Set(
-    active.map((each) => listOf(each) ?? supervisorPid(each.report.pid) ?? each),
-  )
+  const listOf = (server: FoundServer) => lists.find((list) => memberOf(list, server))
+  const groups = new Set(active.map((each) => listOf(each) ?? legacyGroupOf(each) ?? each))
   const isOneGroup = groups.size === 1 && silent.length === 0
   const localLists = lists.filter(isInWorkingDirectory)
   const findCandidates = () => {
@@ -112,12 +137,21 @@ async function chooseByDefault(servers: SearchResult, command: string): Promise<
   return { servers: targets, selected: 'nothing' }
 }
 
+/** The supervisors of older releases have no socket. */
+function legacyGroupOf({ report, directory }: FoundServer): string | undefined {
+  const supervisor = supervisorPid(report.pid)
+  return supervisor && `${directory.uid} ${supervisor}`
+}
+
 /**
  * Whether a command without a selection applies to the list in the working directory, given all
  * running servers. `stop` never chooses among them, because a wrong guess is an outage.
  */
 function isClearlyMeant(list: FoundList, command: string, { found, silent }: SearchResult) {
-  const isOutside = ({ pid }: { readonly pid: number }) => memberOf(list, pid) === undefined
+  // A list can claim any directory, so that decides only among the servers of one user.
+  if (![...found, ...silent].every((each) => haveSameOwner(each, list))) return false
+  const isOutside = ({ pid }: { readonly pid: number }) =>
+    !list.report.servers.some((member) => member.pid === pid)
   const others = found.map(({ report }) => report).filter(isOutside)
   if (command === 'stop') return others.length === 0 && !silent.some(isOutside)
   const hasLocalOther = others.some(({ projects }) =>
@@ -126,8 +160,10 @@ function isClearlyMeant(list: FoundList, command: string, { found, silent }: Sea
   return command === 'status' || !hasLocalOther
 }
 
-function listTargets({ report }: FoundList, { found, silent }: SearchResult): Target[] {
-  return report.servers.map((member) => ({
+function listTargets(list: FoundList, servers: SearchResult): Target[] {
+  const found = servers.found.filter((each) => haveSameOwner(each, list))
+  const silent = servers.silent.filter((each) => haveSameOwner(each, list))
+  return list.report.servers.map((member) => ({
     name: member.name,
     control: found.find((server) => server.report.pid === member.pid)?.control,
     error: silent.find(({ pid }) => pid === member.pid)?.error,
@@ -135,8 +171,9 @@ function listTargets({ report }: FoundList, { found, silent }: SearchResult): Ta
   }))
 }
 
-function memberOf({ report }: FoundList, pid: number): MemberReport | undefined {
-  return report.servers.find((member) => member.pid === pid)
+function memberOf(list: FoundList, server: FoundServer): MemberReport | undefined {
+  if (!haveSameOwner(list, server)) return undefined
+  return list.report.servers.find((member) => member.pid === server.report.pid)
 }
 
 export function isInWorkingDirectory({ report }: FoundList): boolean {

@@ -125,8 +125,8 @@ function kidLines(
 
 function symbolLines(kids: readonly KidReport[], screen: TerminalScreen): string[] {
   const signs = kids.map(({ state }) => ({
-    text: stateStyles[state].sign,
-    style: stateStyles[state].style,
+    text: stateStyles[state]?.sign ?? '?',
+    style: stateStyles[state]?.style,
   }))
   return wrapSpans(signs, screen.columns, '').map((parts) => renderLine(parts, screen))
 }
@@ -158,7 +158,7 @@ function colourState(text: string, { state }: KidReport, header: string): Span[]
   const end = stateOffset + text.slice(stateOffset).search(/ |$/)
   return [
     text.slice(0, stateOffset),
-    { text: text.slice(stateOffset, end), style: stateStyles[state].style },
+    { text: text.slice(stateOffset, end), style: stateStyles[state]?.style },
     text.slice(end),
   ]
 }

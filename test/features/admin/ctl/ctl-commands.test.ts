@@ -14,7 +14,10 @@ import { canaryReport, now, serverReport } from '../fixed-reports.js'
 import { describeFailure, refusal, replaceStdio, startMockControl } from './mock-control.js'
 
 async function setUp(t: Test) {
-  const mock = await startMockControl(t, { '/status': serverReport() })
+  const mock = await startMockControl(t, {
+    '/status': serverReport(),
+    '/configuration': { files: [] },
+  })
   const run = (line: string, context: Partial<CommandContext> = {}) => {
     const [name = '', ...args] = line.split(' ')
     const parts: string[] = []
@@ -98,15 +101,18 @@ test('ctl events: prints events that arrive in pieces, until the server dies', a
   let stream: ServerResponse | undefined
   replies['/events'] = (response: ServerResponse) => {
     stream = response
-    response.write(': comment\n\ndata: {"id":1}\n\ndata: {"i')
+    response.write(': comment\n\ndata: {"kind":"a","at":1}\n\ndata: {"ki')
   }
   const lines: string[] = []
   const write = (line: string) => {
-    if (lines.push(line) === 1) stream?.write('d":2}\n\n')
+    if (lines.push(line) === 1) stream?.write('nd":"b","at":2}\n\n')
     else stream?.destroy()
   }
   t.equal(await run('events kill lost', { json: true, write }), '')
-  t.strictSame([lines, gets], [['{"id":1}\n', '{"id":2}\n'], ['/events?after=0&kind=kill,lost']])
+  t.strictSame(
+    [lines, gets],
+    [['{"kind":"a","at":1}\n', '{"kind":"b","at":2}\n'], ['/events?after=0&kind=kill,lost']],
+  )
   const interrupt = new AbortController()
   const context = { json: true, write: () => interrupt.abort(), signal: interrupt.signal }
   t.strictSame([await run('events', context), gets.pop()], ['', '/events?after=0'])
@@ -133,7 +139,7 @@ test('ctl reload: shows slow starts, and the progress of its own canary', async 
   replies['/reload'] = (response: ServerResponse) => (reload = response)
   replies['/events'] = (response: ServerResponse) => {
     events = response
-    response.write('data: {"message":"still starting"}\n\n')
+    response.write('data: {"kind":"slowStart","at":1,"message":"still starting"}\n\n')
   }
   const lines: string[] = []
   const result = run('reload', { write: (line) => lines.push(line) })
@@ -170,7 +176,10 @@ test('ctl: captures are not written to a terminal', async (t) => {
 test('ctl open: prints a URL that a browser can reach', async (t) => {
   const { run, replies } = await setUp(t)
   replaceProperties(t, process, { env: {} })
-  replies['/options'] = [{ name: 'other' }, { name: 'status', value: '0.0.0.0:9' }]
+  replies['/options'] = [
+    { name: 'other', value: '', origin: '' },
+    { name: 'status', value: '0.0.0.0:9', origin: '' },
+  ]
   t.equal(await run('open'), 'http://127.0.0.1:9/\n')
   t.equal(await run('open', { json: true }), '{"url":"http://127.0.0.1:9/"}\n')
   t.strictSame(['[::]:9', '[::1]:9', '127.0.0.2:9'].map(pageUrl), [

@@ -17,7 +17,7 @@ test('ctl record: fails with the reason if no kid can be recorded', async (t) =>
     '/kids/2/inspector': refusal('no inspector'),
   })
   const record = (...states: string[]) => {
-    replies['/kids'] = states.map((state, i) => ({ number: i + 1, state }))
+    replies['/kids'] = states.map((state, i) => ({ number: i + 1, state, label: '' }))
     return saveLoad(control, 0.01, () => t.fail('nothing is written')).catch(describeFailure)
   }
   t.equal(await record('pending'), 'exit 1: no HTTP request completed within 0.01 s')
@@ -48,7 +48,7 @@ test('ctl record and profile: capture a kid, and release its inspector', async (
   const address = String(await once(kid.stdout, 'data')).trim()
   let openSessions = 0
   const { control } = await startMockControl(t, {
-    '/kids': [{ number: 1, state: 'idle' }],
+    '/kids': [{ number: 1, state: 'idle', label: '' }],
     '/kids/1/inspector': (response: ServerResponse) => {
       openSessions++
       response.once('close', () => openSessions--).write(JSON.stringify({ address }))

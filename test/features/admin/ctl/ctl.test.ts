@@ -26,7 +26,8 @@ function setUp(t: Test) {
   const stdio = replaceStdio(t)
   stdio.stdout.setMaxListeners(0)
   const addServer = (name: string, pid: number, changes: Partial<ServerReport> = {}) => {
-    const replies = { '/status': serverReport({ name, pid, startedAt: -pid, ...changes }) }
+    const status = serverReport({ name, pid, startedAt: -pid, ...changes })
+    const replies = { '/status': status, '/configuration': { files: [] } }
     return startMockControl(t, replies, join(directory, `${pid}.sock`))
   }
   const addList = (servers: Partial<MemberReport>[], pid = listPid, folder = directory) => {
@@ -247,7 +248,8 @@ test('ctl: among other servers, the list in this directory is meant, but not by 
   t.match(await run('ctl stop'), ambiguous)
   other.replies['/status'] = refusal('broken')
   t.match(await run('ctl stop'), ambiguous)
-  other.replies['/status'] = serverReport({ pid: pidB, projects: [{ path: directory } as never] })
+  const projects = [{ path: directory, realPath: directory } as never]
+  other.replies['/status'] = serverReport({ pid: pidB, projects })
   t.match(await run('ctl reload'), ambiguous, 'the other server is in this directory too')
   t.match(await run('ctl status'), /^server +a,.*exit 0$/s)
 
