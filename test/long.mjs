@@ -69,6 +69,7 @@ export const longTests = [
   // Several deploys for each way of serving. `rollback.test.ts` also deploys by symlink.
   'test/cli/deploy-symlink.test.ts',
   'test/cli/deploy-pinned.test.ts',
+  'test/cli/deploy-paths.test.ts',
   'test/cli/deploy-environment.test.ts',
   // All variants of bad releases and canaries. `process/reload-check.test.ts` covers one of each.
   'test/cli/reload-check.test.ts',

@@ -24,6 +24,14 @@ const launcherPattern =
 
 const fileHint = 'give preforkd the file that starts your server, as in preforkd server.js'
 
+/** A program with the variables that it runs with. */
+export interface CommandProgram extends ExpandedCommand {
+  /** The variables that the command or its script assigns. */
+  readonly assignments: Readonly<Record<string, string>>
+  /** The same, and those of the package manager. */
+  readonly env: NodeJS.ProcessEnv
+}
+
 /**
  * Returns undefined if the first word is a program, or stands for none.
  * @throws UsageError if it is a command that preforkd cannot run, or a configuration file of pm2
@@ -31,7 +39,7 @@ const fileHint = 'give preforkd the file that starts your server, as in preforkd
 export function expandCommand(
   typedWords: readonly string[],
   cwd: string,
-): (ExpandedCommand & { readonly env: NodeJS.ProcessEnv }) | undefined {
+): CommandProgram | undefined {
   const [typedFirst = '', ...rest] = typedWords
   rejectEcosystemFile(typedFirst, cwd)
   if (isProgram(typedFirst, cwd)) return undefined
@@ -59,7 +67,7 @@ export function expandCommand(
       `start preforkd with ${program.nodePath}`,
     )
   }
-  const { lifecycleScripts, nodeArgs, path, args } = program
+  const { lifecycleScripts, nodeArgs, path, args, env: assignments } = program
   if (lifecycleScripts.length > 0) {
     const names = lifecycleScripts.map(({ name }) => name)
     const steps = names.filter((name) => name.startsWith('pre')).map((name) => `npm run ${name}`)
@@ -69,7 +77,7 @@ export function expandCommand(
     )
   }
   const env = packageManagerPattern.test(first) ? scriptEnvironment(words, cwd) : {}
-  return { flags: nodeArgs, words: [path, ...args], env: { ...env, ...program.env } }
+  return { flags: nodeArgs, words: [path, ...args], assignments, env: { ...env, ...assignments } }
 }
 
 /** The command line that runs the program without its package manager. */

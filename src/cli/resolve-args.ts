@@ -4,22 +4,32 @@ import { UsageError } from '../common/errors.js'
 import { findConfigurationFile, readServerNames } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
 import { isProgram, normalizeArgs } from './normalize-args.js'
+import { TypedCommand } from './typed-command.js'
+
+export interface ResolvedArgs {
+  readonly args: string[]
+  /** Set if the program in `args` comes from a command such as `npm start`. */
+  readonly command?: TypedCommand | undefined
+}
 
 /**
  * Returns the arguments in canonical form. Adds the variables that a command such as `npm start`
  * sets to `process.env`. @throws UsageError
  */
-export async function resolveArgs(argv: readonly string[], cwd: string): Promise<string[]> {
+export async function resolveArgs(argv: readonly string[], cwd: string): Promise<ResolvedArgs> {
   // The new parent of an upgrade repeats the command line of a server.
   const isUpgrade = process.env.PREFORKD_BEQUEST !== undefined
   const startArgs =
     argv[0] === 'start' && !isUpgrade ? await resolveStart(argv.slice(1), cwd) : undefined
-  if (startArgs !== undefined) return startArgs
-  return normalizeArgs(argv, cwd, (words) => {
-    const command = expandCommand(words, cwd)
-    Object.assign(process.env, command?.env)
-    return command
+  if (startArgs !== undefined) return { args: startArgs }
+  let command: TypedCommand | undefined
+  const args = normalizeArgs(argv, cwd, (words) => {
+    const program = expandCommand(words, cwd)
+    Object.assign(process.env, program?.env)
+    command = program && new TypedCommand(words, cwd, program)
+    return program
   })
+  return { args, command }
 }
 
 /**

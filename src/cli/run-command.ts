@@ -26,7 +26,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     return standalone()
   }
   // This may set variables, as the script of `npm start` does.
-  const args = await resolveArgs(argv, cwd)
+  const { args, command } = await resolveArgs(argv, cwd)
   const env = { ...process.env }
   if (args.length === 1 && (args[0] === '--help' || args[0] === '-h')) {
     const { shortHelp } = await import('./help.js')
@@ -54,7 +54,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     const { launchDaemon } = await import('./daemon/launch.js')
     return launchDaemon({ argv: removeDaemonFlag(argv), env: callerEnv, cwd })
   }
-  const start = { argv: args, env, cwd }
+  const start = { argv: args, env, cwd, command }
   try {
     return await runServer(flags, start)
   } catch (error) {

@@ -13,6 +13,7 @@ import {
   withListenAddresses,
 } from './configuration.js'
 import type { ServerFlags } from './server-flags.js'
+import type { TypedCommand } from './typed-command.js'
 
 /** The margin that the suggested kill timeout adds to the longest possible stop. */
 const stopMarginSeconds = 5
@@ -22,13 +23,18 @@ export interface Invocation {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
+  /** Set if the program comes from a command such as `npm start`. */
+  readonly command?: TypedCommand | undefined
 }
 
 /**
  * Resolves to the exit code. @throws PreforkdError; MultipleServersError if the configuration file
  * defines several
  */
-export async function runServer(flags: ServerFlags, { env, cwd }: Invocation): Promise<number> {
+export async function runServer(
+  flags: ServerFlags,
+  { env, cwd, command }: Invocation,
+): Promise<number> {
   assertEnoughDescriptors('server')
   // Read these now: the service removes them from the environment, and a reload must keep the same
   // addresses.
@@ -37,7 +43,8 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Invocation): P
     trust?: FileTrust,
     previousFile?: string,
   ): Promise<Configuration> => {
-    const configuration = await readConfiguration(flags, env, cwd, previousFile, trust)
+    const currentFlags = command?.refresh(flags) ?? flags
+    const configuration = await readConfiguration(currentFlags, env, cwd, previousFile, trust)
     const { given, env: known } = configuration
     if (given.listen !== undefined) return configuration
     if (given.app === undefined) {
@@ -55,7 +62,7 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Invocation): P
       if (await isSecondStart(flags, file, env)) return exitCodes.stopped
     }
     const { serve } = await import('./run-service.js')
-    return serve(loadConfiguration, env)
+    return serve(loadConfiguration, env, () => command?.warnings ?? [])
   }
   const configuration = await loadConfiguration()
   if (flags.action === 'printConfig') {

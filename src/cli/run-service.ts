@@ -15,11 +15,13 @@ import { createServerStateName, recordServer } from './state/server-record.js'
 
 /**
  * Runs a service (see docs/operating.md). `read` returns the configuration, at startup and on each
- * reload. `previousFile` is the configuration file that was read last.
+ * reload. `previousFile` is the configuration file that was read last. `warnings` returns what the
+ * last `read` could not apply.
  */
 export async function serve(
   read: (trust: FileTrust, previousFile?: string) => Promise<Configuration>,
   env: NodeJS.ProcessEnv,
+  warnings: () => readonly string[],
 ): Promise<number> {
   const isDaemon = env[daemonVariable] !== undefined
   let lastConfiguration: Configuration | undefined
@@ -39,6 +41,8 @@ export async function serve(
   }
   const service: Service = await createServiceFromOptions(readOptions, {
     files: () => [lastConfiguration?.file ?? [], lastConfiguration?.envFiles ?? []].flat(),
+    envFiles: () => lastConfiguration?.envFiles ?? [],
+    warnings,
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })

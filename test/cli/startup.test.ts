@@ -7,6 +7,7 @@ import t from 'tap'
 import { removeDaemonFlag } from '../../src/cli/flags.js'
 import { renderUnit, type UnitPlan } from '../../src/cli/startup/unit.js'
 import { parseOptions } from '../../src/options/parse.js'
+import type { Options } from '../../src/options/registry.js'
 import { Account } from './account.js'
 
 const plan: UnitPlan = {
@@ -33,6 +34,10 @@ t.test('renderUnit: the settings follow the user, the command and the options', 
     [{}, 'WantedBy', 'default.target'],
     [{ user: 'www' }, 'User', 'www'],
     [{ user: 'www' }, 'WantedBy', 'multi-user.target'],
+    [{ user: 'a%h' }, 'User', 'a%%h'],
+    [{ command: ['/a b/5%'] }, 'ExecStart', '"/a b/5%%"'],
+    [{ command: ["/o'b$"] }, 'ExecStart', `/bin/sh -c "exec \\"$$@\\"" sh "/o'b$$"`],
+    [{ args: [';'] }, 'ExecStart', '/node /main.js ";"'],
     [{ directory: '/a b/5%' }, 'WorkingDirectory', '/a b/5%%'],
     [{ args: ['a b', '$X%', '"\\', ''] }, 'ExecStart', '/node /main.js "a b" "$$X%%" "\\"\\\\" ""'],
     [{ variables: { A: '$b\nc' } }, 'Environment', '"A=$b\\u000ac"'],
@@ -50,6 +55,31 @@ t.test('renderUnit: the settings follow the user, the command and the options', 
   }
   t.throws(() => renderUnit({ ...plan, ...servers({ control: 'off' }) }), /the control socket/)
   t.throws(() => renderUnit({ ...plan, directory: '/a\nb' }), /cannot use the directory/)
+})
+
+t.test('renderUnit: text in any field is refused, or adds no line and no specifier', async (t) => {
+  const lineCount = renderUnit({ ...plan, user: 'www' }).split('\n').length + 1
+  for (const text of ['\nUser=root', '\r', '\\', '%h', '"', "'", ' ', '\x1b', '\x85', '\uffff']) {
+    const fields: Partial<UnitPlan>[] = [
+      { user: `a${text}` },
+      { directory: `/a${text}` },
+      { command: [`/a${text}`, `/b${text}`] },
+      { args: [text] },
+      { variables: { [`A${text}`]: text } },
+      { servers: [{ ...(plan.servers[0] as Options), control: `/a${text}` }] },
+    ]
+    for (const field of fields) {
+      let unit: string
+      try {
+        unit = renderUnit({ ...plan, user: 'www', variables: { A: 'a' }, ...field })
+      } catch (error) {
+        t.match(error, { exitCode: 2 })
+        continue
+      }
+      t.equal(unit.split('\n').length, lineCount)
+      t.notMatch(unit.replaceAll('%%', ''), /%|\\\n|[^\P{Cc}\n]|\uffff/u, JSON.stringify(text))
+    }
+  }
 })
 
 t.test("removeDaemonFlag: keeps an option's value and the arguments of the app", async (t) => {

@@ -72,3 +72,32 @@ test('restart --update-env: a server of a list keeps its variables when it is st
   t.strictSame([await ask('a'), await ask('b')], ['new,,,', 'old,,,'])
   await list.stop(t)
 })
+
+test('reload: it names an edited variable that an exported copy overrides', async (t) => {
+  const cases = [
+    ['--env-file', '--env-file my.env', {}, 'my.env'],
+    ['envFile', '', { envFile: 'my.env' }, 'my.env'],
+    ['a file that the app loads', '', {}, '.env'],
+  ] as const
+  for (const [title, flags, options, file] of cases) {
+    const user = new UserSession(t, {
+      'handler.mjs': handler,
+      [file]: 'FLAG=old\nKEPT=default',
+      'preforkd.config.json': { ...server, ...options, reloadCheck: 'off' },
+    })
+    const run = user.start(flags, { KEPT: 'kept' })
+    await run.ready()
+    await user.run('restart --update-env', 0, { FLAG: 'old' })
+    user.write(file, 'FLAG=secret\nKEPT=other')
+    const warning = /the env file has changed FLAG, but the server's environment overrides it/
+    t.match((await user.run('reload')).stdout, warning, title)
+    await run.logged(warning)
+    t.notMatch(run.stderr, 'secret')
+    t.notMatch((await user.run('restart --update-env', 0, { FLAG: 'secret' })).stdout, warning)
+    t.equal(await run.exchange(), 'secret,kept,,')
+    user.write(file, 'FLAG=third')
+    t.match((await user.run('ctl upgrade')).stderr, warning, 'an upgrade warns too')
+    await user.run('stop')
+    await run.end(t)
+  }
+})

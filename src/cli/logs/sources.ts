@@ -3,9 +3,13 @@
 import { resolveDirectories } from '../../common/directory.js'
 import { parseAnswer } from '../../features/admin/ctl/ctl-answers.js'
 import { chooseServer, findServers } from '../../features/admin/ctl/ctl-discovery.js'
-import { isOtherProject, type Project } from '../../features/admin/project.js'
+import {
+  findProjectOrDirectory,
+  isOtherProject,
+  type Project,
+} from '../../features/admin/project.js'
 import { findLogDestination } from '../state/log-destination.js'
-import { findProjectOrDirectory, type ServerRecord } from '../state/server-record.js'
+import type { ServerRecord } from '../state/server-record.js'
 
 export interface LogSource extends ServerRecord {
   /** Present if the server is running. */

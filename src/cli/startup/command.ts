@@ -128,7 +128,7 @@ async function planUnit(
 
 async function parseServerFlags(args: readonly string[], cwd: string): Promise<ServerFlags> {
   try {
-    const flags = parseFlags(await resolveArgs(args, cwd))
+    const flags = parseFlags((await resolveArgs(args, cwd)).args)
     if (flags.action === 'serve') return flags
   } catch (error) {
     const [, ownFlag] = /unknown option '(--install|--system|--unit)/.exec(String(error)) ?? []

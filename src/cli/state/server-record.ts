@@ -1,8 +1,12 @@
 /** Records where a server logs, so that `preforkd logs` still finds the log after it has exited. */
 
 import { basename, dirname } from 'node:path'
-import { resolveDirectories, workingDirectory } from '../../common/directory.js'
-import { findProject, findServerProjects, type Project } from '../../features/admin/project.js'
+import { workingDirectory } from '../../common/directory.js'
+import {
+  findProjectOrDirectory,
+  findServerProjects,
+  type Project,
+} from '../../features/admin/project.js'
 import type { Service } from '../../features/service/service.js'
 import type { Configuration } from '../configuration.js'
 import { daemonVariable } from '../daemon/reports.js'
@@ -35,12 +39,6 @@ export function createSupervisorStateName(file: string): string {
 /** The name that people use for the app in a directory: `shop` for /srv/shop/current. */
 export function nameDirectory(directory: string): string {
   return basename(basename(directory) === 'current' ? dirname(directory) : directory)
-}
-
-/** For an app without a package.json or a configuration file, its directory is the project. */
-export function findProjectOrDirectory(path: string): Project {
-  const realPath = resolveDirectories(path)
-  return findProject(path) ?? { path, realPath, packageName: '', hasConfiguration: false }
 }
 
 /** Call this before the server starts, because the log of a failed start is of interest too. */

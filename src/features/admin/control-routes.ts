@@ -40,12 +40,13 @@ export function createControlRoutes(
 ): Routes {
   // Prefer the service, which rereads the options and notifies the service manager.
   const target = () => server.service ?? server
+  const reloadWarnings = () => listWarnings(inputs.reloadWarnings(), server.service?.warnings())
   const handlers: Readonly<Record<string, ControlHandler>> = {
     // ?force=yes or ?canary=10m. Responds when the new kids have taken over.
     '/reload': async ({ query }) => {
       const mode = parseReloadMode(query)
       await conflictOnFailure(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
-      return { body: { ok: true, warnings: inputs.reloadWarnings() } }
+      return { body: { ok: true, warnings: reloadWarnings() } }
     },
     // Like /reload, with the variables in the body.
     '/environment': async ({ query, body }) => {
@@ -54,7 +55,7 @@ export function createControlRoutes(
         throw new HttpError(409, 'only a service can update its environment')
       const [variables, mode] = [parseVariables(body), parseReloadMode(query)]
       await conflictOnFailure(() => service.reloadWithEnvironment(variables, mode))
-      return { body: { ok: true, warnings: inputs.reloadWarnings() } }
+      return { body: { ok: true, warnings: reloadWarnings() } }
     },
     '/promote': () => conflictOnFailure(() => server.promote()),
     '/rollback': async () => ({
@@ -69,11 +70,17 @@ export function createControlRoutes(
         .catch(() => {})
       await stopPromise
     },
-    // Responds when the new parent is up.
-    '/upgrade': () => {
+    // ?node=PATH switches to that Node.js, with the variables in the body. Responds when the new
+    // parent is up.
+    '/upgrade': async ({ query, body }) => {
       const { service } = server
       if (service === undefined) throw new HttpError(409, 'only a service can be upgraded')
-      return conflictOnFailure(() => service.upgrade())
+      const node = query.get('node')
+      if (node !== null && !/^\/[^\0]+$/.test(node))
+        throw new HttpError(400, 'node must be an absolute path')
+      const update = node === null ? undefined : { node, variables: parseVariables(body || '{}') }
+      await conflictOnFailure(() => (update ? service.upgradeWith(update) : service.upgrade()))
+      return { body: { ok: true, warnings: listWarnings(service.warnings()) } }
     },
     '/park': () => {
       requireState(server, 'park')
@@ -141,6 +148,12 @@ export function createControlRoutes(
   return Object.fromEntries(
     Object.entries(handlers).map(([path, handler]) => [path, withAuditLog(handler)]),
   )
+}
+
+/** Returns undefined if there are none, so that the response omits the key. */
+function listWarnings(...lists: (readonly string[] | undefined)[]): string[] | undefined {
+  const warnings = lists.flatMap((list) => list ?? [])
+  return warnings.length === 0 ? undefined : warnings
 }
 
 function parseReloadMode(query: URLSearchParams): ReloadMode {

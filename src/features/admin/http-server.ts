@@ -17,8 +17,8 @@ import { type AdminRequest, type AdminResponse, HttpError, type Routes } from '.
 const maxHeaderBytes = 16_384
 /** Most routes need no body, but some clients send an empty form. */
 const maxIgnoredBodyBytes = 4_096
-/** The route of the control socket that takes a body, and Linux's usual limit for an environment. */
-const environmentPath = '/environment'
+/** The routes of the control socket that take a body, and Linux's usual limit for an environment. */
+const environmentPaths = ['/environment', '/upgrade']
 const maxEnvironmentBytes = 2_097_152
 
 /** The process that answers: a server, or the supervisor of a list. */
@@ -98,7 +98,7 @@ export class AdminHttpServer {
     const { statusFull, statusHosts } = this.#server.options
     // The path is not normalized, so `/../stop` does not stop the server.
     const [path = '', ...rest] = (request.url ?? '').split('?')
-    const hasBody = path === environmentPath && status === undefined
+    const hasBody = environmentPaths.includes(path) && status === undefined
     rejectLargeBody(request, response, hasBody ? maxEnvironmentBytes : maxIgnoredBodyBytes)
     if (!hasBody) request.resume()
     // A client that disconnects early has sent no valid body.

@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { tryStat, workingDirectory } from '../../common/directory.js'
+import { resolveDirectories, tryStat, workingDirectory } from '../../common/directory.js'
 import type { Options } from '../../options/registry.js'
 
 /**
@@ -37,6 +37,12 @@ export function findProject(directory: string): Project | undefined {
     if (hasPackage || hasConfiguration(path)) return readProject(path)
     if (path === dirname(path)) return undefined
   }
+}
+
+/** For an app without a package.json or a configuration file, its directory is the project. */
+export function findProjectOrDirectory(path: string): Project {
+  const realPath = resolveDirectories(path)
+  return findProject(path) ?? { path, realPath, packageName: '', hasConfiguration: false }
 }
 
 /** The projects of a server's working directory, configuration and code. Empty if unknown. */

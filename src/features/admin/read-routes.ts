@@ -1,5 +1,6 @@
 /** The read-only (GET) admin routes. docs/steering.md describes each one. */
 
+import { resolveOwnCommand } from '../../system/processes/own-command.js'
 import { readPage } from './page.js'
 import type { StatusCollector } from './report/collector.js'
 import { apacheStatus, fpmJson, fpmStatus, fpmText } from './report/fpm-apache-status.js'
@@ -58,7 +59,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
     },
     '/configuration': ({ full }) => {
       if (!full) throw new HttpError(403, 'the configuration files are shown only with statusFull')
-      return { body: { files: server.service?.files() ?? [] } }
+      return { body: { files: server.service?.files() ?? [], node: resolveOwnCommand().node } }
     },
     // ?kind=gone,kill&kid=3
     '/events': (request) => feed.subscribe(request),

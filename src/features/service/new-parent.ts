@@ -6,7 +6,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import pTimeout from 'p-timeout'
-import { linkedDirectory, toLogicalPath } from '../../common/directory.js'
+import { linkedDirectory } from '../../common/directory.js'
 import { parseNodeFlags } from '../../options/node-flags.js'
 import { escapeInvisible } from '../../parent/kids/kid-output.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
@@ -14,6 +14,7 @@ import { CpuStarvation } from '../../parent/kids/starvation.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
 import { close, openSocketPair, writeText } from '../../system/descriptors.js'
 import type { FileTrustRecord } from '../../system/processes/file-trust.js'
+import type { OwnCommand } from '../../system/processes/own-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { newParentUpLine } from './system/handover.js'
 import { encodeHandover } from './system/handover-format.js'
@@ -42,11 +43,12 @@ export class NewParent {
   #killTimer: NodeJS.Timeout | undefined
 
   /**
-   * Spawns the same command again. `env` is this parent's original environment, from which the new
+   * Spawns the script with this process's arguments. `env` is this parent's original environment, from which the new
    * one reads the service manager's settings. Throws if the pipes cannot be created; `waitUntilUp`
    * reports any later failure.
    */
   constructor(
+    { node, script }: OwnCommand,
     listeners: readonly KeyedListener[],
     env: NodeJS.ProcessEnv,
     firstKid: number,
@@ -64,10 +66,8 @@ export class NewParent {
         workers,
         fileTrust,
       )
-      const [program = '', ...args] = process.argv.slice(1)
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
-      const command = [...flags, toLogicalPath(program), ...args]
-      this.#process = startProcess(process.execPath, command, {
+      this.#process = startProcess(node, [...flags, script, ...process.argv.slice(2)], {
         cwd: linkedDirectory(),
         env: { ...env, ...variables },
         stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1]],

@@ -14,13 +14,16 @@ import type { Preforker } from '../../parent/server/preforker.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import { CanaryAbortedError, type RollbackResult } from '../../parent/server/reloads.js'
 import type { Server } from '../../parent/server/server.js'
+import type { UpgradeEnvironment } from '../../parent/server/server-view.js'
 import { isStopping } from '../../parent/server/states.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
 import type { FileTrust } from '../../system/processes/file-trust.js'
+import { describeRemovedNode } from '../../system/processes/own-command.js'
 import { forbidDump, useBatchScheduling } from '../../system/processes/process.js'
 import { updateEnvironment, type Variables } from './environment-update.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
+import { readFileVariables, ShadowedVariables } from './shadowed-variables.js'
 import { handleSignals } from './signals.js'
 import { endsByUsr2 } from './supervisor.js'
 import { ServiceNotifier } from './system/notify.js'
@@ -58,7 +61,12 @@ export interface ServiceSource {
 /** Reads the options, at startup and on each reload. */
 export type ReadOptions = (trust: FileTrust) => Promise<Options>
 /** The parts of ServiceSource that describe where the options come from. */
-export type SourceInfo = Omit<ServiceSource, 'configure' | 'watch'>
+export interface SourceInfo extends Omit<ServiceSource, 'configure' | 'watch'> {
+  /** The env files among `files`. */
+  readonly envFiles?: () => readonly string[]
+  /** What the last reading of the options could not apply. */
+  readonly warnings?: () => readonly string[]
+}
 
 /**
  * A server that behaves like the `preforkd` command: it handles signals, reloads and upgrades, and
@@ -79,6 +87,10 @@ export class Service {
   readonly #startEnv: NodeJS.ProcessEnv
   /** The variables that the next reload applies. Queued reloads are merged, and so are these. */
   #pendingVariables: Variables = {}
+  /** The same for the next upgrade. */
+  #pendingUpgrade: UpgradeEnvironment | undefined
+  readonly #shadowedVariables = new ShadowedVariables()
+  #warnings: readonly string[] = []
 
   /** Use `createService`. @internal */
   constructor(
@@ -130,6 +142,8 @@ export class Service {
     try {
       this.#pidFile = pidFile === undefined ? undefined : await this.#takePidFile(pidFile)
       if (isStopping(server.state)) return
+      // Nothing is shadowed yet, but later checks compare with this one.
+      this.#checkEnvFiles(server.options)
       await server.start()
       this.#logStartupWarnings()
       this.#notifyReady()
@@ -221,7 +235,26 @@ export class Service {
     const { changes } = this.#server.reloads
     if (changes.isPending('reload'))
       this.#server.log.info('upgrade: waiting for the reload to finish')
-    return changes.enqueue('upgrade', () => this.#upgrade.run(this.files(), this.#pidFile))
+    return changes.enqueue('upgrade', () => {
+      const update = this.#pendingUpgrade
+      this.#pendingUpgrade = undefined
+      this.#setWarnings([
+        ...(update === undefined ? describeRemovedNode() : []),
+        ...this.#checkEnvFiles(this.#server.options, update?.variables),
+      ])
+      return this.#upgrade.run(this.files(), this.#pidFile, update)
+    })
+  }
+
+  /** Like `upgrade`, with another Node.js and further variables. @internal */
+  upgradeWith(environment: UpgradeEnvironment): Promise<void> {
+    this.#pendingUpgrade = environment
+    return this.upgrade()
+  }
+
+  /** What the last reload or upgrade could not apply. @internal */
+  warnings(): readonly string[] {
+    return this.#warnings
   }
 
   /** See `Preforker.resize`. */
@@ -267,6 +300,8 @@ export class Service {
       // The server may have been parked or stopped while the options were being read.
       if (signal.aborted) return undoUpdate()
       if (isStopping(server.state)) throw new UsageError('the server is stopping')
+      // Log these first, because they may explain a failure.
+      this.#setWarnings([...(this.#source.warnings?.() ?? []), ...this.#checkEnvFiles(options)])
       await server.reloads.reloadNow(options, signal, mode)
       this.#applyOptions(before, server.options)
     } catch (error) {
@@ -277,6 +312,18 @@ export class Service {
       if (!isLogged) server.reloads.reportRejected(reasonOf(error))
       throw error
     }
+  }
+
+  /** Returns a warning if the environment, with `updates`, overrides an edit of an env file. */
+  #checkEnvFiles(options: Options, updates: Variables = {}): string[] {
+    const flagFiles = this.#source.envFiles?.() ?? []
+    const fileVariables = readFileVariables(options, flagFiles, this.#server.fileTrust)
+    return this.#shadowedVariables.check(fileVariables, { ...this.#startEnv, ...updates })
+  }
+
+  #setWarnings(warnings: readonly string[]): void {
+    this.#warnings = warnings
+    for (const warning of warnings) this.#server.log.warn(warning)
   }
 
   /** Applies the new options that affect this process. */

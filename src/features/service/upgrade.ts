@@ -4,6 +4,7 @@
  */
 
 import { existsSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { reasonOf, UsageError } from '../../common/errors.js'
 import { countServingWorkers } from '../../core/units/members.js'
@@ -11,8 +12,10 @@ import { hasClients } from '../../options/listen-address.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
 import { listenOffHint, slowStartMs } from '../../parent/server/early-deaths.js'
 import type { Server } from '../../parent/server/server.js'
+import type { UpgradeEnvironment } from '../../parent/server/server-view.js'
 import { isRunning, isStopping, outcomeOf } from '../../parent/server/states.js'
-import { updatedVariables } from './environment-update.js'
+import { resolveOwnCommand, resolveOwnCommandWith } from '../../system/processes/own-command.js'
+import { updatableVariables, updatedVariables } from './environment-update.js'
 import { sendLostLines } from './lost-log-lines.js'
 import { NewParent } from './new-parent.js'
 import type { PidFile } from './pid-file.js'
@@ -89,9 +92,13 @@ export class Upgrade {
   /**
    * Starts a new parent and resolves when it is up and this one has begun to drain. Rejects if the
    * new parent does not come up; then this one keeps running, and the reason is logged. `files` are
-   * the files that the options come from.
+   * the files that the options come from. `update` is for the new parent only.
    */
-  async run(files: readonly string[], pidFile: PidFile | undefined): Promise<void> {
+  async run(
+    files: readonly string[],
+    pidFile: PidFile | undefined,
+    update?: UpgradeEnvironment,
+  ): Promise<void> {
     const server = this.#server
     // The server may have stopped while the upgrade waited for a reload.
     if (outcomeOf('upgrade', server.state) === 'refuse')
@@ -102,7 +109,7 @@ export class Upgrade {
       throw new UsageError(refusal)
     }
     try {
-      await this.#handOver(files, pidFile)
+      await this.#handOver(files, pidFile, update)
     } catch (error) {
       pidFile?.takeBack()
       const suffix = isStopping(server.state) ? '' : '; this parent keeps serving'
@@ -116,12 +123,22 @@ export class Upgrade {
     }
   }
 
-  async #handOver(files: readonly string[], pidFile: PidFile | undefined): Promise<void> {
+  async #handOver(
+    files: readonly string[],
+    pidFile: PidFile | undefined,
+    update: UpgradeEnvironment | undefined,
+  ): Promise<void> {
     const server = this.#server
     // The new parent would search for a configuration file again, and might start without one.
     const missingFile = files.find((file) => !existsSync(file))
     if (missingFile !== undefined)
       throw new UsageError(`${missingFile} was removed after the server started`)
+    const command = update === undefined ? resolveOwnCommand() : resolveOwnCommandWith(update.node)
+    // The script itself may have been given without its extension.
+    if (!existsSync(dirname(command.script))) {
+      const hint = update ? '' : '; if it belonged to a removed Node.js, add --update-env'
+      throw new UsageError(`${command.script} was removed after the server started${hint}`)
+    }
     server.log.info('upgrade: starting a new parent')
     await server.prepareUpgrade()
     pidFile?.handOver()
@@ -131,6 +148,7 @@ export class Upgrade {
     const env = {
       ...this.#env,
       ...updatedVariables(),
+      ...updatableVariables(update?.variables ?? {}),
       WATCHDOG_PID: undefined,
       SYSTEMD_EXEC_PID: undefined,
     }
@@ -141,7 +159,14 @@ export class Upgrade {
     const firstKid = nextKid + reservedKidNumbers
     const { admin, messages } = this.#parts
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
-    const newParent = new NewParent(listeners, env, firstKid, workers, server.fileTrust.record)
+    const newParent = new NewParent(
+      command,
+      listeners,
+      env,
+      firstKid,
+      workers,
+      server.fileTrust.record,
+    )
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options
     const drainKids = () => this.#drainKidsIfInPlace(isInPlace)

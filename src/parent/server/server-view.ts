@@ -32,6 +32,13 @@ export interface ServerView extends Preforker {
   fail(reason: PreforkdError): void
 }
 
+/** What `upgrade --update-env` takes from its caller. */
+export interface UpgradeEnvironment {
+  /** The absolute path of a Node.js. */
+  readonly node: string
+  readonly variables: Readonly<Record<string, string>>
+}
+
 /** The operations that a service (`preforkd/service`) provides for its server. */
 export interface ServerService {
   reload(mode?: ReloadMode): Promise<void>
@@ -43,6 +50,9 @@ export interface ServerService {
   rollback(): Promise<RollbackResult>
   stop(options: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
+  upgradeWith(environment: UpgradeEnvironment): Promise<void>
+  /** What the last reload or upgrade could not apply. */
+  warnings(): readonly string[]
   /** The source of an option, such as a flag or a file; empty if unknown. */
   originOf(name: string): string
   /** The configuration files that the options come from. */

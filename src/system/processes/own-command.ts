@@ -9,7 +9,7 @@ import { absolutePath, isSameFile, toLogicalPath } from '../../common/directory.
 import { UsageError } from '../../common/errors.js'
 import { withoutPnpmVersion } from '../../common/pnpm-paths.js'
 import { findWriters } from '../files/path-writers.js'
-import { nodeExecutable } from './start-process.js'
+import { nodeExecutable, runningExecutable } from './start-process.js'
 
 export interface OwnCommand {
   readonly node: string
@@ -41,15 +41,20 @@ export function resolveOwnCommand(): OwnCommand {
   }
 }
 
+/** A warning if the only Node.js left is the running binary, whose file has been deleted. */
+export function describeRemovedNode(): string[] {
+  if (resolveOwnCommand().node !== runningExecutable) return []
+  const path = process.execPath.replace(/ \(deleted\)$/, '')
+  return [`${path} has been removed, so the new parent uses the running copy of that Node.js`]
+}
+
 /**
- * Like `resolveOwnCommand`, with the Node.js in `searchPath`, if it has one. nvm keeps global
- * packages inside each Node.js, so such a script is taken from the new one if it is there too.
+ * Like `resolveOwnCommand`, with another Node.js. nvm keeps global packages inside each Node.js, so
+ * such a script is taken from the new one if it is there too.
  * @throws UsageError if root must not run these files
  */
-export function resolveOwnCommandIn(searchPath: string | undefined): OwnCommand {
+export function resolveOwnCommandWith(node: string): OwnCommand {
   const own = resolveOwnCommand()
-  const node = listCandidates('node', searchPath).find((path) => existsSync(path))
-  if (node === undefined) return own
   const prefixOf = (path: string) => join(dirname(dirname(path)), '/')
   const oldPrefix = prefixOf(givenNode ?? process.execPath)
   const movedScript = join(prefixOf(node), own.script.slice(oldPrefix.length))

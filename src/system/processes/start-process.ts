@@ -39,10 +39,10 @@ export function signalProcess(child: ChildProcess, signal: NodeJS.Signals): bool
   return child.pid !== undefined && child.kill(signal)
 }
 
-/**
- * The path for spawning another Node.js. If a deploy has deleted the binary, Linux can still
- * execute it through /proc/self/exe.
- */
+/** Through this path, Linux can execute the running binary even if a deploy has deleted it. */
+export const runningExecutable = '/proc/self/exe'
+
+/** The path for spawning another Node.js. */
 export function nodeExecutable(): string {
-  return existsSync(process.execPath) ? process.execPath : '/proc/self/exe'
+  return existsSync(process.execPath) ? process.execPath : runningExecutable
 }

@@ -8,6 +8,7 @@ import type { ServiceNotifier } from '../../../src/features/service/system/notif
 import { Upgrade } from '../../../src/features/service/upgrade.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
+import { resolveOwnCommand } from '../../../src/system/processes/own-command.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
@@ -19,7 +20,7 @@ import { ServiceServer } from './service-server.js'
 
 function startNewParent(t: Test) {
   const [clock, children] = [new FakeClock(t), fakeSpawn(t)]
-  const newParent = new NewParent([], {}, 1, 0)
+  const newParent = new NewParent(resolveOwnCommand(), [], {}, 1, 0)
   t.teardown(() => newParent.socket.destroy())
   return { clock, newParent, child: children[0] as FakeChild }
 }
@@ -126,7 +127,7 @@ test('NewParent: leaves no descriptor open, whether or not it could be started',
     () => replaceProperties(t, childProcess, { spawn: throwsErrno('EMFILE') }),
   ]) {
     const restore = fail()
-    t.throws(() => new NewParent([], {}, 1, 0), { code: 'EMFILE' })
+    t.throws(() => new NewParent(resolveOwnCommand(), [], {}, 1, 0), { code: 'EMFILE' })
     restore()
     t.strictSame(newFds(), [])
   }

@@ -23,6 +23,7 @@ import {
   serverText,
   stackText,
 } from './ctl-reports.js'
+import { runUpgrade } from './ctl-upgrade.js'
 import { type CommandName, commandUsages } from './ctl-usage.js'
 
 /** The inputs of one ctl command. */
@@ -37,7 +38,7 @@ export interface CommandContext {
   /** The flags of `reload`. */
   readonly force?: boolean | undefined
   readonly canary?: string | undefined
-  /** The caller's environment, for `restart --update-env`. */
+  /** The caller's environment, for `--update-env`. */
   readonly env?: NodeJS.ProcessEnv | undefined
   /** Aborts a command that runs indefinitely, such as `events`. */
   readonly signal?: AbortSignal
@@ -135,7 +136,7 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
     'stopped',
     true,
   ),
-  upgrade: postCommand('/upgrade', 'the new parent is up', true),
+  upgrade: runUpgrade,
   resize: postCommand((context) => `/resize?by=${encodedArg(context)}`, 'resized'),
   recycle: postCommand('/kids/N/recycle', 'it will exit once its replacement is up'),
   kill: postCommand('/kids/N/kill', 'killed'),

@@ -31,7 +31,7 @@ const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
   '--seconds': ['profile', 'record'],
   '--force': ['reload', 'restart'],
   '--canary': ['reload', 'restart'],
-  '--update-env': ['restart'],
+  '--update-env': ['restart', 'upgrade'],
 }
 
 const exitCodeHelp = `Exit codes: 0 success, 1 the server could not complete the command, 2 usage error,
@@ -100,7 +100,10 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
         '--canary <TIME>',
         'Run the new release on one kid for this long, then reload the rest if it is healthy.',
       )
-      .option('--update-env', "Merge this command's environment into the server's."),
+      .option(
+        '--update-env',
+        "Merge this command's environment into the server's. An upgrade also takes its Node.js.",
+      ),
     addSelectorOptions(
       createToolCommand(
         'top',

@@ -5,6 +5,7 @@ import { validateReloadMode } from '../../../parent/server/reload-mode.js'
 import type { ServerReport } from '../report/report.js'
 import { canaryHeadline, comparisonText } from './canary-text.js'
 import { type ControlClient, RefusedError } from './ctl-client.js'
+import { warnAboutOtherRelease } from './deploy-warnings.js'
 
 /** The inputs of the reload command. */
 export interface ReloadContext {
@@ -59,6 +60,7 @@ export async function runReload(context: ReloadContext): Promise<void> {
     )
     const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
     write(json ? `${JSON.stringify(answer)}\n` : `${['reloaded', ...warnings].join('\n')}\n`)
+    await warnAboutOtherRelease(control)
   } catch (error) {
     if (!signal?.aborted) throw error
   } finally {

@@ -33,7 +33,10 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     hasMode && name !== 'reload' && name !== 'restart',
     `--${force ? 'force' : 'canary'} is only for reload`,
   )
-  throwUsageErrorIf(updateEnv === true && name !== 'restart', '--update-env is only for restart')
+  throwUsageErrorIf(
+    updateEnv === true && name !== 'restart' && name !== 'upgrade',
+    '--update-env is only for restart and upgrade',
+  )
   throwUsageErrorIf(
     name === 'start' && selector.name === undefined,
     "start requires a server's name",

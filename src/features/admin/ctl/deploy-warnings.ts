@@ -1,0 +1,47 @@
+/** Tells the user if the server runs another release than the one that the command was typed in. */
+
+import { resolveDirectories, workingDirectory } from '../../../common/directory.js'
+import { PreforkdError } from '../../../common/errors.js'
+import { escapeInvisible } from '../../../parent/kids/sanitize.js'
+import { findProjectOrDirectory, isOtherProject, type Project } from '../project.js'
+import type { ServerReport } from '../report/report.js'
+import type { ControlClient } from './ctl-client.js'
+
+/** Call this after a successful reload. */
+export async function warnAboutOtherRelease(control: ControlClient): Promise<void> {
+  const directory = workingDirectory()
+  if (directory === undefined) return
+  const report = await control.get<ServerReport>('/status').catch((error: unknown) => {
+    if (!(error instanceof PreforkdError)) throw error
+  })
+  const warning = report && describeOtherRelease(findProjectOrDirectory(directory), report)
+  if (warning) printWarning(warning)
+}
+
+/** Returns undefined unless `own` is a release of the server's project that it does not run. */
+export function describeOtherRelease(
+  own: Project,
+  { release, projects = [] }: Pick<ServerReport, 'release' | 'projects'>,
+): string | undefined {
+  if (release === undefined || projects.length === 0 || isOtherProject(own, projects)) return
+  const { current, previous = current } = release
+  // The reload has deployed another directory. A shell may well still be in the old one.
+  if (previous !== current) return
+  const contains = (outer: string, inner: string) => `${inner}/`.startsWith(`${outer}/`)
+  const isServed =
+    contains(own.realPath, current) ||
+    contains(current, own.realPath) ||
+    projects.some(({ path }) => contains(own.realPath, resolveDirectories(path)))
+  if (isServed) return
+  const link = projects.find(({ path, realPath }) => path !== realPath)?.path
+  const remedy =
+    link === undefined
+      ? 'start the server through a symlink such as current, which a reload then follows'
+      : `point ${link} to it, and reload again`
+  return `the server still runs ${current}; to deploy ${own.realPath}, where you are, ${remedy}`
+}
+
+/** On stderr, so that it also shows with `--json`. */
+export function printWarning(warning: string): void {
+  process.stderr.write(`preforkd: ${escapeInvisible(warning)}\n`)
+}

@@ -1,0 +1,59 @@
+/**
+ * Notices an edit to an env file that has no effect. The environment overrides the file, so an
+ * exported copy of a variable, as after `set -a; . ./.env`, keeps the old value.
+ */
+
+import { join } from 'node:path'
+import { workingDirectory } from '../../common/directory.js'
+import { UsageError } from '../../common/errors.js'
+import { isFile } from '../../common/resolve-program.js'
+import type { Options } from '../../options/registry.js'
+import { readEnvFiles } from '../../parent/kids/spawn/env-files.js'
+import { FileTrust } from '../../system/processes/file-trust.js'
+import type { Variables } from './environment-update.js'
+
+export class ShadowedVariables {
+  /** `NAME=value` for each variable that was once the same in the environment and in the files. */
+  readonly #copies = new Set<string>()
+
+  /**
+   * Call this whenever the files or the environment may have changed. Returns a warning, which has
+   * no values because they may be secret. A variable that never had the file's value is a
+   * deliberate override, and is not reported.
+   */
+  check(fileVariables: Variables, env: NodeJS.ProcessEnv): string[] {
+    const names: string[] = []
+    for (const [name, value] of Object.entries(fileVariables)) {
+      if (!Object.hasOwn(env, name)) continue
+      const assignment = `${name}=${env[name]}`
+      if (env[name] === value) this.#copies.add(assignment)
+      else if (this.#copies.has(assignment)) names.push(name)
+    }
+    if (names.length === 0) return []
+    return [
+      `the env file has changed ${names.join(', ')}, but the server's environment overrides it with the old value: export the new one, and run preforkd restart --update-env`,
+    ]
+  }
+}
+
+/**
+ * The variables of a server's env files. `flagFiles` come from `--env-file`. Without any, it reads
+ * `.env`, which the app may load by itself.
+ */
+export function readFileVariables(
+  { envFile = [], envFileIfExists = [], chdir = workingDirectory() ?? '/' }: Options,
+  flagFiles: readonly string[],
+  trust: FileTrust,
+): Variables {
+  const namedFiles = new Set([...envFile, ...envFileIfExists, ...flagFiles])
+  const paths = namedFiles.size > 0 ? [...namedFiles] : [join(chdir, '.env')]
+  const files = paths.filter(isFile).map((name) => ({ name, isRequired: false }))
+  try {
+    // A copy, because a file that is only compared must not count as loaded.
+    return readEnvFiles(files, '/', 'env file', new FileTrust(trust.record)).variables
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error
+    // Whoever loads the file reports that.
+    return {}
+  }
+}
