@@ -8,8 +8,8 @@ import { delimiter, dirname, isAbsolute, join } from 'node:path'
 import { absolutePath, isSameFile, toLogicalPath } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
 import { withoutPnpmVersion } from '../../common/pnpm-paths.js'
-import { findWriters } from '../files/path-writers.js'
 import { nodeExecutable, runningExecutable } from './start-process.js'
+import { findWriters } from './write-access.js'
 
 export interface OwnCommand {
   readonly node: string

@@ -20,15 +20,44 @@ export function findWritablePath(path: string, user: Credentials): string | unde
 }
 
 /**
- * Finds a directory that `user` can write to, and so could use to create or replace `path`. It
- * resolves the path one name at a time, as the kernel does, so the directories of every symlink on
- * the way count too. Of several, it returns the last. ACLs count only as far as the group bits
- * reflect them.
+ * Finds a directory that `user` can write to, and so could use to create or replace `path`. Of
+ * several, it returns the last. ACLs count only as far as the group bits reflect them.
  */
 export function findWritableAncestor(path: string, user: Credentials): string | undefined {
+  const writable = listLookups(path).filter(({ entry, stats }) => canReplace(entry, stats, user))
+  return writable.at(-1)?.directory
+}
+
+/** Who besides root can change what a path leads to: `user 1000`, `group 33` or `every user`. */
+export function findWriters(path: string): Set<string> {
+  const ownerOf = ({ uid }: Stats) => (uid === 0 ? [] : [`user ${uid}`])
+  const writersOf = (stats: Stats) => [
+    ...ownerOf(stats),
+    ...(stats.mode & 0o020 && stats.gid !== 0 ? [`group ${stats.gid}`] : []),
+    ...(stats.mode & 0o002 ? ['every user'] : []),
+  ]
+  const onTheWay = listLookups(path).flatMap(({ entry, stats }) =>
+    stats.mode & stickyBit && entry ? [stats, entry].flatMap(ownerOf) : writersOf(stats),
+  )
+  const file = tryStat(path)
+  return new Set([...onTheWay, ...(file === undefined ? [] : writersOf(file))])
+}
+
+/** A directory on the way to a path, its `stats`, and the entry that is looked up in it. */
+interface Lookup {
+  readonly directory: string
+  readonly stats: Stats
+  readonly entry: Stats | undefined
+}
+
+/**
+ * Resolves a path one name at a time, as the kernel does, so the directories of every symlink on
+ * the way count too.
+ */
+function listLookups(path: string): Lookup[] {
   const names = resolve(path).split('/')
+  const lookups: Lookup[] = []
   let directory = '/'
-  let writableDirectory: string | undefined
   let symlinkCount = 0
   try {
     for (let name = names.shift(); name !== undefined; name = names.shift()) {
@@ -40,7 +69,7 @@ export function findWritableAncestor(path: string, user: Credentials): string | 
       const stats = lstatSync(directory)
       if (!stats.isDirectory()) break
       const entry = lstatSync(entryPath, { throwIfNoEntry: false })
-      if (canReplace(entry, stats, user)) writableDirectory = directory
+      lookups.push({ directory, stats, entry })
       if (entry === undefined) break
       if (!entry.isSymbolicLink()) directory = entryPath
       else if (++symlinkCount > maxSymlinks) break
@@ -53,7 +82,7 @@ export function findWritableAncestor(path: string, user: Credentials): string | 
   } catch {
     // Opening the path fails at the same place, and reports the error.
   }
-  return writableDirectory
+  return lookups
 }
 
 function canReplace(entry: Stats | undefined, directory: Stats, user: Credentials): boolean {
