@@ -22,11 +22,12 @@ export async function resolveArgs(argv: readonly string[], cwd: string): Promise
   const startArgs =
     argv[0] === 'start' && !isUpgrade ? await resolveStart(argv.slice(1), cwd) : undefined
   if (startArgs !== undefined) return { args: startArgs }
+  const callerEnv = { ...process.env }
   let command: TypedCommand | undefined
   const args = normalizeArgs(argv, cwd, (words) => {
     const program = expandCommand(words, cwd)
     Object.assign(process.env, program?.env)
-    command = program && new TypedCommand(words, cwd, program)
+    command = program && new TypedCommand(words, cwd, program, callerEnv)
     return program
   })
   return { args, command }

@@ -43,7 +43,7 @@ export async function runServer(
     trust?: FileTrust,
     previousFile?: string,
   ): Promise<Configuration> => {
-    const currentFlags = command?.refresh(flags) ?? flags
+    const currentFlags = command?.refresh(flags, trust) ?? flags
     const configuration = await readConfiguration(currentFlags, env, cwd, previousFile, trust)
     const { given, env: known } = configuration
     if (given.listen !== undefined) return configuration
@@ -62,7 +62,7 @@ export async function runServer(
       if (await isSecondStart(flags, file, env)) return exitCodes.stopped
     }
     const { serve } = await import('./run-service.js')
-    return serve(loadConfiguration, env, () => command?.warnings ?? [])
+    return serve(loadConfiguration, env, command)
   }
   const configuration = await loadConfiguration()
   if (flags.action === 'printConfig') {

@@ -12,16 +12,16 @@ import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
 import { daemonVariable } from './daemon/reports.js'
 import { createServerStateName, recordServer } from './state/server-record.js'
+import type { TypedCommand } from './typed-command.js'
 
 /**
  * Runs a service (see docs/operating.md). `read` returns the configuration, at startup and on each
- * reload. `previousFile` is the configuration file that was read last. `warnings` returns what the
- * last `read` could not apply.
+ * reload. `previousFile` is the configuration file that was read last.
  */
 export async function serve(
   read: (trust: FileTrust, previousFile?: string) => Promise<Configuration>,
   env: NodeJS.ProcessEnv,
-  warnings: () => readonly string[],
+  command: TypedCommand | undefined,
 ): Promise<number> {
   const isDaemon = env[daemonVariable] !== undefined
   let lastConfiguration: Configuration | undefined
@@ -42,7 +42,8 @@ export async function serve(
   const service: Service = await createServiceFromOptions(readOptions, {
     files: () => [lastConfiguration?.file ?? [], lastConfiguration?.envFiles ?? []].flat(),
     envFiles: () => lastConfiguration?.envFiles ?? [],
-    warnings,
+    warnings: () => command?.warnings ?? [],
+    upgradeEnv: command?.callerEnv,
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })

@@ -1,8 +1,10 @@
 /** A command in place of a file, such as `npm start`, which each reload resolves again. */
 
+import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { reasonOf, UsageError } from '../common/errors.js'
 import { pinVariables } from '../parent/kids/spawn/environment.js'
+import type { FileTrust } from '../system/processes/file-trust.js'
 import { type CommandProgram, expandCommand } from './node-command.js'
 import type { ServerFlags } from './server-flags.js'
 
@@ -15,19 +17,30 @@ const packageVariables = ['npm_package_name', 'npm_package_version']
 export class TypedCommand {
   /** What the last `refresh` could not apply. */
   warnings: readonly string[] = []
+  /** The environment before the command added its variables. A new parent adds them anew. */
+  readonly callerEnv: NodeJS.ProcessEnv
   readonly #words: readonly string[]
   readonly #cwd: string
   #program: CommandProgram
 
   /** `program` is what `words` stood for at startup. */
-  constructor(words: readonly string[], cwd: string, program: CommandProgram) {
+  constructor(
+    words: readonly string[],
+    cwd: string,
+    program: CommandProgram,
+    callerEnv: NodeJS.ProcessEnv,
+  ) {
+    this.callerEnv = callerEnv
     this.#words = words
     this.#cwd = cwd
     this.#program = program
   }
 
   /** Returns the flags with the program that the command stands for now. */
-  refresh(flags: ServerFlags): ServerFlags {
+  refresh(flags: ServerFlags, trust?: FileTrust): ServerFlags {
+    // An upgrade takes flags from the script, so a root parent warns if kids can write it.
+    const isScript = this.#program.env.npm_lifecycle_event !== undefined
+    if (isScript) trust?.admit(join(this.#cwd, 'package.json'), 'the file')
     this.warnings = this.#resolve()
     const [app = '', ...appArgs] = this.#program.words
     const texts = new Map(flags.texts).set('app', app)

@@ -109,6 +109,21 @@ test('npm start: a reload names what it does not take from the new script', asyn
   await run.stop(t)
 })
 
+test("npm start: an upgrade drops the old script's variables", async (t) => {
+  const site = new Site(t)
+  const files = (start: string) => ({
+    'package.json': JSON.stringify({ scripts: { start } }),
+    'a.js': appSource('[process.env.A, process.env.B]'),
+  })
+  site.link('r1', files('A=1 node a.js'))
+  const run = await site.start(['--kids', '1', 'npm', 'start'], site.inside)
+  site.link('r2', files('B=2 node a.js'))
+  await type(t, site, 'ctl upgrade')
+  await run.logged(/^stopped$/)
+  t.equal(await run.exchange(), ',2')
+  await stop(t, site, run)
+})
+
 test("startup: the unit's own lines follow the symlink at a reload", async (t) => {
   const site = new Site(t)
   site.link('r1', { 'a.js': appSource('1') })

@@ -66,6 +66,8 @@ export interface SourceInfo extends Omit<ServiceSource, 'configure' | 'watch'> {
   readonly envFiles?: () => readonly string[]
   /** What the last reading of the options could not apply. */
   readonly warnings?: () => readonly string[]
+  /** Replaces `env` for the new parent of an upgrade. */
+  readonly upgradeEnv?: NodeJS.ProcessEnv | undefined
 }
 
 /**
@@ -113,7 +115,7 @@ export class Service {
     this.#upgrade = new Upgrade(server, parts, this.#notifier, {
       NOTIFY_SOCKET,
       WATCHDOG_USEC,
-      ...env,
+      ...(source.upgradeEnv ?? env),
     })
     // Report ready during a long canary, because systemd would time out a reload that takes
     // minutes.
