@@ -76,6 +76,8 @@ export const longTests = [
   'test/cli/canary.test.ts',
   // Apps with background work after their responses, and apps that allow only one instance.
   'test/process/pending-work.test.ts',
+  'test/process/drain.test.ts',
+  'test/cli/drain-cuts.test.ts',
   'test/cli/single-instance.test.ts',
   // What users see of a program's output, and of unhealthy servers.
   'test/cli/app-output.test.ts',
@@ -122,7 +124,6 @@ export const longTests = [
   'test/features/admin/ctl/ctl-record.test.ts',
   'test/features/admin/ctl/removed-release.test.ts',
   'test/features/logs/standard-streams.test.ts',
-  'test/features/programs/kid/drain.test.ts',
   'test/features/programs/kid/listeners.test.ts',
   'test/features/programs/kid/pending-work.test.ts',
   'test/features/programs/parent/program-listeners.test.ts',

@@ -113,5 +113,13 @@ function describeMissedDeadline(state: State, kid: Kid, now: number): string {
     return `did not start within ${limit} ms`
   }
   // During a stop, a kid may get `leave` only after the backlog is drained, so count from the stop.
-  return `did not exit within ${((now - Math.min(since, ending.since)) / 1_000).toFixed(1)} s`
+  const missed = `did not exit within ${((now - Math.min(since, ending.since)) / 1_000).toFixed(1)} s`
+  if (deadlineReason !== 'stop timeout' || kid.slots === 0) return missed
+  const open = kid.held + kid.parked + kid.detached
+  const pending =
+    open === 0
+      ? 'with its own shutdown code pending'
+      : `in step "finish requests" with ${open} ${open === 1 ? 'connection' : 'connections'}`
+  const isStop = ending.stopBy <= now && !ending.handedOver
+  return `${missed}, ${pending} (${isStop ? 'stopTimeout' : 'leaveTimeout'} gives more time)`
 }

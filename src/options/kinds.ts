@@ -188,6 +188,16 @@ export const durationOrNever: Kind<Duration | 'never', number | 'never'> = {
   write: (value) => (value === 'never' ? value : formatDuration(value)),
 }
 
+/** `on`, `off` or a duration. */
+export const switchOrDuration: Kind<Duration | 'on' | 'off', number | 'on' | 'off'> = {
+  placeholder: 'on|off|TIME',
+  read: (input, label) => {
+    const word = normalizeKeyword(input)
+    return word === 'on' || word === 'off' ? word : readDuration(input, label, 'on or off')
+  },
+  write: (value) => (typeof value === 'string' ? value : formatDuration(value)),
+}
+
 /** A kid's memory size in bytes, or `off`, which becomes undefined. */
 export const sizeOrOff: Kind<Size | 'off', number | undefined> = {
   placeholder: 'SIZE|off',

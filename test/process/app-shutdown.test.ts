@@ -177,17 +177,13 @@ testSigtermListener(
 )
 testSigtermListener(
   'never-finishes',
-  'SIGTERM listener: gets half of stopTimeout if it never finishes',
+  'SIGTERM listener: has nearly all of stopTimeout if it never finishes',
   hookOutputLines,
-  { stopTimeout: 4_800 },
-  [2_400, 4_500],
-)
-testSigtermListener(
-  'never-finishes',
-  'SIGTERM listener: gets at most 5 s if it never finishes',
-  hookOutputLines,
-  {},
-  [5_000, 6_500],
+  {
+    stopTimeout: 7_000,
+    logs: [/^the shutdown is out of time: step "signal the app".*stopTimeout/],
+  },
+  [6_000, 20_000],
 )
 
 withServer(

@@ -5,6 +5,7 @@
 
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { createServer as createHttp2Server } from 'node:http2'
 import { createServer as createSecureServer } from 'node:https'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -33,10 +34,20 @@ const serveBackend = (socket: Socket) => {
 const backendServer = createServer(serveBackend).listen(0, '127.0.0.1')
 const certificate = fixture('listening/localhost.pem')
 const pem = readFileSync(certificate)
-const secureService = createSecureServer({ key: pem, cert: pem }, (_request, response) => {
+const secureService = createSecureServer({ key: pem, cert: pem }, (request, response) => {
+  if (request.url === '/download') response.write('first part')
   setTimeout(() => response.end('done'), slowDelayMs).unref()
 }).listen(0, '127.0.0.1')
-await Promise.all([backendServer, secureService].map((each) => once(each.unref(), 'listening')))
+const http2Service = createHttp2Server((request, response) => {
+  // The response has begun, so the traffic of the connection shows no open request.
+  response.write('first part')
+  setTimeout(() => request.stream.destroyed || response.end('done'), slowDelayMs).unref()
+})
+  .on('sessionError', () => {})
+  .listen(0, '127.0.0.1')
+await Promise.all(
+  [backendServer, secureService, http2Service].map((each) => once(each.unref(), 'listening')),
+)
 
 /**
  * Runs a test against a program that logs its finished work to a file. `done` stops the server and
@@ -47,7 +58,7 @@ function withBackgroundWork(
   options: ServerOptions,
   body: (t: Test, served: TestServer, done: () => Promise<string[]>) => Promise<void>,
 ): void {
-  const ports = [backendServer, secureService].map((each) =>
+  const ports = [backendServer, secureService, http2Service].map((each) =>
     String((each.address() as AddressInfo).port),
   )
   let file = ''
@@ -85,8 +96,19 @@ const backendByWork: Record<string, Server> = {
   'unread answer': backendServer,
   https: secureService,
   fetch: secureService,
+  download: secureService,
+  'https download': secureService,
+  http2: http2Service,
 }
-const timerWorkKinds = ['timer', 'callback', 'promisified', 'scheduler', 'steps']
+const timerWorkKinds = [
+  'timer',
+  'callback',
+  'promisified',
+  'scheduler',
+  'steps',
+  'sleep helper',
+  'debounce',
+]
 const otherWorkKinds = ['file', 'computes', 'child process', 'unix socket']
 for (const what of [...timerWorkKinds, ...otherWorkKinds, ...Object.keys(backendByWork)]) {
   withBackgroundWork(
@@ -96,7 +118,7 @@ for (const what of [...timerWorkKinds, ...otherWorkKinds, ...Object.keys(backend
       const backendCalled = backendByWork[what] && once(backendByWork[what], 'connection')
       t.equal(await fetchBody(served, encodeURI(`/${what}`)), 'accepted')
       if (backendCalled) await withTimeout(backendCalled, 'the program to call the backend')
-      // Reload instead of stopping: a stop gives timers only 2 s, which a loaded machine may use
+      // Reload instead of stopping: a stop gives timers only 3 s, which a loaded machine may use
       // up.
       await served.server.reload()
       await served.event('gone')
@@ -116,16 +138,12 @@ withBackgroundWork(
   },
 )
 
-withBackgroundWork(
-  'reload: the old kid waits for a timer of more than 2 s',
-  {},
-  async (t, served, done) => {
-    await fetchBody(served, '/long%20timer')
-    await served.server.reload()
-    await served.event('gone')
-    t.same(await done(), ['long timer'])
-  },
-)
+withBackgroundWork('reload: the old kid waits for a timer of 3 s', {}, async (t, served, done) => {
+  await fetchBody(served, '/long%20timer')
+  await served.server.reload()
+  await served.event('gone')
+  t.same(await done(), ['long timer'])
+})
 
 const cutTimer = /^the program must end although .*: a timer$/
 

@@ -12,6 +12,7 @@ import type { ServerView } from '../../parent/server/server-view.js'
 import { outcomeOf } from '../../parent/server/states.js'
 import type { AdminInputs } from './inputs.js'
 import { captureStack, openInspector } from './inspector-routes.js'
+import type { DrainCuts } from './report/drain-cuts.js'
 import {
   type AdminRequest,
   type AdminResponse,
@@ -36,6 +37,7 @@ type ControlHandler = (
 export function createControlRoutes(
   server: ServerView,
   inputs: AdminInputs,
+  drainCuts: DrainCuts,
   onChange: () => void,
 ): Routes {
   // Prefer the service, which rereads the options and notifies the service manager.
@@ -64,11 +66,14 @@ export function createControlRoutes(
     // ?graceful=no drops all connections. Responds when the server has stopped.
     '/stop': async ({ query }) => {
       const isGraceful = queryChoice(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
+      const startedAt = Date.now()
       const stopPromise = new Promise<void>((resolve) => server.once('stop', resolve))
       target()
         .stop({ graceful: isGraceful })
         .catch(() => {})
       await stopPromise
+      const { cuts } = drainCuts.report(startedAt)
+      return { body: cuts.length === 0 ? { ok: true } : { ok: true, cuts } }
     },
     // ?node=PATH switches to that Node.js, with the variables in the body. Responds when the new
     // parent is up.

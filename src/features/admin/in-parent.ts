@@ -64,7 +64,7 @@ export function adminInterface(
     const reports = new ReportCache(collector)
     const routes = {
       GET: createReadRoutes(collector, reports),
-      POST: createControlRoutes(server, inputs, () => reports.invalidate()),
+      POST: createControlRoutes(server, inputs, collector.drainCuts, () => reports.invalidate()),
     }
     return new AdminHttpServer(server, routes)
   }
@@ -135,11 +135,13 @@ export function adminInterface(
         takeSample()
       }, sampleIntervalMs).unref()
     },
+    forKid: ({ numbers }) => collector.drainCuts.forKid(numbers.number),
     ended(kid, end) {
       const { parent } = server
       const { slots = 0, stage } = parent?.state.kids.get(kid) ?? {}
       // A kid that is drained while it starts also exits with 0.
       const mayExit = slots > 0 || stage === 'leaving'
+      collector.drainCuts.onEnded(kid)
       collector.crashes.recordExit(kid, end, mayExit, parent?.processOf(kid)?.output)
     },
     handOver() {

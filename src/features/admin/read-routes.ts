@@ -61,6 +61,11 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
       if (!full) throw new HttpError(403, 'the configuration files are shown only with statusFull')
       return { body: { files: server.service?.files() ?? [], node: resolveOwnCommand().node } }
     },
+    // ?since=MILLISECONDS
+    '/drains': ({ query, full }) => {
+      if (!full) throw new HttpError(403, 'unfinished work is shown only with statusFull')
+      return { body: collector.drainCuts.report(Number(query.get('since'))) }
+    },
     // ?kind=gone,kill&kid=3
     '/events': (request) => feed.subscribe(request),
     // One sample per second for the last 10 minutes, or ?per=minute for a day; ?after=MILLISECONDS.

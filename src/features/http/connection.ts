@@ -6,7 +6,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { type Slot, slotOf, type Work } from '../../kid/runtime/contract.js'
+import { type ResponseKind, type Slot, slotOf, type Work } from '../../kid/runtime/contract.js'
 import { afterNextPoll } from '../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
@@ -32,6 +32,7 @@ import {
 import type { Relay, RequestRouter, RequestSource } from './request-router.js'
 import { RequestWait } from './request-wait.js'
 import { dispatchRequest } from './requests.js'
+import { classifyResponse, mostDemanding } from './response-kind.js'
 
 /**
  * A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a
@@ -132,6 +133,7 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     if (this.#slot === undefined) return
     this.#slot.isAtWork = this.#isAppWorking
     this.#slot.worksOn = this.#isAppWorking
+    this.#slot.responseKind = () => mostDemanding([...(this.#openResponses ?? [])].map(kindOf))
   }
 
   /** Whether all unanswered requests have safe methods. An Upgrade counts as safe. */
@@ -576,4 +578,11 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     this.phase = 'over'
     this.socket.destroySoon()
   }
+}
+
+/** `getHeader()` does not return what was passed to `writeHead()`, so this reads `_header`. */
+function kindOf(response: ServerResponse & { readonly _header?: string | null }): ResponseKind {
+  const { _header: header, req, writableEnded } = response
+  if (!header || writableEnded) return 'result'
+  return classifyResponse(req, /^content-type:.*/im.exec(header)?.[0] ?? '')
 }

@@ -21,7 +21,6 @@ import {
   type SharedServerState,
 } from './connection.js'
 import { Http2Connection } from './http2-connection.js'
-import { silentAfterMs } from './limits/client-progress.js'
 import { type HttpLimits, tickIntervalMs } from './limits/limits.js'
 import { shortKeepAliveWarning } from './limits/proxy-keep-alive.js'
 import { defaultKeepAliveBufferMs } from './limits/server-limits.js'
@@ -29,6 +28,9 @@ import { ProxyConnections } from './proxy-connections.js'
 import { type RequestObservers, requestObserversOf } from './request-observers.js'
 import { type RequestRouter, routerOf } from './request-router.js'
 import { connectionEventName } from './server/server-kinds.js'
+
+/** Stands in for the poll of the drain, in a kid of an earlier release. */
+const legacyPollIntervalMs = 100
 
 interface TaggedSocket {
   [connectionOfSocket]?: HttpConnection | undefined
@@ -53,7 +55,8 @@ export class HttpConnections implements SharedServerState {
   readonly #server: Server
   readonly #openConnections = new ArraySet<Connection>()
   #timer: NodeJS.Timeout | undefined
-  #drainTimer: NodeJS.Timeout | undefined
+  /** Until then, a draining kid keeps idle connections open. */
+  #graceEndsAt = Number.POSITIVE_INFINITY
   #hasWarnedAboutKeepAlive = false
 
   constructor(server: Server, limits: HttpLimits) {
@@ -152,29 +155,31 @@ export class HttpConnections implements SharedServerState {
    */
   #subscribeToKid(kid: Kid): void {
     const slot = slotOf(kid)
-    if (!this.limits.given.includes('drainGrace')) slot?.onUnpark(this.#endIdle)
+    if (!this.limits.given.includes('drainGrace')) slot?.onUnpark(this.#endGrace)
     slot?.onCrowd(this.#closeExcess)
+    slot?.onDrainPoll?.(this.#endIdle)
     if (this.kid !== undefined) return
     this.kid = kid
     const beginDrain = () => {
       for (const connection of this.#openConnections) connection.onDrain()
       // During the grace period, each client's next response can carry `Connection: close`, so that
-      // no request is lost. The timer is unref'd: without connections there is nothing to wait for.
-      this.#drainTimer = setTimeout(this.#endIdle, this.limits.drainGrace).unref()
+      // no request is lost.
+      this.#graceEndsAt = performance.now() + this.limits.drainGrace
+      if (slot?.onDrainPoll === undefined) setInterval(this.#endIdle, legacyPollIntervalMs).unref()
     }
     if (kid.signal.aborted) beginDrain()
     else kid.signal.addEventListener('abort', beginDrain, { once: true })
   }
 
-  /**
-   * Repeats until no connection is left, because a client that has just connected does not count as
-   * idle yet.
-   */
+  readonly #endGrace = (): void => {
+    this.#graceEndsAt = 0
+    this.#endIdle()
+  }
+
+  /** Runs at each poll of a drain, because a client that has just connected is not idle yet. */
   readonly #endIdle = (): void => {
-    clearTimeout(this.#drainTimer)
+    if (performance.now() < this.#graceEndsAt) return
     for (const connection of this.#openConnections) connection.endIfIdle()
-    if (this.#openConnections.size > 0)
-      this.#drainTimer = setTimeout(this.#endIdle, silentAfterMs).unref()
   }
 
   /**

@@ -14,6 +14,7 @@ import { Http2Request } from './http2-request.js'
 import type { HttpLimits } from './limits/limits.js'
 import { proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
 import type { RequestRouter } from './request-router.js'
+import { mostDemanding } from './response-kind.js'
 
 /**
  * A GOAWAY with this stream id rejects none of the streams that the client has started (RFC 9113,
@@ -56,8 +57,8 @@ export class Http2Connection {
     if (this.#slot !== undefined) {
       this.#slot.isAtWork = undefined
       this.#slot.worksOn = () => this.#inProgress.size > 0
-      this.#slot.rests = (isQuiet) =>
-        [...this.#inProgress].every((each) => each.isIdleStream(isQuiet))
+      this.#slot.responseKind = () =>
+        mostDemanding([...this.#inProgress].map((each) => each.responseKind))
     }
     if (kid.signal.aborted) this.#sendGoaway()
   }

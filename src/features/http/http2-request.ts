@@ -6,7 +6,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
-import type { Slot, Work } from '../../kid/runtime/contract.js'
+import type { ResponseKind, Slot, Work } from '../../kid/runtime/contract.js'
 import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 import { AbandonedRequest, onResponseClose } from './abandoned.js'
@@ -15,14 +15,12 @@ import { SendTimeout } from './limits/send-timeout.js'
 import { isSafeMethod } from './request-headers.js'
 import { clientClosedStatus, type RequestObservers } from './request-observers.js'
 import { kidOf } from './requests.js'
+import { classifyResponse } from './response-kind.js'
 
 /** INTERNAL_ERROR, for a stream that is cut off in mid-response (RFC 9113, 7). */
 const internalError = 2
 /** CANCEL: the client no longer needs the response. */
 const cancelErrorCode = 8
-
-/** The gRPC health stream. It never ends, and its clients must learn of a shutdown at once. */
-const grpcHealthWatchPath = '/grpc.health.v1.Health/Watch'
 
 /** Stores a stream's response object, if the app uses the compatibility API. */
 const responseOfStream = Symbol('preforkd.response')
@@ -53,7 +51,7 @@ export class Http2Request implements Work {
    */
   declare readonly isSafe?: true
   readonly #stream: ServerHttp2Stream & TaggedStream
-  readonly #path: string | undefined
+  readonly #headers: IncomingHttpHeaders
   readonly #slot: Slot | undefined
   readonly #onDone: () => void
   readonly #limits: HttpLimits
@@ -82,7 +80,7 @@ export class Http2Request implements Work {
     onDone: () => void,
   ) {
     this.#stream = stream
-    this.#path = headers[':path']
+    this.#headers = headers
     if (isSafeMethod(headers[':method'])) this.isSafe = true
     this.#slot = slot
     this.#onDone = onDone
@@ -132,13 +130,15 @@ export class Http2Request implements Work {
     else this.#releasesSlot = true
   }
 
-  /**
-   * Whether this is a long-lived response with no buffered output. `isQuiet`: the connection has
-   * had no recent traffic.
-   */
-  isIdleStream(isQuiet: boolean): boolean {
-    const { headersSent, writableLength } = this.#stream
-    return headersSent && writableLength === 0 && (isQuiet || this.#path === grpcHealthWatchPath)
+  get responseKind(): ResponseKind {
+    const { headersSent, sentHeaders, writableLength } = this.#stream
+    const headers = this.#headers
+    const head = { method: headers[':method'], url: headers[':path'], headers }
+    // Buffered output means that the client is still reading.
+    if (!headersSent || writableLength > 0) return 'result'
+    const [, type] =
+      Object.entries(sentHeaders).find(([name]) => /^content-type$/i.test(name)) ?? []
+    return classifyResponse(head, String(type))
   }
 
   onClose(): void {

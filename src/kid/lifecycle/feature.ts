@@ -11,6 +11,7 @@ import type {
   KidListener,
   LoadedModule,
 } from '../runtime/handler/handler.js'
+import type { Pending } from './cuts.js'
 
 export interface KidFeature {
   /** Provides what serves the connections, such as a handler module or a program. */
@@ -63,8 +64,23 @@ export interface KidService {
   readonly hooks?: HandlerModuleHooks
   /** The kid is up. */
   readonly up?: () => void
-  /** Settles when the app's pending work is done, or at the drain deadline. */
-  readonly finish?: (() => Promise<void>) | undefined
+  /** The app's work outside of its responses, if that is tracked. */
+  readonly pendingWork?: () => AppWork | undefined
   /** Shuts down the app, after its last connection and before `teardown`. */
   readonly end?: (() => Promise<void>) | undefined
+}
+
+/** Which work of the app a step of the drain waits for. Times are those of `performance.now()`. */
+export interface WorkScope {
+  /** A timer that is due later is too late. */
+  readonly timersBy: number
+  /** A child process that was started earlier is a long-lived helper. */
+  readonly startedSince: number
+  /** Whether the work that began before the first client counts too. */
+  readonly includesBackground: boolean
+}
+
+export interface AppWork {
+  /** Calls `pause`, during which it watches for computations. Then lists what is pending. */
+  poll(pause: () => Promise<void>, scope: WorkScope): Promise<Pending[]>
 }

@@ -64,6 +64,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'the call of socket.setTimeout() after a response', purpose: 'saving the keep-alive timer on connections of proxies' },
   { kind: 'private', name: 'socket._httpMessage, which is null between responses', purpose: 'giving all sockets one shape in V8', probe: clearsCurrentResponse },
   { kind: 'private', name: 'response._keepAliveTimeout', purpose: 'the Keep-Alive header for proxies', probe: () => writeHead({ _keepAliveTimeout: 7_000 })._header.includes('timeout=7') },
+  { kind: 'private', name: 'response._header', purpose: 'recognizing server-sent events while a kid drains', probe: () => writeHead({})._header.startsWith('HTTP/1.1 200') },
   { kind: 'private', name: 'response.shouldKeepAlive', purpose: 'Connection: close while a kid drains', probe: () => writeHead({ shouldKeepAlive: false })._header.includes('Connection: close') },
   { kind: 'patch', name: 'push() of single requests', purpose: 'relaying a body without consuming it' },
   { kind: 'private', name: 'the event socket of a pipelined response', purpose: 'relaying pipelined requests of a session', probe: emitsSocketEvent },
@@ -78,8 +79,9 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'requestCert, rejectUnauthorized and ca as properties of tls.Server', purpose: 'separate session tickets for different client rules', probe: keepsTlsOptions },
 
   // Pending work
-  { kind: 'patch', name: 'setTimeout() in all its forms, and scheduler.wait()', purpose: 'waiting for timers while a kid drains' },
-  { kind: 'private', name: '_idleNext, _idlePrev, _idleStart, _idleTimeout, _repeat and _onTimeout of timers', purpose: 'waiting for timers while a kid drains', probe: hasTimerLists },
+  { kind: 'patch', name: 'setTimeout() in all its forms, scheduler.wait() and timer.refresh()', purpose: 'waiting for timers while a kid drains' },
+  { kind: 'private', name: '_idleNext, _idlePrev, _idleStart, _idleTimeout, _repeat, _destroyed and _onTimeout of timers', purpose: 'waiting for timers while a kid drains', probe: hasTimerLists },
+  { kind: 'private', name: 'the session of an HTTP/2 socket, and the streams in its state', purpose: 'waiting for HTTP/2 requests while a kid drains' },
   { kind: 'private', name: 'the names in process.getActiveResourcesInfo()', purpose: 'waiting for files, DNS and new connections while a kid drains', probe: namesFileRequests },
 ]
 
@@ -261,7 +263,7 @@ function hasTimerLists(): boolean {
   const timer = setTimeout(noop, delayMs)
   const list: object = Reflect.get(timer, '_idlePrev') ?? {}
   const isAsExpected =
-    hasAll(timer, { _idleNext: list, _idleTimeout: delayMs, _repeat: null }) &&
+    hasAll(timer, { _idleNext: list, _idleTimeout: delayMs, _repeat: null, _destroyed: false }) &&
     hasAll(list, { _idleNext: timer, _idlePrev: timer }) &&
     hasFunction(timer, '_onTimeout') &&
     typeof Reflect.get(timer, '_idleStart') === 'number'

@@ -8,9 +8,10 @@ import { forbidDump, useBatchScheduling } from '../../system/processes/process.j
 import { takeInheritance } from '../runtime/loop/inheritance.js'
 import { makeStdioBlocking } from './blocking-stdio.js'
 import type { KidFeature } from './feature.js'
-import { type ImportModule, ignoreSignal, KidProcess } from './kid-process.js'
+import { type ImportModule, KidProcess } from './kid-process.js'
 import { warningsAboutInternals } from './node-internals.js'
 import { dieWithParent } from './parent-death.js'
+import { ignoreSignal } from './shutdown-signal.js'
 
 /**
  * A predicate for the kids that need a feature, and its lazy loader. `attach` runs before the
@@ -105,7 +106,7 @@ async function startServing(kid: KidProcess): Promise<void> {
   await service.hooks?.afterFork?.(handle)
   await service.hooks?.setup?.(handle)
   kid.isSetUp = true
-  if (kid.hasEnded) return
+  if (kid.drain.hasStarted) return
   kid.isUp = true
   service.up?.()
   const capabilities = {

@@ -52,6 +52,16 @@ export type Serve = (fd: number, kid: Kid) => ServedConnection
 export type HttpKind = 'plain' | 'tls' | undefined
 
 /**
+ * What a response in progress means for a drain, from the most to the least demanding.
+ * - `result`: its client waits for it, however long it pauses.
+ * - `download`: it has begun, and answers a safe request. It may be endless if it is quiet.
+ * - `events`: the same, but of server-sent events, so its client reconnects if it is closed.
+ * - `subscription`: it is known to be endless.
+ */
+export const responseKinds = ['result', 'download', 'events', 'subscription'] as const
+export type ResponseKind = (typeof responseKinds)[number]
+
+/**
  * A unit of work that needs a slot, such as a request. The object may be reused after it has ended.
  */
 export class Work {
@@ -124,11 +134,10 @@ export interface Slot {
    * only `connectionTimeout`. Older copies of preforkd do not set this.
    */
   worksOn?: (() => boolean) | undefined
-  /**
-   * Set by multiplexing protocols: whether all requests are long-lived responses with no buffered
-   * output. `isQuiet`: the connection has had no recent traffic.
-   */
-  rests?: ((isQuiet: boolean) => boolean) | undefined
+  /** Set by HTTP: the most demanding kind of response that is in progress, if any. */
+  responseKind?: (() => ResponseKind | undefined) | undefined
+  /** Set by older copies of preforkd. Not used. */
+  rests?: unknown
   /**
    * Whether the app has read the signal `kid.gone`, and so learns of a disconnect. Missing in older
    * kids.
@@ -166,6 +175,8 @@ export interface Slot {
    */
   onUnpark(listener: () => void): void
   onCrowd(listener: (excess: number) => void): void
+  /** Subscribes likewise to each poll of the kid's drain. Missing in older kids. */
+  onDrainPoll?(listener: () => void): void
   /** A no-op that older copies of preforkd call after each request. */
   heldUp(): void
 }

@@ -1,6 +1,6 @@
 /** Options for programs that call `listen()` themselves. */
 
-import { choiceKind, type Kind, rejectValue } from '../kinds.js'
+import { choiceKind, type Kind, rejectValue, switchOrDuration } from '../kinds.js'
 import type { Rows } from '../row.js'
 
 const argumentList: Kind<readonly string[], readonly string[]> = {
@@ -31,10 +31,10 @@ export const programOptionDefinitions = {
     needs: { options: { app: 'any' }, why: 'a handler module uses setup instead' },
   },
   waitForWork: {
-    kind: choiceKind(['on', 'off']),
+    kind: switchOrDuration,
     default: 'on',
     meaning:
-      'Whether a draining kid waits for the I/O, child processes and timers that app still has pending after its responses.',
+      'Whether a draining kid waits for the I/O, child processes and timers that app still has pending after its responses. A duration sets how long they may delay its SIGTERM listener, instead of 3 s in a stop and half of leaveTimeout in a reload.',
     readers: ['kid'],
     needs: { options: { app: 'any' }, why: 'a handler module uses teardown instead' },
   },

@@ -199,7 +199,7 @@ const misbehaviors: readonly Misbehavior[] = [
     script: 'say idle 1; say leaving for good; linger',
     needsNoOrder: true,
     options: { ...singleKidOptions, stopTimeout: 400 },
-    kill: /^stop timeout: did not exit within [\d.]+ s$/,
+    kill: /^stop timeout: did not exit within [\d.]+ s, .* gives more time\)$/,
   },
 ]
 

@@ -27,7 +27,7 @@ function setUp(t: Test) {
   const cache = new ReportCache(collector)
   const routes = {
     ...createReadRoutes(collector, cache),
-    ...createControlRoutes(server.view, inputs, () => cache.invalidate()),
+    ...createControlRoutes(server.view, inputs, collector.drainCuts, () => cache.invalidate()),
   }
   const respond = async (url: string, changes?: Partial<AdminRequest>) => {
     const request = adminRequest(url, changes)

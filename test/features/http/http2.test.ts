@@ -247,18 +247,22 @@ t.test('HTTP/2: a client gives up only if it cancels before an ordinary response
   t.strictSame([counts.abandoned, ordinary.work.state], [1, 'over'])
 })
 
-t.test("HTTP/2: a connection rests if it is quiet, or has only gRPC's health stream", async (t) => {
+t.test('HTTP/2: a connection counts as its most demanding response', async (t) => {
   const { slot, request } = await setUp(t)
-  const rests = () => [slot.rests?.(true), slot.rests?.(false)]
+  const kinds = [slot.responseKind?.()]
+  const note = () => kinds.push(slot.responseKind?.())
   const health = await request('/grpc.health.v1.Health/Watch')
-  t.strictSame(rests(), [false, false], 'not before the response has begun')
+  note()
   health.stream.respond()
-  t.strictSame(rests(), [true, true])
+  note()
+  ;(await request()).stream.respond({ 'Content-Type': 'text/event-stream' })
+  note()
   const { stream } = await request()
   stream.respond()
-  t.strictSame(rests(), [true, false])
+  note()
   stream.write('unsent')
-  t.strictSame(rests(), [false, false])
+  note()
+  t.strictSame(kinds, [undefined, 'result', 'subscription', 'events', 'download', 'result'])
 })
 
 t.test('HTTP/2: a stream whose client reads nothing ends after sendTimeout', async (t) => {

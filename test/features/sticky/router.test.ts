@@ -2,10 +2,9 @@
 
 import { EventEmitter } from 'node:events'
 import t from 'tap'
-import { engineIoTimers } from '../../../src/features/sticky/kid/protocols.js'
 import { SessionRouter } from '../../../src/features/sticky/kid/router.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
-import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
+import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { createKids } from './test-kids.js'
 
 const handshake = 'GET /?EIO=4&transport=polling'
@@ -13,27 +12,6 @@ const poll = `${handshake}&sid=a`
 const upgrade = ['Connection: Upgrade', 'Upgrade: websocket']
 const cookieMode = { settings: { sticky: 'cookie:id' } }
 const inUse = (isInUse: boolean) => ({ type: 'sessions', isInUse })
-
-t.test(
-  "sticky router: a drain ignores Engine.IO's timers only with a polling session",
-  async (t) => {
-    const start = createKids(t)
-    const [owner, other] = [start(1), start(2)]
-    await owner.ask('POST /mcp', 'X-Session: m')
-    await owner.ask('GET /?EIO=4&transport=websocket', ...upgrade)
-    await owner.ask(handshake)
-    t.equal(owner.kid.heartbeatTimers, undefined, 'not for MCP, a WebSocket or a refused handshake')
-    await owner.ask(handshake, 'X-Session: a')
-    t.equal(owner.kid.heartbeatTimers, engineIoTimers)
-    t.equal(await other.ask(poll), 1)
-    t.equal(other.kid.heartbeatTimers, undefined, 'not in a kid that only relays')
-
-    const primary = start(3)
-    primary.kid.isInUnit = true
-    await primary.ask(handshake, 'X-Session: b')
-    t.equal(primary.kid.heartbeatTimers, undefined, 'not in a program that forks')
-  },
-)
 
 t.test('sticky router: only a new session of a kid that is up gets an owner', async (t) => {
   const start = createKids(t)
@@ -72,15 +50,15 @@ t.test('sticky router: a draining kid passes on only requests that create sessio
   const lines = [handshake, 'POST /mcp?other', 'POST /page', 'GET /mcp', poll, `${poll}unknown`]
   const askAll = () => Promise.all(lines.map((line) => old.ask(line)))
   t.strictSame(await askAll(), [1, 1, 1, 1, 1, 1])
-  old.kid.isDraining = true
+  old.kid.drain.hasStarted = true
   t.strictSame(await askAll(), [2, 2, 1, 1, 1, 1])
   t.equal(await old.ask('POST /mcp', 'Mcp-Session-Id: unknown'), 1)
   t.equal(await old.ask(handshake, ...upgrade), 1, 'a WebSocket is complete in itself')
-  successor.kid.isDraining = true
+  successor.kid.drain.hasStarted = true
   t.equal(await old.ask(handshake), 1, 'another draining kid refuses new sessions')
   t.equal(await old.ask('GET /', 'Mcp-Session-Id: s'), 2, 'but serves its own')
-  successor.kid.isDraining = false
-  old.kid.isStopping = true
+  successor.kid.drain.hasStarted = false
+  old.kid.drain.isStopping = true
   t.equal(await old.ask(handshake), 1, 'in a stop, no other kid would last longer')
 })
 
@@ -89,7 +67,7 @@ t.test('sticky router: a kid remembers at most 64 paths of MCP', async (t) => {
   const [old, successor] = [start(1), start(2)]
   await successor.ask('POST /', 'X-Session: s')
   for (let i = 1; i <= 65; i++) await old.ask(`POST /${i}`, `X-Session: ${i}`)
-  old.kid.isDraining = true
+  old.kid.drain.hasStarted = true
   t.strictSame([await old.ask('POST /64'), await old.ask('POST /65')], [2, 1])
 })
 
@@ -147,17 +125,17 @@ t.test('sticky router: a drain gives MCP over SSE 5 s, and then refuses tunnels'
   const [owner, other] = [start(1), start(2)]
   const events = owner.send('GET /sse', 'X-Events: 1', 'X-Session: a')
   await pollUntil(() => events.text.includes('<1>'))
-  owner.startDrain()
+  owner.pollDrain()
   clock.advance(4_999)
+  owner.pollDrain()
   t.equal(await other.ask('POST /?sessionId=a'), 1)
   await pollUntil(() => owner.seen.tunnels.every(({ closed }) => closed))
   clock.advance(1)
-  await pollUntil(() => events.closed)
+  owner.pollDrain()
   t.equal(await other.ask('POST /?sessionId=a'), 2)
 })
 
-t.test('sticky router: a draining kid closes the streams that it relays after 1 s', async (t) => {
-  const clock = new FakeClock(t)
+t.test('sticky router: a draining kid reports the streams that it relays', async (t) => {
   const start = createKids(t)
   const [owner, other] = [start(1), start(2)]
   await owner.ask(handshake, 'X-Session: a')
@@ -168,14 +146,10 @@ t.test('sticky router: a draining kid closes the streams that it relays after 1 
   const call = other.send('POST /', session, 'X-Events: 1')
   await pollUntil(() => owner.seen.tunnels.length === 4 && call.text && webSocket.text)
   await pollUntil(() => streams[1]?.text)
-  other.startDrain()
-  other.kid.workDeadline = clock.now
-  clock.advance(1_000)
-  await runTurns()
-  t.notOk([...streams, webSocket].some(({ closed }) => closed))
-  clock.advance(50)
-  await pollUntil(() => [...streams, webSocket].every(({ closed }) => closed))
-  t.notOk(call.closed, 'the response to a POST is no such stream')
+  other.kid.drain.times.signalBy = 0
+  other.pollDrain()
+  const { sockets, sessionStreamOf } = other.kid.connections
+  t.strictSame([...sockets].map(sessionStreamOf), ['long poll', 'stream', 'stream', undefined])
 })
 
 t.test(

@@ -46,7 +46,6 @@ export function createKids(t: Test) {
   return (number: number, { group = 0, settings = {} } = {}) => {
     const part = files.forKid(number, group)
     const relay = relaySettingsOf(part)
-    const drain = new AbortController()
     /** What the kid has reported. `streams` has `releasesSlot` for each marked stream. */
     const seen = {
       statuses: [] as unknown[],
@@ -75,16 +74,19 @@ export function createKids(t: Test) {
       },
       isUp: true,
       isInUnit: false,
-      isDraining: false,
-      isStopping: false,
-      workDeadline: Infinity,
-      heartbeatTimers: undefined as RegExp | undefined,
-      parts: { signal: drain.signal },
+      drain: {
+        hasStarted: false,
+        isStopping: false,
+        times: { signalBy: Infinity },
+        isFinished: () => false,
+      },
       handle: { log: { warn: (message: string) => seen.warnings.push(message) } },
       service: { httpKindAt: (at: object) => (at === listener ? 'plain' : undefined) },
       sendStatus: (status: unknown) => seen.statuses.push(status),
       connections: {
         sockets: new Set<object>(),
+        drainListeners: new Set<() => void>(),
+        sessionStreamOf: (_: object): string | undefined => undefined,
         adopt(fd: number, _: object, prepare: (socket: Socket) => void) {
           const socket = accept(fd, true)
           prepare(socket)
@@ -136,9 +138,10 @@ export function createKids(t: Test) {
         client.destroy()
         return Number(/<(\d+)>/.exec(client.text)?.[1])
       },
-      startDrain() {
-        kid.isDraining = true
-        drain.abort()
+      /** Starts the drain if need be, and polls once. */
+      pollDrain() {
+        kid.drain.hasStarted = true
+        for (const listener of kid.connections.drainListeners) listener()
       },
     }
   }

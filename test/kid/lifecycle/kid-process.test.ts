@@ -1,13 +1,12 @@
 /** How a kid process reacts to commands and signals, drains, and shuts down. */
 
 import t from 'tap'
-import { listenerTimeoutMs } from '../../../src/kid/lifecycle/shutdown-signal.js'
 import { STOPPED_LISTENING } from '../../../src/protocol/statuses.js'
 import { type KidOptions, startKid } from './run-kid.js'
 import type { ScriptContext } from './scripted-kid.js'
 
-const beforeSignal = ['finish within 5000', 'end', 'pending work']
-const afterSignal = ['teardown', 'exit hook', 'close']
+const beforeSignal = ['end']
+const afterSignal = ['finish within 5000', 'teardown', 'exit hook', 'close']
 const shutdown = [...beforeSignal, ...afterSignal]
 
 t.test('kid commands: each one reaches the handler or its connections', async (t) => {
@@ -83,7 +82,9 @@ t.test('kid drain: hurry shortens the deadline, and never extends it', async (t)
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() => {
       // In units of 100 s, so that the speed of the machine does not matter.
-      print(`${Math.round((kid.workDeadline - performance.now()) / 100_000)} ${kid.isStopping}`)
+      print(
+        `${Math.round((kid.drain.times.signalBy - performance.now()) / 100_000)} ${kid.drain.isStopping}`,
+      )
     })
   for (const [leaveTimeout, before, after] of [
     [900_000, '9 false', '6 true'],
@@ -114,7 +115,7 @@ t.test('kid shutdown: logs each step that fails, and continues', async (t) => {
   const kid = await startKid(t, {
     script: ({ kid, hooks, service }) => {
       const fail = () => Promise.reject(new Error('a bug'))
-      Object.assign(service, { end: fail, finish: fail })
+      Object.assign(service, { end: fail, pendingWork: () => ({ poll: fail }) })
       hooks.teardown = fail
       kid.beforeEndSignal = fail
       kid.parts.exitHooks.add(fail)
@@ -125,17 +126,13 @@ t.test('kid shutdown: logs each step that fails, and continues', async (t) => {
   const { status, lines, stderr } = await kid.exit()
   t.strictSame([status, lines], [0, ['finish within 5000', 'exit hook', 'close']])
   t.strictSame(stderr.match(/(?<="msg":")[^"]+/g), [
-    'the end of the app failed',
-    'the work of the program is not known',
     'the end of the unit failed',
+    'the work of the program is not known',
+    'the end of the app failed',
     'a listener for SIGTERM failed',
     'teardown failed',
     'the last words failed',
   ])
-})
-
-t.test('listenerTimeoutMs: is half of stopTimeout, and at most 5 s', async (t) => {
-  t.strictSame([1_000, 10_000, 60_000].map(listenerTimeoutMs), [500, 5_000, 5_000])
 })
 
 /** How modules handle their signal, and the lines that they print before teardown. */
@@ -177,7 +174,7 @@ const signalCases: Record<string, [KidOptions, ...lines: string[]]> = {
   ],
   'a listener that never finishes is given up': [
     {
-      settings: { stopTimeout: 20 },
+      settings: { stopTimeout: 10_000, leaveTimeout: 20 },
       script: () => process.on('SIGTERM', () => setInterval(Date, 1_000)),
     },
   ],
@@ -206,15 +203,22 @@ const signalCases: Record<string, [KidOptions, ...lines: string[]]> = {
     'SIGTERM',
   ],
   'a handler module never gets SIGINT': [{ script: ({ print }) => process.on('SIGINT', print) }],
-  'a unit ends before its program is signalled': [
+  'an async listener is awaited beyond its reserve': [
     {
-      script: ({ kid, print, step }) => {
-        kid.beforeEndSignal = (hasHandler) => step(`unit ${hasHandler}`)()
-        process.on('SIGTERM', print)
+      settings: { leaveTimeout: 2_000 },
+      script: ({ print }) => {
+        let finish = () => {}
+        setInterval(() => finish(), 10)
+        process.on('SIGTERM', async () => {
+          const dueAt = performance.now() + 1_200
+          await new Promise<void>((resolve) => {
+            finish = () => performance.now() > dueAt && (resolve() as never)
+          })
+          print('done')
+        })
       },
     },
-    'unit true',
-    'SIGTERM',
+    'done',
   ],
 }
 
@@ -227,121 +231,106 @@ for (const [title, [options, ...expected]] of Object.entries(signalCases)) {
   })
 }
 
-t.test('shutdown signal: a job gets it at once, and has no time limit of its own', async (t) => {
+t.test('shutdown signal: a job gets it at once, whatever work is pending', async (t) => {
   const kid = await startKid(t, {
-    settings: { hasClients: false, stopTimeout: 2 },
-    script: ({ print }) => process.on('SIGTERM', () => setTimeout(print, 30, 'job is done')),
+    settings: { hasClients: false },
+    script: ({ kid, service, print }) => {
+      kid.runsProgram = true
+      Object.assign(service, { pendingWork: () => ({ poll: async () => print('poll') }) })
+      process.on('SIGTERM', () => setTimeout(print, 30, 'job is done'))
+    },
   })
   kid.send('leave')
-  t.strictSame((await kid.exit()).lines, ['finish within 1', 'end', 'job is done', ...afterSignal])
+  t.strictSame((await kid.exit()).lines, ['end', 'job is done', ...afterSignal])
 })
 
-t.test('shutdown signal: a real SIGTERM is not repeated, and awaited only if needed', async (t) => {
-  const script = ({ kid, hooks, print }: ScriptContext) => {
-    if (process.env.IS_UNIT) kid.beforeEndSignal = async () => {}
-    if (!process.env.HAS_NO_LISTENER) process.on('SIGTERM', () => print('listener'))
-    const { teardown } = hooks
-    let wasEmpty = false
-    process.once('beforeExit', () => (wasEmpty = true))
-    hooks.teardown = () => (wasEmpty ? print('awaited') : teardown())
-  }
-  const job = { hasClients: false }
-  const table: [KidOptions, string[]][] = [
-    [{}, ['listener', ...beforeSignal, 'teardown']],
-    [{ env: { IS_UNIT: '1' } }, ['listener', ...beforeSignal, 'awaited']],
-    [{ settings: job }, ['listener', 'finish within 5000', 'end', 'awaited']],
-    [{ settings: job, env: { HAS_NO_LISTENER: '1' } }, [...beforeSignal, 'teardown']],
-  ]
-  for (const [options, expected] of table) {
-    const kid = await startKid(t, { ...options, script })
+t.test(
+  'shutdown signal: a real SIGTERM is not repeated, and its listener is awaited',
+  async (t) => {
+    const kid = await startKid(t, {
+      script: ({ print }) => process.once('SIGTERM', () => setTimeout(print, 30, 'listener')),
+    })
     kid.child.kill('SIGTERM')
-    t.strictSame((await kid.exit()).lines.slice(1, -2), expected, JSON.stringify(options))
-  }
-})
+    t.strictSame((await kid.exit()).lines, ['leaving SIGTERM', 'end', 'listener', ...afterSignal])
+  },
+)
 
 /** A program whose connections are idle, busy or detached, as CONNECTIONS says. */
 function runProgram({ kid, handling, print }: ScriptContext): void {
   const { CONNECTIONS, HAS_NO_LISTENER } = process.env
   kid.runsProgram = true
-  let polls = 0
-  kid.connections.isStream = () => CONNECTIONS === 'idle' && ++polls > 1
+  if (CONNECTIONS === 'idle') kid.connections.sessionStreamOf = () => 'stream'
   handling.handler = (socket, handle) => {
     socket.resume()
     if (CONNECTIONS === 'detached') handle.detach(socket, { status: () => '', terminate() {} })
     if (HAS_NO_LISTENER) return
     process.once('SIGTERM', () => {
-      print(`SIGTERM after ${polls} polls`)
-      socket.destroy()
+      print('SIGTERM')
+      if (!process.env.LEAVES_OPEN) socket.destroy()
     })
   }
 }
 
-t.test('program drain: is signalled to close its connections once no client waits', async (t) => {
-  const table: [title: string, KidOptions, string[]][] = [
-    [
-      'idle',
-      { env: { CONNECTIONS: 'idle' } },
-      ['pending work', 'SIGTERM after 2 polls', 'done 1 1'],
-    ],
-    [
-      'busy until the deadline',
-      { settings: { leaveTimeout: 20 } },
-      ['pending work', 'SIGTERM after 0 polls', 'done 1 1'],
-    ],
-    [
-      'detached',
-      { env: { CONNECTIONS: 'detached' } },
-      ['pending work', 'SIGTERM after 0 polls', 'ended 1'],
-    ],
-    [
-      'detached, without a listener',
-      { env: { CONNECTIONS: 'detached', HAS_NO_LISTENER: '1' } },
-      ['ended 1'],
-    ],
-  ]
-  for (const [title, options, expected] of table) {
+const programCases: Record<string, [KidOptions, string[]]> = {
+  'an idle connection does not delay the signal': [
+    { env: { CONNECTIONS: 'idle' } },
+    ['end', 'SIGTERM', 'done 1 1'],
+  ],
+  'a stream that the listener leaves open is closed': [
+    { env: { CONNECTIONS: 'idle', LEAVES_OPEN: '1' } },
+    ['end', 'SIGTERM', 'done 1 1'],
+  ],
+  'a busy connection delays the signal until its time': [
+    { settings: { leaveTimeout: 20, logLevel: 'error' } },
+    ['end', 'SIGTERM', 'done 1 1'],
+  ],
+  'a detached connection does not delay the signal': [
+    { env: { CONNECTIONS: 'detached' } },
+    ['end', 'SIGTERM', 'ended 1'],
+  ],
+  'without a listener, a detached connection is closed': [
+    { env: { CONNECTIONS: 'detached', HAS_NO_LISTENER: '1' } },
+    ['ended 1', 'end'],
+  ],
+}
+for (const [title, [options, expected]] of Object.entries(programCases)) {
+  t.test(`program drain: ${title}`, async (t) => {
     const kid = await startKid(t, { ...options, script: runProgram })
     await kid.accept()
     kid.send('leave')
-    t.strictSame(await kid.readUntil('finish'), [...expected, 'finish within 5000'], title)
-    t.strictSame((await kid.exit()).lines.slice(-3), afterSignal)
-  }
-})
+    t.strictSame((await kid.exit()).lines, [...expected, ...afterSignal])
+  })
+}
 
 t.test('program drain: its deadline does not run while requests are queued', async (t) => {
   const kid = await startKid(t, {
-    settings: { leaveTimeout: 20 },
+    settings: { leaveTimeout: 40 },
     script: ({ kid, print }) => {
       let polls = 0
       kid.runsProgram = true
-      Object.defineProperty(kid.loop.overload, 'hasQueue', { get: () => ++polls <= 2 })
-      process.on('SIGTERM', () => print(`SIGTERM after ${polls} polls`))
+      Object.defineProperty(kid.loop.overload, 'hasQueue', { get: () => ++polls <= 3 })
+      process.on('SIGTERM', () => print(`SIGTERM with an empty queue: ${polls > 3}`))
     },
   })
   await kid.accept()
   kid.send('leave')
-  t.strictSame(await kid.readUntil('SIGTERM'), ['pending work', 'SIGTERM after 3 polls'])
+  t.strictSame(await kid.readUntil('SIGTERM'), ['end', 'SIGTERM with an empty queue: true'])
 })
 
-t.test(
-  'program drain: a unit without a listener drops its detached connections last',
-  async (t) => {
-    const kid = await startKid(t, {
-      settings: { serves: { kind: 'app' } as never, maxDetached: 0 },
-      script: ({ kid, handling, step, print }) => {
-        kid.runsProgram = true
-        kid.beforeEndSignal = (hasHandler) => step(`unit ${hasHandler} ${kid.isInUnit}`)()
-        kid.parts.exitHooks.add(() => print(`still a unit: ${kid.isInUnit}`))
-        handling.handler = (socket, handle) =>
-          handle.detach(socket, { status: () => '', terminate() {} })
-      },
-    })
-    await kid.accept()
-    kid.send('leave')
-    t.strictSame(await kid.readUntil('ended'), ['pending work', 'unit false true', 'ended 1'])
-    t.ok((await kid.exit()).lines.includes('still a unit: false'))
-  },
-)
+t.test('program drain: a unit ends first, and then drops its detached connections', async (t) => {
+  const kid = await startKid(t, {
+    settings: { serves: { kind: 'app' } as never, maxDetached: 0 },
+    script: ({ kid, handling, step }) => {
+      kid.runsProgram = true
+      kid.beforeEndSignal = (hasHandler) => step(`unit ${hasHandler} ${kid.isInUnit}`)()
+      handling.handler = (socket, handle) =>
+        handle.detach(socket, { status: () => '', terminate() {} })
+    },
+  })
+  await kid.accept()
+  kid.send('leave')
+  t.strictSame((await kid.exit()).lines, ['unit false true', 'ended 1', ...shutdown])
+})
 
 t.test('maxDetached: limits a handler, and an app only if it was set', async (t) => {
   const script = ({ handling, print }: ScriptContext) => {

@@ -57,7 +57,6 @@ function createContext(kid: KidProcess) {
     hooks,
     up: () => print('up'),
     end: step('end'),
-    finish: step('pending work'),
   }
   const feature: KidFeature = {
     serve: () => step('serve')().then(() => service),

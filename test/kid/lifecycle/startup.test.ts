@@ -31,7 +31,7 @@ t.test('kid startup: a kid that drains meanwhile never becomes ready', async (t)
       hooks.setup = () => {
         print('setup')
         // Ends as soon as the shutdown has begun.
-        return new Promise((resolve) => kid.features.push({ finish: async () => resolve(null) }))
+        return new Promise((resolve) => kid.handle.signal.addEventListener('abort', resolve))
       }
     },
   })
@@ -50,7 +50,7 @@ t.test('kid startup: an unfinished setup gets no teardown', async (t) => {
   await kid.readUntil('afterFork')
   kid.send('leave')
   const { lines } = await kid.exit()
-  t.strictSame(lines, ['finish within 5000', 'end', 'pending work', 'exit hook', 'close'])
+  t.strictSame(lines, ['end', 'finish within 5000', 'exit hook', 'close'])
 })
 
 const failures: [title: string, KidOptions, stderr: RegExp, status?: number][] = [

@@ -6,8 +6,10 @@ import { UsageError } from '../../../common/errors.js'
 import { parseListenAddress } from '../../../options/listen-address.js'
 import type { RollbackResult } from '../../../parent/server/reloads.js'
 import { startProcess } from '../../../system/processes/start-process.js'
+import type { DrainReport } from '../report/drain-cuts.js'
 import type { OptionReport, ServerReport } from '../report/report.js'
 import { type ControlClient, RefusedError } from './ctl-client.js'
+import { cutsText } from './ctl-cuts.js'
 import { formatTable } from './ctl-format.js'
 import { saveHeap, saveProfile } from './ctl-inspect.js'
 import { saveLoad } from './ctl-record.js'
@@ -131,9 +133,9 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
   restart: runReload,
   promote: postCommand('/promote', 'promoted', true),
   rollback: postCommand<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
-  stop: postCommand(
+  stop: postCommand<Partial<DrainReport>>(
     (context) => `/stop${hasKeywordArg(context, 'now') ? '?graceful=no' : ''}`,
-    'stopped',
+    ({ cuts }) => `stopped\n${cutsText(cuts)}`,
     true,
   ),
   upgrade: runUpgrade,

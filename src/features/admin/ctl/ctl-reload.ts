@@ -5,6 +5,7 @@ import { validateReloadMode } from '../../../parent/server/reload-mode.js'
 import type { ServerReport } from '../report/report.js'
 import { canaryHeadline, comparisonText } from './canary-text.js'
 import { type ControlClient, RefusedError } from './ctl-client.js'
+import { printReloadCuts } from './ctl-cuts.js'
 import { warnAboutOtherRelease } from './deploy-warnings.js'
 
 /** The inputs of the reload command. */
@@ -49,6 +50,7 @@ export async function runReload(context: ReloadContext): Promise<void> {
   const query = new URLSearchParams()
   if (force) query.set('force', 'yes')
   if (canary !== undefined) query.set('canary', canary)
+  const startedAt = Date.now()
   const doneController = new AbortController()
   const progress = json ? undefined : showProgress(context, reportBefore, doneController.signal)
   try {
@@ -61,6 +63,7 @@ export async function runReload(context: ReloadContext): Promise<void> {
     const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
     write(json ? `${JSON.stringify(answer)}\n` : `${['reloaded', ...warnings].join('\n')}\n`)
     await warnAboutOtherRelease(control)
+    if (!json) await printReloadCuts(control, startedAt, write)
   } catch (error) {
     if (!signal?.aborted) throw error
   } finally {

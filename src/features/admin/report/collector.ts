@@ -13,6 +13,7 @@ import type { AdminInputs, LoggedOverload } from '../inputs.js'
 import { findServerProjects, type Project } from '../project.js'
 import { BalancerWeight } from './balancer-weight.js'
 import { CrashTracker } from './crashes.js'
+import { DrainCuts } from './drain-cuts.js'
 import { EventFeed } from './event-feed.js'
 import { isFailing } from './failing.js'
 import { IdleBackoff } from './idle-backoff.js'
@@ -30,6 +31,7 @@ export class StatusCollector {
   readonly crashes = new CrashTracker()
   readonly history: ServerHistory
   readonly feed: EventFeed
+  readonly drainCuts: DrainCuts
   readonly #idleBackoff = new IdleBackoff()
   #overloadEpisode: LoggedOverload | undefined
   #projects: readonly Project[] | undefined
@@ -38,6 +40,7 @@ export class StatusCollector {
     this.server = server
     this.inputs = inputs
     this.history = new ServerHistory(server)
+    this.drainCuts = new DrainCuts(server)
     this.feed = new EventFeed(server, this.clients)
     // Find the projects early, because a deploy may delete their directories later.
     const findProjects = () => {

@@ -177,10 +177,8 @@ export class App {
         this.#onServersChanged()
       },
       // The timers of a primary without clients are not work that follows a response.
-      finish: async () =>
-        this.#isUp && (this.#hasServed || !this.#hasForked)
-          ? this.#pendingWork?.finish()
-          : undefined,
+      pendingWork: () =>
+        this.#isUp && (this.#hasServed || !this.#hasForked) ? this.#pendingWork : undefined,
     }
   }
 

@@ -1,4 +1,4 @@
-/** Measures whether this process is using or waiting for a CPU. Used while a kid drains. */
+/** Measures whether this process is computing. Used while a kid drains. */
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { hasFacility } from '../../../system/facilities.js'
@@ -6,41 +6,51 @@ import { listOrEmpty } from '../../../system/processes/proc.js'
 
 const taskDirectory = '/proc/self/task'
 
+/** The waits of several threads overlap, so their sum can exceed the whole pause. */
+const minRunnableMs = 5
+
+/** How long threads have run, and how long they have waited for a CPU. */
+type CpuTimes = readonly [ranMs: number, waitedMs: number]
+
 /**
- * The time that all threads run or wait in the run queue, as a share of `pause`. Waiting
- * counts because a loaded machine may give them little CPU. It is 1 if another thread is still
- * runnable at the end.
+ * The time that all threads run, as a share of the part of `pause` in which they could run. The wait
+ * for a CPU is left out on both sides, so the load of the machine does not change the result. It is
+ * 1 if another thread is still runnable at the end.
  *
  * The main thread is read last before the pause and first after it. In a sandbox or an emulator,
  * reading the other threads takes so long that it would look like a computation itself.
  */
 export async function measureBusyShare(pause: () => Promise<unknown>): Promise<number> {
-  const othersBefore = otherThreadsBusyMs()
-  const mainBefore = mainThreadBusyMs()
+  const othersBefore = otherThreadsTimes()
+  const [ranBefore, waitedBefore] = sum([mainThreadTimes(), ...othersBefore])
   const startedAt = performance.now()
   await pause()
   const elapsedMs = performance.now() - startedAt
-  const mainAfter = mainThreadBusyMs()
+  const mainAfter = mainThreadTimes()
   // Check this before reading schedstat, or a thread that finishes in between shows in neither.
   if (hasBusyThread()) return 1
-  return (mainAfter - mainBefore + otherThreadsBusyMs() - othersBefore) / elapsedMs
+  const [ranMs, waitedMs] = sum([mainAfter, ...otherThreadsTimes()])
+  return (ranMs - ranBefore) / Math.max(minRunnableMs, elapsedMs - (waitedMs - waitedBefore))
+}
+
+function sum(times: readonly CpuTimes[]): CpuTimes {
+  return times.reduce(([ran, waited], each) => [ran + each[0], waited + each[1]], [0, 0])
 }
 
 /** Without schedstat, this is the CPU time of all threads. */
-function mainThreadBusyMs(): number {
-  if (hasFacility('schedstat')) return threadBusyMs(String(process.pid))
+function mainThreadTimes(): CpuTimes {
+  if (hasFacility('schedstat')) return threadTimes(String(process.pid))
   const { user, system } = process.cpuUsage()
-  return (user + system) / 1_000
+  return [(user + system) / 1_000, 0]
 }
 
-function otherThreadsBusyMs(): number {
-  if (!hasFacility('schedstat')) return 0
-  return listOtherThreads().reduce((sum, thread) => sum + threadBusyMs(thread), 0)
+function otherThreadsTimes(): CpuTimes[] {
+  return hasFacility('schedstat') ? listOtherThreads().map(threadTimes) : []
 }
 
-function threadBusyMs(thread: string): number {
+function threadTimes(thread: string): CpuTimes {
   const [ran = 0, waited = 0] = readThreadFile(thread, 'schedstat').split(' ')
-  return (Number(ran) + Number(waited)) / 1e6
+  return [Number(ran) / 1e6, Number(waited) / 1e6]
 }
 
 /**

@@ -5,20 +5,14 @@ import type { Slot } from '../../../kid/runtime/contract.js'
 import type { Connection } from '../../../kid/runtime/loop/connection.js'
 
 /*
- * 1. The kid serves its sessions for as long as it has other work, which it would wait for anyway.
- * 2. Then it takes no more requests from other kids, and finishes those that it has.
- * 3. Now only streams are left. A program with a shutdown listener gets its signal and closes them.
- *    Otherwise they are closed here.
+ * The kid serves its sessions for as long as it has other requests, which it would wait for anyway.
+ * Then it takes no more requests from other kids, and reports which connections are only streams.
  */
-
-const pollIntervalMs = 50
-/** Streams that this kid relays stay open a little longer, for a goodbye from their owner. */
-const relayedGraceMs = 1_000
 
 /** A request in progress that belongs to a session, or that arrived in a tunnel. */
 export interface Exchange {
-  /** Whether another kid serves it. */
-  readonly isRelayed: boolean
+  /** Whether it is a long poll, which ends by itself. */
+  readonly isLongPoll: boolean
   /** Whether it only waits for events: a long poll, an event stream or a relayed WebSocket. */
   isStream: boolean
   /** Whether it holds or awaits a slot. */
@@ -34,17 +28,18 @@ export class SessionDrain {
   readonly #closeTunnelServer: () => void
   /** Weak, because a pipelined response emits no `close` if its client leaves before its turn. */
   readonly #exchanges = new WeakMap<Slot, Set<Exchange>>()
-  #drainingSince = Number.POSITIVE_INFINITY
-  /** When step 2 began. */
-  #closedAt: number | undefined
+  #drainingSince: number | undefined
+  #isClosed = false
 
   /** `closeTunnelServer` makes the kid refuse further requests from other kids. */
   constructor(kid: KidProcess, closeTunnelServer: () => void) {
     this.#kid = kid
     this.#closeTunnelServer = closeTunnelServer
-    const { signal } = kid.parts
-    if (signal.aborted) this.#begin()
-    else signal.addEventListener('abort', () => this.#begin(), { once: true })
+    kid.connections.drainListeners.add(() => this.#onPoll())
+    kid.connections.sessionStreamOf = (connection) => {
+      if (!this.#isClosed || !this.#hasOnlyStreams(connection)) return undefined
+      return this.#hasOnly(connection, (each) => !each.isLongPoll) ? 'stream' : 'long poll'
+    }
   }
 
   /** Tracks an exchange on a connection until the returned function is called. */
@@ -56,36 +51,22 @@ export class SessionDrain {
     }
   }
 
-  #begin(): void {
-    this.#drainingSince = performance.now()
-    this.#kid.connections.isStream = (connection) =>
-      this.#closedAt !== undefined && this.#hasOnlyStreams(connection)
-    setInterval(() => this.#poll(), pollIntervalMs).unref()
-  }
-
-  #poll(): void {
-    const { connections, workDeadline, programClosesConnections } = this.#kid
+  #onPoll(): void {
+    const { connections, drain } = this.#kid
     const now = performance.now()
+    this.#drainingSince ??= now
     const all = [...connections.sockets].filter(({ isOpen }) => isOpen)
-    const isOver = now >= workDeadline
-    // Without a shutdown listener, an idle connection keeps the kid running like any other.
-    const isIdle = (each: Connection) => programClosesConnections && connections.isIdle(each)
-    if (this.#closedAt === undefined) {
-      if (!isOver && !all.every((each) => this.#mayBeCutShort(each) || isIdle(each))) return
-      this.#closedAt = now
+    if (!this.#isClosed) {
+      const isFinished = all.every((each) => this.#mayBeCutShort(each) || drain.isFinished(each))
+      if (!isFinished && now < drain.times.signalBy) return
+      this.#isClosed = true
       this.#closeTunnelServer()
     }
-    for (const connection of all) {
+    for (const connection of all)
       if (connection.isAdopted && this.#isBetweenRequests(connection)) connection.served?.destroy()
-      else if (this.#hasOnlyStreams(connection)) {
-        const isRelayed = [...this.#exchangesOf(connection)].some((each) => each.isRelayed)
-        const isDue = isRelayed ? now - this.#closedAt >= relayedGraceMs : !programClosesConnections
-        if (isDue) connection.served?.destroy()
-      }
-    }
   }
 
-  /** Whether the connection is no reason to stay in step 1. */
+  /** Whether the connection is no reason to take more requests from other kids. */
   #mayBeCutShort(connection: Connection): boolean {
     if (!connection.isAdopted) return this.#hasOnlyStreams(connection)
     return this.#hasOnly(connection, (each) => this.#isStream(each) || each.isLate)
@@ -110,7 +91,7 @@ export class SessionDrain {
   }
 
   readonly #isStream = ({ isStream, graceMs }: Exchange): boolean =>
-    isStream && performance.now() - this.#drainingSince >= graceMs
+    isStream && performance.now() - (this.#drainingSince ?? 0) >= graceMs
 
   #exchangesOf(connection: Connection): Iterable<Exchange> {
     return this.#exchanges.get(connection) ?? []

@@ -1,6 +1,7 @@
 /** How each protocol names a session, in a request and in the response that creates it. */
 
 import type { IncomingHttpHeaders } from 'node:http'
+import { isSubscription } from '../../http/response-kind.js'
 
 /** `MCP` is the Streamable HTTP transport, and `MCP over SSE` the one that it replaced. */
 export type Protocol = 'Socket.IO' | 'MCP' | 'MCP over SSE' | 'cookie'
@@ -86,13 +87,6 @@ export function isEngineIoHandshake(head: RequestHead): boolean {
   return head.method === 'GET' && isEngineIo(head) && !sidPattern.test(head.url ?? '')
 }
 
-/**
- * Matches the callbacks of the timers that Engine.IO runs for each client: its ping, and the
- * timeouts for the pong, the upgrade, Socket.IO's first packet and the last poll.
- */
-export const engineIoTimers =
-  /sendPacket\(["']ping["']\)|["']ping timeout["']|did not complete upgrade|no namespace joined yet|closeTimeoutTimer/
-
 /** Whether a request may start MCP's SSE transport. Without `Accept`, as from curl, by its path. */
 export function mayOpenSse({ method, url = '', headers }: RequestHead): boolean {
   return method === 'GET' && (isEventStream(headers.accept) || url.endsWith('/sse'))
@@ -110,7 +104,7 @@ export function isEventStream(header: unknown): boolean {
 
 /** Whether a request of a session only waits for events: a long poll or an event stream. */
 export function waitsForEvents(head: RequestHead): boolean {
-  if (head.method !== 'GET') return false
+  if (head.method !== 'GET') return isSubscription(head)
   return isEngineIo(head) ? !isEngineIoHandshake(head) : isEventStream(head.headers.accept)
 }
 

@@ -12,8 +12,8 @@ import { type Exchange, SessionDrain } from './drain.js'
 import { acknowledgeRequest, RequestRelay, UpgradeRelay } from './http1-relay.js'
 import { acknowledgeStream, refuseStream, relayStream } from './http2-relay.js'
 import {
-  engineIoTimers,
   findSessions,
+  isEngineIo,
   isEngineIoHandshake,
   mayOpenSession,
   type RequestHead,
@@ -54,11 +54,12 @@ export class SessionRouter implements RequestRouter {
   readonly #mcpPaths = new Set<string>()
   /** Tunnels on which the other kid copies bytes, and so expects no further acknowledgement. */
   readonly #upgradedTunnels = new WeakSet<Socket>()
-  #drain: SessionDrain | undefined
+  readonly #drain: SessionDrain
 
   constructor(kid: KidProcess, sessions: Sessions) {
     this.#kid = kid
     this.#sessions = sessions
+    this.#drain = new SessionDrain(kid, () => sessions.tunnels?.close())
     this.#cookie = /^cookie:(.+)/.exec(kid.inheritance.settings.sticky ?? '')?.[1]
   }
 
@@ -138,14 +139,14 @@ export class SessionRouter implements RequestRouter {
    * proxy still has keep-alive connections to it.
    */
   #mustPassOn(head: RequestHead): boolean {
-    if (!this.#kid.isDraining || this.#kid.isStopping) return false
+    if (!this.#kid.drain.hasStarted || this.#kid.drain.isStopping) return false
     if (head.method === 'POST') return this.#mcpPaths.has(pathOf(head.url ?? ''))
     return isEngineIoHandshake(head)
   }
 
   #acceptsFromTunnel({ sessions }: Route): boolean {
     if (this.#sessions.tunnels?.isClosed) return false
-    return sessions.length > 0 || !this.#kid.isDraining
+    return sessions.length > 0 || !this.#kid.drain.hasStarted
   }
 
   /** Acknowledges a request in an HTTP/1 tunnel. Returns false if it must not be served. */
@@ -172,7 +173,6 @@ export class SessionRouter implements RequestRouter {
       // An app may echo an id that the client has made up.
       if (route.sessions.some((each) => each.protocol === protocol && each.id === id)) return
       if (!this.#sessions.claim(session)) return
-      if (protocol === 'Socket.IO') this.#kid.heartbeatTimers = engineIoTimers
       if (protocol === 'MCP over SSE') this.#markStream(route, response).graceMs = sseGraceMs
       if (protocol === 'MCP' && this.#mcpPaths.size < maxMcpPaths)
         this.#mcpPaths.add(pathOf(route.url))
@@ -247,14 +247,13 @@ export class SessionRouter implements RequestRouter {
     }
   }
 
-  #track({ source }: Route, closer: EventEmitter, isRelayed: boolean) {
-    this.#drain ??= new SessionDrain(this.#kid, () => this.#sessions.tunnels?.close())
+  #track({ source, head }: Route, closer: EventEmitter, isRelayed: boolean) {
     const exchange: Exchange = {
-      isRelayed,
+      isLongPoll: isEngineIo(head) && head.headers.upgrade === undefined,
       isStream: false,
       hasSlot: !isRelayed,
       graceMs: 0,
-      isLate: this.#kid.isDraining,
+      isLate: this.#kid.drain.hasStarted,
     }
     const untrack = this.#drain.track(slotOf(source.kid) as Slot, exchange)
     closer.on('close', untrack)

@@ -36,6 +36,8 @@ export interface ConnectionOwner {
   readonly sockets: ArraySet<Connection>
   /** Whether the kid runs more work than it has slots while other kids have room. */
   readonly isOverfull: boolean
+  /** Called at each poll of the kid's drain. */
+  readonly drainListeners: Set<() => void>
   /** Called whenever `sockets` becomes empty. */
   readonly onEmpty: () => void
 }
@@ -63,7 +65,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   wasChecked = false
   isAtWork: (() => boolean) | undefined
   worksOn: (() => boolean) | undefined
-  rests: ((isQuiet: boolean) => boolean) | undefined
+  responseKind: Slot['responseKind']
   /** The unit of work that started last. */
   lastWork: Work | undefined
   readonly #owner: ConnectionOwner
@@ -304,6 +306,10 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.#owner.crowd.excessListeners.add(listener)
   }
 
+  onDrainPoll(listener: () => void): void {
+    this.#owner.drainListeners.add(listener)
+  }
+
   heldUp(): void {}
 
   /** Implements `kid.gone`. */
@@ -358,6 +364,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     // the socket and everything it references. So drop these references.
     this.isAtWork = undefined
     this.worksOn = undefined
+    this.responseKind = undefined
     this.served = undefined
     this.lastWork = undefined
     if (this.#owner.sockets.size === 0) this.#owner.onEmpty()

@@ -31,8 +31,9 @@ export class Connections implements ConnectionOwner {
   readonly onEmpty: () => void
   /** Set once the handler has loaded. */
   serve: Serve | undefined
-  /** Set by a feature that recognizes long-lived responses which TCP_INFO does not reveal. */
-  isStream: (connection: Connection) => boolean = () => false
+  readonly drainListeners = new Set<() => void>()
+  /** Set by sticky sessions: whether a connection only waits for the events of a session. */
+  sessionStreamOf: (connection: Connection) => 'long poll' | 'stream' | undefined = () => undefined
   readonly #handleParts: HandleParts
   readonly #detachedConnections: DetachedConnections
   /** How many connections fit within the descriptor limit. */
@@ -80,20 +81,50 @@ export class Connections implements ConnectionOwner {
     return rules.isUnbounded && working > rules.slots && this.delays.othersHaveRoom
   }
 
-  /**
-   * Whether only idle, long-lived connections are left, so that no client is waiting for a
-   * response.
-   */
-  get areAllIdle(): boolean {
-    for (const connection of this.sockets) {
-      if (!connection.isOpen || !this.isIdle(connection)) return false
-    }
+  /** Whether all connections are open and pass a test. A complete one is about to close. */
+  every(test: (connection: Connection) => boolean): boolean {
+    for (const connection of this.sockets) if (!connection.isOpen || !test(connection)) return false
     return true
+  }
+
+  /** Whether a connection is known to only wait for events. */
+  isStream(connection: Connection): boolean {
+    if (this.sessionStreamOf(connection) !== undefined) return true
+    return connection.responseKind?.() === 'subscription'
   }
 
   /** Whether a connection is long-lived and its client is not waiting for a response. */
   isIdle(connection: Connection): boolean {
     return this.isStream(connection) || isIdle(connection, this.world)
+  }
+
+  /** The connections that are known to only wait for events. */
+  streams(withLongPolls: boolean): ServedConnection[] {
+    return this.#select(
+      (each) =>
+        this.isStream(each) && (withLongPolls || this.sessionStreamOf(each) !== 'long poll'),
+    )
+  }
+
+  /** The connections that can be closed without cutting off a response that would end. */
+  longLived(): ServedConnection[] {
+    return this.#select((each) => {
+      if (this.isStream(each)) return true
+      const kind = each.responseKind?.()
+      return kind === undefined ? isIdle(each, this.world) : kind === 'events'
+    })
+  }
+
+  /** How many clients are waiting for a response. Those of server-sent events reconnect. */
+  countUnanswered(): number {
+    const isWaiting = (each: Connection) => !this.isIdle(each) && each.responseKind?.() !== 'events'
+    return this.#select((each) => each.runningWork > 0 && isWaiting(each)).length
+  }
+
+  #select(test: (connection: Connection) => boolean): ServedConnection[] {
+    return [...this.sockets].flatMap((each) =>
+      each.isOpen && test(each) ? (each.served ?? []) : [],
+    )
   }
 
   /**
@@ -209,8 +240,8 @@ function isIdle(connection: Connection, world: World): boolean {
   if (fd === undefined || runningWork === 0) return false
   // The client is not reading its output.
   if (served?.socket === undefined || served.socket.writableLength > 0) return false
-  // HTTP/2 multiplexes requests, so the last data sent may belong to another stream.
-  if (connection.rests !== undefined) return connection.rests(isQuiet(world.tcpAgesOf(fd)))
+  const kind = connection.responseKind?.()
+  if (kind !== undefined) return kind !== 'result' && isQuiet(world.tcpAgesOf(fd))
   // The app uses an older copy of preforkd, which does not report this.
   if (lastWork !== undefined && isAtWork === undefined) return false
   return isIdleConnection(world.tcpAgesOf(fd), isAtWork !== undefined)

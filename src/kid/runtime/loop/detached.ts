@@ -30,13 +30,9 @@ export class DetachedConnections {
   #lastId = 0
   /** Closes one connection; undefined until draining starts. */
   #closeConnection: ((id: number) => void) | undefined
-  /**
-   * The connections that have not been asked to close yet, and the deadline for asking them all.
-   */
+  /** The connections that have not been asked to close yet. */
   #idsToClose = new Set<number>()
-  #closeDeadline = 0
   #timer: object | undefined
-  #jitterTimer: object | undefined
 
   /**
    * `onEmpty` is called whenever the last connection ends. `onError` gets errors thrown by the
@@ -58,6 +54,10 @@ export class DetachedConnections {
 
   get count(): number {
     return this.#entries.size
+  }
+
+  get all(): ServedConnection[] {
+    return [...this.#entries.values()].map(({ served }) => served)
   }
 
   /**
@@ -107,28 +107,7 @@ export class DetachedConnections {
    */
   terminateAll(reason: string, withinMs: number): void {
     if (this.#closeConnection === undefined) this.#idsToClose = new Set(this.#entries.keys())
-    this.#closeDeadline = this.#world.now() + withinMs
-    this.#endStaggered(
-      this.#closeConnection === this.#destroyConnection
-        ? this.#destroyConnection
-        : (id) => this.#terminate(id, reason),
-    )
-  }
-
-  /** Destroys the connections one by one, within the time given to `terminateAll`. */
-  dropAll(): void {
-    if (this.#closeConnection === this.#destroyConnection) return
-    this.#idsToClose = new Set(this.#entries.keys())
-    this.#endStaggered(this.#destroyConnection)
-  }
-
-  /**
-   * Calls `end`, which closes all connections at once, at a random point in the time that `dropAll`
-   * would take. The jitter keeps kids from doing so simultaneously.
-   */
-  endAllWithJitter(end: () => void): void {
-    const withinMs = this.#gapMs(this.count) * this.count
-    this.#jitterTimer ??= this.#world.setTimeout(end, Math.random() * withinMs).unref()
+    this.#endStaggered((id) => this.#terminate(id, reason), withinMs)
   }
 
   /** Destroys all connections immediately. */
@@ -136,17 +115,11 @@ export class DetachedConnections {
     for (const { served } of this.#entries.values()) served.destroy()
   }
 
-  readonly #destroyConnection = (id: number): void => this.#entries.get(id)?.served.destroy()
-
-  #gapMs(count: number): number {
-    return Math.min(maxGapMs, Math.max(0, this.#closeDeadline - this.#world.now()) / count)
-  }
-
-  #endStaggered(end: (id: number) => void): void {
+  #endStaggered(end: (id: number) => void, withinMs: number): void {
     this.#closeConnection = end
     this.#world.clearTimeout(this.#timer)
     const remainingIds = this.#idsToClose
-    const gapMs = this.#gapMs(remainingIds.size)
+    const gapMs = Math.min(maxGapMs, Math.max(0, withinMs) / remainingIds.size)
     const startedAt = this.#world.now()
     let endedCount = 0
     const next = () => {

@@ -40,6 +40,11 @@ function becomeWorker(t: Test) {
     parts: new AbortController(),
     loop: { commands: { ref: () => calls.push('ref'), unref: () => calls.push('unref') } },
     sayLastWords: () => nextTurn().then(() => calls.push('flushed')),
+    drain: {
+      until: (isDone: () => boolean) => waitUntil(isDone, 'the end of the step'),
+      wake() {},
+      onSignal: () => calls.push('closes streams'),
+    },
     beforeEndSignal: async (_hasHandler: boolean) => {},
   }
   const closeCallbacks: (() => void)[] = []
@@ -140,9 +145,11 @@ t.test('UnitWorker: after its drain, it waits until the primary asks it to exit'
   void kid.beforeEndSignal(true).then(() => calls.push('may exit'))
   await waitUntil(() => calls.includes('drained'), 'the message')
   processEvents.emit('internalMessage', { cmd: internalCmd, act: 'other' })
-  processEvents.emit('disconnect')
+  processEvents.emit('internalMessage', { cmd: internalCmd, act: 'signalled' })
+  Reflect.set(process, 'connected', false)
   await nextTurn()
-  t.strictSame([calls.splice(0), worker.mustEnd], [['attached', 'flushed', 'drained'], false])
+  t.strictSame(calls.splice(0), ['attached', 'flushed', 'drained', 'closes streams'])
+  t.equal(worker.mustEnd, false)
   processEvents.emit('internalMessage', { cmd: internalCmd, act: 'end' })
   await waitUntil(() => calls.includes('may exit'), 'the end of the wait')
   t.strictSame(calls, ['ref', 'may exit'])

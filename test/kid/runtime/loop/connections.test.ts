@@ -97,12 +97,15 @@ t.test('detach: throws for a socket that holds no slot of this kid', async (t) =
   }
 })
 
-t.test('areAllIdle: true only if no client can be waiting for a response', async (t) => {
+t.test('isIdle: true only if no client can be waiting for a response', async (t) => {
   const streaming = { sent: 6_000, received: 7_000 }
   const simultaneous = { sent: 6_000, received: 6_000 }
   const fresh = { sent: 0, received: 0 }
   const speakHttp = ({ slot }: TestConnection) => Object.assign(slot, { isAtWork: () => true })
-  const multiplex = ({ slot }: TestConnection) => Object.assign(slot, { rests: Boolean })
+  const respond =
+    (kind: string) =>
+    ({ slot }: TestConnection) =>
+      Object.assign(slot, { responseKind: () => kind })
   type Row = [string, typeof fresh, (connection: TestConnection, kid: TestKid) => unknown, boolean]
   const table: Row[] = [
     ['a quiet stream', streaming, () => {}, true],
@@ -110,7 +113,7 @@ t.test('areAllIdle: true only if no client can be waiting for a response', async
     [
       'a known stream',
       fresh,
-      (_, kid) => Object.assign(kid.connections, { isStream: Boolean }),
+      (_, kid) => Object.assign(kid.connections, { sessionStreamOf: () => 'stream' }),
       true,
     ],
     ['a silent connection', fresh, (each) => Object.assign(each, { isSilent: true }), true],
@@ -132,12 +135,19 @@ t.test('areAllIdle: true only if no client can be waiting for a response', async
     ['perhaps a new request in HTTP', simultaneous, speakHttp, false],
     ['an HTTP stream', streaming, (each) => speakHttp(each) && each.request('request'), true],
     ['an older preforkd/http', streaming, (each) => each.request('request'), false],
-    ['quiet HTTP/2', { sent: 7_000, received: 6_000 }, multiplex, true],
-    ['busy HTTP/2', fresh, multiplex, false],
+    ['a quiet download', { sent: 7_000, received: 6_000 }, respond('download'), true],
+    ['quiet events', streaming, respond('events'), true],
+    ['busy events', fresh, respond('events'), false],
+    ['a paused response to a POST', streaming, respond('result'), false],
+    ['a subscription', fresh, respond('subscription'), true],
   ]
   for (const [title, ages, act, isIdle] of table) {
     const kid = new TestKid({ slots: 2 })
     act(kid.accept({ ages }), kid)
-    t.equal(kid.connections.areAllIdle, isIdle, title)
+    t.equal(
+      kid.connections.every((each) => kid.connections.isIdle(each)),
+      isIdle,
+      title,
+    )
   }
 })

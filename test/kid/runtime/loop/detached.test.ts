@@ -107,28 +107,8 @@ t.test('terminateAll: a later connection is asked in the next turn, if still ope
   ])
 })
 
-t.test('dropAll: drops each connection once, within the time of terminateAll', async (t) => {
-  const { all, add, logAfter } = createConnections(3)
-  all.terminateAll('drain', 30)
-  repeat(2, () => all.dropAll())
-  add('late')
-  t.strictSame(logAfter(10), ['drain 0 at 0', 'drop 0 at 0', 'drop late at 0', 'drop 1 at 10'])
-  all.terminateAll('quit', 0)
-  t.strictSame(logAfter(100), ['drop 2 at 10'], 'a quick stop drops the rest at once')
-})
-
 t.test('destroyAll: drops all connections at once', async (t) => {
   const { all, log } = createConnections(2)
   all.destroyAll()
   t.strictSame(log, ['drop 0 at 0', 'drop 1 at 0'])
-})
-
-t.test('endAllWithJitter: calls back once, within the time that dropAll would take', async (t) => {
-  const { world, all } = createConnections(3)
-  all.terminateAll('drain', 60_000)
-  let calls = 0
-  repeat(2, () => all.endAllWithJitter(() => calls++))
-  t.equal(calls, 0)
-  world.advance(300)
-  t.equal(calls, 1)
 })

@@ -3,6 +3,8 @@
 import type { ChildProcess } from 'node:child_process'
 import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
+import type { Pending } from '../../../../kid/lifecycle/cuts.js'
+import type { WorkScope } from '../../../../kid/lifecycle/feature.js'
 import { isUnreferenced, watchRefs } from './refs.js'
 
 /** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
@@ -11,6 +13,9 @@ const outputGraceMs = 100
 export class ChildProcesses {
   /** The start time of each running child. */
   readonly #startTimeByChild = new Map<ChildProcess, number>()
+
+  /** The children that were started earlier are long-lived, and belong to no request. */
+  #backgroundUntil = 0
 
   /** Tracks every child that is spawned from now on. */
   constructor() {
@@ -22,16 +27,20 @@ export class ChildProcesses {
     })
   }
 
-  /** Ignores the children that are running now: they are long-lived and belong to no request. */
   markBackground(): void {
-    this.#startTimeByChild.clear()
+    this.#backgroundUntil = performance.now()
   }
 
-  /** The commands of the ref'd children that were started at `since` or later. */
-  startedSince(since: number): string[] {
+  /** The ref'd children. After the signal any of them may be running a job. */
+  pending({ startedSince, includesBackground }: WorkScope): Pending[] {
     return [...this.#startTimeByChild]
-      .filter(([child, startedAt]) => startedAt >= since && !isUnreferenced(child))
-      .map(([child]) => child.spawnfile)
+      .filter(([child]) => !isUnreferenced(child))
+      .filter(([, startedAt]) => includesBackground || startedAt > this.#backgroundUntil)
+      .map(([child, startedAt]) => ({
+        description: `the child process ${child.spawnfile}`,
+        count: 1,
+        isTooLate: !includesBackground && startedAt < startedSince,
+      }))
   }
 
   #track(child: ChildProcess): void {

@@ -1,11 +1,9 @@
-/**
- * Tracks a program's outbound HTTP requests that are still waiting for a response, so that draining
- * can wait for them.
- */
+/** Tracks an app's outbound HTTP requests until their responses have arrived in full. */
 
 import { subscribe } from 'node:diagnostics_channel'
 import type { ClientRequest } from 'node:http'
 import type { Socket } from 'node:net'
+import type { Readable } from 'node:stream'
 
 /** The diagnostics_channel message of undici, which implements `fetch`. */
 interface UndiciMessage {
@@ -14,36 +12,69 @@ interface UndiciMessage {
 }
 
 /**
- * TCP_INFO cannot detect a pending request over TLS: the server often sends a session ticket after
- * the request, which looks like a response.
+ * The traffic of a socket does not show these requests. A TLS session ticket or an HTTP/2 SETTINGS
+ * frame looks like a response, and so does the first part of a download.
  */
 export class OutboundRequests {
-  /** The socket of each pending request. */
+  /** The socket of each pending HTTP/1 request. */
   readonly #sockets = new Map<object, Socket>()
+  /** The requests that were pending at startup, such as subscriptions. */
+  #background = new WeakSet<object>()
 
   /** Subscribes to the diagnostics channels of node:http and undici. */
   constructor() {
-    const onResponse = (message: unknown) =>
-      void this.#sockets.delete((message as { request: object }).request)
     subscribe('http.client.request.start', (message) => {
       const { request } = message as { request: ClientRequest }
       if (request.socket === null) return
       this.#sockets.set(request, request.socket)
-      // Covers requests that never get a response.
       request.once('close', () => this.#sockets.delete(request))
     })
-    subscribe('http.client.response.finish', onResponse)
     subscribe('undici:client:sendHeaders', (message) => {
       const { request, socket } = message as UndiciMessage
       // undici publishes no message for the response to a WebSocket upgrade.
       if (!request.upgrade) this.#sockets.set(request, socket)
     })
-    subscribe('undici:request:headers', onResponse)
-    subscribe('undici:request:error', onResponse)
+    const onEnd = (message: unknown) =>
+      void this.#sockets.delete((message as UndiciMessage).request)
+    subscribe('undici:request:trailers', onEnd)
+    subscribe('undici:request:error', onEnd)
   }
 
-  /** The sockets that are waiting for a response. */
-  get awaited(): Socket[] {
-    return [...this.#sockets.values()]
+  /** `sockets` are all outbound sockets, any of which may carry HTTP/2. */
+  markBackground(sockets: readonly Socket[]): void {
+    this.#background = new WeakSet(this.#pending(sockets).map(([request]) => request))
   }
+
+  /** The sockets on which a response is awaited or arriving. */
+  awaited(sockets: readonly Socket[], includesBackground: boolean): Socket[] {
+    return this.#pending(sockets)
+      .filter(([request]) => includesBackground || !this.#background.has(request))
+      .map(([, socket]) => socket)
+  }
+
+  /** Leaves out the responses that cannot finish, because the app does not read them. */
+  #pending(sockets: readonly Socket[]): (readonly [request: object, socket: Socket])[] {
+    const http1 = [...this.#sockets].filter(([request, socket]) => {
+      const { res } = request as { res?: { readonly complete: boolean } | null }
+      return res?.complete !== true && !socket.readableLength
+    })
+    const http2 = sockets.flatMap((socket) =>
+      http2StreamsOf(socket)
+        .filter((stream) => !stream.readableLength)
+        .map((stream) => [stream, socket] as const),
+    )
+    return [...http1, ...http2]
+  }
+}
+
+/** Node.js 20 has no diagnostics channel for HTTP/2, and a session does not list its streams. */
+function http2StreamsOf(socket: Socket): Readable[] {
+  const session = symbolValue(socket, 'kBoundSession') ?? symbolValue(socket, 'kSession')
+  const state = session && (symbolValue(session, 'state') as { streams?: Map<number, Readable> })
+  return [...(state?.streams?.values() ?? [])]
+}
+
+function symbolValue(owner: object, description: string): object | undefined {
+  const key = Object.getOwnPropertySymbols(owner).find((each) => each.description === description)
+  return (key && Reflect.get(owner, key)) ?? undefined
 }

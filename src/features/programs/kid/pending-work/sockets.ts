@@ -48,29 +48,23 @@ export class OutboundSockets {
     }
   }
 
-  /** The paths of the Unix sockets that have received nothing since the program's last write. */
-  get awaitedPaths(): string[] {
-    return this.#awaited.flatMap(([, { path }]) => path ?? [])
+  get all(): Socket[] {
+    return [...this.#sockets.keys()]
   }
 
-  /** The TCP sockets that have received nothing since a recent write of the program. */
-  get recentlyAwaited(): Socket[] {
+  /** The sockets that have received nothing since the app's last write, if that still counts. */
+  awaited(includesBackground: boolean): Socket[] {
     const since = performance.now() - recentWriteMs
-    return this.#awaited
-      .filter(([, { path, wroteAt }]) => path === undefined && wroteAt > since)
+    return [...this.#sockets]
+      .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))
+      .filter(([socket, outbound]) => isAwaitingResponse(socket, outbound))
+      .filter(([, { path, wroteAt }]) => path !== undefined || wroteAt > since)
       .map(([socket]) => socket)
   }
 
-  get #awaited(): [Socket, OutboundSocketState][] {
-    return [...this.#sockets].filter(
-      ([socket, outbound]) =>
-        isAwaitingResponse(socket, outbound) && !this.#subscriptionSockets.has(socket),
-    )
-  }
-
-  /** The sockets that would not keep plain `node` alive. */
-  get unreferenced(): Socket[] {
-    return [...this.#sockets.keys()].filter(isUnreferenced)
+  /** The path of a Unix socket. */
+  pathOf(socket: Socket): string | undefined {
+    return this.#sockets.get(socket)?.path
   }
 
   #track(socket: Socket, path: string | undefined): void {

@@ -3,11 +3,14 @@
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import timerPromises from 'node:timers/promises'
+import { countOf, type Pending } from '../../../../kid/lifecycle/cuts.js'
+import type { WorkScope } from '../../../../kid/lifecycle/feature.js'
+import { type AnyFunction, findOrigin, heartbeatOrigin, withoutCaller } from './timer-origin.js'
 
 /*
  * Node.js keeps all timers with the same delay in one circular list, and a new timer links to the
  * head of its list. So it is enough to remember these heads: no timer and no closure is retained,
- * and clearTimeout(), unref() and refresh() need no wrapper.
+ * and clearTimeout() and unref() need no wrapper.
  */
 interface TimerListNode {
   readonly _idleNext: TimerListNode | null
@@ -21,10 +24,9 @@ interface Timer extends TimerListNode {
   readonly _repeat: number | null
   readonly _idleStart: number
   readonly _idleTimeout: number
+  readonly _destroyed: boolean
   readonly _onTimeout: () => void
 }
-
-type AnyFunction = (...args: unknown[]) => unknown
 
 const nativeSetTimeout = timers.setTimeout
 const noop = () => {}
@@ -34,76 +36,136 @@ const maxDelayMs = 2 ** 31 - 1
 /** Empty lists are pruned when the set reaches twice its last pruned size plus this. */
 const pruneSlack = 256
 
+/** Counting stops here, so that a million cache timers do not stall the event loop. */
+const maxCountedTimers = 1_000
+/**
+ * A stack trace costs 20 us, so only this many are taken in a second, for one delay and in total.
+ * A timer without an origin counts as work. A loop has its origin again once the kid drains.
+ */
+const maxTracesPerDelay = 32
+const maxTraces = 256
+
 export class PendingTimers {
   readonly #timerLists = new Set<TimerListNode>()
   #pruneAt = pruneSlack
-  /** How many timers of each signature belong to the program's background loops. */
-  #backgroundTimerCounts = new Map<string, number>()
+  readonly #originByTimer = new WeakMap<Timer, string>()
+  /** A loop may pass one callback from two places. The first one is its origin. */
+  readonly #originByCallback = new WeakMap<object, string>()
+  /** How many timers of each origin belong to the app's background loops. */
+  #backgroundCounts = new Map<string, number>()
+  /** The stack traces that were taken in the current second. */
+  #traces = { second: 0, total: 0, byDelay: new Map<number, number>() }
 
-  /** Wraps every form of setTimeout. Call it before the program runs. */
+  /** Wraps every form of setTimeout, and `refresh()`. Call it before the program runs. */
   constructor() {
     const isSame = globalThis.setTimeout === timers.setTimeout
-    const onTimer = (timer: unknown) => this.#rememberTimerList(timer as TimerListNode | undefined)
+    const onTimer: After = (wrapper, timer) => this.#track(timer as Timer, wrapper, 'callback')
     wrapMethod(timers, 'setTimeout', onTimer)
     if (isSame) Reflect.set(globalThis, 'setTimeout', timers.setTimeout)
     else wrapMethod(globalThis, 'setTimeout', onTimer)
-    // A promise hides its timer, but another timer with the same delay joins the same list.
-    const onPromise = (_: unknown, [delay]: unknown[]) => {
+    // A promise hides its timer, but the next timer with the same delay is linked to it.
+    const onPromise: After = (wrapper, _, [delay]) => {
       const probe = nativeSetTimeout(noop, typeof delay === 'number' ? clampDelay(delay) : 1)
-      onTimer(probe)
+      const { _idleNext: timer, _idlePrev: list } = probe as unknown as Timer
       clearTimeout(probe)
+      if (timer !== list) this.#track(timer as Timer, wrapper, 'promise')
     }
     wrapMethod(timerPromises, 'setTimeout', onPromise)
     wrapMethod(Object.getPrototypeOf(timerPromises.scheduler), 'wait', onPromise)
+    this.#wrapRefresh()
     syncBuiltinESMExports()
   }
 
   /**
    * The timers that are pending now belong to no request. Cron libraries and polling loops keep
-   * renewing theirs, so the same number of timers with the same signature is ignored from now on.
+   * renewing theirs, so the same number of timers with the same origin is ignored from now on.
    */
   markBackground(): void {
-    const backgroundCounts = new Map<string, number>()
-    for (const timer of this.#pendingTimers(Number.POSITIVE_INFINITY)) {
-      const signature = signatureOf(timer)
-      backgroundCounts.set(signature, (backgroundCounts.get(signature) ?? 0) + 1)
+    const counts = new Map<string, number>()
+    for (const timer of this.#pendingTimers()) {
+      const origin = this.#originByTimer.get(timer)
+      if (origin === undefined) continue
+      this.#originByCallback.set(timer._onTimeout, origin)
+      for (const key of new Set([origin, withoutCaller(origin)]))
+        counts.set(key, (counts.get(key) ?? 0) + 1)
     }
-    this.#backgroundTimerCounts = backgroundCounts
+    this.#backgroundCounts = counts
   }
 
-  /**
-   * Counts the non-background timers that are due within `withinMs`, up to `max`. Skips those whose
-   * callback's source matches `ignored`.
-   */
-  count(withinMs: number, max: number, ignored?: RegExp): number {
-    const backgroundCounts = new Map(this.#backgroundTimerCounts)
-    let count = 0
-    for (const timer of this.#pendingTimers(loopTime() + withinMs)) {
-      const signature = signatureOf(timer)
-      if (ignored?.test(signature)) continue
-      const ignoredCount = backgroundCounts.get(signature) ?? 0
-      if (ignoredCount > 0) backgroundCounts.set(signature, ignoredCount - 1)
-      else if (++count === max) break
-    }
-    return count
-  }
-
-  /** The ref'd one-shot timers that are due by `dueBy`, on the event loop's clock. */
-  *#pendingTimers(dueBy: number): Generator<Timer> {
+  /** The timers that are due in time, and those that are not. Heartbeats never count. */
+  pending({ timersBy, includesBackground }: WorkScope): Pending[] {
+    const dueBy = loopTime() + timersBy - performance.now()
+    const backgroundCounts = new Map(this.#backgroundCounts)
+    const counts = { due: 0, late: 0 }
     for (const list of this.#timerLists) {
-      // From the oldest timer to the newest, which is the order in which they are due.
-      for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev) {
-        const timer = link as Timer
-        if (timer._idleStart + timer._idleTimeout > dueBy) break
-        if (timer._repeat === null && timer.hasRef()) yield timer
+      for (const timer of timersOf(list)) {
+        const kind = timer._idleStart + timer._idleTimeout > dueBy ? 'late' : 'due'
+        // The rest of the list is due even later.
+        if (counts[kind] === maxCountedTimers) break
+        const origin = this.#originByTimer.get(timer) ?? ''
+        if (origin === heartbeatOrigin) continue
+        const ignoredCount = includesBackground ? 0 : (backgroundCounts.get(origin) ?? 0)
+        if (ignoredCount > 0) backgroundCounts.set(origin, ignoredCount - 1)
+        else counts[kind]++
       }
     }
+    const late = describe(counts.late).map((each) => ({ ...each, isTooLate: true }))
+    return [...describe(counts.due), ...late]
   }
 
-  #rememberTimerList(timer: TimerListNode | undefined): void {
-    const list = timer?._idlePrev
+  *#pendingTimers(): Generator<Timer> {
+    for (const list of this.#timerLists) yield* timersOf(list)
+  }
+
+  /** A debounce restarts its timer with `refresh()`, which may put it into a new list. */
+  #wrapRefresh(): void {
+    const probe = nativeSetTimeout(noop, 1)
+    clearTimeout(probe)
+    const prototype = Object.getPrototypeOf(probe)
+    const original: () => Timer = prototype.refresh
+    const pending = this
+    prototype.refresh = function refresh(this: Timer): Timer {
+      // Hot path: every read and write of a socket refreshes its unref'd timeout.
+      if (!this.hasRef()) return original.call(this)
+      // A timer that refreshes itself is a loop, and keeps its origin.
+      const isRunning = this._idleNext === null && !this._destroyed
+      original.call(this)
+      if (isRunning || pending.#originByTimer.get(this) === heartbeatOrigin)
+        pending.#rememberTimerList(this)
+      else pending.#track(this, refresh as AnyFunction, 'refresh')
+      return this
+    }
+  }
+
+  #track(timer: Timer | undefined, wrapper: AnyFunction, how: 'callback' | 'promise' | 'refresh') {
     // A preloaded module may have replaced setTimeout with something else.
-    if (!list) return
+    if (!timer?._idlePrev) return
+    this.#rememberTimerList(timer)
+    if (how === 'refresh') this.#originByTimer.delete(timer)
+    const known = how === 'callback' ? this.#originByCallback.get(timer._onTimeout) : undefined
+    const origin = known ?? this.#trace(timer, wrapper, how === 'promise')
+    if (origin !== undefined) this.#originByTimer.set(timer, origin)
+  }
+
+  #trace(timer: Timer, wrapper: AnyFunction, isPromise: boolean): string | undefined {
+    const { _idleStart: now, _idleTimeout: delayMs, _onTimeout: callback } = timer
+    const second = Math.floor(now / 1_000)
+    if (second !== this.#traces.second) this.#traces = { second, total: 0, byDelay: new Map() }
+    const traces = this.#traces
+    const count = traces.byDelay.get(delayMs) ?? 0
+    if (count === maxTracesPerDelay || traces.total === maxTraces) return undefined
+    const origin = findOrigin(wrapper, isPromise)
+    // A heartbeat is set once and then refreshed, so it must not miss its trace.
+    if (origin === heartbeatOrigin || origin === undefined) return origin
+    traces.byDelay.set(delayMs, count + 1)
+    traces.total++
+    // One helper may set the timers of several callbacks.
+    return `${callback.name} ${origin}`
+  }
+
+  #rememberTimerList({ _idlePrev: list }: TimerListNode): void {
+    // The newest timer links to the head of its list.
+    if (list === null) return
     this.#timerLists.add(list)
     if (this.#timerLists.size < this.#pruneAt) return
     for (const timerList of this.#timerLists)
@@ -112,16 +174,26 @@ export class PendingTimers {
   }
 }
 
+/** The ref'd one-shot timers of a list, from the oldest to the newest: the order of their expiry. */
+function* timersOf(list: TimerListNode): Generator<Timer> {
+  for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev) {
+    const timer = link as Timer
+    if (timer._repeat === null && timer.hasRef()) yield timer
+  }
+}
+
+function describe(count: number): Pending[] {
+  return countOf(count, 'a timer', count === maxCountedTimers ? 'or more timers' : 'timers')
+}
+
+type After = (wrapper: AnyFunction, result: unknown, args: unknown[]) => void
+
 /** Wraps a method so that it also calls `after`. Keeps its name and `promisify.custom`. */
-function wrapMethod(
-  owner: object,
-  name: string,
-  after: (result: unknown, args: unknown[]) => void,
-) {
+function wrapMethod(owner: object, name: string, after: After): void {
   const originalFunction = Reflect.get(owner, name) as AnyFunction
   function wrapper(this: unknown, ...args: unknown[]): unknown {
     const result = Reflect.apply(originalFunction, this, args)
-    after(result, args)
+    after(wrapper, result, args)
     return result
   }
   Object.defineProperties(wrapper, Object.getOwnPropertyDescriptors(originalFunction))
@@ -130,15 +202,6 @@ function wrapMethod(
 
 function clampDelay(delayMs: number): number {
   return delayMs >= 1 && delayMs <= maxDelayMs ? delayMs : 1
-}
-
-/**
- * Identifies the timers of one loop by the source of their callback. A bound function has only a
- * name, and a promise's `resolve` has neither, so the delay is used instead.
- */
-function signatureOf({ _onTimeout: callback, _idleTimeout: delayMs }: Timer): string {
-  const source = Function.prototype.toString.call(callback)
-  return source.endsWith('[native code] }') ? callback.name || `${delayMs}` : source
 }
 
 function loopTime(): number {

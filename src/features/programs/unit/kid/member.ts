@@ -21,6 +21,8 @@ export type InternalMessage =
   | { readonly act: 'listening'; readonly address: Address; readonly isExclusive: boolean }
   /** The worker has finished its requests, and waits for its primary to stop it. */
   | { readonly act: 'drained' }
+  /** The primary's SIGTERM listener is about to run. */
+  | { readonly act: 'signalled' }
   /** The primary has no SIGTERM handler, so the worker should exit like any kid. */
   | { readonly act: 'end' }
 

@@ -5,8 +5,8 @@ import cluster, { type Worker } from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { constants } from 'node:os'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { KidError } from '../../../../common/errors.js'
+import { countOf } from '../../../../kid/lifecycle/cuts.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../system/descriptors.js'
@@ -24,9 +24,6 @@ import { type InheritedListener, internalCmd, onInternalMessage, UnitMember } fr
 import { protectSocketFiles } from './socket-files.js'
 import { type InheritedFds, spawnWorker, workerStdio } from './worker-spawn.js'
 
-/** How often a draining primary checks its workers. */
-const pollIntervalMs = 20
-
 /** The signals that ask a worker to exit. It may handle any other signal and keep running. */
 const terminatingSignals = ['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGQUIT'] as const
 
@@ -39,6 +36,8 @@ interface WorkerState {
   isAttached: boolean
   hasListened: boolean
   isDrained: boolean
+  /** Whether the app has sent it a message since its SIGTERM listener was called. */
+  wasWrittenTo: boolean
 }
 
 export class UnitPrimary extends UnitMember {
@@ -179,9 +178,18 @@ export class UnitPrimary extends UnitMember {
     }
     this.request({ type: 'spawned', kid, pid: child.pid })
     const signals = recordSignals(child)
-    const state = { instance, signals, isAttached: false, hasListened: false, isDrained: false }
+    const state = {
+      instance,
+      signals,
+      isAttached: false,
+      hasListened: false,
+      isDrained: false,
+      wasWrittenTo: false,
+    }
     this.#workers.set(worker, state)
-    releaseSentSockets(child)
+    watchSends(child, () => {
+      state.wasWrittenTo = true
+    })
     child.on('message', (message) => message === 'ready' && this.request({ type: 'ready', kid }))
     onInternalMessage(child, (message) => {
       if (message.act === 'attached') state.isAttached = true
@@ -200,6 +208,7 @@ export class UnitPrimary extends UnitMember {
     })
     child.prependOnceListener('exit', (code, signal) => {
       this.#workers.delete(worker)
+      this.kid.drain.wake()
       const hasFailed = code !== 0 || (state.hasListened && !worker.exitedAfterDisconnect)
       const isReplaced = this.#forkCount > (forksAtDisconnect ?? this.#forkCount)
       const wasKilled =
@@ -218,10 +227,11 @@ export class UnitPrimary extends UnitMember {
   async #stopWorkers(hasHandler: boolean): Promise<void> {
     const isServing = ([worker, { hasListened, isDrained }]: [Worker, WorkerState]) =>
       hasListened && !isDrained && worker.isConnected()
-    while ([...this.#workers].some(isServing) && performance.now() < this.kid.workDeadline) {
-      await sleep(pollIntervalMs)
-    }
-    if (hasHandler) return
+    const { drain } = this.kid
+    await drain.until(
+      () => ![...this.#workers].some(isServing) || performance.now() >= drain.times.signalBy,
+    )
+    if (hasHandler) return this.#followListener()
     // Workers that are forked after this point die with the primary.
     const workers = [...this.#workers.keys()]
     for (const worker of workers) {
@@ -230,7 +240,23 @@ export class UnitPrimary extends UnitMember {
       worker.on('error', () => {})
     }
     cluster.disconnect()
-    while (workers.some((worker) => this.#workers.has(worker))) await sleep(pollIntervalMs)
+    // The last worker's exit must not empty the event loop before teardown.
+    this.kid.loop.commands.ref()
+    await drain.until(() => !workers.some((worker) => this.#workers.has(worker)))
+  }
+
+  /** The app's listener is not done while a worker that it has signalled or written to runs. */
+  #followListener(): void {
+    for (const [worker, state] of this.#workers) {
+      if (worker.isConnected()) worker.send({ cmd: internalCmd, act: 'signalled' }, () => {})
+      state.wasWrittenTo = false
+    }
+    this.kid.pendingWorkers = () => {
+      const stopping = [...this.#workers.values()].filter(
+        (state) => state.wasWrittenTo || state.signals.size > 0,
+      )
+      return countOf(stopping.length, 'a worker', 'workers')
+    }
   }
 }
 
@@ -255,12 +281,13 @@ function isTerminating({ signals }: WorkerState): boolean {
 }
 
 /**
- * Destroys sockets after they are sent. Node.js takes their descriptor but never closes them, so
- * they would keep their slots.
+ * Calls `onSend` for each message, and destroys sockets after they are sent. Node.js takes their
+ * descriptor but never closes them, so they would keep their slots.
  */
-function releaseSentSockets(child: ChildProcess): void {
+function watchSends(child: ChildProcess, onSend: () => void): void {
   const { send } = child
   child.send = function (this: ChildProcess, ...args: unknown[]) {
+    onSend()
     const [message, handle, options] = args
     const lastArg = args.at(-1)
     if (!(handle instanceof ConnectionSocket) || (options as { keepOpen?: boolean })?.keepOpen) {

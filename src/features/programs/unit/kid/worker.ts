@@ -1,7 +1,6 @@
 /** A worker of the real node:cluster that is also a kid. Its primary decides when it exits. */
 
 import cluster, { type Address, type Worker } from 'node:cluster'
-import { once } from 'node:events'
 import { isIPv6, type Server, Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
@@ -47,11 +46,13 @@ export class UnitWorker extends UnitMember {
     // deadline.
     kid.parts.signal.addEventListener('abort', clearParentDeathSignal)
     onInternalMessage(process, ({ act }) => {
+      if (act === 'signalled') kid.drain.onSignal()
       if (act !== 'end') return
       this.mustEnd = true
       // Otherwise the process could exit before its SIGTERM handler has run.
       kid.loop.commands.ref()
     })
+    process.once('disconnect', () => kid.drain.wake())
     this.#closeOnDisconnect(servers)
     this.reportServed(() => false)
     this.#sendToPrimary({ act: 'attached' })
@@ -128,11 +129,10 @@ export class UnitWorker extends UnitMember {
     // From now on, the primary may kill this worker at any time.
     await this.kid.sayLastWords()
     this.#sendToPrimary({ act: 'drained' })
-    if (process.connected) await once(process, 'disconnect')
     const { primaryPid } = this.kid.inheritance.settings
-    while (!this.mustEnd && process.ppid === primaryPid) {
-      await sleep(pollIntervalMs, undefined, { ref: false })
-    }
+    await this.kid.drain.until(
+      () => !process.connected && (this.mustEnd || process.ppid !== primaryPid),
+    )
     if (hasHandler) return
     this.kid.loop.commands.unref()
     await Promise.race([waitForEmptyLoop(), sleep(disconnectGraceMs, undefined, { ref: false })])

@@ -1,0 +1,76 @@
+/** Remembers what draining kids have left unfinished, for `preforkd stop` and `reload`. */
+
+import { sanitizeLine } from '../../../parent/kids/sanitize.js'
+import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import type { ServerView } from '../../../parent/server/server-view.js'
+
+/** A kid's output is untrusted, so both the list and each entry are bounded. */
+const maxCuts = 100
+const maxLineLength = 2_000
+
+/** The lines of kid/lifecycle/cuts.ts. */
+const cutLinePattern = /^\{"level":40,"cut":\d+,"drainStep":"[a-z ]+","msg":"((?:[^"\\]|\\")*)"\}$/
+
+export interface DrainCut {
+  /** Unix time in milliseconds. */
+  readonly at: number
+  readonly kid: number
+  readonly message: string
+}
+
+/** The body of `/drains`. */
+export interface DrainReport {
+  readonly cuts: readonly DrainCut[]
+  /** The kids that are draining, and how long until each is killed. */
+  readonly draining: readonly { readonly kid: number; readonly leftMs: number }[]
+}
+
+export class DrainCuts {
+  readonly #server: ServerView
+  readonly #cuts: DrainCut[] = []
+
+  constructor(server: ServerView) {
+    this.#server = server
+    server.on('kill', ({ kid, reason, detail }) => {
+      const wasUp = (server.parent?.state.kids.get(kid)?.slots ?? 0) > 0
+      if (reason === 'stop timeout' && wasUp) this.#add(kid, `was killed: it ${detail}`)
+    })
+  }
+
+  /** Reads the kid's stderr, and leaves it unchanged. */
+  forKid(kid: number): KidPart {
+    return {
+      strip: (line) => {
+        const message = line.length < maxLineLength ? cutLinePattern.exec(line)?.[1] : undefined
+        if (message !== undefined)
+          this.#add(kid, sanitizeLine(message.replaceAll('\\"', '"'), 'strip'))
+        return line
+      },
+    }
+  }
+
+  /** An app may call `process.exit()` in the middle of a response. */
+  onEnded(kid: number): void {
+    const { stage, held = 0 } = this.#server.parent?.state.kids.get(kid) ?? {}
+    if (stage === 'leaving' && this.#server.state !== 'quitting' && held > 0)
+      this.#add(kid, `exited with ${held} active ${held === 1 ? 'connection' : 'connections'}`)
+  }
+
+  report(since: number): DrainReport {
+    const kids = [...(this.#server.parent?.state.kids.values() ?? [])]
+    const now = performance.now()
+    return {
+      cuts: this.#cuts.filter(({ at }) => at >= since),
+      draining: kids
+        .filter(({ stage }) => stage === 'leaving' || stage === 'killed')
+        .map(({ number, stage, deadline }) => ({
+          kid: number,
+          leftMs: stage === 'killed' ? 0 : Math.max(0, Math.round(deadline - now)),
+        })),
+    }
+  }
+
+  #add(kid: number, message: string): void {
+    if (this.#cuts.push({ at: Date.now(), kid, message }) > maxCuts) this.#cuts.shift()
+  }
+}

@@ -1,0 +1,36 @@
+/** Logs what a step of a drain has left unfinished. */
+
+import type { Logger } from 'pino'
+
+export type DrainStep = 'finish requests' | 'wait for work' | 'signal the app'
+
+/** Something that a draining kid waits for. */
+export interface Pending {
+  readonly description: string
+  readonly count: number
+  /** It cannot finish in time, so it is logged but not waited for. */
+  readonly isTooLate?: boolean
+}
+
+/** Describes `count` things of one kind. Empty if there are none. */
+export function countOf(count: number, one: string, many: string): Pending[] {
+  return count === 0 ? [] : [{ description: count === 1 ? one : `${count} ${many}`, count }]
+}
+
+/** The parent finds these lines by the field `drainStep`, for `preforkd stop` and `reload`. */
+export function logCut(
+  log: Logger,
+  drainStep: DrainStep,
+  pending: readonly Pending[],
+  option: string,
+): void {
+  const cut = pending.reduce((sum, { count }) => sum + count, 0)
+  const names = [...new Set(pending.map(({ description }) => description))].join(', ')
+  const details = `step "${drainStep}" is over (${option} gives more time); pending: ${names}`
+  if (drainStep === 'wait for work') {
+    log.warn(
+      { cut, drainStep },
+      `the program must end although it still works after its responses: ${details}`,
+    )
+  } else log.warn({ cut, drainStep }, `the shutdown is out of time: ${details}`)
+}

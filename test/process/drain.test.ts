@@ -1,0 +1,73 @@
+/** The steps of a drain, as an app with a SIGTERM listener and its clients see them. */
+
+import { fetchBody, sendRequest } from '../clients/http.js'
+import { withTimeout } from '../harness/processes.js'
+import { fixture, type TestServer, withServer } from '../harness/test-server.js'
+
+/** A step that used its whole time would outlast every timeout of these tests. */
+const app = (listener: string, options: object = {}) => ({
+  app: fixture('listening/shuts-down.js'),
+  appArgs: [listener],
+  kids: 1,
+  stopTimeout: '10m',
+  ...options,
+})
+
+const stop = ({ server }: TestServer) => withTimeout(server.stop(), 'the server to stop')
+
+/** Resolves when the response has begun. */
+async function open(served: TestServer, request: object) {
+  let result: ReturnType<typeof sendRequest> | undefined
+  await new Promise((onHeaders) => {
+    result = sendRequest(served, { path: '/events', ...request, onHeaders })
+  })
+  return { result }
+}
+
+withServer('drain: a listener may take more than 5 s', app('slow'), async (t, served) => {
+  await stop(served)
+  t.ok(await served.logged(/^finished$/))
+})
+
+withServer(
+  'drain: a listener that only logs does not wait for an interval',
+  app('logs'),
+  async (t, served) => {
+    await stop(served)
+    t.ok(await served.logged(/^signalled$/))
+  },
+)
+
+withServer(
+  'drain: streams are closed while the listener runs, so server.close() calls back',
+  app('closes'),
+  async (t, served) => {
+    const { result } = await open(served, {
+      method: 'POST',
+      headers: { 'Mcp-Method': 'subscriptions/listen' },
+    })
+    await stop(served)
+    t.ok(await served.logged(/^closed$/))
+    t.equal((await result)?.failed, 'closed')
+  },
+)
+
+withServer('drain: a response to a POST may pause', app('exits'), async (t, served) => {
+  const { result } = await open(served, { method: 'POST', path: '/pause' })
+  await stop(served)
+  t.equal((await result)?.text, 'begun ended')
+})
+
+withServer(
+  'drain: endless work delays the signal by waitForWork, and the log names both',
+  app('exits', {
+    waitForWork: '300ms',
+    logs: [/\(waitForWork gives more time\); pending: a timer$/],
+  }),
+  async (t, served) => {
+    await fetchBody(served, '/work')
+    await served.server.reload()
+    t.match(await served.event('gone'), { kid: 1, code: 0 })
+    t.match(await served.logged(/^the program must end/), { cut: 1, drainStep: 'wait for work' })
+  },
+)
