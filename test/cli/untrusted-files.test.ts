@@ -144,3 +144,14 @@ test('user: a path from startup is loaded again, wherever its symlink points', {
   signal(pid, 'SIGTERM')
   await run.end(t)
 })
+
+test('user: the startup warning covers the package.json of npm start', { skip }, async (t) => {
+  const { root } = setUp(t)
+  const file = join(root, 'package.json')
+  writeFileSync(file, '{ "scripts": { "start": "node app/app.cjs" } }')
+  chownSync(file, uid, uid)
+  const args = ['--user', `${uid}`, '--group', `${uid}`, '--control', 'off', 'npm', 'start']
+  const run = await startServer(t, args, { cwd: root })
+  await run.waitForOutput(`can write to ${file}, and the parent relies on ${file}`)
+  await run.stop(t)
+})
