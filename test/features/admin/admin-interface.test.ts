@@ -20,7 +20,7 @@ const allOff = { control: undefined, status: undefined, agent: undefined }
 const unixAddress = (path: string) => ({ kind: 'unix', name: 'a', path }) as const
 
 function create(t: Test, options: Partial<Options>) {
-  const server = new ScriptedServer({ ...allOff, ...options })
+  const server = Object.assign(new ScriptedServer({ ...allOff, ...options }), { url: '' })
   const inputs = emptyInputs()
   const admin = adminInterface(server.view, inputs) as Required<AdminInterface>
   t.teardown(() => admin?.close())
