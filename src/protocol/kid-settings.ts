@@ -139,3 +139,9 @@ export function encodeKidSettings(settings: object): string {
 
 /** The prefix of the stderr line in which a kid explains why it cannot start. */
 export const startFailurePrefix = 'preforkd kid: '
+
+/**
+ * The `FILE:LINE` that Node.js prints above the source line of an uncaught error. An error without
+ * stack frames is in brackets.
+ */
+export const sourceLocationPattern = /^\[?(?:file:\/\/)?(\/.+:\d+)$/

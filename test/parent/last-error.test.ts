@@ -22,6 +22,17 @@ const jsonLogLine = (fields: object): string => `> ${JSON.stringify(fields)}`
 const cases: Record<string, readonly [expected: string | undefined, ...(string | number)[]]> = {
   'a banner is no error': [undefined, '> loaded 7 variables', '> Mapped {/errors, GET} route'],
   'a warning of Node.js is no error': [undefined, '(node:7) Warning: x', '(Use `node --trace'],
+  'a reported syntax error gets the first location that Node.js prints': [
+    'a.js failed: SyntaxError: x, at /app/b.js:3',
+    'preforkd kid: a.js failed: SyntaxError: x',
+    '[/app/b.js:3',
+    '/app/c.js:9',
+  ],
+  'the location of a syntax error in an ES module': [
+    'a.js failed: SyntaxError: x, at /my app/b.mjs:3',
+    'preforkd kid: a.js failed: SyntaxError: x',
+    'file:///my%20app/b.mjs:3',
+  ],
   'an uncaught error': [
     'TypeError: a',
     ...uncaughtErrorLines,

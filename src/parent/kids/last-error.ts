@@ -1,6 +1,7 @@
 /** Finds the last error that an app has thrown or printed in its output lines. */
 
-import { startFailurePrefix } from '../../protocol/kid-settings.js'
+import { unescape as decodePercent } from 'node:querystring'
+import { sourceLocationPattern, startFailurePrefix } from '../../protocol/kid-settings.js'
 import { sanitizeLine } from './sanitize.js'
 
 /** An error in a kid's output. */
@@ -50,7 +51,10 @@ export class LastErrorFinder {
   #followsUnderline = false
 
   add(line: Line, now: number): void {
-    if (this.error?.kind === 'reported') return
+    if (this.error?.kind === 'reported') {
+      this.error = withSyntaxErrorLocation(this.error, line)
+      return
+    }
     const parsedError = this.#parseErrorLine(line)
     if (parsedError === undefined) return
     const isFollowUp =
@@ -78,6 +82,17 @@ export class LastErrorFinder {
     if (errorKeywords.test(start)) return { kind: isStderr ? 'error' : 'guess', message: text }
     return isStderr ? { kind: 'guess', message: text } : undefined
   }
+}
+
+/** A kid cannot report where a syntax error in an ES module is: Node.js only prints that. */
+function withSyntaxErrorLocation(error: AppError, { stream, text }: Line): AppError {
+  const { message } = error
+  if (stream !== 'stderr' || !message.includes('SyntaxError') || /, at \/.+:\d+$/.test(message))
+    return error
+  const [, location] = sourceLocationPattern.exec(text.slice(0, maxMessageLength)) ?? []
+  if (location === undefined) return error
+  const path = text.includes('file://') ? decodePercent(location) : location
+  return { ...error, message: `${message}, at ${sanitizeLine(path, 'strip')}` }
 }
 
 /** The message of a pino, bunyan or winston JSON record, if its level is error or above. */

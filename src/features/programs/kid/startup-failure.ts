@@ -6,7 +6,7 @@
 import { fileURLToPath } from 'node:url'
 import { KidError, summarizeError } from '../../../common/errors.js'
 import { exitWithStartupError } from '../../../kid/lifecycle/startup.js'
-import { startFailurePrefix } from '../../../protocol/kid-settings.js'
+import { sourceLocationPattern, startFailurePrefix } from '../../../protocol/kid-settings.js'
 import { explainLoadError } from '../../handlers/load-errors.js'
 
 /** Matches a stack frame, and captures its file and line. */
@@ -48,6 +48,9 @@ function errorLocation(error: unknown): string {
   if (!(error instanceof Error) || typeof error.stack !== 'string') return ''
   const lines = error.stack.split('\n').filter((line) => !internalFramePattern.test(line))
   error.stack = lines.join('\n')
+  // The frames of a syntax error lead to the file that imports the broken one. Node.js prints the
+  // real location next, and the parent adds it.
+  if (error instanceof SyntaxError && sourceLocationPattern.test(lines[0] ?? '')) return ''
   const frames = lines.map((line) => framePattern.exec(line)).filter((match) => match !== null)
   const [, file = '', line] =
     frames.find(([, path = '']) => !path.includes('/node_modules/')) ?? frames[0] ?? []
