@@ -13,6 +13,7 @@ const suites = {
   conformance: { file: 'test/conformance/main.ts', about: 'HTTP behavior compared with plain Node.js' },
   outside: { file: 'test/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
   sessions: { file: 'test/sessions/main.ts', about: 'sticky sessions with real clients' },
+  reloads: { file: 'test/reloads/main.ts', about: 'the check of a reload, on good and bad releases' },
   programs: { file: 'test/programs/main.ts', about: 'real apps under load' },
   sanitize: { file: 'test/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
   posix: { file: 'test/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },

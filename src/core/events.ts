@@ -3,8 +3,9 @@
 import type { Status } from '../protocol/statuses.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
 import type { MemoryReading } from './pool/memory.js'
+import type { CheckResult } from './rollout/rollout-record.js'
 import type { Strategy } from './rollout/strategies.js'
-import type { CanaryFailure, ReleaseStats, ResponseCounts } from './rollout/verdict.js'
+import type { CanaryFailure, Evidence, ReleaseStats, ResponseCounts } from './rollout/verdict.js'
 import type { CoreSettings } from './settings.js'
 import type { StartRules } from './units/unit-record.js'
 
@@ -116,7 +117,7 @@ export type Event =
    */
   | { type: 'hurry' }
   /** A reload failed, and new kids of the old generation would load the rejected code too. */
-  | { type: 'freeze' }
+  | { type: 'freeze'; thawsOnStart?: boolean }
   /** Adds or removes one kid. */
   | { type: 'resize'; by: 1 | -1 }
   /** Drains all kids, but keeps the listeners open for a later reload. */
@@ -216,6 +217,8 @@ export type Action =
   | { type: 'closing'; kid: KidNumber }
   /** The kid should close a few keep-alive connections, so that their clients reach other kids. */
   | { type: 'rebalance'; kid: KidNumber }
+  /** The kid should close its idle connections, except those that were used last. */
+  | { type: 'trim'; kid: KidNumber }
   /** `lifo`: clients are giving up, so serve the newest request first. `fifo` ends that mode. */
   | { type: 'lifo'; kid: KidNumber }
   | { type: 'fifo'; kid: KidNumber }
@@ -279,20 +282,24 @@ export type Notification =
   | { type: 'poolFull'; kids: number }
   /** The pool needs more than `kids` kids, but there is not enough memory. Reported once. */
   | { type: 'memoryShort'; kids: number; memory: MemoryReading }
-  | { type: 'reloaded'; generation: number }
+  | { type: 'reloaded'; generation: number; check: CheckResult }
   /** The first kid of the new generation failed, so the generation is abandoned. */
   | { type: 'reloadFailed'; generation: number; kid: KidNumber }
   /** Some new kids are serving, but further ones fail to start. The reload keeps trying. */
   | { type: 'reloadStuck'; generation: number; kid: KidNumber }
+  /** `kid` has started from the code that had failed to, so the pool is no longer frozen. */
+  | { type: 'thawed'; kid: KidNumber }
   | { type: 'canaryBegan'; generation: number }
   /** The first kid of the release under test serves clients. */
   | { type: 'canaryUp'; generation: number; kid: KidNumber; durationMs: number }
-  | ({
-      type: 'canaryPassed'
+  /** The check is over, and the release is deployed. It has not necessarily passed. */
+  | {
+      type: 'canaryAccepted'
       generation: number
       durationMs: number
       isPromoted: boolean
-    } & ReleaseStats)
+      evidence: Evidence
+    }
   /** The output of `kid` may explain the failure. Only `drainCanary` has already been done. */
   | {
       type: 'canaryFailed'

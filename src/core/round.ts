@@ -38,7 +38,7 @@ import { onTampered } from './listeners/tampering.js'
 import { assignConnections } from './orders/choose.js'
 import { cancelOrder, giveOrder, unansweredAtListener } from './orders/orders.js'
 import { giveStandingOrders, standingCountForIdleKid } from './orders/standing-orders.js'
-import { freezePool, isFrozen } from './pool/freeze.js'
+import { freezePool, isFrozenUntilReload } from './pool/freeze.js'
 import { resizePoolByOne, sizeAndShed } from './pool/sizing.js'
 import {
   abortCanary,
@@ -143,7 +143,7 @@ const eventHandlers: {
   crowded: quitOldestDrainingKid,
   recycle({ state }, { kid: number, reason = 'asked' }) {
     const kid = state.kids.get(number)
-    if (kid === undefined || isExiting(kid) || isFrozen(state)) return
+    if (kid === undefined || isExiting(kid) || isFrozenUntilReload(state)) return
     // Do not recycle for a limit during an overload, where a cold kid would make it worse. The
     // limit is checked again in a second.
     if (reason === 'asked' || !state.isNewestFirst) markForReplacement(kid, reason)

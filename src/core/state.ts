@@ -72,6 +72,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       memoryShortReported: false,
       /** The pool is frozen while a kid with a lower number is up. Owned by freeze.ts. */
       frozenBefore: 0 as KidNumber,
+      /** Whether the freeze ends when a later kid starts, and not only with a reload. */
+      thawsOnStart: false,
     },
     /** Overload: connections are waiting, and no kid can accept them. Owned by overload.ts. */
     overload: {

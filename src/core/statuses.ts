@@ -6,7 +6,7 @@
 import { MAX_REPORTED, PARKED_SEQ } from '../protocol/limits.js'
 import { STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
 import { canHold, isFull, type Kid, type Order } from './kids/kid-record.js'
-import { markForReplacement } from './kids/recycling.js'
+import { markForConnectionLimit } from './kids/recycling.js'
 import { resetBudget } from './kids/restart-budget.js'
 import { freeSlots, occupySlots, removeParked, resumeConnections } from './kids/slot-accounting.js'
 import { enterStage } from './kids/stages.js'
@@ -16,6 +16,7 @@ import { classifyAcceptError, meansEmptyBacklog } from './listeners/accept-error
 import { backOff, beginAttempt } from './listeners/backoff.js'
 import { onOverloadStatus } from './listeners/newest-first.js'
 import { consumeStandingOrder, endOrder } from './orders/orders.js'
+import { thawIfStarted } from './pool/freeze.js'
 import { updateCanaryOnKidUp } from './rollout/canary.js'
 import { settingsForKid } from './rollout/canary-kids.js'
 import { onSuccessorUp, waitsForGeneration } from './rollout/rollout.js'
@@ -62,7 +63,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
         status.type === 'failed' ? status.code : undefined,
       )
       if (status.count > 0 && kid.taken >= kid.recycleThreshold) {
-        markForReplacement(kid, 'maxConnections')
+        markForConnectionLimit(kid)
         if (kid.taken >= kid.connectionLimit && kid.stage !== 'leaving') {
           drainKid(step, kid, kid.replaceReason)
         }
@@ -202,6 +203,7 @@ export function markKidUp(step: Step, kid: Kid, slots: number): void {
   if (isWorker(kid)) return
   state.pool.everUp = true
   resetBudget(state.pool.budget)
+  thawIfStarted(step, kid)
   updateCanaryOnKidUp(step, kid)
   onSuccessorUp(step, kid)
 }

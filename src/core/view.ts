@@ -43,7 +43,10 @@ export interface StateView
   readonly numbers: ViewOf<State['numbers'], 'nextKid'>
   readonly generations: ViewOf<State['generations'], 'current' | 'last'>
   readonly overload: ViewOf<State['overload'], 'began' | 'announced' | 'lastSeen'>
-  readonly pool: ViewOf<State['pool'], 'everUp' | 'memory' | 'budget' | 'faults' | 'frozenBefore'>
+  readonly pool: ViewOf<
+    State['pool'],
+    'everUp' | 'memory' | 'budget' | 'faults' | 'frozenBefore' | 'thawsOnStart'
+  >
 }
 
 /** The kids of a state or of its view, for queries that return the type that they are given. */

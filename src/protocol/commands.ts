@@ -33,11 +33,12 @@ export interface OrderCommand {
  * - `hurry`: the server is stopping, so a draining kid has `stopTimeout` instead of `leaveTimeout`.
  * - `rebalance`: close the connection after each of the next few responses, so that a canary gets
  *   its share of the requests.
+ * - `trim`: close all idle connections but the last few, because a canary gets no request at all.
  * - `closing`: the server will stop soon, so close each connection after its response.
  */
 const simpleCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
-  ...(['closing', 'hurry', 'rebalance', 'lifo', 'fifo'] as const),
+  ...(['closing', 'hurry', 'rebalance', 'trim', 'lifo', 'fifo'] as const),
 ] as const
 
 /** A command from the parent to a kid. */

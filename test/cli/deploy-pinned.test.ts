@@ -111,12 +111,8 @@ test('pinRelease: after a failed in-place deploy, the kids are kept until a relo
   t.match(await site.ctl('reload'), /^1: reload failed/)
   await run.logged(/^the code in .*shop was rejected/)
   for (let request = 0; request < 10; request++) t.equal(await run.exchange(), 'one')
-  t.equal((await site.status()).counters.spawns, 2, 'only the reload has started a kid')
-  t.match(
-    await site.ctl('status'),
-    /the code on disk was rejected: no kids will be started or recycled/,
-  )
-  t.match(await site.ctl('recycle 1'), /^1: the code on disk was rejected/)
+  t.match(await site.status(), { release: { frozen: true }, kids: [{ number: 1 }] })
+  t.match(await site.ctl('status'), /the code on disk was rejected: the running kids are kept/)
 
   site.write('shop', releaseFiles('two'))
   t.match(await site.ctl('reload'), /^reloaded/)

@@ -1,9 +1,11 @@
 /** `preforkd reload` checks the new release on real traffic. */
 
 import { type Test, test } from 'tap'
+import { portOf } from '../clients/tcp.js'
 import { Traffic } from '../clients/traffic.js'
 import { waitUntil } from '../harness/processes.js'
 import { CliRun, runForStdout } from '../harness/run.js'
+import { Clients } from '../reloads/clients.js'
 import { appSource, Site } from './releases.js'
 
 const releaseFiles = (body: string) => ({
@@ -35,16 +37,20 @@ test('reloadCheck: rejects a release that responds 500, with evidence; --force d
   t.equal(await reload.end(t), 1)
   t.match(
     reload.stderr,
-    /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; last error: Error: no DATABASE_URL; generation 1 keeps serving/,
+    /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; last error: Error: no DATABASE_URL; \S+bad failed the check; generation 1 keeps serving/,
   )
   t.same(await traffic.next(), ['one'])
+  t.equal((await site.ctl('status')).match(/reload failed/g)?.length, 1)
   t.match(await site.status(), { release: { rejected: true }, counters: { lost: 0 } })
   run.signal('SIGHUP')
   await waitUntil(
     async () => (await site.status()).reloadsFailed === 2,
     'the SIGHUP reload to fail too',
   )
-  t.match(await runForStdout(t, ['reload', '--force', ...control]), /^reloaded/)
+  t.match(
+    await runForStdout(t, ['reload', '--force', ...control]),
+    /^reloaded \(.*\); \S+bad was not checked: the reload was forced\n$/,
+  )
   t.same(await traffic.next(), ['bad'])
   t.same([...new Set(traffic.texts)], ['one', 'bad'], 'no request is lost')
   await stop()
@@ -64,12 +70,22 @@ test('reloadCheck: rejects a release that crashes or blocks on requests', async 
 })
 
 test('reloadCheck: accepts a release that responds 503, and one that is slower than the check', async (t) => {
-  const { site, traffic, stop } = await start(t, ['--leave-timeout', '1s', '--stop-timeout', '1s'])
+  const { site, traffic, stop, control } = await start(t, [
+    '--leave-timeout',
+    '1s',
+    '--stop-timeout',
+    '1s',
+  ])
   site.link('closed', releaseFiles("res.statusCode = 503; res.end('closed')"))
-  t.match(await site.ctl('reload'), /^reloaded/)
+  t.match(
+    await site.ctl('reload'),
+    /^reloaded \(.*\); \S+closed was not checked: no good response; .* got 503/,
+  )
   t.same(await traffic.next(), ['closed'])
   site.link('slow', releaseFiles("setTimeout(() => res.end('slow'), 3500)"))
-  t.match(await site.ctl('reload'), /^reloaded/)
+  const reload = new CliRun(t, ['reload', ...control])
+  t.equal(await reload.end(t), 0)
+  t.match(reload.stdout, /^reloaded \(.*\); \S+slow passed the check: 0 of \d+ requests failed/)
   await stop()
 })
 
@@ -165,5 +181,63 @@ test('reloadCheck: rejects a release that closes its server on an error and exit
   t.match(await site.ctl('reload'), /^1: reload failed: 2 new kids crashed/)
   await run.logged(/^kid \d+ leaves: recycle/)
   t.same(await traffic.next(), ['one'])
+  await stop()
+})
+
+test('reloadCheck: rejects a release that responds 502, or resets its connections', async (t) => {
+  const { site, traffic, stop } = await start(t)
+  for (const [name, body] of [
+    ['gateway', "res.statusCode = 502; res.end('bad')"],
+    ['resets', 'req.socket.destroy()'],
+  ] as const) {
+    site.link(name, releaseFiles(body))
+    t.match(
+      await site.ctl('reload'),
+      /^1: reload failed: \d+ of \d+ requests failed .*GET \/cart/,
+      name,
+    )
+  }
+  t.same(await traffic.next(), ['one'])
+  await stop()
+})
+
+test('reloadCheck: shows its progress, and rejects a release that never answers', async (t) => {
+  const site = new Site(t)
+  site.link('one', goodRelease('one'))
+  const run = await site.start(['--kids', '1', '--stop-timeout', '1s', 'current/server.js'])
+  const clients = new Clients(portOf(run))
+  t.teardown(() => clients.stop())
+  clients.repeat(20, () => clients.request('/cart', 1_500))
+  await waitUntil(async () => (await clients.request('/')) === true, 'a response')
+  site.link('silent', releaseFiles(''))
+  const reload = new CliRun(t, ['reload', '--control', site.path('control')])
+  t.equal(await reload.end(t), 1)
+  t.match(reload.stderr, /generation 2 is being checked on real traffic, for .* still unanswered/)
+  t.match(
+    reload.stderr,
+    /reload failed: 0 of \d+ requests failed, \d+ got no response .*GET \/cart/,
+  )
+  await clients.stop()
+})
+
+test('freeze: thaws after a failed start, but not after a failed check', async (t) => {
+  const { site, run, traffic, stop } = await start(t)
+  const { 'server.js': source } = goodRelease('one')
+  site.write('one', { 'server.js': `throw new Error('ECONNREFUSED')` })
+  t.match(await site.ctl('reload'), /^1: reload failed/)
+  t.match(await site.status(), { release: { frozen: true, thawsOnStart: true } })
+  site.write('one', { 'server.js': source })
+  await site.ctl('kill 2')
+  await run.logged(/^the pool is no longer frozen/)
+  t.match(await site.status(), { release: { frozen: false, rejected: false } })
+
+  await traffic.next()
+  for (const files of [badRelease, { 'server.js': 'const a = 1\n\nconst b = {{' }]) {
+    site.write('one', files)
+    const output = await site.ctl('reload')
+    t.match(output, files === badRelease ? /failed the check/ : /SyntaxError.*server\.js:3;/)
+    t.match(await site.status(), { release: { frozen: true, thawsOnStart: false } })
+    t.match(await site.ctl('recycle 1'), /^1: the code on disk was rejected/)
+  }
   await stop()
 })

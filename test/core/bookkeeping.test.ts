@@ -178,9 +178,9 @@ t.test(
       t.equal(settingsForKid(state, getKid(state, 1)), ownSettings)
       t.equal(settingsForKid(state, kidWith()), settings)
       canary.old.requests = 4
-      const results = [4, 5].map((requests) => {
+      const results = [2, 6].map((requests) => {
         canary.fresh.requests = requests
-        updateTrafficShare(state, canary)
+        updateTrafficShare(newStep(state, 0), canary)
         return canary.wantsTraffic
       })
       t.strictSame(results, [true, false])

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { isServing } from '../../src/core/rollout/traffic-share.js'
 import type { CoreSettings } from '../../src/core/settings.js'
+import { responseCounts } from './rollouts.js'
 import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -41,13 +42,13 @@ testScripts({
     single,
     `
       traffic 9; check: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2;
-      turn: canaryPassed, leaving 1 reload, leave 1, reloaded`,
+      turn: canaryAccepted, leaving 1 reload, leave 1, reloaded`,
   ],
   'reload check: 10 earlier requests are traffic, so it waits until that has stopped': [
     single,
     `
       traffic 10; check: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; pass 1999;
-      pass 1: canaryPassed, leaving 1 reload, leave 1, reloaded`,
+      pass 1: canaryAccepted, leaving 1 reload, leave 1, reloaded`,
   ],
   'canary: a recycled kid drains when its successor is up': [
     single,
@@ -116,7 +117,7 @@ t.test('canary: the last ping goes only to a kid that must and can answer it', a
     scenario.turn()
     scenario.receiveLine(2, line)
     if (title === 'inspected') scenario.dispatch({ type: 'inspected', kid: 2, on: true })
-    t.equal(effectTypes(scenario.advance(100))[0], isPinged ? 'ping' : 'canaryPassed', title)
+    t.equal(effectTypes(scenario.advance(100))[0], isPinged ? 'ping' : 'canaryAccepted', title)
   }
 })
 
@@ -126,12 +127,11 @@ t.test(
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
     beginCheck(scenario, 60_000)
     scenario.turn()
-    const counts = (requests: number) => ({ requests, status500: 0, errors: 0 })
     const rebalanced = (fresh: number, old: number, generation = 2) => {
       const event = {
         generation,
-        fresh: counts(fresh),
-        old: counts(old),
+        fresh: responseCounts(fresh),
+        old: responseCounts(old),
         failingPath: '',
         busiestOld: 1,
       }

@@ -3,12 +3,13 @@
 import type { Effect, Event } from '../../src/core/events.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
+import { responseCounts } from './rollouts.js'
 import { ofType, Scenario } from './scenario.js'
 
 /** How the kids of a release handle a request. `broken` kids fail to start. */
 export type ReleaseBehavior = 'good' | '500' | 'crash' | 'hang' | 'broken'
 
-const noResponses = () => ({ requests: 0, status500: 0, errors: 0 })
+const noResponses = () => ({ ...responseCounts(0) })
 
 export class CanarySimulation {
   readonly scenario: Scenario
@@ -74,7 +75,7 @@ export class CanarySimulation {
     // If old kids are drained first, the parent uses their earlier responses as the baseline, so
     // simulate 32 earlier responses.
     if (settings.reloadStep === 0 || settings.reloadStep === 'all')
-      this.#responseCounts.old.requests = 32
+      this.#responseCounts.old = responseCounts(32)
     this.dispatch({ type: 'reload', settings, check: { durationMs } })
   }
 
@@ -149,7 +150,8 @@ export class CanarySimulation {
     if (rollout?.canary === undefined || !this.speaksHttp) return
     const sideCounts = this.#responseCounts[generation === rollout.generation ? 'fresh' : 'old']
     if (behavior === 'good' || behavior === '500') sideCounts.requests++
-    if (behavior === '500') sideCounts.errors = ++sideCounts.status500
+    if (behavior === '500') sideCounts.failed++
+    if (behavior === 'good') sideCounts.good++
     const counts = {
       ...structuredClone(this.#responseCounts),
       failingPath: '',

@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import { busySimulation, CanarySimulation } from './canary-simulation.js'
+import { responseCounts } from './rollouts.js'
 import { ofType } from './scenario.js'
 
 const minuteMs = 60_000
@@ -15,7 +16,7 @@ test('reload check: one new kid joins, and no old kid drains before 20 good resp
   t.same(server.serving, [...oldKids, '2/0'])
   t.equal(countOf(server.servedBy, 2), 19, 'the canary gets every other request')
   t.equal(server.state.settings.slots, 4, 'the old settings still apply')
-  server.request(1)
+  server.request(3)
   t.same([server.results, server.serving], [['reloaded'], ['2/0', '2/1']])
   t.equal(server.state.counters.spawns, 4, 'the canary is the first kid of its generation')
   t.equal(server.state.settings.slots, 9)
@@ -23,12 +24,78 @@ test('reload check: one new kid joins, and no old kid drains before 20 good resp
 
 test('reload check: passes after 3 s with little traffic', async (t) => {
   const server = busySimulation()
-  server.reload('500')
+  server.reload('good')
   server.request(2, 1_000)
   server.request(1, 999)
   t.same(server.results, [])
   server.advance(1)
   t.same(server.results, ['reloaded'])
+  t.match(ofType(server.effects, 'reloaded'), [{ check: { fresh: { failed: 0 } } }])
+})
+
+test('reload check: with little traffic, goes on until a failing release is rejected', async (t) => {
+  for (const [gapMs, result] of [
+    [500, 'canaryFailed'],
+    [1_900, 'canaryFailed'],
+    [5_000, 'reloaded'],
+  ] as const) {
+    const server = busySimulation()
+    server.reload('500')
+    server.request(30_000 / gapMs + 1, gapMs)
+    t.same(server.results, [result], `a request every ${gapMs} ms`)
+  }
+})
+
+test('reload check: the result says why there was no check', async (t) => {
+  const skipReason = (server: CanarySimulation) => ofType(server.effects, 'reloaded')[0]?.check
+  const [idle, forced] = [new CanarySimulation(), busySimulation()]
+  idle.reload('good')
+  forced.dispatch({ type: 'reload', settings: forced.state.settings })
+  t.same([idle, forced].map(skipReason), [{ skipped: 'noTraffic' }, { skipped: 'notRequested' }])
+})
+
+test('reload check: two clients that take turns both reach both releases', async (t) => {
+  const server = new CanarySimulation({ startKids: 1 })
+  server.reload('good', minuteMs)
+  server.request(80)
+  for (const client of [0, 1]) {
+    const count = countOf(
+      server.servedBy.filter((_, index) => index % 2 === client),
+      2,
+    )
+    t.ok(count >= 12 && count <= 28, `${count} of 40`)
+  }
+})
+
+test('reload check: a release that does not answer gets 10 requests, then one per second', async (t) => {
+  const server = busySimulation()
+  server.reload('good')
+  const wantsTraffic = (requests: number) => {
+    const fresh = responseCounts(requests, 0, { good: 0 })
+    const counts = { fresh, old: responseCounts(500), failingPath: '', busiestOld: undefined }
+    server.dispatch({ type: 'responses', generation: 2, ...counts })
+    return server.state.rollout?.canary?.wantsTraffic
+  }
+  t.same([9, 10].map(wantsTraffic), [true, false])
+  server.advance(1_000)
+  t.same([10, 11].map(wantsTraffic), [true, false])
+})
+
+test('reload check: old kids close idle connections once, if the new kid gets no request', async (t) => {
+  const server = busySimulation({ pressure: true })
+  const { scenario } = server
+  const [order] = ofType(scenario.arriveAndTurn(), 'order')
+  scenario.answerOrder(order?.kid ?? 0, 1)
+  scenario.receiveLine(order?.kid ?? 0, `park ${order?.seq} 1`)
+  server.reload('good')
+  const trimmedBySecond = [1, 2, 3, 4, 5, 6].map((second) => {
+    server.advance(1_000)
+    server.dispatch({ type: 'traffic', lastAt: scenario.now, responses: 100 })
+    const counts = { fresh: responseCounts(0), old: responseCounts(second), failingPath: '' }
+    server.dispatch({ type: 'responses', generation: 2, ...counts, busiestOld: undefined })
+    return ofType(server.effects, 'trim').length
+  })
+  t.same([trimmedBySecond, server.results], [[0, 0, 0, 0, 1, 1], []])
 })
 
 test('reload check: a server without recent traffic reloads immediately', async (t) => {
@@ -48,7 +115,7 @@ test('reload check: a release that answers 500 is drained, and the old one keeps
   server.reload('500', 0, { maxKids: 5, minKids: 5 })
   server.request(100)
   t.match(ofType(server.effects, 'canaryFailed'), [
-    { failure: 'status500', fresh: { requests: 10 } },
+    { failure: 'failures', fresh: { requests: 10 } },
   ])
   t.same([server.results, server.serving], [['canaryFailed'], oldKids])
   t.same(ofType(server.effects, 'kill'), [])
@@ -96,7 +163,7 @@ test('reload check: the verdict waits for a blocked canary to answer its ping', 
   server.request(20, 500)
   t.same(server.results, [])
   server.blocked.clear()
-  server.settle()
+  server.request(2)
   t.same(server.results, ['reloaded'])
 })
 
@@ -220,8 +287,8 @@ test('canary: keep-alive connections are moved away from the release that is ahe
     const effects = scenario.dispatch({
       type: 'responses',
       generation: 2,
-      fresh: { requests: fresh, status500: 0, errors: 0 },
-      old: { requests: old, status500: 0, errors: 0 },
+      fresh: responseCounts(fresh),
+      old: responseCounts(old),
       failingPath: '',
       busiestOld: 2,
     })

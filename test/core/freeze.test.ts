@@ -30,7 +30,7 @@ function serve(scenario: Scenario, count: number): Effect[] {
 }
 
 const causes: [string, Partial<CoreSettings>, (scenario: Scenario) => Effect[]][] = [
-  ['maxAge', { maxAge: 5_000 }, (scenario) => scenario.advanceSeconds(10)],
+  ['maxAge', { maxAge: 5_000 }, (scenario) => scenario.advanceSeconds(7)],
   ['maxConnections', { maxConnections: 3 }, (scenario) => serve(scenario, 10)],
   [
     'maxRss',
@@ -93,4 +93,46 @@ t.test('freeze: a reload replaces the frozen kids, and the new kids can be recyc
   t.ok(effectTypes(scenario.receiveLine(2, 'idle 1')).includes('reloaded'))
   scenario.dispatch({ type: 'recycle', kid: 2 })
   t.same(poolChanges(scenario.turn()), ['spawn'])
+})
+
+function frozenAfterFailedStart(changes: Partial<CoreSettings> = {}): Scenario {
+  const scenario = Scenario.ready(changes)
+  scenario.dispatch({ type: 'freeze', thawsOnStart: true })
+  return scenario
+}
+
+t.test('thaw: tries one kid with a backoff, and fills the pool once it has started', async (t) => {
+  const scenario = frozenAfterFailedStart({ startKids: 4, maxKids: 4 })
+  t.same(poolChanges(scenario.advanceSeconds(5)), [], 'no attempt while no kid is needed')
+  for (const kid of [2, 3, 4]) scenario.reap(kid)
+  scenario.turn()
+  for (const [kid, backoffSeconds] of [
+    [5, 2],
+    [6, 4],
+  ] as const) {
+    t.same(poolChanges(scenario.advanceSeconds(1)), [])
+    t.same(scenario.kidsInState('pending'), [kid])
+    scenario.reap(kid)
+    t.same(poolChanges(scenario.advanceSeconds(backoffSeconds - 1)), [])
+    t.same(poolChanges(scenario.advanceSeconds(1)), ['spawn'])
+  }
+  t.ok(effectTypes(scenario.receiveLine(7, 'idle 1')).includes('thawed'))
+  scenario.advanceSeconds(2)
+  t.same(scenario.kidsInState('pending'), [8, 9])
+})
+
+for (const [cause, settings, trigger] of causes.slice(0, 3)) {
+  t.test(`thaw: a kid that reaches ${cause} stays until its successor has started`, async (t) => {
+    const scenario = frozenAfterFailedStart({ startKids: 1, ...settings })
+    scenario.advanceSeconds(1)
+    t.same(poolChanges(trigger(scenario)), ['spawn'])
+    t.same(poolChanges(scenario.receiveLine(2, 'idle 1')), ['leave'])
+  })
+}
+
+t.test('thaw: with reloadStep 0, no running kid is given up for an attempt', async (t) => {
+  const scenario = frozenAfterFailedStart({ reloadStep: 0, maxKids: 2, maxAge: 2_000 })
+  t.same(poolChanges(scenario.advanceSeconds(10)), [])
+  scenario.reap(1)
+  t.same(poolChanges(scenario.advanceSeconds(2)), ['spawn'])
 })

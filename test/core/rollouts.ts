@@ -2,13 +2,20 @@
 
 import { type Canary, newCanary } from '../../src/core/rollout/canary-record.js'
 import { newRollout, type Rollout } from '../../src/core/rollout/rollout-record.js'
+import { noStats, type ResponseCounts } from '../../src/core/rollout/verdict.js'
 import type { State } from '../../src/core/state.js'
 
 /** By default, the rollout is that of the current generation, and has no check. */
 export function setRollout(state: State, changes: Partial<Rollout> = {}): void {
   const { settings, generations } = state
   const previous = { generation: 1, settings }
-  const plan = { generation: generations.current, settings, previous, canary: undefined }
+  const plan = {
+    generation: generations.current,
+    settings,
+    previous,
+    canary: undefined,
+    check: { skipped: 'notRequested' } as const,
+  }
   state.rollout = { ...newRollout(plan), ...changes }
 }
 
@@ -17,4 +24,14 @@ export function setCanary(state: State, durationMs = 0, changes: Partial<Rollout
   const canary = newCanary(durationMs, 0)
   setRollout(state, { generation: 2, phase: 'checking', canary, ...changes })
   return canary
+}
+
+/** The counts of a release that has answered `requests` requests, `failed` of them badly. */
+export function responseCounts(
+  requests: number,
+  failed = 0,
+  changes: Partial<ResponseCounts> = {},
+): ResponseCounts {
+  const { crashes: _, ...none } = noStats
+  return { ...none, requests, good: requests - failed, failed, ...changes }
 }

@@ -142,7 +142,7 @@ testScripts({
     `
       ${running}; check 1000: canaryBegan; turn: spawn 4; 4 forks: spawn 5; 4 forks: spawn 6;
       4 says idle 1; 5 opens; 6 opens; pass 100: up 5, up 6, up 4, canaryUp 4;
-      pass 1000: canaryPassed, spawn 7; turn`,
+      pass 1000: canaryAccepted, spawn 7; turn`,
   ],
   'unit: a worker has neither a start timeout nor a connection limit': [
     { ...program, readyTimeout: 5_000, maxConnections: 1 },

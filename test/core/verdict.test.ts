@@ -1,9 +1,11 @@
 /** Tests the verdict on a new release, and the statistical test behind it. */
 
 import { test } from 'tap'
+import { fisherExact } from '../../src/core/rollout/fisher.js'
 import {
-  fisherExact,
+  assessRelease,
   judgeRelease,
+  noStats,
   type ReleaseStats,
   type VerdictInput,
 } from '../../src/core/rollout/verdict.js'
@@ -42,16 +44,22 @@ test('fisherExact: gives a probability for empty and for huge samples', async (t
 })
 
 const stats = (
-  status500: number,
+  failed: number,
   requests: number,
   overrides: Partial<ReleaseStats> = {},
 ): ReleaseStats => ({
+  ...noStats,
   requests,
-  status500,
-  errors: status500,
-  crashes: 0,
+  good: requests - failed,
+  failed,
   ...overrides,
 })
+
+/** A release with `good` responses, and these other requests. */
+const waits = (good: number, others: Partial<ReleaseStats>) => {
+  const { overdue = 0, timedOut = 0, neutral = 0 } = others
+  return stats(0, good + overdue + timedOut + neutral, { good, ...others })
+}
 
 function verdictInput(
   fresh: ReleaseStats,
@@ -59,25 +67,74 @@ function verdictInput(
   overrides: Partial<VerdictInput> = {},
 ): VerdictInput {
   const { ageMs = 100 } = overrides
-  const attempt = { ageMs, goodResponses: fresh.requests - fresh.status500 }
-  return { fresh, old, durationMs: 0, ageMs, attempt, isQuiet: false, ...overrides }
+  const attempt = { ageMs, goodResponses: fresh.good }
+  return {
+    fresh,
+    old,
+    countsResponses: true,
+    durationMs: 0,
+    ageMs,
+    attempt,
+    isQuiet: false,
+    ...overrides,
+  }
 }
 
 test('judgeRelease: thresholds', async (t) => {
   const longTrial = { durationMs: 600_000, ageMs: 60_000 }
   const crashed = { attempt: undefined }
+  const at = (seconds: number) => ({ ageMs: seconds * 1_000 })
+  const healthy = stats(0, 100)
+  const hung = (count: number) => ({ overdue: count, stalled: count })
   const table: [string, ReleaseStats, ReleaseStats, Partial<VerdictInput>, string][] = [
     ['19 good responses', stats(0, 19), stats(0, 19), {}, 'wait'],
-    ['20 good responses', stats(0, 20), stats(0, 19), {}, 'pass'],
-    ['3 s without a response', stats(0, 0), stats(0, 9), { ageMs: 3_000 }, 'pass'],
-    ['no more traffic', stats(0, 0), stats(0, 0), { isQuiet: true }, 'pass'],
-    ['10 of 10 against 0 of 7', stats(10, 10), stats(0, 7), {}, 'status500'],
+    ['20 good responses', stats(0, 20), stats(0, 19), {}, 'deploy'],
+    ['one good response in 3 s', stats(0, 1), stats(0, 1), at(3), 'deploy'],
+    ['only the old kids have traffic', stats(0, 0), stats(0, 9), at(29), 'wait'],
+    ['only the old kids have had traffic for 30 s', stats(0, 0), stats(0, 9), at(30), 'deploy'],
+    ['neither release has requests', stats(0, 0), stats(0, 0), at(3), 'deploy'],
+    ['no status codes', stats(0, 0), stats(0, 9), { ...at(3), countsResponses: false }, 'deploy'],
+    ['no more traffic', stats(0, 0), stats(0, 9), { isQuiet: true }, 'deploy'],
+    ['no more traffic after a failure', stats(1, 1), stats(0, 9), { isQuiet: true }, 'wait'],
+    ['10 of 10 against 0 of 7', stats(10, 10), stats(0, 7), {}, 'failures'],
     ['10 of 10 against 0 of 6', stats(10, 10), stats(0, 6), {}, 'wait'],
-    ['9 of 9 after 3 s', stats(9, 9), stats(0, 500), { ageMs: 3_000 }, 'pass'],
-    ['exactly half are 500', stats(30, 60), stats(0, 500), {}, 'pass'],
-    ['most are 500, despite many good responses', stats(300, 500), stats(0, 500), {}, 'status500'],
-    ['as bad as the old release', stats(90, 90), stats(90, 90), { ageMs: 3_000 }, 'pass'],
-    ['502 in the default check', stats(0, 20, { errors: 20 }), stats(0, 20), {}, 'pass'],
+    ['9 of 9 after 29 s', stats(9, 9), healthy, at(29), 'wait'],
+    ['5 of 5 after 30 s', stats(5, 5), stats(0, 1), at(30), 'failures'],
+    ['4 of 4 after 30 s', stats(4, 4), healthy, at(30), 'deploy'],
+    ['5 of 6 after 30 s', stats(5, 6), healthy, at(30), 'deploy'],
+    ['5 of 5, and the old kids fail too', stats(5, 5), stats(3, 5), at(30), 'deploy'],
+    ['5 of 5 without a baseline', stats(5, 5), stats(0, 0), at(30), 'deploy'],
+    ['one of three fails', stats(1, 3), healthy, at(3), 'wait'],
+    ['a minority fails', stats(10, 30), healthy, {}, 'deploy'],
+    ['exactly half fail', stats(30, 60), healthy, {}, 'wait'],
+    ['most fail, despite many good responses', stats(300, 500), stats(0, 500), {}, 'failures'],
+    ['as bad as the old release', stats(90, 90), stats(90, 90), at(3), 'deploy'],
+    ['slightly worse, on a busy site', stats(7e4, 1e5), stats(65e3, 1e5), {}, 'deploy'],
+    ['only 503', waits(0, { neutral: 50 }), healthy, at(3), 'deploy'],
+    ['requests may still be answered', waits(0, { overdue: 25 }), healthy, at(15), 'wait'],
+    ['they were answered', waits(25, { late: 25, overdue: 9 }), healthy, at(15), 'deploy'],
+    ['they were not', waits(0, hung(10)), healthy, at(16), 'failures'],
+    ['only a health check is answered', waits(5, hung(20)), healthy, at(16), 'failures'],
+    ['5 are unanswered after 30 s', waits(0, hung(5)), stats(0, 5), at(30), 'failures'],
+    ['clients give up on a cold cache', waits(0, { timedOut: 15 }), healthy, at(9), 'wait'],
+    ['clients keep giving up', waits(0, { timedOut: 15 }), healthy, at(10), 'failures'],
+    ['long polls are open in both', waits(2, hung(20)), waits(9, hung(90)), at(16), 'deploy'],
+    ['the old polls have returned', waits(0, hung(20)), waits(90, { late: 90 }), at(30), 'deploy'],
+    ['long polls do not excuse failures', stats(10, 10), waits(20, hung(90)), {}, 'failures'],
+    [
+      'a canary that is slower',
+      waits(900, { ...hung(50), late: 900 }),
+      stats(0, 9_000),
+      longTrial,
+      'wait',
+    ],
+    [
+      'a canary that hangs at its end',
+      waits(0, { overdue: 9 }),
+      healthy,
+      { ...at(8), durationMs: 8_000 },
+      'wait',
+    ],
     ['one crash', stats(0, 0, { crashes: 1 }), stats(0, 9), { ...crashed, ageMs: 9_000 }, 'wait'],
     ['two crashes', stats(0, 0, { crashes: 2 }), stats(0, 0), crashed, 'crashes'],
     [
@@ -85,7 +142,7 @@ test('judgeRelease: thresholds', async (t) => {
       stats(0, 9, { crashes: 2 }),
       stats(0, 9, { crashes: 1 }),
       crashed,
-      'pass',
+      'deploy',
     ],
     [
       'the old release crashes only rarely',
@@ -100,17 +157,17 @@ test('judgeRelease: thresholds', async (t) => {
       stats(0, 900),
       stats(0, 900),
       { ...longTrial, ageMs: 600_000 },
-      'pass',
+      'deploy',
     ],
     ['a canary with 5 % against 0.1 %', stats(25, 500), stats(2, 2_000), longTrial, 'errorRate'],
     [
-      'a canary that answers 502',
-      stats(0, 500, { errors: 25 }),
+      'a canary whose clients give up',
+      waits(475, { timedOut: 25 }),
       stats(2, 2_000),
       longTrial,
       'errorRate',
     ],
-    ['a canary with 9 errors', stats(9, 9), stats(0, 9_000), longTrial, 'wait'],
+    ['a canary with 9 errors', stats(9, 10), stats(0, 9_000), longTrial, 'wait'],
     ['a canary, significant but small', stats(14_000, 1e7), stats(10_000, 1e7), longTrial, 'wait'],
     ['a canary, large but not significant', stats(12, 500), stats(20, 2_000), longTrial, 'wait'],
   ]
@@ -130,9 +187,11 @@ function tryRelease(
   const rollFailure = (rate: number) => Number(random() < rate)
   let [fresh, old] = [stats(0, 0), stats(0, 0)]
   while (fresh.requests < 5_000) {
-    fresh = stats(fresh.status500 + rollFailure(rates.fresh), fresh.requests + 1)
-    old = stats(old.status500 + rollFailure(rates.old), old.requests + 1)
-    const verdict = judgeRelease(verdictInput(fresh, old, overrides))
+    fresh = stats(fresh.failed + rollFailure(rates.fresh), fresh.requests + 1)
+    old = stats(old.failed + rollFailure(rates.old), old.requests + 1)
+    const verdict = judgeRelease(
+      verdictInput(fresh, old, { ageMs: fresh.requests * 100, ...overrides }),
+    )
     if (verdict !== 'wait') return { verdict, requests: fresh.requests }
   }
   return { verdict: 'wait', requests: fresh.requests }
@@ -140,11 +199,11 @@ function tryRelease(
 
 test('judgeRelease: refuses at most 1 of 1,000 reloads of an unchanged app', async (t) => {
   const random = seededRandom(1)
-  for (const rate of [0, 0.01, 0.1, 0.5]) {
+  for (const rate of [0, 0.01, 0.1, 0.5, 0.7, 0.9, 1]) {
     const runs = Array.from({ length: 1_000 }, () =>
       tryRelease(random, { fresh: rate, old: rate }, {}),
     )
-    const refusedCount = runs.filter(({ verdict }) => verdict !== 'pass').length
+    const refusedCount = runs.filter(({ verdict }) => verdict !== 'deploy').length
     t.ok(refusedCount <= 1, `${refusedCount} refused at an error rate of ${rate}`)
   }
 })
@@ -170,26 +229,21 @@ test('judgeRelease: ends a canary with 5 % errors against 0.1 % within 1,000 req
   }
 })
 
-test('judgeRelease: a long canary is judged by its 500s only during the first 3 s', async (t) => {
-  const old = { requests: 100, status500: 0, errors: 0, crashes: 0 }
-  const fresh = { ...old, requests: 10, status500: 10 }
-  const verdictAt = (durationMs: number, ageMs: number, errors = 0) =>
-    judgeRelease({
-      fresh: { ...fresh, errors },
-      old,
-      durationMs,
-      ageMs,
-      attempt: undefined,
-      isQuiet: false,
-    })
-  t.strictSame(
-    [
-      verdictAt(0, 3_001),
-      verdictAt(9_000, 3_000),
-      verdictAt(9_000, 3_001, 9),
-      verdictAt(9_000, 3_001, 10),
-    ],
-    ['status500', 'status500', 'wait', 'errorRate'],
+test('assessRelease: passes only a release with good responses and nothing against it', async (t) => {
+  const table: [ReleaseStats, ReleaseStats, string][] = [
+    [stats(0, 1), stats(0, 0), 'passed'],
+    [stats(8, 10), stats(80, 100), 'passed'],
+    [stats(0, 0), stats(0, 9), 'noRequests'],
+    [stats(6, 6), stats(6, 6), 'noGoodResponse'],
+    [waits(0, { neutral: 9 }), stats(0, 9), 'noGoodResponse'],
+    [stats(5, 6), stats(0, 9), 'inconclusive'],
+    [waits(1, { overdue: 5 }), stats(0, 9), 'inconclusive'],
+    [stats(0, 9, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'inconclusive'],
+  ]
+  for (const [fresh, old, assessment] of table)
+    t.equal(assessRelease({ fresh, old, countsResponses: true }), assessment, JSON.stringify(fresh))
+  t.equal(
+    assessRelease({ fresh: stats(0, 9), old: noStats, countsResponses: false }),
+    'noStatusCodes',
   )
-  t.equal(fisherExact({ failed: 1, total: 2 }, { failed: 2, total: 4 }), 1, 'equal rates')
 })

@@ -121,7 +121,7 @@ test('Releases: logs a moved symlink once, unless a reload has tried its target'
 
 test('Releases: a rejection calls for a freeze only if new kids would load that code', async (t) => {
   const site = createSite(t)
-  t.strictSame(site.status(), { current: 'a', rejected: false, frozen: false })
+  t.strictSame(site.status(), { current: 'a', rejected: false, frozen: false, thawsOnStart: false })
   t.strictSame([site.reject('a'), site.log], [true, []], 'without a kid, there is nothing to log')
   t.ok(site.status().rejected)
   site.addKid(1, 'up')

@@ -77,7 +77,7 @@ async function reload(server: TestProcess): Promise<number> {
 }
 
 /** nginx with keep-alive to its upstream, and no affinity. */
-function startNginx(folder: string, port: number, upstreamPort: number): TestProcess {
+export function startNginx(folder: string, port: number, upstreamPort: number): TestProcess {
   const tempPaths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   const configuration = `
     daemon off;

@@ -15,6 +15,13 @@ export function markForReplacement(kid: Kid, reason: string): void {
   if (kid.replaceReason === '' || isNearConnectionLimit(kid)) kid.replaceReason = reason
 }
 
+/** Marks a kid that has taken most of its `maxConnections`. A freeze may have lifted that limit. */
+export function markForConnectionLimit(kid: Kid): void {
+  // A primary has no limit either, but its unit is replaced as a whole.
+  const isLifted = !Number.isFinite(kid.connectionLimit) && kid.unit === undefined
+  markForReplacement(kid, isLifted ? 'recycled' : 'maxConnections')
+}
+
 /**
  * Whether the kid will drain by itself after a few more connections. It is preferred for orders,
  * and is not drained early to make room for a successor.

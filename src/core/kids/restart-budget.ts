@@ -69,6 +69,12 @@ export function recordEarlyDeath(
   return budget.backoffMs
 }
 
+/** Backs off at once, as if the budget were used up. */
+export function beginBackoff(budget: RestartBudget, now: number): void {
+  budget.backoffMs = minSpawnBackoffMs
+  budget.backoffUntil = now + minSpawnBackoffMs
+}
+
 /** The backoff after this many consecutive failures, for a caller that counts them itself. */
 export function spawnBackoffAfter(failures: number): number {
   return Math.min(maxSpawnBackoffMs, minSpawnBackoffMs * 2 ** (failures - 1))

@@ -24,8 +24,8 @@ export interface ConnectionAssignment {
  *
  * Each kid gets one connection first, and more only if more connections wait than kids are idle.
  * Kids are preferred in this order:
- * - the least loaded kid (load.ts); among kids with equally many active connections, a canary comes
- *   first or last so that it gets its share;
+ * - a canary first or last, so that it gets its share;
+ * - then the least loaded kid (load.ts);
  * - then a kid suspected of accepting nothing, to settle that quickly;
  * - then a kid near its connection limit, whose successor is already running;
  * - then the kid that became idle last (`warm`) or first (`fair`).
@@ -80,10 +80,9 @@ export function assignConnections(
 
 /** Sorts the kid that should be ordered first to the front. */
 function comparePriority(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
-  const canary = state.rollout?.canary
   const { pick } = state.settings
   return (
-    (canary && (a.held - b.held || canaryRank(state, a) - canaryRank(state, b))) ||
+    canaryRank(state, a) - canaryRank(state, b) ||
     compareLoad(a, b) ||
     Number(isSuspected(b, listener)) - Number(isSuspected(a, listener)) ||
     Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a)) ||

@@ -3,7 +3,9 @@
  * good release.
  */
 
+import type { Kid } from '../kids/kid-record.js'
 import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
+import { beginBackoff } from '../kids/restart-budget.js'
 import { poolRollout } from '../rollout/rollout-record.js'
 import type { Step } from '../step.js'
 import { canServe } from '../units/members.js'
@@ -12,23 +14,46 @@ import type { StateView } from '../view.js'
 const never = Number.POSITIVE_INFINITY
 
 /**
- * Removes the recycling limits of the current kids, because a successor would load the rejected
- * code. The limits need no restoring: the freeze ends when these kids are reloaded or die.
+ * No kid may leave for a limit, because its successor would load the rejected code. The limits need
+ * no restoring: without a thaw, the freeze ends when these kids are reloaded or die.
+ *
+ * With `thawsOnStart` the code has only failed to start, perhaps because its database was down.
+ * Kids are then still marked for replacement, and stay until a successor is up.
  */
-export function freezePool({ state }: Step): void {
-  state.pool.frozenBefore = state.numbers.nextKid
+export function freezePool(
+  { state, now }: Step,
+  { thawsOnStart = false }: { thawsOnStart?: boolean } = {},
+): void {
+  const { pool } = state
+  pool.frozenBefore = state.numbers.nextKid
+  pool.thawsOnStart = thawsOnStart
+  if (thawsOnStart && isFrozen(state)) beginBackoff(pool.budget, now)
   for (const kid of state.kids.values()) {
-    kid.expiresAt = never
+    if (!thawsOnStart) kid.expiresAt = never
     // `maxConnections: 1` is for isolation, not recycling, so it stays in force.
     if (state.settings.maxConnections === 1) continue
-    kid.recycleThreshold = never
+    if (!thawsOnStart) kid.recycleThreshold = never
     kid.connectionLimit = never
     // The kid is no longer near its limit, so it must lose its priority for orders.
     if (isNearConnectionLimit(kid)) markForReplacement(kid, 'recycled')
   }
 }
 
-/** Whether the pool is frozen: it does not grow, shrink or recycle. */
+/** Handles a kid that has come up, which may prove that the code on disk starts after all. */
+export function thawIfStarted({ state, effects }: Step, kid: Kid): void {
+  const { pool } = state
+  const isProof = kid.number >= pool.frozenBefore && kid.generation === state.generations.current
+  if (!pool.thawsOnStart || !isProof || !isFrozen(state)) return
+  pool.frozenBefore = 0
+  effects.push({ type: 'thawed', kid: kid.number })
+}
+
+/** Whether the pool is frozen, and not even tries to start a kid. */
+export function isFrozenUntilReload(state: StateView): boolean {
+  return !state.pool.thawsOnStart && isFrozen(state)
+}
+
+/** Whether the pool is frozen: it keeps its running kids. */
 export function isFrozen(state: StateView): boolean {
   const { pool, kids } = state
   if (pool.frozenBefore === 0 || poolRollout(state) !== undefined) return false

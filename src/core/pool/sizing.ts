@@ -113,7 +113,10 @@ function sizePool(step: Step, depths: readonly number[], unservedCount: number):
   if (!pool.everUp && !superviseFirstStart(step, depths)) return false
   reportIfFinished(step)
   if (spawnCanary(step)) return true
-  if (isFrozen(state)) return false
+  if (isFrozen(state)) {
+    if (pool.thawsOnStart && state.rollout === undefined) tryOneKid(step, unservedCount)
+    return false
+  }
   const { kept } = census(step)
   recordIdleKids(idleLowWater, kept.idle, now)
   const isNewInterval = now >= spawnRate.endsAt
@@ -162,6 +165,23 @@ function sizePool(step: Step, depths: readonly number[], unservedCount: number):
   }
   if (kept.staying < settings.maxKids / 2) pool.poolFullReported = false
   return kept.staying < maxSize
+}
+
+/**
+ * Tests whether the code of a frozen pool starts by now. This waits until the pool needs a kid,
+ * because each attempt runs the app's startup code and logs its error.
+ */
+function tryOneKid(step: Step, unservedCount: number): void {
+  const { state, now } = step
+  const { kept, hasKidToReplace } = census(step)
+  const needsSuccessor =
+    hasKidToReplace && !replacesInPlace(state.settings) && kept.staying < maxPoolSize(state)
+  if (!needsSuccessor && currentPoolNeed(step, unservedCount) !== 'kid') return
+  // A kid that is failing counts until it is reaped, because only then does the backoff grow.
+  if ([...state.kids.values()].some(({ slots }) => slots === 0)) return
+  const backoffEndsAt = spawnBackoffEnd(step)
+  if (now < backoffEndsAt) scheduleTurn(step, backoffEndsAt)
+  else trySpawnKid(step, unservedCount)
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The state of a canary (a new release on trial with real traffic). */
 
 import type { KidNumber } from '../numbers.js'
-import type { ReleaseStats } from './verdict.js'
+import { noStats, type ReleaseStats } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
@@ -26,12 +26,14 @@ export interface Canary {
    * Whether the counts come from `responses` events. If not, each connection counts as a request.
    */
   countsResponses: boolean
-  /** Method and path of a failed request; empty if there is none. */
+  /** Method and path of a failed or unanswered request; empty if there is none. */
   failingPath: string
   /** The baseline request counts from which the canary's traffic share is measured. */
   shareBaseline: { readonly fresh: number; readonly old: number }
   /** Whether the canary has received less than its share of the traffic. */
   wantsTraffic: boolean
+  /** Whether the old kids were told to close idle connections, because no request came. */
+  hasClosedIdle: boolean
   /** An operator has promoted the canary. */
   isPromoted: boolean
   /** Another reload or an upgrade is waiting for the canary to finish. */
@@ -47,12 +49,13 @@ export function newCanary(durationMs: number, now: number): Canary {
     pingedAt: undefined,
     spawnAt: now,
     evidenceKid: undefined,
-    fresh: { requests: 0, status500: 0, errors: 0, crashes: 0 },
-    old: { requests: 0, status500: 0, errors: 0, crashes: 0 },
+    fresh: { ...noStats },
+    old: { ...noStats },
     countsResponses: false,
     failingPath: '',
     shareBaseline: { fresh: 0, old: 0 },
     wantsTraffic: true,
+    hasClosedIdle: false,
     isPromoted: false,
     isAwaited: false,
   }

@@ -22,10 +22,16 @@ import {
   haltRollout,
   markServing,
 } from './rollout.js'
-import { isSideBySide, poolRollout, type Rollout } from './rollout-record.js'
+import { isSideBySide, poolRollout, type Rollout, type SkipReason } from './rollout-record.js'
 import { strategyOf } from './strategies.js'
 import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
-import { checkDurationMs, judgeRelease, minCrashes, type VerdictInput } from './verdict.js'
+import {
+  checkDurationMs,
+  judgeRelease,
+  maxCheckDurationMs,
+  minCrashes,
+  type VerdictInput,
+} from './verdict.js'
 
 /*
  * The default check is a short canary. Usually a canary is one extra kid next to the pool, and the
@@ -45,26 +51,27 @@ const minTrafficRequests = 10
 export function onReload(step: Step, { settings, check }: Event & { type: 'reload' }): void {
   const { state, now, effects } = step
   abortCanary(step, 'another reload has begun')
-  const { checksSideBySide } = strategyOf(settings)
-  if (check === undefined || !canRunCanary(step, settings, check.durationMs)) {
-    beginRollout(step, settings)
-    return
-  }
-  beginRollout(step, settings, newCanary(checksSideBySide ? check.durationMs : 0, now))
-  effects.push({ type: 'canaryBegan', generation: state.generations.last })
+  const requestedMs = check?.durationMs ?? 0
+  const durationMs = strategyOf(settings).checksSideBySide ? requestedMs : 0
+  const skipReason = check === undefined ? 'notRequested' : whyNoCheck(step, settings, durationMs)
+  beginRollout(step, settings, skipReason ?? newCanary(durationMs, now))
+  if (skipReason === undefined)
+    effects.push({ type: 'canaryBegan', generation: state.generations.last })
 }
 
-function canRunCanary({ state, now }: Step, settings: CoreSettings, durationMs: number): boolean {
+function whyNoCheck(
+  { state, now }: Step,
+  settings: CoreSettings,
+  durationMs: number,
+): SkipReason | undefined {
   const { rollout } = state
-  const { checksSideBySide } = strategyOf(settings)
-  if (state.phase !== 'running' || !state.pool.everUp) return false
-  // The parent cannot observe the traffic of servers that call accept() themselves.
-  if (!settings.takesOrders || !state.settings.takesOrders) return false
-  // A stuck reload leaves mixed generations, so there is no single baseline to compare with.
-  if (rollout !== undefined && (checksSideBySide || rollout.phase === 'starting')) return false
-  if (checksSideBySide && durationMs > 0) return true
-  const hasOldKids = [...state.kids.values()].some(({ stage }) => stage === 'up')
-  return hasOldKids && now < state.traffic.lastAt + quietAfterMs
+  if (state.phase !== 'running' || !state.pool.everUp) return 'noOldKids'
+  if (!settings.takesOrders || !state.settings.takesOrders) return 'acceptsItself'
+  if (rollout && (strategyOf(settings).checksSideBySide || rollout.phase === 'starting'))
+    return 'mixedReleases'
+  if (durationMs > 0) return undefined
+  if (![...state.kids.values()].some(({ stage }) => stage === 'up')) return 'noOldKids'
+  return now < state.traffic.lastAt + quietAfterMs ? undefined : 'noTraffic'
 }
 
 /** Whether a side-by-side canary needs a kid spawned now. */
@@ -170,7 +177,7 @@ export function reviewCanary(step: Step): void {
   if (rollout?.canary === undefined) return
   const { canary, generation } = rollout
   const kids = rolloutKids(state)
-  // Let a default check finish: it is short, unless its kid is blocked.
+  // Let a default check finish: it is bounded, unless its kid is blocked.
   if (canary.isAwaited && (canary.durationMs > 0 || kids.some(isBlocked))) {
     abortCanary(step, 'another reload or an upgrade was requested')
     return
@@ -178,9 +185,9 @@ export function reviewCanary(step: Step): void {
   if (canary.upAt === undefined) return
   // After a crash, another new kid that is already serving counts as the second attempt.
   if (kids.some(isServing)) canary.attempt ??= newAttempt(canary, now)
-  updateTrafficShare(state, canary)
+  updateTrafficShare(step, canary)
   const verdict = judgeRelease(collectVerdictInput(step, canary, kids, canary.upAt))
-  if (verdict !== 'wait' && verdict !== 'pass') {
+  if (verdict !== 'wait' && verdict !== 'deploy') {
     const { fresh, old, failingPath, evidenceKid } = canary
     dropCanary(step, rollout, 'its release has failed')
     step.effects.push({
@@ -193,20 +200,30 @@ export function reviewCanary(step: Step): void {
       kid: evidenceKid,
       onRejection: strategyOf(rollout.settings).onRejection,
     })
-  } else if (canary.isPromoted || (verdict === 'pass' && isResponsive(step, canary, kids))) {
-    passCanary(step, rollout, canary)
+  } else if (canary.isPromoted || (verdict === 'deploy' && isResponsive(step, canary, kids))) {
+    acceptCanary(step, rollout, canary)
   } else if (verdict === 'wait') {
     canary.pingedAt = undefined
     const attemptEnd = (canary.attempt?.upAt ?? 0) + checkDurationMs
     const quietAt = state.traffic.lastAt + quietAfterMs
-    for (const wakeAt of [canary.upAt + canary.durationMs, attemptEnd, quietAt]) {
+    for (const wakeAt of [
+      canary.upAt + canary.durationMs,
+      canary.upAt + maxCheckDurationMs,
+      attemptEnd,
+      quietAt,
+    ]) {
       if (wakeAt > now) scheduleTurn(step, wakeAt)
     }
   }
 }
 
-function newAttempt({ fresh }: Canary, now: number): NonNullable<Canary['attempt']> {
-  return { upAt: now, goodBefore: fresh.requests - fresh.status500 }
+function newAttempt(canary: Canary, now: number): NonNullable<Canary['attempt']> {
+  return { upAt: now, goodBefore: countSuccesses(canary) }
+}
+
+/** Without status codes, every connection counts. */
+function countSuccesses({ fresh, countsResponses }: Canary): number {
+  return countsResponses ? fresh.good : fresh.requests
 }
 
 function collectVerdictInput(
@@ -215,23 +232,24 @@ function collectVerdictInput(
   kids: readonly Kid[],
   upAt: number,
 ): VerdictInput {
-  const { fresh, old, durationMs } = canary
+  const { fresh, old, durationMs, countsResponses } = canary
   // An on-demand pool replaces a crashed kid only when a client arrives, which may never happen.
   const isVacant = !isSideBySide(state) && kids.length === 0
   const attempt = canary.attempt ?? (isVacant ? newAttempt(canary, now) : undefined)
   const { lastAt, responses } = state.traffic
   // A connection is counted when it starts, but counts as good only once it has ended.
-  const unfinishedCount = canary.countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)
+  const unfinishedCount = countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)
   const isManualTest =
     lastAt <= canary.beganAt && Math.max(responses, state.counters.accepted) < minTrafficRequests
   return {
     fresh,
     old,
+    countsResponses,
     durationMs,
     ageMs: now - upAt,
     attempt: attempt && {
       ageMs: now - attempt.upAt,
-      goodResponses: fresh.requests - fresh.status500 - unfinishedCount - attempt.goodBefore,
+      goodResponses: countSuccesses(canary) - unfinishedCount - attempt.goodBefore,
     },
     isQuiet: isManualTest || now >= lastAt + quietAfterMs,
   }
@@ -252,11 +270,13 @@ function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean
   return silentKids.length === 0 && !kids.some(isCrashing)
 }
 
-function passCanary(step: Step, rollout: Rollout, canary: Canary): void {
+function acceptCanary(step: Step, rollout: Rollout, canary: Canary): void {
   const { generation } = rollout
-  const { durationMs, isPromoted, fresh } = canary
+  const { durationMs, isPromoted, fresh, old, countsResponses } = canary
+  const evidence = { fresh, old, countsResponses }
+  rollout.check = evidence
   endCheck(rollout)
-  step.effects.push({ type: 'canaryPassed', generation, durationMs, isPromoted, ...fresh })
+  step.effects.push({ type: 'canaryAccepted', generation, durationMs, isPromoted, evidence })
   if (isSideBySide(step.state)) adoptCanary(step, rollout, canary)
   finishReloadIfDone(step)
 }

@@ -3,6 +3,7 @@
 import { InternalError } from '../../common/errors.js'
 import type { CoreSettings } from '../settings.js'
 import type { Canary } from './canary-record.js'
+import type { Evidence } from './verdict.js'
 
 export type RolloutPhase =
   | 'starting' // no new kid serves yet, so a failure undoes the reload
@@ -17,6 +18,18 @@ const nextPhases: Record<RolloutPhase, readonly RolloutPhase[]> = {
   halted: [],
 }
 
+/** Why a reload has no check, or one that ended before its verdict. */
+export type SkipReason =
+  | 'notRequested'
+  | 'noOldKids'
+  | 'noTraffic'
+  | 'acceptsItself' // the parent cannot observe a server that calls accept() itself
+  | 'mixedReleases' // a stuck reload has left no single baseline to compare with
+  | 'interrupted'
+
+/** What is known about a release that is being deployed. */
+export type CheckResult = { readonly skipped: SkipReason } | Evidence
+
 export interface Rollout {
   phase: RolloutPhase
   /** The new generation, and its settings. */
@@ -26,6 +39,7 @@ export interface Rollout {
   readonly previous: { readonly generation: number; readonly settings: CoreSettings }
   /** The check on real traffic. Undefined if the rollout has none, and after its verdict. */
   canary: Canary | undefined
+  check: CheckResult
   /** How many new kids may be starting at once. */
   maxStarting: number
   /** Consecutive new kids that failed to start. */
@@ -41,7 +55,7 @@ interface RolloutState<Record> {
 }
 
 export function newRollout(
-  plan: Pick<Rollout, 'generation' | 'settings' | 'previous' | 'canary'>,
+  plan: Pick<Rollout, 'generation' | 'settings' | 'previous' | 'canary' | 'check'>,
 ): Rollout {
   return { ...plan, phase: 'starting', maxStarting: 1, startFailures: 0, switchAt: undefined }
 }

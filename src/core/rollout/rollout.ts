@@ -7,7 +7,11 @@ import { isPoolMember } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
 import { compareLoad } from '../kids/load.js'
-import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
+import {
+  isNearConnectionLimit,
+  markForConnectionLimit,
+  markForReplacement,
+} from '../kids/recycling.js'
 import { drainKid, drainKidPromptly, killKid } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
 import { newFinishedKids, type State } from '../state.js'
@@ -15,7 +19,13 @@ import { census, type Step } from '../step.js'
 import { isWorker, markForking } from '../units/members.js'
 import { rolloutKids } from './canary-kids.js'
 import type { Canary } from './canary-record.js'
-import { enterPhase, newRollout, poolRollout, type Rollout } from './rollout-record.js'
+import {
+  enterPhase,
+  newRollout,
+  poolRollout,
+  type Rollout,
+  type SkipReason,
+} from './rollout-record.js'
 import { replacesInPlace, strategyOf, switchesAtOnce } from './strategies.js'
 
 /** A reload counts as stuck after this many consecutive new kids have failed to start. */
@@ -25,13 +35,16 @@ const maxStartFailures = 3
  * Begins a reload, which spawns as many new kids as there are old ones. A reload in progress just
  * continues, unless its new kids are already serving: then they are replaced too.
  */
-export function beginRollout(step: Step, settings: CoreSettings, canary?: Canary): void {
+export function beginRollout(step: Step, settings: CoreSettings, plan: Canary | SkipReason): void {
   const { state } = step
   if (state.phase === 'parked') state.phase = 'running'
   if (state.phase !== 'running' || state.rollout?.phase === 'starting') return
   const { generations } = state
   const previous = { generation: generations.current, settings: state.settings }
-  const rollout = newRollout({ generation: ++generations.last, settings, previous, canary })
+  const canary = typeof plan === 'string' ? undefined : plan
+  // A canary replaces this result if it reaches its verdict.
+  const check = { skipped: typeof plan === 'string' ? plan : 'interrupted' } as const
+  const rollout = newRollout({ generation: ++generations.last, settings, previous, canary, check })
   state.rollout = rollout
   if (canary === undefined || !strategyOf(settings).checksSideBySide) makeCurrent(step, rollout)
 }
@@ -214,7 +227,7 @@ export function failReload(step: Step, dead: Kid): void {
     } else if (kid.replaceReason === 'reload' && kid.generation === state.generations.current) {
       kid.replaceReason = ''
       // The kid may have had another reason to be replaced. Check it again.
-      if (kid.taken >= kid.recycleThreshold) markForReplacement(kid, 'maxConnections')
+      if (kid.taken >= kid.recycleThreshold) markForConnectionLimit(kid)
     }
   }
   effects.push({ type: 'reloadFailed', generation: failedGeneration, kid: dead.number })
@@ -226,7 +239,8 @@ export function failReload(step: Step, dead: Kid): void {
  */
 export function finishReloadIfDone(step: Step): void {
   const { state, effects } = step
-  const phase = state.rollout?.phase
+  if (state.rollout === undefined) return
+  const { phase, check } = state.rollout
   if ((phase !== 'replacing' && phase !== 'halted') || state.pool.initialKidsLeft > 0) return
   // Do not wait for pending kids: if kids are short-lived, there is always one.
   const isOld = (kid: Kid) => !isExiting(kid) && kid.generation !== state.generations.current
@@ -235,5 +249,5 @@ export function finishReloadIfDone(step: Step): void {
   if (phase === 'halted') return
   for (const kid of state.kids.values())
     if (isPromotedCanary(state, kid)) drainReplacedKid(step, kid)
-  effects.push({ type: 'reloaded', generation: state.generations.current })
+  effects.push({ type: 'reloaded', generation: state.generations.current, check })
 }

@@ -8,6 +8,7 @@ import type { Step } from '../step.js'
 import { canServe } from '../units/members.js'
 import { rolloutKids } from './canary-kids.js'
 import type { Canary } from './canary-record.js'
+import { countAnswered } from './verdict.js'
 
 /*
  * Without this, the warmest kid would get all connections of a lightly loaded server, and a proxy
@@ -17,6 +18,12 @@ import type { Canary } from './canary-record.js'
  * The default check gets as many requests as all old kids together, which gives the fastest
  * verdict. A long canary gets as many as one old kid.
  */
+
+/** A release that does not answer gets this many requests, and then one more per second. */
+const maxUnanswered = 10
+/** If no request has reached the canary after this long, the old kids close idle connections. */
+const closeIdleAfterMs = 5_000
+const goldenRatio = (1 + Math.sqrt(5)) / 2
 
 /** Whether a kid is up and accepts clients. */
 export function isServing(kid: Kid): boolean {
@@ -38,11 +45,21 @@ function trafficDeficit(state: State, canary: Canary): number {
 }
 
 /** Decides which release gets the next connections. Call this before kids are ordered. */
-export function updateTrafficShare(state: State, canary: Canary): void {
-  canary.wantsTraffic = trafficDeficit(state, canary) >= 0
+export function updateTrafficShare({ state, now }: Step, canary: Canary): void {
+  // Strict turns would give one release all requests of a client that alternates with another, such
+  // as a bot on a broken route. This offset from -1 to 1 has no period.
+  const offset = 2 * ((canary.fresh.requests * goldenRatio) % 1) - 1
+  canary.wantsTraffic = trafficDeficit(state, canary) >= offset && isAnswering(canary, now)
 }
 
-/** Tie-breaker between equally loaded kids: the lower rank is ordered first. */
+/** Limits the cost of a release that never answers. Each answer earns it one more open request. */
+function isAnswering({ fresh, countsResponses, upAt = 0 }: Canary, now: number): boolean {
+  const answered = countAnswered(fresh)
+  const allowed = maxUnanswered + answered + (now - upAt) / 1_000
+  return !countsResponses || fresh.requests - answered + 1 <= allowed
+}
+
+/** The kid with the lower rank is ordered first. */
 export function canaryRank({ rollout }: State, { generation }: Kid): number {
   if (rollout?.canary === undefined || generation !== rollout.generation) return 0
   return rollout.canary.wantsTraffic ? -1 : 1
@@ -61,8 +78,23 @@ export function rebalanceKeepAliveClients(
   const servingCanaryKid = rolloutKids(state).find(isServing)
   if (servingCanaryKid === undefined || countOldKids(state) === 0) return
   const deficit = trafficDeficit(state, canary)
-  if (Math.abs(deficit) < 1) return
+  if (Math.abs(deficit) < 1 || (deficit > 0 && !isAnswering(canary, step.now))) return
+  closeIdleIfStarved(step, canary)
   const kid = deficit < 0 ? servingCanaryKid : busiestOld && state.kids.get(busiestOld)
   if (!kid || !isServing(kid) || kid.parked + kid.held === 0 || !tryReserveNotice(kid)) return
   effects.push({ type: 'rebalance', kid: kid.number })
+}
+
+/**
+ * A proxy opens a connection only when it has no idle one. After a burst it may have so many that
+ * closing one per response would outlast the check. A reload would close them soon in any case.
+ */
+function closeIdleIfStarved({ state, now, effects }: Step, canary: Canary): void {
+  const { fresh, upAt = now, hasClosedIdle } = canary
+  if (hasClosedIdle || fresh.requests > 0 || now < upAt + closeIdleAfterMs) return
+  canary.hasClosedIdle = true
+  for (const kid of state.kids.values()) {
+    if (isServing(kid) && kid.parked > 0 && tryReserveNotice(kid))
+      effects.push({ type: 'trim', kid: kid.number })
+  }
 }

@@ -1,15 +1,28 @@
 /**
- * Decides whether a new release passes or fails. The thresholds are documented in docs/deploys.md.
+ * Decides whether a new release passes, fails or could not be checked. The thresholds are
+ * documented in docs/deploys.md.
  */
 
-/** The responses of one release since the canary began. */
+import { fisherExact, type TrialCounts } from './fisher.js'
+
+/** What became of the requests of one release since the canary began. */
 export interface ResponseCounts {
-  /** For protocols without status codes, these are connections. */
+  /** All requests that it has received. For protocols without status codes, the connections. */
   readonly requests: number
-  /** Responses with status 500. */
-  readonly status500: number
-  /** Responses with any 5xx status except 503, which apps send on purpose. */
-  readonly errors: number
+  readonly good: number
+  /** Answered with 500, 502 or 504, or destroyed by the app without a response. */
+  readonly failed: number
+  /** Answered with another 5xx status, such as 503, which apps send on purpose. */
+  readonly neutral: number
+  /**
+   * These three have waited far longer than the old release's requests usually do. Then they were
+   * answered, or their clients gave up, or they are still waiting.
+   */
+  readonly late: number
+  readonly timedOut: number
+  readonly overdue: number
+  /** The part of `overdue` that has waited for at least `minStalledMs`. */
+  readonly stalled: number
 }
 
 /** The response and crash counts of one release. */
@@ -18,10 +31,28 @@ export interface ReleaseStats extends ResponseCounts {
   readonly crashes: number
 }
 
-/** The input of `judgeRelease`. */
-export interface VerdictInput {
+export const noStats: ReleaseStats = {
+  requests: 0,
+  good: 0,
+  failed: 0,
+  neutral: 0,
+  late: 0,
+  timedOut: 0,
+  overdue: 0,
+  stalled: 0,
+  crashes: 0,
+}
+
+/** What is known about both releases. */
+export interface Evidence {
   readonly fresh: ReleaseStats
   readonly old: ReleaseStats
+  /** Whether kids classify their requests. If not, only connections and crashes are known. */
+  readonly countsResponses: boolean
+}
+
+/** The input of `judgeRelease`. */
+export interface VerdictInput extends Evidence {
   /** How long the canary should run; 0 for the default check. */
   readonly durationMs: number
   /** Time since the first canary kid came up. */
@@ -35,39 +66,145 @@ export interface VerdictInput {
   readonly isQuiet: boolean
 }
 
-export type CanaryFailure = 'crashes' | 'status500' | 'errorRate'
-export type Verdict = 'wait' | 'pass' | CanaryFailure
+export type CanaryFailure = 'crashes' | 'failures' | 'errorRate'
+export type Decision = 'wait' | 'deploy' | CanaryFailure
 
-/** An attempt passes after this time, or after this many good responses. */
+/** What a finished check knows about a release that is deployed. Only `passed` vouches for it. */
+export type Assessment =
+  | 'passed'
+  | 'noRequests' // none has reached the new release
+  | 'noGoodResponse'
+  | 'inconclusive' // the evidence is against the release, but too thin to reject it
+  | 'noStatusCodes' // only crashes could have been seen
+
+/** An attempt may end after this time, or after this many good responses. */
 export const checkDurationMs = 3_000
 const enoughGoodResponses = 20
+/** A check goes on for this long while it has only bad news, or none. */
+export const maxCheckDurationMs = 30_000
+
+/** A request that is still waiting may yet be answered, so it rejects a release only after this. */
+export const minStalledMs = 16_000
+/** For this long, clients that give up do not reject a release, because its caches may be cold. */
+const warmUpMs = 10_000
 
 /** One crash may be bad luck; a second one confirms it. */
 export const minCrashes = 2
 const minErrors = 10
+/** Enough at the end of a check, if the new release has done nothing but fail. */
+const minErrorsWithoutSuccess = 5
 
 const maxCrashPValue = 0.01
-const maxStatus500PValue = 1e-4
+const maxFailurePValue = 1e-4
 /** Stricter, because a long canary repeats the test thousands of times as its counts grow. */
 const maxErrorRatePValue = 1e-6
 /**
  * With millions of requests even a tiny difference is significant, so also require a large effect.
  */
 const minErrorRateRatio = 1.5
+/** Failure rates that differ by less are the same for the default check. */
+const minRateDifference = 0.1
 
-export function judgeRelease(input: VerdictInput): Verdict {
-  const { fresh, old, durationMs, ageMs, attempt, isQuiet } = input
-  const isLong = durationMs > 0
-  if (crashesMoreOften(fresh, old)) return 'crashes'
-  if ((!isLong || ageMs <= checkDurationMs) && mostlyAnswers500(fresh, old)) return 'status500'
-  if (isLong && hasHigherErrorRate(fresh, old)) return 'errorRate'
+/** The wait from which a request counts as far longer than usual for the old release. */
+export function overdueAfterMs(oldMedianMs: number): number {
+  return Math.max(500, 10 * oldMedianMs)
+}
+
+/** Requests that are known to have gone wrong. */
+export function countErrors({ failed, timedOut }: ResponseCounts): number {
+  return failed + timedOut
+}
+
+/** Requests that the app has dealt with, well or badly. */
+export function countAnswered({ good, failed, neutral }: ResponseCounts): number {
+  return good + failed + neutral
+}
+
+export function judgeRelease(input: VerdictInput): Decision {
+  const { fresh, old, durationMs, ageMs, attempt, isQuiet, countsResponses } = input
+  const failure = findFailure(input)
+  if (failure !== undefined) return failure
   if (ageMs < durationMs) return 'wait'
   // The new release crashes, but so does the old one. Further attempts might never last long
   // enough.
-  if (fresh.crashes >= minCrashes) return 'pass'
+  if (fresh.crashes >= minCrashes) return 'deploy'
   if (attempt === undefined) return 'wait'
   const isOver = attempt.goodResponses >= enoughGoodResponses || attempt.ageMs >= checkDurationMs
-  return isOver || isQuiet ? 'pass' : 'wait'
+  if (!isOver && !isQuiet) return 'wait'
+  if (!countsResponses || ageMs >= maxCheckDurationMs) return 'deploy'
+  const awaitsFirstResponse = !isQuiet && countAnswered(fresh) === 0 && countAnswered(old) > 0
+  return awaitsFirstResponse || isSuspect(input) ? 'wait' : 'deploy'
+}
+
+export function assessRelease(evidence: Evidence): Assessment {
+  const { fresh, countsResponses } = evidence
+  if (fresh.requests === 0) return 'noRequests'
+  if (!countsResponses) return 'noStatusCodes'
+  if (fresh.good === 0) return 'noGoodResponse'
+  return fresh.crashes >= minCrashes || isSuspect(evidence) ? 'inconclusive' : 'passed'
+}
+
+function findFailure(input: VerdictInput): CanaryFailure | undefined {
+  const { fresh, old, durationMs, ageMs } = input
+  if (crashesMoreOften(fresh, old)) return 'crashes'
+  const unanswered = fresh.stalled + (ageMs >= warmUpMs ? fresh.timedOut : 0)
+  const failures = compareFailures(input)
+  const failuresAndWaits = compareFailuresAndWaits(input, unanswered)
+  if (ageMs < maxCheckDurationMs || durationMs === 0) {
+    if (mostlyFails(failures) || mostlyFails(failuresAndWaits)) return 'failures'
+  }
+  const hasOnlyFailed =
+    fresh.good + fresh.neutral === 0 && fresh.failed + unanswered >= minErrorsWithoutSuccess
+  if (ageMs >= maxCheckDurationMs && hasOnlyFailed) {
+    const baseline = (fresh.failed >= minErrorsWithoutSuccess ? failures : failuresAndWaits)[1]
+    if (old.good > 0 && rateOf(baseline) < 1 / 2) return 'failures'
+  }
+  if (durationMs === 0) return undefined
+  // Later on, requests that are still waiting are left out: a canary may be slower.
+  const errors = compareFailuresAndWaits(input, ageMs >= warmUpMs ? fresh.timedOut : 0)
+  return hasHigherErrorRate(failures) || hasHigherErrorRate(errors) ? 'errorRate' : undefined
+}
+
+/** Whether the evidence so far speaks against the new release. */
+function isSuspect(evidence: Evidence): boolean {
+  const { fresh } = evidence
+  const failures = compareFailures(evidence)
+  // A few failures may be the start of many.
+  if (isWorse(failures) && fresh.good < enoughGoodResponses) return true
+  const withWaits = compareFailuresAndWaits(evidence, fresh.timedOut + fresh.overdue)
+  return [failures, withWaits].some((each) => isWorse(each) && rateOf(each[0]) >= 1 / 2)
+}
+
+type Comparison = readonly [fresh: TrialCounts, old: TrialCounts]
+
+function compareFailures({ fresh, old }: Evidence): Comparison {
+  return [
+    { failed: fresh.failed, total: countAnswered(fresh) },
+    { failed: old.failed, total: countAnswered(old) },
+  ]
+}
+
+/**
+ * Also counts `unanswered` requests against the new release. On the other side is every long wait
+ * at the old release, however it has ended: if long polls are normal there, they prove nothing.
+ */
+function compareFailuresAndWaits({ fresh, old }: Evidence, unanswered: number): Comparison {
+  const oldUnanswered = old.timedOut + old.overdue
+  return [
+    { failed: fresh.failed + unanswered, total: countAnswered(fresh) + unanswered },
+    {
+      failed: Math.min(countAnswered(old), old.failed + old.late) + oldUnanswered,
+      total: countAnswered(old) + oldUnanswered,
+    },
+  ]
+}
+
+function rateOf({ failed, total }: TrialCounts): number {
+  return failed / Math.max(1, total)
+}
+
+function isWorse([fresh, old]: Comparison): boolean {
+  return rateOf(fresh) > rateOf(old) + minRateDifference
 }
 
 function crashesMoreOften(fresh: ReleaseStats, old: ReleaseStats): boolean {
@@ -79,69 +216,13 @@ function crashesMoreOften(fresh: ReleaseStats, old: ReleaseStats): boolean {
   return old.crashes === 0 || fisherExact(toTrialCounts(fresh), toTrialCounts(old)) < maxCrashPValue
 }
 
-function mostlyAnswers500(fresh: ResponseCounts, old: ResponseCounts): boolean {
-  if (fresh.status500 < minErrors || fresh.status500 * 2 <= fresh.requests) return false
-  return pValueFor('status500', fresh, old) < maxStatus500PValue
+function mostlyFails(comparison: Comparison): boolean {
+  const [fresh, old] = comparison
+  if (fresh.failed < minErrors || rateOf(fresh) <= 1 / 2 || !isWorse(comparison)) return false
+  return fisherExact(fresh, old) < maxFailurePValue
 }
 
-function hasHigherErrorRate(fresh: ResponseCounts, old: ResponseCounts): boolean {
-  if (fresh.errors < minErrors) return false
-  if (fresh.errors * old.requests < minErrorRateRatio * old.errors * fresh.requests) return false
-  return pValueFor('errors', fresh, old) < maxErrorRatePValue
-}
-
-function pValueFor(
-  count: 'status500' | 'errors',
-  fresh: ResponseCounts,
-  old: ResponseCounts,
-): number {
-  return fisherExact(
-    { failed: fresh[count], total: fresh.requests },
-    { failed: old[count], total: old.requests },
-  )
-}
-
-/* Fisher's exact test, one-sided: does one group fail more often than another? */
-
-/** The number of trials in a group, and how many of them failed. */
-export interface TrialCounts {
-  readonly failed: number
-  readonly total: number
-}
-
-/** Caps the computation. Only millions of failures at nearly equal rates need more terms. */
-const maxTerms = 10_000
-
-/**
- * The p-value: the probability that `suspect` gets at least its number of failures by chance, if
- * both groups really fail equally often. It is 1 if `suspect` does not fail more often.
- */
-export function fisherExact(suspect: TrialCounts, baseline: TrialCounts): number {
-  if (suspect.failed * baseline.total <= baseline.failed * suspect.total) return 1
-  const totalFailures = suspect.failed + baseline.failed
-  // The upper tail of the hypergeometric distribution. Each term follows from the one before.
-  let term = Math.exp(
-    logChoose(suspect.total, suspect.failed) +
-      logChoose(baseline.total, baseline.failed) -
-      logChoose(suspect.total + baseline.total, totalFailures),
-  )
-  let sum = term
-  const last = Math.min(suspect.total, totalFailures, suspect.failed + maxTerms)
-  for (let k = suspect.failed; k < last && term > sum * Number.EPSILON; k++) {
-    term *=
-      ((suspect.total - k) * (totalFailures - k)) /
-      ((k + 1) * (baseline.total - totalFailures + k + 1))
-    sum += term
-  }
-  return Math.min(1, sum)
-}
-
-function logChoose(n: number, k: number): number {
-  return logFactorial(n) - logFactorial(k) - logFactorial(n - k)
-}
-
-function logFactorial(n: number): number {
-  if (n < 20) return n < 2 ? 0 : Math.log(n) + logFactorial(n - 1)
-  // Stirling's series. From 20 on, its error is below 1e-9.
-  return n * Math.log(n) - n + Math.log(2 * Math.PI * n) / 2 + 1 / (12 * n) - 1 / (360 * n ** 3)
+function hasHigherErrorRate([fresh, old]: Comparison): boolean {
+  if (fresh.failed < minErrors || rateOf(fresh) < minErrorRateRatio * rateOf(old)) return false
+  return fisherExact(fresh, old) < maxErrorRatePValue
 }

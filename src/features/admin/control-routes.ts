@@ -5,7 +5,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { reasonOf } from '../../common/errors.js'
-import { isFrozen } from '../../core/pool/freeze.js'
+import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import { getOptionRow, type LogLevel } from '../../options/registry.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import type { ServerView } from '../../parent/server/server-view.js'
@@ -48,7 +48,7 @@ export function createControlRoutes(
     '/reload': async ({ query }) => {
       const mode = parseReloadMode(query)
       await conflictOnFailure(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
-      return { body: { ok: true, warnings: reloadWarnings() } }
+      return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
     },
     // Like /reload, with the variables in the body.
     '/environment': async ({ query, body }) => {
@@ -57,7 +57,7 @@ export function createControlRoutes(
         throw new HttpError(409, 'only a service can update its environment')
       const [variables, mode] = [parseVariables(body), parseReloadMode(query)]
       await conflictOnFailure(() => service.reloadWithEnvironment(variables, mode))
-      return { body: { ok: true, warnings: reloadWarnings() } }
+      return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
     },
     '/promote': () => conflictOnFailure(() => server.promote()),
     '/rollback': async () => ({
@@ -85,7 +85,9 @@ export function createControlRoutes(
         throw new HttpError(400, 'node must be an absolute path')
       const update = node === null ? undefined : { node, variables: parseVariables(body || '{}') }
       await conflictOnFailure(() => (update ? service.upgradeWith(update) : service.upgrade()))
-      return { body: { ok: true, warnings: listWarnings(service.warnings()) } }
+      return {
+        body: { ok: true, ...server.lastReload, warnings: listWarnings(service.warnings()) },
+      }
     },
     '/park': () => {
       requireState(server, 'park')
@@ -103,7 +105,7 @@ export function createControlRoutes(
     },
     '/kids/N/recycle': ({ number }) => {
       const parent = requireKid(server, number)
-      if (isFrozen(parent.state)) {
+      if (isFrozenUntilReload(parent.state)) {
         throw new HttpError(409, 'the code on disk was rejected, and a replacement would load it')
       }
       parent.dispatch({ type: 'recycle', kid: number })

@@ -228,7 +228,7 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     const error = validateRequestHead(request)
     this.#isStream = false
     const relay = error === undefined ? router?.routeRequest(request, response, this) : undefined
-    const record = relay === undefined ? notes.begin(request, now, this.kid) : undefined
+    const record = relay === undefined ? notes.begin(response, now, this.kid) : undefined
     if (error !== undefined) {
       onResponseClose(response, () => this.#finishRecord(record, response))
       this.socket.emit('error', error)
@@ -264,7 +264,7 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     this.#openResponses?.delete(response)
     relay(() => {
       if (response === this.#latestResponse) this.#isRelaying = false
-      const record = this.#serverState.notes.begin(response.req, performance.now(), this.kid)
+      const record = this.#serverState.notes.begin(response, performance.now(), this.kid)
       response.once('close', () => this.#finishRecord(record, response))
       this.#openResponses?.add(response)
       this.#dispatchWithSlot(response, dispatch)

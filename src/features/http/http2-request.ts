@@ -35,7 +35,7 @@ export function recordHttp2Response(response: ServerResponse, observers: Request
   // Node.js may emit `request` after `checkContinue` for the same request.
   if (stream[responseOfStream] === response) return
   stream[responseOfStream] = response
-  const record = observers.begin(response.req, performance.now(), kidOf(response.req))
+  const record = observers.begin(response, performance.now(), kidOf(response.req))
   if (record !== undefined)
     onResponseClose(response, () =>
       observers.end(record, response, clientClosedStatus, performance.now()),

@@ -28,7 +28,7 @@ export interface RequestRecord {
 /** Receives the start and end of each request. */
 export interface RequestObserver<Data = unknown> {
   /** Called for a new request. The return value is passed to `onResponseEnd`. */
-  onRequest(request: IncomingMessage, begun: number, kid: Kid): Data
+  onRequest(request: IncomingMessage, begun: number, kid: Kid, response?: ServerResponse): Data
   /** Called when the response has been sent or the client has disconnected. */
   onResponseEnd?(kept: Data, record: RequestRecord, response: ServerResponse): void
 }
@@ -41,12 +41,13 @@ export class RequestObservers {
   }
 
   /** Reports a new request. Returns its record, or undefined if there are no observers. */
-  begin(request: IncomingMessage, begun: number, kid: Kid): RequestRecord | undefined {
+  begin(response: ServerResponse, begun: number, kid: Kid): RequestRecord | undefined {
     if (this.#observers.length === 0) return undefined
+    const { req: request } = response
     const { method = '', url = '' } = request
     const observerResults: unknown[] = []
     for (const observer of this.#observers)
-      observerResults.push(observer.onRequest(request, begun, kid))
+      observerResults.push(observer.onRequest(request, begun, kid, response))
     return { begun, method, url, ended: 0, status: 0, kept: observerResults }
   }
 

@@ -6,6 +6,7 @@
 import { durationBucketsMs } from '../../protocol/duration-buckets.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { eventLoopRecordBytes } from '../../system/event-loop.js'
+import { outcomesOffset, outcomesSize } from './outcomes.js'
 
 /**
  * Each histogram bucket is divided into this many equal sub-buckets, for more precise percentiles.
@@ -25,10 +26,11 @@ export const entryVersion = 2
 export const entrySize = 8_192
 
 /**
- * The kid's event loop record follows the entry in the same file. An older parent's file has no
- * room for it.
+ * A kid's file holds the entry, the event loop record and the outcome record. An older parent's
+ * file ends before one of the last two.
  */
-export const entryFileSize = entrySize + eventLoopRecordBytes
+export const eventLoopRecordEnd = entrySize + eventLoopRecordBytes
+export const entryFileSize = outcomesOffset + outcomesSize
 
 /** Whether a built-in kid knows where requests begin and end. */
 export function recordsRequests({
@@ -41,8 +43,7 @@ export function recordsRequests({
 
 /**
  * The index of each numeric field, in units of 8 bytes. Those from `sum` to `history` describe
- * requests, and are reset after a warm-up. Index 127 is free. Beyond it, append to the file as
- * the event loop record does.
+ * requests, and are reset after a warm-up. Index 127 is free, and outcomes.ts has more room.
  */
 export const fieldIndex = {
   version: 0,
@@ -65,17 +66,14 @@ export const fieldIndex = {
    * The start time of the request on whose connection an uncaught error occurred; 0 if none did.
    */
   culprit: 122,
-  /** The number of responses with status 500, and with 503. */
+  /** The number of responses with status 500, and with 503. Only older parents read these. */
   status500: 123,
   status503: 124,
   /** When the last request ended. */
   lastEnded: 125,
-  /** One bit for each recent response, set if its status was 500. */
+  /** One bit for each recent response, set if its status was 500. Also for older parents. */
   history: 126,
 } as const
-
-/** The number of responses in `history`. */
-export const historyLength = 32
 
 /**
  * The layout of the records of running requests, which follow the numeric fields. Each has the
@@ -194,10 +192,6 @@ export function readEntry(bytes: Buffer) {
     slowest: endedAt(endOfRunning, fieldIndex.slowest, fieldIndex.slowestStatus)[0],
     /** The number of requests with a status of 500 or more. */
     failures,
-    status500: readNumber(fieldIndex.status500),
-    status503: readNumber(fieldIndex.status503),
-    /** How many of the last `historyLength` responses had status 500. */
-    recent500: (readNumber(fieldIndex.history) >>> 0).toString(2).replaceAll('0', '').length,
     /** Epoch milliseconds; 0 if no request has ended. */
     lastEndedAt: readNumber(fieldIndex.lastEnded) && epoch + readNumber(fieldIndex.lastEnded),
     /** The most recent failed requests, oldest first. */

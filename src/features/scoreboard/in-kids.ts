@@ -10,9 +10,15 @@ import { requestObservers } from '../../kid/runtime/requests.js'
 import { mapFile } from '../../system/descriptors.js'
 import { EventLoopRecorder } from '../../system/event-loop.js'
 import { currentConnectionContext } from '../http/async-context.js'
-import { requestObserversOf, serverObservers } from '../http/request-observers.js'
-import { entryFileSize, entrySize, recordsRequests } from './entry.js'
+import {
+  clientClosedStatus,
+  requestObserversOf,
+  serverObservers,
+} from '../http/request-observers.js'
+import { entryFileSize, entrySize, eventLoopRecordEnd, recordsRequests } from './entry.js'
 import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
+import { OutcomeWriter } from './kid/outcome-writer.js'
+import { classifyStatus } from './outcomes.js'
 
 export function attach({ inheritance }: KidProcess): KidFeature | undefined {
   // `cardFd` and `cardOffset` locate the entry. The names pass between releases.
@@ -23,10 +29,11 @@ export function attach({ inheritance }: KidProcess): KidFeature | undefined {
   closeSync(fd)
   if (memory === undefined) return undefined
   const eventLoop =
-    memory.byteLength < entryFileSize ? undefined : new EventLoopRecorder(memory, entrySize)
+    memory.byteLength < eventLoopRecordEnd ? undefined : new EventLoopRecorder(memory, entrySize)
   // Start measuring after the app has loaded, because no client waits for that.
   const startEventLoop = () => eventLoop?.start()
   if (!recordsRequests(inheritance.settings)) return { loaded: startEventLoop }
+  const outcomes = memory.byteLength < entryFileSize ? undefined : new OutcomeWriter(memory)
   let entry: EntryWriter | undefined
   // Created lazily, because writing the version marks this kid as one that records requests.
   const getEntry = () => {
@@ -37,21 +44,30 @@ export function attach({ inheritance }: KidProcess): KidFeature | undefined {
     entry?.blame(currentConnectionContext()?.requestStartedAt ?? 0),
   )
   serverObservers.push((server, isHttp) => {
-    if (isHttp) requestObserversOf(server).add(getEntry())
+    if (!isHttp) return
+    requestObserversOf(server).add(getEntry())
+    if (outcomes !== undefined) requestObserversOf(server).add(outcomes)
   })
   // Create it now, so that the parent knows before the first request.
   if (serves.kind === 'handler' && serves.protocol === 'scgi') getEntry()
   requestObservers.push(({ begun, method, url, id, waited }) => {
     const recordIndex = getEntry().begin(begun, method, url, id, waited)
-    return (status) =>
-      getEntry().onResponseEnd(recordIndex, {
-        begun,
-        ended: performance.now(),
-        status,
-        method,
-        url,
-      })
+    const request = outcomes?.begin(begun, method, url)
+    return (status) => {
+      const ended = performance.now()
+      getEntry().onResponseEnd(recordIndex, { begun, ended, status, method, url })
+      if (request)
+        outcomes?.end(
+          request,
+          status === clientClosedStatus ? undefined : classifyStatus(status),
+          ended,
+        )
+    }
   })
   // Warm-up requests did not come from clients, so reset the counters.
-  return { loaded: startEventLoop, warm: async () => resetRequestCounts(memory) }
+  const warm = async () => {
+    resetRequestCounts(memory)
+    outcomes?.reset()
+  }
+  return { loaded: startEventLoop, warm }
 }

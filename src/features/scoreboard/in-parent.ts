@@ -15,7 +15,7 @@ export interface RequestTracking {
 
 export function trackRequests(server: ServerView): RequestTracking {
   const scoreboard = new Scoreboard(server)
-  const canarySampler = new CanarySampler(server, (kid) => scoreboard.read(kid))
+  const canarySampler = new CanarySampler(server, (kid) => scoreboard.readWithOutcomes(kid))
   return {
     hooks: [scoreboard, canarySampler],
     figures: new ScoreboardFigures(server, scoreboard, canarySampler),

@@ -76,6 +76,7 @@ export class KidProcess {
       },
       closing: () => this.connections.crowd.close(),
       rebalance: () => this.connections.crowd.rebalance(),
+      trim: () => this.connections.crowd.trim(),
       hurry: () => this.drain.hurry(),
     })
     this.parts = {

@@ -9,7 +9,7 @@ export const deployOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     meaning:
-      'A reload first tries one new kid on real traffic for up to 3 s. It fails if that kid crashes, hangs or mostly responds with 500.',
+      'A reload first tries one new kid on real traffic for 3 s, or up to 30 s if in doubt. It fails if that kid crashes, hangs or fails most requests.',
     readers: ['parent'],
   },
   canary: {

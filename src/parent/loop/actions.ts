@@ -112,6 +112,7 @@ export class Actions {
     fifo: (command) => void this.#sendCommand(command.kid, command),
     room: (command) => void this.#sendCommand(command.kid, command),
     rebalance: (command) => void this.#sendCommand(command.kid, command),
+    trim: (command) => void this.#sendCommand(command.kid, command),
     closing: (command) => void this.#sendCommand(command.kid, command),
     unpark: (command) => {
       if (this.#sendCommand(command.kid, command)) this.#callbacks.onEffect(command)

@@ -3,6 +3,7 @@
 import type { CanaryCheck, Event } from '../../core/events.js'
 import { maxShedPerTurn } from '../../core/listeners/overload.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
+import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import type { Options } from '../../options/registry.js'
 import { usesOwnKid } from '../../options/serves.js'
 import { formatCommand } from '../../protocol/commands.js'
@@ -86,16 +87,21 @@ export class Parent extends AcceptLoop implements ParentView {
    * Marks a generation's release as failed. If the old generation is restored, call this
    * afterwards.
    */
-  rejectRelease(generation: number): void {
+  rejectRelease(generation: number, failedAt?: 'start'): void {
     this.releases.markFailed(this.state, generation)
     if (generation !== this.state.generations.current) {
-      this.rejectDirectory(this.releases.of(generation).directory)
+      this.rejectDirectory(this.releases.of(generation).directory, failedAt)
     }
   }
 
-  /** Marks the code in a directory as failed. Freezes the pool if new kids would load that code. */
-  rejectDirectory(directory: string): void {
-    if (this.releases.reject(this.state, directory)) this.dispatch({ type: 'freeze' })
+  /**
+   * Marks the code in a directory as failed. Freezes the pool if new kids would load that code. Code
+   * that only failed to start may be good, but that does not overrule an earlier verdict.
+   */
+  rejectDirectory(directory: string, failedAt?: 'start'): void {
+    const thawsOnStart = failedAt === 'start' && !isFrozenUntilReload(this.state)
+    if (this.releases.reject(this.state, directory, thawsOnStart))
+      this.dispatch({ type: 'freeze', thawsOnStart })
   }
 
   /**

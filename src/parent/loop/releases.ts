@@ -24,8 +24,10 @@ export interface ReleaseStatus {
   readonly next: string | undefined
   /** Whether the last reload failed with the same code that another reload would load. */
   readonly rejected: boolean
-  /** Whether kids are neither started nor recycled, because they would load rejected code. */
+  /** Whether the running kids are kept, because new ones would load rejected code. */
   readonly frozen: boolean
+  /** Whether that code only failed to start, so that the freeze ends when a new kid starts. */
+  readonly thawsOnStart: boolean
 }
 
 interface Generation {
@@ -119,18 +121,21 @@ export class Releases {
    * Records that a reload of `directory` has failed. Returns whether the next kid would load that
    * code anyway, as after an in-place deploy.
    */
-  reject({ generations, kids }: State, directory: string): boolean {
+  reject({ generations, kids }: State, directory: string, thawsOnStart = false): boolean {
     const entry = this.#getGeneration(generations.current)
     const { release } = entry
     entry.rejected = directory
     const followedDirectory = unpinnedReason(release) && nextDirectory(release)
     if ((followedDirectory ?? release.directory) !== directory) return false
     if ([...kids.values()].some(({ stage }) => stage === 'up')) {
-      this.#log(
-        `the code in ${directory} was rejected: no kids will be started or recycled until a reload succeeds`,
-      )
+      this.#log(`the code in ${directory} was rejected: ${describeFreeze(thawsOnStart)}`)
     }
     return true
+  }
+
+  /** Records that a kid has started from the code that had failed to. */
+  clearRejection({ generations }: State): void {
+    delete this.#getGeneration(generations.current).rejected
   }
 
   /** Marks a generation's release as failed, so that no rollback returns to it. */
@@ -175,6 +180,7 @@ export class Releases {
       next,
       rejected: rejected === (next ?? release.directory),
       frozen: isFrozen(state),
+      thawsOnStart: isFrozen(state) && state.pool.thawsOnStart,
     }
   }
 
@@ -183,6 +189,13 @@ export class Releases {
     if (entry === undefined) throw new InternalError(`no release for generation ${generation}`)
     return entry
   }
+}
+
+/** What a freeze means for the pool. */
+export function describeFreeze(thawsOnStart: boolean): string {
+  return thawsOnStart
+    ? 'the running kids are kept, and new ones are tried one at a time until one starts'
+    : 'no kids will be started or recycled until a reload succeeds'
 }
 
 /** Whether a new generation could start from this release. */

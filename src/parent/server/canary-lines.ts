@@ -1,5 +1,12 @@
 /** Formats the messages about a canary, for the log and for the caller of the reload. */
 
+import type { CheckResult, SkipReason } from '../../core/rollout/rollout-record.js'
+import {
+  type Assessment,
+  assessRelease,
+  countErrors,
+  type ResponseCounts,
+} from '../../core/rollout/verdict.js'
 import { formatDuration } from '../../options/durations.js'
 import {
   describeExit,
@@ -20,13 +27,69 @@ export function canaryUpLogLine({
   return ['info', { kid, generation }, text]
 }
 
-export function canaryPassedLogLine(effect: ReportedEffectOf<'canaryPassed'>): LogLine {
-  const { generation, durationMs, isPromoted, requests, errors } = effect
-  const outcome = isPromoted
-    ? 'was promoted'
-    : `has passed ${durationMs === 0 ? 'the check' : 'its canary'}`
-  const text = `generation ${generation} ${outcome}: ${errors} of ${requests} requests failed`
-  return ['info', { generation, requests, errors }, text]
+export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>): LogLine {
+  const { generation, durationMs, isPromoted, evidence } = effect
+  const fields = {
+    generation,
+    requests: evidence.fresh.requests,
+    errors: countErrors(evidence.fresh),
+  }
+  const { verdict, detail } = describeCheck(evidence)
+  if (isPromoted) return ['info', fields, `generation ${generation} was promoted: ${detail}`]
+  if (verdict === 'passed') {
+    const check = durationMs === 0 ? 'the check' : 'its canary'
+    return ['info', fields, `generation ${generation} has passed ${check}: ${detail}`]
+  }
+  return ['info', fields, `generation ${generation} was not checked: ${detail}`]
+}
+
+/** What a reload knows about the release that it has deployed. */
+export interface CheckReport {
+  readonly verdict: 'passed' | 'not checked'
+  /** The counts, or why there was no check. */
+  readonly detail: string
+}
+
+const skipTexts: Record<Exclude<SkipReason, 'notRequested'>, string> = {
+  noOldKids: 'no old kid was serving',
+  noTraffic: 'there was no traffic',
+  acceptsItself: 'the server accepts its connections itself',
+  mixedReleases: 'the last reload left kids of two releases running',
+  interrupted: 'the check was interrupted',
+}
+
+/** `whyNotRequested` is used if the reload did not ask for a check. */
+export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckReport {
+  if ('skipped' in check) {
+    const detail = check.skipped === 'notRequested' ? whyNotRequested : skipTexts[check.skipped]
+    return { verdict: 'not checked', detail }
+  }
+  const { fresh, old } = check
+  const crashes =
+    fresh.crashes === 0 ? '' : `; crashes: ${fresh.crashes} (old release: ${old.crashes})`
+  const counts = describeCounts(fresh, old)
+  const assessment = assessRelease(check)
+  const details: Record<Assessment, string> = {
+    passed: counts,
+    noRequests:
+      old.requests === 0
+        ? skipTexts.noTraffic
+        : `no request reached the new release (old release: ${old.requests})`,
+    noGoodResponse: `no good response; ${counts}`,
+    inconclusive: `too little evidence; ${counts}`,
+    noStatusCodes: `only crashes can be detected for this server; connections: ${fresh.requests}`,
+  }
+  const verdict = assessment === 'passed' ? 'passed' : 'not checked'
+  return { verdict, detail: details[assessment] + crashes }
+}
+
+/** Such as `3 of 20 requests failed, 2 got no response (old release: 0 of 21)`. */
+function describeCounts(fresh: ResponseCounts, old: ResponseCounts): string {
+  const describeOthers = ({ timedOut, overdue, neutral }: ResponseCounts) =>
+    (timedOut + overdue === 0 ? '' : `, ${timedOut + overdue} got no response`) +
+    (neutral === 0 ? '' : `, ${neutral} got 503 or similar`)
+  const oldCounts = `${old.failed} of ${old.requests}${describeOthers(old)}`
+  return `${fresh.failed} of ${fresh.requests} requests failed${describeOthers(fresh)} (old release: ${oldCounts})`
 }
 
 /** Describes the evidence against a release. `crashed` is the last of its kids that died. */
@@ -40,9 +103,7 @@ export function describeCanaryFailure(
     const counts = `${fresh.crashes} new kids crashed or hung under traffic (old release: ${old.crashes})`
     return `${counts}${crashedKid === undefined ? '' : `; ${describeCrash(crashedKid)}`}${error}`
   }
-  const count = failure === 'status500' ? 'status500' : 'errors'
-  const counts = `${fresh[count]} of ${fresh.requests} requests failed (old release: ${old[count]} of ${old.requests})`
-  return `${counts}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
+  return `${describeCounts(fresh, old)}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
 }
 
 function describeCrash({ kid, end, label = '' }: ExitedKid): string {

@@ -1,16 +1,18 @@
 /** The part of a server's status that shows a canary. */
 
-import type { ReleaseStats } from '../../core/rollout/verdict.js'
+import { countErrors, type ReleaseStats } from '../../core/rollout/verdict.js'
 import type { State } from '../../core/state.js'
 
 /** The statistics of one release since the canary began. */
 export interface ComparedRelease {
   /** The generation of the release's kids. */
   readonly generation: number
-  /** The requests answered; for protocols without status codes, the connections. */
+  /** The requests received; for protocols without status codes, the connections. */
   readonly requests: number
-  /** The responses with a 5xx status other than 503. */
+  /** The requests that failed, or whose clients gave up after an unusually long wait. */
   readonly errors: number
+  /** The requests that are still waiting for a response after an unusually long time. */
+  readonly unanswered: number
   /** How many of the release's kids crashed or were killed for being blocked. */
   readonly crashes: number
 }
@@ -33,11 +35,12 @@ export interface CanaryStatus {
 export function getCanaryStatus({ rollout }: State, epoch: number): CanaryStatus | undefined {
   if (rollout?.canary === undefined) return undefined
   const { canary } = rollout
-  const summarize = (generation: number, { requests, errors, crashes }: ReleaseStats) => ({
+  const summarize = (generation: number, stats: ReleaseStats) => ({
     generation,
-    requests,
-    errors,
-    crashes,
+    requests: stats.requests,
+    errors: countErrors(stats),
+    unanswered: stats.overdue,
+    crashes: stats.crashes,
   })
   return {
     durationMs: canary.durationMs,

@@ -16,7 +16,7 @@ import {
   pauseLogLine,
   type ReportedEffectOf,
 } from '../reporting/log-lines.js'
-import { canaryPassedLogLine, canaryUpLogLine } from './canary-lines.js'
+import { canaryAcceptedLogLine, canaryUpLogLine } from './canary-lines.js'
 import type { ConnectionReports } from './connection-reports.js'
 import { DegradationLog } from './degradations.js'
 import type { ServerLifecycle } from './lifecycle.js'
@@ -175,14 +175,18 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
     log: ({ maxKids }) => ['info', { maxKids }, `resized: at most ${maxKids} kids from now on`],
   },
   reloaded: {
-    event: 'reload',
-    act: ({ generation }, { reloads }) => reloads.onReloaded(generation),
+    event: ({ generation }) => ['reload', { generation }],
+    act: (notification, { reloads }) => reloads.onReloaded(notification),
   },
   reloadFailed: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   reloadStuck: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
+  thawed: {
+    log: ({ kid }) => ['info', { kid }, `the pool is no longer frozen: kid ${kid} has started`],
+    act: (_, { lifecycle: { parent } }) => parent?.releases.clearRejection(parent.state),
+  },
   canaryBegan: {},
   canaryUp: { event: 'canary', log: canaryUpLogLine },
-  canaryPassed: { log: canaryPassedLogLine },
+  canaryAccepted: { log: canaryAcceptedLogLine },
   canaryFailed: { act: (notification, { reloads }) => void reloads.onCanaryFailed(notification) },
   canaryAborted: { act: (notification, { reloads }) => reloads.onCanaryAborted(notification) },
   parked: {

@@ -35,15 +35,12 @@ export function validateReloadMode(mode: ReloadMode): void {
   )
 }
 
-/**
- * The canary check for a reload; undefined for none. @throws UsageError if a canary is not possible
- */
-export function resolveCanaryCheck(
-  options: Options,
-  mode: ReloadMode,
-  state: State,
-): CanaryCheck | undefined {
-  if (mode.force) return undefined
+/** The check that a reload asks for, or why it asks for none. */
+export type CheckPlan = CanaryCheck | { readonly whyNot: string }
+
+/** @throws UsageError if a canary is not possible */
+export function resolveCanaryCheck(options: Options, mode: ReloadMode, state: State): CheckPlan {
+  if (mode.force) return { whyNot: 'the reload was forced' }
   const requestedCanary = durationOrOff.read(mode.canary ?? 'off', 'canary')
   if (requestedCanary !== undefined) {
     const acceptsItself = options.serves.kind === 'server' || !state.settings.takesOrders
@@ -56,7 +53,8 @@ export function resolveCanaryCheck(
   }
   const durationMs = mode.canary === undefined ? options.canary : requestedCanary
   if (durationMs !== undefined) return { durationMs }
-  return options.reloadCheck === 'on' && hasClients(options) ? { durationMs: 0 } : undefined
+  if (options.reloadCheck === 'off') return { whyNot: 'reloadCheck is off' }
+  return hasClients(options) ? { durationMs: 0 } : { whyNot: 'listen is off' }
 }
 
 function canaryBlockedByState(state: State): string | undefined {

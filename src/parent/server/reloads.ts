@@ -4,7 +4,6 @@
  */
 
 import { KidError, reasonOf, UsageError } from '../../common/errors.js'
-import type { CanaryCheck } from '../../core/events.js'
 import { keepsIndexZero } from '../../core/pool/pool.js'
 import { isSideBySide, poolRollout } from '../../core/rollout/rollout-record.js'
 import { findUnreloadableChanges, type Options } from '../../options/registry.js'
@@ -14,11 +13,16 @@ import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Parent } from '../loop/parent.js'
 import { assertRestorable, isRestorable, nextDirectory } from '../loop/releases.js'
 import type { ReportedEffectOf } from '../reporting/log-lines.js'
-import { describeCanaryFailure } from './canary-lines.js'
+import { type CheckReport, describeCanaryFailure, describeCheck } from './canary-lines.js'
 import type { ChangeQueue } from './change-queue.js'
 import type { DeadKid } from './early-deaths.js'
 import type { ServerLifecycle } from './lifecycle.js'
-import { type ReloadMode, resolveCanaryCheck, validateReloadMode } from './reload-mode.js'
+import {
+  type CheckPlan,
+  type ReloadMode,
+  resolveCanaryCheck,
+  validateReloadMode,
+} from './reload-mode.js'
 import { isRunning, outcomeOf } from './states.js'
 import { assertNotKidWritable } from './writable-paths.js'
 
@@ -35,13 +39,24 @@ export interface RollbackResult {
   readonly message: string
 }
 
+/** What a successful reload has deployed, and what it knows about that. */
+export interface ReloadReport {
+  /** The directory of the release, with symlinks resolved. */
+  readonly release: string
+  readonly check: CheckReport
+}
+
 export class Reloads {
+  /** Undefined until a reload has succeeded. */
+  lastReport: ReloadReport | undefined
   readonly changes: ChangeQueue
   readonly #lifecycle: ServerLifecycle
   /** The result of the current or last reload. */
   #reloadResult = new Deferred()
   /** The abort signal of that reload. */
   #reloadAbortSignal = new AbortController().signal
+  /** Why that reload has asked for no check. */
+  #whyNotChecked: string | undefined
   /** The last kid of the release under test that has died. */
   #deadCanary: DeadKid | undefined
 
@@ -141,7 +156,7 @@ export class Reloads {
   /** Reloads an earlier release unchanged, within the queued change that owns `signal`. */
   async #restore(release: Release, signal: AbortSignal): Promise<void> {
     assertRestorable(release)
-    await this.#beginReload(this.#runningParent(), release, signal)
+    await this.#beginReload(this.#runningParent(), release, signal, { whyNot: 'it is a rollback' })
   }
 
   /** Reports a reload whose options are unreadable or invalid. */
@@ -151,8 +166,13 @@ export class Reloads {
   }
 
   /** Completes a reload whose new kids have taken over. */
-  onReloaded(generation: number): void {
-    this.#lifecycle.reporter.logger.info(`reloaded: generation ${generation} is serving`)
+  onReloaded({ generation, check }: ReportedEffectOf<'reloaded'>): void {
+    const { directory } = (this.#lifecycle.parent as Parent).releases.of(generation)
+    this.lastReport = { release: directory, check: describeCheck(check, this.#whyNotChecked) }
+    this.#lifecycle.reporter.logger.info(
+      { ...this.lastReport },
+      `reloaded: generation ${generation} is serving`,
+    )
     this.#lifecycle.notifyReloadEnded(true)
     this.#reloadResult.settle()
   }
@@ -167,7 +187,7 @@ export class Reloads {
     this.#lifecycle.notifyReloadEnded(false)
     const createError = deaths.captureReloadFailure(kid, describeServing(parent), options)
     // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
-    if (!deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last)
+    if (!deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last, 'start')
     await parent?.actions.outputFlushed
     this.#failReload(result, createError())
   }
@@ -195,6 +215,7 @@ export class Reloads {
     const livingOutput = liveKid && parent.actions.processOf(liveKid.number)?.output
     const output =
       failure.failure === 'crashes' ? deadCanary?.output : (livingOutput ?? deadCanary?.output)
+    const { directory } = parent.releases.of(failure.generation)
     // Unless the canary ran side by side, the new options stay in effect for now.
     this.#lifecycle.notifyReloadEnded(failure.onRejection !== 'drainCanary')
     parent.rejectRelease(failure.generation)
@@ -204,7 +225,10 @@ export class Reloads {
       failure.onRejection === 'drainCanary'
         ? describeServing(parent)
         : await this.#undoSwitch(parent, failure.onRejection, signal)
-    this.#failReload(result, new KidError(`reload failed: ${evidence}; ${servingText}`))
+    this.#failReload(
+      result,
+      new KidError(`reload failed: ${evidence}; ${directory} failed the check; ${servingText}`),
+    )
   }
 
   /**
@@ -284,7 +308,7 @@ export class Reloads {
       // The code on disk is known to be broken, without even starting a kid.
       if (error instanceof KidError) {
         this.reportRejected(reasonOf(error))
-        parent.rejectDirectory(this.#lifecycle.createRelease(options).directory)
+        parent.rejectDirectory(this.#lifecycle.createRelease(options).directory, 'start')
       }
       throw error
     }
@@ -295,7 +319,7 @@ export class Reloads {
     parent: Parent,
     release: Release,
     signal: AbortSignal,
-    check?: CanaryCheck,
+    plan: CheckPlan,
   ): Promise<void> {
     const preparing = this.#lifecycle.prepare('reload', release.options)
     if (preparing.length > 0) {
@@ -313,7 +337,8 @@ export class Reloads {
     this.#reloadResult = result
     this.#reloadAbortSignal = signal
     this.#deadCanary = undefined
-    parent.reload(release, check)
+    this.#whyNotChecked = 'whyNot' in plan ? plan.whyNot : undefined
+    parent.reload(release, 'whyNot' in plan ? undefined : plan)
     // A change that was queued while the options were being read must not wait for a canary.
     if (this.changes.hasWaiting) parent.dispatch({ type: 'hurry' })
     this.changes.markOptionsApplied()

@@ -7,7 +7,7 @@ import type { Reporter } from '../reporting/reporter.js'
 import type { ConnectionReport } from './connection-reports.js'
 import type { Preforker } from './preforker.js'
 import type { ReloadMode } from './reload-mode.js'
-import type { RollbackResult } from './reloads.js'
+import type { ReloadReport, RollbackResult } from './reloads.js'
 import type { ServerState } from './states.js'
 
 /** The public API, and a read-only view of the inside. */
@@ -24,6 +24,8 @@ export interface ServerView extends Preforker {
   readonly reporter: Reporter
   /** The service that runs this server, if there is one. */
   readonly service: ServerService | undefined
+  /** What the last successful reload has deployed. */
+  readonly lastReload: ReloadReport | undefined
   /** Whether a new parent has taken over the listeners. */
   readonly hasHandedOver: boolean
   /** A kid's report on its connections; empty if it does not answer within `timeoutMs`. */

@@ -30,7 +30,7 @@ import {
 import { ServerLifecycle } from './lifecycle.js'
 import { createParentEvents } from './reactions.js'
 import type { ReloadMode } from './reload-mode.js'
-import { Reloads, type RollbackResult } from './reloads.js'
+import { type ReloadReport, Reloads, type RollbackResult } from './reloads.js'
 import type { ServerService, ServerView } from './server-view.js'
 import type { ServerState } from './states.js'
 import { readStatus, type ServerStatus } from './status.js'
@@ -109,6 +109,10 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     // End the canary now, because the server may keep running for stopDelay.
     this.reloads.abortCanary('the server is stopping')
     return closed
+  }
+
+  get lastReload(): ReloadReport | undefined {
+    return this.reloads.lastReport
   }
 
   async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {

@@ -132,6 +132,7 @@ export class Kid {
       interrupt: () => {},
       closing: () => this.runtime.crowd.close(),
       rebalance: () => this.runtime.crowd.rebalance(),
+      trim: () => this.runtime.crowd.trim(),
       hurry: () => {},
     })
     const sendStatus = (status: Status) => this.loop.dispatch({ type: 'tell', status })

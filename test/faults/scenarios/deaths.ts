@@ -252,7 +252,7 @@ export const deathRows: readonly Row[] = [
       // Each sweep kills at most the three other kids.
       assert.ok(spawnCount <= 4 + 3 * (10 * seconds + 2), `${spawnCount} spawns in ${seconds} s`)
       // If the first kid of a reload was killed, its code counts as rejected and the pool freezes.
-      const isFrozen = server.lines(/was rejected: no kids will be started/).length > 0
+      const isFrozen = server.lines(/was rejected: /).length > 0
       assert.ok(spawnCount >= 7 || isFrozen, `${spawnCount} spawns`)
       await server.logged(/pausing spawns for \d+ s$|ended by SIGKILL/)
     },

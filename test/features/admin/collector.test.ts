@@ -155,8 +155,8 @@ test('canary report: a release is measured by its serving kids', async (t) => {
   const { requests } = emptyInputs()
   t.equal(buildCanaryReport(requests, undefined, []), null)
   requests.canaryResponseTime = (release, fraction) => (release === 'old' ? fraction : undefined)
-  const fresh = { generation: 2, requests: 0, errors: 0, crashes: 0 }
-  const old = { generation: 1, requests: 8, errors: 2, crashes: 0 }
+  const fresh = { generation: 2, requests: 0, errors: 0, crashes: 0, unanswered: 0 }
+  const old = { generation: 1, requests: 8, errors: 2, crashes: 0, unanswered: 0 }
   const report = buildCanaryReport(requests, { durationMs: 0, since: 0, new: fresh, old }, [
     { generation: 1, state: 'idle', rss: 10 },
     { generation: 1, state: 'busy', rss: 30 },

@@ -77,7 +77,7 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
 
 /** A canary of one minute that began ten seconds ago. The old release has had no request. */
 export function canaryReport(changes: Partial<CanaryReport> = {}): CanaryReport {
-  const release = { kids: 1, crashes: 0, rssPerKid: 50_000_000 }
+  const release = { kids: 1, crashes: 0, unanswered: 0, rssPerKid: 50_000_000 }
   return {
     durationMs: 60_000,
     since: now - 10_000,

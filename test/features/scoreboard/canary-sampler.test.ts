@@ -6,7 +6,7 @@ import {
   CanarySampler,
   ReleaseSums,
 } from '../../../src/features/scoreboard/parent/canary-sampler.js'
-import { setCanary } from '../../core/rollouts.js'
+import { responseCounts as counts, setCanary } from '../../core/rollouts.js'
 import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 import { KidEntry } from './kid-entry.js'
@@ -17,7 +17,7 @@ function setUp(t: Test) {
   const server = new ScriptedServer({}, { startKids: 3 })
   server.setKid(3, { generation: 2, isCanary: true, slots: 0 })
   const kids = [new KidEntry(), new KidEntry(), new KidEntry()] as const
-  const sampler = new CanarySampler(server.view, (kid) => kids[kid - 1]?.read())
+  const sampler = new CanarySampler(server.view, (kid) => kids[kid - 1]?.readWithOutcomes())
   const { state } = server.scenario
   const emit = (type: string, kid?: number) => sampler.onEvent({ type, kid } as ReportedEffect)
   const begin = ({ generation = 2, durationMs = 0, isSideBySide = true } = {}) => {
@@ -28,8 +28,6 @@ function setUp(t: Test) {
   const takeResponses = () => server.dispatched.splice(0).filter(({ type }) => type === 'responses')
   return { clock, server, kids, sampler, state, emit, begin, takeResponses }
 }
-
-const counts = (requests: number, errors = 0, status500 = 0) => ({ requests, errors, status500 })
 
 test('CanarySampler: counts each response since the start once, for its release', async (t) => {
   const { clock, server, kids, sampler, emit, begin, takeResponses } = setUp(t)
@@ -48,7 +46,7 @@ test('CanarySampler: counts each response since the start once, for its release'
   const responses = {
     type: 'responses',
     generation: 2,
-    fresh: counts(3, 1, 1),
+    fresh: counts(3, 1, { good: 1, neutral: 1 }),
     old: counts(4, 1),
     failingPath: 'GET /pay',
   }
@@ -84,10 +82,10 @@ test('CanarySampler: old kids that drain first are judged by their recent histor
   const { clock, kids, sampler, begin } = setUp(t)
   kids[0].respond(200).respond(500).respond(404)
   begin({ isSideBySide: false })
-  t.strictSame(sampler.sums?.old.responses, counts(3, 1, 1))
+  t.strictSame(sampler.sums?.old.responses([], 500), counts(3, 1))
   clock.now += 10_001
   begin({ isSideBySide: false })
-  t.strictSame(sampler.sums?.old.responses, counts(0))
+  t.strictSame(sampler.sums?.old.responses([], 500), counts(0))
 })
 
 test('CanarySampler: reports the recent traffic before a reload', async (t) => {
@@ -107,20 +105,44 @@ test('CanarySampler: reports the recent traffic before a reload', async (t) => {
   t.strictSame(traffic[1], [800, 2], 'a time in the future counts as now')
 })
 
+test("CanarySampler: a wait counts only if it is far longer than the old kids' requests", async (t) => {
+  for (const [oldDurationMs, expected] of [
+    [1, { timedOut: 1, overdue: 1, stalled: 0 }],
+    [400, { timedOut: 0, overdue: 0, stalled: 0 }],
+  ] as const) {
+    await t.test(`old requests take ${oldDurationMs} ms`, async (t) => {
+      const { clock, server, kids, begin, takeResponses } = setUp(t)
+      kids[0].respond(200, { durationMs: oldDurationMs })
+      begin()
+      server.setKid(3, { slots: 1 })
+      kids[2].respond(499, { durationMs: 100 }).respond(499, { durationMs: 900 })
+      kids[2].outcomes.begin(performance.now(), 'GET', '/cart?id=1')
+      clock.advance(1_000)
+      t.has(takeResponses().at(-1), { fresh: { requests: 3, good: 0, failed: 0, ...expected } })
+      clock.advance(16_000)
+      t.has(takeResponses().at(-1), { fresh: { overdue: 1, stalled: 1 }, failingPath: 'GET /cart' })
+    })
+  }
+})
+
 test('ReleaseSums: stays consistent, whatever a kid writes', async (t) => {
-  const entry = new KidEntry().respond(200).read()
+  const entry = new KidEntry().respond(200).readWithOutcomes()
+  const withOutcomes = (changes: object) => ({
+    ...entry,
+    outcomes: { ...entry.outcomes, ...changes },
+  })
   const afterChange = (changes: object, previous?: object) => {
     const sums = new ReleaseSums()
-    sums.addChange({ ...entry, ...changes }, previous && { ...entry, ...previous })
-    return sums.responses
+    sums.addChange(withOutcomes(changes), previous && withOutcomes(previous))
+    return sums.responses([], 500)
   }
   const afterHistory = (changes: object) => {
     const sums = new ReleaseSums()
-    sums.addHistory({ ...entry, ...changes })
-    return sums.responses
+    sums.addHistory(withOutcomes(changes).outcomes)
+    return sums.responses([], 500)
   }
-  t.strictSame(afterChange({}, { answers: [0, 9, 0, 0, 0] }), counts(0))
-  t.strictSame(afterChange({ status500: 2, status503: 1 }), counts(1))
-  t.strictSame(afterHistory({ recent500: 5 }), counts(1, 1, 1))
-  t.strictSame(afterHistory({ answers: [0, 100, 0, 0, 0] }), counts(32))
+  t.strictSame(afterChange({}, { good: 9, received: 9 }), counts(0))
+  t.strictSame(afterChange({ failed: 2 }), counts(3, 2))
+  t.strictSame(afterHistory({ recentlyFailed: 5 }), counts(1, 1))
+  t.strictSame(afterHistory({ good: 100 }), counts(32))
 })

@@ -20,11 +20,10 @@ test('EntryWriter: counts responses by status, until the end of a warm-up resets
     answers: [1, 1, 0, 1, 4],
     sum: 7,
     failures: 4,
-    status500: 2,
-    status503: 1,
-    recent500: 2,
     lastEndedAt: performance.timeOrigin + 50,
   })
+  const fields = new Float64Array(kid.memory)
+  t.strictSame([fields[123], fields[124], fields[126]], [2, 1, 0b1100], 'older parents read these')
   resetRequestCounts(kid.memory)
   t.strictSame(kid.read(), empty)
 })

@@ -1,14 +1,19 @@
 /** What a kid records in the file that its parent has passed, including an older parent's. */
 
 import { fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer, type IncomingMessage } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import {
   requestObserversOf,
   serverObservers,
 } from '../../../src/features/http/request-observers.js'
-import { entryFileSize, entrySize, readEntry } from '../../../src/features/scoreboard/entry.js'
+import {
+  entryFileSize,
+  entrySize,
+  eventLoopRecordEnd,
+  readEntry,
+} from '../../../src/features/scoreboard/entry.js'
 import { attach } from '../../../src/features/scoreboard/in-kids.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
@@ -51,11 +56,17 @@ test('scoreboard in a kid: an HTTP kid records once it has an HTTP server', asyn
   t.equal(read(), undefined)
   onServer?.(server, true)
   const request = { method: 'GET', url: '/a', rawHeaders: [] } as unknown as IncomingMessage
-  requestObserversOf(server).begin(request, 1, { waited: 7 } as Kid)
+  requestObserversOf(server).begin({ req: request } as ServerResponse, 1, { waited: 7 } as Kid)
   t.has(read()?.running, [{ text: 'GET /a', waited: 7 }])
 })
 
 test('scoreboard in a kid: a TCP kid has no requests, and an empty file is no error', async (t) => {
   t.equal(startKid(t, 'tcp').onRequest, undefined)
   t.equal(startKid(t, 'http', 0).feature, undefined)
+})
+
+test("scoreboard in a kid: records requests in an older parent's file, which has no outcomes", async (t) => {
+  const { onRequest, read } = startKid(t, 'scgi', eventLoopRecordEnd)
+  onRequest?.({ begun: 1, method: 'GET', url: '/a' } as ObservedRequest)(500, 0)
+  t.strictSame(read()?.answers, [0, 0, 0, 0, 1])
 })

@@ -1,18 +1,32 @@
 /** A scoreboard entry in plain memory, with the kid's side and the parent's. */
 
-import { type Entry, entrySize, readEntry } from '../../../src/features/scoreboard/entry.js'
+import { clientClosedStatus } from '../../../src/features/http/request-observers.js'
+import { type Entry, entryFileSize, readEntry } from '../../../src/features/scoreboard/entry.js'
 import { EntryWriter } from '../../../src/features/scoreboard/kid/entry-writer.js'
+import { OutcomeWriter } from '../../../src/features/scoreboard/kid/outcome-writer.js'
+import {
+  classifyStatus,
+  outcomesOffset,
+  readOutcomes,
+} from '../../../src/features/scoreboard/outcomes.js'
 
 export class KidEntry {
-  readonly memory = new ArrayBuffer(entrySize)
+  readonly memory = new ArrayBuffer(entryFileSize)
   readonly writer = new EntryWriter(this.memory)
+  readonly outcomes = new OutcomeWriter(this.memory)
 
   /** Records a finished request. */
   respond(status: number, { url = '/', durationMs = 1, ended = performance.now() } = {}): this {
     const begun = ended - durationMs
     const record = this.writer.begin(begun, 'GET', url, undefined)
     this.writer.onResponseEnd(record, { begun, ended, status, method: 'GET', url })
+    const outcome = status === clientClosedStatus ? undefined : classifyStatus(status)
+    this.outcomes.end(this.outcomes.begin(begun, 'GET', url), outcome, ended)
     return this
+  }
+
+  readWithOutcomes() {
+    return { ...this.read(), outcomes: readOutcomes(Buffer.from(this.memory, outcomesOffset)) }
   }
 
   read(): Entry {

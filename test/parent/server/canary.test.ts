@@ -1,15 +1,17 @@
 /** Tests when a reload runs a canary, and what the log and the status show about it. */
 
 import { test } from 'tap'
+import type { ResponseCounts } from '../../../src/core/rollout/verdict.js'
 import { newState, type State } from '../../../src/core/state.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import { buildCoreSettings } from '../../../src/parent/loop/settings.js'
 import type { ExitedKid, ReportedEffectOf } from '../../../src/parent/reporting/log-lines.js'
 import {
-  canaryPassedLogLine,
+  canaryAcceptedLogLine,
   canaryUpLogLine,
   describeCanaryFailure,
+  describeCheck,
 } from '../../../src/parent/server/canary-lines.js'
 import { getCanaryStatus } from '../../../src/parent/server/canary-status.js'
 import {
@@ -17,7 +19,7 @@ import {
   resolveCanaryCheck,
   validateReloadMode,
 } from '../../../src/parent/server/reload-mode.js'
-import { setCanary, setRollout } from '../../core/rollouts.js'
+import { responseCounts, setCanary, setRollout } from '../../core/rollouts.js'
 
 const handler = { handler: '/h.js' }
 
@@ -53,7 +55,11 @@ test("reload mode: the caller's canary overrides the option, and force skips eve
   ]
   for (const [options, mode, durationMs] of cases) {
     const check = resolveCanaryCheck(parseOptions(options), mode, servingState(options))
-    t.equal(check?.durationMs, durationMs, JSON.stringify([options, mode]))
+    t.equal(
+      'durationMs' in check ? check.durationMs : undefined,
+      durationMs,
+      JSON.stringify([options, mode]),
+    )
   }
 })
 
@@ -74,8 +80,8 @@ test('reload mode: a requested canary needs one serving release that can share i
   }
 })
 
-const fresh = { requests: 40, status500: 11, errors: 12, crashes: 2 }
-const old = { requests: 90, status500: 3, errors: 4, crashes: 1 }
+const fresh = { ...responseCounts(40, 12), crashes: 2 }
+const old = { ...responseCounts(90, 4), crashes: 1 }
 
 test('canary status: compares both releases, and has a start time once its kid is up', async (t) => {
   const state = servingState()
@@ -84,8 +90,8 @@ test('canary status: compares both releases, and has a start time once its kid i
   t.strictSame(getCanaryStatus(state, 1_000), {
     durationMs: 500,
     since: undefined,
-    new: { generation: 2, requests: 40, errors: 12, crashes: 2 },
-    old: { generation: 1, requests: 90, errors: 4, crashes: 1 },
+    new: { generation: 2, requests: 40, errors: 12, unanswered: 0, crashes: 2 },
+    old: { generation: 1, requests: 90, errors: 4, unanswered: 0, crashes: 1 },
   })
   canary.upAt = 20.4
   state.generations.current = 2
@@ -102,15 +108,40 @@ test('canary log lines: distinguish the default check, a canary and a promotion'
     [500, false, 'has passed its canary'],
     [500, true, 'was promoted'],
   ] as const) {
+    const evidence = { fresh: { ...fresh, crashes: 0 }, old, countsResponses: true }
     const effect = {
-      type: 'canaryPassed',
+      type: 'canaryAccepted',
       generation: 2,
       durationMs,
       isPromoted,
-      ...fresh,
+      evidence,
     } as const
-    t.equal(canaryPassedLogLine(effect)[2], `generation 2 ${outcome}: 12 of 40 requests failed`)
+    t.equal(
+      canaryAcceptedLogLine(effect)[2],
+      `generation 2 ${outcome}: 12 of 40 requests failed (old release: 4 of 90)`,
+    )
   }
+})
+
+test('describeCheck: "not checked" comes with its reason and the counts', async (t) => {
+  const detailOf = (counts: ResponseCounts, countsResponses = true) => {
+    const { verdict, detail } = describeCheck({
+      fresh: { ...counts, crashes: 0 },
+      old,
+      countsResponses,
+    })
+    t.equal(verdict, 'not checked')
+    return detail
+  }
+  t.equal(detailOf(responseCounts(0)), 'no request reached the new release (old release: 90)')
+  t.equal(
+    detailOf(responseCounts(6, 1, { good: 0, overdue: 1, timedOut: 1, neutral: 3 })),
+    'no good response; 1 of 6 requests failed, 2 got no response, 3 got 503 or similar (old release: 4 of 90)',
+  )
+  t.match(detailOf(responseCounts(4, 3)), /^too little evidence; 3 of 4 requests failed/)
+  t.match(detailOf(responseCounts(7), false), /^only crashes .*: 7$/)
+  t.equal(describeCheck({ skipped: 'noTraffic' }, 'unused').detail, 'there was no traffic')
+  t.equal(describeCheck({ skipped: 'notRequested' }, 'forced').detail, 'forced')
 })
 
 test('canary failure: gives the counts that decided it, and whatever explains them', async (t) => {
@@ -120,7 +151,7 @@ test('canary failure: gives the counts that decided it, and whatever explains th
       kid,
       lastError,
     )
-  t.equal(describe('status500'), '11 of 40 requests failed (old release: 3 of 90)')
+  t.equal(describe('failures'), '12 of 40 requests failed (old release: 4 of 90)')
   t.equal(
     describe('errorRate', 'GET /', undefined, 'no db'),
     '12 of 40 requests failed (old release: 4 of 90), such as GET /; last error: no db',

@@ -6,6 +6,7 @@ import { KidError } from '../../../src/common/errors.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import { Deferred } from '../../../src/parent/kids/deferred.js'
 import type { ParentFeature } from '../../../src/parent/loop/features.js'
+import { responseCounts } from '../../core/rollouts.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import {
   comesUp,
@@ -41,8 +42,8 @@ async function startSite(t: Test, options: PreforkerOptions = {}, hook: ParentFe
 /** Reports traffic in which the newest generation fails every request, and the old one none. */
 async function failRequests({ parent, advance }: FakeServer): Promise<void> {
   await settle()
-  const fresh = { requests: 99, status500: 99, errors: 99 }
-  const old = { requests: 99, status500: 0, errors: 0 }
+  const fresh = responseCounts(99, 99)
+  const old = responseCounts(99)
   const generation = parent.state.generations.last
   parent.dispatch({ type: 'responses', generation, fresh, old, failingPath: '', busiestOld: 1 })
   await advance(1)
@@ -236,8 +237,8 @@ test("canary: failing requests fail the reload, with the canary's last error", a
   }
   await failRequests(site)
   t.equal(
-    await outcomeOf(reloaded),
-    `reload failed: ${evidence}; last error: of kid 2; generation 1 keeps serving`,
+    site.shorten(await outcomeOf(reloaded)),
+    `reload failed: ${evidence}; last error: of kid 2; b failed the check; generation 1 keeps serving`,
   )
   t.strictSame(
     [site.calls, server.status().release?.rejected],
@@ -271,7 +272,10 @@ for (const [reloadStep, release, result] of [
     await site.advance(1_000)
     await failRequests(site)
     await site.advance(1_000)
-    t.match(site.shorten(await outcomeOf(reloaded)), `reload failed: ${evidence}; ${result}`)
+    t.match(
+      site.shorten(await outcomeOf(reloaded)),
+      `reload failed: ${evidence}; b failed the check; ${result}`,
+    )
     t.strictSame([site.newestRelease(), site.calls[0]], [release, 'reloaded true'])
     t.equal(site.server.status().release?.rejected, release === 'a')
   })

@@ -1,5 +1,6 @@
 /** Formats a canary for `status`, `top` and `reload`. Pure. */
 
+import { maxCheckDurationMs } from '../../../core/rollout/verdict.js'
 import type { CanaryReport, ReleaseReport } from '../report/canary.js'
 import { type Column, formatAge, formatBytes, formatDuration, formatTable } from './ctl-format.js'
 
@@ -8,14 +9,19 @@ export function canaryHeadline(canary: CanaryReport, now: number): string {
   const { since, durationMs } = canary
   const subject = `generation ${canary.new.generation}`
   if (since === undefined) return `${subject} is starting`
-  if (durationMs === 0) return `${subject} is being checked on real traffic`
+  if (durationMs === 0 || now > since + durationMs) {
+    const age = `${formatAge(now - since)} of at most ${formatAge(Math.max(durationMs, maxCheckDurationMs))}`
+    return `${subject} is being checked on real traffic, for ${age}`
+  }
   return `${subject} has run for ${formatAge(now - since)}, ${formatAge(since + durationMs - now)} left`
 }
 
 /** Compares the failures of both releases in one line. */
 export function comparisonText({ new: fresh, old }: CanaryReport): string {
   const formatFailures = ({ errors, requests }: ReleaseReport) => `${errors} of ${requests}`
-  return `${formatFailures(fresh)} requests failed (old release: ${formatFailures(old)})`
+  const formatWaiting = ({ unanswered }: ReleaseReport) =>
+    unanswered > 0 ? `, ${unanswered} still unanswered` : ''
+  return `${formatFailures(fresh)} requests failed${formatWaiting(fresh)} (old release: ${formatFailures(old)}${formatWaiting(old)})`
 }
 
 /** Compares both releases as a table: a header line and one line per release. */

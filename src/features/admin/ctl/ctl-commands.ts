@@ -193,7 +193,8 @@ async function runNamingServer(name: CommandName, context: CommandContext): Prom
   let suffix = ` (${await describeServer(context.control, name)})`
   if (name === 'restart' && context.env === undefined) suffix += keptEnvironmentNote
   const writeWithSuffix = (text: string): void => {
-    context.write(text.replace(/$/m, () => suffix))
+    // The evidence of a reload comes after the server's name.
+    context.write(text.replace(/(?<=^reloaded)|$/m, () => suffix))
     suffix = ''
   }
   await commandHandlers[name]({ ...context, write: writeWithSuffix })

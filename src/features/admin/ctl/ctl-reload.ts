@@ -1,7 +1,9 @@
-/** `preforkd reload` and `restart`: requests a reload, and shows the canary's progress while it waits. */
+/** `preforkd reload` and `restart`: requests a reload, and shows the check's progress while it waits. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { checkDurationMs } from '../../../core/rollout/verdict.js'
 import { validateReloadMode } from '../../../parent/server/reload-mode.js'
+import type { ReloadReport } from '../../../parent/server/reloads.js'
 import type { ServerReport } from '../report/report.js'
 import { canaryHeadline, comparisonText } from './canary-text.js'
 import { type ControlClient, RefusedError } from './ctl-client.js'
@@ -19,6 +21,11 @@ export interface ReloadContext {
   /** Aborts the wait, but not the reload. */
   readonly signal?: AbortSignal
   write(text: string): void
+}
+
+/** Older servers send none of these. */
+interface ReloadAnswer extends Partial<ReloadReport> {
+  readonly warnings?: readonly string[]
 }
 
 const canaryCommandsHint =
@@ -60,8 +67,9 @@ export async function runReload(context: ReloadContext): Promise<void> {
       signal,
       env,
     )
-    const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
-    write(json ? `${JSON.stringify(answer)}\n` : `${['reloaded', ...warnings].join('\n')}\n`)
+    const { warnings = [], ...report } = answer as ReloadAnswer
+    const lines = [describeResult(report), ...warnings]
+    write(json ? `${JSON.stringify(answer)}\n` : `${lines.join('\n')}\n`)
     await warnAboutOtherRelease(control)
     if (!json) await printReloadCuts(control, startedAt, write)
   } catch (error) {
@@ -70,6 +78,12 @@ export async function runReload(context: ReloadContext): Promise<void> {
     doneController.abort()
     await progress
   }
+}
+
+function describeResult({ release, check }: ReloadAnswer): string {
+  if (check === undefined) return 'reloaded'
+  const verdict = check.verdict === 'passed' ? 'passed the check' : 'was not checked'
+  return `reloaded; ${release} ${verdict}: ${check.detail}`
 }
 
 async function showProgress(
@@ -82,12 +96,19 @@ async function showProgress(
     // If the server is gone, the reload request reports that.
     const report = await control.get<ServerReport>('/status').catch(() => undefined)
     const canary = report?.canary
-    if (done.aborted || !report || !canary?.since || canary.durationMs === 0) continue
+    if (done.aborted || !report || !canary?.since) continue
     // This canary belongs to the previous reload, which the new one is about to abort.
     if (canary.new.generation === before?.canary?.new.generation) continue
     if (nextLineAt !== undefined && report.now < nextLineAt) continue
-    write(`canary: ${canaryHeadline(canary, report.now)}; ${comparisonText(canary)}\n`)
-    if (nextLineAt === undefined) write(canaryCommandsHint)
+    const progress = `${canaryHeadline(canary, report.now)}; ${comparisonText(canary)}\n`
+    if (canary.durationMs > 0) {
+      write(`canary: ${progress}`)
+      if (nextLineAt === undefined) write(canaryCommandsHint)
+    } else {
+      // Only a check that takes longer than usual. Scripts expect stdout to begin with the result.
+      if (report.now < canary.since + checkDurationMs + pollIntervalMs) continue
+      process.stderr.write(`preforkd: ${progress}`)
+    }
     const intervalMs = Math.max(minLineIntervalMs, canary.durationMs / progressLines)
     nextLineAt = report.now + Math.min(maxLineIntervalMs, intervalMs)
   }

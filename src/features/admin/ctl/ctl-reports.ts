@@ -3,6 +3,7 @@
  * Pure.
  */
 
+import { describeFreeze } from '../../../parent/loop/releases.js'
 import type { RequestRecord, RequestRecords } from '../../../parent/reporting/figures.js'
 import type { ChannelTraffic } from '../../../protocol/messaging.js'
 import type { KidInspection } from '../inputs.js'
@@ -48,7 +49,7 @@ export function serverText(report: ServerReport): string {
       ? 'no reload yet'
       : last.ok
         ? `last reload at ${formatTimestamp(last.at, now)}`
-        : `the last reload failed at ${formatTimestamp(last.at, now)}: ${last.reason}`
+        : `the last reload failed at ${formatTimestamp(last.at, now)}: ${last.reason.replace(/^reload failed: /, '')}`
   const isBesideCanary = report.canary?.old.generation === report.generation
   const since =
     report.reloading && !isBesideCanary
@@ -102,13 +103,11 @@ function lostLogLines(count: number): [string, string][] {
 /** Servers of older versions report no release. */
 function releaseLines(release: ServerReport['release'], hasCanary: boolean): [string, string][] {
   if (release === undefined) return []
-  const { current, previous = 'none', next, rejected, frozen } = release
+  const { current, previous = 'none', next, rejected, frozen, thawsOnStart } = release
   const lines: [string, string][] = [['release', `${current}; previous: ${previous}`]]
   if (hasCanary) return lines
   if (rejected) {
-    const consequence = frozen
-      ? 'no kids will be started or recycled until a reload succeeds'
-      : (next ?? current)
+    const consequence = frozen ? describeFreeze(thawsOnStart) : (next ?? current)
     lines.push(['on disk', `the code on disk was rejected: ${consequence}`])
   } else if (next !== undefined) lines.push(['on disk', `${next}, which a reload will deploy`])
   return lines

@@ -107,7 +107,7 @@ function canaryMetrics(canary: CanaryReport): Metric[] {
   return [
     ['gauge', 'canary_generation', 'The generation of each release.', seriesPerRelease(({ generation }) => generation)],
     ['counter', 'canary_requests_total', 'Requests since the canary began.', seriesPerRelease(({ requests }) => requests)],
-    ['counter', 'canary_errors_total', 'Responses with a 5xx status other than 503 since the canary began.', seriesPerRelease(({ errors }) => errors)],
+    ['counter', 'canary_errors_total', 'Requests that failed or timed out since the canary began.', seriesPerRelease(({ errors }) => errors)],
     ['gauge', 'canary_error_ratio', 'Errors as a fraction of requests.', seriesPerRelease(({ errorRate }) => errorRate)],
     ['counter', 'canary_crashes_total', 'Kids that crashed or hung since the canary began.', seriesPerRelease(({ crashes }) => crashes)],
     ['gauge', 'canary_response_p50_seconds', 'The median response time since the canary began.', seriesPerRelease(({ p50 }) => toSeconds(p50))],

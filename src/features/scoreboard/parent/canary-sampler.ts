@@ -6,14 +6,15 @@
 import type { ReportedEffect } from '../../../core/events.js'
 import type { KidNumber } from '../../../core/numbers.js'
 import { isSideBySide } from '../../../core/rollout/rollout-record.js'
-import type { ResponseCounts } from '../../../core/rollout/verdict.js'
+import { minStalledMs, overdueAfterMs, type ResponseCounts } from '../../../core/rollout/verdict.js'
 import { escapeInvisible } from '../../../parent/kids/kid-output.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import { guard } from '../../../parent/reporting/guard.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
-import { type Entry, historyLength } from '../entry.js'
-import { countResponses, RequestSums } from './request-sums.js'
+import type { Entry } from '../entry.js'
+import { countWaits, historyLength, type Outcomes } from '../outcomes.js'
+import { countResponses, percentile, RequestSums } from './request-sums.js'
 
 /**
  * At 200 requests per second, a broken release gets at most 5 more requests before the next sample.
@@ -25,38 +26,71 @@ const canaryIntervalMs = 100
  */
 const maxHistoryAgeMs = 10_000
 
-/** The responses of one release since the canary began. */
-export class ReleaseSums extends RequestSums {
-  #status500Count = 0
-  #status503Count = 0
+type Reading = Entry & { readonly outcomes: Outcomes }
 
-  /** Adds the responses between two readings of a kid's entry. */
-  addChange(entry: Entry, previous: Entry | undefined): void {
-    // A kid may write anything, but the sums must only grow.
-    const growth = (now: number, then = 0) => Math.max(0, now - then)
+/** A kid may write anything, but the sums must only grow. */
+function growth(now: number, then = 0): number {
+  return Math.max(0, now - then)
+}
+
+function growths(now: readonly number[], then: readonly number[] = []): number[] {
+  return now.map((count, index) => growth(count, then[index]))
+}
+
+function addHistograms(one: readonly number[], other: readonly number[]): number[] {
+  return other.map((count, index) => count + (one[index] ?? 0))
+}
+
+/** The requests of one release since the canary began. */
+export class ReleaseSums extends RequestSums {
+  readonly #counts = { received: 0, good: 0, failed: 0, neutral: 0 }
+  #answeredWaits: number[] = []
+  #abandonedWaits: number[] = []
+
+  /** Adds the requests between two readings of a kid. */
+  addChange(entry: Reading, previous: Reading | undefined): void {
     this.add({
-      answers: entry.answers.map((count, index) => growth(count, previous?.answers[index])),
-      durations: entry.durations.map((count, index) => growth(count, previous?.durations[index])),
+      answers: growths(entry.answers, previous?.answers),
+      durations: growths(entry.durations, previous?.durations),
       sum: growth(entry.sum, previous?.sum),
     })
-    this.#status500Count += growth(entry.status500, previous?.status500)
-    this.#status503Count += growth(entry.status503, previous?.status503)
+    const [now, then] = [entry.outcomes, previous?.outcomes]
+    for (const name of ['received', 'good', 'failed', 'neutral'] as const)
+      this.#counts[name] += growth(now[name], then?.[name])
+    this.#answeredWaits = addHistograms(this.#answeredWaits, growths(now.answered, then?.answered))
+    this.#abandonedWaits = addHistograms(
+      this.#abandonedWaits,
+      growths(now.abandoned, then?.abandoned),
+    )
   }
 
   /** Adds a kid's last responses from before the canary began. */
-  addHistory(entry: Entry): void {
-    const count = Math.min(historyLength, countResponses(entry))
-    const failedCount = Math.min(count, entry.recent500)
-    // The history records only whether each status was 500.
-    this.add({ answers: [0, count - failedCount, 0, 0, failedCount], durations: [], sum: 0 })
-    this.#status500Count += failedCount
+  addHistory({ good, failed, neutral, recentlyFailed }: Outcomes): void {
+    const count = Math.min(historyLength, good + failed + neutral)
+    const failedCount = Math.min(count, recentlyFailed)
+    this.#counts.received += count
+    this.#counts.failed += failedCount
+    // The history records only whether each request failed.
+    this.#counts.good += count - failedCount
   }
 
-  get responses(): ResponseCounts {
-    const requests = Math.floor(countResponses(this))
-    const errors = Math.floor(Math.max(0, (this.answers[4] ?? 0) - this.#status503Count))
-    // The entry may have been read between the kid's updates of two counters.
-    return { requests, errors, status500: Math.min(errors, Math.floor(this.#status500Count)) }
+  /** `kids` are the current readings, which have the requests that are still waiting. */
+  responses(kids: readonly Reading[], overdueMs: number): ResponseCounts {
+    const { received, good, failed, neutral } = this.#counts
+    const waiting = kids.map(({ outcomes }) => outcomes.waiting).reduce(addHistograms, [])
+    const timedOut = countWaits(this.#abandonedWaits, overdueMs)
+    const overdue = countWaits(waiting, overdueMs)
+    return {
+      // Some of them may have arrived before the canary began.
+      requests: Math.max(received, good + failed + neutral + timedOut + overdue),
+      good,
+      failed,
+      neutral,
+      late: countWaits(this.#answeredWaits, overdueMs),
+      timedOut,
+      overdue,
+      stalled: countWaits(waiting, Math.max(overdueMs, minStalledMs)),
+    }
   }
 }
 
@@ -64,14 +98,17 @@ export class CanarySampler implements ParentFeature {
   /** Undefined unless a canary is running. */
   sums: { readonly fresh: ReleaseSums; readonly old: ReleaseSums } | undefined
   readonly #server: ServerView
-  readonly #readEntry: (kid: KidNumber) => Entry | undefined
+  readonly #readEntry: (kid: KidNumber) => Reading | undefined
   /** The last reading of each kid's entry. */
-  readonly #entries = new Map<KidNumber, Entry>()
+  readonly #entries = new Map<KidNumber, Reading>()
   #isCounting = false
-  #failingPath = ''
+  /** Requests of the new release that went wrong. */
+  #examples = { failed: '', waiting: '' }
+  /** The old kids' median response time before the canary, for use until they respond again. */
+  #earlierMedianMs = 0
   #timer: NodeJS.Timeout | undefined
 
-  constructor(server: ServerView, read: (kid: KidNumber) => Entry | undefined) {
+  constructor(server: ServerView, read: (kid: KidNumber) => Reading | undefined) {
     this.#server = server
     this.#readEntry = read
   }
@@ -106,14 +143,17 @@ export class CanarySampler implements ParentFeature {
     if (parent === undefined || canary === undefined) return
     this.sums = { fresh: new ReleaseSums(), old: new ReleaseSums() }
     this.#isCounting = false
-    this.#failingPath = ''
+    this.#examples = { failed: '', waiting: '' }
+    const earlier = new RequestSums()
     for (const [kid, entry] of this.#readAll(parent)) {
       this.#entries.set(kid, entry)
+      earlier.add(entry)
       // If the old kids drain first, they may send no more responses to compare with.
       const isRecent =
         performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
-      if (!isSideBySide(parent.state) && isRecent) this.sums.old.addHistory(entry)
+      if (!isSideBySide(parent.state) && isRecent) this.sums.old.addHistory(entry.outcomes)
     }
+    this.#earlierMedianMs = percentile(0.5, earlier) ?? 0
     const intervalMs = canary.durationMs === 0 ? checkIntervalMs : canaryIntervalMs
     const sample = guard(this.#server.log, 'sampling the canary', () => this.#sample())
     this.#timer = setInterval(sample, intervalMs).unref()
@@ -129,37 +169,42 @@ export class CanarySampler implements ParentFeature {
       return
     }
     const entries = this.#readAll(parent, generation)
+    const readings = { fresh: [] as Reading[], old: [] as Reading[] }
     let busiest = { kid: undefined as KidNumber | undefined, count: 0 }
     for (const [kid, entry] of entries) {
       const previous = this.#entries.get(kid)
       this.#entries.set(kid, entry)
-      const isFresh = parent.state.kids.get(kid)?.generation === generation
+      const release = parent.state.kids.get(kid)?.generation === generation ? 'fresh' : 'old'
       const count = countResponses(entry) - (previous === undefined ? 0 : countResponses(previous))
-      sums[isFresh ? 'fresh' : 'old'].addChange(entry, previous)
-      if (isFresh) this.#recordNewRelease(entry)
+      sums[release].addChange(entry, previous)
+      readings[release].push(entry)
+      if (release === 'fresh') this.#recordNewRelease(entry)
       else if (count > busiest.count) busiest = { kid, count }
     }
     reportTraffic(parent, entries)
     if (!this.#isCounting) return
+    const overdueMs = overdueAfterMs(percentile(0.5, sums.old) ?? this.#earlierMedianMs)
+    const fresh = sums.fresh.responses(readings.fresh, overdueMs)
+    const isMostlyWaiting = fresh.timedOut + fresh.overdue > fresh.failed
     parent.dispatch({
       type: 'responses',
       generation,
-      fresh: sums.fresh.responses,
-      old: sums.old.responses,
-      failingPath: this.#failingPath,
+      fresh,
+      old: sums.old.responses(readings.old, overdueMs),
+      failingPath: escapeInvisible(this.#examples[isMostlyWaiting ? 'waiting' : 'failed']),
       busiestOld: busiest.kid,
     })
   }
 
-  #recordNewRelease({ failed }: Entry): void {
+  #recordNewRelease({ outcomes }: Reading): void {
     this.#isCounting = true
-    const lastFailure = failed.filter(({ status }) => status !== 503).at(-1)
-    if (lastFailure !== undefined) this.#failingPath = escapeInvisible(lastFailure.text)
+    this.#examples.failed = outcomes.lastFailed || this.#examples.failed
+    this.#examples.waiting = outcomes.lastWaiting || this.#examples.waiting
   }
 
   /** Skips kids that are still warming up, and draining kids of an earlier canary. */
-  #readAll({ state }: ParentView, checkedGeneration?: number): Map<KidNumber, Entry> {
-    const entries = new Map<KidNumber, Entry>()
+  #readAll({ state }: ParentView, checkedGeneration?: number): Map<KidNumber, Reading> {
+    const entries = new Map<KidNumber, Reading>()
     for (const { number, slots, isCanary, generation } of state.kids.values()) {
       if (slots === 0 || (isCanary && generation !== checkedGeneration)) continue
       const entry = this.#readEntry(number)
@@ -169,7 +214,7 @@ export class CanarySampler implements ParentFeature {
   }
 }
 
-function reportTraffic(parent: ParentView, entries: ReadonlyMap<KidNumber, Entry>): void {
+function reportTraffic(parent: ParentView, entries: ReadonlyMap<KidNumber, Reading>): void {
   let lastEndedAt = 0
   let responses = 0
   for (const entry of entries.values()) {

@@ -10,6 +10,7 @@ import type { KidActivity, ParentFeature } from '../../../parent/loop/features.j
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { openMemoryFile } from '../../../system/descriptors.js'
 import { type Entry, entryFileSize, entrySize, readEntry } from '../entry.js'
+import { type Outcomes, outcomesOffset, outcomesSize, readOutcomes } from '../outcomes.js'
 import { describeOccupation } from './occupation.js'
 import { NotableRequests } from './request-records.js'
 import { countResponses, RequestSums } from './request-sums.js'
@@ -117,5 +118,12 @@ export class Scoreboard implements ParentFeature {
   read(kid: KidNumber): Entry | undefined {
     const bytes = this.readBytes(kid, 0, entrySize)
     return bytes && readEntry(bytes)
+  }
+
+  /** Reads a kid's entry together with its outcome record. */
+  readWithOutcomes(kid: KidNumber): (Entry & { readonly outcomes: Outcomes }) | undefined {
+    const entry = this.read(kid)
+    const bytes = entry && this.readBytes(kid, outcomesOffset, outcomesSize)
+    return bytes && { ...entry, outcomes: readOutcomes(bytes) }
   }
 }

@@ -14,6 +14,8 @@ const softLimitShare = 0.9
  * How many connections one `rebalance` closes. A proxy opens a new one only when its pool is empty.
  */
 const closesPerRebalance = 8
+/** How many idle connections `trim` keeps. A proxy is most likely to use the latest ones next. */
+const keptAfterTrim = 2
 
 export class ParkedLimit {
   /** Called when all parked connections must close. */
@@ -60,6 +62,11 @@ export class ParkedLimit {
     return true
   }
 
+  /** Closes most idle connections, so that a proxy has to open a new one soon. */
+  trim(): void {
+    this.#closeBeyond(keptAfterTrim)
+  }
+
   /** Call this when a connection is parked or accepted. */
   checkLimit(): void {
     const limit = this.#getLimit()
@@ -71,7 +78,11 @@ export class ParkedLimit {
 
   readonly #notifyOfExcess = (): void => {
     this.#timer = undefined
-    const excess = this.#scheduler.parked - this.#scheduler.waiting - this.#getLimit()
+    this.#closeBeyond(this.#getLimit())
+  }
+
+  #closeBeyond(limit: number): void {
+    const excess = this.#scheduler.parked - this.#scheduler.waiting - limit
     if (excess > 0) for (const listener of this.excessListeners) listener(excess)
   }
 }

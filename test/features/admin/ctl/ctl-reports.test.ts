@@ -165,7 +165,10 @@ test('list: has a row for each server, with its last crash shortened', async (t)
 
 test('canary: its headline has the stage, and its table compares the releases', async (t) => {
   t.equal(canaryHeadline(canaryReport({ since: undefined }), now), 'generation 2 is starting')
-  t.match(canaryHeadline(canaryReport({ durationMs: 0 }), now), /is being checked on real traffic$/)
+  t.match(
+    canaryHeadline(canaryReport({ durationMs: 0 }), now),
+    /is being checked on real traffic, for 10s of at most 30s$/,
+  )
   t.strictSame(comparisonLines(canaryReport()), [
     '     gen  kids  requests  errors  crashes   p50    p99  mem/kid',
     'new    2     1         8     13%        0  3 ms  40 ms      50M',

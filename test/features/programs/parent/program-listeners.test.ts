@@ -141,7 +141,7 @@ t.test('listen requests: another address on an open port gets a warning per relo
   const warning = `the program asks for ${wanted}, but the server still listens on ${open}: changing the address on the same port requires a restart`
   for (const event of [
     { type: 'up', kid: 1 },
-    { type: 'reloaded', generation: 1 },
+    { type: 'reloaded', generation: 1, check: { skipped: 'noTraffic' } },
   ] as const) {
     const kid = server.reload()
     t.strictSame(await connect(kid).ask(`listen ${wanted}`), [0])

@@ -23,6 +23,7 @@ const noopEvents = {
   closing: noop,
   hurry: noop,
   rebalance: noop,
+  trim: noop,
 }
 
 t.test('process title: shows pending, idle or the number of connections', async (t) => {

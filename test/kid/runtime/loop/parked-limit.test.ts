@@ -76,3 +76,12 @@ t.test('rebalance: closes eight connections, however often it was sent', async (
   kid.send('rebalance\nrebalance')
   t.equal(countCloses(), 8)
 })
+
+t.test('trim: asks for all idle connections but two to be closed', async (t) => {
+  const kid = new TestKid()
+  const excesses: number[] = []
+  for (const { slot } of repeat(5, () => kid.park()).slice(0, 1))
+    slot.onCrowd((excess) => excesses.push(excess))
+  kid.send('trim')
+  t.strictSame(excesses, [3])
+})

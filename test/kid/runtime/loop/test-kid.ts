@@ -135,6 +135,7 @@ export class TestKid {
       room: () => this.connections.delays.onRoom(),
       closing: () => this.connections.crowd.close(),
       rebalance: () => this.connections.crowd.rebalance(),
+      trim: () => this.connections.crowd.trim(),
     })
     this.loop.overload.httpKindAt = ({ number }) => (['plain', 'tls'] as const)[number]
     this.parts = {

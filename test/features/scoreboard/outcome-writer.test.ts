@@ -1,0 +1,118 @@
+/** How a kid classifies the requests of real Node.js servers and clients. */
+
+import { once } from 'node:events'
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type ServerResponse,
+} from 'node:http'
+import * as http2 from 'node:http2'
+import { type AddressInfo, connect, type Socket } from 'node:net'
+import { test } from 'tap'
+import { FakeClock } from '../../harness/fake-clock.js'
+import { KidEntry } from './kid-entry.js'
+
+/** Records one request as a kid does. Resolves with its outcome when the response has closed. */
+async function classify(request: IncomingMessage, response: ServerResponse): Promise<string> {
+  const kid = new KidEntry()
+  const open = kid.outcomes.onRequest(request, 0, undefined, response)
+  await once(response, 'close')
+  const record = { begun: 0, ended: 1, status: response.statusCode, method: '', url: '', kept: [] }
+  kid.outcomes.onResponseEnd(open, record, response)
+  const { outcomes } = kid.readWithOutcomes()
+  return (
+    (['good', 'failed', 'neutral'] as const).filter((name) => outcomes[name] > 0).join() || 'none'
+  )
+}
+
+const answer =
+  (status: number): RequestListener =>
+  (_, response) =>
+    response.writeHead(status).end()
+const wait = () => {}
+const upstreamError = () => Object.assign(new Error(), { code: 'ECONNRESET', syscall: 'read' })
+
+test('OutcomeWriter: only the app can make an HTTP/1 request fail', async (t) => {
+  const table: [string, RequestListener, (client: Socket) => unknown, string][] = [
+    ['200', answer(200), wait, 'good'],
+    ['404', answer(404), wait, 'good'],
+    ['500', answer(500), wait, 'failed'],
+    ['501', answer(501), wait, 'neutral'],
+    ['502', answer(502), wait, 'failed'],
+    ['503', answer(503), wait, 'neutral'],
+    ['504', answer(504), wait, 'failed'],
+    ['socket.destroy()', ({ socket }) => socket.destroy(), wait, 'failed'],
+    ['socket.resetAndDestroy()', ({ socket }) => socket.resetAndDestroy(), wait, 'failed'],
+    ['request.destroy()', (request) => request.destroy(), wait, 'failed'],
+    ['response.destroy()', (_, response) => response.destroy(), wait, 'failed'],
+    [
+      "with an upstream's error",
+      (_, response) => response.destroy(upstreamError()),
+      wait,
+      'failed',
+    ],
+    ['the client closes', wait, (client) => client.destroy(), 'none'],
+    ['the client resets', wait, (client) => client.resetAndDestroy(), 'none'],
+    ['the client sends garbage', wait, (client) => client.write('no chunk\r\n'), 'none'],
+  ]
+  for (const [title, app, actAsClient, expected] of table) {
+    const server = createServer().listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const client = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', wait)
+    client.write('POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n')
+    const [request, response] = await once(server, 'request')
+    const outcome = classify(request, response)
+    app(request, response)
+    actAsClient(client)
+    t.equal(await outcome, expected, title)
+    client.destroy()
+    await once(server.close(), 'close')
+  }
+})
+
+test('OutcomeWriter: an HTTP/2 request fails if the app destroys it, not if the client leaves', async (t) => {
+  for (const [action, expected] of [
+    ['destroy', 'failed'],
+    ['cancel', 'none'],
+    ['disconnect', 'none'],
+  ] as const) {
+    const server = http2.createServer().listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const socket = connect((server.address() as AddressInfo).port, '127.0.0.1')
+    const session = http2.connect('http://localhost', { createConnection: () => socket })
+    const stream = session.on('error', wait).request().on('error', wait)
+    const [request, response] = await once(server, 'request')
+    const outcome = classify(request, response)
+    if (action === 'destroy') response.destroy()
+    else if (action === 'cancel') stream.close(http2.constants.NGHTTP2_CANCEL)
+    else socket.destroy()
+    t.equal(await outcome, expected, action)
+    session.destroy()
+    await once(server.close(), 'close')
+  }
+})
+
+test('OutcomeWriter: a request is counted in one place at a time, and a stream as answered', async (t) => {
+  const clock = new FakeClock(t)
+  const kid = new KidEntry()
+  const response = { headersSent: false, statusCode: 200 }
+  const begin = (url: string, response?: object) =>
+    kid.outcomes.begin(clock.now, 'GET', url, undefined, response as ServerResponse)
+  const [slow, stream, abandoned] = [begin('/a'), begin('/b', response), begin('/c')]
+  const read = () => {
+    const { good, waiting, answered, abandoned } = kid.readWithOutcomes().outcomes
+    return [good, ...[waiting, answered, abandoned].map((each) => each.slice(0, 3).join(''))]
+  }
+  clock.advance(500)
+  t.strictSame(read(), [0, '300', '000', '000'])
+  response.headersSent = true
+  clock.advance(500)
+  t.strictSame(read(), [1, '020', '100', '000'])
+  kid.outcomes.end(slow, 'good', clock.now)
+  kid.outcomes.end(stream, 'good', clock.now)
+  kid.outcomes.end(abandoned, undefined, clock.now)
+  t.strictSame(read(), [2, '000', '110', '010'])
+  clock.advance(250)
+  t.equal(clock.timerCount, 0, 'an idle kid is not woken')
+})

@@ -1,0 +1,37 @@
+/** The app of every release. `behavior.json`, next to it, says what is right or wrong with it. */
+
+const { createServer } = require('node:http')
+const { behavior } = require('./behavior.json')
+
+let firstRequestAt
+
+const answerAfter = (delayMs, status) => (_, response) => {
+  const timer = setTimeout(() => response.writeHead(status).end(), delayMs)
+  response.on('close', () => clearTimeout(timer))
+}
+
+const behaviors = {
+  good: answerAfter(5, 200),
+  500: answerAfter(5, 500),
+  502: answerAfter(5, 502),
+  503: answerAfter(5, 503),
+  reset: (request) => request.socket.destroy(),
+  hang: () => {},
+  slow: answerAfter(2_000, 200),
+  cached: answerAfter(100, 200),
+  coldCache(request, response) {
+    firstRequestAt ??= Date.now()
+    answerAfter(Date.now() - firstRequestAt < 5_000 ? 1_000 : 100, 200)(request, response)
+  },
+}
+
+/** These routes are the same in every release. */
+const routes = {
+  '/poll': answerAfter(20_000, 200),
+  '/report': answerAfter(2_000, 200),
+  '/broken': answerAfter(5, 500),
+}
+
+createServer((request, response) =>
+  (routes[request.url] ?? behaviors[behavior])(request, response),
+).listen(0)

@@ -1,0 +1,63 @@
+/** Clients that send requests at their own pace, whether or not earlier ones were answered. */
+
+import { Agent, get } from 'node:http'
+
+export class Clients {
+  readonly #port: number
+  readonly #agent = new Agent({ keepAlive: true })
+  readonly #timers = new Set<NodeJS.Timeout>()
+  readonly #open = new Set<Promise<boolean>>()
+  #isStopped = false
+  /** Requests that got no response with status 200. */
+  failedCount = 0
+
+  constructor(port: number) {
+    this.#port = port
+  }
+
+  /** Resolves with whether the response was good. */
+  request(path: string, timeoutMs = 60_000, agent = this.#agent): Promise<boolean> {
+    const signal = AbortSignal.timeout(Math.round(timeoutMs))
+    const result = new Promise<boolean>((resolve) => {
+      get({ host: '127.0.0.1', port: this.#port, path, agent, signal }, (response) => {
+        response.on('error', () => {}).resume()
+        resolve(response.statusCode === 200)
+      }).on('error', () => resolve(false))
+    }).then((isGood) => {
+      if (!isGood) this.failedCount++
+      this.#open.delete(result)
+      return isGood
+    })
+    this.#open.add(result)
+    return result
+  }
+
+  /** Calls `send` `rate` times per second. Each gap varies by up to half, but delays do not add up. */
+  repeat(rate: number, send: () => unknown): void {
+    let dueAt = performance.now()
+    const tick = () => {
+      for (; dueAt <= performance.now(); dueAt += ((0.5 + Math.random()) * 1_000) / rate) send()
+      const timer = setTimeout(() => {
+        this.#timers.delete(timer)
+        tick()
+      }, dueAt - performance.now())
+      this.#timers.add(timer)
+    }
+    tick()
+  }
+
+  /** Starts a client that sends its next request when the last one has ended. */
+  async poll(path: string): Promise<void> {
+    while (!this.#isStopped && (await this.request(path)));
+  }
+
+  /** Stops sending. Requests that stay open for `graceMs` count as failed. */
+  async stop(graceMs = 0): Promise<void> {
+    this.#isStopped = true
+    for (const timer of this.#timers) clearTimeout(timer)
+    const deadline = setTimeout(() => this.#agent.destroy(), graceMs)
+    await Promise.all(this.#open)
+    clearTimeout(deadline)
+    this.#agent.destroy()
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Measures the check of a reload on real servers: `npm run suite -- reloads`. Arguments select the
+ * scenarios whose names contain one of them. Needs nginx.
+ */
+
+import { parseArgs } from 'node:util'
+import {
+  badReleases,
+  deployBadRelease,
+  deployGoodReleases,
+  goodReleases,
+  type Load,
+} from './scenarios.js'
+
+const { values, positionals: words } = parseArgs({
+  allowPositionals: true,
+  options: {
+    // The scenarios mostly wait.
+    parallel: { type: 'string', default: '12' },
+    // For each scenario with good releases.
+    reloads: { type: 'string', default: '3' },
+  },
+})
+
+const loads: Load[] = [false, true].flatMap((isProxied) =>
+  [2, 15, 200].map((rate) => ({ isProxied, rate })),
+)
+const describeLoad = ({ isProxied, rate }: Load) => `${isProxied ? 'nginx' : 'direct'}, ${rate}/s`
+
+/** Resolves with its cell in the table. Rejects with what did not hold. */
+type Scenario = (load: Load) => Promise<string>
+
+const goodVerdicts = { passed: 0, 'not checked': 0, failed: 0 }
+const scenarios = new Map<string, Scenario>()
+for (const [name, release] of Object.entries(badReleases)) {
+  scenarios.set(`bad: ${name}`, async (load) => {
+    const { verdict, detail, seconds, cost } = await deployBadRelease(release, load)
+    if (!detail.includes('failed the check')) throw new Error(`${verdict}: ${detail}`)
+    return `${cost} (${Math.round(seconds)} s)`
+  })
+}
+for (const [name, release] of Object.entries(goodReleases)) {
+  scenarios.set(`good: ${name}`, async (load) => {
+    const results = await deployGoodReleases(release, load, Number(values.reloads))
+    for (const { verdict } of results) goodVerdicts[verdict]++
+    const falseAlarm = results.find(({ verdict }) => verdict === 'failed')
+    if (falseAlarm !== undefined) throw new Error(falseAlarm.detail)
+    const passedCount = results.filter(({ verdict }) => verdict === 'passed').length
+    return `${passedCount} (${Math.round(Math.max(...results.map(({ seconds }) => seconds)))} s)`
+  })
+}
+
+// Neighbors in the queue have different rates, so that the busiest do not run together.
+const queue = [...scenarios]
+  .flatMap(([name, run]) =>
+    loads.map((load) => ({ title: `${name}; ${describeLoad(load)}`, run: () => run(load) })),
+  )
+  .filter(({ title }) => words.length === 0 || words.some((word) => title.includes(word)))
+const cells = new Map<string, string>()
+
+async function runQueue(): Promise<void> {
+  for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
+    try {
+      cells.set(job.title, await job.run())
+      console.log(`ok    ${job.title}: ${cells.get(job.title)}`)
+    } catch (error) {
+      cells.set(job.title, 'FAIL')
+      console.log(`FAIL  ${job.title}: ${error instanceof Error ? error.message : error}`)
+    }
+  }
+}
+await Promise.all(Array.from({ length: Number(values.parallel) }, runQueue))
+
+console.log(
+  '\nbad: failed requests (time to the verdict); good: reloads that passed (longest time)\n',
+)
+const printRow = (row: readonly string[]) => console.log(`| ${row.join(' | ')} |`)
+printRow(['Release', ...loads.map(describeLoad)])
+printRow(Array(loads.length + 1).fill('---'))
+for (const name of scenarios.keys())
+  printRow([name, ...loads.map((load) => cells.get(`${name}; ${describeLoad(load)}`) ?? '-')])
+const { passed, failed, 'not checked': notChecked } = goodVerdicts
+console.log(`\ngood releases: ${passed} passed, ${notChecked} not checked, ${failed} false alarms`)
+process.exit([...cells.values()].includes('FAIL') ? 1 : 0)

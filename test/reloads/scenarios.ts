@@ -1,0 +1,92 @@
+/** Releases that the check must reject, and releases that it must deploy. */
+
+import { Agent } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Clients } from './clients.js'
+import { type ReloadResult, withSite } from './site.js'
+
+export interface Load {
+  readonly isProxied: boolean
+  /** Ordinary requests per second. */
+  readonly rate: number
+}
+
+/** Long enough for the 10 requests that make a server count as having traffic. */
+const leadInMs = (rate: number) => Math.max(1_000, 12_000 / rate)
+
+export const badReleases = {
+  'answers 500': { behavior: '500', timeoutMs: 60_000 },
+  'answers 502': { behavior: '502', timeoutMs: 60_000 },
+  resets: { behavior: 'reset', timeoutMs: 60_000 },
+  'never answers, clients wait 5 s': { behavior: 'hang', timeoutMs: 5_000 },
+  'never answers, clients wait 60 s': { behavior: 'hang', timeoutMs: 60_000 },
+}
+
+/** `cost` is the number of requests that clients saw fail. */
+export function deployBadRelease(
+  { behavior, timeoutMs }: (typeof badReleases)[keyof typeof badReleases],
+  { isProxied, rate }: Load,
+): Promise<ReloadResult & { cost: number }> {
+  return withSite('good', isProxied, async ({ clients, deploy }) => {
+    clients.repeat(rate, () => clients.request('/', timeoutMs))
+    await sleep(leadInMs(rate))
+    const result = await deploy(behavior)
+    // Failures after the verdict count too.
+    await sleep(2_000)
+    await clients.stop(5_000)
+    return { ...result, cost: clients.failedCount }
+  })
+}
+
+interface GoodRelease {
+  readonly first: string
+  /** The behaviors of the releases that follow, in turn. */
+  readonly next: readonly string[]
+  /** Starts the clients that come on top of the ordinary ones. */
+  addClients?(clients: Clients, rate: number): void
+}
+
+export const goodReleases: Record<string, GoodRelease> = {
+  'cold cache': { first: 'cached', next: ['coldCache'] },
+  'long polls': {
+    first: 'good',
+    next: ['good'],
+    addClients(clients) {
+      for (let count = 0; count < 50; count++) void clients.poll('/poll')
+    },
+  },
+  'clients that abort': {
+    first: 'good',
+    next: ['good'],
+    addClients: (clients, rate) =>
+      clients.repeat(rate, () => clients.request('/report', 100 + 1_800 * Math.random())),
+  },
+  'bot on a broken route': {
+    first: 'good',
+    next: ['good'],
+    addClients(clients, rate) {
+      const agent = new Agent({ keepAlive: true, maxSockets: 1 })
+      clients.repeat(Math.min(50, 2 * rate), () => clients.request('/broken', 5_000, agent))
+    },
+  },
+  'database down for both': { first: '500', next: ['500'] },
+  'deliberate 503': { first: 'good', next: ['503', 'good'] },
+  'slower, 2 s instead of 5 ms': { first: 'good', next: ['slow', 'good'] },
+}
+
+export function deployGoodReleases(
+  { first, next, addClients }: GoodRelease,
+  { isProxied, rate }: Load,
+  count: number,
+): Promise<ReloadResult[]> {
+  return withSite(first, isProxied, async ({ clients, deploy }) => {
+    clients.repeat(rate, () => clients.request('/'))
+    addClients?.(clients, rate)
+    const results: ReloadResult[] = []
+    for (let index = 0; index < count; index++) {
+      await sleep(index === 0 ? leadInMs(rate) : 2_000)
+      results.push(await deploy(next[index % next.length] as string))
+    }
+    return results
+  })
+}
