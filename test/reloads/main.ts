@@ -3,14 +3,12 @@
  * scenarios whose names contain one of them. Needs nginx.
  */
 
-import { parseArgs } from 'node:util'
-import {
-  badReleases,
-  deployBadRelease,
-  deployGoodReleases,
-  goodReleases,
-  type Load,
-} from './scenarios.js'
+import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { parseArgs, promisify } from 'node:util'
+import type { Job } from './job.js'
+import { badReleases, goodReleases, type Load } from './scenarios.js'
+import type { ReloadResult } from './site.js'
 
 const { values, positionals: words } = parseArgs({
   allowPositionals: true,
@@ -30,18 +28,25 @@ const describeLoad = ({ isProxied, rate }: Load) => `${isProxied ? 'nginx' : 'di
 /** Resolves with its cell in the table. Rejects with what did not hold. */
 type Scenario = (load: Load) => Promise<string>
 
+async function runJob(name: string, load: Load): Promise<(ReloadResult & { cost?: number })[]> {
+  const job: Job = { name, load, reloads: Number(values.reloads) }
+  const file = fileURLToPath(new URL('job.ts', import.meta.url))
+  const args = [...process.execArgv, file, JSON.stringify(job)]
+  return JSON.parse((await promisify(execFile)(process.execPath, args)).stdout)
+}
+
 const goodVerdicts = { passed: 0, 'not checked': 0, failed: 0 }
 const scenarios = new Map<string, Scenario>()
-for (const [name, release] of Object.entries(badReleases)) {
+for (const name of Object.keys(badReleases)) {
   scenarios.set(`bad: ${name}`, async (load) => {
-    const { verdict, detail, seconds, cost } = await deployBadRelease(release, load)
+    const [{ verdict = '', detail = '', seconds = 0, cost = 0 } = {}] = await runJob(name, load)
     if (!detail.includes('failed the check')) throw new Error(`${verdict}: ${detail}`)
     return `${cost} (${Math.round(seconds)} s)`
   })
 }
-for (const [name, release] of Object.entries(goodReleases)) {
+for (const name of Object.keys(goodReleases)) {
   scenarios.set(`good: ${name}`, async (load) => {
-    const results = await deployGoodReleases(release, load, Number(values.reloads))
+    const results = await runJob(name, load)
     for (const { verdict } of results) goodVerdicts[verdict]++
     const falseAlarm = results.find(({ verdict }) => verdict === 'failed')
     if (falseAlarm !== undefined) throw new Error(falseAlarm.detail)

@@ -14,7 +14,13 @@ export interface Load {
 /** Long enough for the 10 requests that make a server count as having traffic. */
 const leadInMs = (rate: number) => Math.max(1_000, 12_000 / rate)
 
-export const badReleases = {
+interface BadRelease {
+  readonly behavior: string
+  /** How long clients wait for a response. */
+  readonly timeoutMs: number
+}
+
+export const badReleases: Record<string, BadRelease> = {
   'answers 500': { behavior: '500', timeoutMs: 60_000 },
   'answers 502': { behavior: '502', timeoutMs: 60_000 },
   resets: { behavior: 'reset', timeoutMs: 60_000 },
@@ -24,7 +30,7 @@ export const badReleases = {
 
 /** `cost` is the number of requests that clients saw fail. */
 export function deployBadRelease(
-  { behavior, timeoutMs }: (typeof badReleases)[keyof typeof badReleases],
+  { behavior, timeoutMs }: BadRelease,
   { isProxied, rate }: Load,
 ): Promise<ReloadResult & { cost: number }> {
   return withSite('good', isProxied, async ({ clients, deploy }) => {

@@ -24,7 +24,14 @@ test('describeOtherRelease: warns only in a release of the project that is not s
     [one, '/srv/shop/current', two, one],
   ]
   for (const [typedIn, server, current, previous, expected] of rows) {
-    const release = { current, previous, next: undefined, rejected: false, frozen: false }
+    const release = {
+      current,
+      previous,
+      next: undefined,
+      rejected: false,
+      frozen: false,
+      thawsOnStart: false,
+    }
     const projects = [project(server, server.endsWith('current') ? current : server)]
     const warning = describeOtherRelease(project(typedIn), { release, projects })
     if (expected === undefined) t.equal(warning, undefined, `${typedIn}, serving ${current}`)
