@@ -22,7 +22,7 @@ type ViewOf<Record, Key extends keyof Record> = DeepReadonly<Pick<Record, Key>>
 type KidIdentity = 'number' | 'index' | 'generation' | 'isPrimary' | 'isCanary' | 'workerOf'
 type KidProgress = 'stage' | 'since' | 'upAt' | 'replaceReason' | 'deadline' | 'timeouts'
 type KidCapacity = 'slots' | 'readySlots' | 'fullAt' | 'canOvercommit' | 'listensAt'
-type KidWork = 'order' | 'held' | 'holds' | 'parked' | 'waiting' | 'queued'
+type KidWork = 'order' | 'held' | 'holds' | 'parked' | 'waiting' | 'queued' | 'overload'
 type KidLiveness = 'lastStatusAt' | 'ping' | 'inspectedAt'
 
 export interface KidView

@@ -36,6 +36,8 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly given: readonly string[]
   /** False for a queue worker or timer process. Parents of earlier releases omit it. */
   readonly hasClients?: boolean
+  /** Whether the parent understands the status `overload writes`. Earlier releases do not. */
+  readonly reportsWrites?: boolean
   /** Whether keepAliveTimeout was set. Kids of earlier releases read this instead of `given`. */
   readonly keepAliveGiven: boolean
   /**

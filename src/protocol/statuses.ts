@@ -11,7 +11,7 @@ export type KidCapabilities = { readonly [Word in (typeof capabilityWords)[numbe
 
 /**
  * Whether a kid's clients are giving up in a standing queue. `grow`: they are, and there is CPU for
- * more kids.
+ * more kids. `writes`: overloaded by requests that may not be reordered.
  */
 export type OverloadLevel = (typeof overloadLevels)[number]
 
@@ -51,7 +51,7 @@ export const STOPPED_LISTENING = 'recycle: the program has stopped listening'
 const ERRNO = /^E[A-Z0-9]{1,15}$/
 /** The words that may follow the slots in `idle`, in this order. */
 const capabilityWords = ['next', 'clients', 'pings', 'more'] as const
-const overloadLevels = ['off', 'on', 'grow'] as const
+const overloadLevels = ['off', 'on', 'grow', 'writes'] as const
 
 function syntaxError(line: string, expected: string): string {
   return `${quoteLine(line)} is not ${expected}`
@@ -110,7 +110,7 @@ export function parseStatus(line: string): Status | string {
     const level = overloadLevels.find((word) => word === line.slice(9))
     return level
       ? { type: 'overload', level }
-      : syntaxError(line, '"overload" with off, on or grow')
+      : syntaxError(line, '"overload" with off, on, grow or writes')
   }
   if (line.startsWith('queues ')) {
     const listener = readNumber(line, 7, MAX_COUNT)

@@ -168,7 +168,7 @@ t.test('top: the main problem is in the first line', async (t) => {
   for (const [scene, headline, detail] of [
     ['errors', 'Requests are failing: POST /orders/*/pay', '502 POST /orders/*/pay, 840 in 14m'],
     ['machine', 'The machine is too busy', 'other programs are using the 4 CPU cores'],
-    ['trouble', 'overloaded', 'all slots are in use'],
+    ['trouble', 'overloaded', 'all kids are busy'],
     ['busy', 'running', '2.3 s GET /report'],
   ] as const) {
     const fakeServer = new FakeServer({ scene, kids: 8, requests: true })

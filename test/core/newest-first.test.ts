@@ -43,6 +43,15 @@ t.test('newest first: ends if the only overloaded kid dies', async (t) => {
   t.match(ofType(scenario.turn(), 'fifo'), [{ kid: 2 }])
 })
 
+t.test('newest first: a kid that is overloaded by writes leaves them in the backlog', async (t) => {
+  const scenario = overloadedPool()
+  scenario.receiveLine(1, 'queued 9')
+  scenario.receiveLine(2, 'overload writes')
+  t.strictSame(describeOrders(scenario.arriveAndTurn(100)), ['1 x 64'])
+  scenario.receiveLine(1, 'overload writes')
+  t.match(ofType(scenario.turn(), 'newestFirst'), [{ on: false }])
+})
+
 t.test('newest first: never begins with fifo, abrupt overload or the classic round', async (t) => {
   for (const changes of [
     { queueOrder: 'fifo' },

@@ -26,7 +26,7 @@ export function schedulerViolations({ number, book, connections }: Kid): string[
       parked++
       if (waitingWork.length > 0) waiting++
     }
-    if (waitingWork.length > 0) queued++
+    queued += waitingWork.length
   }
   const rules: Record<string, boolean> = {
     'connections at work': book.working === working,
@@ -37,6 +37,7 @@ export function schedulerViolations({ number, book, connections }: Kid): string[
     'its slots': book.working <= book.rules.slots,
     'who must wait':
       queued === 0 ||
+      book.isNewestFirst ||
       book.maxRunning - book.working - book.extraSlots <= Number(book.reservedUntil !== undefined),
   }
   const mismatches = Object.keys(rules).filter((what) => !rules[what])

@@ -96,6 +96,7 @@ export class FakeConnection implements ServedConnection {
       },
       () => false,
     )
+    Object.assign(work, { isSafe: true })
     this.#pendingWork.push(work)
     this.#slot.ask(work)
   }

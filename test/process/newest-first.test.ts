@@ -102,7 +102,7 @@ const setups = {
 
 for (const [way, options] of Object.entries(setups)) {
   withServer(
-    `newest first, ${way}: waiting clients run first, then webhooks; an abandoned GET never runs`,
+    `newest first, ${way}: writes run in order, then the newest; an abandoned GET never runs`,
     (t) => ({ ...serverOptions(options)(t), logs: expectedLogs }),
     async (t, served) => {
       const target = { ...resolveEndpoint(served), secure: way.includes('TLS') }
@@ -129,8 +129,36 @@ for (const [way, options] of Object.entries(setups)) {
       t.strictSame(statuses, Array(5).fill(200))
       await Promise.all([pipeline.disconnect(), webhook.closed])
       await served.until(() => !served.server.status().newestFirst, 'the queue to have drained')
-      t.equal(await fetchBody(target, '/started'), 'hold newest p1 p2=x oldest webhook=paid')
+      t.equal(await fetchBody(target, '/started'), 'hold webhook=paid p1 p2=x newest oldest')
       t.equal(served.counters.gaveUp, 11)
+    },
+  )
+}
+
+const writeOrders = {
+  adaptive: 'hold abandoned=1 first=2 second=3 oldest',
+  'adaptive-all': 'hold second=3 first=2 oldest',
+}
+
+for (const [queueOrder, expected] of Object.entries(writeOrders)) {
+  withServer(
+    `newest first: with queueOrder ${queueOrder}, writes start as "${expected}"`,
+    serverOptions({ ...program, queueOrder } as ServerOptions),
+    async (t, served) => {
+      const answers = await enterNewestFirst(served)
+      const impatient = new Connection(served)
+      void impatient.request({ method: 'PUT', path: '/abandoned', body: '1' })
+      await waitForQueued(served, 2)
+      answers.push(sendRequest(served, { method: 'PUT', path: '/first', body: '2' }))
+      await waitForQueued(served, 3)
+      answers.push(sendRequest(served, { method: 'PUT', path: '/second', body: '3' }))
+      await waitForQueued(served, 4)
+      await delay(timeoutMs)
+      await impatient.disconnect()
+      await served.assertCounters(t, { gaveUp: 11 })
+      writeReleaseFile(t)
+      await Promise.all(answers)
+      t.equal(await fetchBody(served, '/started'), expected)
     },
   )
 }

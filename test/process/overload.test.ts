@@ -9,7 +9,7 @@ import { openHoldingClients } from './helpers.js'
 
 const shedLog = /^shed \d+ connections, because every slot was taken$/
 const overloadLogs = [
-  /^overload begins: all slots are in use and connections are waiting; the oldest connection/,
+  /^overload begins: all kids are busy and connections are waiting; the oldest connection/,
 ]
 
 withServer(

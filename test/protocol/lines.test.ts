@@ -68,7 +68,10 @@ const arbitraryStatus: fc.Arbitrary<Status> = fc.oneof(
   arbitraryRecord({ type: fc.constant('client'), seq: arbitrarySeq, text: arbitraryText }),
   arbitraryRecord({ type: fc.constantFrom('reported', 'queued'), count: countFromZero }),
   arbitraryRecord({ type: fc.constantFrom('abandoned', 'adopted'), count: countFromOne }),
-  arbitraryRecord({ type: fc.constant('overload'), level: fc.constantFrom('off', 'on', 'grow') }),
+  arbitraryRecord({
+    type: fc.constant('overload'),
+    level: fc.constantFrom('off', 'on', 'grow', 'writes'),
+  }),
   arbitraryRecord({ type: fc.constant('queues'), listener: countFromZero }),
   arbitraryRecord({ type: fc.constant('sessions'), isInUse: fc.boolean() }),
 ) as fc.Arbitrary<Status>
@@ -218,7 +221,7 @@ const invalidStatuses: Readonly<Record<string, readonly string[]>> = {
   'is not "abandoned N" with N at least 1': ['abandoned 0', 'abandoned 65536', 'abandoned x'],
   'is not "queued N"': ['queued -1', 'queued 65536', 'queued 1 '],
   'is not "queues LISTENER"': ['queues x', 'queues 65536', 'queues 0 1'],
-  'is not "overload" with off, on or grow': ['overload ', 'overload ON', 'overload on '],
+  'is not "overload" with off, on, grow or writes': ['overload ', 'overload ON', 'overload on '],
   'is not "park SEQ N" with SEQ and N at least 1': ['park 0 1', 'park 1 0', 'park 1', 'park -1 1'],
   'is not "resume SEQ N" with SEQ and N at least 1': [
     'resume 0 1',

@@ -27,6 +27,9 @@ import { canReorderQueue } from './queue-order.js'
  *   3. Such a kid gets `queue` orders, which need no slot: the connections start out parked. It
  *      reports its queue length with `queued`, and all queues together stay within `backlog`.
  *   4. When the last overloaded kid has sent `overload off` or exited, all are sent `fifo`.
+ *
+ * A kid that sends `overload writes` gets no `queue` orders. Writes may not be reordered, and in the
+ * backlog they keep their order across all kids.
  */
 
 /**
@@ -86,7 +89,7 @@ export function switchQueueOrder(step: Step): void {
   const { state, effects } = step
   let isOn = false
   for (const { overload, stage } of state.kids.values()) {
-    isOn ||= overload !== 'off' && stage !== 'killed'
+    isOn ||= (overload === 'on' || overload === 'grow') && stage !== 'killed'
   }
   isOn &&= canReorderQueue(state.settings)
   if (!isOn && !state.isNewestFirst) return
@@ -111,7 +114,8 @@ export function switchQueueOrder(step: Step): void {
 }
 
 function queuesForListener(kid: Kid, listener: ListenerNumber): boolean {
-  const takesOrders = kid.stage === 'up' && kid.lifoSentFor !== undefined
+  const takesOrders =
+    kid.stage === 'up' && kid.lifoSentFor !== undefined && kid.overload !== 'writes'
   return takesOrders && kid.queuesAt.includes(listener) && listensAt(kid, listener)
 }
 
@@ -143,7 +147,7 @@ export function assignToQueues(
   const areAllStuck = queueingKids.every((kid) => isStuck(kid, now))
   const isEligible = (kid: Kid) => {
     if (kid.emptyAttempt[number] === attempt) return false
-    // A kid from an earlier release has no queue, and takes connections only into free slots.
+    // A kid without a queue, such as one from an earlier release, takes connections only into free slots.
     if (!queueingKids.includes(kid)) return isIdle(kid) && listensAt(kid, number)
     return kid.order === undefined && !isBlocked(kid) && (areAllStuck || !isStuck(kid, now))
   }
@@ -183,6 +187,13 @@ export function queuedInKids({ kids }: StateView): number {
   let sum = 0
   for (const { queued } of kids.values()) sum += queued
   return sum
+}
+
+/** Whether clients give up on requests that may not be reordered. */
+export function isOverloadedByWrites({ kids }: StateView): boolean {
+  return [...kids.values()].some(
+    ({ overload, stage }) => overload === 'writes' && stage !== 'killed',
+  )
 }
 
 /** Whether another kid would shorten the queues, that is, no overloaded kid is short of CPU. */

@@ -2,12 +2,13 @@
 
 interface QueueOrderSettings {
   /** Undefined in a kid whose parent is from an earlier release. */
-  readonly queueOrder?: 'adaptive' | 'fifo'
+  readonly queueOrder?: 'adaptive' | 'adaptive-all' | 'fifo'
   readonly overload: 'graceful' | 'abrupt'
   readonly maxOrders?: number | undefined
 }
 
 /** The classic round (`maxOrders: 1`, one order at a time) is never reordered. */
 export function canReorderQueue({ queueOrder, overload, maxOrders }: QueueOrderSettings): boolean {
-  return queueOrder === 'adaptive' && overload === 'graceful' && maxOrders !== 1
+  const isAdaptive = queueOrder === 'adaptive' || queueOrder === 'adaptive-all'
+  return isAdaptive && overload === 'graceful' && maxOrders !== 1
 }

@@ -84,6 +84,8 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
   readonly kid: Kid
   state: Work['state'] = 'over'
   timer: NodeJS.Timeout | undefined
+  /** Whether all requests of the current unit of work have safe methods. An Upgrade has one. */
+  isSafe = true
   /** Set if the latest requests are waiting, or had to wait, for a slot. */
   wait: RequestWait | undefined
   readonly #serverState: SharedServerState
@@ -134,11 +136,6 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     this.#slot.isAtWork = this.#isAppWorking
     this.#slot.worksOn = this.#isAppWorking
     this.#slot.responseKind = () => mostDemanding([...(this.#openResponses ?? [])].map(kindOf))
-  }
-
-  /** Whether all unanswered requests have safe methods. An Upgrade counts as safe. */
-  get isSafe(): boolean {
-    return [...(this.#openResponses ?? [])].every(({ req }) => isSafeMethod(req.method))
   }
 
   /** Whether another kid is serving the latest request. */
@@ -279,6 +276,7 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
   }
 
   #dispatchWithSlot(response: Response, dispatch: () => boolean): void {
+    this.isSafe = isSafeMethod(response.req.method) && (this.isSafe || this.state === 'over')
     this.#runWithSlot(() => {
       // The client disconnected or was rejected during the wait. The app never sees the request, so
       // do not wait for it to end.
@@ -353,6 +351,7 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
    */
   switchProtocol(begin: () => void, relay?: Relay): void {
     this.phase = 'else'
+    this.isSafe ||= this.state === 'over'
     this.#sendTimeout?.stop()
     const serveHere = () =>
       this.#runWithSlot(() => {

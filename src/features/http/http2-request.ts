@@ -46,8 +46,8 @@ export class Http2Request implements Work {
   state: Work['state'] = 'over'
   timer: Work['timer']
   /**
-   * Only safe requests are queued in an overload. Node.js destroys a stream whose client closes, so
-   * any other could not run later, as it must.
+   * Never false, because older kids would then queue the request in an overload. Node.js destroys a
+   * stream whose client closes, so it could not run later, as it must.
    */
   declare readonly isSafe?: true
   readonly #stream: ServerHttp2Stream & TaggedStream

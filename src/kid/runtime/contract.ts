@@ -72,12 +72,10 @@ export class Work {
   /** Managed by the slot: the client hung up before it was served, and that has been counted. */
   declare isAbandoned?: boolean
   /**
-   * For an HTTP request: whether its method is safe, like GET. Undefined for other work, which is
-   * never reordered or skipped in an overload.
+   * Whether the request's method is safe, like GET. Other requests are writes, which start in arrival
+   * order. Older kids queue a request in an overload only if this is defined.
    */
   declare readonly isSafe?: boolean
-  /** For an HTTP/1 request: whether its response has started. */
-  declare readonly hasResponse?: boolean
   /** Called when the work gets a slot. */
   readonly begin: () => void
   /**

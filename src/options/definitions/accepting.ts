@@ -91,10 +91,10 @@ export const acceptOptionDefinitions = {
     excludedBy: [notWithServer],
   },
   queueOrder: {
-    kind: choiceKind(['adaptive', 'fifo']),
+    kind: choiceKind(['adaptive', 'adaptive-all', 'fifo']),
     default: 'adaptive',
     meaning:
-      'In graceful overload, serve the newest HTTP request first while clients are giving up (adaptive), or always the oldest (fifo).',
+      'In graceful overload, serve the newest GET, HEAD or OPTIONS request first while clients are giving up (adaptive), the newest of any method (adaptive-all), or always the oldest (fifo).',
     readers: ['core', 'kid'],
     excludedBy: [notWithServer],
   },

@@ -42,6 +42,7 @@ function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): Kid
     skipGone: 'on',
     maxParked: never,
     queueOrder: core.queueOrder,
+    reportsWrites: true,
     overload: core.overload,
     maxOrders: unlessInfinite(core.maxOrders),
     serves: { kind: 'handler', path: '', protocol: pressure ? 'http' : 'tcp' },

@@ -210,7 +210,7 @@ export class SimulatedConnection implements ServedConnection {
       (hasSlot) => this.#refuseAsOverloaded(request, hasSlot),
     )
     // All simulated requests are GET requests.
-    Object.assign(work, { isSafe: true, hasResponse: false })
+    Object.assign(work, { isSafe: true })
     host.scheduleEvent(this.kid, request.after, () => {
       this.bytesRead++
       if (this.destroyed) return tickMs

@@ -104,7 +104,7 @@ else {
       await waitForText('kids', hostileMarkup)
       const lateClient = served.client({ send: hostileMarkup, timeout: timeoutMs })
       await waitForText('phase', 'Overloaded')
-      await waitForText('troubles', 'no slot is free')
+      await waitForText('troubles', 'all kids are busy')
       await waitForText('events', 'Overload began')
       for (const client of holders) client.socket.destroy()
       await waitForText('events', 'Overload ended')

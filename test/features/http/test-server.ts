@@ -152,7 +152,7 @@ export class HttpTestServer {
     const slot: Slot & { over(): void } = {
       ask: (work) => {
         work.state = 'waits'
-        this.#dispatch({ type: 'ask', connection, work })
+        this.#dispatch({ type: 'ask', connection, work, now: 0 })
         if (work.state !== 'waits' || this.#slotTimeoutMs === undefined) return
         work.timer = setTimeout(() => {
           end(work)

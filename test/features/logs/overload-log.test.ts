@@ -12,7 +12,7 @@ import { Histogram } from '../../../src/features/metrics/histogram.js'
 import { FakeClock } from '../../harness/fake-clock.js'
 import { ScriptedServer } from '../scripted-server.js'
 
-const begins = 'warn: overload begins: all slots are in use and connections are waiting'
+const begins = 'warn: overload begins: all kids are busy and connections are waiting'
 
 function setUp(t: Test) {
   const clock = new FakeClock(t)
@@ -76,6 +76,14 @@ test('OverloadLog: a short overload is logged only if clients are shed or give u
   const shedding = linesOf(() => state.counters.shed++)
   const givingUp = linesOf(() => Object.assign(state, { isNewestFirst: true }))
   t.strictSame([unharmed, shedding, givingUp], [[], [began, isOver], [began, goesOn, isOver]])
+})
+
+test('OverloadLog: an overload of writes suggests adaptive-all, once', async (t) => {
+  const { server, tickAfter, begin } = setUp(t)
+  begin()
+  server.setKid(1, { overload: 'writes' })
+  t.match(tickAfter(10), [begins, /^warn: overload goes on: .* POST .* 'adaptive-all'$/])
+  t.strictSame(tickAfter(1_000), [])
 })
 
 test('OverloadLog: a stop summarizes the open episode once, with named requests', async (t) => {

@@ -52,7 +52,7 @@ export function headerLines(
   const isOverloaded = overloadSince > 0
   const reason = report.newestFirst
     ? newestFirstNote
-    : 'all slots are in use and connections are waiting'
+    : 'all kids are busy and connections are waiting'
   const overloadText = `overloaded for ${formatAge(now - overloadSince)}: ${reason}`
   const { findings = [] } = report
   const titledFindings = findings.filter(({ title }) => title !== '')

@@ -15,7 +15,7 @@ export function overloadStartLine(held: readonly HeldConnection[]): LogLine {
   const labelSuffix = first?.label ? ` (${first.label})` : ''
   const detail =
     first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${labelSuffix}`
-  const text = `overload begins: all slots are in use and connections are waiting${detail ?? ''}`
+  const text = `overload begins: all kids are busy and connections are waiting${detail ?? ''}`
   return ['warn', { oldest: oldestConnections }, text]
 }
 
@@ -24,6 +24,13 @@ export const givingUpLine: LogLine = [
   'warn',
   {},
   'overload goes on: clients are giving up, so the newest requests are served first',
+]
+
+/** Logged once per overload, if it consists of requests that may not be reordered. */
+export const writesLine: LogLine = [
+  'warn',
+  {},
+  "overload goes on: clients are giving up on POST or other unsafe requests, which run in arrival order; if yours only read, as in GraphQL or RPC, set queueOrder to 'adaptive-all'",
 ]
 
 /** The summary of a finished overload. */

@@ -2,14 +2,16 @@
 
 import { performance } from 'node:perf_hooks'
 import type { HeldConnection, ReportedEffect } from '../../../core/events.js'
+import { isOverloadedByWrites } from '../../../core/listeners/newest-first.js'
 import { oldestConnections } from '../../../core/listeners/overload.js'
 import { escapeInvisible } from '../../../parent/kids/kid-output.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
+import type { LogLine } from '../../../parent/reporting/log-lines.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { withActivityLabels } from '../../../parent/server/status.js'
 import { advanceEpisode, type OverloadEpisode } from './episode.js'
-import { givingUpLine, overloadEndLine, overloadStartLine } from './overload-lines.js'
+import { givingUpLine, overloadEndLine, overloadStartLine, writesLine } from './overload-lines.js'
 
 /** The most distinct request names to count. They are bounded because clients choose them. */
 const maxRequestNames = 1_000
@@ -20,8 +22,8 @@ export class OverloadLog implements ParentFeature {
   #episode: OverloadEpisode | undefined
   /** The counters at the start of the episode. */
   #baselineCounters = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
-  /** Whether this episode has already logged that clients are giving up. */
-  #hasLoggedGivingUp = false
+  /** The lines about clients that give up which this episode has logged. */
+  readonly #loggedLines = new Set<LogLine>()
   /** The oldest held connections, as of the last time that connections were waiting. */
   #oldestHeldConnections: readonly HeldConnection[] = []
   /** How often each request name was sampled in the kids while connections were waiting. */
@@ -57,7 +59,7 @@ export class OverloadLog implements ParentFeature {
         gaveUp: counters.gaveUp,
         waits: this.#allWaits(),
       }
-      this.#hasLoggedGivingUp = false
+      this.#loggedLines.clear()
       this.#activityCounts.clear()
     }
     const isWaiting = overload.began !== undefined
@@ -67,7 +69,11 @@ export class OverloadLog implements ParentFeature {
     }
     const lastSeenAt = isWaiting && state.phase === 'running' ? now : overload.lastSeen
     const reportedEpisode = since === undefined ? undefined : { since, last: lastSeenAt }
-    const isShedding = counters.shed > this.#baselineCounters.shed || state.isNewestFirst
+    const lines = [
+      ...(state.isNewestFirst ? [givingUpLine] : []),
+      ...(isOverloadedByWrites(state) ? [writesLine] : []),
+    ]
+    const isShedding = counters.shed > this.#baselineCounters.shed || lines.length > 0
     this.#episode = advanceEpisode(
       previousEpisode,
       { reported: reportedEpisode, sheds: isShedding },
@@ -76,9 +82,10 @@ export class OverloadLog implements ParentFeature {
     if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
       this.#server.reporter.write(overloadStartLine(this.#oldestHeldConnections))
     }
-    if (this.#episode !== undefined && state.isNewestFirst && !this.#hasLoggedGivingUp) {
-      this.#hasLoggedGivingUp = true
-      this.#server.reporter.write(givingUpLine)
+    for (const line of lines) {
+      if (this.#episode === undefined || this.#loggedLines.has(line)) continue
+      this.#loggedLines.add(line)
+      this.#server.reporter.write(line)
     }
     if (this.#episode === undefined && previousEpisode?.isLogged) this.#logSummary(previousEpisode)
   }

@@ -82,7 +82,7 @@ export class SessionDrain {
 
   /** Whether all work of a connection is tracked here and passes the test. */
   #hasOnly(connection: Connection, test: (exchange: Exchange) => boolean): boolean {
-    let untrackedCount = connection.runningWork + connection.waitingWork.length + connection.queued
+    let untrackedCount = connection.runningWork + connection.waitingWork.length
     for (const exchange of this.#exchangesOf(connection)) {
       if (!test(exchange)) return false
       if (exchange.hasSlot) untrackedCount--

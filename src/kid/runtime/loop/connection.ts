@@ -11,7 +11,7 @@ import type { KidListener } from '../handler/handler.js'
 import { returnSlot } from '../scheduler/scheduler.js'
 import type * as scheduler from '../scheduler/types.js'
 import type { Inheritance } from './inheritance.js'
-import { isHttpRequest, type Overload } from './overload.js'
+import type { Overload } from './overload.js'
 import type { ParkedLimit } from './parked-limit.js'
 import type { QueueDelay } from './queue-delay.js'
 import type { World } from './world.js'
@@ -59,8 +59,6 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   served: ServedConnection | undefined
   /** False once the connection is complete or detached. */
   isOpen = true
-  /** How many of its requests are in the overload queue. */
-  queued = 0
   /** Set by the first periodic check, so that the next one knows that the connection is not new. */
   wasChecked = false
   isAtWork: (() => boolean) | undefined
@@ -134,10 +132,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       return
     }
     work.state = 'waits'
-    const { overload } = loop
-    overload.hangUps.requests++
-    if (overload.isOn && isHttpRequest(work)) overload.add(this, work)
-    else loop.requestSlot(this, work)
+    loop.overload.onRequest(this, work)
+    loop.requestSlot(this, work)
     const { shedAfter } = settings
     if (work.state !== 'waits' || shedAfter === undefined) return
     // The parent sheds connections in the backlog after the same time.
@@ -151,9 +147,10 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   /** Called by the loop when the work has been assigned a slot. */
   beginWork(work: Work): void {
-    const { settings, world } = this.#owner
+    const { settings, world, loop } = this.#owner
     if (work.timer !== undefined) world.clearTimeout(work.timer)
     work.state = 'runs'
+    loop.overload.onStart(work)
     this.lastWork = work
     // Most work finishes synchronously, and then the parent need not know about it.
     this.#isUnreported = true
@@ -193,13 +190,11 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       work.state = 'over'
     }
     if (!this.isOpen || state === 'over') return
+    loop.overload.onEnd(state === 'runs' ? work : undefined)
     if (state === 'waits') {
-      if (this.queued > 0) loop.overload.withdraw(work as Work)
-      if (!this.waitingWork.includes(work as Work)) return
       loop.dispatch({ type: 'withdraw', connection: this, work: work as Work })
       return
     }
-    if (loop.overload.isOn) loop.overload.schedule()
     // Synchronous work leaves the connection parked, as it was before.
     const wasSynchronous = this.#isUnreported
     this.#isUnreported = false
@@ -207,7 +202,6 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       loop.dispatch({ type: 'end', connection: this, isBrief: this.#isStarting })
       if (!wasSynchronous) crowd.checkLimit()
     }
-    if (!wasSynchronous && work !== undefined) loop.overload.hangUps.sweep(this.#owner.sockets)
   }
 
   /** Implements `kid.label()`. */
@@ -220,7 +214,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   detach(onEnd: () => void): void {
     this.#onEnd = onEnd
     this.reportRunning()
-    this.#clearTimersAndQueuedWork()
+    this.#clearTimers()
     this.#owner.loop.dispatch({ type: 'detach', connection: this })
   }
 
@@ -235,20 +229,15 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   checkClient(work: Work, now: number): void {
-    const { hangUps } = this.#owner.loop.overload
-    if (hangUps.isCheckDue(now) && this.hasGivenUp) hangUps.add(work)
+    this.#owner.loop.overload.checkClient(this, work, now)
   }
 
   countAbandoned(work: Work): void {
-    this.#owner.loop.overload.hangUps.add(work)
+    this.#owner.loop.overload.onAbandoned(work)
   }
 
   clientClosed(work: Work): boolean {
-    const { overload } = this.#owner.loop
-    if (this.queued > 0) return overload.clientClosed(work)
-    if (this.hasGivenUp) overload.hangUps.add(work)
-    // That hang-up may have triggered overload mode and moved the request into the queue.
-    return this.queued > 0 && overload.clientClosed(work)
+    return this.#owner.loop.overload.onClientClosed(this, work)
   }
 
   /**
@@ -346,11 +335,9 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       this.#onEnd()
       return
     }
-    this.#clearTimersAndQueuedWork()
+    this.#clearTimers()
     const outcome = this.#owner.supportsEndReasons ? this.#endStatus : 'done'
-    const { loop, sockets } = this.#owner
-    loop.dispatch({ type: 'over', connection: this, outcome })
-    if (this.lastWork !== undefined) loop.overload.hangUps.sweep(sockets)
+    this.#owner.loop.dispatch({ type: 'over', connection: this, outcome })
   }
 
   closed(): void {
@@ -408,11 +395,10 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     return (this.worksOn ?? this.isAtWork)?.() === true
   }
 
-  /** Clears the connection's timers and queued requests. Its socket may still be open. */
-  #clearTimersAndQueuedWork(): void {
+  /** Clears the connection's timers. Its socket may still be open. */
+  #clearTimers(): void {
     const { world, loop } = this.#owner
-    if (this.queued > 0) loop.overload.withdrawAll(this)
-    if (loop.overload.isOn) loop.overload.schedule()
+    loop.overload.onEnd(this.lastWork?.state === 'runs' ? this.lastWork : undefined)
     world.clearTimeout(this.#firstByteTimer)
     world.clearTimeout(this.#connectionTimer)
     world.clearTimeout(this.lastWork?.timer)

@@ -12,7 +12,6 @@ import { shouldRetryRead } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 import type { Work } from '../contract.js'
 import type { KidListener } from '../handler/handler.js'
-import { type AcceptPace, createAcceptPace, takeBudget } from '../scheduler/overload/accept-pace.js'
 import { createScheduler, isStandingOrderDue, step, takeSlot } from '../scheduler/scheduler.js'
 import type { Event, Scheduler } from '../scheduler/types.js'
 import type { Connection } from './connection.js'
@@ -92,9 +91,7 @@ export class Loop {
   readonly #buffer = Buffer.allocUnsafe(4096)
   readonly #readyWork: ReadyWork[] = []
   #isStartingWork = false
-  /** Undefined until the first order of a kid whose accepts are paced. */
-  #acceptPace: AcceptPace | undefined
-  /** An order that pacing has postponed. */
+  /** An order that waits until the event loop has caught up. */
   #postponedOrder: { readonly order: OrderCommand; readonly timer: object } | undefined
   #wakeTimer: object | undefined
   /** Set while a title update is pending. */
@@ -111,6 +108,7 @@ export class Loop {
       renews,
       isSequential,
       reservationMs: lateAfter,
+      reordersAllMethods: settings.queueOrder === 'adaptive-all',
     })
     this.#handlers = handlers
     world.setTitle(formatKidTitle(inheritance))
@@ -140,7 +138,7 @@ export class Loop {
           this.reports.scheduleReport(action.when)
           break
         case 'accept':
-          this.#acceptAtPace(action.order, action.count)
+          this.#acceptOrPostpone(action.order, action.count)
           break
         case 'begin':
           // Work may finish synchronously and pass its slot on. Queue the next start, so that it
@@ -148,9 +146,7 @@ export class Loop {
           this.#readyWork.push(action as unknown as ReadyWork)
           break
         case 'look': {
-          const hasBacklog = action.isUrgent
-            ? this.isBacklogReadable
-            : this.isBacklogReadableCached()
+          const hasBacklog = this.#needsSlotForBacklog(action.isUrgent)
           this.dispatch({ type: 'looked', hasBacklog, now: this.world.now() })
           break
         }
@@ -168,7 +164,7 @@ export class Loop {
   requestSlot(connection: Connection, work: Work): void {
     const mustQueue = this.#isStartingWork || this.#readyWork.length > 0
     if (mustQueue || !takeSlot(this.scheduler, connection)) {
-      this.dispatch({ type: 'ask', connection, work })
+      this.dispatch({ type: 'ask', connection, work, now: this.world.now() })
       return
     }
     this.#startReadyWork({ connection, work })
@@ -197,6 +193,16 @@ export class Loop {
   get isBacklogReadable(): boolean {
     const { listeners } = this.#inheritance
     return this.scheduler.takesOrders && listeners.some(({ fd }) => this.world.isReadable(fd))
+  }
+
+  /** In newest-first mode, HTTP connections are accepted without a slot. */
+  #needsSlotForBacklog(isUrgent: boolean): boolean {
+    if (!this.scheduler.isNewestFirst)
+      return isUrgent ? this.isBacklogReadable : this.isBacklogReadableCached()
+    return this.#inheritance.listeners.some(
+      (listener) =>
+        this.overload.httpKindAt(listener) === undefined && this.world.isReadable(listener.fd),
+    )
   }
 
   /** Starts `first`, which skips the queue because that is empty, and then all queued work. */
@@ -316,38 +322,21 @@ export class Loop {
    * Accepts now, or postpones the order. A postponed order becomes late, so the parent orders other
    * kids meanwhile.
    */
-  #acceptAtPace(order: OrderCommand, count: number): void {
-    if (count === 0 || !this.#isPaced(order)) {
-      this.#accept(order, count)
-      return
-    }
-    const { world } = this
-    const { requests } = this.overload.hangUps
-    const sample = { now: world.now(), idleMs: world.idleTime(), requests }
-    this.#acceptPace ??= createAcceptPace(sample)
-    const allowedCount = takeBudget(this.#acceptPace, sample, count)
-    if (allowedCount > 0) {
+  #acceptOrPostpone(order: OrderCommand, count: number): void {
+    const { world, overload } = this
+    const listener = this.#inheritance.listeners[order.listener]
+    const allowedCount =
+      count === 0 || order.type === 'queue' ? count : overload.limitAccepts(listener, count)
+    if (allowedCount > 0 || count === 0) {
       this.#accept(order, allowedCount)
       return
     }
     const retry = () => {
       this.#postponedOrder = undefined
-      this.#acceptAtPace(order, count)
+      this.#acceptOrPostpone(order, count)
     }
-    const timer = world.setTimeout(retry, Math.ceil(this.#acceptPace.until - sample.now))
+    const timer = world.setTimeout(retry, overload.acceptRetryMs)
     this.#postponedOrder = { order, timer }
-  }
-
-  /**
-   * Only kids without a slot limit are paced. An explicit `acceptTimeout` turns pacing off, because
-   * it may be shorter than a pause.
-   */
-  #isPaced({ type, listener: number }: OrderCommand): boolean {
-    const { listeners, settings, isUnbounded } = this.#inheritance
-    if (!isUnbounded || type === 'queue' || !this.overload.mayReorder) return false
-    const listener = listeners[number]
-    const isHttp = listener !== undefined && this.overload.httpKindAt(listener) !== undefined
-    return isHttp && !settings.given.includes('acceptTimeout')
   }
 
   #declinePostponed(): void {
@@ -389,13 +378,11 @@ export class Loop {
       if (error !== 'EAGAIN') code = error
       break
     }
-    if (this.#acceptPace !== undefined && !isForQueue)
-      this.#acceptPace.budget += maxCount - acceptedFds.length
     if (isForQueue && acceptedFds.length > 0) this.overload.expect(acceptedFds.length)
     this.dispatch({ type: 'accepted', order, tried: maxCount, count: acceptedFds.length, code })
     for (const fd of acceptedFds) {
       const isGone = this.#skipsGone && world.isClientGone(fd, this.#halfCloseIsGone)
-      const shouldSkip = this.overload.shouldSkipAccepted(fd, listener as KidListener, isGone)
+      const shouldSkip = this.overload.onAccepted(fd, listener as KidListener, isGone)
       this.server?.begin(fd, order, listener as KidListener, shouldSkip)
       // Report now: the timeout of the next connection in the batch starts when the parent learns
       // that this one has ended.

@@ -1,164 +1,112 @@
-/** Overload mode in a kid: queues HTTP requests and starts the newest first. */
+/** Overload protection in a kid: feeds the load meter, and carries out the admission decision. */
 
 import { canReorderQueue } from '../../../core/listeners/queue-order.js'
 import { MAX_COUNT } from '../../../protocol/limits.js'
 import type { OverloadLevel, Status } from '../../../protocol/statuses.js'
 import type { HttpKind, Work } from '../contract.js'
 import type { KidListener } from '../handler/handler.js'
+import { decideAdmission, longTurnMs, openAdmission } from '../scheduler/admission.js'
 import {
-  initialLimit,
-  maxCountedMs,
-  maxRunning,
-  nextLimit,
-} from '../scheduler/overload/concurrency-limit.js'
-import { drainedAfterMs, standingQueueMs } from '../scheduler/overload/overload-detector.js'
-import {
-  createRequestQueue,
-  hangUpAction,
-  markHungUp,
-  markStarted,
-  oldestSince,
-  peekNext,
-  queueLength,
-  removeRequest,
+  averageTimeoutMs,
+  chooseNewest,
+  isWrite,
+  type Patience,
   type SkipRule,
-} from '../scheduler/overload/request-queue.js'
-import { canTakeSlot, hasFreeSlot } from '../scheduler/scheduler.js'
-import type { ConnectionRecord, Event, Scheduler } from '../scheduler/types.js'
-import { HangUps } from './hang-ups.js'
+  shouldSkip,
+} from '../scheduler/request-queue.js'
+import { hasFreeSlot } from '../scheduler/scheduler.js'
+import type { ConnectionRecord, Event, QueuedWork, Scheduler } from '../scheduler/types.js'
 import type { Inheritance } from './inheritance.js'
+import { LoadMeter } from './load-meter.js'
 import type { World } from './world.js'
 
 /*
- * 1. The kid counts requests whose clients hang up. If they indicate an overload (hang-ups.ts), it
- *    sends `overload on`. From then on HTTP requests wait here, in front of the slots.
- * 2. The parent sends `lifo` to all kids, so that the others do the same, and orders them to empty
- *    the backlog: see core/listeners/newest-first.ts.
- * 3. In the check phase, after all pending data has been read, the newest requests start
- *    (request-queue.ts), as far as the slots and the event loop allow (concurrency-limit.ts).
+ * 1. While the kid is busy or clients hang up, it samples its load (load-meter.ts) in the check
+ *    phase, and decides what to admit (admission.ts).
+ * 2. If it is overloaded, it sends `overload on`. The parent sends `lifo` to all kids, and orders
+ *    them to empty the backlog: see core/listeners/newest-first.ts.
+ * 3. In newest-first mode, reads wait in the scheduler's queue until the check phase, when all
+ *    pending data has been read. Then the newest ones start (request-queue.ts), at the decided pace.
  * 4. The kid sends `overload off` when its queue has drained. When all kids have, the parent sends
  *    `fifo`.
  */
 
-/** How often the event loop is sampled while requests are queued here. */
+/**
+ * How often a busy kid samples its load. Polling a client for a disconnect is a system call, so that
+ * too happens only once per interval, unless clients are hanging up in a standing queue.
+ */
 const sampleIntervalMs = 10
-/** More kids help only if this one waits for a CPU for less than this share of `cpuWindowMs`. */
-const maxCpuWaitShare = 0.1
-const cpuWindowMs = 500
 
-/** The part of a connection that the queue uses. */
+/** The part of a connection that overload protection uses. */
 export interface Connection extends ConnectionRecord {
   readonly fd: number | undefined
-  readonly isOpen: boolean
-  readonly waitingWork: Work[]
   readonly lastWork: Work | undefined
   readonly hasGivenUp: boolean
-  queued: number
   skip(): void
 }
 
-/** The part of the kid's loop that the queue uses. */
+/** The part of the kid's loop that overload protection uses. */
 interface Loop {
   readonly scheduler: Scheduler
   readonly world: World
   dispatch(event: Event): void
-  requestSlot(connection: Connection, work: Work): void
   isBacklogReadableCached(): boolean
 }
 
-interface QueuedRequest {
-  readonly connection: Connection
-  readonly work: Work
-  readonly since: number
-  isDeferred: boolean
-}
-
 export class Overload {
-  /**
-   * Whether requests are being queued, because this kid is overloaded or the parent has sent
-   * `lifo`.
-   */
-  isOn = false
-  readonly hangUps: HangUps
   /** Which listeners have HTTP clients. Set once the handler or the program is loaded. */
   httpKindAt: (listener: KidListener) => HttpKind = () => undefined
   readonly #loop: Loop
   readonly #world: World
+  readonly #scheduler: Scheduler
   readonly #listeners: Inheritance['listeners']
-  /** An older parent would kill the kid for sending the overload statuses. */
-  readonly #parentUnderstands: boolean
-  readonly mayReorder: boolean
+  readonly #settings: Inheritance['settings']
+  readonly #mayReorder: boolean
   readonly #skipRule: SkipRule
+  readonly #meter: LoadMeter
+  readonly #patience: Patience = { clientTimeoutMs: 0, newestStarts: 0 }
+  #admission = openAdmission
   #isLifoRequested = false
-
-  /** When a standing queue was last seen. */
-  #standingQueueAt = Number.NEGATIVE_INFINITY
-  #cpuWaitSample = { at: 0, waitedMs: 0, hasRoom: false }
-
-  readonly #queue = createRequestQueue<QueuedRequest>()
-  readonly #queuedRequestsByWork = new Map<Work, QueuedRequest>()
-  /**
-   * How many connections were accepted for the queue, and how many of their requests have been
-   * read.
-   */
+  /** When the pace allows the next start. */
+  #nextStartAt = Number.NEGATIVE_INFINITY
+  /** When a client was last polled for a disconnect. */
+  readonly #checkedAt = { accept: Number.NEGATIVE_INFINITY, request: Number.NEGATIVE_INFINITY }
+  /** How many connections were accepted for the queue, and how many have delivered a request. */
   #expectedRequestCount = 0
   #arrivedRequestCount = 0
-  /** The requests that count against the concurrency limit, oldest first. */
-  #runningRequests: { readonly request: QueuedRequest; readonly since: number }[] = []
-  #concurrencyLimit = initialLimit
-  #lastSample = { at: 0, idleMs: 0 }
-  #isBacklogsTurn = false
   #timer: object | undefined
   #isScheduled = false
 
-  /** The values last reported to the parent. */
   #reportedLevel: OverloadLevel = 'off'
   #reportedLength = 0
-  #reportedHangUps = 0
+  #unreportedHangUps = 0
 
   constructor(loop: Loop, { settings, listeners }: Inheritance) {
+    const { world, scheduler } = loop
     this.#loop = loop
-    this.#world = loop.world
+    this.#world = world
+    this.#scheduler = scheduler
     this.#listeners = listeners
-    const { queueOrder, overload, maxOrders } = settings
-    this.#parentUnderstands = queueOrder !== undefined
-    this.mayReorder = canReorderQueue({ queueOrder, overload, maxOrders })
+    this.#settings = settings
+    this.#mayReorder = canReorderQueue(settings)
     this.#skipRule = skipRuleOf(settings)
-    this.hangUps = new HangUps(this.#world, {
-      hasQueue: () =>
-        this.hasQueue || loop.scheduler.queue.length > 0 || loop.isBacklogReadableCached(),
-      onHangUp: () => this.schedule(),
-      onOverload: () => {
-        if (!this.mayReorder) return
-        this.#standingQueueAt = this.#world.now()
-        // Report at once: this event loop turn may take seconds and start many more requests.
-        this.#reportLevel()
-      },
+    this.#meter = new LoadMeter(world, {
+      oldestSince: () => scheduler.queue[0]?.since,
+      countWrites: () =>
+        scheduler.queue.reduce((sum, { work }) => sum + Number(this.#isWrite(work)), 0),
+      countRunning: () => scheduler.working,
+      hasSlotLimit: !scheduler.rules.isUnbounded,
+      hasBacklog: () => loop.isBacklogReadableCached(),
     })
   }
 
+  /** Whether requests wait here that would otherwise be in the backlog. */
   get hasQueue(): boolean {
-    return this.#queuedRequestsByWork.size > 0
+    return this.#scheduler.isNewestFirst && this.#scheduler.queue.length > 0
   }
 
-  /**
-   * Whether to close an accepted connection without serving it. `isGone`: `skipGone` has already
-   * decided so. A client that has half-closed can never finish a TLS handshake, so it is skipped
-   * too.
-   */
-  shouldSkipAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
-    const kind = this.httpKindAt(listener)
-    if (kind === undefined) return isGone
-    const [world, hangUps] = [this.#world, this.hangUps]
-    const skipsTls = kind === 'tls' && this.isOn && this.#skipRule !== 'none'
-    const shouldSkip = isGone || (skipsTls && world.pollPeerState(fd) !== 'open')
-    if (!shouldSkip && !hangUps.isAcceptCheckDue(world.now())) return false
-    // A health check connects and closes without sending anything, so it does not count.
-    const hasGivenUp = (shouldSkip || world.isClientGone(fd, true)) && world.hasUnreadBytes(fd)
-    hangUps.recordAccepted(hasGivenUp)
-    // Other hang-ups are counted when their request is read.
-    if (hasGivenUp && (shouldSkip || kind === 'tls')) hangUps.add()
-    return shouldSkip
+  #isWrite(work: QueuedWork['work']): boolean {
+    return isWrite(this.#scheduler.rules, work)
   }
 
   // The parent's commands.
@@ -174,42 +122,62 @@ export class Overload {
     // orders.
     this.#loop.dispatch({ type: 'decline' })
     this.#isLifoRequested = true
-    this.#turnOn()
+    this.#loop.dispatch({ type: 'reorder', isNewestFirst: true })
+    this.#schedule()
   }
 
   onFifo(): void {
     this.#isLifoRequested = false
-    this.schedule()
+    this.#schedule()
   }
 
-  /** Starts queueing, and takes over the requests that are already waiting for a slot. */
-  #turnOn(): void {
-    if (this.isOn) return
-    const [loop, world] = [this.#loop, this.#world]
-    this.isOn = true
-    this.#concurrencyLimit = initialLimit
-    this.#lastSample = { at: world.now(), idleMs: world.idleTime() }
-    this.#cpuWaitSample = { at: world.now(), waitedMs: world.cpuWaitMs(), hasRoom: false }
-    this.#scheduleSample()
-    for (const connection of [...loop.scheduler.queue] as Connection[]) {
-      for (const work of connection.waitingWork.filter(isHttpRequest)) {
-        loop.dispatch({ type: 'withdraw', connection, work })
-        this.add(connection, work)
-      }
+  // Accepting.
+
+  /**
+   * How many connections the kid may accept into slots now. On 0, ask again after `acceptRetryMs`.
+   * An explicit `acceptTimeout` may be shorter than that pause.
+   */
+  limitAccepts(listener: KidListener | undefined, count: number): number {
+    const isHttp = listener !== undefined && this.httpKindAt(listener) !== undefined
+    if (!isHttp || !this.#mayReorder) return count
+    if (this.#settings.given.includes('acceptTimeout')) return count
+    const meter = this.#meter
+    const now = this.#world.now()
+    if (now - meter.sampledAt >= longTurnMs || this.#admission.acceptCount < Infinity)
+      this.#sample()
+    return Math.min(count, this.#admission.acceptCount)
+  }
+
+  get acceptRetryMs(): number {
+    return Math.ceil(this.#meter.behindForMs)
+  }
+
+  /**
+   * Counts an accepted connection, and returns whether to close it without serving it. `isGone`:
+   * `skipGone` has already decided so. A client that has half-closed can never finish a TLS
+   * handshake, so it is skipped too.
+   */
+  onAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
+    const kind = this.httpKindAt(listener)
+    if (kind === undefined) return isGone
+    const [world, meter] = [this.#world, this.#meter]
+    meter.acceptedSinceLongTurn++
+    const skipsTls = kind === 'tls' && this.#scheduler.isNewestFirst && this.#skipRule !== 'none'
+    const isSkipped = isGone || (skipsTls && world.pollPeerState(fd) !== 'open')
+    if (!isSkipped && !this.#isCheckDue('accept', world.now())) return false
+    // A health check connects and closes without sending anything, so it does not count.
+    const hasGivenUp = (isSkipped || world.isClientGone(fd, true)) && world.hasUnreadBytes(fd)
+    meter.deadInARow = hasGivenUp ? meter.deadInARow + 1 : 0
+    // A Unix socket does not know its age, but a client that has given up has waited too long.
+    if (meter.isWatching && this.#scheduler.rules.isUnbounded)
+      meter.backlogWaitMs = hasGivenUp ? Number.POSITIVE_INFINITY : world.tcpAgesOf(fd).received
+    // Other hang-ups are counted when their request is read.
+    if (hasGivenUp && (isSkipped || kind === 'tls')) {
+      meter.counts.requests++
+      this.#countHangUp()
     }
+    return isSkipped
   }
-
-  /** Stops queueing. The few remaining requests go to the scheduler in order. */
-  #turnOff(): void {
-    this.isOn = false
-    this.#world.clearTimeout(this.#timer)
-    this.#runningRequests = []
-    for (const request of [...this.#queue.waiting, ...this.#queue.deferred]) {
-      if (this.withdraw(request.work)) this.#loop.requestSlot(request.connection, request.work)
-    }
-  }
-
-  // The queue.
 
   /**
    * Counts connections that were accepted for the queue right away, so that the parent never orders
@@ -224,66 +192,87 @@ export class Overload {
       world.setImmediate(() => {
         // The rest have sent nothing yet, or are in a TLS handshake.
         this.#arrivedRequestCount = Math.max(this.#arrivedRequestCount, expected)
-        this.schedule()
+        this.#schedule()
       }),
     )
   }
 
-  add(connection: Connection, work: Work): void {
-    const request = { connection, work, since: this.#world.now(), isDeferred: false }
-    this.#queue.waiting.push(request)
-    this.#queuedRequestsByWork.set(work, request)
-    connection.queued++
-    if (connection.lastWork === undefined && this.#arrivedRequestCount < this.#expectedRequestCount)
-      this.#arrivedRequestCount++
-    this.schedule()
+  // The life of a request.
+
+  /** Polls the client of a request that has just been read, if that is due. */
+  checkClient(connection: Connection, work: Work, now: number): void {
+    if (this.#isCheckDue('request', now) && connection.hasGivenUp) this.onAbandoned(work)
   }
 
-  /** Removes a request from the queue. Returns false if it was not queued. */
-  withdraw(work: Work): boolean {
-    const request = this.#queuedRequestsByWork.get(work)
-    if (request === undefined) return false
-    removeRequest(this.#queue, request)
-    this.#forgetRequest(request)
+  #isCheckDue(kind: 'accept' | 'request', now: number): boolean {
+    if (this.#meter.hangUps === 0 && now - this.#checkedAt[kind] < sampleIntervalMs) return false
+    this.#checkedAt[kind] = now
     return true
   }
 
-  /** Removes all requests of a connection that has ended. */
-  withdrawAll(connection: Connection): void {
-    for (const { connection: owner, work } of this.#queuedRequestsByWork.values()) {
-      if (connection.queued === 0) break
-      if (owner === connection) this.withdraw(work)
-    }
+  onRequest(connection: Connection, work: Work): void {
+    const meter = this.#meter
+    if (!meter.isWatching && this.#world.now() - meter.sampledAt >= longTurnMs) this.#sample()
+    meter.counts.requests++
+    if (this.#isWrite(work)) meter.counts.writes++
+    if (!this.#scheduler.isNewestFirst) return
+    if (connection.lastWork === undefined && this.#arrivedRequestCount < this.#expectedRequestCount)
+      this.#arrivedRequestCount++
+    this.#schedule()
   }
 
-  /**
-   * Called when the client of a queued request closes its side. Returns whether the request will
-   * still run.
-   */
-  clientClosed(work: Work): boolean {
-    const request = this.#queuedRequestsByWork.get(work)
+  onStart(work: Work): void {
+    if (!this.#isWrite(work)) this.#meter.counts.started++
+  }
+
+  /** Called when a request or its connection ends. `finishedWork`: the request, if it had started. */
+  onEnd(finishedWork?: Work): void {
+    if (finishedWork !== undefined && !this.#isWrite(finishedWork)) this.#meter.counts.finished++
+    if (this.#scheduler.isNewestFirst) this.#schedule()
+  }
+
+  /** Counts a client that hung up before it was served, once per request. */
+  onAbandoned(work: Work): void {
+    if (work.isAbandoned) return
+    work.isAbandoned = true
+    this.#countHangUp()
+  }
+
+  #countHangUp(): void {
+    this.#meter.countHangUp()
+    this.#unreportedHangUps++
+    // Decide at once: this event loop turn may take seconds and start many more requests.
+    if (this.#mayReorder && !this.#scheduler.isNewestFirst) this.#decide()
+    this.#schedule()
+  }
+
+  /** Called when the client of a waiting request closes its side. Returns whether it will run. */
+  onClientClosed(connection: Connection, work: Work): boolean {
+    const { hasGivenUp } = connection
+    if (hasGivenUp) this.onAbandoned(work)
+    const { queue, isNewestFirst } = this.#scheduler
+    const request = queue.find((each) => each.work === work)
     if (request === undefined) return false
     if (request.isDeferred) return true
-    const { connection } = request
-    const hasGivenUp = connection.hasGivenUp
-    const action = hangUpAction(this.#skipRule, { isSafe: work.isSafe === true, hasGivenUp })
-    if (hasGivenUp || action === 'skip') this.hangUps.add(work)
-    markHungUp(this.#queue, request, action, this.#world.now())
-    request.isDeferred = action === 'defer'
+    const isWrite = this.#isWrite(work)
+    const isSkipped = shouldSkip(this.#skipRule, { isWrite, hasGivenUp })
+    // Node.js aborts the request, as it would if the app had it.
+    if (!isNewestFirst && (isSkipped || !isWrite)) return false
+    const patience = this.#patience
+    const waitedMs = this.#world.now() - request.since
+    patience.clientTimeoutMs = averageTimeoutMs(patience.clientTimeoutMs, waitedMs)
+    request.isDeferred = !isSkipped
     if (request.isDeferred) return true
-    this.#forgetRequest(request)
+    this.onAbandoned(work)
+    // The connection ends later, and must not be chosen meanwhile.
+    this.#loop.dispatch({ type: 'withdraw', connection, work })
     connection.skip()
     return false
   }
 
-  #forgetRequest({ connection, work }: QueuedRequest): void {
-    this.#queuedRequestsByWork.delete(work)
-    connection.queued--
-    this.schedule()
-  }
+  // Sampling, starting and reporting.
 
-  /** Starts requests and sends reports in the check phase of this event loop turn. */
-  schedule(): void {
+  #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
     this.#world.setImmediate(this.#inCheckPhase)
@@ -291,114 +280,92 @@ export class Overload {
 
   readonly #inCheckPhase = (): void => {
     this.#isScheduled = false
-    if (this.isOn) this.#startRequests()
-    this.#reportLevel()
-    if (this.isOn && !this.#isLifoRequested && this.#reportedLevel === 'off') this.#turnOff()
+    this.#sample()
+    if (this.#scheduler.isNewestFirst) this.#startRequests()
     this.#reportLength()
-    const count = Math.min(MAX_COUNT, this.hangUps.count - this.#reportedHangUps)
-    this.#reportedHangUps += count
-    if (count > 0 && this.#parentUnderstands) this.#sendStatus({ type: 'abandoned', count })
+    const count = Math.min(MAX_COUNT, this.#unreportedHangUps)
+    this.#unreportedHangUps -= count
+    // An older parent would kill the kid for this status.
+    if (count > 0 && this.#settings.queueOrder !== undefined)
+      this.#sendStatus({ type: 'abandoned', count })
   }
 
-  #startRequests(): void {
-    const world = this.#world
-    this.#pruneRunning()
-    // A request that is answered synchronously still counts for this turn, so the loop polls for
-    // newer requests before it starts older ones.
-    while (this.#runningRequests.length < maxRunning(this.#concurrencyLimit)) {
-      const now = world.now()
-      const request = peekNext(this.#queue, now)
-      if (request === undefined || !this.#mayTakeSlot(now)) return
-      const { connection, work } = request
-      // Node.js would read a FIN that followed the request only in the next turn.
-      if (!request.isDeferred && world.pollPeerState(connection.fd as number) !== 'open') {
-        this.clientClosed(work)
-        continue
-      }
-      markStarted(this.#queue, request)
-      this.#forgetRequest(request)
-      this.#runningRequests.push({ request, since: now })
-      this.#isBacklogsTurn = true
-      this.#loop.requestSlot(connection, work)
-    }
-  }
-
-  #pruneRunning(): void {
-    const cutoff = this.#world.now() - maxCountedMs
-    this.#runningRequests = this.#runningRequests.filter(
-      ({ request: { connection, work }, since }) =>
-        work.state === 'runs' && connection.isOpen && since > cutoff,
-    )
-  }
-
-  /**
-   * If slots are limited, clients of other protocols get every second one, as they do outside an
-   * overload.
-   */
-  #mayTakeSlot(now: number): boolean {
-    const { scheduler } = this.#loop
-    if (!hasFreeSlot(scheduler)) return false
-    if (scheduler.isOwedToBacklog || (this.#isBacklogsTurn && !scheduler.rules.isUnbounded)) {
-      this.#isBacklogsTurn = false
-      const hasBacklog =
-        scheduler.takesOrders &&
-        this.#listeners.some(
-          (listener) =>
-            this.httpKindAt(listener) === undefined && this.#world.isReadable(listener.fd),
-        )
-      this.#loop.dispatch({ type: 'looked', hasBacklog, now })
-    }
-    return canTakeSlot(scheduler)
-  }
-
-  // Sampling and reporting. No timer runs outside an overload, so an idle kid stays idle.
-
-  #scheduleSample(): void {
-    const timer = this.#world.setTimeout(this.#takeSample, sampleIntervalMs)
+  #sample(): void {
+    const meter = this.#meter
+    meter.sample(this.#scheduler.isNewestFirst)
+    if (!this.#mayReorder) return
+    this.#decide()
+    // No timer runs under a light load, so an idle kid stays idle.
+    const needsTimer = meter.isWatching || this.#admission.level !== 'off'
+    if (!needsTimer || this.#timer !== undefined) return
+    const timer = this.#world.setTimeout(this.#onTimer, sampleIntervalMs)
     // A deferred request has no socket that would keep the process alive.
     this.#timer = this.hasQueue ? timer : timer.unref()
   }
 
-  readonly #takeSample = (): void => {
-    const world = this.#world
-    const [now, idleMs] = [world.now(), world.idleTime()]
-    const elapsedMs = now - this.#lastSample.at
-    this.#pruneRunning()
-    const isFull = this.#runningRequests.length >= maxRunning(this.#concurrencyLimit)
-    this.#concurrencyLimit = nextLimit(this.#concurrencyLimit, {
-      elapsedMs,
-      idleMs: idleMs - this.#lastSample.idleMs,
-      delayMs: elapsedMs - sampleIntervalMs,
-      isBinding: isFull && this.hasQueue && hasFreeSlot(this.#loop.scheduler),
-      oldestMs: now - (this.#runningRequests[0]?.since ?? now),
-    })
-    this.#lastSample = { at: now, idleMs }
-    if (now - this.#cpuWaitSample.at >= cpuWindowMs) {
-      const waitedMs = world.cpuWaitMs()
-      const hasRoom =
-        waitedMs - this.#cpuWaitSample.waitedMs < (now - this.#cpuWaitSample.at) * maxCpuWaitShare
-      this.#cpuWaitSample = { at: now, waitedMs, hasRoom }
-    }
-    this.schedule()
-    this.#scheduleSample()
+  #decide(): void {
+    this.#admission = decideAdmission(this.#meter.read(), this.#admission, this.#isLifoRequested)
+    const { level, isNewestFirst } = this.#admission
+    this.#reportLevel(level === 'writes' && !this.#settings.reportsWrites ? 'off' : level)
+    if (isNewestFirst === this.#scheduler.isNewestFirst) return
+    this.#loop.dispatch({ type: 'reorder', isNewestFirst })
+    this.#schedule()
   }
 
-  #reportLevel(): void {
-    const now = this.#world.now()
-    if (now - oldestSince(this.#queue) >= standingQueueMs) this.#standingQueueAt = now
-    const isOverloaded = now - this.#standingQueueAt < drainedAfterMs
-    if (isOverloaded) this.#turnOn()
-    const level = !isOverloaded ? 'off' : this.#cpuWaitSample.hasRoom ? 'grow' : 'on'
+  readonly #onTimer = (): void => {
+    this.#timer = undefined
+    this.#schedule()
+  }
+
+  #startRequests(): void {
+    const [world, scheduler, patience] = [this.#world, this.#scheduler, this.#patience]
+    const { startIntervalMs } = this.#admission
+    if (startIntervalMs === Number.POSITIVE_INFINITY) return
+    const startedAt = world.now()
+    // Time that was not used is saved up only briefly, and a shorter interval applies at once.
+    const earliestAt = Math.max(this.#nextStartAt, startedAt - 2 * sampleIntervalMs)
+    this.#nextStartAt = Math.min(earliestAt, startedAt + startIntervalMs)
+    for (
+      let now = startedAt;
+      now >= this.#nextStartAt && hasFreeSlot(scheduler);
+      now = world.now()
+    ) {
+      const request = chooseNewest(scheduler.queue, patience, now)
+      if (request === undefined) break
+      // Poll for newer requests before starting older ones.
+      if (now - startedAt >= sampleIntervalMs && startIntervalMs > 0) {
+        this.#schedule()
+        break
+      }
+      if (this.#hasClosed(request)) continue
+      this.#loop.dispatch({ type: 'admit', request })
+      const hasStarted = scheduler.admitted === undefined
+      scheduler.admitted = undefined
+      if (!hasStarted) break
+      patience.newestStarts++
+      this.#nextStartAt += startIntervalMs
+    }
+    this.#meter.restartTurn()
+  }
+
+  /** Node.js would read a FIN that followed the request only in the next turn. */
+  #hasClosed({ connection, work, isDeferred }: QueuedWork): boolean {
+    const { fd } = connection as Connection
+    if (isDeferred || this.#world.pollPeerState(fd as number) === 'open') return false
+    this.onClientClosed(connection as Connection, work as Work)
+    return true
+  }
+
+  #reportLevel(level: OverloadLevel): void {
     if (level === this.#reportedLevel) return
     this.#reportedLevel = level
     this.#sendStatus({ type: 'overload', level })
   }
 
   #reportLength(): void {
-    const count = Math.min(
-      MAX_COUNT,
-      queueLength(this.#queue) + this.#expectedRequestCount - this.#arrivedRequestCount,
-    )
+    const { isNewestFirst, queue } = this.#scheduler
+    const unreadCount = this.#expectedRequestCount - this.#arrivedRequestCount
+    const count = Math.min(MAX_COUNT, (isNewestFirst ? queue.length : 0) + unreadCount)
     if (count === this.#reportedLength) return
     this.#reportedLength = count
     this.#sendStatus({ type: 'queued', count })
@@ -409,13 +376,8 @@ export class Overload {
   }
 }
 
-/** Whether a piece of work is an HTTP request. All other work stays first in, first out. */
-export function isHttpRequest(work: Work): boolean {
-  return work.isSafe !== undefined
-}
-
 function skipRuleOf({ serves, skipGone, given }: Inheritance['settings']): SkipRule {
   if (serves.kind !== 'app') return skipGone === 'on' ? 'given up' : 'none'
   // For a program the default is `off`, but that is meant only for the time outside an overload.
-  return skipGone === 'off' && given.includes('skipGone') ? 'none' : 'safe'
+  return skipGone === 'off' && given.includes('skipGone') ? 'none' : 'reads'
 }

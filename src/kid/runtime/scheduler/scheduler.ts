@@ -6,14 +6,15 @@
 import type { OrderCommand } from '../../../protocol/commands.js'
 import { PARKED_SEQ } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
+import { isWrite, nextToStart } from './request-queue.js'
 import type {
   Action,
   ConnectionRecord,
   Event,
+  QueuedWork,
   ReportWhen,
   Scheduler,
   SchedulerRules,
-  Work,
 } from './types.js'
 import { hasUnreportedChanges, markChanged, takeUnreportedChanges } from './unreported.js'
 
@@ -49,6 +50,8 @@ export function createScheduler(rules: SchedulerRules): Scheduler {
     parked: 0,
     waiting: 0,
     queue: [],
+    isNewestFirst: false,
+    admitted: undefined,
     takesOrders: true,
     standingOrder: undefined,
     reservedUntil: undefined,
@@ -91,14 +94,19 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       scheduler.parked++
       return sendStatuses(scheduler, { type: 'adopted', count: 1 })
     case 'ask': {
-      const { connection, work } = event
+      const { connection, work, now } = event
       if (takeSlot(scheduler, connection)) return [{ type: 'begin', connection, work }]
-      if (connection.waitingWork.push(work) === 1) {
-        scheduler.queue.push(connection)
-        if (connection.runningWork === 0) scheduler.waiting++
-      }
+      scheduler.queue.push({ connection, work, since: now, isDeferred: false })
+      if (connection.waitingWork.push(work) === 1 && connection.runningWork === 0)
+        scheduler.waiting++
       return [...assignFreeSlots(scheduler), ...reportIfChanged(scheduler)]
     }
+    case 'reorder':
+      scheduler.isNewestFirst = event.isNewestFirst
+      return [...assignFreeSlots(scheduler), ...reportIfChanged(scheduler)]
+    case 'admit':
+      scheduler.admitted = event.request
+      return assignFreeSlots(scheduler)
     case 'stays': {
       const { connection } = event
       connection.isRenewed ||= scheduler.rules.renews || connection.isLabelled
@@ -109,10 +117,8 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
     case 'end':
       return endWork(scheduler, event.connection, event.isBrief)
     case 'withdraw': {
-      const { connection, work } = event
-      connection.waitingWork.splice(connection.waitingWork.indexOf(work), 1)
-      if (connection.waitingWork.length > 0) return noActions
-      removeFromQueue(scheduler, connection)
+      const request = scheduler.queue.find(({ work }) => work === event.work)
+      if (request !== undefined) dequeue(scheduler, request)
       return reportIfChanged(scheduler)
     }
     case 'over': {
@@ -228,7 +234,9 @@ function assignFreeSlots(scheduler: Scheduler, isBacklogEmpty = false): Action[]
   const isFull = () =>
     scheduler.maxRunning - scheduler.working - scheduler.extraSlots <=
     Number(scheduler.reservedUntil !== undefined)
-  while (scheduler.queue.length > 0 && !isFull()) {
+  while (!isFull()) {
+    const request = nextToStart(scheduler)
+    if (request === undefined) break
     const isForBacklog =
       scheduler.reservedUntil === undefined &&
       (scheduler.isOwedToBacklog || scheduler.isBacklogsTurn)
@@ -236,16 +244,22 @@ function assignFreeSlots(scheduler: Scheduler, isBacklogEmpty = false): Action[]
       actions.push({ type: 'look', isUrgent: scheduler.isOwedToBacklog })
       break
     }
-    const connection = scheduler.queue.shift() as ConnectionRecord
-    if (connection.runningWork === 0) scheduler.waiting--
-    const work = connection.waitingWork.shift() as Work
+    const { connection, work } = request
+    dequeue(scheduler, request)
     occupySlot(scheduler, connection)
     actions.push({ type: 'begin', connection, work })
-    // Round robin: the connection's next unit of work goes to the back of the queue.
-    if (connection.waitingWork.length > 0) scheduler.queue.push(connection)
+    if (connection.waitingWork.length > 0 && !scheduler.isNewestFirst)
+      moveReadsToBack(scheduler, connection)
     scheduler.isBacklogsTurn = true
   }
   return actions
+}
+
+/** Round robin, so that the streams of one HTTP/2 connection cannot starve the other clients. */
+function moveReadsToBack(scheduler: Scheduler, owner: ConnectionRecord): void {
+  const { queue, rules } = scheduler
+  const moves = ({ connection, work }: QueuedWork) => connection === owner && !isWrite(rules, work)
+  scheduler.queue = [...queue.filter((request) => !moves(request)), ...queue.filter(moves)]
 }
 
 /**
@@ -264,6 +278,7 @@ export function canTakeSlot(scheduler: Scheduler): boolean {
     Number(scheduler.reservedUntil !== undefined) + Number(scheduler.isOwedToBacklog)
   return (
     scheduler.queue.length === 0 &&
+    !scheduler.isNewestFirst &&
     scheduler.maxRunning - scheduler.working - scheduler.extraSlots > reservedSlots
   )
 }
@@ -341,8 +356,8 @@ function reportPastWait(scheduler: Scheduler, connection: ConnectionRecord): Act
 function removeConnection(scheduler: Scheduler, connection: ConnectionRecord): void {
   connection.reportedState = undefined
   if (connection.waitingWork.length > 0) {
-    connection.waitingWork.length = 0
-    removeFromQueue(scheduler, connection)
+    for (const request of scheduler.queue.filter((each) => each.connection === connection))
+      dequeue(scheduler, request)
   }
   if (connection.runningWork === 0) scheduler.parked--
   else {
@@ -352,9 +367,12 @@ function removeConnection(scheduler: Scheduler, connection: ConnectionRecord): v
   }
 }
 
-function removeFromQueue(scheduler: Scheduler, connection: ConnectionRecord): void {
-  scheduler.queue.splice(scheduler.queue.indexOf(connection), 1)
-  if (connection.runningWork === 0) scheduler.waiting--
+function dequeue(scheduler: Scheduler, request: QueuedWork): void {
+  const { connection, work } = request
+  scheduler.queue.splice(scheduler.queue.indexOf(request), 1)
+  if (request === scheduler.admitted) scheduler.admitted = undefined
+  connection.waitingWork.splice(connection.waitingWork.indexOf(work), 1)
+  if (connection.waitingWork.length === 0 && connection.runningWork === 0) scheduler.waiting--
 }
 
 /** Sends statuses to the parent, preceded by all unreported changes. */

@@ -3,8 +3,19 @@
 import type { OrderCommand } from '../../../protocol/commands.js'
 import type { Status } from '../../../protocol/statuses.js'
 
-/** A unit of work that needs a slot. Opaque to the scheduler. */
-export type Work = object
+/** A unit of work that needs a slot: an HTTP request. */
+export interface Work {
+  readonly isSafe?: boolean
+}
+
+/** A unit of work that is waiting. */
+export interface QueuedWork {
+  readonly connection: ConnectionRecord
+  readonly work: Work
+  readonly since: number
+  /** Its client has closed, but it runs anyway. */
+  isDeferred: boolean
+}
 
 /** The scheduler's state for one connection. */
 export interface ConnectionRecord {
@@ -33,6 +44,8 @@ export interface SchedulerRules {
   readonly renews: boolean
   /** How long a free slot is reserved for an order. */
   readonly reservationMs: number
+  /** Requests with unsafe methods are treated like GET. */
+  readonly reordersAllMethods?: boolean
 }
 
 export interface Scheduler {
@@ -47,8 +60,11 @@ export interface Scheduler {
   /** Connections without work in a slot, and how many of those have waiting work. */
   parked: number
   waiting: number
-  /** Connections with work that is waiting for a slot, in FIFO order. */
-  queue: ConnectionRecord[]
+  /** The waiting work, oldest first. */
+  queue: QueuedWork[]
+  /** In newest-first mode only writes start by themselves, and others once they are admitted. */
+  isNewestFirst: boolean
+  admitted: QueuedWork | undefined
   /** Whether the kid still takes orders, and the standing order for its next free slots. */
   takesOrders: boolean
   standingOrder: OrderCommand | undefined
@@ -79,7 +95,11 @@ export type Event =
   /** The kid has a new parked connection that no order accepted. */
   | { type: 'adopt' }
   /** A connection requests a slot for a unit of work. */
-  | { type: 'ask'; connection: ConnectionRecord; work: Work }
+  | { type: 'ask'; connection: ConnectionRecord; work: Work; now: number }
+  /** The order of the queue changes. */
+  | { type: 'reorder'; isNewestFirst: boolean }
+  /** A request in the queue may start. It remains `admitted` if it gets no slot. */
+  | { type: 'admit'; request: QueuedWork }
   /** A unit of work did not finish synchronously, so it must be reported. */
   | { type: 'stays'; connection: ConnectionRecord }
   /** A unit of work that held a slot has ended. `isBrief`: it finished synchronously. */

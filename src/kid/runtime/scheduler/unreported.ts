@@ -89,7 +89,9 @@ function isUnreported({ reportedState, runningWork, isRenewed }: ConnectionRecor
  * undefined. The parent needs only a rough figure, and each line costs time.
  */
 function waitingCountToReport(scheduler: Scheduler): number | undefined {
-  const { waiting: current, reportedWaiting: reported } = scheduler
+  // In newest-first mode, the status `queued` reports them instead.
+  const current = scheduler.isNewestFirst ? 0 : scheduler.waiting
+  const reported = scheduler.reportedWaiting
   const isSignificant =
     (reported === 0) !== (current === 0) || current > reported * 2 || current * 2 < reported
   return isSignificant ? current : undefined

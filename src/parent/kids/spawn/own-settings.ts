@@ -30,6 +30,7 @@ export function buildKidSettings(
     serves,
     given: options.given,
     hasClients: hasClients(options),
+    reportsWrites: true,
     keepAliveGiven: options.keepAliveGiven,
     connectionTimeout: endsConnections ? options.connectionTimeout : undefined,
     killedAfter: endsConnections ? undefined : options.connectionTimeout,

@@ -62,7 +62,7 @@ test('top header: each kind of trouble has its text and colour', async (t) => {
   // biome-ignore format: a table
   for (const [changes, expected] of [
     [{ name: '', phase: 'parked', ...overloaded }, '<bold:preforkd>  <late:parked>'],
-    [overloaded, /<lost:overloaded>.*: all slots are in use.*<lost:0 waiting>/s],
+    [overloaded, /<lost:overloaded>.*: all kids are busy.*<lost:0 waiting>/s],
     [{ ...overloaded, newestFirst: true }, '<lost:overloaded for 3s: clients are giving up'],
     [{ overloadToldSince: undefined, overloadedSince: now - 4_000 }, 'overloaded for 4s'],
     [{ ...overloaded, findings: [finding('memory', 'bad', 'Full')] }, /<lost:Full>.*<lost:memory>/s],

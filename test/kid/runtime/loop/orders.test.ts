@@ -201,18 +201,20 @@ t.test('only an idle blocking kid that takes orders reads ahead', async (t) => {
 /** An app that has spent a second on one request, so that only two more fit into its budget. */
 function createSaturatedKid(options: TestKidOptions = {}): TestKid {
   const kid = new TestKid({ ...appSettings, slots: 8, ...options })
-  kid.park().request('slow')
-  kid.world.block(1_000)
+  const connection = kid.park()
+  kid.world.block(100)
+  connection.slot.end(connection.request('starts the meter'))
+  kid.world.block(5_000)
   kid.take()
   return kid
 }
 
-t.test('accept pace: applies only to orders for the HTTP listeners of an app', async (t) => {
+t.test('accept pace: applies only to orders for the slots of HTTP listeners', async (t) => {
   const table: [string, TestKidOptions, 'accept' | 'queue', number, number][] = [
     ['an app', {}, 'accept', listenerNumbers.http, 2],
     ['plain TCP', {}, 'accept', listenerNumbers.tcp, 5],
     ['the overload queue', {}, 'queue', listenerNumbers.http, 5],
-    ['limited slots', { isUnbounded: false }, 'accept', listenerNumbers.http, 5],
+    ['limited slots', { isUnbounded: false }, 'accept', listenerNumbers.http, 2],
     ['queueOrder fifo', { queueOrder: 'fifo' }, 'accept', listenerNumbers.http, 5],
     ['acceptTimeout', { given: ['acceptTimeout'] }, 'accept', listenerNumbers.http, 5],
   ]
@@ -246,7 +248,7 @@ t.test('accept pace: a postponed order is answered exactly once', async (t) => {
     kid.take()
     kid.order('accept', 3)
     act(kid)
-    const answers = [kid.takeAfter(99, 'accepted'), kid.takeAfter(1, 'accepted')]
+    const answers = [kid.takeAfter(49, 'accepted'), kid.takeAfter(1, 'accepted')]
     kid.send('lifo')
     t.strictSame([...answers, kid.take('accepted')], [earlyAnswer, lateAnswer, ''], title)
   }

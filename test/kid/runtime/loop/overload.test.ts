@@ -3,6 +3,7 @@
 import t from 'tap'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { MAX_COUNT } from '../../../../src/protocol/limits.js'
+import fc from '../../../fast-check.js'
 import type { FakeClient } from './fake-world.js'
 import {
   appSettings,
@@ -67,13 +68,13 @@ t.test('lifo: the newest request starts first, as soon as a slot is free', async
   t.strictSame([started(), kid.take('queued')], ['edb', 'queued 0'])
 })
 
-t.test('lifo: takes over the waiting HTTP requests, and leaves other work in order', async (t) => {
+t.test('lifo: writes start first and in order, also those that were waiting', async (t) => {
   const kid = new TestKid()
   const connections = repeat(6, () => kid.park())
   const works = new Map<string, () => void>()
   const request = (name: string) => {
     const connection = connections.pop() as TestConnection
-    const work = connection.request(name, /[xy]/.test(name) ? { isSafe: undefined as never } : {})
+    const work = connection.request(name, /[xy]/.test(name) ? { isSafe: false } : {})
     works.set(name, () => connection.slot.end(work))
   }
   for (const name of 'abxc') request(name)
@@ -86,16 +87,16 @@ t.test('lifo: takes over the waiting HTTP requests, and leaves other work in ord
   t.equal(kid.log.join(''), 'axydcb')
 })
 
-t.test('fifo: the remaining requests start in order, and deferred ones last', async (t) => {
+t.test('fifo: the remaining requests start in arrival order', async (t) => {
   const { kid, requestOf, started } = createQueue('abcd')
   const { connection, work } = requestOf('a')
   connection.slot.clientClosed(work)
   started()
   kid.send('fifo')
   t.equal(kid.takeAfter(0, 'queued'), 'queued 3, queued 0')
-  for (const name of 'dbc') requestOf(name).end()
-  t.equal(started(), 'dbca')
-  requestOf('a').end()
+  for (const name of 'dab') requestOf(name).end()
+  t.equal(started(), 'dabc')
+  requestOf('c').end()
   connection.request('!')
   t.equal(kid.log.at(-1), '!', 'a new request starts at once again')
 })
@@ -112,13 +113,14 @@ t.test('lifo: a client that has waited for a second gets every fourth start', as
 
 t.test('lifo: a closed request is skipped or runs last, as the options require', async (t) => {
   const explicitOff = { ...appSettings, given: ['skipGone'] }
+  const allMethods = { ...appSettings, queueOrder: 'adaptive-all' } as const
   const halfClose = { state: 'ended', hasClosedLate: false } as const
   const table: [string, TestKidOptions, Partial<FakeClient>, boolean, string][] = [
-    ['handler', { skipGone: 'on' }, { state: 'gone' }, false, 'skipped, counted'],
+    ['handler', { skipGone: 'on' }, { state: 'gone' }, true, 'skipped, counted'],
     ['handler, half-close', { skipGone: 'on' }, halfClose, true, 'deferred'],
     ['handler, skipGone off', {}, { state: 'gone' }, true, 'deferred, counted'],
     ['app, GET', appSettings, halfClose, true, 'skipped, counted'],
-    ['app, POST', appSettings, { state: 'gone' }, false, 'deferred, counted'],
+    ['app, POST with adaptive-all', allMethods, halfClose, false, 'skipped, counted'],
     ['app, skipGone off', explicitOff, { state: 'gone' }, true, 'deferred, counted'],
     ['app, skipGone on', { ...explicitOff, skipGone: 'on' }, halfClose, true, 'skipped, counted'],
   ]
@@ -171,26 +173,130 @@ t.test('lifo: a slot that is owed to an empty backlog goes to the queue', async 
   t.strictSame(kid.log, ['a'])
 })
 
-t.test('lifo: the number of running requests follows the event loop', async (t) => {
-  const names = 'abcdefghijklmnopqrstuvwxyz'
-  const idle = createQueue(names, appSettings)
-  t.equal(idle.started(), 'zy')
-  t.equal(idle.started(40).length, 4, 'it doubles within 50 idle ms')
-  t.equal(idle.started(60).length, 7, 'and more slowly while the requests get older')
+t.test('an app starts every write in arrival order, whatever else happens', async (t) => {
+  const move = fc.constantFrom('read', 'write', 'end', 'close', 'lifo', 'fifo', 'turn', 'block')
+  const slots = fc.constantFrom({ isUnbounded: false }, { isUnbounded: false, slots: 3 }, {})
+  const property = fc.property(
+    slots,
+    fc.array(move, { maxLength: 40, size: 'max' }),
+    (slots, moves) => {
+      const kid = new TestKid({ ...appSettings, ...slots })
+      // Few connections, so that each has several requests, as in HTTP/2.
+      const [reader, ...writers] = repeat(3, () => kid.park()) as [TestConnection, TestConnection]
+      const requests: { connection: TestConnection; work: Work }[] = []
+      const writes: string[] = []
+      const endOne = () => {
+        const running = requests.find(({ work }) => work.state === 'runs')
+        running?.connection.slot.end(running.work)
+      }
+      for (const [index, move] of moves.entries()) {
+        if (move === 'read') requests.push({ connection: reader, work: reader.request('read') })
+        else if (move === 'write') {
+          const connection = writers[Number(index % 3 === 0)] as TestConnection
+          writes.push(`${index}`)
+          requests.push({ connection, work: connection.request(`${index}`, { isSafe: false }) })
+        } else if (move === 'close') {
+          const waiting = requests.find(({ work }) => work.state === 'waits' && !work.isSafe)
+          if (waiting === undefined) continue
+          waiting.connection.peer.state = 'gone'
+          if (!waiting.connection.slot.clientClosed(waiting.work)) return false
+        } else if (move === 'end') endOne()
+        else if (move === 'turn') kid.world.advance(10)
+        else if (move === 'block') kid.world.block(600)
+        else kid.send(move)
+      }
+      for (const _ of requests) {
+        kid.world.advance(1_000)
+        endOne()
+      }
+      const started = kid.log.filter((name) => name !== 'read')
+      return started.join() === writes.join() && kid.log.length === requests.length
+    },
+  )
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
+})
 
-  const busy = createQueue(names, appSettings)
+/** An app in newest-first mode whose loop has been busy with requests of 20 ms for 3 s. */
+function createBusyApp() {
+  const kid = new TestKid(appSettings)
+  const connection = kid.park()
   const compute = (durationMs: number) => {
-    busy.kid.world.block(durationMs)
-    return busy.started()
+    kid.world.block(durationMs)
+    kid.world.advance(0)
   }
-  busy.started()
-  t.equal(repeat(33, () => compute(30)).pop(), 'zy', 'a saturated loop runs two')
-  t.equal(compute(10).length, 4, 'which count for one second at most')
+  repeat(150, () => {
+    connection.slot.end(connection.request('earlier'))
+    compute(20)
+  })
+  kid.send('lifo')
+  kid.log.length = 0
+  repeat(200, () => connection.request('queued'))
+  return { kid, connection, compute }
+}
 
-  const unused = createQueue('ab', appSettings)
-  unused.started(500)
-  for (const name of 'cde') unused.requestOf('a').connection.request(name)
-  t.equal(unused.started(), 'ba', 'the limit does not grow while nothing waits')
+t.test('lifo: a busy loop starts as many requests as it can finish, and every write', async (t) => {
+  const { kid, connection, compute } = createBusyApp()
+  repeat(20, () => compute(20))
+  t.ok(kid.log.length >= 20 && kid.log.length <= 26, `${kid.log.length} in 400 ms`)
+  connection.request('write', { isSafe: false })
+  t.equal(kid.log.at(-1), 'write')
+})
+
+t.test('lifo: a loop with room holds no request back', async (t) => {
+  t.equal(createQueue('abcde', appSettings).started(), 'edcba')
+  const { kid } = createBusyApp()
+  kid.world.advance(700)
+  t.equal(kid.log.length, 200, 'once it has been idle for a while')
+})
+
+t.test('lifo: long turns pause the starts, unless the pause does not end them', async (t) => {
+  const { kid, connection } = createBusyApp()
+  const runLongTurn = () => {
+    kid.world.block(150)
+    connection.request('new')
+    kid.world.endTurn()
+  }
+  repeat(19, runLongTurn)
+  t.equal(kid.log.length, 0)
+  repeat(2, runLongTurn)
+  t.equal(kid.log.length, 221)
+})
+
+t.test('overload: without a slot limit, hang-ups need a long wait that lasts', async (t) => {
+  const table: [string, number[], string][] = [
+    ['an idle loop', repeat(9, () => 0), ''],
+    ['a batch job', repeat(9, () => 150), ''],
+    ['one stall', [100, 2_500, 20, 0, 0, 0], ''],
+    ['growing turns', [100, 300, 900, 2_700], 'overload grow'],
+  ]
+  for (const [title, turns, level] of table) {
+    const kid = new TestKid(appSettings)
+    const connection = kid.park()
+    kid.connect()
+    for (const turnMs of turns) {
+      kid.world.block(turnMs)
+      repeat(5, () => connection.slot.countAbandoned(connection.request('abandoned')))
+      kid.world.advance(turnMs === 0 ? 100 : 0)
+    }
+    t.equal(kid.take('overload').split(',')[0], level, title)
+  }
+})
+
+t.test('overload: writes are reported as such, unless the parent is older', async (t) => {
+  const table: [TestKidOptions, string][] = [
+    [{}, 'overload writes'],
+    [{ reportsWrites: undefined }, ''],
+    [{ queueOrder: 'adaptive-all' }, 'overload grow'],
+  ]
+  for (const [options, level] of table) {
+    const kid = new TestKid(options)
+    const connection = kid.park()
+    repeat(9, () => {
+      connection.slot.countAbandoned(connection.request('write', { isSafe: false }))
+      kid.world.advance(50)
+    })
+    t.equal(kid.take('overload'), level, JSON.stringify(options))
+  }
 })
 
 t.test('lifo: only queued requests keep the process alive', async (t) => {
@@ -225,24 +331,21 @@ t.test('queued: counts accepted connections until their requests arrive', async 
 t.test('overload: lasts from a 200 ms old queue until a second after it is gone', async (t) => {
   const { kid, requestOf } = createQueue('ab')
   t.equal(kid.takeAfter(199, 'overload'), '')
-  t.equal(kid.takeAfter(1, 'overload'), 'overload on')
-  kid.send('fifo')
-  t.equal(kid.takeAfter(299, 'overload'), '')
-  t.ok(kid.loop.overload.hasQueue, 'its own overload outlasts fifo')
   t.equal(kid.takeAfter(1, 'overload'), 'overload grow', 'it has not waited for a CPU')
-  kid.world.cpuWaitedMs += 50
-  t.equal(kid.takeAfter(500, 'overload'), 'overload on', 'it has waited 10 % of the time')
-  kid.world.cpuWaitedMs += 49
-  t.equal(kid.takeAfter(500, 'overload'), 'overload grow')
+  kid.send('fifo')
+  kid.world.cpuWaitedMs += 200
+  t.equal(kid.takeAfter(100, 'overload'), 'overload on', 'it has')
+  t.ok(kid.loop.overload.hasQueue, 'its own overload outlasts fifo')
+  t.equal(kid.takeAfter(1_000, 'overload'), 'overload grow')
   requestOf('b').end()
   t.equal(kid.takeAfter(999, 'overload'), '')
   t.equal(kid.takeAfter(1, 'overload'), 'overload off')
-  t.notOk(kid.loop.overload.isOn)
+  t.notOk(kid.loop.scheduler.isNewestFirst)
 })
 
 t.test('overload: five hang-ups in a standing queue start it, if the options allow', async (t) => {
   const table: [string, TestKidOptions, string, string][] = [
-    ['by default', {}, 'overload on', 'abandoned 1'],
+    ['by default', {}, 'overload grow', 'abandoned 1'],
     ['queueOrder fifo', { queueOrder: 'fifo' }, '', 'abandoned 1'],
     ['an older parent', { queueOrder: undefined }, '', ''],
   ]
@@ -283,23 +386,6 @@ t.test('abandoned: counts each request whose client has given up once', async (t
   }
 })
 
-t.test('abandoned: a saturated kid checks its other clients when a request ends', async (t) => {
-  const endings: Record<string, (connection: TestConnection, work: Work) => void> = {
-    response: ({ slot }, work) => slot.end(work),
-    close: (connection) => connection.destroy(),
-  }
-  for (const [title, end] of Object.entries(endings)) {
-    const kid = new TestKid({ slots: 3 })
-    const [first, second, gone] = [kid.park(), kid.park(), kid.park()]
-    gone.request('gone')
-    end(first, first.request('first'))
-    gone.peer.state = 'gone'
-    kid.world.block(200)
-    end(second, second.request('second'))
-    t.equal(kid.takeAfter(0, 'abandoned'), 'abandoned 1', title)
-  }
-})
-
 t.test('accept: a dead connection is skipped if nothing can come of it', async (t) => {
   const { http, tls, tcp } = listenerNumbers
   const gaveUp = { state: 'ended', hasUnreadBytes: true } as const
@@ -327,14 +413,15 @@ t.test('accept: a dead connection is skipped if nothing can come of it', async (
 
 t.test('overload: five dead connections in a row from a standing backlog start it', async (t) => {
   for (const [backlogLength, level] of [
-    [6, 'overload on'],
-    [5, ''],
+    [8, 'overload grow'],
+    [4, ''],
   ] as const) {
     const kid = new TestKid(appSettings)
     kid.connect(backlogLength, { state: 'ended', hasUnreadBytes: true })
-    repeat(5, () => {
-      kid.world.advance(50)
+    repeat(7, () => {
+      kid.world.block(60)
       kid.order('accept')
+      kid.world.advance(0)
     })
     t.equal(kid.take('overload'), level, `${backlogLength} were waiting`)
   }

@@ -41,6 +41,7 @@ const defaultSettings = {
   proxyProtocol: 'off',
   overload: 'graceful',
   queueOrder: 'adaptive',
+  reportsWrites: true,
 }
 
 /** The protocol's side of a connection. */
@@ -84,7 +85,7 @@ export class TestConnection implements ServedConnection {
     const refuse = (hasSlot: boolean) =>
       log.push(`${name} ${hasSlot ? 'times out' : 'is shed'}`) > 0
     const work = new Work(() => log.push(name), refuse)
-    this.slot.ask(Object.assign(work, { isSafe: true, hasResponse: false }, fields))
+    this.slot.ask(Object.assign(work, { isSafe: true }, fields))
     return work
   }
 }

@@ -22,6 +22,7 @@ function createKid(shedAfter?: number) {
     isReadable: () => true,
     now: () => now,
     idleTime: () => 0,
+    cpuWaitMs: () => 0,
     setTimeout(call: () => void, time: number) {
       const timer = { at: now + time, call, unref: () => timer }
       timers.add(timer)

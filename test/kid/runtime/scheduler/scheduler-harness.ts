@@ -113,9 +113,10 @@ export class SchedulerHarness {
   }
 
   /** Starts a request on a parked connection, which is created if needed. */
-  request(name: string): void {
+  request(name: string, isSafe = true): void {
     const connection = this.connections.get(name) ?? this.addParked(name)
-    this.dispatch({ type: 'ask', connection, work: { name } })
+    const work = { name, isSafe }
+    this.dispatch({ type: 'ask', connection, work, now: 0 })
   }
 
   /** Ends one unit of a connection's work. */

@@ -290,7 +290,7 @@ t.test('reports: work that was delayed by a busy kid is briefly reported as wait
   harness.dispatch({ type: 'waited', connection: harness.connection('a') })
   t.equal(harness.take(), 'waiting 1\n')
   t.equal(harness.report(), 'resume 1 1\nwaiting 0\n', 'the next report shows it running')
-  harness.dispatch({ type: 'ask', connection: harness.connection('a'), work: {} })
+  harness.dispatch({ type: 'ask', connection: harness.connection('a'), work: {}, now: 0 })
   harness.dispatch({ type: 'waited', connection: harness.connection('a') })
   t.equal(harness.take(), '', 'not if the connection has other work')
 })

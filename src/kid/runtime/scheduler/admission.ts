@@ -1,0 +1,136 @@
+/** Decides from a kid's load in which order it serves, and how much it accepts and starts. Pure. */
+
+import type { OverloadLevel } from '../../../protocol/statuses.js'
+
+/** What the load meter reports. Rates and shares are averages over about a second. */
+export interface Load {
+  readonly now: number
+  /** The share of the time in which the event loop was busy. */
+  readonly utilization: number
+  /** The share of the time in which the kid waited for a CPU. */
+  readonly cpuWaitShare: number
+  /** The event loop's busy time per request. */
+  readonly costMs: number
+  /** How long the latest event loop turn was busy, and the longest of the recent ones. */
+  readonly turnMs: number
+  readonly peakTurnMs: number
+  /** Whether a long turn has only just ended, and how many connections were accepted since. */
+  readonly isBehind: boolean
+  readonly acceptedSinceLongTurn: number
+  /** How many more requests are running than usual. */
+  readonly extraRunning: number
+  /** The number of consecutive long turns in newest-first mode, in which no request started. */
+  readonly pausedTurns: number
+  /** The wait of the oldest request in the kid's queue, and the number of writes there. */
+  readonly queueWaitMs: number
+  readonly queuedWrites: number
+  /** How long requests have waited without a break, and the hang-ups in that time. */
+  readonly standingMs: number
+  readonly hangUps: number
+  /** How many consecutive accepted connections had been abandoned in the backlog. */
+  readonly deadInARow: number
+  /** The shares of the requests that were abandoned, and that were writes. */
+  readonly hangUpShare: number
+  readonly writeShare: number
+}
+
+export interface Admission {
+  /** What to report to the parent. */
+  readonly level: OverloadLevel
+  /** When the signs of an overload were last seen. */
+  readonly overloadedAt: number
+  readonly isNewestFirst: boolean
+  /** The time between two starts in newest-first mode: 0 to hold nothing back, Infinity to pause. */
+  readonly startIntervalMs: number
+  /** How many more connections to accept into slots. */
+  readonly acceptCount: number
+}
+
+/** An event loop turn that is busy for this long delays the requests behind it. */
+export const longTurnMs = 50
+/** An event loop that is busy for less than this share of the time has room. */
+export const busyUtilization = 0.5
+/**
+ * If a pause lasts for this many turns, other work keeps the loop busy, such as a batch job. Holding
+ * requests back would only starve them.
+ */
+export const maxPausedTurns = 20
+
+/** A queue that has not lasted this long is a burst, which is best served in order. */
+const standingQueueMs = 200
+/** An overload ends this long after its last sign. */
+const overloadEndsAfterMs = 1_000
+/** Fewer hang-ups, or a smaller share of the requests, could come from a single client. */
+const minHangUps = 5
+const minHangUpShare = 0.25
+/** Writes cannot be reordered. If there are more than this, the backlog is the best queue. */
+const maxWriteShare = 0.5
+const maxQueuedWrites = 64
+/** More kids help only if this one waits for a CPU for less than this share of the time. */
+const maxCpuWaitShare = 0.1
+/** Start slightly more than fits, so that the rate grows if the cost is overestimated. */
+const startRateGain = 1.1
+/**
+ * A request that has started cannot be skipped or reordered. If a kid that is behind accepted the
+ * whole backlog, it would hold seconds of work by the time the first client gives up. So the
+ * longer its turns, the fewer extra requests it runs: 100 at 100 ms, and 10 at a second.
+ */
+const extraRunningTimesTurnMs = 10_000
+
+const unlimited = Number.POSITIVE_INFINITY
+
+/** The admission of a kid without load. */
+export const openAdmission: Admission = {
+  level: 'off',
+  overloadedAt: Number.NEGATIVE_INFINITY,
+  isNewestFirst: false,
+  startIntervalMs: 0,
+  acceptCount: unlimited,
+}
+
+/** `isLifoRequested`: the parent has reported that a kid, perhaps another one, is overloaded. */
+export function decideAdmission(
+  load: Load,
+  previous: Admission,
+  isLifoRequested: boolean,
+): Admission {
+  const hasSigns =
+    areClientsGivingUp(load) || (previous.isNewestFirst && load.queueWaitMs >= standingQueueMs)
+  const overloadedAt = hasSigns ? load.now : previous.overloadedAt
+  const level = load.now - overloadedAt < overloadEndsAfterMs ? overloadLevel(load) : 'off'
+  return {
+    level,
+    overloadedAt,
+    isNewestFirst: isLifoRequested || level === 'on' || level === 'grow',
+    startIntervalMs: startIntervalMs(load),
+    acceptCount: acceptCount(load),
+  }
+}
+
+/** Like plain Node.js, a kid accepts at least one connection per turn. */
+function acceptCount({ isBehind, peakTurnMs, extraRunning, acceptedSinceLongTurn }: Load): number {
+  if (!isBehind) return unlimited
+  const room = Math.floor(extraRunningTimesTurnMs / peakTurnMs - extraRunning)
+  return Math.max(0, 1 - acceptedSinceLongTurn, room)
+}
+
+function areClientsGivingUp({ standingMs, hangUps, hangUpShare, deadInARow }: Load): boolean {
+  if (standingMs < standingQueueMs) return false
+  // A proxy's keep-alive connections bypass the backlog and may take nearly all of a kid's time.
+  // Then few clients hang up overall, but all those in the backlog do.
+  return (hangUps >= minHangUps && hangUpShare >= minHangUpShare) || deadInARow >= minHangUps
+}
+
+function overloadLevel({ writeShare, queuedWrites, cpuWaitShare }: Load): OverloadLevel {
+  if (writeShare > maxWriteShare || queuedWrites > maxQueuedWrites) return 'writes'
+  return cpuWaitShare < maxCpuWaitShare ? 'grow' : 'on'
+}
+
+/**
+ * Requests start as fast as the event loop can finish them, however long they wait for I/O. After a
+ * long turn, the loop first catches up with the requests that are running.
+ */
+function startIntervalMs({ utilization, pausedTurns, turnMs, costMs }: Load): number {
+  if (utilization < busyUtilization || pausedTurns >= maxPausedTurns) return 0
+  return turnMs >= longTurnMs ? unlimited : costMs / startRateGain
+}

@@ -1,0 +1,12 @@
+/** Serves the harm matrix with Fastify. */
+
+import Fastify from 'fastify'
+import { address, reportListening } from './listen.mjs'
+import { runSteps } from './steps.mjs'
+
+const app = Fastify()
+app.get('/*', (request, reply) =>
+  runSteps(request.raw, { end: (body) => reply.send(body) }).then(() => reply),
+)
+await app.listen(address)
+reportListening()

@@ -1,0 +1,85 @@
+/** The admission decision: from a kid's load to its queue order, its pace and its accepts. */
+
+import t from 'tap'
+import {
+  decideAdmission,
+  type Load,
+  openAdmission,
+} from '../../../../src/kid/runtime/scheduler/admission.js'
+
+const busy: Load = {
+  now: 5_000,
+  utilization: 1,
+  cpuWaitShare: 0,
+  costMs: 22,
+  turnMs: 10,
+  peakTurnMs: 10,
+  isBehind: false,
+  acceptedSinceLongTurn: 0,
+  extraRunning: 0,
+  pausedTurns: 0,
+  queueWaitMs: 0,
+  queuedWrites: 0,
+  standingMs: 0,
+  hangUps: 0,
+  deadInARow: 0,
+  hangUpShare: 0,
+  writeShare: 0,
+}
+const givingUp = { standingMs: 200, hangUps: 5, hangUpShare: 0.25 }
+
+const decide = (load: Partial<Load>, previous = openAdmission, isLifoRequested = false) =>
+  decideAdmission({ ...busy, ...load }, previous, isLifoRequested)
+
+t.test('decideAdmission: an overload needs both a standing queue and hang-ups', async (t) => {
+  const table: [string, Partial<Load>, string][] = [
+    ['both', givingUp, 'grow'],
+    ['a short queue', { ...givingUp, standingMs: 199, hangUps: 99, hangUpShare: 1 }, 'off'],
+    ['few hang-ups', { ...givingUp, hangUps: 4 }, 'off'],
+    ['a small share', { ...givingUp, hangUpShare: 0.24 }, 'off'],
+    ['patient clients', { standingMs: 60_000, queueWaitMs: 60_000 }, 'off'],
+    ['a dead backlog', { standingMs: 200, deadInARow: 5 }, 'grow'],
+    ['few dead connections', { standingMs: 200, deadInARow: 4 }, 'off'],
+    ['no CPU for another kid', { ...givingUp, cpuWaitShare: 0.1 }, 'on'],
+    ['half are writes', { ...givingUp, writeShare: 0.5, queuedWrites: 64 }, 'grow'],
+    ['most are writes', { ...givingUp, writeShare: 0.51 }, 'writes'],
+    ['writes pile up', { ...givingUp, queuedWrites: 65 }, 'writes'],
+  ]
+  for (const [title, load, level] of table)
+    t.match(decide(load), { level, isNewestFirst: level === 'on' || level === 'grow' }, title)
+})
+
+t.test('decideAdmission: an overload ends a second after its last sign', async (t) => {
+  const overloaded = decide(givingUp)
+  const queued = decide({ now: 5_500, queueWaitMs: 200 }, overloaded)
+  const levels = [
+    decide({ now: 5_999 }, overloaded),
+    decide({ now: 6_000, queueWaitMs: 199 }, overloaded),
+    decide({ now: 6_499 }, queued),
+  ].map(({ level }) => level)
+  t.strictSame(levels, ['grow', 'off', 'grow'])
+  t.match(decide({}, openAdmission, true), { level: 'off', isNewestFirst: true }, 'another kid')
+})
+
+t.test('decideAdmission: only a loop without room holds requests back', async (t) => {
+  const table: [string, Partial<Load>, number][] = [
+    ['busy', { utilization: 0.5, turnMs: 49 }, 20],
+    ['after a long turn', { turnMs: 50, pausedTurns: 19 }, Number.POSITIVE_INFINITY],
+    ['room', { utilization: 0.49, turnMs: 50 }, 0],
+    ['a pause that does not help', { turnMs: 50, pausedTurns: 20 }, 0],
+  ]
+  for (const [title, load, intervalMs] of table)
+    t.equal(Math.round(decide(load).startIntervalMs), intervalMs, title)
+})
+
+t.test('decideAdmission: the longer the turns, the less a kid accepts', async (t) => {
+  const table: [Partial<Load>, number][] = [
+    [{ isBehind: false, peakTurnMs: 5_000 }, Number.POSITIVE_INFINITY],
+    [{ peakTurnMs: 100 }, 100],
+    [{ peakTurnMs: 1_000, extraRunning: 4, acceptedSinceLongTurn: 4 }, 6],
+    [{ peakTurnMs: 1_000, extraRunning: 50 }, 1],
+    [{ peakTurnMs: 1_000, extraRunning: 50, acceptedSinceLongTurn: 1 }, 0],
+  ]
+  for (const [load, count] of table)
+    t.equal(decide({ isBehind: true, ...load }).acceptCount, count, JSON.stringify(load))
+})
