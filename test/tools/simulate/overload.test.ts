@@ -61,8 +61,12 @@ function simulateSpike({
     },
     step(state, event, now) {
       const effects = step(state, event, now)
-      observations.maxQueued = Math.max(observations.maxQueued, queuedInKids(state))
       for (const effect of effects) {
+        // Requests on connections that are already open are always read, so only orders are bounded.
+        if (effect.type === 'order' && effect.forQueue) {
+          const queuedCount = queuedInKids(state) + effect.count
+          observations.maxQueued = Math.max(observations.maxQueued, queuedCount)
+        }
         if (effect.type === 'newestFirst') observations.switches++
         if (effect.type === 'kill' && effect.reason !== 'asked')
           observations.faults.add(effect.detail)
