@@ -66,11 +66,11 @@ export class Bench {
   }
 
   /** Measures running apps at the same time. Suits only loads that need little CPU. */
-  async measureSideBySide(scenario: string, apps: readonly App[], measure: Measure) {
+  async measureSideBySide(scenario: string, apps: readonly App[], measure: Measure, round = 0) {
     await Promise.all(
       apps.map(async (app, index) => {
         await sleep(staggerMs * index)
-        await this.#record(scenario, 0, app, measure)
+        await this.#record(scenario, round, app, measure)
       }),
     )
   }

@@ -7,6 +7,7 @@ import { totalCost } from '../../src/tools/herd/counters.js'
 import { freePorts } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { cliPath, type TestProcess } from '../harness/test-process.js'
+import { buildNext } from '../programs/folder.js'
 import { wattVersion } from './packages.js'
 import type { Server } from './results.js'
 import {
@@ -22,6 +23,8 @@ export interface AppSpec {
   /** A file in `served`. */
   readonly file: string
   readonly workers: number
+  /** Further flags for preforkd. */
+  readonly flags?: readonly string[]
 }
 
 /** An app whose workers all listen. */
@@ -55,9 +58,19 @@ interface Commands {
 }
 
 /** Otherwise pm2 reports its version to its makers, at its first start and then daily. */
-const noTelemetry = { PM2_DISCRETE_MODE: 'true', PM2_DISABLE_VERSION_CHECK: 'true' }
+const noTelemetry = {
+  NEXT_TELEMETRY_DISABLED: '1',
+  PM2_DISCRETE_MODE: 'true',
+  PM2_DISABLE_VERSION_CHECK: 'true',
+}
 
-function commandsOf(server: Server, workers: number, packagesFolder: string): Commands {
+const fifoFlags = ['--queue-order', 'fifo']
+
+function commandsOf(
+  server: Server,
+  { workers, flags = [] }: AppSpec,
+  packagesFolder: string,
+): Commands {
   const findBin = (path: string) => {
     const file = join(packagesFolder, 'node_modules', path)
     if (existsSync(file)) return file
@@ -65,8 +78,16 @@ function commandsOf(server: Server, workers: number, packagesFolder: string): Co
   }
   switch (server) {
     case 'preforkd':
+    case 'fifo':
       return {
-        start: [cliPath, '--kids', `${workers}`, 'server.js'],
+        start: [
+          cliPath,
+          '--kids',
+          `${workers}`,
+          ...flags,
+          ...(server === 'fifo' ? fifoFlags : []),
+          'server.js',
+        ],
         reload: (pid) => [cliPath, 'reload', '--pid', `${pid}`],
         stopSignal: 'SIGQUIT',
       }
@@ -95,6 +116,7 @@ function commandsOf(server: Server, workers: number, packagesFolder: string): Co
 
 /** Creates a project whose server.js is the app, and from which the packages resolve. */
 function createProject(packagesFolder: string, { file, workers }: AppSpec, port: number): string {
+  if (file === 'next.mjs') buildNext(packagesFolder)
   const folder = mkdtempSync(join(packagesFolder, 'app-'))
   const writeJson = (name: string, content: object) =>
     writeFileSync(join(folder, name), JSON.stringify(content))
@@ -121,7 +143,7 @@ export async function startApp(
   spec: AppSpec,
   packagesFolder: string,
 ): Promise<App> {
-  const { start, reload, stopSignal } = commandsOf(server, spec.workers, packagesFolder)
+  const { start, reload, stopSignal } = commandsOf(server, spec, packagesFolder)
   const portCount = server === 'ports' ? spec.workers : 1
   const port = await freePorts(portCount)
   const ports = Array.from({ length: portCount }, (_, index) => port + index)

@@ -12,6 +12,7 @@ import { Bench } from './bench.js'
 import { startApp } from './candidates.js'
 import { inspectEnvironment } from './environment.js'
 import { measureDeploys } from './measure/deploys.js'
+import { measureHarm } from './measure/harm.js'
 import { measureLatency } from './measure/latency.js'
 import { measureLightLoad } from './measure/light-load.js'
 import { measureMemory } from './measure/memory.js'
@@ -28,6 +29,7 @@ import {
   sectionNames,
   serverNames,
 } from './results.js'
+import { workloadNames } from './workloads.js'
 
 const allServers = Object.keys(serverNames) as Server[]
 const resultsFile = '.results/bench.json'
@@ -39,12 +41,16 @@ npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
 
   --quick         uses the shortest rounds, to check that the benchmarks work
   --servers LIST  measures only some of: ${allServers.join(',')}
+  --workloads LIST
+                  limits the harm matrix to some of: ${workloadNames.join(',')}
+  --write         with SECTION, also rewrites that section's tables in ${pages[0]}
 
 Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
 `
 
 const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>> = {
   overload: measureOverload,
+  harm: measureHarm,
   latency: measureLatency,
   deploys: measureDeploys,
   throughput: measureThroughput,
@@ -122,13 +128,19 @@ async function run(): Promise<void> {
       render: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       servers: { type: 'string', default: allServers.join() },
+      workloads: { type: 'string', default: workloadNames.join() },
+      write: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   })
   if (values.help) return void process.stdout.write(usage)
   const sections = positionals.map((name) => parseChoice(name, 'section', sectionNames))
   const servers = values.servers.split(',').map((name) => parseChoice(name, 'server', allServers))
-  const plan = values.quick ? quickPlan : fullPlan
+  const workloads = values.workloads
+    .split(',')
+    .map((name) => parseChoice(name, 'workload', workloadNames))
+  const basePlan = values.quick ? quickPlan : fullPlan
+  const plan = { ...basePlan, harm: { ...basePlan.harm, workloads } }
 
   if (sections.length === 0) {
     const results = values.render
@@ -137,11 +149,15 @@ async function run(): Promise<void> {
     writePages(results)
     return reportFailures(results)
   }
-  // A file of its own, so that the page never mixes runs.
+  // A file of its own, so that the results of the last full run are kept.
   const file = `.results/bench-${sections.join('-')}.json`
   const results = values.render ? readResults() : await measure(sections, plan, servers, file)
   const blocks = renderBlocks(results)
   for (const section of sections) console.log(`\n${blocks[section]}`)
+  if (values.write) {
+    const page = pages[0] as string
+    writeFile(page, replaceBlocks(readFileSync(join(root, page), 'utf8'), blocks, sections))
+  }
   reportFailures(results)
 }
 

@@ -17,6 +17,9 @@ export function installPackages(): string {
       '@platformatic/node': wattVersion,
       express: '5.3.0',
       fastify: '5.12.8',
+      next: '16.5.2',
+      react: '19.3.1',
+      'react-dom': '19.3.1',
       '@fastify/under-pressure': '9.2.0',
     },
   }

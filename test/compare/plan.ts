@@ -1,5 +1,7 @@
 /** How long and how often each benchmark measures. */
 
+import { type WorkloadName, workloadNames } from './workloads.js'
+
 export interface Plan {
   readonly isQuick: boolean
   /** Of each server, for each kind of connection. */
@@ -13,6 +15,7 @@ export interface Plan {
     /** The duration of the half load that follows a spike. */
     readonly recoverySeconds: number
   }
+  readonly harm: { readonly rounds: number; readonly workloads: readonly WorkloadName[] }
   readonly latency: {
     readonly rounds: number
     readonly seconds: number
@@ -37,11 +40,12 @@ export interface Plan {
   readonly lightLoad: { readonly rounds: number; readonly seconds: number }
 }
 
-/** This takes about 16 minutes on two idle CPU cores, of which throughput takes about 6. */
+/** This takes about 24 minutes on two idle CPU cores: 8 for the harm matrix, and 6 for throughput. */
 export const fullPlan: Plan = {
   isQuick: false,
   warmUpSeconds: 3,
   overload: { loads: [0.5, 1, 2, 5], seconds: 12, settleSeconds: 5, recoverySeconds: 3 },
+  harm: { rounds: 3, workloads: workloadNames },
   latency: { rounds: 5, seconds: 2, settleSeconds: 5 },
   deploys: { seconds: 10 },
   throughput: { rounds: 17, otherRounds: 5, seconds: 2, freshRounds: 15, freshSeconds: 3 },
@@ -55,6 +59,7 @@ export const quickPlan: Plan = {
   isQuick: true,
   warmUpSeconds: 1,
   overload: { loads: [0.5, 5], seconds: 4, settleSeconds: 3, recoverySeconds: 2 },
+  harm: { rounds: 1, workloads: workloadNames },
   latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
   deploys: { seconds: 3 },
   throughput: { rounds: 2, otherRounds: 1, seconds: 1, freshRounds: 1, freshSeconds: 1 },

@@ -4,6 +4,7 @@ import type { Plan } from './plan.js'
 
 export const serverNames = {
   preforkd: 'preforkd',
+  fifo: 'preforkd with fifo',
   'cluster-rr': 'node:cluster',
   'cluster-none': 'SCHED_NONE',
   pm2: 'pm2',
@@ -26,6 +27,7 @@ export const mainServers: readonly Server[] = [
 /** The benchmarks, in the order of the page. */
 export const sectionNames = [
   'overload',
+  'harm',
   'latency',
   'deploys',
   'throughput',

@@ -21,6 +21,9 @@ export function spikeScenario(route: Route, load: number): string {
   return `${route.title}, ${load}x`
 }
 
+/** The default, and what it must never be worse than. */
+export const harmServers: readonly Server[] = ['preforkd', 'fifo']
+
 const proxiedServers: readonly Server[] = [...mainServers, 'ports']
 
 export const latencyRoutes = {

@@ -96,6 +96,13 @@ export const workloads = {
       { request: 'GET /wait-5', perSecond: 20, timeoutMs: 2_000 },
     ],
   },
+  'busy-batch': {
+    title: 'A job in slices of 150 ms, and 120 requests/s',
+    traffic: [
+      { request: 'GET /batch-7000', ...disturbance },
+      { request: 'GET /wait-5', perSecond: 120, timeoutMs: 2_000 },
+    ],
+  },
   stall: {
     title: 'One stall of 2.5 s',
     traffic: [

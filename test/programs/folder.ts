@@ -47,7 +47,8 @@ export function buildNext(folder: string): string {
   if (existsSync(program)) return program
   cpSync(siblingPath('./next-app'), join(folder, 'next-app'), { recursive: true })
   const args = ['node_modules/next/dist/bin/next', 'build', 'next-app']
-  execFileSync(process.execPath, args, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] })
+  const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1' }
+  execFileSync(process.execPath, args, { cwd: folder, env, stdio: ['ignore', 'ignore', 'inherit'] })
   return program
 }
 

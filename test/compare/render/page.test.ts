@@ -29,6 +29,11 @@ const deploy = (failed: number, lastOldShare: number, lastNewShare: number) => (
   lastFailedShare: 1 - lastOldShare - lastNewShare,
 })
 
+const harmCell = (scenario: string, ...pair: [number, number, number][]) =>
+  pair.map(([served, failed, p99Ms], index) =>
+    sample(scenario, index === 0 ? 'preforkd' : 'fifo', { served, failed, p99Ms }),
+  )
+
 const results: Results = {
   environment: {
     startedAt: '2026-01-02T03:04:05.000Z',
@@ -43,6 +48,13 @@ const results: Results = {
       sample('capacity', 'cluster-rr', { perSecond: 46.54 }),
       sample('Without a proxy, 5x', 'preforkd', { goodput: 0.874, p50Ms: 123.4, recoveryMs: 420 }),
       sample('Without a proxy, 5x', 'pm2', { goodput: 0, p50Ms: null, recoveryMs: null }),
+    ),
+    harm: section(
+      ...harmCell('cpu, new', [140, 0, 120], [140, 0, 100]),
+      ...harmCell('cpu, kept-alive', [140, 0, 121], [140, 0, 100]),
+      ...harmCell('export, new', [280, 0, 15], [280, 0, 5]),
+      ...harmCell('pool, new', [95, 745, 990], [100, 740, 500]),
+      ...harmCell('pool, kept-alive', [94, 746, 990], [100, 740, 990]),
     ),
     latency: section(
       sample('4 nginx workers', 'preforkd', { p50Ms: 0.854, p90Ms: 1.97, p99Ms: 25, failed: 0 }),
@@ -71,12 +83,18 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 7 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 8 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
   ['overload', 'a server that collapses', '| pm2 | - | - | - | 0% | over 2 s |'],
   ['overload', 'a server that was not measured', '| Watt | - | - | - | - | - |'],
+  ['harm', 'a p99 within 20 %', '| new | 140 | 140 / 140 | 120 / 100 | none |'],
+  ['harm', 'a p99 beyond 20 %', '| kept-alive | 140 | 140 / 140 | 121 / 100 | **p99** |'],
+  ['harm', 'a p99 within 10 ms', '| 15.0 / 5.0 | none |'],
+  ['harm', 'goodput within 5 %', '| new | 840 | 95 / 100 | | none |'],
+  ['harm', 'goodput beyond 5 %', '| 94 / 100 | | **goodput** |'],
+  ['harm', 'a cell that was not measured', '| HTTP/2 | - | - / - | | - |'],
   ['latency', 'percentiles', '| preforkd | - | 0.85 / 2.0 / 25.0 | - |'],
   ['latency', 'failed requests', '| 1.0 / 30.0 / 1,235 (3 failed) |'],
   ['deploys', 'a rejected release', '| preforkd | 12 of 2,000 (old release) | - | - |'],
@@ -120,7 +138,7 @@ const failures = [
 const flawedRuns: readonly [title: string, changes: Partial<Results>, warning: string][] = [
   ['a quick run', { plan: quickPlan }, 'This was a quick run'],
   ['a busy machine', { environment: { ...results.environment, isBusy: true } }, 'Other programs'],
-  ['an interrupted run', { sections: { overload: section() } }, 'missing: latency, deploys,'],
+  ['an interrupted run', { sections: { overload: section() } }, 'missing: harm, latency, deploys,'],
   [
     'a failed server',
     { sections: { ...results.sections, start: { ...section(), failures } } },
@@ -158,6 +176,7 @@ void test('bench rendering: only the text between the markers is replaced', asyn
     replaceBlocks(page, { x: '$& 1\n', y: '2\n' }),
     `a\n${block('x', '\n$& 1\n\n')}b\n${block('y', '\n2\n\n')}c\n`,
   )
+  t.match(replaceBlocks(page, { x: '1\n', y: '2\n' }, ['y']), /old.*\n2\n/s, 'only some blocks')
   t.throws(() => replaceBlocks(page, { x: '' }), /no benchmark writes the block y/)
 })
 

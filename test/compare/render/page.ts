@@ -29,12 +29,17 @@ const blockPattern =
   /^(<!-- Made by npm run bench: (\S+)\. Do not edit\. -->\n).*?^<!-- end -->$/gms
 
 /**
- * Replaces the generated blocks of a page, and keeps the hand-written rest.
+ * Replaces the generated blocks of a page, or `only` some, and keeps the hand-written rest.
  * @throws Error if the page has an unknown block
  */
-export function replaceBlocks(page: string, blocks: Readonly<Record<string, string>>): string {
-  return page.replaceAll(blockPattern, (_block, marker: string, name: string) => {
+export function replaceBlocks(
+  page: string,
+  blocks: Readonly<Record<string, string>>,
+  only?: readonly string[],
+): string {
+  return page.replaceAll(blockPattern, (block, marker: string, name: string) => {
     if (!Object.hasOwn(blocks, name)) throw new Error(`no benchmark writes the block ${name}`)
+    if (only?.includes(name) === false) return block
     return `${marker}\n${blocks[name]}\n<!-- end -->`
   })
 }

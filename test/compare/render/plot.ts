@@ -38,7 +38,8 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   'cluster-none': { color: '#a88500', marker: 'M0-5l5 5l-5 5l-5-5z' },
   pm2: { color: '#a062e8', marker: 'M0-5l4.5 8h-9z' },
   watt: { color: '#1f9d6b', marker: 'M0 5l4.5-8h-9z' },
-  // No plot has both of these.
+  // No plot has more than one of these.
+  fifo: cross,
   fastify: cross,
   ports: cross,
 }

@@ -17,6 +17,7 @@ import {
   spikeScenario,
   throughputPair,
 } from '../scenarios.js'
+import { renderHarm } from './harm.js'
 import {
   formatMeasure,
   formatNumber,
@@ -186,6 +187,7 @@ function renderLightLoad(results: Results): string[] {
 /** Each returns the paragraphs and tables of its section. */
 export const sectionRenderers: Readonly<Record<SectionName, (results: Results) => string[]>> = {
   overload: renderOverload,
+  harm: renderHarm,
   latency: renderLatency,
   deploys: renderDeploys,
   throughput: renderThroughput,

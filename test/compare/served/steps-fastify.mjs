@@ -5,8 +5,8 @@ import { address, reportListening } from './listen.mjs'
 import { runSteps } from './steps.mjs'
 
 const app = Fastify()
-app.get('/*', (request, reply) =>
-  runSteps(request.raw, { end: (body) => reply.send(body) }).then(() => reply),
-)
+app.get('/*', (request, reply) => {
+  void runSteps(request.raw, { end: (body) => reply.send(body) })
+})
 await app.listen(address)
 reportListening()
