@@ -133,6 +133,13 @@ test('LineWriter: drops lines beyond its buffer, but never the report of the los
   t.equal(writer.dropped, 3, 'the limit applies again, to an empty buffer')
 })
 
+test('LineWriter: the number of buffered lines is limited too', async (t) => {
+  const { writer } = openWriter(t)
+  const emptyLine = Buffer.from('\n')
+  for (let i = 0; i < 140_000; i++) writer.write(emptyLine)
+  t.equal(writer.dropped, 140_000 - 1 - maxWaitingBytes / 64)
+})
+
 test('LineWriter: switches files between writes, and closes every file that it leaves', async (t) => {
   const { writer, disk } = openWriter(t)
   writer.switchTo(11)

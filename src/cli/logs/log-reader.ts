@@ -102,10 +102,10 @@ export class LogReader {
     let count = 0
     const finish = () => ({ count, batches: this.#readSegments(segments.reverse(), isWanted) })
     for (const file of this.#oldFiles) {
+      if (this.#isCompressed(file) && file.changedAt < since) return finish()
       const step = this.#isCompressed(file) ? file.size : segmentBytes
       let endTime = file.changedAt
       for (let end = file.size; end > 0; end -= step) {
-        if (count >= minCount || endTime < since) return finish()
         const segment = { file, start: Math.max(0, end - step), end, endTime }
         segments.push(segment)
         let startTime: number | undefined
@@ -116,8 +116,8 @@ export class LogReader {
           else if (startTime !== undefined) break
         }
         endTime = startTime ?? endTime
+        if (count >= minCount || endTime < since) return finish()
       }
-      if (count >= minCount || endTime < since) return finish()
     }
     if (this.#openError !== undefined) {
       this.#onSkipped(`older lines are not shown: ${reasonOf(this.#openError)}`)

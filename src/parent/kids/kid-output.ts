@@ -52,6 +52,19 @@ export interface OutputSummary {
   readonly heldLines: readonly string[]
 }
 
+/** Sanitizes a line. `excessBytes` is positive if the line was truncated. Pure. */
+export function createOutputLine(
+  stream: OutputLine['stream'],
+  source: string,
+  excessBytes = 0,
+): OutputLine {
+  const note = excessBytes > 0 ? ` (truncated: ${excessBytes} more bytes)` : ''
+  const text = sanitizeLine(source, 'strip') + note
+  if (text === source) return { stream, text }
+  const colored = source.includes('\x1b[') ? sanitizeLine(source, 'keep') + note : text
+  return { stream, text, colored, source: source + note }
+}
+
 /** A line whose newline has not arrived yet. */
 class PartialLine {
   #buffer = Buffer.alloc(0)
@@ -232,18 +245,11 @@ export class KidOutput implements KidPart, OutputSummary {
     const filteredLine =
       stream === 'stderr' ? this.#stderrFilters.reduce(strip, writtenLine) : writtenLine
     const isFiltered = filteredLine !== writtenLine
-    const truncationNote = excessBytes > 0 ? ` (truncated: ${excessBytes} more bytes)` : ''
-    const text = sanitizeLine(filteredLine, 'strip') + truncationNote
-    if (text === '' && (isFiltered || !this.#settings.isRaw)) return undefined
-    if (this.#settings.isRaw) {
-      const content = isFiltered ? Buffer.from(filteredLine) : writtenBytes
-      return { stream, text, bytes: Buffer.concat([content, Buffer.from(ending)]) }
-    }
-    if (text === filteredLine) return { stream, text }
-    const colored = filteredLine.includes('\x1b[')
-      ? sanitizeLine(filteredLine, 'keep') + truncationNote
-      : text
-    return { stream, text, colored, source: filteredLine + truncationNote }
+    const line = createOutputLine(stream, filteredLine, excessBytes)
+    if (line.text === '' && (isFiltered || !this.#settings.isRaw)) return undefined
+    if (!this.#settings.isRaw) return line
+    const content = isFiltered ? Buffer.from(filteredLine) : writtenBytes
+    return { ...line, bytes: Buffer.concat([content, Buffer.from(ending)]) }
   }
 
   #guard(action: () => void): void {

@@ -27,7 +27,7 @@ export function parseJsonObject(
     const parsed: unknown = JSON.parse(text)
     // Only now, because the pattern takes linear time only on valid JSON.
     const markedText = /[:,[\s]-?\d{16}/.test(text) ? markLongIntegers(text) : text
-    return copyValue(
+    return convertValue(
       markedText === text ? parsed : JSON.parse(markedText),
       mapText,
       0,
@@ -45,16 +45,18 @@ function markLongIntegers(text: string): string {
 }
 
 /** @throws RangeError if the value is too deep */
-function copyValue(value: unknown, mapText: (text: string) => string, depth: number): unknown {
+function convertValue(value: unknown, mapText: (text: string) => string, depth: number): unknown {
   if (typeof value === 'string') {
     if (integerMarker === undefined || !value.startsWith(integerMarker)) return mapText(value)
     return BigInt(value.slice(integerMarker.length))
   }
   if (typeof value !== 'object' || value === null) return value
   if (depth === maxDepth) throw new RangeError('too deep')
-  if (Array.isArray(value)) return value.map((item) => copyValue(item, mapText, depth + 1))
-  // Unlike an assignment, this makes `__proto__` an ordinary key.
-  return Object.fromEntries(
-    Object.entries(value).map(([key, item]) => [mapText(key), copyValue(item, mapText, depth + 1)]),
-  )
+  if (Array.isArray(value)) return value.map((item) => convertValue(item, mapText, depth + 1))
+  const object = value as JsonObject
+  const keys = Object.keys(object)
+  // In place, because a copy is slower. JSON.parse has made `__proto__` an ordinary key.
+  for (const key of keys) object[key] = convertValue(object[key], mapText, depth + 1)
+  if (keys.every((key) => mapText(key) === key)) return object
+  return Object.fromEntries(keys.map((key) => [mapText(key), object[key]]))
 }

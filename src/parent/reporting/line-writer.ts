@@ -14,6 +14,8 @@ import type { LossCounter } from '../loop/features.js'
 
 /** How many bytes may be buffered for a slow destination. Further lines are dropped and counted. */
 export const maxWaitingBytes = 8 * 1_048_576
+/** Each buffered text counts as at least this, or empty lines of raw output could take gigabytes. */
+const minChunkBytes = 64
 /** After EAGAIN from a full non-blocking pipe, the retry delay doubles from 1 ms up to this. */
 const maxRetryMs = 100
 
@@ -78,7 +80,7 @@ export class LineWriter implements LossCounter {
       return
     }
     this.#pendingChunks.push({ bytes, reportedLines })
-    this.#waitingBytes += bytes.length
+    this.#waitingBytes += Math.max(bytes.length, minChunkBytes)
     if (!this.#isWriting) this.#writeWaiting()
   }
 

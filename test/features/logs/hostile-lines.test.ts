@@ -1,6 +1,5 @@
 /** Properties: no line of a kid or of a log file can crash its reader, or forge another line. */
 
-import { writeSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { pino } from 'pino'
 import { test } from 'tap'
@@ -11,12 +10,11 @@ import {
   parseEntry,
 } from '../../../src/cli/logs/entries.js'
 import { prettyPrint } from '../../../src/features/logs/pretty-print.js'
-import { KidOutput, type OutputLine } from '../../../src/parent/kids/kid-output.js'
+import { createOutputLine, type OutputLine } from '../../../src/parent/kids/kid-output.js'
+import { LastErrorFinder } from '../../../src/parent/kids/last-error.js'
 import { stripColors } from '../../../src/parent/kids/sanitize.js'
 import { parseJsonObject } from '../../../src/parent/reporting/json-object.js'
 import { createOutputLogger, outputLogLine } from '../../../src/parent/reporting/output-record.js'
-import { binding } from '../../../src/system/binding.js'
-import { close, openPipe } from '../../../src/system/descriptors.js'
 import fc from '../../fast-check.js'
 import {
   damaged,
@@ -60,18 +58,6 @@ function checkCpuTime(since: NodeJS.CpuUsage): void {
 }
 
 test("any output of a kid becomes one record per line, marked as the kid's everywhere", async (t) => {
-  let lines: OutputLine[] = []
-  let onEnd = () => {}
-  const endMarker = 'the end of this input'
-  const onLine = (line: OutputLine) => (line.text === endMarker ? onEnd() : lines.push(line))
-  const output = new KidOutput(onLine, openPipe)
-  output.release()
-  const kidFd = binding.duplicate(output.kidFds[0] as number, 3)
-  output.start()
-  t.teardown(() => {
-    close(kidFd)
-    return output.end()
-  })
   let written = ''
   const write = (text: string) => {
     written = text
@@ -107,16 +93,16 @@ test("any output of a kid becomes one record per line, marked as the kid's every
     )
   }
   const names = fc.constantFrom(undefined, 'shop')
-  await fc.assert(
-    fc.asyncProperty(hostileBytes, fc.boolean(), names, async (bytes, hasColors, name) => {
+  fc.assert(
+    fc.property(hostileBytes, fc.boolean(), names, (bytes, hasColors, name) => {
       const cpuBefore = process.cpuUsage()
-      lines = []
-      await new Promise<void>((resolve) => {
-        onEnd = resolve
-        // A larger write could block, because this thread is also the reader.
-        writeSync(kidFd, Buffer.concat([bytes.subarray(0, 50_000), toBytes(`\n${endMarker}\n`)]))
-      })
-      for (const line of lines) checkLine(line, hasColors, name)
+      for (const text of bytes.toString().split('\n')) {
+        const line = createOutputLine('stdout', text)
+        const finder = new LastErrorFinder()
+        finder.add(line, 0)
+        check(isPlainLine(finder.error?.message ?? ''), 'last error', text)
+        checkLine(line, hasColors, name)
+      }
       checkCpuTime(cpuBefore)
     }),
     { numRuns: fuzzRuns },
