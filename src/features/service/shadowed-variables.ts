@@ -3,12 +3,12 @@
  * exported copy of a variable, as after `set -a; . ./.env`, keeps the old value.
  */
 
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { workingDirectory } from '../../common/directory.js'
-import { UsageError } from '../../common/errors.js'
 import { isFile } from '../../common/resolve-program.js'
 import type { Options } from '../../options/registry.js'
-import { readEnvFiles } from '../../parent/kids/spawn/env-files.js'
+import { parseVariables } from '../../parent/kids/spawn/env-files.js'
 import { FileTrust } from '../../system/processes/file-trust.js'
 import type { Variables } from './environment-update.js'
 
@@ -47,13 +47,14 @@ export function readFileVariables(
 ): Variables {
   const namedFiles = new Set([...envFile, ...envFileIfExists, ...flagFiles])
   const paths = namedFiles.size > 0 ? [...namedFiles] : [join(chdir, '.env')]
-  const files = paths.filter(isFile).map((name) => ({ name, isRequired: false }))
+  // A copy, because a file that is only compared must not count as loaded.
+  const ownTrust = new FileTrust(trust.record)
   try {
-    // A copy, because a file that is only compared must not count as loaded.
-    return readEnvFiles(files, '/', 'env file', new FileTrust(trust.record)).variables
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error
-    // Whoever loads the file reports that.
+    const files = paths.filter((path) => isFile(path) && ownTrust.admit(path, 'env file'))
+    const parsed = files.map((path) => parseVariables(readFileSync(path), path, () => {}))
+    return Object.assign({}, ...parsed)
+  } catch {
+    // Whoever loads a file reports what is wrong with it.
     return {}
   }
 }

@@ -57,7 +57,11 @@ export function readEnvFiles(
 }
 
 /** No message contains a value, because it may be secret. @throws UsageError */
-export function parseVariables(bytes: Buffer, description: string): Record<string, string> {
+export function parseVariables(
+  bytes: Buffer,
+  description: string,
+  warn: (message: string) => void = process.emitWarning,
+): Record<string, string> {
   const variables: Record<string, string> = {}
   for (const [key, value = ''] of Object.entries(util.parseEnv(decodeText(bytes)))) {
     // Node.js 20 makes a line of spaces, or an indented comment, part of the next name.
@@ -78,9 +82,7 @@ export function parseVariables(bytes: Buffer, description: string): Record<strin
     }
     if (isMisdecoded(name + value)) {
       // Not an error, because `node --env-file` accepts it too.
-      process.emitWarning(
-        `${description} has invalid characters in ${describeName(name)}: save the file as UTF-8`,
-      )
+      warn(`${description} has invalid characters in ${describeName(name)}: save the file as UTF-8`)
     }
     variables[name] = value
   }
