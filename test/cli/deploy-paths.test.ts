@@ -11,6 +11,8 @@ import { UserSession } from './user-session.js'
 
 const packageRoot = join(dirname(cliPath), '../..')
 const isRoot = process.geteuid?.() === 0
+/** A busy machine may add the notice of a slow start. */
+const noWarning = /^(.*is not up yet.*\n)?$/
 
 function link(target: string, path: string): void {
   mkdirSync(dirname(path), { recursive: true })
@@ -177,7 +179,7 @@ test('upgrade: it runs the version of preforkd that pnpm has installed since', a
   t.match(startup.stdout, ` ${site.path('node_modules/preforkd/dist/cli/main.js')} a.js\n`)
   const run = await site.start(['--kids', '1', 'a.js'], options)
   install('2.0.0')
-  t.match(await type(t, site, 'ctl upgrade'), { exit: 0, stderr: /^$/ })
+  t.match(await type(t, site, 'ctl upgrade'), { exit: 0, stderr: noWarning })
   t.equal(await versionOf(t, site), '2.0.0')
   await stop(t, site, run)
 })
@@ -189,7 +191,7 @@ test('upgrade: Node.js follows its symlink, and the server survives its removal'
   link(installNode(site.path('v1/node')), node)
   const run = await site.start(['--kids', '1', 'a.js'], { cwd: site.root, node })
   link(installNode(site.path('v2/node')), node)
-  t.match(await type(t, site, 'ctl upgrade', { node }), { exit: 0, stderr: /^$/ })
+  t.match(await type(t, site, 'ctl upgrade', { node }), { exit: 0, stderr: noWarning })
   await run.logged(/^stopped$/)
   t.equal(await run.exchange(), site.path('v2/node'))
   site.prune('v2')
@@ -217,7 +219,7 @@ test('upgrade --update-env: it switches to the Node.js and the preforkd of nvm',
   await run.logged(/^stopped$/)
   site.prune('1.0.0')
   t.match(await type(t, site, 'ctl upgrade', shell), { exit: 1, stderr: /removed.*--update-env/ })
-  t.match(await type(t, site, 'ctl upgrade --update-env', shell), { exit: 0, stderr: /^$/ })
+  t.match(await type(t, site, 'ctl upgrade --update-env', shell), { exit: 0, stderr: noWarning })
   t.equal(await versionOf(t, site), '2.0.0')
   await waitUntil(async () => (await run.exchange()) === `${shell.node},2.0.0`, 'the new kid')
   await stop(t, site, run)

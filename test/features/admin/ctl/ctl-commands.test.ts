@@ -79,6 +79,7 @@ test('ctl: a mistake or an old server is reported before anything is changed', a
     ['reload', { canary: 'soon' }, 'exit 2: canary '],
     ['reload', { canary: '1m' }, /^exit 1: .* without canary support$/],
     ['restart', { env: {} }, /^exit 1: .* runs a different preforkd version/],
+    ['upgrade', { env: {} }, /^exit 1: .* without upgrade --update-env/],
   ] as const) {
     t.match(await run(line, context), failure, line)
   }
@@ -92,8 +93,8 @@ test('ctl: only operations that take long may outlast the timeout', async (t) =>
     if (isLongRunning) longRunning.push(path)
     return {} as never
   }
-  for (const line of ['promote', 'rollback', 'stop', 'upgrade', 'resume', 'park']) await run(line)
-  t.strictSame(longRunning, ['/promote', '/rollback', '/stop', '/upgrade', '/resume'])
+  for (const line of ['promote', 'rollback', 'stop', 'resume', 'park']) await run(line)
+  t.strictSame(longRunning, ['/promote', '/rollback', '/stop', '/resume'])
 })
 
 test('ctl events: prints events that arrive in pieces, until the server dies', async (t) => {
