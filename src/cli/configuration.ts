@@ -65,9 +65,6 @@ export async function readConfiguration(
   previousFile?: string,
   trust = new FileTrust(),
 ): Promise<Configuration> {
-  // The script of `npm start` can set any variable, and so any option.
-  if (processEnv.npm_lifecycle_event !== undefined)
-    trust.admit(resolve(cwd, 'package.json'), 'file')
   const { paths, variables: added } = readEnvFiles(envFiles, cwd, '--env-file', trust)
   const env = { ...added, ...processEnv }
   const fromFlags = parseOptionTexts(

@@ -135,9 +135,12 @@ const shapesByPath: Readonly<Record<string, Shape>> = {
   '/options': options,
   '/samples': list(object({ at: number })),
   '/events': object({ kind: text, at: number }),
-  '/configuration': object({ files: list(path) }),
+  '/configuration': object({ files: list(path), node: optional(path) }),
   '/reload': reloadResult,
   '/environment': reloadResult,
+  '/upgrade': reloadResult,
+  '/stop': object({ cuts: optional(list(object())) }),
+  '/drains': object({ cuts: list(object()), draining: list(object()) }),
   '/apply': object({ started: list(text), removed: list(text) }),
 }
 

@@ -3,6 +3,7 @@
 import type { ServerResponse } from 'node:http'
 import { test } from 'tap'
 import { isValidAnswer, parseAnswer } from '../../../../src/features/admin/ctl/ctl-answers.js'
+import { cutsText } from '../../../../src/features/admin/ctl/ctl-cuts.js'
 import { formatTable } from '../../../../src/features/admin/ctl/ctl-format.js'
 import * as texts from '../../../../src/features/admin/ctl/ctl-reports.js'
 import { renderScreen } from '../../../../src/features/admin/ctl/top-screen.js'
@@ -74,6 +75,7 @@ const routes: Route[] = [
   ['/kids/1', 'server', kid, texts.kidText],
   ['/kids/1/stack', 'server', { stack: ['at a'], call: '', whyClosed: '' }, texts.stackText],
   ['/requests', 'server', { failed, slow }, texts.requestsText],
+  ['/stop', 'server', { cuts: [{ kid: 1, message: 'a' }] }, ({ cuts }) => cutsText(cuts)],
   ['/listeners', 'server', listeners, texts.listenersText],
   ['/options', 'server', options, texts.optionsText],
   ['/samples?after=0', 'server', samples, (answer) => renderTop({ samples: answer })],
