@@ -24,10 +24,20 @@ async function open(served: TestServer, request: object) {
   return { result }
 }
 
-withServer('drain: a listener may take more than 5 s', app('slow'), async (t, served) => {
-  await stop(served)
-  t.ok(await served.logged(/^finished$/))
-})
+for (const [listener, waitForWork] of [
+  ['slow', 'on'],
+  ['child', 'on'],
+  ['child', 'off'],
+] as const) {
+  withServer(
+    `drain: the listener '${listener}' may take more than 5 s with waitForWork ${waitForWork}`,
+    app(listener, { waitForWork }),
+    async (t, served) => {
+      await stop(served)
+      t.ok(await served.logged(/^finished$/))
+    },
+  )
+}
 
 withServer(
   'drain: a listener that only logs does not wait for an interval',

@@ -49,7 +49,7 @@ export class Drain {
   readonly #kid: DrainedKid
   readonly #closer = new StreamCloser()
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
-  #phase: 'serving' | 'draining' | 'teardown' = 'serving'
+  #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
   #startedAt = 0
   /** When the parent kills the kid. */
   #deadline = Number.POSITIVE_INFINITY
@@ -71,7 +71,7 @@ export class Drain {
     return this.#phase !== 'serving'
   }
 
-  get isTearingDown(): boolean {
+  get #isTearingDown(): boolean {
     return this.#phase === 'teardown'
   }
 
@@ -89,7 +89,7 @@ export class Drain {
   }
 
   /** Whether the app gets a signal, or a message within its unit, and so ends by itself. */
-  get isAppInCharge(): boolean {
+  get #isAppInCharge(): boolean {
     const { runsProgram, isInUnit } = this.#kid
     return runsProgram && (this.signal.hasListeners || isInUnit)
   }
@@ -151,13 +151,13 @@ export class Drain {
   async #run(): Promise<void> {
     const kid = this.#kid
     await this.#finishRequests()
-    if (this.isAppInCharge) await this.#waitForWork()
+    if (this.#isAppInCharge) await this.#waitForWork()
     if (kid.isInUnit) await this.#waitForUnit()
-    if (!this.isAppInCharge) await this.#closeStreamsAndFinishWork()
+    if (!this.#isAppInCharge) await this.#closeStreamsAndFinishWork()
     // A quick stop has destroyed the connections, which must not look like the end of a step.
-    if (this.isTearingDown) return
+    if (this.#isTearingDown) return
     await kid.runOrLog('the end of the app failed', () => kid.service?.end?.())
-    if (this.signal.hasListeners) await this.#signalApp()
+    if (this.signal.hasListeners && !this.#isTearingDown) await this.#signalApp()
     await this.#tearDown(false)
   }
 
@@ -185,7 +185,7 @@ export class Drain {
    */
   isFinished(connection: Connection): boolean {
     const { connections } = this.#kid
-    return this.isAppInCharge ? connections.isIdle(connection) : connections.isStream(connection)
+    return this.#isAppInCharge ? connections.isIdle(connection) : connections.isStream(connection)
   }
 
   /** Delays the signal for the work that follows responses, such as mail and webhooks. */
@@ -232,6 +232,7 @@ export class Drain {
     const { signal } = this
     const kid = this.#kid
     this.#logCut('finish requests', signal.receivedAt === undefined ? this.#openResponses : [])
+    this.#phase = 'signalled'
     // Otherwise the event loop would never be seen to be empty.
     kid.loop.commands.unref()
     this.onSignal()
@@ -259,7 +260,7 @@ export class Drain {
   }
 
   async #tearDown(isQuickStop: boolean): Promise<void> {
-    if (this.isTearingDown) return
+    if (this.#isTearingDown) return
     this.#phase = 'teardown'
     const kid = this.#kid
     const { features, service, handle } = kid
@@ -305,7 +306,7 @@ export class Drain {
     const scope = {
       timersBy: this.times[limit],
       startedSince: 2 * this.#startedAt - this.times.signalBy,
-      includesBackground: limit === 'exitBy',
+      includesBackground: this.#phase === 'signalled',
     }
     await this.#kid.runOrLog('the work of the program is not known', async () => {
       work = (await this.#work?.poll(() => this.#pause(), scope)) ?? []
@@ -315,7 +316,7 @@ export class Drain {
   }
 
   get #work(): AppWork | undefined {
-    return this.#kid.service?.pendingWork?.()
+    return this.#kid.service?.pendingWork?.(this.#phase === 'signalled')
   }
 
   get #hasConnections(): boolean {
@@ -340,7 +341,7 @@ export class Drain {
   }
 
   #logCut(step: DrainStep, pending: readonly Pending[], isWorkLimit = false): void {
-    if (pending.length === 0 || this.isTearingDown) return
+    if (pending.length === 0 || this.#isTearingDown) return
     logCut(this.#kid.handle.log, step, pending, isWorkLimit ? 'waitForWork' : this.#timeoutOption)
   }
 }

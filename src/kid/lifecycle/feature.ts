@@ -65,7 +65,7 @@ export interface KidService {
   /** The kid is up. */
   readonly up?: () => void
   /** The app's work outside of its responses, if that is tracked. */
-  readonly pendingWork?: () => AppWork | undefined
+  readonly pendingWork?: (isSignalled: boolean) => AppWork | undefined
   /** Shuts down the app, after its last connection and before `teardown`. */
   readonly end?: (() => Promise<void>) | undefined
 }

@@ -31,7 +31,7 @@ import { type ClusterRole, ProgramCluster } from './cluster.js'
 import { shareFixedUdpPorts } from './datagrams.js'
 import { exitWhenIdle, watchConnects } from './job.js'
 import type { ListenerClaims } from './listener-claims.js'
-import { PendingWork } from './pending-work/work.js'
+import { PendingWork, untrackedWork } from './pending-work/work.js'
 import { importProgram, listenForExport } from './serve-export.js'
 import { type ListeningServer, type ServerEvents, ServerInterceptor } from './servers.js'
 import { shareTicketKeys } from './tickets.js'
@@ -176,9 +176,11 @@ export class App {
         startJob()
         this.#onServersChanged()
       },
-      // The timers of a primary without clients are not work that follows a response.
-      pendingWork: () =>
-        this.#isUp && (this.#hasServed || !this.#hasForked) ? this.#pendingWork : undefined,
+      pendingWork: (isSignalled) => {
+        if (isSignalled) return this.#pendingWork ?? untrackedWork
+        // The timers of a primary without clients are not work that follows a response.
+        return this.#isUp && (this.#hasServed || !this.#hasForked) ? this.#pendingWork : undefined
+      },
     }
   }
 

@@ -120,6 +120,9 @@ t.test('PendingTimers: a timer that is refreshed by other code is work', async (
   pending.markBackground()
   const counts = [count(), debounce.refresh() && count(), fired.refresh() && count()]
   t.strictSame(counts, [0, 1, 2])
+  await waitUntil(() => count() === 1, 'the refreshed timer to fire')
+  clearTimeout(fired)
+  t.equal(fired.refresh() && count(), 1, 'not after it was cleared')
 })
 
 t.test("PendingTimers: ignores the real Socket.IO's timers, but not its app's", async (t) => {

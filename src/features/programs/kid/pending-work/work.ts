@@ -21,6 +21,12 @@ const minBusyShare = 0.2
 /** Matches libuv requests for file I/O, DNS lookups and connects. */
 const libuvRequestPattern = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
 
+/** With `waitForWork: 'off'` nothing shows that a listener is done, so it gets all the time. */
+export const untrackedWork: AppWork = {
+  poll: (pause) =>
+    pause().then(() => [{ description: 'whatever keeps the event loop alive', count: 1 }]),
+}
+
 export class PendingWork implements AppWork {
   /** The ports on which the program listens. More may be added later. */
   readonly #ports: ReadonlySet<number>
