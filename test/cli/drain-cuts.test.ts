@@ -27,7 +27,7 @@ test('stop: prints a listener that has run out of time', async (t) => {
   const run = await startServer(t, ['--stop-timeout', '6s', app, 'endless'])
   t.match(
     await runForStdout(t, ['stop', '--pid', `${run.pid}`]),
-    /\nkid 1: the shutdown is out of time: step "signal the app" is over \(stopTimeout gives more time\); pending: an async listener\n/,
+    /\nkid 1: the shutdown is out of time: step "signal the app" is over \(stopTimeout gives more time\); pending: an async listener\b/,
   )
   await run.end(t)
 })

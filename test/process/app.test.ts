@@ -163,7 +163,12 @@ withServer(
 
 withServer(
   'app: is signalled in time for its listeners to finish within stopTimeout',
-  { ...longLivedOptions, stopTimeout: 3_000, mayLog: [/^kid 1 died: . connections? lost/] },
+  {
+    ...longLivedOptions,
+    stopTimeout: 3_000,
+    logs: [/step "finish requests" is over \(stopTimeout .*: a response$/],
+    mayLog: [/^kid 1 died: . connections? lost/],
+  },
   async (t, served) => {
     const clients = await openLongLivedClients(served)
     clients[0]?.send('which is never answered')

@@ -6,35 +6,41 @@ import { listOrEmpty } from '../../../system/processes/proc.js'
 
 const taskDirectory = '/proc/self/task'
 
-/** The waits of several threads overlap, so their sum can exceed the whole pause. */
+/** A thread that has waited for the whole pause must not look busy after a moment's work. */
 const minRunnableMs = 5
 
-/** How long threads have run, and how long they have waited for a CPU. */
+/** How long a thread has run, and how long it has waited for a CPU. */
 type CpuTimes = readonly [ranMs: number, waitedMs: number]
 
+export interface CpuUse {
+  /**
+   * The time that each thread has run, as a share of the time in which it could run, summed. The
+   * wait for a CPU is left out on both sides, so the load of the machine does not change it.
+   */
+  readonly busyShare: number
+  /** Whether a thread other than the main one is runnable. It may not have had a CPU yet. */
+  readonly hasRunnableThread: boolean
+}
+
 /**
- * The time that all threads run, as a share of the part of `pause` in which they could run. The wait
- * for a CPU is left out on both sides, so the load of the machine does not change the result. It is
- * 1 if another thread is still runnable at the end.
- *
- * The main thread is read last before the pause and first after it. In a sandbox or an emulator,
- * reading the other threads takes so long that it would look like a computation itself.
+ * Measures the process during `pause`. The main thread is read last before it and first after it.
+ * In a sandbox or an emulator, reading the other threads takes so long that it would look like a
+ * computation itself.
  */
-export async function measureBusyShare(pause: () => Promise<unknown>): Promise<number> {
+export async function measureCpuUse(pause: () => Promise<unknown>): Promise<CpuUse> {
   const othersBefore = otherThreadsTimes()
-  const [ranBefore, waitedBefore] = sum([mainThreadTimes(), ...othersBefore])
+  const mainBefore = mainThreadTimes()
   const startedAt = performance.now()
   await pause()
   const elapsedMs = performance.now() - startedAt
-  const mainAfter = mainThreadTimes()
+  const shareOf = ([ran, waited]: CpuTimes, [ranBefore, waitedBefore]: CpuTimes = [0, 0]) =>
+    (ran - ranBefore) / Math.max(minRunnableMs, elapsedMs - (waited - waitedBefore))
+  let busyShare = shareOf(mainThreadTimes(), mainBefore)
   // Check this before reading schedstat, or a thread that finishes in between shows in neither.
-  if (hasBusyThread()) return 1
-  const [ranMs, waitedMs] = sum([mainAfter, ...otherThreadsTimes()])
-  return (ranMs - ranBefore) / Math.max(minRunnableMs, elapsedMs - (waitedMs - waitedBefore))
-}
-
-function sum(times: readonly CpuTimes[]): CpuTimes {
-  return times.reduce(([ran, waited], each) => [ran + each[0], waited + each[1]], [0, 0])
+  const hasRunnableThread = hasBusyThread()
+  for (const [thread, times] of otherThreadsTimes())
+    busyShare += Math.max(0, shareOf(times, othersBefore.get(thread)))
+  return { busyShare, hasRunnableThread }
 }
 
 /** Without schedstat, this is the CPU time of all threads. */
@@ -44,8 +50,9 @@ function mainThreadTimes(): CpuTimes {
   return [(user + system) / 1_000, 0]
 }
 
-function otherThreadsTimes(): CpuTimes[] {
-  return hasFacility('schedstat') ? listOtherThreads().map(threadTimes) : []
+function otherThreadsTimes(): Map<string, CpuTimes> {
+  const threads = hasFacility('schedstat') ? listOtherThreads() : []
+  return new Map(threads.map((thread) => [thread, threadTimes(thread)]))
 }
 
 function threadTimes(thread: string): CpuTimes {

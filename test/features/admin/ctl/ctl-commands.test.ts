@@ -17,6 +17,7 @@ async function setUp(t: Test) {
   const mock = await startMockControl(t, {
     '/status': serverReport(),
     '/configuration': { files: [] },
+    '/drains': { cuts: [], draining: [] },
   })
   const run = (line: string, context: Partial<CommandContext> = {}) => {
     const [name = '', ...args] = line.split(' ')

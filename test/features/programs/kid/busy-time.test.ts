@@ -3,7 +3,7 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import t, { type Test } from 'tap'
-import { measureBusyShare } from '../../../../src/features/programs/system/busy-time.js'
+import { measureCpuUse } from '../../../../src/features/programs/system/busy-time.js'
 import { hasFacility } from '../../../../src/system/facilities.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
 import { listOpenFds } from '../../../harness/processes.js'
@@ -12,6 +12,8 @@ import { restoreProperties } from './restore-globals.js'
 
 const needsSchedstat = { skip: !hasFacility('schedstat') && 'needs schedstat' }
 const mainThread = process.pid
+const measureBusyShare = async (pause: () => Promise<unknown>) =>
+  (await measureCpuUse(pause)).busyShare
 
 /** Replaces /proc/self/task and the clock. Returns the clock, and a function to set a thread. */
 function simulateThreads(t: Test) {
@@ -54,12 +56,12 @@ t.test(
       setThread(helper, { ranMs: 47 })
       setThread(profiler, { ranMs: 99, state: 'R', name: 'v8:ProfEvntProc' })
     })
-    t.equal(share, 50 / 80)
+    t.equal(share, 10 / 80 + 40 / 100)
     const fdCount = listOpenFds().length
     const pause = async () => (clock.now += 100)
     t.equal(await measureBusyShare(pause), 0)
     setThread(helper, { state: 'R' })
-    t.equal(await measureBusyShare(pause), 1)
+    t.strictSame(await measureCpuUse(pause), { busyShare: 0, hasRunnableThread: true })
     t.equal(listOpenFds().length, fdCount)
   },
 )

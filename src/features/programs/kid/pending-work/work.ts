@@ -8,7 +8,7 @@ import type { AppWork, WorkScope } from '../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { formatHostPort } from '../../../../system/sockets/client-name.js'
 import { type AwaitedConnection, findAwaitedConnections } from '../../system/awaited-responses.js'
-import { measureBusyShare } from '../../system/busy-time.js'
+import { measureCpuUse } from '../../system/busy-time.js'
 import { ChildProcesses } from './child-processes.js'
 import { isUnreferenced } from './refs.js'
 import { OutboundRequests } from './requests.js'
@@ -65,11 +65,11 @@ export class PendingWork implements AppWork {
   async poll(pause: () => Promise<void>, scope: WorkScope): Promise<Pending[]> {
     const startedAt = performance.now()
     // Measure only the pause, because polling uses CPU time itself.
-    const isComputing = (await measureBusyShare(pause)) > minBusyShare
+    const { busyShare, hasRunnableThread } = await measureCpuUse(pause)
     const requestCount = process
       .getActiveResourcesInfo()
       .filter((kind) => libuvRequestPattern.test(kind)).length
-    const pending = [
+    const pending: Pending[] = [
       { description: 'file I/O, DNS lookups or new connections', count: requestCount },
       ...this.#awaitedPeers(startedAt, scope.includesBackground).map((peer) => ({
         description: `a response from ${peer}`,
@@ -77,9 +77,12 @@ export class PendingWork implements AppWork {
       })),
       ...this.#timers.pending(scope),
       ...this.#children.pending(scope),
-      { description: 'a computation', count: isComputing ? 1 : 0 },
-    ]
-    return pending.filter(({ count }) => count > 0)
+    ].filter(({ count }) => count > 0)
+    // Other work uses some CPU time too, so the threads are named only if nothing else explains it.
+    if (pending.some(({ isTooLate }) => !isTooLate)) return pending
+    if (busyShare > minBusyShare) pending.push({ description: 'a computation', count: 1 })
+    else if (hasRunnableThread) pending.push({ description: 'a runnable thread', count: 1 })
+    return pending
   }
 
   /** The event loop has read all data that arrived before `since`. */
