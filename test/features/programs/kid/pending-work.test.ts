@@ -5,6 +5,7 @@ import cluster from 'node:cluster'
 import { channel } from 'node:diagnostics_channel'
 import { EventEmitter, once } from 'node:events'
 import { createServer as createHttpServer, get } from 'node:http'
+import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2'
 import { type AddressInfo, connect, createServer, type ListenOptions, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import timers from 'node:timers'
@@ -280,6 +281,26 @@ t.test('OutboundRequests: a request is awaited until its end, error or close', a
   start(undici)
   requests.markBackground([])
   t.strictSame([requests.awaited([], false), requests.awaited([], true)], [[], [socket]])
+})
+
+t.test('OutboundRequests: an HTTP/2 request is awaited until its response has ended', async (t) => {
+  restoreSubscriptions(t)
+  const requests = new OutboundRequests()
+  const server = createHttp2Server().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const session = connectHttp2(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  t.teardown(() => void server.close(void session.destroy()))
+  const [, socket] = await once(session, 'connect')
+  const count = () => requests.awaited([socket], false).length
+  const counts = [count()]
+  const request = session.request().resume()
+  const [, response] = await once(server, 'request')
+  response.write('first part')
+  await once(request, 'data')
+  counts.push(count())
+  response.end()
+  await once(request, 'close')
+  t.strictSame([...counts, count()], [0, 1, 0])
 })
 
 t.test("ChildProcesses: lists running, ref'd children, but no cluster workers", async (t) => {

@@ -4,6 +4,7 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { ClientRequest } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
+import { types } from 'node:util'
 
 /** The diagnostics_channel message of undici, which implements `fetch`. */
 interface UndiciMessage {
@@ -69,12 +70,13 @@ export class OutboundRequests {
 
 /** Node.js 20 has no diagnostics channel for HTTP/2, and a session does not list its streams. */
 function http2StreamsOf(socket: Socket): Readable[] {
-  const session = symbolValue(socket, 'kBoundSession') ?? symbolValue(socket, 'kSession')
-  const state = session && (symbolValue(session, 'state') as { streams?: Map<number, Readable> })
+  // Found by its class, because Node.js stores it under a symbol that it forgot to define.
+  const session = ownValues(socket).find((each) => each?.constructor?.name === 'ClientHttp2Session')
+  const state = ownValues(session ?? {}).find((each) => types.isMap(each?.streams))
   return [...(state?.streams?.values() ?? [])]
 }
 
-function symbolValue(owner: object, description: string): object | undefined {
-  const key = Object.getOwnPropertySymbols(owner).find((each) => each.description === description)
-  return (key && Reflect.get(owner, key)) ?? undefined
+/** Includes those with a symbol as their key, and calls no getter. */
+function ownValues(owner: object): ({ streams?: Map<number, Readable> } | undefined)[] {
+  return Reflect.ownKeys(owner).map((key) => Object.getOwnPropertyDescriptor(owner, key)?.value)
 }
