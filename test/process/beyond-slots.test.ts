@@ -17,6 +17,7 @@ withServer(
     for (const stream of streams) t.match(await stream.answered, /^HTTP\/1.1 200 /)
     t.equal(await fetchBody(served), 'here', 'other requests are still served')
     await served.until(() => served.server.status().kids[0]?.held === 130)
+    t.match(served.server.status().kids, [{ hasSlotLimit: false }])
     // Clients that wait for a starved kid are an overload, but it must end although all slots are
     // taken. overcommit.test.ts shows that full slots alone do not start one.
     await served.until(() => served.seen('overload').length % 2 === 0, 'any overload to end')

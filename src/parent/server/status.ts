@@ -40,6 +40,8 @@ export interface KidStatus {
   readonly held: number
   /** The total number of slots; 0 until the kid is up. */
   readonly slots: number
+  /** False if the kid serves any number of requests, as an app does unless `slots` is set. */
+  readonly hasSlotLimit?: boolean
   /** Connections that are kept alive without a slot. */
   readonly parked: number
   /** Requests that are waiting in the kid, for a slot or in its LIFO queue. */
@@ -112,7 +114,7 @@ export interface ServerStatus {
   readonly listeners: readonly ListenerStatus[]
   /** Totals since the start. Invariant: `accepted = done + cut + skipped + held + lost`. */
   readonly counters: StatusCounters
-  /** The total milliseconds in which connections were waiting and no slot was free. */
+  /** The total milliseconds in which connections were waiting and all kids were busy. */
   readonly overloadedFor: number
   /** Whether clients are giving up, so that kids serve the newest request first. */
   readonly newestFirst: boolean
@@ -129,6 +131,8 @@ export function readStatus(
   const now = performance.now()
   const epoch = Date.now() - now
   const depths = parent.depths()
+  // A kid that is starting has not reported this yet, so the others speak for it.
+  const hasSlotLimit = ![...state.kids.values()].some((kid) => kid.canOvercommit)
   const kids = [...state.kids.values()].map((kid) => ({
     number: kid.number,
     index: kid.index,
@@ -138,6 +142,7 @@ export function readStatus(
     booked: getKidState(kid) === 'booked',
     held: kid.held,
     slots: kid.slots,
+    hasSlotLimit,
     parked: kid.parked,
     waiting: kid.waiting + kid.queued,
     detached: kid.detached,

@@ -98,7 +98,7 @@ const encodedArg = ({ args }: CommandContext, index = 0) => encodeURIComponent(a
 const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) => Promise<void>>> = {
   status: getCommand('/status', serverText),
   kids: getCommand<ServerReport['kids']>('/kids', (kids) =>
-    formatTable(kidColumns(Date.now()), kids),
+    formatTable(kidColumns(Date.now(), kids), kids),
   ),
   kid: getCommand('/kids/N', kidText),
   requests: getCommand('/requests', requestsText),

@@ -180,14 +180,16 @@ function machineText({ used, missed, cores, loadAverage, memory }: MachineReport
 const right = true
 
 /** The table columns for kids, in `ctl kids` and `top`. */
-export function kidColumns(now: number): Column<KidReport>[] {
+export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidReport>[] {
   return [
     { title: 'kid', right, text: ({ number }) => `${number}` },
     { title: 'pid', right, text: ({ pid }) => `${pid ?? '-'}` },
     { title: 'gen', right, text: ({ generation }) => `${generation}` },
     { title: 'state', text: (kid) => stateText(kid, now) },
     { title: 'for', right, text: ({ since }) => formatAge(now - since) },
-    { title: 'slots', right, text: ({ held, slots }) => `${held}/${slots}` },
+    kids.some(({ hasSlotLimit }) => hasSlotLimit === false)
+      ? { title: 'held', right, text: ({ held }) => `${held}` }
+      : { title: 'slots', right, text: ({ held, slots }) => `${held}/${slots}` },
     { title: 'served', right, text: ({ served }) => `${served}` },
     { title: 'parked', right, text: ({ parked }) => `${parked}` },
     { title: 'memory', right, text: ({ rss }) => formatBytes(rss) },
@@ -222,7 +224,7 @@ export function kidText(kid: KidDetails, now = Date.now()): string {
   const blockedText =
     blockedSince && `its event loop has been blocked for ${formatAge(now - blockedSince)}\n`
   return [
-    formatTable(kidColumns(now), [kid]),
+    formatTable(kidColumns(now, [kid]), [kid]),
     blockedText ?? '',
     ownMemory ? `private memory: ${formatBytes(ownMemory)}\n` : '',
     ...connections.map(({ count, since, label, clients }) => {

@@ -133,7 +133,7 @@ function symbolLines(kids: readonly KidReport[], screen: TerminalScreen): string
 
 /** Formats the table, dropping columns until it fits the terminal. */
 function kidTableLines(kids: readonly KidReport[], now: number, columns: number): string[] {
-  let shownColumns = kidColumns(now)
+  let shownColumns = kidColumns(now, kids)
   if (kids.some((kid) => kid.requests !== undefined)) {
     const text = (kid: KidReport) => `${Math.round(kid.requests?.perSecond ?? 0)}`
     shownColumns.splice(6, 0, { title: 'req/s', right: true, text })

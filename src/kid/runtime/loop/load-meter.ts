@@ -140,6 +140,7 @@ export class LoadMeter {
       costMs: rates.busyMs / Math.max(1 / averageMs, rates.started, rates.finished),
       turnMs: this.#turnMs,
       peakTurnMs: this.#peakTurnMs,
+      sinceLongTurnMs: now - this.#lastLongTurn.endedAt,
       isBehind: this.behindForMs > 0,
       acceptedSinceLongTurn: this.acceptedSinceLongTurn,
       extraRunning: this.#queues.countRunning() - this.#usualRunning,

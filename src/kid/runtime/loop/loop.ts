@@ -333,7 +333,8 @@ export class Loop {
     }
     const retry = () => {
       this.#postponedOrder = undefined
-      this.#acceptOrPostpone(order, count)
+      // Keep-alive requests may have taken slots meanwhile, so the scheduler must count again.
+      this.dispatch(order)
     }
     const timer = world.setTimeout(retry, overload.acceptRetryMs)
     this.#postponedOrder = { order, timer }

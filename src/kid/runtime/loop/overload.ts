@@ -139,8 +139,7 @@ export class Overload {
    */
   limitAccepts(listener: KidListener | undefined, count: number): number {
     const isHttp = listener !== undefined && this.httpKindAt(listener) !== undefined
-    if (!isHttp || !this.#mayReorder) return count
-    if (this.#settings.given.includes('acceptTimeout')) return count
+    if (!isHttp || this.#settings.given.includes('acceptTimeout')) return count
     const meter = this.#meter
     const now = this.#world.now()
     if (now - meter.sampledAt >= longTurnMs || this.#admission.acceptCount < Infinity)
@@ -242,7 +241,7 @@ export class Overload {
     this.#meter.countHangUp()
     this.#unreportedHangUps++
     // Decide at once: this event loop turn may take seconds and start many more requests.
-    if (this.#mayReorder && !this.#scheduler.isNewestFirst) this.#decide()
+    if (!this.#scheduler.isNewestFirst) this.#decide()
     this.#schedule()
   }
 
@@ -293,7 +292,6 @@ export class Overload {
   #sample(): void {
     const meter = this.#meter
     meter.sample(this.#scheduler.isNewestFirst)
-    if (!this.#mayReorder) return
     this.#decide()
     // No timer runs under a light load, so an idle kid stays idle.
     const needsTimer = meter.isWatching || this.#admission.level !== 'off'
@@ -304,6 +302,7 @@ export class Overload {
   }
 
   #decide(): void {
+    if (!this.#mayReorder) return
     this.#admission = decideAdmission(this.#meter.read(), this.#admission, this.#isLifoRequested)
     const { level, isNewestFirst } = this.#admission
     this.#reportLevel(level === 'writes' && !this.#settings.reportsWrites ? 'off' : level)

@@ -14,6 +14,7 @@ export interface Load {
   /** How long the latest event loop turn was busy, and the longest of the recent ones. */
   readonly turnMs: number
   readonly peakTurnMs: number
+  readonly sinceLongTurnMs: number
   /** Whether a long turn has only just ended, and how many connections were accepted since. */
   readonly isBehind: boolean
   readonly acceptedSinceLongTurn: number
@@ -70,6 +71,11 @@ const maxQueuedWrites = 64
 const maxCpuWaitShare = 0.1
 /** Start slightly more than fits, so that the rate grows if the cost is overestimated. */
 const startRateGain = 1.1
+/**
+ * That gain soon causes a long turn. If it does not, although the loop is never idle, then work that
+ * yields, such as an export, inflates the cost. The loop has room, so the rate grows quickly.
+ */
+const yieldingWork = { minUtilization: 0.9, afterMs: 500, gain: 3 }
 /**
  * A request that has started cannot be skipped or reordered. If a kid that is behind accepted the
  * whole backlog, it would hold seconds of work by the time the first client gives up. So the
@@ -130,7 +136,11 @@ function overloadLevel({ writeShare, queuedWrites, cpuWaitShare }: Load): Overlo
  * Requests start as fast as the event loop can finish them, however long they wait for I/O. After a
  * long turn, the loop first catches up with the requests that are running.
  */
-function startIntervalMs({ utilization, pausedTurns, turnMs, costMs }: Load): number {
+function startIntervalMs(load: Load): number {
+  const { utilization, pausedTurns, turnMs, sinceLongTurnMs, costMs } = load
   if (utilization < busyUtilization || pausedTurns >= maxPausedTurns) return 0
-  return turnMs >= longTurnMs ? unlimited : costMs / startRateGain
+  if (turnMs >= longTurnMs) return unlimited
+  const isYielding =
+    utilization >= yieldingWork.minUtilization && sinceLongTurnMs >= yieldingWork.afterMs
+  return costMs / (isYielding ? yieldingWork.gain : startRateGain)
 }

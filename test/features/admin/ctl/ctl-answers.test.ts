@@ -71,7 +71,7 @@ const routes: Route[] = [
     { pid: 1, file: '/a', servers: members },
     ({ servers }) => texts.serversText([], servers),
   ],
-  ['/kids', 'server', [kid], (kids) => formatTable(texts.kidColumns(now), kids)],
+  ['/kids', 'server', [kid], (kids) => formatTable(texts.kidColumns(now, kids), kids)],
   ['/kids/1', 'server', kid, texts.kidText],
   ['/kids/1/stack', 'server', { stack: ['at a'], call: '', whyClosed: '' }, texts.stackText],
   ['/requests', 'server', { failed, slow }, texts.requestsText],

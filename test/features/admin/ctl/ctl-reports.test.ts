@@ -87,11 +87,16 @@ test('ctl status: each further fact has its line', async (t) => {
   }
 })
 
+test('ctl kids: shows no slots if they are no limit', async (t) => {
+  const kids = [kidReport(1, { held: 130, slots: 100, hasSlotLimit: false })]
+  t.match(squeeze(formatTable(kidColumns(now, kids), kids)), /for held served.* 5s 130 0 /s)
+})
+
 test('ctl kids and kid: unknown figures are dashes, and numbers are right-aligned', async (t) => {
   const eventLoop = { utilization: 0.5, delay: 20, busy: 0 }
   const busy = kidReport(2, { blockedSince: now - 2_000, oldest: now - 3_000, eventLoop })
   t.strictSame(
-    formatTable(kidColumns(now), [kidReport(1), busy])
+    formatTable(kidColumns(now, []), [kidReport(1), busy])
       .split('\n')
       .slice(1, 3),
     [

@@ -235,6 +235,15 @@ t.test('accept pace: only connections that were accepted use up the budget', asy
   t.equal(kid.take('accepted'), 'accepted 2 0, accepted 3 0, accepted 4 2')
 })
 
+t.test('accept pace: a postponed order takes only the slots that are still free', async (t) => {
+  const kid = createSaturatedKid({ isUnbounded: false, slots: 4 })
+  kid.connect(5)
+  kid.order('accept', 2)
+  kid.order('accept', 2)
+  kid.served[0]?.request('kept alive')
+  t.equal(kid.takeAfter(50, 'accepted'), 'accepted 2 2, accepted 3 1')
+})
+
 t.test('accept pace: a postponed order is answered exactly once', async (t) => {
   const table: [string, (kid: TestKid) => void, string, string][] = [
     ['when the pause ends', () => {}, '', 'accepted 3 3'],

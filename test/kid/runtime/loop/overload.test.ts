@@ -228,6 +228,7 @@ function createBusyApp() {
     connection.slot.end(connection.request('earlier'))
     compute(20)
   })
+  compute(50)
   kid.send('lifo')
   kid.log.length = 0
   repeat(200, () => connection.request('queued'))

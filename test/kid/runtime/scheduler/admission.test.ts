@@ -14,6 +14,7 @@ const busy: Load = {
   costMs: 22,
   turnMs: 10,
   peakTurnMs: 10,
+  sinceLongTurnMs: 0,
   isBehind: false,
   acceptedSinceLongTurn: 0,
   extraRunning: 0,
@@ -65,6 +66,8 @@ t.test('decideAdmission: only a loop without room holds requests back', async (t
   const table: [string, Partial<Load>, number][] = [
     ['busy', { utilization: 0.5, turnMs: 49 }, 20],
     ['after a long turn', { turnMs: 50, pausedTurns: 19 }, Number.POSITIVE_INFINITY],
+    ['short turns that never idle', { utilization: 0.9, sinceLongTurnMs: 500 }, 7],
+    ['short turns with idle time', { utilization: 0.89, sinceLongTurnMs: 500 }, 20],
     ['room', { utilization: 0.49, turnMs: 50 }, 0],
     ['a pause that does not help', { turnMs: 50, pausedTurns: 20 }, 0],
   ]
