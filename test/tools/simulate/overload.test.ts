@@ -133,6 +133,18 @@ t.test('simulated spike: goodput stays near capacity, and recovers at once', asy
   }
 })
 
+t.test('simulated spike: idle gaps and long turns do not release the whole queue', async (t) => {
+  const table = [
+    ['a very slow database', { rate: 200, parts: [wait(800), compute(20)] }, 100],
+    ['an expensive page', { rate: 30, parts: [wait(20), compute(200)] }, 10],
+  ] as const
+  for (const [title, spike, capacity] of table) {
+    const { goodput, switches } = simulateSpike(spike)
+    t.ok(goodput >= 0.65 * capacity, `${title}: goodput ${goodput} of ${capacity}`)
+    t.equal(switches, 2, title)
+  }
+})
+
 t.test('simulated spike: with queueOrder fifo, goodput collapses', async (t) => {
   const { goodput, switches } = simulateSpike({ rate: 250, settings: { queueOrder: 'fifo' } })
   t.ok(goodput < 10, `${goodput} of 50`)

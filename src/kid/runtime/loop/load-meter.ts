@@ -1,6 +1,6 @@
 /** Measures a kid's load: its event loop, its queues, and the clients that hang up. */
 
-import { busyUtilization, type Load, longTurnMs, maxPausedTurns } from '../scheduler/admission.js'
+import { busyUtilization, type Load, longTurnMs } from '../scheduler/admission.js'
 import type { World } from './world.js'
 
 /** The time constant of the moving averages. */
@@ -55,8 +55,10 @@ export class LoadMeter {
   #turnMs = 0
   #lastLongTurn = { durationMs: 0, endedAt: 0, idleMs: 0 }
   #peakTurnMs = 0
-  #pausedTurns = 0
-  /** The moving average of the running requests while the loop is not behind. */
+  /** Averages of those averages, which lag by another second. */
+  readonly #earlier = { started: 0, busyMs: 0 }
+  #longTurns = 0
+  /** The moving average of the running requests while the kid keeps up. */
   #usualRunning = 0
   #standingSince: number | undefined
   #queuedWrites = 0
@@ -100,11 +102,9 @@ export class LoadMeter {
     if (this.#turnMs >= longTurnMs) {
       this.#lastLongTurn = { durationMs: this.#turnMs, endedAt: now, idleMs: totalIdleMs }
       this.acceptedSinceLongTurn = 0
-      this.#pausedTurns++
     }
     const isBehind = this.behindForMs > 0
-    const hasResumed = this.counts.started > 0 && this.#pausedTurns < maxPausedTurns
-    if (!isHolding || !isBehind || hasResumed) this.#pausedTurns = 0
+    this.#longTurns = isHolding && this.#turnMs >= longTurnMs ? this.#longTurns + 1 : 0
     this.#updateAverages(elapsedMs, elapsedMs - idleMs)
     this.#queuedWrites = queues.countWrites()
 
@@ -112,7 +112,7 @@ export class LoadMeter {
     const isAnyWaiting =
       queues.oldestSince() !== undefined ||
       (isBehind && this.#lastLongTurn.durationMs >= longWaitMs) ||
-      ((queues.hasSlotLimit ? this.hangUps > 0 : this.backlogWaitMs >= longWaitMs) &&
+      ((this.backlogWaitMs >= longWaitMs || (queues.hasSlotLimit && this.hangUps > 0)) &&
         queues.hasBacklog())
     if (isAnyWaiting) this.#standingSince ??= now
     else {
@@ -131,20 +131,22 @@ export class LoadMeter {
     const now = this.#world.now()
     const rates = this.#rates
     const [counts, recent] = [this.counts, this.#recent]
+    // Streams start but do not finish. A recent rise in starts may not have shown its cost yet.
+    const lastingStarts = Math.min(rates.started, this.#earlier.started)
     const requests = Math.max(1, recent.requests + counts.requests)
     return {
       now,
       utilization: rates.busyMs,
+      earlierUtilization: this.#earlier.busyMs,
       cpuWaitShare: rates.cpuWaitMs,
-      // Streams start but do not finish, and during a pause requests finish but do not start.
-      costMs: rates.busyMs / Math.max(1 / averageMs, rates.started, rates.finished),
+      costMs: rates.busyMs / Math.max(1 / averageMs, rates.finished, lastingStarts),
       turnMs: this.#turnMs,
       peakTurnMs: this.#peakTurnMs,
       sinceLongTurnMs: now - this.#lastLongTurn.endedAt,
       isBehind: this.behindForMs > 0,
       acceptedSinceLongTurn: this.acceptedSinceLongTurn,
       extraRunning: this.#queues.countRunning() - this.#usualRunning,
-      pausedTurns: this.#pausedTurns,
+      longTurns: this.#longTurns,
       queueWaitMs: now - (this.#queues.oldestSince() ?? now),
       queuedWrites: this.#queuedWrites,
       standingMs: now - (this.#standingSince ?? now),
@@ -166,8 +168,10 @@ export class LoadMeter {
     for (const name of ['requests', 'writes', 'hangUps'] as const)
       this.#recent[name] = this.#recent[name] * shareDecay + counts[name]
     this.counts = { ...zeroCounts }
+    for (const name of ['started', 'busyMs'] as const)
+      this.#earlier[name] = this.#earlier[name] * decay + rates[name] * (1 - decay)
     this.#peakTurnMs = Math.max(this.#turnMs, this.#peakTurnMs * decay)
-    if (this.behindForMs === 0)
+    if (this.behindForMs === 0 && this.#standingSince === undefined)
       this.#usualRunning = this.#usualRunning * decay + this.#queues.countRunning() * (1 - decay)
   }
 

@@ -168,7 +168,7 @@ export class Overload {
     const hasGivenUp = (isSkipped || world.isClientGone(fd, true)) && world.hasUnreadBytes(fd)
     meter.deadInARow = hasGivenUp ? meter.deadInARow + 1 : 0
     // A Unix socket does not know its age, but a client that has given up has waited too long.
-    if (meter.isWatching && this.#scheduler.rules.isUnbounded)
+    if (meter.isWatching)
       meter.backlogWaitMs = hasGivenUp ? Number.POSITIVE_INFINITY : world.tcpAgesOf(fd).received
     // Other hang-ups are counted when their request is read.
     if (hasGivenUp && (isSkipped || kind === 'tls')) {
@@ -322,7 +322,7 @@ export class Overload {
     if (startIntervalMs === Number.POSITIVE_INFINITY) return
     const startedAt = world.now()
     // Time that was not used is saved up only briefly, and a shorter interval applies at once.
-    const earliestAt = Math.max(this.#nextStartAt, startedAt - 2 * sampleIntervalMs)
+    const earliestAt = Math.max(this.#nextStartAt, startedAt - longTurnMs)
     this.#nextStartAt = Math.min(earliestAt, startedAt + startIntervalMs)
     for (
       let now = startedAt;

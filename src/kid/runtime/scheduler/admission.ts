@@ -5,8 +5,9 @@ import type { OverloadLevel } from '../../../protocol/statuses.js'
 /** What the load meter reports. Rates and shares are averages over about a second. */
 export interface Load {
   readonly now: number
-  /** The share of the time in which the event loop was busy. */
+  /** The share of the time in which the event loop was busy, and that a second earlier. */
   readonly utilization: number
+  readonly earlierUtilization: number
   /** The share of the time in which the kid waited for a CPU. */
   readonly cpuWaitShare: number
   /** The event loop's busy time per request. */
@@ -20,8 +21,8 @@ export interface Load {
   readonly acceptedSinceLongTurn: number
   /** How many more requests are running than usual. */
   readonly extraRunning: number
-  /** The number of consecutive long turns in newest-first mode, in which no request started. */
-  readonly pausedTurns: number
+  /** The number of consecutive long turns in newest-first mode. */
+  readonly longTurns: number
   /** The wait of the oldest request in the kid's queue, and the number of writes there. */
   readonly queueWaitMs: number
   readonly queuedWrites: number
@@ -52,10 +53,10 @@ export const longTurnMs = 50
 /** An event loop that is busy for less than this share of the time has room. */
 export const busyUtilization = 0.5
 /**
- * If a pause lasts for this many turns, other work keeps the loop busy, such as a batch job. Holding
+ * If this many turns in a row are long despite the pause, other work keeps the loop busy, such as a batch job. Holding
  * requests back would only starve them.
  */
-export const maxPausedTurns = 20
+const maxLongTurns = 25
 
 /** A queue that has not lasted this long is a burst, which is best served in order. */
 const standingQueueMs = 200
@@ -72,6 +73,11 @@ const maxCpuWaitShare = 0.1
 /** Start slightly more than fits, so that the rate grows if the cost is overestimated. */
 const startRateGain = 1.1
 /**
+ * After a long turn, start fewer, and after a much longer one or many, none. A pause after every long turn
+ * would make requests that first wait for I/O run in bursts, with an idle loop in between.
+ */
+const catchUp = { gain: 0.7, maxTurnMs: 150, maxTurns: 8 }
+/**
  * That gain soon causes a long turn. If it does not, although the loop is never idle, then work that
  * yields, such as an export, inflates the cost. The loop has room, so the rate grows quickly.
  */
@@ -82,6 +88,8 @@ const yieldingWork = { minUtilization: 0.9, afterMs: 500, gain: 3 }
  * longer its turns, the fewer extra requests it runs: 100 at 100 ms, and 10 at a second.
  */
 const extraRunningTimesTurnMs = 10_000
+/** In a standing queue, the extra requests may also cost no more than this in all. */
+const maxExtraWorkMs = 750
 
 const unlimited = Number.POSITIVE_INFINITY
 
@@ -114,10 +122,15 @@ export function decideAdmission(
 }
 
 /** Like plain Node.js, a kid accepts at least one connection per turn. */
-function acceptCount({ isBehind, peakTurnMs, extraRunning, acceptedSinceLongTurn }: Load): number {
-  if (!isBehind) return unlimited
-  const room = Math.floor(extraRunningTimesTurnMs / peakTurnMs - extraRunning)
-  return Math.max(0, 1 - acceptedSinceLongTurn, room)
+function acceptCount(load: Load): number {
+  const { isBehind, standingMs, utilization, extraRunning, acceptedSinceLongTurn } = load
+  const isStanding = standingMs >= standingQueueMs && utilization >= busyUtilization
+  const maxExtraRunning = Math.min(
+    isBehind ? extraRunningTimesTurnMs / load.peakTurnMs : unlimited,
+    isStanding ? maxExtraWorkMs / load.costMs : unlimited,
+  )
+  const minCount = isBehind && acceptedSinceLongTurn > 0 ? 0 : 1
+  return Math.max(minCount, Math.floor(maxExtraRunning - extraRunning))
 }
 
 function areClientsGivingUp({ standingMs, hangUps, hangUpShare, deadInARow }: Load): boolean {
@@ -137,9 +150,14 @@ function overloadLevel({ writeShare, queuedWrites, cpuWaitShare }: Load): Overlo
  * long turn, the loop first catches up with the requests that are running.
  */
 function startIntervalMs(load: Load): number {
-  const { utilization, pausedTurns, turnMs, sinceLongTurnMs, costMs } = load
-  if (utilization < busyUtilization || pausedTurns >= maxPausedTurns) return 0
-  if (turnMs >= longTurnMs) return unlimited
+  const { utilization, longTurns, turnMs, sinceLongTurnMs, costMs } = load
+  // After a pause, the loop is idle until the new requests have got their data. That is no room.
+  const hasRoom = Math.max(utilization, load.earlierUtilization) < busyUtilization
+  if (hasRoom || longTurns >= maxLongTurns) return 0
+  if (turnMs >= longTurnMs) {
+    const shouldPause = turnMs >= catchUp.maxTurnMs || longTurns >= catchUp.maxTurns
+    return shouldPause ? unlimited : costMs / catchUp.gain
+  }
   const isYielding =
     utilization >= yieldingWork.minUtilization && sinceLongTurnMs >= yieldingWork.afterMs
   return costMs / (isYielding ? yieldingWork.gain : startRateGain)

@@ -238,7 +238,7 @@ function createBusyApp() {
 t.test('lifo: a busy loop starts as many requests as it can finish, and every write', async (t) => {
   const { kid, connection, compute } = createBusyApp()
   repeat(20, () => compute(20))
-  t.ok(kid.log.length >= 20 && kid.log.length <= 26, `${kid.log.length} in 400 ms`)
+  t.ok(kid.log.length >= 20 && kid.log.length <= 27, `${kid.log.length} in 400 ms`)
   connection.request('write', { isSafe: false })
   t.equal(kid.log.at(-1), 'write')
 })
@@ -246,7 +246,7 @@ t.test('lifo: a busy loop starts as many requests as it can finish, and every wr
 t.test('lifo: a loop with room holds no request back', async (t) => {
   t.equal(createQueue('abcde', appSettings).started(), 'edcba')
   const { kid } = createBusyApp()
-  kid.world.advance(700)
+  kid.world.advance(1_700)
   t.equal(kid.log.length, 200, 'once it has been idle for a while')
 })
 
@@ -257,10 +257,10 @@ t.test('lifo: long turns pause the starts, unless the pause does not end them', 
     connection.request('new')
     kid.world.endTurn()
   }
-  repeat(19, runLongTurn)
+  repeat(23, runLongTurn)
   t.equal(kid.log.length, 0)
   repeat(2, runLongTurn)
-  t.equal(kid.log.length, 221)
+  t.equal(kid.log.length, 225)
 })
 
 t.test('overload: without a slot limit, hang-ups need a long wait that lasts', async (t) => {

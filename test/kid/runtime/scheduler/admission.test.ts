@@ -10,6 +10,7 @@ import {
 const busy: Load = {
   now: 5_000,
   utilization: 1,
+  earlierUtilization: 0,
   cpuWaitShare: 0,
   costMs: 22,
   turnMs: 10,
@@ -18,7 +19,7 @@ const busy: Load = {
   isBehind: false,
   acceptedSinceLongTurn: 0,
   extraRunning: 0,
-  pausedTurns: 0,
+  longTurns: 0,
   queueWaitMs: 0,
   queuedWrites: 0,
   standingMs: 0,
@@ -65,11 +66,14 @@ t.test('decideAdmission: an overload ends a second after its last sign', async (
 t.test('decideAdmission: only a loop without room holds requests back', async (t) => {
   const table: [string, Partial<Load>, number][] = [
     ['busy', { utilization: 0.5, turnMs: 49 }, 20],
-    ['after a long turn', { turnMs: 50, pausedTurns: 19 }, Number.POSITIVE_INFINITY],
+    ['after a long turn', { turnMs: 50, longTurns: 7 }, 31],
+    ['after a very long turn', { turnMs: 150, longTurns: 1 }, Number.POSITIVE_INFINITY],
+    ['after many long turns', { turnMs: 50, longTurns: 24 }, Number.POSITIVE_INFINITY],
     ['short turns that never idle', { utilization: 0.9, sinceLongTurnMs: 500 }, 7],
     ['short turns with idle time', { utilization: 0.89, sinceLongTurnMs: 500 }, 20],
+    ['idle only since a pause', { utilization: 0.4, earlierUtilization: 0.5 }, 20],
     ['room', { utilization: 0.49, turnMs: 50 }, 0],
-    ['a pause that does not help', { turnMs: 50, pausedTurns: 20 }, 0],
+    ['a pause that does not help', { turnMs: 50, longTurns: 25 }, 0],
   ]
   for (const [title, load, intervalMs] of table)
     t.equal(Math.round(decide(load).startIntervalMs), intervalMs, title)
@@ -78,7 +82,10 @@ t.test('decideAdmission: only a loop without room holds requests back', async (t
 t.test('decideAdmission: the longer the turns, the less a kid accepts', async (t) => {
   const table: [Partial<Load>, number][] = [
     [{ isBehind: false, peakTurnMs: 5_000 }, Number.POSITIVE_INFINITY],
-    [{ peakTurnMs: 100 }, 100],
+    [{ peakTurnMs: 100, standingMs: 199 }, 100],
+    [{ peakTurnMs: 100, standingMs: 200, costMs: 30 }, 25],
+    [{ isBehind: false, standingMs: 200, extraRunning: 99, acceptedSinceLongTurn: 9 }, 1],
+    [{ isBehind: false, standingMs: 200, utilization: 0.49 }, Number.POSITIVE_INFINITY],
     [{ peakTurnMs: 1_000, extraRunning: 4, acceptedSinceLongTurn: 4 }, 6],
     [{ peakTurnMs: 1_000, extraRunning: 50 }, 1],
     [{ peakTurnMs: 1_000, extraRunning: 50, acceptedSinceLongTurn: 1 }, 0],
