@@ -40,7 +40,9 @@ export interface Plan {
   readonly lightLoad: { readonly rounds: number; readonly seconds: number }
 }
 
-/** This takes about 24 minutes on two idle CPU cores: 8 for the harm matrix, and 6 for throughput. */
+/**
+ * This takes about 24 minutes on two idle CPU cores: 8 for the harm matrix, and 6 for throughput.
+ */
 export const fullPlan: Plan = {
   isQuick: false,
   warmUpSeconds: 3,

@@ -1,4 +1,6 @@
-/** The workloads of the harm matrix. Each runs on one kid. Paths are steps: see served/steps.mjs. */
+/**
+ * The workloads of the harm matrix. Each runs on one kid. Paths are steps: see served/steps.mjs.
+ */
 
 export type ConnectionKind = 'new' | 'kept-alive' | 'HTTP/2'
 

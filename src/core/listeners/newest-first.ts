@@ -28,8 +28,8 @@ import { canReorderQueue } from './queue-order.js'
  *      reports its queue length with `queued`, and all queues together stay within `backlog`.
  *   4. When the last overloaded kid has sent `overload off` or exited, all are sent `fifo`.
  *
- * A kid that sends `overload writes` gets no `queue` orders. Writes may not be reordered, and in the
- * backlog they keep their order across all kids.
+ * A kid that sends `overload writes` gets no `queue` orders. Writes may not be reordered, and in
+ * the backlog they keep their order across all kids.
  */
 
 /**
@@ -147,7 +147,7 @@ export function assignToQueues(
   const areAllStuck = queueingKids.every((kid) => isStuck(kid, now))
   const isEligible = (kid: Kid) => {
     if (kid.emptyAttempt[number] === attempt) return false
-    // A kid without a queue, such as one from an earlier release, takes connections only into free slots.
+    // A kid without a queue, as from an earlier release, takes connections only into free slots.
     if (!queueingKids.includes(kid)) return isIdle(kid) && listensAt(kid, number)
     return kid.order === undefined && !isBlocked(kid) && (areAllStuck || !isStuck(kid, now))
   }

@@ -72,8 +72,8 @@ export class Work {
   /** Managed by the slot: the client hung up before it was served, and that has been counted. */
   declare isAbandoned?: boolean
   /**
-   * Whether the request's method is safe, like GET. Other requests are writes, which start in arrival
-   * order. Older kids queue a request in an overload only if this is defined.
+   * Whether the request's method is safe, like GET. Other requests are writes, which start in
+   * arrival order. Older kids queue a request in an overload only if this is defined.
    */
   declare readonly isSafe?: boolean
   /** Called when the work gets a slot. */

@@ -1,4 +1,6 @@
-/** The harm matrix: runs each workload with the default queue order and with `queueOrder: 'fifo'`. */
+/**
+ * The harm matrix: runs each workload with the default queue order and with `queueOrder: 'fifo'`.
+ */
 
 import type { Bench } from '../bench.js'
 import type { App } from '../candidates.js'

@@ -8,13 +8,13 @@ const averageMs = 1_000
 /** The shares of hang-ups and writes cover at least about this many requests. */
 const minShareRequests = 40
 /**
- * After a long turn, the loop is behind until it has been idle for this share of the turn, or for at
- * most `longTurnMs`. It may be idle for a moment only because all its requests wait for I/O.
+ * After a long turn, the loop is behind until it has been idle for this share of the turn, or for
+ * at most `longTurnMs`. It may be idle for a moment only because all its requests wait for I/O.
  */
 const behindShare = 1 / 8
 /**
- * Without a slot limit, a shorter wait does not count: a few long turns cause it, even in a kid that
- * keeps up with all its requests.
+ * Without a slot limit, a shorter wait does not count: a few long turns cause it, even in a kid
+ * that keeps up with all its requests.
  */
 const longWaitMs = 500
 
@@ -31,7 +31,9 @@ export interface Queues {
 const zeroCounts = { requests: 0, writes: 0, started: 0, finished: 0, hangUps: 0 }
 
 export class LoadMeter {
-  /** Events since the last sample. `started` and `finished` leave out writes, which are not paced. */
+  /**
+   * Events since the last sample. `started` and `finished` leave out writes, which are not paced.
+   */
   counts = { ...zeroCounts }
   /** Whether the caller should sample every few milliseconds. If not, turns are not measured. */
   isWatching = false

@@ -26,14 +26,14 @@ import type { World } from './world.js'
  * 2. If it is overloaded, it sends `overload on`. The parent sends `lifo` to all kids, and orders
  *    them to empty the backlog: see core/listeners/newest-first.ts.
  * 3. In newest-first mode, reads wait in the scheduler's queue until the check phase, when all
- *    pending data has been read. Then the newest ones start (request-queue.ts), at the decided pace.
+ *    pending data has been read. Then the newest start (request-queue.ts), at the decided pace.
  * 4. The kid sends `overload off` when its queue has drained. When all kids have, the parent sends
  *    `fifo`.
  */
 
 /**
- * How often a busy kid samples its load. Polling a client for a disconnect is a system call, so that
- * too happens only once per interval, unless clients are hanging up in a standing queue.
+ * How often a busy kid samples its load. Polling a client for a disconnect is a system call, so
+ * that too happens only once per interval, unless clients are hanging up in a standing queue.
  */
 const sampleIntervalMs = 10
 
@@ -142,7 +142,7 @@ export class Overload {
     if (!isHttp || this.#settings.given.includes('acceptTimeout')) return count
     const meter = this.#meter
     const now = this.#world.now()
-    if (now - meter.sampledAt >= longTurnMs || this.#admission.acceptCount < Infinity)
+    if (now - meter.sampledAt >= longTurnMs || Number.isFinite(this.#admission.acceptCount))
       this.#sample()
     return Math.min(count, this.#admission.acceptCount)
   }
@@ -224,7 +224,9 @@ export class Overload {
     if (!this.#isWrite(work)) this.#meter.counts.started++
   }
 
-  /** Called when a request or its connection ends. `finishedWork`: the request, if it had started. */
+  /**
+   * Called when a request or its connection ends. `finishedWork`: the request, if it had started.
+   */
   onEnd(finishedWork?: Work): void {
     if (finishedWork !== undefined && !this.#isWrite(finishedWork)) this.#meter.counts.finished++
     if (this.#scheduler.isNewestFirst) this.#schedule()

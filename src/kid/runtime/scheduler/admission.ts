@@ -42,7 +42,9 @@ export interface Admission {
   /** When the signs of an overload were last seen. */
   readonly overloadedAt: number
   readonly isNewestFirst: boolean
-  /** The time between two starts in newest-first mode: 0 to hold nothing back, Infinity to pause. */
+  /**
+   * The time between two starts in newest-first mode: 0 to hold nothing back, Infinity to pause.
+   */
   readonly startIntervalMs: number
   /** How many more connections to accept into slots. */
   readonly acceptCount: number
@@ -53,8 +55,8 @@ export const longTurnMs = 50
 /** An event loop that is busy for less than this share of the time has room. */
 export const busyUtilization = 0.5
 /**
- * If this many turns in a row are long despite the pause, other work keeps the loop busy, such as a batch job. Holding
- * requests back would only starve them.
+ * If this many turns in a row are long despite the pause, other work keeps the loop busy, such as a
+ * batch job. Holding requests back would only starve them.
  */
 const maxLongTurns = 25
 
@@ -73,15 +75,16 @@ const maxCpuWaitShare = 0.1
 /** Start slightly more than fits, so that the rate grows if the cost is overestimated. */
 const startRateGain = 1.1
 /**
- * After a long turn, start fewer, and after a much longer one or many, none. A pause after every long turn
- * would make requests that first wait for I/O run in bursts, with an idle loop in between.
- */
-const catchUp = { gain: 0.7, maxTurnMs: 150, maxTurns: 8 }
-/**
- * That gain soon causes a long turn. If it does not, although the loop is never idle, then work that
- * yields, such as an export, inflates the cost. The loop has room, so the rate grows quickly.
+ * That gain soon causes a long turn. If it does not, although the loop is never idle, then work
+ * that yields, such as an export, inflates the cost. The loop has room, so the rate grows quickly.
  */
 const yieldingWork = { minUtilization: 0.9, afterMs: 500, gain: 3 }
+/**
+ * After a long turn, start fewer, and after a much longer one or many, none. A pause after every
+ * long turn would make requests that first wait for I/O run in bursts, with an idle loop in
+ * between.
+ */
+const catchUp = { gain: 0.7, maxTurnMs: 150, maxTurns: 8 }
 /**
  * A request that has started cannot be skipped or reordered. If a kid that is behind accepted the
  * whole backlog, it would hold seconds of work by the time the first client gives up. So the

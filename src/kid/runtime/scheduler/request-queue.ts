@@ -3,7 +3,7 @@
 import type { QueuedWork, Scheduler, SchedulerRules, Work } from './types.js'
 
 /*
- * The queue is in arrival order, and normally that is the order of the starts. In newest-first mode:
+ * The queue is in arrival order, which is normally the order of the starts. In newest-first mode:
  *
  * 1. Writes come first, in arrival order. They must run anyway, and none may overtake another.
  * 2. Then the newest request, because its client is the most likely to see the response.
