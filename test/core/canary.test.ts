@@ -88,9 +88,10 @@ test('reload check: old kids close idle connections once, if the new kid gets no
   scenario.answerOrder(order?.kid ?? 0, 1)
   scenario.receiveLine(order?.kid ?? 0, `park ${order?.seq} 1`)
   server.reload('good')
+  // The traffic pauses after 2 s, which must not end the check.
   const trimmedBySecond = [1, 2, 3, 4, 5, 6].map((second) => {
     server.advance(1_000)
-    server.dispatch({ type: 'traffic', lastAt: scenario.now, responses: 100 })
+    if (second <= 2) server.dispatch({ type: 'traffic', lastAt: scenario.now, responses: 100 })
     const counts = { fresh: responseCounts(0), old: responseCounts(second), failingPath: '' }
     server.dispatch({ type: 'responses', generation: 2, ...counts, busiestOld: undefined })
     return ofType(server.effects, 'trim').length

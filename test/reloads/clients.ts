@@ -10,6 +10,7 @@ export class Clients {
   #isStopped = false
   /** Requests that got no response with status 200. */
   failedCount = 0
+  endedCount = 0
 
   constructor(port: number) {
     this.#port = port
@@ -24,6 +25,7 @@ export class Clients {
         resolve(response.statusCode === 200)
       }).on('error', () => resolve(false))
     }).then((isGood) => {
+      this.endedCount++
       if (!isGood) this.failedCount++
       this.#open.delete(result)
       return isGood
@@ -36,7 +38,8 @@ export class Clients {
   repeat(rate: number, send: () => unknown): void {
     let dueAt = performance.now()
     const tick = () => {
-      for (; dueAt <= performance.now(); dueAt += ((0.5 + Math.random()) * 1_000) / rate) send()
+      const now = performance.now()
+      for (; dueAt <= now; dueAt += ((0.5 + Math.random()) * 1_000) / rate) send()
       const timer = setTimeout(() => {
         this.#timers.delete(timer)
         tick()

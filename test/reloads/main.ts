@@ -50,6 +50,8 @@ for (const name of Object.keys(goodReleases)) {
     for (const { verdict } of results) goodVerdicts[verdict]++
     const falseAlarm = results.find(({ verdict }) => verdict === 'failed')
     if (falseAlarm !== undefined) throw new Error(falseAlarm.detail)
+    for (const { verdict, detail } of results)
+      if (verdict !== 'passed') console.log(`note  ${name}; ${describeLoad(load)}: ${detail}`)
     const passedCount = results.filter(({ verdict }) => verdict === 'passed').length
     return `${passedCount} (${Math.round(Math.max(...results.map(({ seconds }) => seconds)))} s)`
   })

@@ -2,6 +2,7 @@
 
 import { Agent } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { waitUntil } from '../harness/processes.js'
 import type { Clients } from './clients.js'
 import { type ReloadResult, withSite } from './site.js'
 
@@ -11,8 +12,12 @@ export interface Load {
   readonly rate: number
 }
 
-/** Long enough for the 10 requests that make a server count as having traffic. */
-const leadInMs = (rate: number) => Math.max(1_000, 12_000 / rate)
+/** Waits for a few more responses than the 10 that make a server count as having traffic. */
+async function waitForTraffic(clients: Clients): Promise<void> {
+  const count = clients.endedCount + 12
+  await sleep(1_000)
+  await waitUntil(() => clients.endedCount >= count, 'traffic', 60_000)
+}
 
 interface BadRelease {
   readonly behavior: string
@@ -35,7 +40,7 @@ export function deployBadRelease(
 ): Promise<ReloadResult & { cost: number }> {
   return withSite('good', isProxied, async ({ clients, deploy }) => {
     clients.repeat(rate, () => clients.request('/', timeoutMs))
-    await sleep(leadInMs(rate))
+    await waitForTraffic(clients)
     const result = await deploy(behavior)
     // Failures after the verdict count too.
     await sleep(2_000)
@@ -90,7 +95,7 @@ export function deployGoodReleases(
     addClients?.(clients, rate)
     const results: ReloadResult[] = []
     for (let index = 0; index < count; index++) {
-      await sleep(index === 0 ? leadInMs(rate) : 2_000)
+      await (index === 0 ? waitForTraffic(clients) : sleep(2_000))
       results.push(await deploy(next[index % next.length] as string))
     }
     return results

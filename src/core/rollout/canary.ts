@@ -27,6 +27,7 @@ import { strategyOf } from './strategies.js'
 import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
 import {
   checkDurationMs,
+  countAnswered,
   judgeRelease,
   maxCheckDurationMs,
   minCrashes,
@@ -44,6 +45,8 @@ import {
 
 /** A server counts as having no traffic if its last request is this old. */
 const quietAfterMs = 2_000
+/** Once traffic has gone on during a check, a shorter pause does not end it without any evidence. */
+const quietWithoutEvidenceMs = 10_000
 /** Fewer requests than this, all before the reload, are treated as manual tests, not as traffic. */
 const minTrafficRequests = 10
 
@@ -205,16 +208,24 @@ export function reviewCanary(step: Step): void {
   } else if (verdict === 'wait') {
     canary.pingedAt = undefined
     const attemptEnd = (canary.attempt?.upAt ?? 0) + checkDurationMs
-    const quietAt = state.traffic.lastAt + quietAfterMs
     for (const wakeAt of [
       canary.upAt + canary.durationMs,
       canary.upAt + maxCheckDurationMs,
       attemptEnd,
-      quietAt,
+      quietAt(state, canary),
     ]) {
       if (wakeAt > now) scheduleTurn(step, wakeAt)
     }
   }
+}
+
+/** When the server counts as having no traffic, unless another request comes. */
+function quietAt(
+  { traffic: { lastAt } }: State,
+  { beganAt, countsResponses, fresh }: Canary,
+): number {
+  const needsEvidence = countsResponses && countAnswered(fresh) === 0 && lastAt > beganAt
+  return lastAt + (needsEvidence ? quietWithoutEvidenceMs : quietAfterMs)
 }
 
 function newAttempt(canary: Canary, now: number): NonNullable<Canary['attempt']> {
@@ -251,7 +262,7 @@ function collectVerdictInput(
       ageMs: now - attempt.upAt,
       goodResponses: countSuccesses(canary) - unfinishedCount - attempt.goodBefore,
     },
-    isQuiet: isManualTest || now >= lastAt + quietAfterMs,
+    isQuiet: isManualTest || now >= quietAt(state, canary),
   }
 }
 

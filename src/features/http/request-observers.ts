@@ -28,7 +28,7 @@ export interface RequestRecord {
 /** Receives the start and end of each request. */
 export interface RequestObserver<Data = unknown> {
   /** Called for a new request. The return value is passed to `onResponseEnd`. */
-  onRequest(request: IncomingMessage, begun: number, kid: Kid, response?: ServerResponse): Data
+  onRequest(request: IncomingMessage, begun: number, kid: Kid, response: ServerResponse): Data
   /** Called when the response has been sent or the client has disconnected. */
   onResponseEnd?(kept: Data, record: RequestRecord, response: ServerResponse): void
 }

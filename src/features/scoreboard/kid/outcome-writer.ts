@@ -22,7 +22,7 @@ export interface OpenRequest {
   readonly begun: number
   readonly method: string
   readonly url: string
-  /** Undefined for other protocols. `preforkd/http` of an older release gives only the socket. */
+  /** Undefined for other protocols than HTTP. */
   readonly response: ServerResponse | undefined
   readonly socket: Socket | undefined
   /** Its index among the open requests; -1 once it has been classified. */
@@ -47,7 +47,7 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
     { method = '', url = '', socket }: IncomingMessage,
     begun: number,
     _kid: unknown,
-    response?: ServerResponse,
+    response: ServerResponse,
   ): OpenRequest {
     return this.begin(begun, method, url, socket, response)
   }
