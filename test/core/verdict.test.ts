@@ -110,6 +110,8 @@ test('judgeRelease: thresholds', async (t) => {
     ['most fail, despite many good responses', stats(300, 500), stats(0, 500), {}, 'failures'],
     ['as bad as the old release', stats(90, 90), stats(90, 90), at(3), 'deploy'],
     ['slightly worse, on a busy site', stats(7e4, 1e5), stats(65e3, 1e5), {}, 'deploy'],
+    ['most of a bot on a broken route', stats(20, 22), stats(11, 31), {}, 'wait'],
+    ['everything fails, besides that route', stats(50, 50), stats(20, 60), {}, 'failures'],
     ['only 503', waits(0, { neutral: 50 }), healthy, at(3), 'deploy'],
     ['requests may still be answered', waits(0, { overdue: 25 }), healthy, at(15), 'wait'],
     ['they were answered', waits(25, { late: 25, overdue: 9 }), healthy, at(15), 'deploy'],

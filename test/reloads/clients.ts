@@ -18,12 +18,13 @@ export class Clients {
 
   /** Resolves with whether the response was good. */
   request(path: string, timeoutMs = 60_000, agent = this.#agent): Promise<boolean> {
-    const signal = AbortSignal.timeout(Math.round(timeoutMs))
     const result = new Promise<boolean>((resolve) => {
-      get({ host: '127.0.0.1', port: this.#port, path, agent, signal }, (response) => {
+      const request = get({ host: '127.0.0.1', port: this.#port, path, agent }, (response) => {
         response.on('error', () => {}).resume()
         resolve(response.statusCode === 200)
-      }).on('error', () => resolve(false))
+      })
+      const timer = setTimeout(() => request.destroy(new Error('timeout')), timeoutMs)
+      request.on('error', () => resolve(false)).on('close', () => clearTimeout(timer))
     }).then((isGood) => {
       this.endedCount++
       if (!isGood) this.failedCount++
@@ -34,11 +35,13 @@ export class Clients {
     return result
   }
 
-  /** Calls `send` `rate` times per second. Each gap varies by up to half, but delays do not add up. */
+  /** Calls `send` `rate` times per second. Each gap varies by up to half. */
   repeat(rate: number, send: () => unknown): void {
     let dueAt = performance.now()
     const tick = () => {
       const now = performance.now()
+      // On a busy machine, catching up on a long delay would cause the next one.
+      dueAt = Math.max(dueAt, now - 100)
       for (; dueAt <= now; dueAt += ((0.5 + Math.random()) * 1_000) / rate) send()
       const timer = setTimeout(() => {
         this.#timers.delete(timer)

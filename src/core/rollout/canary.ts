@@ -210,7 +210,7 @@ export function reviewCanary(step: Step): void {
     const attemptEnd = (canary.attempt?.upAt ?? 0) + checkDurationMs
     for (const wakeAt of [
       canary.upAt + canary.durationMs,
-      canary.upAt + maxCheckDurationMs,
+      canary.upAt + Math.max(canary.durationMs, maxCheckDurationMs),
       attemptEnd,
       quietAt(state, canary),
     ]) {

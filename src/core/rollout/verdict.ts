@@ -94,6 +94,11 @@ const minErrors = 10
 /** Enough at the end of a check, if the new release has done nothing but fail. */
 const minErrorsWithoutSuccess = 5
 
+/** If the old release fails this often too, only a nearly total failure of the new one counts. */
+const maxHealthyRate = 0.1
+const minErrorsAmidFailures = 50
+const minRateAmidFailures = 0.95
+
 const maxCrashPValue = 0.01
 const maxFailurePValue = 1e-4
 /** Stricter, because a long canary repeats the test thousands of times as its counts grow. */
@@ -219,6 +224,11 @@ function crashesMoreOften(fresh: ReleaseStats, old: ReleaseStats): boolean {
 function mostlyFails(comparison: Comparison): boolean {
   const [fresh, old] = comparison
   if (fresh.failed < minErrors || rateOf(fresh) <= 1 / 2 || !isWorse(comparison)) return false
+  // Fisher's test assumes independent requests. But a bot on a broken route, or clients that abort,
+  // keep to their connections, so one release may get far more than its share of them.
+  const isNearlyTotal =
+    fresh.failed >= minErrorsAmidFailures && rateOf(fresh) >= minRateAmidFailures
+  if (rateOf(old) >= maxHealthyRate && !isNearlyTotal) return false
   return fisherExact(fresh, old) < maxFailurePValue
 }
 

@@ -86,7 +86,7 @@ t.test('access log: each request of a connection has its own number, size and ti
   const socket = { remoteAddress: '::ffff:10.0.0.1' }
   const serve = (headers: object, bytesWritten: number | undefined, headersSent = true) => {
     const req = { socket, headers, method: 'GET', url: '/mount/a', httpVersion: '1.1' }
-    const record = observers.begin(req as never, clock.now, handle as never)
+    const record = observers.begin({ req } as never, clock.now, handle as never)
     Object.assign(socket, { bytesWritten, remoteAddress: undefined })
     req.url = '/a'
     clock.advance(20)
