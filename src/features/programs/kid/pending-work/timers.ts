@@ -25,8 +25,8 @@ interface Timer extends TimerListNode {
   readonly _idleStart: number
   readonly _idleTimeout: number
   readonly _destroyed: boolean
-  /** Null once it is cleared. If it had fired before, `refresh()` still schedules it. */
-  readonly _onTimeout: (() => void) | null
+  /** Unset once it is cleared. If it had fired before, `refresh()` still schedules it. */
+  readonly _onTimeout: (() => void) | null | undefined
 }
 
 const nativeSetTimeout = timers.setTimeout
@@ -85,7 +85,7 @@ export class PendingTimers {
     const counts = new Map<string, number>()
     for (const timer of this.#pendingTimers()) {
       const origin = this.#originByTimer.get(timer)
-      if (origin === undefined || timer._onTimeout === null) continue
+      if (origin === undefined || !timer._onTimeout) continue
       this.#originByCallback.set(timer._onTimeout, origin)
       for (const key of new Set([origin, withoutCaller(origin)]))
         counts.set(key, (counts.get(key) ?? 0) + 1)
@@ -140,7 +140,7 @@ export class PendingTimers {
 
   #track(timer: Timer | undefined, wrapper: AnyFunction, how: 'callback' | 'promise' | 'refresh') {
     // A preloaded module may have replaced setTimeout with something else.
-    if (!timer?._idlePrev || timer._onTimeout === null) return
+    if (!timer?._idlePrev || !timer._onTimeout) return
     this.#rememberTimerList(timer)
     if (how === 'refresh') this.#originByTimer.delete(timer)
     const known = how === 'callback' ? this.#originByCallback.get(timer._onTimeout) : undefined
@@ -179,7 +179,7 @@ export class PendingTimers {
 function* timersOf(list: TimerListNode): Generator<Timer> {
   for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev) {
     const timer = link as Timer
-    if (timer._repeat === null && timer._onTimeout !== null && timer.hasRef()) yield timer
+    if (timer._repeat === null && timer._onTimeout && timer.hasRef()) yield timer
   }
 }
 
