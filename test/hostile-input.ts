@@ -24,12 +24,14 @@ export const hostileText = fc
 /** Keys that change how JavaScript converts or copies an object. */
 const specialKeys = ['toString', 'valueOf', 'toJSON', '__proto__', 'constructor', 'length', 'then']
 
-/** JSON that `JSON.stringify` cannot produce, or that overflows the stack of a recursive reader. */
+/** Numbers beyond the usual ranges, and an object that cannot be converted to a primitive. */
 const extremeJson = [
   ...['1e999', '-1e999', '-0', '1e-400', '9007199254740993', '8640000000000001', '-1', '0.5'],
   '{"toString":1,"valueOf":1}',
-  `${'['.repeat(6000)}${']'.repeat(6000)}`,
 ]
+
+/** Overflows the stack of a recursive reader. That takes milliseconds, so it is a rare input. */
+const deepJson = `${'['.repeat(6000)}${']'.repeat(6000)}`
 
 /**
  * The text of a JSON object with hostile values of every type. `keys` are the names that the parser
@@ -45,10 +47,11 @@ export function hostileJsonObject(keys: readonly string[]): fc.Arbitrary<string>
   return fc.letrec<{ value: string; array: string; object: string }>((tie) => ({
     value: fc.oneof(
       { maxDepth: 3 },
-      { weight: 12, arbitrary: scalar.map((value) => JSON.stringify(value)) },
-      { weight: 2, arbitrary: fc.constantFrom('null', ...extremeJson) },
-      { weight: 2, arbitrary: tie('array') },
-      { weight: 4, arbitrary: tie('object') },
+      { weight: 600, arbitrary: scalar.map((value) => JSON.stringify(value)) },
+      { weight: 100, arbitrary: fc.constantFrom('null', ...extremeJson) },
+      { weight: 1, arbitrary: fc.constant(deepJson) },
+      { weight: 100, arbitrary: tie('array') },
+      { weight: 200, arbitrary: tie('object') },
     ),
     array: fc.array(tie('value'), { maxLength: 3 }).map((values) => `[${values.join(',')}]`),
     object: fc

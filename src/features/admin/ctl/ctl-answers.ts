@@ -90,7 +90,7 @@ const serverStatus = object({
   states: object(),
   counters: object({ kills: object() }),
   rates: object({ 1: object(), 10: object(), 60: object() }),
-  reloads: list(object({ at: number })),
+  reloads: list(object({ at: number, reason: text })),
   projects: optional(list(object({ path, realPath: path }))),
   options: optional(options),
   crashes: optional(object({ last: optional(object({ at: number, message: optional(text) })) })),
