@@ -246,6 +246,8 @@ function assignFreeSlots(scheduler: Scheduler, isBacklogEmpty = false): Action[]
     }
     const { connection, work } = request
     dequeue(scheduler, request)
+    // A connection with running work does not count as waiting, even if more of its work does.
+    if (connection.waitingWork.length > 0 && connection.runningWork === 0) scheduler.waiting--
     occupySlot(scheduler, connection)
     actions.push({ type: 'begin', connection, work })
     if (connection.waitingWork.length > 0 && !scheduler.isNewestFirst)

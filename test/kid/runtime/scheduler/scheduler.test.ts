@@ -164,6 +164,11 @@ const scenarios: readonly (readonly [
     'come 2; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; ask 1; accept 1: resume 1 1, accepted 2 0; park 1; pass 2: park 1 1, waiting 1',
   ],
   [
+    'scheduler: a connection stops counting as waiting when the first of its requests starts',
+    { slots: 1 },
+    'come 2; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; ask 1; ask 1; pass 2: waiting 1; end 2: 1 begins; pass 2: done 2 1, resume 1 1, waiting 0',
+  ],
+  [
     'scheduler: a connection that ends releases all its requests',
     { slots: 2 },
     'come 2; accept 2: accepted 1 2; park 1; park 2; pass 2: park 1 2; ask 1: 1 begins; ask 1: 1 begins; ask 1; ask 2; end 1: 2 begins; pass 2: done 0 1, resume 1 1; ask 2: 2 begins; park 2; pass 2',
