@@ -73,6 +73,7 @@ const legacyDefaults = {
   sticky: 'auto',
   // Undefined, because such a parent does not support the overload status lines.
   queueOrder: undefined,
+  reportsWrites: false,
 } as const
 
 /** The settings that the first release (November 2026) encoded differently. */

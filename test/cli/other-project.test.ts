@@ -31,7 +31,10 @@ test("ctl: refuses to change the only server from another project's directory, u
   t.equal(await shop.exchange(), 'shop')
   t.match(await runForStdout(t, ['status'], blog), /^server +shop/)
   const serverSuffix = `(server shop, pid ${shop.pid})\n`
-  t.equal(await runForStdout(t, ['reload', '--name', 'shop'], blog), `reloaded ${serverSuffix}`)
+  t.match(
+    await runForStdout(t, ['reload', '--name', 'shop'], blog),
+    `reloaded ${serverSuffix.trim()}; `,
+  )
   t.equal(await runForStdout(t, ['stop'], inProject('shop/releases/2')), `stopped ${serverSuffix}`)
   t.equal(await shop.end(t), 0)
 })

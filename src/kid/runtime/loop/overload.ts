@@ -88,7 +88,8 @@ export class Overload {
     this.#scheduler = scheduler
     this.#listeners = listeners
     this.#settings = settings
-    this.#mayReorder = canReorderQueue(settings)
+    const { queueOrder, overload, maxOrders } = settings
+    this.#mayReorder = canReorderQueue({ queueOrder, overload, maxOrders })
     this.#skipRule = skipRuleOf(settings)
     this.#meter = new LoadMeter(world, {
       oldestSince: () => scheduler.queue[0]?.since,
