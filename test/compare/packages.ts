@@ -11,12 +11,13 @@ export function installPackages(): string {
     // npm skips optional packages that need a newer Node.js, as Watt does on Node.js 20. So a
     // different version must trigger a reinstall.
     description: `for Node.js ${process.versions.node.split('.')[0]}`,
+    // Watt needs it too. If it were optional, npm would skip it along with Watt.
+    dependencies: { fastify: '5.12.8' },
     optionalDependencies: {
       pm2: '7.0.4',
       wattpm: wattVersion,
       '@platformatic/node': wattVersion,
       express: '5.3.0',
-      fastify: '5.12.8',
       next: '16.5.2',
       react: '19.3.1',
       'react-dom': '19.3.1',

@@ -110,6 +110,7 @@ export async function offerWorkload(
   const latencies = (await Promise.all(outcomes)).filter((ms) => ms !== undefined)
   client.close()
   return {
+    sent: outcomes.length,
     served: latencies.length,
     failed: outcomes.length - latencies.length,
     p50Ms: percentile(latencies, 0.5),

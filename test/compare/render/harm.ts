@@ -8,6 +8,7 @@ import { formatMeasure, formatNumber, noFigure, Series } from './samples.js'
 
 /** The medians of one server's rounds. */
 interface Cell {
+  readonly sent: number
   readonly served: number
   readonly failed: number
   readonly p99Ms: number
@@ -28,12 +29,17 @@ export function renderHarm(results: Results): string[] {
       const [adaptive, fifo] = harmServers.map((server) => {
         const series = new Series(results, 'harm', harmScenario(name, kind), server)
         const median = (figure: string) => series.median(figure)
-        return { served: median('served'), failed: median('failed'), p99Ms: median('p99Ms') }
+        return {
+          sent: median('sent'),
+          served: median('served'),
+          failed: median('failed'),
+          p99Ms: median('p99Ms'),
+        }
       }) as [Cell, Cell]
       return [
         workloads[name].title,
         kind,
-        formatNumber(fifo.served + fifo.failed),
+        formatNumber(fifo.sent),
         [adaptive, fifo].map(({ served }) => formatNumber(served)).join(' / '),
         fifo.failed === 0
           ? [adaptive, fifo].map(({ p99Ms }) => formatMeasure(p99Ms)).join(' / ')

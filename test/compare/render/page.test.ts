@@ -31,7 +31,12 @@ const deploy = (failed: number, lastOldShare: number, lastNewShare: number) => (
 
 const harmCell = (scenario: string, ...pair: [number, number, number][]) =>
   pair.map(([served, failed, p99Ms], index) =>
-    sample(scenario, index === 0 ? 'preforkd' : 'fifo', { served, failed, p99Ms }),
+    sample(scenario, index === 0 ? 'preforkd' : 'fifo', {
+      sent: served + failed,
+      served,
+      failed,
+      p99Ms,
+    }),
   )
 
 const results: Results = {

@@ -138,6 +138,7 @@ export class LoadMeter {
     const requests = Math.max(1, recent.requests + counts.requests)
     return {
       now,
+      hasSlotLimit: this.#queues.hasSlotLimit,
       utilization: rates.busyMs,
       earlierUtilization: this.#earlier.busyMs,
       cpuWaitShare: rates.cpuWaitMs,

@@ -5,6 +5,7 @@ import type { OverloadLevel } from '../../../protocol/statuses.js'
 /** What the load meter reports. Rates and shares are averages over about a second. */
 export interface Load {
   readonly now: number
+  readonly hasSlotLimit: boolean
   /** The share of the time in which the event loop was busy, and that a second earlier. */
   readonly utilization: number
   readonly earlierUtilization: number
@@ -62,6 +63,8 @@ const maxLongTurns = 25
 
 /** A queue that has not lasted this long is a burst, which is best served in order. */
 const standingQueueMs = 200
+/** Without a slot limit, a kid also needs a while to catch up after a single stall. */
+const standingWithoutLimitMs = 700
 /** An overload ends this long after its last sign. */
 const overloadEndsAfterMs = 1_000
 /** Fewer hang-ups, or a smaller share of the requests, could come from a single client. */
@@ -136,8 +139,9 @@ function acceptCount(load: Load): number {
   return Math.max(minCount, Math.floor(maxExtraRunning - extraRunning))
 }
 
-function areClientsGivingUp({ standingMs, hangUps, hangUpShare, deadInARow }: Load): boolean {
-  if (standingMs < standingQueueMs) return false
+function areClientsGivingUp(load: Load): boolean {
+  const { standingMs, hangUps, hangUpShare, deadInARow } = load
+  if (standingMs < (load.hasSlotLimit ? standingQueueMs : standingWithoutLimitMs)) return false
   // A proxy's keep-alive connections bypass the backlog and may take nearly all of a kid's time.
   // Then few clients hang up overall, but all those in the backlog do.
   return (hangUps >= minHangUps && hangUpShare >= minHangUpShare) || deadInARow >= minHangUps

@@ -420,7 +420,7 @@ t.test('overload: five dead connections in a row from a standing backlog start i
     const kid = new TestKid(appSettings)
     kid.connect(backlogLength, { state: 'ended', hasUnreadBytes: true })
     repeat(7, () => {
-      kid.world.block(60)
+      kid.world.block(200)
       kid.order('accept')
       kid.world.advance(0)
     })

@@ -9,6 +9,7 @@ import {
 
 const busy: Load = {
   now: 5_000,
+  hasSlotLimit: true,
   utilization: 1,
   earlierUtilization: 0,
   cpuWaitShare: 0,
@@ -37,6 +38,8 @@ t.test('decideAdmission: an overload needs both a standing queue and hang-ups', 
   const table: [string, Partial<Load>, string][] = [
     ['both', givingUp, 'grow'],
     ['a short queue', { ...givingUp, standingMs: 199, hangUps: 99, hangUpShare: 1 }, 'off'],
+    ['catching up after a stall', { ...givingUp, hasSlotLimit: false, standingMs: 699 }, 'off'],
+    ['no slot limit', { ...givingUp, hasSlotLimit: false, standingMs: 700 }, 'grow'],
     ['few hang-ups', { ...givingUp, hangUps: 4 }, 'off'],
     ['a small share', { ...givingUp, hangUpShare: 0.24 }, 'off'],
     ['patient clients', { standingMs: 60_000, queueWaitMs: 60_000 }, 'off'],
