@@ -210,7 +210,11 @@ t.test('an app starts every write in arrival order, whatever else happens', asyn
         endOne()
       }
       const started = kid.log.filter((name) => name !== 'read')
-      return started.join() === writes.join() && kid.log.length === requests.length
+      return (
+        kid.loop.scheduler.waiting === 0 &&
+        started.join() === writes.join() &&
+        kid.log.length === requests.length
+      )
     },
   )
   t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
