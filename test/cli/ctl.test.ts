@@ -86,7 +86,7 @@ test('ctl: shows and administers a server through a failed reload, an upgrade an
   t.ok([unixPath, path].every(existsSync), 'the old parent keeps its sockets')
   t.match(await ctl(control, 'status'), /; the last reload failed at [\d:]+: handler /)
   writeFileSync(handler, goodSource)
-  t.match(await ctl(control, 'reload'), `reloaded ${serverSuffix}; /`)
+  t.match(await ctl(control, 'reload'), `reloaded ${serverSuffix.trim()}; /`)
 
   const events = new Subscription(path)
   t.equal(await ctl(control, 'upgrade'), `the new parent is up (server c, old pid ${run.pid})\n`)
