@@ -10,7 +10,7 @@ import { appSource, Site } from './releases.js'
 import { UserSession } from './user-session.js'
 
 const packageRoot = join(dirname(cliPath), '../..')
-const isRoot = process.geteuid?.() === 0
+const needsRoot = process.geteuid?.() !== 0 && 'needs root'
 /** A busy machine may add the notice of a slow start. */
 const noWarning = /^(.*is not up yet.*\n)?$/
 
@@ -225,7 +225,7 @@ test('upgrade --update-env: it switches to the Node.js and the preforkd of nvm',
   await stop(t, site, run)
 })
 
-test("upgrade: root does not move to another user's Node.js", { skip: !isRoot }, async (t) => {
+test("upgrade: root does not move to another user's Node.js", { skip: needsRoot }, async (t) => {
   const site = new Site(t)
   site.write('.', { 'a.js': appSource('process.execPath') })
   const node = site.path('bin/node')

@@ -78,6 +78,7 @@ export class HttpTestServer {
       slot = this.#newSlot()
       return {
         number: 7,
+        listener: { number: 0, address: '127.0.0.1:80' } as Kid['listener'],
         log,
         signal: this.drain.signal,
         recycle: () => void this.recycled++,

@@ -27,7 +27,6 @@ function setUp(t: Test) {
       isOpen: true,
       runningWork: exchanges.filter(({ hasSlot }) => hasSlot).length,
       waitingWork: [],
-      queued: 0,
       served: { destroy: (): unknown => Object.assign(connection, { isOpen: false }) },
       ...state,
     }
@@ -51,7 +50,6 @@ const rows: [name: string, exchanges: Exchange[], state: object, outcome: string
   ['a long poll', [{ ...stream, isLongPoll: true }], {}, 'long poll'],
   ['a stream and a running request', [stream], { runningWork: 1 }, 'serves sessions'],
   ['a stream and a waiting request', [stream], { waitingWork: [{}] }, 'serves sessions'],
-  ['a stream and a queued request', [stream], { queued: 1 }, 'serves sessions'],
   ['a stream and a request of a session', [stream, request], {}, 'serves sessions'],
   ['a late request of its own client', [lateRequest], {}, 'serves sessions'],
   ['an idle connection', [], { isIdle: true }, 'finishes it'],
