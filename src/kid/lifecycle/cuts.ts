@@ -10,6 +10,8 @@ export interface Pending {
   readonly count: number
   /** It cannot finish in time, so it is logged but not waited for. */
   readonly isTooLate?: boolean
+  /** It may not be the app's work at all, so it is waited for but not logged. */
+  readonly isUncertain?: boolean
 }
 
 /** Describes `count` things of one kind. Empty if there are none. */

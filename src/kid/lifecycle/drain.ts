@@ -341,8 +341,9 @@ export class Drain {
   }
 
   #logCut(step: DrainStep, pending: readonly Pending[], isWorkLimit = false): void {
-    if (pending.length === 0 || this.#isTearingDown) return
-    logCut(this.#kid.handle.log, step, pending, isWorkLimit ? 'waitForWork' : this.#timeoutOption)
+    const known = pending.filter(({ isUncertain }) => !isUncertain)
+    if (known.length === 0 || this.#isTearingDown) return
+    logCut(this.#kid.handle.log, step, known, isWorkLimit ? 'waitForWork' : this.#timeoutOption)
   }
 }
 

@@ -18,6 +18,9 @@ import { PendingTimers } from './timers.js'
 /** The process counts as computing if its threads are busy for this share of the time. */
 const minBusyShare = 0.2
 
+/** On a busy machine this is often V8's compiler or collector. A later poll shows if it computes. */
+const runnableThread: Pending = { description: 'a runnable thread', count: 1, isUncertain: true }
+
 /** Matches libuv requests for file I/O, DNS lookups and connects. */
 const libuvRequestPattern = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
 
@@ -81,7 +84,7 @@ export class PendingWork implements AppWork {
     // Other work uses some CPU time too, so the threads are named only if nothing else explains it.
     if (pending.some(({ isTooLate }) => !isTooLate)) return pending
     if (busyShare > minBusyShare) pending.push({ description: 'a computation', count: 1 })
-    else if (hasRunnableThread) pending.push({ description: 'a runnable thread', count: 1 })
+    else if (hasRunnableThread) pending.push(runnableThread)
     return pending
   }
 
