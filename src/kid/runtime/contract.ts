@@ -76,6 +76,8 @@ export class Work {
    * arrival order. Older kids queue a request in an overload only if this is defined.
    */
   declare readonly isSafe?: boolean
+  /** For an HTTP/1 request: whether its response has started. Only older kids read this. */
+  declare readonly hasResponse?: boolean
   /** Called when the work gets a slot. */
   readonly begin: () => void
   /**

@@ -92,6 +92,7 @@ class KeyCollector {
     if (callee === 'JSON.stringify') this.#addValue('JSON', first)
     if (second === undefined) return
     if (this.#isLogFunction(expression)) this.#addLogLine(first, second)
+    else if (callee === 'logError') this.#addErrorLine(second)
     else if (/^'[a-z]\w*'$/.test(first.getText()) && this.#takesAnyObject(second)) {
       this.#addValue(`streamed event ${first.getText()}`, second)
     }
@@ -114,6 +115,13 @@ class KeyCollector {
     for (const words of beginnings) this.lines.add(`log line: ${words}`)
     for (const words of beginnings.length > 0 ? beginnings : ['...']) {
       this.#addValue(`log fields of "${words}"`, fields)
+    }
+  }
+
+  /** `logError()` logs its message with the field `err`. */
+  #addErrorLine(message: ts.Expression): void {
+    for (const words of firstWordsOf(message)) {
+      this.lines.add(`log line: ${words}`).add(`log fields of "${words}" { err }`)
     }
   }
 
