@@ -57,7 +57,7 @@ function checkCpuTime(since: NodeJS.CpuUsage): void {
   check(process.cpuUsage(since).user < maxCpuMicroseconds, 'too slow', '')
 }
 
-test("any output of a kid becomes one record per line, marked as the kid's everywhere", async (t) => {
+test("hostile output of a kid becomes one record per line, marked as the kid's everywhere", async (t) => {
   let written = ''
   const write = (text: string) => {
     written = text
@@ -110,7 +110,7 @@ test("any output of a kid becomes one record per line, marked as the kid's every
   t.pass(`${fuzzRuns} inputs`)
 })
 
-test('logs: any line of a file is shown as plain text, and as valid JSON', async (t) => {
+test('logs: a hostile line of a file is shown as plain text, and as valid JSON', async (t) => {
   fc.assert(
     fc.property(hostileBytes, fc.boolean(), (bytes, hasServerName) => {
       const cpuBefore = process.cpuUsage()

@@ -71,7 +71,7 @@ test('env files: a variable that no process can get is refused by name', async (
   t.equal(spawnSync('/bin/sh', ['-c', ':'], { env }).status, 0, 'the longest value can be passed')
 })
 
-test('env files: any bytes give usable variables, or a plain message without a value', async (t) => {
+test('env files: hostile bytes give usable variables, or a plain message without a value', async (t) => {
   const messages: string[] = []
   replaceProperties(t, process, { emitWarning: (text: string) => messages.push(text) })
   const line = fc
