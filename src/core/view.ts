@@ -45,7 +45,7 @@ export interface StateView
   readonly overload: ViewOf<State['overload'], 'began' | 'announced' | 'lastSeen'>
   readonly pool: ViewOf<
     State['pool'],
-    'everUp' | 'memory' | 'budget' | 'faults' | 'frozenBefore' | 'thawsOnStart'
+    'everUp' | 'failedAttempts' | 'memory' | 'budget' | 'faults' | 'frozenBefore' | 'thawsOnStart'
   >
 }
 

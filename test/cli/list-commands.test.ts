@@ -41,7 +41,7 @@ test('list commands: a server is stopped, shown and started again by its name', 
   t.match((await user.run('stop b')).stdout, /^stopped \(server b, pid \d+\)\n$/)
   t.match(
     (await user.run('list')).stdout,
-    /^ *pid +name +phase +up +kids +conn\/s +address +crashes +last crash +restarts +cpu +memory\n *\d+ +a .*\n$/,
+    /^ *pid +name +phase +up +kids +conn\/s +address +crashes +last crash +restarts +cpu +memory +req\/s +health.*\n *\d+ +a .*\n$/,
   )
   t.match((await user.run('list --all')).stdout, /\n *- +b +stopped /)
   t.match((await user.run('status')).stdout, /^server +a, .*\n\nserver +b\nphase +stopped\n$/s)

@@ -168,8 +168,8 @@ t.test('top: the main problem is in the first line', async (t) => {
   for (const [scene, headline, detail] of [
     ['errors', 'Requests are failing: POST /orders/*/pay', '502 POST /orders/*/pay, 840 in 14m'],
     ['machine', 'The machine is too busy', 'other programs are using the 4 CPU cores'],
-    ['trouble', 'overloaded', 'all kids are busy'],
-    ['busy', 'running', '2.3 s GET /report'],
+    ['trouble', 'Requests are failing', 'all kids are busy'],
+    ['busy', 'Serving', '2.3 s GET /report'],
   ] as const) {
     const fakeServer = new FakeServer({ scene, kids: 8, requests: true })
     const shownData = {

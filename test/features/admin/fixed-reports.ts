@@ -69,6 +69,7 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     rates: { 1: rate, 10: rate, 60: rate },
     machine: undefined,
     findings: [],
+    health: { phase: 'running', kind: 'good', title: 'Serving' },
     rss: 10_000_000,
     load: 0,
     ...changes,

@@ -136,7 +136,8 @@ else {
     t.teardown(() => pageServer.close())
     await withPage(t, pageServer.url, async (page) => {
       const waitForText = textWaiter(t, page)
-      await waitForText('phase', 'Overloaded')
+      await waitForText('phase', 'Requests are failing')
+      await waitForText('troubles', 'all kids are busy')
       await waitForText('troubles', '21 kids are blocked')
       await waitForText('troubles', '8.3 % of responses are server errors')
       await waitForText('troubles', 'The last reload failed')

@@ -35,6 +35,8 @@ export interface CommandContext {
   readonly args: readonly string[]
   /** Whether to print the server's response as JSON. */
   readonly json: boolean
+  /** Whether `status` prints only its summary. */
+  readonly isBrief?: boolean
   /** The raw value of --seconds, for `profile` and `record`. */
   readonly seconds?: string
   /** The flags of `reload`. */
@@ -96,7 +98,8 @@ function parseSeconds(
 const encodedArg = ({ args }: CommandContext, index = 0) => encodeURIComponent(args[index] ?? '')
 
 const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) => Promise<void>>> = {
-  status: getCommand('/status', serverText),
+  status: (context) =>
+    getCommand<ServerReport>('/status', (report) => serverText(report, context.isBrief))(context),
   kids: getCommand<ServerReport['kids']>('/kids', (kids) =>
     formatTable(kidColumns(Date.now(), kids), kids),
   ),

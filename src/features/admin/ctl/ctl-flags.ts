@@ -29,6 +29,7 @@ async function runAdminTool(invocation: AdminInvocation): Promise<number> {
 /** Flags that apply only to some commands of `ctl`. */
 const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
   '--seconds': ['profile', 'record'],
+  '--all': ['status'],
   '--force': ['reload', 'restart'],
   '--canary': ['reload', 'restart'],
   '--update-env': ['restart', 'upgrade'],
@@ -94,6 +95,7 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
       createToolCommand('ctl', 'Inspect and control a running server.', '[COMMAND] [options]'),
     )
       .option(...jsonOption)
+      .option('--all', 'Show the details of status on a terminal too.')
       .option('--seconds <N>', 'Duration of profile (default: 5) and record (default: 60).')
       .option('--force', 'Reload without checking the new release on real traffic.')
       .option(

@@ -71,13 +71,14 @@ export function countWaiting({ listeners, kids }: ServerReport): number {
   return [...listeners, ...kids].reduce((sum, { waiting }) => sum + waiting, 0)
 }
 
-/**
- * The start of the current logged overload, or 0. Older servers report only since when connections
- * have been waiting.
- */
-export function loggedOverloadSince(report: ServerReport): number {
-  const overloadLoggedSince: number | undefined = report.overloadToldSince
-  return overloadLoggedSince ?? report.overloadedSince
+/** Formats a rate with at most one decimal: `0.4`, `120`. */
+export function formatRate(value: number): string {
+  return value < 10 ? `${Math.round(value * 10) / 10}` : `${Math.round(value)}`
+}
+
+/** Formats a latency percentile, which is null without recent requests. */
+export function formatLatency(milliseconds: number | null): string {
+  return milliseconds === null ? '-' : formatDuration(milliseconds)
 }
 
 /** Counts kids by the state that people see: a kid whose event loop is stuck is `blocked`. */

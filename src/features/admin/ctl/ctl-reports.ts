@@ -8,6 +8,7 @@ import type { RequestRecord, RequestRecords } from '../../../parent/reporting/fi
 import type { ChannelTraffic } from '../../../protocol/messaging.js'
 import type { KidInspection } from '../inputs.js'
 import { type MemberReport, phaseByState } from '../list-report.js'
+import { assessHealth, loggedOverloadSince } from '../report/health.js'
 import type { MachineReport } from '../report/machine.js'
 import type { KidDetails, KidReport, OptionReport, ServerReport } from '../report/report.js'
 import { canaryHeadline, comparisonLines } from './canary-text.js'
@@ -18,10 +19,11 @@ import {
   formatAge,
   formatBytes,
   formatDuration,
+  formatLatency,
   formatPercent,
+  formatRate,
   formatTable,
   formatTimestamp,
-  loggedOverloadSince,
   newestFirstNote,
   pluralize,
 } from './ctl-format.js'
@@ -34,15 +36,51 @@ export interface EventReport {
   readonly [name: string]: unknown
 }
 
-/** The output of `ctl status`, most important lines first. */
-export function serverText(report: ServerReport): string {
-  const { counters, now, kids, rates, reloads } = report
-  const waitingCount = countWaiting(report)
+type StatusLine = [label: string, text: string]
+
+/**
+ * The output of `ctl status`: a summary for people, and then the details, unless `isBrief`. Scripts
+ * find lines by their labels, so those stay.
+ */
+export function serverText(report: ServerReport, isBrief = false): string {
+  const { name, url, pid, now, kids, findings = [] } = report
+  const { phase, title } = assessHealth(report)
+  const startedText = `started ${formatAge(now - report.startedAt)} ago`
   const inStates = Object.entries(countKidsByState(report))
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
-  const formatPeriodRate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
-  const kills = Object.entries(counters.kills).map(([reason, count]) => `${count} ${reason}`)
+  const healthLines: StatusLine[] = isBrief
+    ? [['health', `${title}; ${startedText}`]]
+    : [
+        ['phase', `${phase}, ${startedText}`],
+        ['health', title],
+      ]
+  const lines: StatusLine[] = [
+    ['server', `${name && `${name}, `}${url || 'no clients'}, pid ${pid}`],
+    ...healthLines,
+    ...findings.map(({ text }): StatusLine => ['trouble', text]),
+    ...releaseLines(report.release, Boolean(report.canary)),
+    ...canaryLines(report),
+    ...trafficLines(report),
+    ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
+    ['memory', memoryText(report)],
+    ...(isBrief ? pastFailureLines(report) : detailLines(report)),
+  ]
+  return lines.map(([label, text]) => `${label.padEnd(12)}${text}\n`).join('')
+}
+
+/** The details that even a brief status must not hide. */
+function pastFailureLines(report: ServerReport): StatusLine[] {
+  const { reloads, crashes, counters } = report
+  return [
+    ...(reloads[0]?.ok === false ? [generationLine(report)] : []),
+    ...(crashes?.last === undefined ? [] : crashLines(report)),
+    ...lostLogLines(counters.logDropped),
+  ]
+}
+
+function generationLine(report: ServerReport): StatusLine {
+  const { now, reloads } = report
   const [last] = reloads
   const reloadText =
     last === undefined
@@ -55,24 +93,23 @@ export function serverText(report: ServerReport): string {
     report.reloading && !isBesideCanary
       ? 'is replacing older kids'
       : `for ${formatAge(now - report.generationSince)}`
+  return ['generation', `${report.generation} ${since}; ${reloadText}`]
+}
+
+function detailLines(report: ServerReport): StatusLine[] {
+  const { counters, now, kids, rates, machine } = report
+  const formatPeriodRate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
+  const kills = Object.entries(counters.kills).map(([reason, count]) => `${count} ${reason}`)
   const overloadSince = loggedOverloadSince(report)
   const overloadText =
     overloadSince > 0
       ? `yes, for ${formatAge(now - overloadSince)}`
       : `no; ${formatAge(report.overloadedFor)} in total`
-  const lines: [string, string][] = [
-    [
-      'server',
-      `${report.name && `${report.name}, `}${report.url || 'no clients'}, pid ${report.pid}`,
-    ],
-    ['phase', `${phaseText(report)}, started ${formatAge(now - report.startedAt)} ago`],
-    ['generation', `${report.generation} ${since}; ${reloadText}`],
-    ...releaseLines(report.release, Boolean(report.canary)),
-    ...canaryLines(report),
-    ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
+  const lines: StatusLine[] = [
+    generationLine(report),
     ...eventLoopLines(kids),
     ['held', pluralize(counters.held, 'connection')],
-    ['waiting', pluralize(waitingCount, 'connection')],
+    ['waiting', pluralize(countWaiting(report), 'connection')],
     ['overloaded', report.newestFirst ? `${overloadText}; ${newestFirstNote}` : overloadText],
     [
       'accepted',
@@ -86,14 +123,12 @@ export function serverText(report: ServerReport): string {
     ['parent', `${formatBytes(report.rss)} resident, ${formatPercent(report.load)} CPU`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
   ]
-  const { machine, findings = [] } = report
   if (machine !== undefined) lines.push(['machine', machineText(machine)])
-  lines.splice(2, 0, ...findings.map(({ text }): [string, string] => ['trouble', text]))
   if (report.messages !== undefined) lines.push(['messages', trafficText(report.messages, 'kids')])
-  return lines.map(([name, text]) => `${name.padEnd(12)}${text}\n`).join('')
+  return lines
 }
 
-function lostLogLines(count: number): [string, string][] {
+function lostLogLines(count: number): StatusLine[] {
   if (!(count > 0)) return []
   return [
     ['log', `${pluralize(count, 'line')} lost to a full disk, a write error or a slow reader`],
@@ -101,10 +136,10 @@ function lostLogLines(count: number): [string, string][] {
 }
 
 /** Servers of older versions report no release. */
-function releaseLines(release: ServerReport['release'], hasCanary: boolean): [string, string][] {
+function releaseLines(release: ServerReport['release'], hasCanary: boolean): StatusLine[] {
   if (release === undefined) return []
   const { current, previous = 'none', next, rejected, frozen, thawsOnStart } = release
-  const lines: [string, string][] = [['release', `${current}; previous: ${previous}`]]
+  const lines: StatusLine[] = [['release', `${current}; previous: ${previous}`]]
   if (hasCanary) return lines
   if (rejected) {
     const consequence = frozen ? describeFreeze(thawsOnStart) : (next ?? current)
@@ -113,12 +148,35 @@ function releaseLines(release: ServerReport['release'], hasCanary: boolean): [st
   return lines
 }
 
-function phaseText({ phase, failing }: ServerReport): string {
-  return failing ? 'failing' : phase
+/** Keep-alive connections say nothing about the load, so requests are shown where they are known. */
+function trafficLines({ requests, rates, url }: ServerReport): StatusLine[] {
+  if (requests === undefined) {
+    return url === '' ? [] : [['traffic', `${formatRate(rates[10].accepted)} connections/s`]]
+  }
+  const { perSecond, total, shareOf5xx, errors5xx, p50, p99 } = requests
+  return [
+    ['requests', `${formatRate(perSecond)}/s; ${total} in total`],
+    ['errors', `${formatRate(100 * shareOf5xx)}% of responses are 5xx; ${errors5xx} in total`],
+    [
+      'latency',
+      p50 === null ? 'no recent requests' : `p50 ${formatLatency(p50)}, p99 ${formatLatency(p99)}`,
+    ],
+  ]
+}
+
+function sumOverProcesses(report: ServerReport, figure: 'load' | 'rss'): number {
+  return report.kids.reduce((sum, kid) => sum + kid[figure], report[figure])
+}
+
+/** Memory is first sampled a second after the start. */
+function memoryText(report: ServerReport): string {
+  if (report.rss === 0) return 'not measured yet'
+  const cpuText = formatPercent(sumOverProcesses(report, 'load'))
+  return `${formatBytes(sumOverProcesses(report, 'rss'))} resident in parent and kids, ${cpuText} CPU`
 }
 
 /** Servers of older releases do not count crashes. */
-function crashLines({ crashes, now }: ServerReport): [string, string][] {
+function crashLines({ crashes, now }: ServerReport): StatusLine[] {
   if (crashes === undefined) return []
   const { count, last } = crashes
   if (last === undefined) return [['crashes', 'none']]
@@ -144,7 +202,7 @@ function lastCrashText({ crashes, now }: ServerReport): string {
 const maxEventLoopLines = 8
 
 /** One line per kid, or only for the busiest if there are many. */
-function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
+function eventLoopLines(kids: readonly KidReport[]): StatusLine[] {
   const eventLoops = kids.flatMap(({ number, eventLoop }) =>
     eventLoop ? { number, ...eventLoop } : [],
   )
@@ -162,12 +220,12 @@ function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
   return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
 }
 
-function canaryLines({ canary, release, now }: ServerReport): [string, string][] {
+function canaryLines({ canary, release, now }: ServerReport): StatusLine[] {
   if (!canary) return []
   const nextReleaseText = release?.next === undefined ? '' : `; ${release.next}`
   return [
     ['canary', `${canaryHeadline(canary, now)}${nextReleaseText}`],
-    ...comparisonLines(canary).map((line): [string, string] => ['', line]),
+    ...comparisonLines(canary).map((line): StatusLine => ['', line]),
   ]
 }
 
@@ -324,15 +382,13 @@ export function serversText(
   type Row = ServerReport | MemberReport
   const ifRunning = (text: (report: ServerReport) => string) => (row: Row) =>
     'phase' in row ? text(row) : '-'
-  const sumOverProcesses = (report: ServerReport, figure: 'load' | 'rss') =>
-    report.kids.reduce((sum, kid) => sum + kid[figure], report[figure])
   return formatTable<Row>(
     [
       { title: 'pid', right, text: ifRunning(({ pid }) => `${pid}`) },
       { title: 'name', text: ({ name }) => (name === '' ? '-' : name) },
       {
         title: 'phase',
-        text: (row) => ('phase' in row ? phaseText(row) : phaseByState[row.state]),
+        text: (row) => ('phase' in row ? assessHealth(row).phase : phaseByState[row.state]),
       },
       { title: 'up', right, text: ifRunning(({ now, startedAt }) => formatAge(now - startedAt)) },
       { title: 'kids', right, text: ifRunning(({ kids }) => `${kids.length}`) },
@@ -355,6 +411,12 @@ export function serversText(
         right,
         text: ifRunning((row) => formatBytes(sumOverProcesses(row, 'rss'))),
       },
+      {
+        title: 'req/s',
+        right,
+        text: ifRunning(({ requests }) => (requests ? formatRate(requests.perSecond) : '-')),
+      },
+      { title: 'health', text: ifRunning((row) => assessHealth(row).title) },
     ],
     [...reports, ...members.filter(({ pid }) => pid === undefined)],
   )

@@ -25,7 +25,7 @@ export interface AdminInvocation {
   readonly canary?: string
   /** Whether `ctl restart` passes on the caller's environment. */
   readonly updateEnv?: boolean
-  /** Whether `list` includes the servers that are not running. */
+  /** Whether `list` includes the servers that are not running, and `status` its details. */
   readonly all?: boolean
   /** The ctl command and its arguments; empty for the interactive prompt. */
   readonly args: readonly string[]

@@ -22,7 +22,7 @@ const write = (text: string) => void process.stdout.write(text)
  * RefusedError
  */
 export async function runCtl(invocation: AdminInvocation): Promise<number> {
-  const { args, json = false, seconds, force, canary, updateEnv, ...selector } = invocation
+  const { args, json = false, seconds, force, canary, updateEnv, all, ...selector } = invocation
   // The reader has closed the pipe, as `head` does.
   process.stdout.once('error', () => process.exit(ctlExitCodes.done))
   const [name, ...rest] = args
@@ -37,6 +37,7 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     updateEnv === true && name !== 'restart' && name !== 'upgrade',
     '--update-env is only for restart and upgrade',
   )
+  throwUsageErrorIf(all === true && name !== 'status', '--all is only for status and list')
   throwUsageErrorIf(
     name === 'start' && selector.name === undefined,
     "start requires a server's name",
@@ -44,7 +45,17 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
   validateReloadMode({ force, canary })
   if (name === undefined) return runPrompt(await chooseServer(selector), json)
   const env = updateEnv ? { ...process.env } : undefined
-  const context = { args: rest, json, force, canary, env, write, ...(seconds && { seconds }) }
+  const isBrief = process.stdout.isTTY === true && !all
+  const context = {
+    args: rest,
+    json,
+    isBrief,
+    force,
+    canary,
+    env,
+    write,
+    ...(seconds && { seconds }),
+  }
   if (listCommands.includes(name) && selector.control === undefined) {
     return runOnTargets(await chooseTargets(selector, name), name, context)
   }

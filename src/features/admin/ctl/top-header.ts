@@ -1,6 +1,7 @@
 /** The header of the `preforkd top` screen: server-wide figures, most important first. Pure. */
 
 import { sparklineBar } from '../../../common/columns.js'
+import { assessHealth, loggedOverloadSince } from '../report/health.js'
 import type { KidReport, ServerReport } from '../report/report.js'
 import type { Sample } from '../report/samples.js'
 import { canaryHeadline, comparisonLines } from './canary-text.js'
@@ -9,9 +10,9 @@ import {
   countWaiting,
   formatAge,
   formatBytes,
-  formatDuration,
+  formatLatency,
   formatPercent,
-  loggedOverloadSince,
+  formatRate,
   newestFirstNote,
   pluralize,
 } from './ctl-format.js'
@@ -32,6 +33,8 @@ export const stateStyles: Readonly<Record<KidReport['state'], { style?: Style; s
   leaving: { style: 'dim', sign: '-' },
 }
 
+const healthStyles = { good: 'good', warn: 'late', bad: 'lost' } as const
+
 /** Draws a sparkline of the last `width` values, scaled to their maximum. */
 export function sparkline(values: readonly number[], width: number): string {
   const shownValues = values.slice(-width)
@@ -46,7 +49,7 @@ export function headerLines(
   columns: number,
   { isPaused, hasGone }: Pick<ViewState, 'isPaused' | 'hasGone'>,
 ) {
-  const { counters, now, phase } = report
+  const { counters, now } = report
   const waitingCount = countWaiting(report)
   const overloadSince = loggedOverloadSince(report)
   const isOverloaded = overloadSince > 0
@@ -55,18 +58,12 @@ export function headerLines(
     : 'all kids are busy and connections are waiting'
   const overloadText = `overloaded for ${formatAge(now - overloadSince)}: ${reason}`
   const { findings = [] } = report
-  const titledFindings = findings.filter(({ title }) => title !== '')
-  // Findings such as a busy machine explain an overload, so they take precedence.
-  const problem =
-    titledFindings.find(({ about }) => about !== 'requests')?.title ??
-    (isOverloaded ? 'overloaded' : titledFindings[0]?.title)
-  const statusText = phase === 'running' && problem !== undefined ? problem : phase
-  const style = statusText !== phase ? 'lost' : phase === 'running' ? 'good' : 'late'
+  const health = assessHealth(report)
   const title: Span[] = [
     { text: `preforkd${report.name === '' ? '' : ` ${report.name}`}`, style: 'bold' },
     ...(hasGone ? [{ text: 'DISCONNECTED', style: 'lost' as const }] : []),
     ...(isPaused ? [{ text: 'PAUSED', style: 'late' as const }] : []),
-    { text: statusText, style },
+    { text: health.title, style: healthStyles[health.kind] },
     `up ${formatAge(now - report.startedAt)}`,
     `generation ${report.generation}`,
     `pid ${report.pid}`,
@@ -103,7 +100,6 @@ function requestParts(report: ServerReport): Span[] {
   const { requests } = report
   if (requests === undefined) return []
   const { perSecond, p50, p99, shareOf5xx } = requests
-  const formatLatency = (value: number | null) => (value === null ? '-' : formatDuration(value))
   const errors = shareOf5xx >= 0.05 ? 'lost' : shareOf5xx >= 0.01 ? 'late' : undefined
   return [
     { text: `${formatRate(perSecond)} requests/s`, style: 'bold' },
@@ -162,8 +158,4 @@ function sparklineRows(samples: readonly Sample[], columns: number): Span[][] {
     ` max ${Math.max(0, ...values)}`,
   ]
   return [sparklineRow('accepted/s', acceptedSeries), sparklineRow('waiting', queue)]
-}
-
-function formatRate(value: number): string {
-  return value < 10 ? `${Math.round(value * 10) / 10}` : `${Math.round(value)}`
 }

@@ -57,10 +57,13 @@ export class StatusCollector {
     return findServerProjects(this.server.options, this.server.service?.files())
   }
 
-  /** Whether the server is running, but no kid is up and none can start. */
+  /** Whether no kid is up and none can start, at the first start or later. */
   get isFailing(): boolean {
     const { parent, state } = this.server
-    if (parent === undefined || !isRunning(state)) return false
+    if (parent === undefined) return false
+    const { everUp, failedAttempts } = parent.state.pool
+    if (state === 'starting') return !everUp && failedAttempts > 0
+    if (!isRunning(state)) return false
     return isFailing(parent.state, countWaitingConnections(parent), performance.now())
   }
 

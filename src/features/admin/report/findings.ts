@@ -52,8 +52,8 @@ const noKidCanStart: Finding = {
 export function diagnose({ now, machine, requests, failing }: DiagnosisInput): Finding[] {
   const findings = [
     failing ? noKidCanStart : undefined,
-    ...(machine === undefined ? [] : [diagnoseCpu(machine), diagnoseMemory(machine)]),
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
+    ...(machine === undefined ? [] : [diagnoseCpu(machine), diagnoseMemory(machine)]),
   ].filter((finding) => finding !== undefined)
   return findings.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
 }

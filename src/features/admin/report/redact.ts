@@ -7,22 +7,21 @@ import type { DetailedRequestsReport, RequestsReport } from '../../../parent/rep
 import type { ListenerStatus } from '../../../parent/server/status.js'
 import type { CrashReport } from './crashes.js'
 import { diagnose } from './findings.js'
+import { assessHealth } from './health.js'
 import type { KidReport, ServerReport } from './report.js'
 
 export function redactReport(report: ServerReport): object {
   const { pid: _, version: __, node: ___, url: ____, projects: _____, ...rest } = report
   // Request paths may contain tokens.
   const requests = report.requests && withoutPaths(report.requests)
+  const { now, machine, failing } = report
+  const findings = diagnose({ now, machine, requests, failing })
   return {
     ...rest,
     requests,
     release: report.release && { rejected: report.release.rejected, frozen: report.release.frozen },
-    findings: diagnose({
-      now: report.now,
-      machine: report.machine,
-      requests,
-      failing: report.failing,
-    }),
+    findings,
+    health: assessHealth({ ...report, findings }),
     crashes: report.crashes && withoutMessage(report.crashes),
     reloads: report.reloads.map(({ reason: _, ...record }) => record),
     kids: report.kids.map(redactKid),

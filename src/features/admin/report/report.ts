@@ -20,6 +20,7 @@ import { buildCanaryReport } from './canary.js'
 import type { StatusCollector } from './collector.js'
 import type { CrashReport } from './crashes.js'
 import { diagnose } from './findings.js'
+import { assessHealth } from './health.js'
 import { buildMachineReport } from './machine.js'
 
 /** How long a report is cached. */
@@ -104,7 +105,7 @@ function buildServerReport(collector: StatusCollector) {
     failing: isFailing,
     crashes: collector.crashes.report,
   }
-  return {
+  const report = {
     /** The `name` option; empty if unset. */
     name: server.options.name ?? '',
     /** The pid of the parent. */
@@ -145,6 +146,7 @@ function buildServerReport(collector: StatusCollector) {
     ...status,
     kids,
   }
+  return { ...report, health: assessHealth(report) }
 }
 
 function isReloading(state: StateView | undefined): boolean {

@@ -48,7 +48,7 @@ const finding = (about: string, kind: string, title: string) => ({
 
 test('top header: a healthy server shows no warning colour', async (t) => {
   t.strictSame(header({}).split('\n'), [
-    '<bold:preforkd shop>  <good:running>  up 60s  generation 1  pid 100  tcp://h:1',
+    '<bold:preforkd shop>  <good:Running>  up 60s  generation 1  pid 100  tcp://h:1',
     '1 connections/s  0 waiting  0 held',
     '1 kid of 16  1 idle',
     '0 lost  0 shed  0 abandoned  0 cut  0 kills  parent 10M, 0%',
@@ -61,12 +61,12 @@ test('top header: each kind of trouble has its text and colour', async (t) => {
   const overloaded = { overloadToldSince: now - 3_000 }
   // biome-ignore format: a table
   for (const [changes, expected] of [
-    [{ name: '', phase: 'parked', ...overloaded }, '<bold:preforkd>  <late:parked>'],
-    [overloaded, /<lost:overloaded>.*: all kids are busy.*<lost:0 waiting>/s],
+    [{ name: '', phase: 'parked', ...overloaded }, '<bold:preforkd>  <late:Parked: '],
+    [overloaded, /<lost:Overloaded>.*: all kids are busy.*<lost:0 waiting>/s],
     [{ ...overloaded, newestFirst: true }, '<lost:overloaded for 3s: clients are giving up'],
     [{ overloadToldSince: undefined, overloadedSince: now - 4_000 }, 'overloaded for 4s'],
     [{ ...overloaded, findings: [finding('memory', 'bad', 'Full')] }, /<lost:Full>.*<lost:memory>/s],
-    [{ findings: [finding('processors', 'warn', '')] }, /<good:running>.*<late:processors>/s],
+    [{ findings: [finding('processors', 'warn', '')] }, /<good:Running>.*<late:processors>/s],
     [requests({}), '<bold:9.9 requests/s>  <bold:p50 ->  <bold:p99 12 ms>  0% errors'],
     [requests({ shareOf5xx: 0.01, perSecond: 10.4 }), /10 requests.*<late:1% errors/],
     [requests({ shareOf5xx: 0.05 }), '<lost:5% errors'],

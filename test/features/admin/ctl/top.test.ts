@@ -90,7 +90,7 @@ test('top: polls every second unless paused, and shows only notable events', asy
   replies['/status'] = serverReport({ name: 'renamed' })
   take()
   clock.advance(1_000)
-  await shown('preforkd renamed  running')
+  await shown('preforkd renamed  Running')
   t.strictSame(
     gets.filter((url) => url.startsWith('/samples')),
     ['/samples?after=0', '/samples?after=5'],

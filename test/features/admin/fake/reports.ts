@@ -1,6 +1,7 @@
 /** Generates the admin reports of a fake server, with any number of kids, healthy or in trouble. */
 
 import { diagnose } from '../../../../src/features/admin/report/findings.js'
+import { assessHealth } from '../../../../src/features/admin/report/health.js'
 import type { MachineReport } from '../../../../src/features/admin/report/machine.js'
 import type {
   KidReport,
@@ -149,7 +150,9 @@ export class FakeServer {
       machine,
       findings: diagnose({ now, machine, requests: figures }),
     }
-    return report as ServerReport & { options: readonly OptionReport[] }
+    return { ...report, health: assessHealth(report) } as ServerReport & {
+      options: readonly OptionReport[]
+    }
   }
 
   #requestsReport(at: number, isInTrouble: boolean): RequestsReport {

@@ -1,0 +1,63 @@
+/**
+ * Decides the health that `status`, `list`, `top` and the status page show. It reads only the
+ * report, so commands apply it to servers of older releases too. `/readyz` has its own, narrower
+ * rules, because a load balancer must not drop every host for one failing path. Pure.
+ */
+
+import type { Finding } from './findings.js'
+
+export interface Health {
+  /** The report's `phase`, except that a server without a working kid is `starting` or `failing`. */
+  readonly phase: string
+  readonly kind: 'good' | 'warn' | 'bad'
+  /** The worst problem, or else what the server is doing. */
+  readonly title: string
+}
+
+/** The part of a server's report that decides its health. Older releases lack the optional fields. */
+export interface HealthInput {
+  readonly phase: string
+  readonly reloading: boolean
+  readonly failing?: boolean | undefined
+  readonly kids: readonly { readonly state: string }[]
+  readonly listeners: readonly unknown[]
+  readonly findings?: readonly Finding[]
+  readonly overloadedSince: number
+  readonly overloadToldSince?: number
+}
+
+const titlesByPhase = new Map([
+  ['new', 'Starting'],
+  ['parked', 'Parked: no kids, connections are waiting'],
+  ['draining', 'Stopping: draining connections'],
+  ['leaving', 'Stopping: draining connections'],
+  ['stopped', 'Stopped'],
+])
+
+const statesOfKidsNotUp = ['pending', 'leaving', 'killed']
+
+export function assessHealth(report: HealthInput): Health {
+  const { phase, kids, findings = [] } = report
+  if (phase !== 'running') return { phase, kind: 'warn', title: titlesByPhase.get(phase) ?? phase }
+  if (report.failing) return { phase: 'failing', kind: 'bad', title: 'No kid can start' }
+  const isUp = kids.some(({ state }) => !statesOfKidsNotUp.includes(state))
+  if (!isUp && (report.reloading || kids.some(({ state }) => state === 'pending'))) {
+    return { phase: 'starting', kind: 'warn', title: 'Starting: no kid is up yet' }
+  }
+  const problems = findings.filter(({ title }) => title !== '')
+  // Failing requests come first, because clients see them. A busy machine explains an overload.
+  const worst = problems.find(({ about }) => about === 'requests') ?? problems[0]
+  const isOverloaded = loggedOverloadSince(report) > 0
+  if (isOverloaded && worst?.kind !== 'bad') return { phase, kind: 'bad', title: 'Overloaded' }
+  if (worst !== undefined) return { phase, kind: worst.kind, title: worst.title }
+  if (!isUp) return { phase, kind: 'good', title: 'Idle: no kid is needed' }
+  return { phase, kind: 'good', title: report.listeners.length > 0 ? 'Serving' : 'Running' }
+}
+
+/**
+ * The start of the current logged overload, or 0. Older servers report only since when connections
+ * have been waiting.
+ */
+export function loggedOverloadSince({ overloadToldSince, overloadedSince }: HealthInput): number {
+  return overloadToldSince ?? overloadedSince
+}
