@@ -103,6 +103,7 @@ export const longTests = [
   'test/cli/any-port.test.ts',
   // Daily operation: daemons, lists, discovery, retries and child processes.
   'test/cli/daemon.test.ts',
+  'test/cli/repeated-start.test.ts',
   'test/docs/tutorial.test.ts',
   'test/cli/discovery.test.ts',
   'test/cli/list-commands.test.ts',

@@ -67,6 +67,16 @@ export async function readServerNames(file: string): Promise<readonly string[]> 
   throw new UsageError(`configuration file ${file} no longer exports a list of servers`)
 }
 
+/** The names of the file's servers, unchecked. Undefined if it fails to load. */
+export async function readDefinedNames(
+  file: string,
+): Promise<{ names: readonly unknown[]; isList: boolean } | undefined> {
+  const exportedConfig = await loadExport(file).catch(() => undefined)
+  if (exportedConfig === undefined) return undefined
+  const servers = [exportedConfig].flat() as ({ name?: unknown } | null)[]
+  return { names: servers.map((server) => server?.name), isList: Array.isArray(exportedConfig) }
+}
+
 function serverNames(servers: readonly unknown[], file: string): string[] {
   const names = servers.map((server, i) => {
     const name = (server as { name?: unknown } | null)?.name

@@ -21,6 +21,7 @@ import {
 } from '../options/registry.js'
 import type { OptionValues } from '../options/row.js'
 import { readEnvFiles } from '../parent/kids/spawn/env-files.js'
+import type { StartIdentity } from '../parent/server/server-view.js'
 import { describeReadError } from '../system/files/unreadable.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { FileTrust } from '../system/processes/file-trust.js'
@@ -46,6 +47,8 @@ export interface Configuration {
   readonly env: NodeJS.ProcessEnv
   /** The absolute paths of the env files that exist, from flags and from options. */
   readonly envFiles: readonly string[]
+  /** What a repeated start of this server would have in common with it. */
+  readonly start?: StartIdentity
   /** A message to log once the server is ready. */
   readonly note?: string
 }

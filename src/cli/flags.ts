@@ -10,6 +10,7 @@ import type { OptionTexts } from '../options/option-text.js'
 import { flagName } from '../options/option-text.js'
 import { defaultText, getOptionRow, type OptionName, textOptionNames } from '../options/registry.js'
 import type { EnvFile } from '../parent/kids/spawn/env-files.js'
+import { pm2FlagHints } from './pm2-commands.js'
 import type { ServerFlags } from './server-flags.js'
 import { subcommands } from './subcommands.js'
 
@@ -216,6 +217,8 @@ function formatCommanderError(error: CommanderError): string {
   if (port !== undefined) {
     return `unknown option ${port}: use --listen 3000 for localhost only, or --listen :3000 for all interfaces`
   }
+  const [, flag = ''] = /^error: unknown option '([^'=]+)/.exec(error.message) ?? []
+  if (pm2FlagHints.has(flag)) return `unknown option ${flag}: ${pm2FlagHints.get(flag)}`
   return error.message
     .replace(/^error: /, '')
     .replace(/\n\(Did you mean (one of )?(.*)\?\)$/, ', did you mean $1$2?')

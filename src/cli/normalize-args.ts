@@ -13,6 +13,7 @@ import { getOptionRow, textOptionNames } from '../options/registry.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { nodeExecutable } from '../system/processes/start-process.js'
 import { commandFlags, hasOptionalValue } from './flags.js'
+import { translatePm2Command } from './pm2-commands.js'
 import { subcommands } from './subcommands.js'
 
 /** Commands from pm2 and other tools that have a clear equivalent in preforkd. */
@@ -85,6 +86,9 @@ export function normalizeArgs(
   if (yieldingShortcuts.includes(first)) return ['ctl', ...argv]
   const args = asFlags(argv)
   if (args[0] !== first) return args
+  const translation = translatePm2Command(argv)
+  if (typeof translation === 'string') throw new UsageError(translation)
+  if (translation !== undefined) return translation
   const isPath = /[./\\]/.test(first)
   const suggestion = isPath
     ? undefined
@@ -124,6 +128,7 @@ function valueKindOf(name: (typeof textOptionNames)[number]): ValueKind {
 /** Flags of Node.js and of other process managers that map to a preforkd option. */
 const flagAliases: Readonly<Record<string, string>> = {
   '--inspect': '--inspect-kids',
+  '-n': '--name',
   '-i': '--kids',
   '--instances': '--kids',
   '--workers': '--kids',

@@ -1,15 +1,21 @@
 /** Interprets the command line where its meaning depends on what is running or installed. */
 
-import { UsageError } from '../common/errors.js'
-import { findConfigurationFile, readServerNames } from './configuration-file.js'
+import { findConfigurationFile } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
 import { isProgram, normalizeArgs } from './normalize-args.js'
+import type { CommandRecord } from './state/command-record.js'
 import { TypedCommand } from './typed-command.js'
+
+const daemonFlagNames = ['-d', '--daemon']
 
 export interface ResolvedArgs {
   readonly args: string[]
   /** Set if the program in `args` comes from a command such as `npm start`. */
   readonly command?: TypedCommand | undefined
+  /** Replaces the typed arguments for a daemon or an upgrade, which run them again. */
+  readonly argv?: readonly string[]
+  /** Set if `start NAME` means the last command of a stopped server. */
+  readonly lastCommand?: CommandRecord
 }
 
 /**
@@ -19,9 +25,9 @@ export interface ResolvedArgs {
 export async function resolveArgs(argv: readonly string[], cwd: string): Promise<ResolvedArgs> {
   // The new parent of an upgrade repeats the command line of a server.
   const isUpgrade = process.env.PREFORKD_BEQUEST !== undefined
-  const startArgs =
+  const start =
     argv[0] === 'start' && !isUpgrade ? await resolveStart(argv.slice(1), cwd) : undefined
-  if (startArgs !== undefined) return { args: startArgs }
+  if (start !== undefined) return start
   const callerEnv = { ...process.env }
   let command: TypedCommand | undefined
   const args = normalizeArgs(argv, cwd, (words) => {
@@ -34,10 +40,14 @@ export async function resolveArgs(argv: readonly string[], cwd: string): Promise
 }
 
 /**
- * Turns `start NAME` into `ctl start`, if a running list is meant. A program of that name wins,
- * unless this project's list has such a server and it is not running.
+ * Turns `start NAME` into `ctl start`, if a running list is meant, or into the start of a stopped
+ * server. A program of that name wins,
+ * unless this project's list has such a server and it is not running, or a daemon of that name was started here.
  */
-async function resolveStart(args: readonly string[], cwd: string): Promise<string[] | undefined> {
+async function resolveStart(
+  args: readonly string[],
+  cwd: string,
+): Promise<ResolvedArgs | undefined> {
   const request = parseStartRequest(args)
   if (request === undefined) return undefined
   const { name, isFlag, ctlFlags } = request
@@ -57,12 +67,21 @@ async function resolveStart(args: readonly string[], cwd: string): Promise<strin
     // The name may be new in the list's file.
     return member !== undefined || (isInWorkingDirectory(list) && !/[./\s]/.test(name))
   })
-  const isBareName = !isFlag && !isFile && !/[./]/.test(name)
+  const { findLocalDaemon, findStoppedServer } = await import('./stopped-server.js')
+  const localDaemon = findLocalDaemon(name, cwd)
+  // A server is often named after its file, as `worker` is after worker.js.
+  const isBareName = !isFlag && (localDaemon !== undefined || (!isFile && !/[./]/.test(name)))
   if (isMeant || (isBareName && (await isRunning(name)))) {
-    return ['ctl', 'start', '--name', name, ...ctlFlags]
+    return { args: ['ctl', 'start', '--name', name, ...ctlFlags] }
   }
-  if (isBareName) await rejectStoppedServer(name, cwd)
-  return undefined
+  if (!isBareName) return undefined
+  const stopped = localDaemon ?? (await findStoppedServer(name, cwd))
+  if (typeof stopped === 'object') return { args: [], lastCommand: stopped }
+  if (stopped === undefined) return undefined
+  const daemonFlags = args.filter((arg) => daemonFlagNames.includes(arg))
+  // A list takes the name itself, and starts only that server.
+  const argv = stopped === 'single' ? daemonFlags : ['start', ...daemonFlags, name]
+  return { args: normalizeArgs(argv, cwd), argv }
 }
 
 async function isRunning(name: string): Promise<boolean> {
@@ -70,27 +89,10 @@ async function isRunning(name: string): Promise<boolean> {
   return (await findServers({ name })).found.length > 0
 }
 
-/** No process is left that could start such a server, so this throws with what to type. */
-async function rejectStoppedServer(name: string, cwd: string): Promise<void> {
-  const { readServerRecords } = await import('./state/server-record.js')
-  const record = readServerRecords(process.env).find((each) => each.name === name)
-  if (record === undefined) return
-  // A list in this directory can be started with only that server.
-  const file = findConfigurationFile(cwd)
-  const listedNames: readonly string[] = file ? await readServerNames(file).catch(() => []) : []
-  if (listedNames.includes(name)) return
-  const { log, projects } = record
-  const advice =
-    log.kind === 'journal'
-      ? `type systemctl ${log.isUserUnit ? '--user ' : ''}start ${log.unit}`
-      : `repeat its command in ${projects[0]?.path ?? 'its directory'}, such as preforkd --daemon`
-  throw new UsageError(`the server ${name} is stopped, and no running list has it: ${advice}`)
-}
-
 /** Returns undefined unless the arguments are a name alone, or with flags that suit `ctl start`. */
 function parseStartRequest(args: readonly string[]) {
   // A list's server runs wherever its supervisor does, so --daemon changes nothing.
-  const words = args.filter((arg) => !['-d', '--daemon', '--json'].includes(arg))
+  const words = args.filter((arg) => ![...daemonFlagNames, '--json'].includes(arg))
   const [first = '', ...rest] = words.flatMap(
     (arg) => /^(--name)=(.*)$/s.exec(arg)?.slice(1) ?? arg,
   )

@@ -3,16 +3,20 @@
 import { workingDirectory } from '../common/directory.js'
 import { exitCodes, UsageError } from '../common/errors.js'
 import { takeBufferedSignals } from '../features/service/signals.js'
+import { isStartedByPreforkd } from '../features/service/supervised.js'
+import { originalEnvironment } from './configuration-environment.js'
 import { MultipleServersError } from './configuration-file.js'
 import { daemonVariable } from './daemon/reports.js'
 import { parseFlags, removeDaemonFlag } from './flags.js'
 import { ctlShortcuts, subcommandNames } from './normalize-args.js'
+import { describeMisplacedFlags } from './pm2-commands.js'
 import { resolveArgs } from './resolve-args.js'
 import { runServer } from './run-server.js'
+import type { ServerFlags } from './server-flags.js'
 import { findStandaloneCommand, standaloneNames } from './standalone-commands.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
-export async function runCommand(argv: readonly string[]): Promise<number> {
+export async function runCommand(typedArgv: readonly string[]): Promise<number> {
   // Capture the initial directory and environment, so that a reload reads the same files even if
   // they change.
   const cwd = workingDirectory()
@@ -20,14 +24,21 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     throw new UsageError('the working directory no longer exists; change to one that does')
   }
   const callerEnv = { ...process.env }
-  const standalone = findStandaloneCommand(argv, cwd)
+  const standalone = findStandaloneCommand(typedArgv, cwd)
   if (standalone !== undefined) {
     takeBufferedSignals()
     return standalone()
   }
   // This may set variables, as the script of `npm start` does.
-  const { args, command } = await resolveArgs(argv, cwd)
-  const env = { ...process.env }
+  const { args, command, argv = typedArgv, lastCommand } = await resolveArgs(typedArgv, cwd)
+  if (lastCommand !== undefined) {
+    takeBufferedSignals()
+    return (await import('./stopped-server.js')).repeatCommand(lastCommand, callerEnv)
+  }
+  // The new parent of an upgrade gets these.
+  if (argv !== typedArgv) process.argv.splice(2, Infinity, ...argv)
+  // `start NAME` may have loaded the configuration file already.
+  const env = originalEnvironment()
   if (args.length === 1 && (args[0] === '--help' || args[0] === '-h')) {
     const { shortHelp } = await import('./help.js')
     process.stdout.write(shortHelp())
@@ -48,6 +59,8 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     return exitCodes.stopped
   }
   if (flags.action === 'run') return flags.run()
+  if (!isStartedByPreforkd(env) && env[daemonVariable] === undefined)
+    warnAboutMisplacedFlags(flags, argv)
   // A daemon that still sees the flag, because it was typed twice, must not start another.
   if (flags.action === 'serve' && flags.isDaemon && env[daemonVariable] === undefined) {
     takeBufferedSignals()
@@ -62,4 +75,12 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     const { runMultipleServers } = await import('./run-several.js')
     return runMultipleServers(error, flags, start)
   }
+}
+
+function warnAboutMisplacedFlags({ texts }: ServerFlags, argv: readonly string[]): void {
+  // Those of a package's script, or of --app-args, are meant for the app.
+  const appArgs = [texts.get('appArgs') ?? []].flat()
+  const typedArgs = argv.includes('--app-args') ? [] : appArgs.filter((arg) => argv.includes(arg))
+  const warning = describeMisplacedFlags(String(texts.get('app')), typedArgs)
+  if (warning !== undefined) process.stderr.write(`preforkd: ${warning}\n`)
 }

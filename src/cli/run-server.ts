@@ -12,6 +12,7 @@ import {
   resolveConfigFile,
   withListenAddresses,
 } from './configuration.js'
+import { identifyStart } from './repeated-start.js'
 import type { ServerFlags } from './server-flags.js'
 import type { TypedCommand } from './typed-command.js'
 
@@ -44,7 +45,8 @@ export async function runServer(
     previousFile?: string,
   ): Promise<Configuration> => {
     const currentFlags = command?.refresh(flags, trust) ?? flags
-    const configuration = await readConfiguration(currentFlags, env, cwd, previousFile, trust)
+    const read = await readConfiguration(currentFlags, env, cwd, previousFile, trust)
+    const configuration = { ...read, start: identifyStart(read, cwd) }
     const { given, env: known } = configuration
     if (given.listen !== undefined) return configuration
     if (given.app === undefined) {

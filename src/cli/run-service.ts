@@ -1,18 +1,24 @@
 /** `preforkd --handler FILE`: runs the server until it is stopped. Resolves to the exit code. */
 
-import { exitCodes } from '../common/errors.js'
+import { exitCodes, PreforkdError } from '../common/errors.js'
 import { createServiceFromOptions } from '../features/in-parent.js'
 import { logStrayErrors } from '../features/service/hooks.js'
 import type { Service } from '../features/service/service.js'
-import { connectToSupervisor } from '../features/service/supervised.js'
+import { connectToSupervisor, isStartedByPreforkd } from '../features/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
 import type { Configuration } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
 import { daemonVariable } from './daemon/reports.js'
+import { describeRunningCopy } from './repeated-start.js'
 import { createServerStateName, recordServer } from './state/server-record.js'
 import type { TypedCommand } from './typed-command.js'
+
+/** Ends the command without a failure: the server that was asked for is running. */
+class AlreadyRunningError extends PreforkdError {
+  readonly exitCode = exitCodes.stopped
+}
 
 /**
  * Runs a service (see docs/operating.md). `read` returns the configuration, at startup and on each
@@ -35,7 +41,13 @@ export async function serve(
         `the environment variables that ${lastConfiguration.file} sets keep their old values: the file failed to load in a second process`,
       )
     }
-    const { options } = lastConfiguration
+    const { options, start } = lastConfiguration
+    const isTypedStart = stateName === '' && !isStartedByPreforkd(env)
+    if (isTypedStart && start !== undefined && (isDaemon || options.name !== undefined)) {
+      const runningCopy = await describeRunningCopy(options.name ?? '', start)
+      if (runningCopy !== undefined)
+        throw new AlreadyRunningError(`already running: ${runningCopy}`)
+    }
     stateName ||= createServerStateName(lastConfiguration)
     return isDaemon ? withDaemonLogs(options, initialEnv, stateName) : options
   }
@@ -43,6 +55,7 @@ export async function serve(
     files: () => [lastConfiguration?.file ?? [], lastConfiguration?.envFiles ?? []].flat(),
     envFiles: () => lastConfiguration?.envFiles ?? [],
     warnings: () => command?.warnings ?? [],
+    start: () => lastConfiguration?.start,
     upgradeEnv: command?.callerEnv,
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,

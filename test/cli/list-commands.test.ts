@@ -1,9 +1,7 @@
 /** The daily commands for a list of servers: names, start, reload, and a second start. */
 
-import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { extractServerName } from '../../src/features/admin/ctl/ctl-usage.js'
-import { waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
 import { UserSession } from './user-session.js'
 
@@ -147,19 +145,11 @@ test('second start: a server from --only reloads and upgrades alone, and its lis
   await list.stop(t)
 })
 
-test('start NAME: a single server is already running, or the message says how to start it', async (t) => {
-  const user = new UserSession(t, { ...jobFile, [file]: job('shop', { logFile: 'log' }) })
-  const env = { XDG_STATE_HOME: user.path('state') }
-  const server = user.start('', env)
-  await waitUntil(
-    () =>
-      existsSync(user.path('log')) && readFileSync(user.path('log'), 'utf8').includes('"ready: '),
-    'the start',
-  )
-  t.match((await user.run('start shop', 0, env)).stdout, /^already running /)
+test('start NAME: a single server is already running, or starts by its configuration', async (t) => {
+  const user = new UserSession(t, { ...jobFile, [file]: job('shop') })
+  const server = user.start('start shop')
+  await server.logged(/^ready: /)
+  t.match((await user.run('start shop')).stdout, /^already running /)
+  t.match((await user.run('')).stderr, /^preforkd: already running: shop /)
   await server.stop(t)
-  t.match(
-    (await user.run('start shop', 2, env)).stderr,
-    /shop is stopped.*: repeat its command in /,
-  )
 })

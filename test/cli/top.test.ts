@@ -62,7 +62,7 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
     const text = (view: ViewState, colour: boolean) =>
       renderScreen(scene, view, { columns, rows: 24, colour }).join('\n')
     const plainText = text(initialView, false)
-    t.match(plainText, /^preforkd shop {2}overloaded /)
+    t.match(plainText, /^preforkd shop\s+Requests are failing/)
     for (const fact of ['p99 2.3 s', '8.3% errors', /12\d waiting/, '21 blocked', '7 lost']) {
       t.match(plainText, fact)
     }

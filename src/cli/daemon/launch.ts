@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import pTimeout from 'p-timeout'
-import { linkedDirectory } from '../../common/directory.js'
+import { linkedDirectory, workingDirectory } from '../../common/directory.js'
 import { exitCodes, reasonOf, UsageError } from '../../common/errors.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
 import { close, openPipe } from '../../system/descriptors.js'
@@ -30,7 +30,8 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
   const { readFd, writeFd } = openPipe()
   const { node, script } = resolveOwnCommand()
   const daemon = startProcess(node, [...process.execArgv, script, ...argv], {
-    cwd: linkedDirectory(),
+    // This user may be unable to enter the directory that it is in, so inherit that if possible.
+    cwd: cwd === workingDirectory() ? linkedDirectory() : cwd,
     env: { ...env, [daemonVariable]: '1' },
     detached: true,
     stdio: ['ignore', writeFd, writeFd],

@@ -15,7 +15,7 @@ import {
 } from '../../features/admin/ctl/ctl-discovery.js'
 import { phaseByState } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
-import { supervisedVariable } from '../../features/service/supervised.js'
+import { isStartedByPreforkd } from '../../features/service/supervised.js'
 import type { ServerFlags } from '../server-flags.js'
 import type { ListSource } from './server-list.js'
 
@@ -104,9 +104,9 @@ export async function isSecondStart(
   file: string | undefined,
   env: NodeJS.ProcessEnv,
 ): Promise<boolean> {
-  const isStartedByUs = env[supervisedVariable] !== undefined || env.PREFORKD_BEQUEST !== undefined
   // Flags such as --name or --listen make it another server.
-  if (name === undefined || file === undefined || texts.size > 0 || isStartedByUs) return false
+  if (name === undefined || file === undefined || texts.size > 0 || isStartedByPreforkd(env))
+    return false
   const copies = (await findRunningServers(file, [name])).filter(
     ({ report }) => report.url === '' || supervisorPid(report.pid) !== undefined,
   )

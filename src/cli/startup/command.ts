@@ -21,7 +21,7 @@ import {
   readCommandRecord,
 } from '../state/command-record.js'
 import { createJournalCommand } from '../state/log-destination.js'
-import { nameDirectory } from '../state/server-record.js'
+import { nameDirectory } from '../state/state-directory.js'
 import { installUnit, isLingering } from './install.js'
 import { renderUnit, type UnitPlan } from './unit.js'
 

@@ -2,8 +2,7 @@
 
 import { textOptionNames } from '../../options/registry.js'
 import { variableName } from '../variable-names.js'
-import { nameDirectory } from './server-record.js'
-import { createStateName, readRecords, writeRecord } from './state-directory.js'
+import { createStateName, nameDirectory, readRecords, writeRecord } from './state-directory.js'
 
 /** Later releases read these fields, so they may only be extended. */
 export interface CommandRecord {
@@ -39,8 +38,13 @@ export function writeCommandRecord(
 
 /** Returns undefined if no daemon was started in `cwd`. */
 export function readCommandRecord(env: NodeJS.ProcessEnv, cwd: string): CommandRecord | undefined {
-  const { args, variables } = readRecords(env, 'commands').find((each) => each.cwd === cwd) ?? {}
-  if (!Array.isArray(args)) return undefined
+  return parseCommandRecord(readRecords(env, 'commands').find((each) => each.cwd === cwd))
+}
+
+/** Returns undefined for a missing or damaged record. */
+export function parseCommandRecord(record: unknown): CommandRecord | undefined {
+  const { cwd, args, variables } = (record ?? {}) as Record<string, unknown>
+  if (typeof cwd !== 'string' || !Array.isArray(args)) return undefined
   const entries = Object.entries(variables ?? {}).map(([name, value]) => [name, String(value)])
   return { cwd, args: args.map(String), variables: Object.fromEntries(entries) }
 }

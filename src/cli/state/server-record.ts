@@ -1,6 +1,9 @@
-/** Records where a server logs, so that `preforkd logs` still finds the log after it has exited. */
+/**
+ * Records where a server logs and how it was started, so that `preforkd logs` and `preforkd start
+ * NAME` work after it has exited.
+ */
 
-import { basename, dirname } from 'node:path'
+import { dirname } from 'node:path'
 import { workingDirectory } from '../../common/directory.js'
 import {
   findProjectOrDirectory,
@@ -8,10 +11,12 @@ import {
   type Project,
 } from '../../features/admin/project.js'
 import type { Service } from '../../features/service/service.js'
+import { supervisedVariable } from '../../features/service/supervised.js'
 import type { Configuration } from '../configuration.js'
 import { daemonVariable } from '../daemon/reports.js'
+import { type CommandRecord, parseCommandRecord, pickServerVariables } from './command-record.js'
 import { findLogDestination, type LogDestination } from './log-destination.js'
-import { createStateName, readRecords, writeRecord } from './state-directory.js'
+import { createStateName, nameDirectory, readRecords, writeRecord } from './state-directory.js'
 
 /** Later releases read these fields, so they may only be extended. */
 export interface ServerRecord {
@@ -21,6 +26,9 @@ export interface ServerRecord {
   readonly isSupervisor: boolean
   readonly projects: readonly Project[]
   readonly log: LogDestination
+  /** What starts a named server again. Older releases do not record it. */
+  readonly command?: CommandRecord | undefined
+  readonly isDaemon?: boolean
 }
 
 /** Names a server's record and default log. The same command gets the same name every time. */
@@ -36,18 +44,24 @@ export function createSupervisorStateName(file: string): string {
   return createStateName('supervisor', ['', file])
 }
 
-/** The name that people use for the app in a directory: `shop` for /srv/shop/current. */
-export function nameDirectory(directory: string): string {
-  return basename(basename(directory) === 'current' ? dirname(directory) : directory)
-}
-
 /** Call this before the server starts, because the log of a failed start is of interest too. */
 export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName: string): void {
   const { options } = service.server
   const { name = '', logFile } = options
   const projects = findServerProjects(options, service.files())
   if (projects.length === 0) projects.push(findProjectOrDirectory(workingDirectory() ?? '/'))
-  writeServerRecord(env, stateName, { name, isSupervisor: false, projects }, logFile)
+  const command = name === '' ? undefined : currentCommand(name, env)
+  const isDaemon = env[daemonVariable] !== undefined
+  const fields = { name, isSupervisor: false, projects, command, isDaemon }
+  writeServerRecord(env, stateName, fields, logFile)
+}
+
+function currentCommand(name: string, env: NodeJS.ProcessEnv): CommandRecord {
+  const typedArgs = process.argv.slice(2)
+  // A supervisor has put `--only NAME` first. `start NAME` brings back the supervisor too.
+  const isListed = env[supervisedVariable] !== undefined
+  const args = isListed ? ['start', ...typedArgs.slice(2), name] : typedArgs
+  return { cwd: workingDirectory() ?? '/', args, variables: pickServerVariables(env) }
 }
 
 /** Like `recordServer`, for the supervisor of the list in `file`. */
@@ -78,7 +92,9 @@ function writeServerRecord(
 
 /** Returns the newest record first. */
 export function readServerRecords(env: NodeJS.ProcessEnv): ServerRecord[] {
-  return readRecords(env, 'servers').flatMap((record) => (isServerRecord(record) ? [record] : []))
+  return readRecords(env, 'servers').flatMap((record) =>
+    isServerRecord(record) ? [{ ...record, command: parseCommandRecord(record.command) }] : [],
+  )
 }
 
 function isServerRecord(record: object): record is ServerRecord {

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname, userInfo } from 'node:os'
-import { dirname, isAbsolute, join } from 'node:path'
+import { basename, dirname, isAbsolute, join } from 'node:path'
 import { tryStat } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
 import { listOrEmpty } from '../../system/processes/proc.js'
@@ -48,6 +48,11 @@ export function createStateName(label: string, key: readonly string[]): string {
   const hash = createHash('sha256').update(JSON.stringify([hostname(), ...key]))
   const safeLabel = label.replace(/[^\p{L}\p{N}_-]+/gu, '_').slice(0, 32)
   return `${safeLabel || 'server'}-${hash.digest('hex').slice(0, 8)}`
+}
+
+/** The name that people use for the app in a directory: `shop` for /srv/shop/current. */
+export function nameDirectory(directory: string): string {
+  return basename(basename(directory) === 'current' ? dirname(directory) : directory)
 }
 
 /** Creates the folder for daemons' logs, and returns its path. @throws UsageError */

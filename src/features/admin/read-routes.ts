@@ -59,7 +59,9 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
     },
     '/configuration': ({ full }) => {
       if (!full) throw new HttpError(403, 'the configuration files are shown only with statusFull')
-      return { body: { files: server.service?.files() ?? [], node: resolveOwnCommand().node } }
+      const { service } = server
+      const { node } = resolveOwnCommand()
+      return { body: { files: service?.files() ?? [], node, start: service?.startIdentity() } }
     },
     // ?since=MILLISECONDS
     '/drains': ({ query, full }) => {

@@ -14,7 +14,7 @@ import type { Preforker } from '../../parent/server/preforker.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import { CanaryAbortedError, type RollbackResult } from '../../parent/server/reloads.js'
 import type { Server } from '../../parent/server/server.js'
-import type { UpgradeEnvironment } from '../../parent/server/server-view.js'
+import type { StartIdentity, UpgradeEnvironment } from '../../parent/server/server-view.js'
 import { isStopping } from '../../parent/server/states.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
 import type { FileTrust } from '../../system/processes/file-trust.js'
@@ -66,6 +66,7 @@ export interface SourceInfo extends Omit<ServiceSource, 'configure' | 'watch'> {
   readonly envFiles?: () => readonly string[]
   /** What the last reading of the options could not apply. */
   readonly warnings?: () => readonly string[]
+  readonly start?: () => StartIdentity | undefined
   /** Replaces `env` for the new parent of an upgrade. */
   readonly upgradeEnv?: NodeJS.ProcessEnv | undefined
 }
@@ -277,6 +278,11 @@ export class Service {
   /** The files that the options come from. @internal */
   files(): readonly string[] {
     return this.#source.files?.() ?? []
+  }
+
+  /** Undefined unless the command has started this server. @internal */
+  startIdentity(): StartIdentity | undefined {
+    return this.#source.start?.()
   }
 
   async #takePidFile(path: string): Promise<PidFile> {

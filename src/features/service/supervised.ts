@@ -3,6 +3,11 @@
 /** The environment variable that marks a supervised server. Its value is the server's name. */
 export const supervisedVariable = 'PREFORKD_SUPERVISED'
 
+/** Whether a list or an upgrade has started this process, and not a user. */
+export function isStartedByPreforkd(env: NodeJS.ProcessEnv): boolean {
+  return env[supervisedVariable] !== undefined || env.PREFORKD_BEQUEST !== undefined
+}
+
 /** A server is up, or its first start has failed and it keeps trying. */
 export type StartResult = 'ready' | 'retrying'
 

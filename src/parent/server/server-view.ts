@@ -59,4 +59,12 @@ export interface ServerService {
   originOf(name: string): string
   /** The configuration files that the options come from. */
   files(): readonly string[]
+  startIdentity(): StartIdentity | undefined
+}
+
+/** Tells the starts of the command apart. Other releases compare it with their own. */
+export interface StartIdentity {
+  /** The working directory, with its symlinks. */
+  readonly directory: string
+  readonly hash: string
 }

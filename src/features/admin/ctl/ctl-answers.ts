@@ -135,7 +135,11 @@ const shapesByPath: Readonly<Record<string, Shape>> = {
   '/options': options,
   '/samples': list(object({ at: number })),
   '/events': object({ kind: text, at: number }),
-  '/configuration': object({ files: list(path), node: optional(path) }),
+  '/configuration': object({
+    files: list(path),
+    node: optional(path),
+    start: optional(object({ directory: path })),
+  }),
   '/reload': reloadResult,
   '/environment': reloadResult,
   '/upgrade': reloadResult,

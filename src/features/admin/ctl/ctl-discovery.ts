@@ -253,6 +253,6 @@ export function selectServer(
   if (target !== undefined) return isNamed ? target : protectIfForeign(target)
   const criteria = [pid && ` with pid ${pid}`, name && ` with the name ${name}`].filter(Boolean)
   throw new NoServerError(
-    `no server${criteria.join(' and')} was found: ${name === undefined ? '' : 'it may be stopped; '}if it uses a custom control socket, pass that with --control`,
+    `no server${criteria.join(' and')} was found: ${name === undefined ? '' : `it may be stopped, and preforkd start ${name} starts it again; `}if it uses a custom control socket, pass that with --control`,
   )
 }

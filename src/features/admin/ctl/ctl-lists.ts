@@ -3,7 +3,7 @@
  * supervisor does the rest: it starts servers, and keeps stopped ones from restarting.
  */
 
-import { PreforkdError, reasonOf, throwUsageErrorIf } from '../../../common/errors.js'
+import { PreforkdError, reasonOf, throwUsageErrorIf, UsageError } from '../../../common/errors.js'
 import { isAboutToRun, type ListChanges, phaseByState } from '../list-report.js'
 import { ctlExitCodes, NoServerError, SlowServerError } from './ctl-client.js'
 import { type CommandContext, printSlowStarts, runCtlCommand } from './ctl-commands.js'
@@ -48,6 +48,26 @@ export async function runOnTargets(
   const hasRunningServer = servers.some(({ control }) => control !== undefined)
   if (command !== 'status' && tasks.length === 0) throw noneRunningError(list)
   return command === 'status' && !hasRunningServer ? ctlExitCodes.noServer : exitCode
+}
+
+/** Runs a command on one group after another, even if one fails. Resolves like `runOnTargets`. */
+export async function runOnGroups(
+  groups: readonly Targets[],
+  command: string,
+  context: Context,
+): Promise<number> {
+  let exitCode: number = ctlExitCodes.done
+  for (const [index, group] of groups.entries()) {
+    if (index > 0 && command === 'status' && !context.json) context.write('\n')
+    const groupExitCode = await runOnTargets(group, command, context).catch((error: unknown) => {
+      if (!(error instanceof PreforkdError) || error instanceof UsageError) throw error
+      const [only, other] = group.servers
+      printNote(`preforkd: ${only && !other ? `${only.name}: ` : ''}${reasonOf(error)}`)
+      return error.exitCode
+    })
+    exitCode ||= groupExitCode
+  }
+  return exitCode
 }
 
 function noneRunningError({ report }: FoundList): NoServerError {

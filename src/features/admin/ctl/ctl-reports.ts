@@ -123,6 +123,11 @@ function detailLines(report: ServerReport): StatusLine[] {
     ['parent', `${formatBytes(report.rss)} resident, ${formatPercent(report.load)} CPU`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
   ]
+  const { options = [] } = report as { options?: readonly OptionReport[] }
+  // Only a path is quoted.
+  const [, logFile] =
+    /^"(.*)"$/.exec(options.find(({ name }) => name === 'logFile')?.value ?? '') ?? []
+  if (logFile !== undefined) lines.push(['log file', logFile])
   if (machine !== undefined) lines.push(['machine', machineText(machine)])
   if (report.messages !== undefined) lines.push(['messages', trafficText(report.messages, 'kids')])
   return lines

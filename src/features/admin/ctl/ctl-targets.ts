@@ -6,7 +6,7 @@ import { type PreforkdError, UsageError } from '../../../common/errors.js'
 import { readProcessStat } from '../../../system/processes/stat.js'
 import { isAboutToRun, type MemberReport } from '../list-report.js'
 import { findProject, isOtherProject } from '../project.js'
-import type { ControlClient } from './ctl-client.js'
+import { type ControlClient, NoServerError } from './ctl-client.js'
 import {
   type FoundList,
   type FoundServer,
@@ -72,6 +72,34 @@ export async function chooseTargets(selector: ServerSelector, command: string): 
   const list = lists.find((each) => memberOf(each, server) !== undefined)
   const member = list && memberOf(list, server)
   return { servers: [{ name: report.name, control, member }], list, selected: 'server' }
+}
+
+/**
+ * What the name `all` selects: each list of this user, and this user's other servers. Undefined if
+ * a server has that name. @throws NoServerError
+ */
+export async function chooseAllTargets(): Promise<Targets[] | undefined> {
+  const [servers, allLists] = await Promise.all([findServers(), findLists()])
+  const members = allLists.flatMap(({ report }) => report.servers)
+  const reports = servers.found.map(({ report }) => report)
+  if ([...reports, ...members].some(({ name }) => name === 'all')) return undefined
+  const lists = allLists.filter(isOwn)
+  const isSingle = (pid: number) =>
+    !lists.some(({ report }) => report.servers.some((member) => member.pid === pid))
+  const singles: Target[] = [
+    ...servers.found
+      .filter((each) => isOwn(each) && each.report.phase !== 'leaving' && isSingle(each.report.pid))
+      .map(({ report, control }) => ({ name: report.name || `pid ${report.pid}`, control })),
+    ...servers.silent
+      .filter((each) => isOwn(each) && isSingle(each.pid))
+      .map(({ pid, error }) => ({ name: `pid ${pid}`, error })),
+  ]
+  const groups = lists.map(
+    (list): Targets => ({ servers: listTargets(list, servers), list, selected: 'list' }),
+  )
+  if (singles.length > 0) groups.push({ servers: singles, selected: 'server' })
+  if (groups.length === 0) throw new NoServerError('no servers are running for this user')
+  return groups
 }
 
 /**

@@ -10,9 +10,9 @@ import { phaseByState } from '../list-report.js'
 import { type ControlClient, ctlExitCodes, NoServerError } from './ctl-client.js'
 import { checkCommand, runCtlCommand } from './ctl-commands.js'
 import { chooseServer, findLists, findServers } from './ctl-discovery.js'
-import { runOnTargets } from './ctl-lists.js'
+import { runOnGroups, runOnTargets } from './ctl-lists.js'
 import { countRestarts, serversText } from './ctl-reports.js'
-import { chooseTargets } from './ctl-targets.js'
+import { chooseAllTargets, chooseTargets } from './ctl-targets.js'
 import { type AdminInvocation, commandList, commandUsages, listCommands } from './ctl-usage.js'
 
 const write = (text: string) => void process.stdout.write(text)
@@ -57,6 +57,9 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     ...(seconds && { seconds }),
   }
   if (listCommands.includes(name) && selector.control === undefined) {
+    const meansAll = selector.name === 'all' && selector.pid === undefined && name !== 'start'
+    const groups = meansAll ? await chooseAllTargets() : undefined
+    if (groups !== undefined) return runOnGroups(groups, name, context)
     return runOnTargets(await chooseTargets(selector, name), name, context)
   }
   await runCtlCommand(name, { ...context, control: await chooseServer(selector) })
@@ -69,9 +72,8 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
 export async function runList({ json = false, all = false }: AdminInvocation): Promise<number> {
   const [{ found, silent }, lists] = await Promise.all([findServers(), findLists()])
   const reports = found.map(({ report }) => report)
-  const members = lists
-    .flatMap(({ report }) => report.servers)
-    .filter(({ pid }) => all || pid !== undefined)
+  const allMembers = lists.flatMap(({ report }) => report.servers)
+  const members = allMembers.filter(({ pid }) => all || pid !== undefined)
   const stopped = members.filter(({ pid }) => pid === undefined)
   for (const { error } of silent) process.stderr.write(`preforkd: ${reasonOf(error)}\n`)
   if (json) {
@@ -88,6 +90,11 @@ export async function runList({ json = false, all = false }: AdminInvocation): P
     write(`${JSON.stringify(entries)}\n`)
   } else if (reports.length + stopped.length > 0) write(serversText(reports, members))
   else if (silent.length === 0) throw new NoServerError('no servers are running for this user')
+  const hidden = allMembers.filter((member) => !json && !members.includes(member))
+  if (hidden.length > 0) {
+    const names = hidden.map(({ name, state }) => `${name} (${phaseByState[state]})`).join(', ')
+    process.stderr.write(`preforkd: not running: ${names}; preforkd start NAME starts one\n`)
+  }
   return found.length === 0 ? ctlExitCodes.noServer : ctlExitCodes.done
 }
 

@@ -74,7 +74,10 @@ test('ctl: a usage error is reported without a running server', async (t) => {
     ['ctl status a --control x', 'exit 2: unexpected argument "a"'],
     ['ctl kids a', 'exit 2: unexpected argument "a"'],
     ['ctl resize -1', 'exit 3: no server was found: if it'],
-    ['ctl stop now a', 'exit 3: no server with the name a was found: it may be stopped; if'],
+    [
+      'ctl stop now a',
+      'exit 3: no server with the name a was found: it may be stopped, and preforkd start a',
+    ],
     ['ctl kids --only a --pid 1', 'exit 3: no server with pid 1 and with the name a was'],
     ['list', 'exit 3: no servers are running for this user'],
   ] as const) {
@@ -185,7 +188,7 @@ test('ctl: a command for a list reaches all its servers, and reports each', asyn
   const skipped = 'stderr: hidden: skipped, because its control socket is off or at a custom path'
   t.match(await run('ctl status'), /^server +a,.*\n\nserver +b,.*\n\nserver +off\n.*exit 0$/s)
   t.notMatch(await run('list'), 'off')
-  t.match(await run('list --all'), /\n +- +off +stopped .* 1 +- +-\nexit 0$/)
+  t.match(await run('list --all'), /\n +- +off +stopped .* 1( +-)+\nexit 0$/)
   t.match(
     await run('list --all --json'),
     /"restarts":2.*\{"name":"off","pid":null,"phase":"stopped"/,

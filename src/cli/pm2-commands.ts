@@ -1,0 +1,93 @@
+/** What preforkd does with the commands and flags that users of pm2 type from habit. Pure. */
+
+/** The arguments that do the same, or what to type instead. `name` is the command's first word. */
+type Equivalent = readonly string[] | ((name: string, value: string | undefined) => string)
+
+const describe = ['ctl', 'status', '--all']
+const stop = ['ctl', 'stop']
+const save = () =>
+  "there is nothing to save: to start this directory's servers at boot, type preforkd startup --install"
+const startOrReload = () =>
+  "type preforkd --daemon && preforkd reload, in the directory of preforkd.config.mjs, which preforkd migrate writes from pm2's file"
+
+const equivalents = new Map<string, Equivalent>(
+  Object.entries({
+    describe,
+    desc: describe,
+    show: describe,
+    info: describe,
+    delete: stop,
+    del: stop,
+    kill: [...stop, '--name', 'all'],
+    l: ['list'],
+    jlist: ['list', '--json'],
+    prettylist: ['list', '--json'],
+    save,
+    dump: save,
+    startOrReload,
+    startOrRestart: startOrReload,
+    startOrGracefulReload: startOrReload,
+    resurrect: () =>
+      'type preforkd start NAME for a stopped server, or preforkd --daemon in the directory of a configuration file; preforkd startup --install does that at boot',
+    scale: (name, count) =>
+      `set kids: ${/^\d+$/.test(count ?? '') ? count : 'N'} in the configuration and type preforkd reload ${name}, or type preforkd ctl resize ${count?.startsWith('-') ? '-1' : '+1'} --name ${name} for one kid until the next reload`,
+    flush: (name) =>
+      `a daemon rotates its log at 10 MB: to skip old lines, type preforkd logs --since 5m, or truncate the log file that preforkd describe ${name} names`,
+    reloadLogs: (name) => `type preforkd ctl reopen --name ${name}`,
+    pid: () => 'type preforkd list for the pids of parents, or preforkd ctl kids for those of kids',
+    reset: (name) =>
+      `the counters begin at zero with each parent: type preforkd ctl upgrade --name ${name}`,
+    update: (name) => `type preforkd ctl upgrade --name ${name}, for each server`,
+    sendSignal: () => 'type preforkd ctl signal KID SIGNAL; preforkd ctl kids lists the kids',
+    ping: () => 'there is no central daemon: type preforkd list',
+    unstartup: () =>
+      'type systemctl disable --now preforkd-NAME, with --user unless root has installed the unit',
+  } satisfies Record<string, Equivalent>),
+)
+
+/**
+ * Returns the arguments of the equivalent command, or a sentence that says what to type. Undefined
+ * if pm2 has no such command.
+ */
+export function translatePm2Command([command = '', ...args]: readonly string[]):
+  | string[]
+  | string
+  | undefined {
+  const equivalent = equivalents.get(command)
+  if (typeof equivalent !== 'function') return equivalent && [...equivalent, ...args]
+  const [name = 'NAME', value] = args
+  return `${command} is a command of pm2: ${equivalent(name, value)}`
+}
+
+/** What to use instead of a flag of `pm2 start` or `pm2 logs`. */
+export const pm2FlagHints: ReadonlyMap<string, string> = new Map([
+  ['--max-memory-restart', 'use --max-rss'],
+  ['--no-autorestart', 'use --auto-restart off --kids 1'],
+  ['--restart-delay', 'use --retry-start --retry-delay'],
+  ['--kill-timeout', 'use --stop-timeout'],
+  ['--listen-timeout', 'use --ready-timeout'],
+  ['--cron', 'use --schedule with --listen off for a job'],
+  ['--cron-restart', 'use --schedule with --listen off for a job'],
+  ['--cwd', 'use --chdir'],
+  ['--log', 'use --log-file'],
+  ['--output', 'use --log-file'],
+  ['--error', 'use --log-file'],
+  ['--env', 'set NODE_ENV in the shell, or use --env-file; preforkd migrate takes --env'],
+  ['--time', 'every log line has its time'],
+  ['--no-daemon', 'a server runs in the foreground unless you add --daemon'],
+  ['--nostream', 'logs follows only with -f'],
+  ['--err', 'use --level warn'],
+  ['--raw', 'use --json'],
+])
+
+/** Flags that an app is unlikely to have. pm2 takes its own flags after the file too. */
+const managerFlagPattern =
+  /^(-i|--(name|instances|kids|daemon|watch|max-memory-restart|cron-restart|no-autorestart))(?==|$)/
+
+/** Returns a warning if the arguments that the user typed after `app` seem meant for preforkd. */
+export function describeMisplacedFlags(app: string, args: readonly string[]): string | undefined {
+  const ownArgs = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
+  const flags = ownArgs.flatMap((arg) => managerFlagPattern.exec(arg)?.[0] ?? [])
+  if (flags.length === 0) return undefined
+  return `warning: the app gets ${flags.join(' and ')}, like everything after its file: flags for preforkd go first, as in preforkd --daemon --name NAME ${app}`
+}

@@ -1,0 +1,63 @@
+/** Recognizes a start that repeats that of a running server, as deploy scripts do. */
+
+import { createHash } from 'node:crypto'
+import { relative } from 'node:path'
+import { isSameFile } from '../common/directory.js'
+import { PreforkdError } from '../common/errors.js'
+import type { FoundServer } from '../features/admin/ctl/ctl-discovery.js'
+import type { OptionName } from '../options/registry.js'
+import type { StartIdentity } from '../parent/server/server-view.js'
+import type { Configuration } from './configuration.js'
+
+/** A blocked server must not delay every start for long. */
+const statusTimeoutMs = 3_000
+
+/**
+ * Equal for two starts with the same file, flags, `PREFORKD_*` variables and PORT. Of the file's
+ * content only the name, the app and the addresses count: after any other edit, the running server
+ * needs a reload, not a twin.
+ */
+export function identifyStart(configuration: Configuration, directory: string): StartIdentity {
+  const { given, options, origins, file, env, envFiles } = configuration
+  const typedOptions = Object.entries(given)
+    .filter(([name]) => ['flag', 'environment'].includes(origins.get(name as OptionName) ?? ''))
+    .sort(([one], [other]) => one.localeCompare(other))
+  const port = given.env?.PORT ?? env.PORT
+  const parts = [file, envFiles, typedOptions, port, options.name, options.serves, given.listen]
+  // The same directory may be reached through a symlink or not.
+  const text = JSON.stringify(parts, (_, value) =>
+    typeof value === 'string' && value.startsWith('/') ? relative(directory, value) : value,
+  )
+  return { directory, hash: createHash('sha256').update(text).digest('hex') }
+}
+
+/** Returns a sentence about this user's server that was started in the same way, if one runs. */
+export async function describeRunningCopy(
+  name: string,
+  start: StartIdentity,
+): Promise<string | undefined> {
+  const { findServers, isOwn } = await import('../features/admin/ctl/ctl-discovery.js')
+  const { found } = await findServers({ name }, statusTimeoutMs)
+  for (const server of found.filter(isOwn)) {
+    const { pid, phase, failing } = server.report
+    const isStopping = phase !== 'running' && phase !== 'parked' && phase !== 'new'
+    if (isStopping || !(await hasStart(server, start))) continue
+    const [label, selector] = name === '' ? ['this server', `--pid ${pid}`] : [name, name]
+    return `${label} (pid ${pid}${failing ? ', failing' : ''}); nothing was started: preforkd reload ${selector} applies changes, and another --name starts a second copy`
+  }
+  return undefined
+}
+
+async function hasStart({ control }: FoundServer, { directory, hash }: StartIdentity) {
+  try {
+    const { start } = await control.get<{ start?: StartIdentity }>('/configuration')
+    return (
+      start?.hash === hash &&
+      (start.directory === directory || isSameFile(start.directory, directory))
+    )
+  } catch (error) {
+    // It has just exited, or its release has no such route.
+    if (error instanceof PreforkdError) return false
+    throw error
+  }
+}

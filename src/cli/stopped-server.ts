@@ -1,0 +1,74 @@
+/** `preforkd start NAME` for a server that has no process left, neither its own nor a list's. */
+
+import { isSameFile, tryStat } from '../common/directory.js'
+import { UsageError } from '../common/errors.js'
+import { escapeInvisible } from '../parent/kids/sanitize.js'
+import { findConfigurationFile, readDefinedNames } from './configuration-file.js'
+import { launchDaemon } from './daemon/launch.js'
+import { daemonVariable } from './daemon/reports.js'
+import { type CommandRecord, pickServerVariables } from './state/command-record.js'
+import { findLogDestination } from './state/log-destination.js'
+import { readServerRecords, type ServerRecord } from './state/server-record.js'
+
+/** How to start it: by the configuration file in the working directory, or by its last command. */
+export type StoppedServer = 'single' | 'listed' | CommandRecord
+
+/** The last command of a daemon with this name that was started in `cwd`. */
+export function findLocalDaemon(name: string, cwd: string): CommandRecord | undefined {
+  // systemd would kill a daemon as soon as this command exits.
+  if (findLogDestination(process.pid, undefined).kind === 'journal') return undefined
+  const record = readRecords().find(
+    (each) => each.name === name && each.command && isSameFile(each.command.cwd, cwd),
+  )
+  return record?.isDaemon ? record.command : undefined
+}
+
+/** A daemon gets none: it is the result of a repeated command, and must not repeat it again. */
+function readRecords(): ServerRecord[] {
+  return process.env[daemonVariable] === undefined ? readServerRecords(process.env) : []
+}
+
+/** Returns undefined if no server of that name is known. @throws UsageError with what to type */
+export async function findStoppedServer(
+  name: string,
+  cwd: string,
+): Promise<StoppedServer | undefined> {
+  const file = findConfigurationFile(cwd)
+  const defined = file === undefined ? undefined : await readDefinedNames(file)
+  if (defined?.names.includes(name)) return defined.isList ? 'listed' : 'single'
+  const allRecords = readRecords()
+  const record = allRecords.find((each) => each.name === name)
+  if (record !== undefined) return commandOf(record)
+  if (name !== 'all') return undefined
+  const names = new Set(allRecords.flatMap((each) => each.name || []))
+  const known = names.size === 0 ? '' : ` (recent: ${[...names].slice(0, 10).join(', ')})`
+  throw new UsageError(
+    `there is no saved set of servers to start: type preforkd --daemon in the directory of a configuration file, or preforkd start NAME${escapeInvisible(known)}`,
+  )
+}
+
+function commandOf({ name, log, projects, command }: ServerRecord): CommandRecord {
+  if (log.kind !== 'journal' && command && tryStat(command.cwd)?.isDirectory()) return command
+  const advice =
+    log.kind === 'journal'
+      ? `type systemctl ${log.isUserUnit ? '--user ' : ''}start ${log.unit}`
+      : command
+        ? `its directory ${command.cwd} is gone, so repeat its command in the new one`
+        : `repeat its command in ${projects[0]?.path ?? 'its directory'}, such as preforkd --daemon`
+  throw new UsageError(`the server ${name} is stopped, and no running list has it: ${advice}`)
+}
+
+/** Runs the command again in the background. Resolves to the exit code. @throws PreforkdError */
+export function repeatCommand(
+  { cwd, args, variables }: CommandRecord,
+  callerEnv: NodeJS.ProcessEnv,
+): Promise<number> {
+  const env = { ...callerEnv }
+  for (const name of Object.keys(pickServerVariables(callerEnv))) delete env[name]
+  const { XDG_STATE_HOME: _, ...shownVariables } = variables
+  const assignments = Object.entries(shownVariables).map(([name, value]) => `${name}=${value}`)
+  const line = [...assignments, 'preforkd --daemon', ...args].join(' ')
+  const note = `repeating "${line}" in ${cwd}; other variables are not saved, and come from this shell`
+  process.stderr.write(`preforkd: ${escapeInvisible(note)}\n`)
+  return launchDaemon({ argv: args, env: { ...env, ...variables, PWD: cwd }, cwd })
+}

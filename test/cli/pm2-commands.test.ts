@@ -1,0 +1,57 @@
+/** The everyday commands of pm2: each works, or says in one line what to type. */
+
+import { test } from 'tap'
+import { parseFlags } from '../../src/cli/flags.js'
+import { normalizeArgs } from '../../src/cli/normalize-args.js'
+import { describeMisplacedFlags } from '../../src/cli/pm2-commands.js'
+
+const cwd = '/nonexistent'
+
+test('pm2 commands: those with an equivalent run it', async (t) => {
+  for (const [typed, expected] of [
+    ['delete api', 'ctl stop api'],
+    ['delete all', 'ctl stop all'],
+    ['describe api', 'ctl status --all api'],
+    ['show api', 'ctl status --all api'],
+    ['kill', 'ctl stop --name all'],
+    ['jlist', 'list --json'],
+    ['start -n api server.js', '--name api server.js'],
+  ] as const) {
+    t.strictSame(normalizeArgs(typed.split(' '), cwd), expected.split(' '), typed)
+  }
+})
+
+test('pm2 commands and flags: the others say in one line what to type', async (t) => {
+  for (const [typed, advice] of [
+    ['save', 'preforkd startup --install'],
+    ['resurrect', 'preforkd start NAME'],
+    ['scale api 4', 'set kids: 4 in the configuration and type preforkd reload api'],
+    ['scale api -2', 'preforkd ctl resize -1 --name api'],
+    ['flush api', 'preforkd describe api'],
+    ['startOrReload ecosystem.config.js', 'preforkd --daemon && preforkd reload'],
+    ['start --max-memory-restart 1G server.js', 'use --max-rss'],
+  ] as const) {
+    const error = t.throws(() => parseFlags(normalizeArgs(typed.split(' '), cwd))) as Error
+    t.match(error.message, advice)
+    t.notMatch(error.message, '\n')
+  }
+})
+
+test('pm2 commands: a program or an installed command of that name still runs', async (t) => {
+  const directory = t.testdir({ 'save.js': '', kill: { 'index.js': '' } })
+  for (const word of ['save', 'kill']) t.strictSame(normalizeArgs([word], directory), [word])
+  const expand = () => ({ flags: [], words: ['/bin/show.js'] })
+  t.strictSame(normalizeArgs(['show'], cwd, expand), ['/bin/show.js'])
+})
+
+test('describeMisplacedFlags: names the flags of a process manager before any --', async (t) => {
+  for (const [args, expected] of [
+    ['--name api -i 1', '--name and -i'],
+    ['--port 1 --instances=2', '--instances'],
+    ['--namespace a -in --port 1', undefined],
+    ['-- --name api', undefined],
+  ] as const) {
+    const warning = describeMisplacedFlags('app.js', args.split(' '))
+    t.equal(warning && /the app gets (.*?),/.exec(warning)?.[1], expected, args)
+  }
+})

@@ -1,0 +1,64 @@
+/** A user of pm2 starts servers twice, stops and starts them by name, and addresses them all. */
+
+import t from 'tap'
+import { freePort } from '../harness/addresses.js'
+import { Account, pidIn } from './account.js'
+
+const webSource = `require('node:http')
+  .createServer((_, response) => response.end(process.env.NODE_ENV))
+  .listen(process.env.PORT, '127.0.0.1')`
+const jobSource = 'setInterval(() => {}, 1000)'
+
+const namesIn = (json: string) => (JSON.parse(json) as { name: string }[]).map(({ name }) => name)
+
+t.test('a named daemon runs once for each port, and start NAME brings it back', async (t) => {
+  const account = new Account(t, { 'web.js': webSource })
+  const [port, otherPort] = [await freePort(), await freePort()]
+  const env = { PORT: `${port}`, NODE_ENV: 'first' }
+  const args = ['-d', '--name', 'web', '--kids', '1', 'web.js']
+  const pid = pidIn(await account.output(args, { env }))
+  const repeated = await account.run(['start', '-i', '1', '-n', 'web', '-d', './web.js'], { env })
+  t.equal(repeated.exit, 0)
+  t.match(
+    repeated.stderr,
+    `already running: web (pid ${pid}); nothing was started: preforkd reload`,
+  )
+  t.match(await account.output(['start', 'web']), /^already running/, 'and web.js is not run')
+
+  await account.output(['stop', 'web'])
+  await account.output(['start', 'web'], { cwd: '/', env: { PORT: '1' } })
+  const response = await fetch(`http://127.0.0.1:${port}`, { headers: { connection: 'close' } })
+  t.equal(await response.text(), 'first', 'it has its directory, PORT and NODE_ENV again')
+
+  const second = await account.run([...args, '--name', 'x'], { env: { PORT: `${otherPort}` } })
+  t.match(second, { exit: 0, stdout: /^web: ready/, stderr: /the app gets --name/ })
+  t.strictSame(namesIn(await account.output(['list', '--json'])), ['web', 'web'])
+  await account.output(['kill'])
+  await account.waitUntilEmpty()
+  t.match(await account.run(['start', 'all']), { exit: 2, stderr: /start NAME \(recent: web\)/ })
+})
+
+t.test('all means every server of the user, unless one has that name', async (t) => {
+  const job = (name: string) => ({ name, app: 'job.js', listen: 'off' })
+  const account = new Account(t, {
+    'job.js': jobSource,
+    'preforkd.config.json': JSON.stringify([job('a'), job('b')]),
+    'single/job.js': jobSource,
+    'single/preforkd.config.json': JSON.stringify(job('all')),
+  })
+  await account.output(['-d'])
+  await account.output(['-d', '--no-config', '--name', 'c', '--listen', 'off', 'job.js'])
+  const single = { cwd: `${account.project}/single` }
+  await account.output(['start', '-d', 'all'], single)
+  await account.output(['ctl', 'upgrade', '--name', 'all'])
+  t.match(await account.output(['stop', 'all']), /^stopped \(server all, [^\n]*\n$/)
+
+  const reloaded = await account.output(['reload', 'all'])
+  t.strictSame(reloaded.match(/(?<=reloaded \(server )\w/g)?.sort(), ['a', 'b', 'c'])
+  await account.output(['stop', 'all'])
+  await account.waitUntilEmpty()
+  t.match(await account.output(['start', 'b'], { cwd: '/' }), /^b: ready/)
+  t.match(await account.run(['list']), { stdout: / b /, stderr: /not running: a \(stopped\)/ })
+  await account.output(['delete', 'b'])
+  await account.waitUntilEmpty()
+})
