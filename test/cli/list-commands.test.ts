@@ -55,7 +55,7 @@ test('list commands: a server is stopped, shown and started again by its name', 
   await user.run('stop')
   t.equal(await list.end(t), 0)
 
-  t.match((await user.run('start a -d', 2)).stderr, /as in preforkd start --daemon a\n$/)
+  t.match((await user.run('start a --kids 1', 2)).stderr, /as in preforkd start --daemon a\n$/)
   const onlyA = user.start('start a')
   await onlyA.logged(/^up: a$/)
   t.match(await user.list(), { a: { phase: 'running' }, b: { phase: 'stopped' } })

@@ -166,7 +166,10 @@ test('list: has a row for each server, with its last crash shortened', async (t)
     crashes: { count: 2, afterStart: 1, last: { at: now, how: 'badly', message } },
   })
   t.equal(rowOf({ name: '', url: '' }), '100 - running 60s 1 1 no clients - - 0 0% 60M - Running')
-  t.equal(rowOf(crashed('')), `100 shop running 60s 1 1 tcp://h:1 2 ${time} ended badly 1 0% 60M`)
+  t.equal(
+    rowOf(crashed('')),
+    `100 shop running 60s 1 1 tcp://h:1 2 ${time} ended badly 1 0% 60M - Running`,
+  )
   t.match(rowOf(crashed('x'.repeat(60))), / x{60} 1 /)
   t.match(rowOf(crashed('x'.repeat(61))), / x{60}\.\.\. 1 /)
 })

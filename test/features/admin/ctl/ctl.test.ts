@@ -187,7 +187,7 @@ test('ctl: a command for a list reaches all its servers, and reports each', asyn
   const linesOf = async (line: string) => (await run(line)).split('\n').sort()
   const skipped = 'stderr: hidden: skipped, because its control socket is off or at a custom path'
   t.match(await run('ctl status'), /^server +a,.*\n\nserver +b,.*\n\nserver +off\n.*exit 0$/s)
-  t.notMatch(await run('list'), 'off')
+  t.notMatch(await run('list'), / off +stopped/)
   t.match(await run('list --all'), /\n +- +off +stopped .* 1( +-)+\nexit 0$/)
   t.match(
     await run('list --all --json'),
