@@ -109,6 +109,7 @@ export const longTests = [
   'test/cli/list-commands.test.ts',
   'test/cli/update-env.test.ts',
   'test/cli/restarts.test.ts',
+  'test/cli/schedule.test.ts',
   'test/cli/kill-children.test.ts',
   'test/cli/slow-starts.test.ts',
   // Sandboxes, restricted hosts, other platforms and proxies.

@@ -89,7 +89,12 @@ export async function readConfiguration(
     throw new UsageError(`configuration file ${previousFile} was removed after the server started`)
   }
   const fromFile = file === undefined ? [] : await loadConfigurationFile(file, only)
-  const platformTexts = new Map(env.WEB_CONCURRENCY ? [['kids', env.WEB_CONCURRENCY]] : [])
+  const isScheduled = [...fromFlags, ...variables, ...fromFile].some(
+    ([name]) => name === 'schedule',
+  )
+  const platformTexts = new Map(
+    env.WEB_CONCURRENCY && !isScheduled ? [['kids', env.WEB_CONCURRENCY]] : [],
+  )
   const sources: [OptionOrigin, Iterable<[OptionName, unknown]>][] = [
     ['flag', fromFlags],
     ['environment', variables],

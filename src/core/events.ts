@@ -118,6 +118,8 @@ export type Event =
   | { type: 'hurry' }
   /** A reload failed, and new kids of the old generation would load the rejected code too. */
   | { type: 'freeze'; thawsOnStart?: boolean }
+  /** Starts a run of a scheduled job. */
+  | { type: 'run' }
   /** Adds or removes one kid. */
   | { type: 'resize'; by: 1 | -1 }
   /** Drains all kids, but keeps the listeners open for a later reload. */

@@ -39,6 +39,7 @@ import { assignConnections } from './orders/choose.js'
 import { cancelOrder, giveOrder, unansweredAtListener } from './orders/orders.js'
 import { giveStandingOrders, standingCountForIdleKid } from './orders/standing-orders.js'
 import { freezePool, isFrozenUntilReload } from './pool/freeze.js'
+import { beginRun, reloadBetweenRuns, superviseRun } from './pool/scheduled-runs.js'
 import { resizePoolByOne, sizeAndShed } from './pool/sizing.js'
 import {
   abortCanary,
@@ -155,7 +156,9 @@ const eventHandlers: {
   turnAway({ state, effects }, { listener, count }) {
     if (getListener(state, listener).open) effects.push({ type: 'turnAway', listener, count })
   },
-  reload: onReload,
+  reload: (step, event) =>
+    event.settings.isScheduled ? reloadBetweenRuns(step, event.settings) : onReload(step, event),
+  run: beginRun,
   traffic({ state: { traffic } }, { lastAt, responses }) {
     traffic.lastAt = Math.max(traffic.lastAt, lastAt)
     traffic.responses = responses
@@ -238,6 +241,7 @@ function runTurn(step: Step, depths: readonly number[]): void {
   if (state.phase === 'running' || state.phase === 'draining') {
     const unservedCounts = dispatchAll(step, depths)
     if (state.phase === 'draining') continueDrain(step, depths)
+    else if (state.settings.isScheduled) superviseRun(step)
     else sizeAndShed(step, depths, unservedCounts)
   }
   if (census(step).parked > 0) manageParkedConnections(step)

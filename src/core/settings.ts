@@ -46,6 +46,8 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: OffAsInfinity<Option
   retriesStart: boolean
   /** False with `listen: 'off'`. */
   hasClients: boolean
+  /** Whether the only kids are those of scheduled runs: see scheduled-runs.ts. */
+  isScheduled: boolean
   /**
    * Whether the user set acceptTimeout and hangTimeout. If not, their effect depends on the kid's
    * slots: see timeouts.ts.

@@ -24,9 +24,10 @@ type KidProgress = 'stage' | 'since' | 'upAt' | 'replaceReason' | 'deadline' | '
 type KidCapacity = 'slots' | 'readySlots' | 'fullAt' | 'canOvercommit' | 'listensAt'
 type KidWork = 'order' | 'held' | 'holds' | 'parked' | 'waiting' | 'queued' | 'overload'
 type KidLiveness = 'lastStatusAt' | 'ping' | 'inspectedAt'
+type KidExit = 'isExitExpected' | 'announcedLeaving'
 
 export interface KidView
-  extends ViewOf<Kid, KidIdentity | KidProgress | KidCapacity | KidWork | KidLiveness> {
+  extends ViewOf<Kid, KidIdentity | KidProgress | KidCapacity | KidWork | KidLiveness | KidExit> {
   /** Set once the kid's program has called `cluster.fork()`. */
   readonly unit: ViewOf<Unit, 'hasStarted'> | undefined
 }

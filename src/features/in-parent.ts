@@ -21,6 +21,7 @@ import { ServerMessages } from './messages/in-parent.js'
 import { KidMetrics } from './metrics/in-parent.js'
 import { Timings } from './metrics/timings.js'
 import { runPrograms } from './programs/in-parent.js'
+import { Schedule } from './schedule/in-parent.js'
 import { trackRequests } from './scoreboard/in-parent.js'
 import { configuredHooks } from './service/hooks.js'
 import { kidShutdown } from './service/kid-shutdown.js'
@@ -53,8 +54,10 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
   const overloadLog = new OverloadLog(server, () => timings.allWaits())
   const listenerGuard = guardListeners(server)
   const memory = limitMemory(server)
+  const schedule = new Schedule(server)
   const admin = adminInterface(server, {
-    sources: [messages, scoreboard.figures, timings, memory],
+    sources: [messages, scoreboard.figures, timings, memory, schedule],
+    runNow: () => schedule.runNow(),
     requests: scoreboard.figures,
     inspections: stacks.inspections,
     loggedOverload: () => overloadLog.loggedEpisode,
@@ -80,6 +83,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
     restoreSocketFiles(server),
     memory,
     activity,
+    schedule,
     warnAboutPreload(server),
     kidShutdown(server),
     configuredHooks(server),
@@ -97,7 +101,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
     accessLog,
     messaging: messages,
   })
-  return { admin, messages }
+  return { admin, messages, schedule }
 }
 
 function createServer(

@@ -81,10 +81,14 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
       ? resolvedOptions.drainGrace
       : defaultDrainGrace(resolvedOptions),
     hooks,
+    ...(resolvedOptions.schedule !== undefined && scheduledPool),
   }
   // Do not freeze the logger, which belongs to the caller.
   return Object.freeze({ ...deepFreeze({ ...options, log: undefined }), log: options.log })
 }
+
+/** A scheduled job has no kid between its runs, and the kid of a run is not replaced. */
+const scheduledPool = { fixed: false, startKids: 0, minSpare: 0, autoRestart: 'off' } as const
 
 /** Validates each explicitly set option on its own. */
 function readExplicitOptions(input: object): OptionValues {

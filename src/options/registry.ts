@@ -20,6 +20,7 @@ import { processOptionDefinitions } from './definitions/processes.js'
 import { programOptionDefinitions } from './definitions/programs.js'
 import { proxyOptionDefinitions } from './definitions/proxy-protocol.js'
 import { autoRestartRule, restartOptionDefinitions } from './definitions/restarts.js'
+import { scheduleOptionDefinitions, scheduleRule } from './definitions/schedule.js'
 import { serviceOptionDefinitions } from './definitions/service.js'
 import { servingOptionDefinitions } from './definitions/serving.js'
 import { slowRequestOptionDefinitions } from './definitions/slow-requests.js'
@@ -39,6 +40,7 @@ type RowsOfGroups = typeof servingOptionDefinitions &
   typeof logOptionDefinitions &
   typeof deployOptionDefinitions &
   typeof restartOptionDefinitions &
+  typeof scheduleOptionDefinitions &
   typeof hookOptionDefinitions &
   typeof serviceOptionDefinitions &
   typeof logFileOptionDefinitions &
@@ -75,6 +77,7 @@ const optionGroups: readonly OptionGroup[] = [
   { rows: logOptionDefinitions },
   { rows: deployOptionDefinitions, after: 'reloadStep', rules: [canaryRule] },
   { rows: restartOptionDefinitions, after: 'warmupDelay', rules: [autoRestartRule] },
+  { rows: scheduleOptionDefinitions, after: 'autoRestart', rules: [scheduleRule] },
   { rows: hookOptionDefinitions },
   { rows: serviceOptionDefinitions, after: 'chdir' },
   { rows: logFileOptionDefinitions, after: 'logLevel' },

@@ -30,6 +30,7 @@ const actions: Readonly<
   quit: (scenario) => scenario.stop(false),
   reload: (scenario) => scenario.dispatch({ type: 'reload', settings: scenario.state.settings }),
   resize: (scenario, [by]) => scenario.dispatch({ type: 'resize', by: Number(by) as 1 | -1 }),
+  run: (scenario) => scenario.dispatch({ type: 'run' }),
   park: (scenario) => scenario.dispatch({ type: 'park' }),
   readable: (scenario) => scenario.dispatch({ type: 'readable', listener: 0 }),
   turnAway: (scenario, [count]) =>

@@ -150,6 +150,8 @@ function startIfDue(step: Step, primary: Kid, unit: Unit): void {
 }
 
 function replaceIfDue(step: Step, primary: Kid, unit: Unit): void {
+  // The workers of a job end one by one, and its run goes on.
+  if (step.state.settings.isScheduled) return
   // Other kids drain exactly at their connection limit. A unit waits for its successor.
   if (isNearConnectionLimit(primary)) markForReplacement(primary, 'maxConnections of its unit')
   if (primary.replaceReason !== '') return

@@ -59,6 +59,8 @@ export function createControlRoutes(
       await conflictOnFailure(() => service.reloadWithEnvironment(variables, mode))
       return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
     },
+    // Responds when the run has started.
+    '/run': () => conflictOnFailure(async () => inputs.runNow()),
     '/promote': () => conflictOnFailure(() => server.promote()),
     '/rollback': async () => ({
       body: { ok: true, ...(await conflictOnFailure(() => target().rollback())) },

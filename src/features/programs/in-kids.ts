@@ -31,7 +31,9 @@ export function attach(kid: KidProcess): KidFeature {
   // A program whose event loop empties before it listens has failed. The command pipe would hide
   // that by keeping the loop alive.
   kid.loop.commands.unref()
-  const stopReportingFailures = isWorker ? () => {} : reportStartupFailures(program)
+  // A scheduled job has no startup: whatever ends it is the result of its run.
+  const hasStartup = !isWorker && inheritance.settings.schedule === undefined
+  const stopReportingFailures = hasStartup ? reportStartupFailures(program) : () => {}
   const { listeners } = inheritance
   // `DynamicListeners` empties the list.
   const inheritedListeners = [...listeners]

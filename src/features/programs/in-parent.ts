@@ -59,8 +59,9 @@ function openProgramListeners(
   }
   return {
     check(options) {
-      const { serves, listen } = options
-      if (serves.kind !== 'app' || listen.length > 0) return []
+      const { serves, listen, schedule } = options
+      // Without this, a scheduled job's missing file would show only at its first run.
+      if (serves.kind !== 'app' || (listen.length > 0 && schedule === undefined)) return []
       const flags = nodeFlags(options).map(({ name }) => name)
       const problem = checkProgramFile(serves.path, flags)
       if (problem !== undefined) throw new KidError(problem)

@@ -41,7 +41,8 @@ export function kidShutdown(server: ServerView): ParentFeature {
     /** Exit code 125 means that any other kid would fail in the same way. */
     ended(kid, { code }) {
       requests.delete(kid)
-      if (code !== exitCodes.doNotRestart) return
+      // A run is never restarted, and its failure must not end the schedule.
+      if (code !== exitCodes.doNotRestart || server.options.schedule !== undefined) return
       // No client can have influenced a kid that was never up, so its exit code can be trusted.
       const wasUp = server.parent?.state.kids.get(kid)?.slots !== 0
       if (wasUp && !kidsMayStop(server.options)) return

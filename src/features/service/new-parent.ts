@@ -54,6 +54,7 @@ export class NewParent {
     firstKid: number,
     workers: number,
     fileTrust?: FileTrustRecord,
+    schedule?: object,
   ) {
     const [answerFd, theirAnswerFd] = openSocketPair()
     let sockets: readonly [number, number] | undefined
@@ -65,6 +66,7 @@ export class NewParent {
         firstKid,
         workers,
         fileTrust,
+        schedule,
       )
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
       this.#process = startProcess(node, [...flags, script, ...process.argv.slice(2)], {

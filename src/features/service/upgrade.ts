@@ -43,6 +43,7 @@ export interface HandoverParts {
     /** Calls `ready` when the new parent is about to start its kids. Never rejects. */
     sendToNewParent(socket: Duplex, ready: () => Promise<void>): Promise<void>
   }
+  readonly schedule: { readonly handover: object | undefined }
 }
 
 /**
@@ -141,6 +142,7 @@ export class Upgrade {
     }
     server.log.info('upgrade: starting a new parent')
     await server.prepareUpgrade()
+    if (isStopping(server.state)) throw new Error('this server was stopped in the meantime')
     pidFile?.handOver()
     const { nextKid = 1 } = server.parent?.state.numbers ?? {}
     // These two variables name this process. Without them the new parent takes over the watchdog,
@@ -157,7 +159,7 @@ export class Upgrade {
     // If our workers exit first, waiting for as many new ones would only hold up the clients.
     const workers = isInPlace ? 0 : this.#countWorkers()
     const firstKid = nextKid + reservedKidNumbers
-    const { admin, messages } = this.#parts
+    const { admin, messages, schedule } = this.#parts
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
     const newParent = new NewParent(
       command,
@@ -166,6 +168,7 @@ export class Upgrade {
       firstKid,
       workers,
       server.fileTrust.record,
+      schedule.handover,
     )
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options

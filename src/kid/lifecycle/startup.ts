@@ -46,7 +46,9 @@ export async function runKid(
 ): Promise<void> {
   try {
     const kid = await createKid(available, load)
-    startServing(kid).catch(exitWithStartupError)
+    const started = startServing(kid).catch(exitWithStartupError)
+    // A scheduled job may do all its work while it loads, so its kid is up before that.
+    if (kid.inheritance.settings.schedule !== undefined) await started
   } catch (error) {
     exitWithStartupError(error)
   }

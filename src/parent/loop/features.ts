@@ -36,6 +36,8 @@ export interface Handover {
   readonly firstKid: number
   /** How many listening workers the old parent's unit has; 0 if none or unknown. */
   readonly workers: number
+  /** The state of features/schedule, if the old parent has a schedule. */
+  readonly schedule?: unknown
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claim(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */

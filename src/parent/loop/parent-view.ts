@@ -16,6 +16,7 @@ export type FeatureEvent = Extract<
       | 'broke'
       | 'recycle'
       | 'crowded'
+      | 'run'
       | 'inspected'
       | 'meddled'
       | 'listens'

@@ -33,6 +33,7 @@ export function buildCoreSettings(options: Options, listeners: readonly Listener
     startsAlone,
     retriesStart: options.retryStart === 'on',
     hasClients: hasClients(options),
+    isScheduled: options.schedule !== undefined,
     hasExplicitAcceptTimeout: options.given.includes('acceptTimeout'),
     hasExplicitHangTimeout: options.given.includes('hangTimeout'),
     hasExplicitDrainGrace: options.given.includes('drainGrace'),

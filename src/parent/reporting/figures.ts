@@ -31,6 +31,30 @@ export interface ServerFigures {
   readonly messages?: ChannelTraffic | undefined
   /** Undefined if the kids do not record requests. */
   readonly requests?: DetailedRequestsReport | undefined
+  /** Only with the `schedule` option. */
+  readonly schedule?: ScheduleReport | undefined
+}
+
+/** The runs of a scheduled job. Times are epoch milliseconds. */
+export interface ScheduleReport {
+  readonly expression: string
+  /** Undefined for the parent's local time. */
+  readonly timeZone: string | undefined
+  /** Undefined if the schedule has no further time. */
+  readonly nextAt: number | undefined
+  /** Undefined between two runs. */
+  readonly runningSince: number | undefined
+  /** The last run that has ended. */
+  readonly lastRun: RunResult | undefined
+}
+
+export interface RunResult {
+  readonly startedAt: number
+  readonly durationMs: number
+  /** A run is `interrupted` if a stop, a limit or an operator has ended it. */
+  readonly outcome: 'ok' | 'failed' | 'interrupted'
+  readonly code: number | null
+  readonly signal: string | null
 }
 
 export interface KidFigures {

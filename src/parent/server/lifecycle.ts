@@ -298,6 +298,8 @@ export class ServerLifecycle {
     for (const feature of this.features.hooks) feature.begin?.()
     parent.start()
     if (this.options.startKids === 0) this.ready.settle()
+    // No run is part of the start, so no exit needs to be held back for its error.
+    if (this.options.schedule !== undefined) this.deaths.onUp()
     if (this.#stage !== 'starting') this.#stopParent(parent, this.#stage === 'draining')
     await pTimeout(this.ready.promise, {
       // An app has no readyTimeout by default, but in an upgrade the old parent may impose one.

@@ -53,6 +53,7 @@ export function resolveCanaryCheck(options: Options, mode: ReloadMode, state: St
   }
   const durationMs = mode.canary === undefined ? options.canary : requestedCanary
   if (durationMs !== undefined) return { durationMs }
+  if (options.schedule !== undefined) return { whyNot: 'a scheduled job uses it at its next run' }
   if (options.reloadCheck === 'off') return { whyNot: 'reloadCheck is off' }
   return hasClients(options) ? { durationMs: 0 } : { whyNot: 'listen is off' }
 }

@@ -23,6 +23,7 @@ export function emptyInputs(): { -readonly [Key in keyof AdminInputs]: AdminInpu
     readMemoryLimit: () => undefined,
     appMetrics: async () => '',
     reloadWarnings: () => undefined,
+    runNow: () => {},
     inspections: new Map(),
   }
 }

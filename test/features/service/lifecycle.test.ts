@@ -49,7 +49,11 @@ function createService(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
   const stopServer = server.hold('closed')
   server.closed = server.results.closed as Promise<void>
   const configuration = { read: async () => server.options }
-  const parts = { admin: undefined, messages: { sendToNewParent: async () => {} } }
+  const parts = {
+    admin: undefined,
+    messages: { sendToNewParent: async () => {} },
+    schedule: { handover: undefined },
+  }
   const source = { files: () => [directory], originOf: (name: string) => `--${name}` }
   const service = new Service(server.server, parts, () => configuration.read(), source, {})
   /** The first words of the notifications since the last call. */

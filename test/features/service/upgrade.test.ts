@@ -147,6 +147,7 @@ function createUpgrade(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
     server.server,
     {
       admin: { handoverListeners: [], handOver: recorder('hand over admin') },
+      schedule: { handover: undefined },
       messages: {
         async sendToNewParent(socket, beforeKids) {
           t.teardown(() => socket.destroy())

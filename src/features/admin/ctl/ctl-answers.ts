@@ -100,6 +100,9 @@ const serverStatus = object({
   release: optional(object()),
   machine: optional(object({ memory: optional(object()) })),
   messages: traffic,
+  schedule: optional(
+    object({ nextAt: optional(number), lastRun: optional(object({ startedAt: number })) }),
+  ),
 })
 
 const listStatus = object({

@@ -130,8 +130,7 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
       write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
     return control.events(`?after=0${kindsQuery}`, onEvent, signal)
   },
-  // A server with a control socket is running. For the others, see ctl-lists.ts.
-  start: async ({ json, write }) => write(json ? '{"ok":true}\n' : 'already running\n'),
+  start: runStart,
   reload: runReload,
   restart: runReload,
   promote: postCommand('/promote', 'promoted', true),
@@ -154,6 +153,15 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
   resume: postCommand('/resume', 'resumed', true),
   reopen: postCommand('/reopen', 'reopened'),
   'log-level': postCommand((context) => `/log-level?level=${encodedArg(context)}`, 'changed'),
+}
+
+/** A server with a control socket is running. For the others, see ctl-lists.ts. */
+async function runStart(context: CommandContext): Promise<void> {
+  const { schedule } = await context.control.get<ServerReport>('/status')
+  if (schedule !== undefined && schedule.runningSince === undefined) {
+    return postCommand('/run', 'run started; preforkd list shows its result')(context)
+  }
+  context.write(context.json ? '{"ok":true}\n' : 'already running\n')
 }
 
 function hasKeywordArg({ args }: CommandContext, allowedKeyword: string): boolean {

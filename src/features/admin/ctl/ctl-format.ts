@@ -56,11 +56,11 @@ export function pluralize(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
-/** Formats a timestamp as local time, with the date if it is 12 hours old or more. */
+/** Formats a timestamp as local time, with the date if it is 12 hours away or more. */
 export function formatTimestamp(at: number, now = Date.now()): string {
   const iso = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString()
   const time = iso.slice(11, 19)
-  return now - at < 43_200_000 ? time : `${iso.slice(0, 10)} ${time}`
+  return Math.abs(now - at) < 43_200_000 ? time : `${iso.slice(0, 10)} ${time}`
 }
 
 /** The note that `status` and `top` show while kids serve the newest request first. */

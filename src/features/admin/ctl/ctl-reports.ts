@@ -27,6 +27,7 @@ import {
   newestFirstNote,
   pluralize,
 } from './ctl-format.js'
+import { lastRunText, nextRunText, scheduleLines } from './schedule-text.js'
 
 /** One event from the /events stream. */
 export interface EventReport {
@@ -59,6 +60,7 @@ export function serverText(report: ServerReport, isBrief = false): string {
     ['server', `${name && `${name}, `}${url || 'no clients'}, pid ${pid}`],
     ...healthLines,
     ...findings.map(({ text }): StatusLine => ['trouble', text]),
+    ...scheduleLines(report.schedule, now),
     ...releaseLines(report.release, Boolean(report.canary)),
     ...canaryLines(report),
     ...trafficLines(report),
@@ -373,7 +375,8 @@ export function optionsText(options: readonly OptionReport[]): string {
  */
 export function countRestarts(report: ServerReport, members: readonly MemberReport[]): number {
   const member = members.find(({ pid }) => pid === report.pid)
-  return report.reloadsDone + (report.crashes?.afterStart ?? 0) + (member?.restarts ?? 0)
+  const replacedCount = report.schedule === undefined ? (report.crashes?.afterStart ?? 0) : 0
+  return report.reloadsDone + replacedCount + (member?.restarts ?? 0)
 }
 
 /**
@@ -387,6 +390,12 @@ export function serversText(
   type Row = ServerReport | MemberReport
   const ifRunning = (text: (report: ServerReport) => string) => (row: Row) =>
     'phase' in row ? text(row) : '-'
+  const ifScheduled = (text: typeof lastRunText) =>
+    ifRunning(({ schedule, now }) => (schedule === undefined ? '-' : text(schedule, now)))
+  const scheduleColumns = [
+    { title: 'last run', text: ifScheduled(lastRunText) },
+    { title: 'next run', text: ifScheduled(nextRunText) },
+  ]
   return formatTable<Row>(
     [
       { title: 'pid', right, text: ifRunning(({ pid }) => `${pid}`) },
@@ -422,6 +431,7 @@ export function serversText(
         text: ifRunning(({ requests }) => (requests ? formatRate(requests.perSecond) : '-')),
       },
       { title: 'health', text: ifRunning((row) => assessHealth(row).title) },
+      ...(reports.some(({ schedule }) => schedule !== undefined) ? scheduleColumns : []),
     ],
     [...reports, ...members.filter(({ pid }) => pid === undefined)],
   )

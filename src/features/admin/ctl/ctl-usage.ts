@@ -48,7 +48,7 @@ export const commandUsages = {
   options: ['', 'List the effective options and the source of each.'],
   open: ['', 'Print the URL of the status page, and open it in a browser if possible.'],
   events: ['[KIND ...]', 'Print recent events, then follow new ones until Ctrl-C.'],
-  start: ['', 'Start a stopped server of a running list.'],
+  start: ['', 'Start a stopped server of a running list, or run a scheduled job now.'],
   reload: ['', 'Reread the configuration and replace all kids with zero downtime.'],
   restart: ['', 'Reload. The environment stays the same, unless you add --update-env.'],
   promote: ['', 'End the running canary early and complete its reload.'],

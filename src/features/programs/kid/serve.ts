@@ -98,7 +98,7 @@ export class App {
     // Older parents do not send this option.
     if (this.#settings.waitForWork !== 'off')
       this.#pendingWork = new PendingWork(ownKid, this.#ports)
-    this.#isConnectPending = this.#hasClients ? undefined : watchConnects()
+    this.#isConnectPending = this.#hasClients || this.#isScheduled ? undefined : watchConnects()
     // Any number of connections may be waiting for the next `listen()`.
     this.#events.setMaxListeners(0)
     const isWorker = this.#settings.primaryPid !== undefined
@@ -153,6 +153,8 @@ export class App {
       // The unit as a whole waits for the ports and for 'ready'.
       await this.#worker.loaded(() => this.#serverByListener.size > 0)
       this.#events.emit('ready')
+    } else if (this.#isScheduled) {
+      startJob = exitWhenIdle(this.#kid, false, () => false)
     } else if (!this.#hasClients) {
       await importProgram(process.argv[1] ?? '', this.#kid.load)
       // Under plain node, the workers that a primary has forked would keep it alive.
@@ -195,6 +197,11 @@ export class App {
   /** A program without clients is up as soon as its module has been evaluated. */
   get #hasClients(): boolean {
     return this.#settings.hasClients !== false
+  }
+
+  /** A scheduled job is up before it runs, and exits as it would under `node`. */
+  get #isScheduled(): boolean {
+    return this.#settings.schedule !== undefined
   }
 
   /** Warns once that a program without clients listens after all. */
@@ -376,7 +383,8 @@ export class App {
     // As under `node`, a process of a unit exits when its event loop is empty. The IPC channel
     // keeps a worker alive. A job is kept alive so that it does not run again.
     const { commands } = this.#kid.loop
-    if (this.#hasForked && (this.#serverByListener.size > 0 || !this.#hasClients)) commands.ref()
+    const wouldRunAgain = !this.#hasClients && !this.#isScheduled
+    if (this.#hasForked && (this.#serverByListener.size > 0 || wouldRunAgain)) commands.ref()
     else commands.unref()
   }
 

@@ -42,6 +42,8 @@ interface EncodedHandover {
   readonly workers?: number
   /** Missing in earlier releases. The new parent then loads files as it would at startup. */
   readonly fileTrust?: FileTrustRecord | undefined
+  /** The state of features/schedule. Missing without a schedule. */
+  readonly schedule?: object | undefined
 }
 
 /** The decoded handover. */
@@ -55,6 +57,7 @@ interface DecodedHandover {
   readonly firstKid?: number | undefined
   readonly workers?: number
   readonly fileTrust?: FileTrustRecord | undefined
+  readonly schedule?: object | undefined
 }
 
 /**
@@ -67,6 +70,7 @@ export function encodeHandover(
   firstKid: number,
   workers: number,
   fileTrust?: FileTrustRecord,
+  schedule?: object,
 ): { fds: number[]; env: Record<string, string> } {
   const fds = [...left.map(({ listener }) => listener.fd), answerFd]
   const handover: EncodedHandover = {
@@ -76,6 +80,7 @@ export function encodeHandover(
     firstKid,
     workers,
     fileTrust,
+    schedule,
   }
   // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
   const text = JSON.stringify(handover, (_, value: unknown) =>
@@ -106,8 +111,8 @@ export function decodeHandover(text: string): DecodedHandover {
           return { key, listener: { ...listener, fd: firstInheritedFd + i } }
         })
         const socketFd = inodes && answerFd + 1
-        const { fileTrust } = handover
-        return { left: listeners, answerFd, socketFd, firstKid, workers, fileTrust }
+        const { fileTrust, schedule } = handover
+        return { left: listeners, answerFd, socketFd, firstKid, workers, fileTrust, schedule }
       }
     }
   } catch {

@@ -21,6 +21,7 @@ export class Handover implements Left {
   /** The number for this parent's first kid. */
   readonly firstKid: number
   readonly workers: number
+  readonly schedule: object | undefined
   readonly #answerFd: number
   #socketFd: number | undefined
   #unclaimedListeners: readonly KeyedListener[]
@@ -37,7 +38,9 @@ export class Handover implements Left {
     socketFd?: number,
     firstKid = 1,
     workers = 0,
+    schedule?: object,
   ) {
+    this.schedule = schedule
     this.workers = workers
     this.firstKid = firstKid
     this.#unclaimedListeners = left
@@ -55,14 +58,14 @@ export class Handover implements Left {
     const text = env[handoverVariable]
     delete env[handoverVariable]
     if (text === undefined) return undefined
-    const { left, answerFd, socketFd, refusal, firstKid, workers } = decodeHandover(text)
+    const { left, answerFd, socketFd, refusal, firstKid, workers, schedule } = decodeHandover(text)
     if (refusal !== undefined) {
       write(answerFd, Buffer.from(refusal))
       throw new UsageError(refusal)
     }
     const fds = [...left.map(({ listener }) => listener.fd), answerFd, socketFd ?? answerFd]
     for (const fd of fds) setCloseOnExec(fd)
-    return new Handover(left, answerFd, socketFd, firstKid, workers)
+    return new Handover(left, answerFd, socketFd, firstKid, workers, schedule)
   }
 
   /**
