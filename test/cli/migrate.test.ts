@@ -77,3 +77,28 @@ test('migrate: the result loads the env file that the ecosystem file loaded', as
   t.equal(await fetchBody(run.address()), 'hello, second')
   await run.stop(t)
 })
+
+test('migrate: an env file that overrides another one still does, also after a reload', async (t) => {
+  const cwd = shortTempDirectory(t)
+  cpSync(fixture('pm2'), cwd, { recursive: true })
+  writeFileSync(join(cwd, '.env'), 'GREETING=development')
+  writeFileSync(join(cwd, '.env.production'), 'GREETING=first')
+  writeFileSync(
+    join(cwd, 'ecosystem.config.cjs'),
+    `const read = (file) => require('util').parseEnv(require('fs').readFileSync(file, 'utf8'))
+    Object.assign(process.env, read('.env'), read('.env.production'))
+    module.exports = { script: 'server.cjs', env: { PORT: 0 } }`,
+  )
+  const generatedConfig = await runForStdout(t, ['migrate', 'ecosystem.config.cjs'], { cwd })
+  t.match(generatedConfig, '// TODO GREETING: ecosystem.config.cjs overrides')
+  writeFileSync(join(cwd, 'preforkd.config.mjs'), generatedConfig)
+
+  const run = new CliRun(t, [], { cwd })
+  await run.ready()
+  t.equal(await fetchBody(run.address()), 'first')
+  writeFileSync(join(cwd, '.env.production'), 'GREETING=second')
+  run.signal('SIGHUP')
+  await run.logged(/^reloaded/)
+  t.equal(await fetchBody(run.address()), 'second')
+  await run.stop(t)
+})

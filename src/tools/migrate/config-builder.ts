@@ -10,6 +10,8 @@ export interface OptionSetting {
   readonly option: OptionName
   readonly value: unknown
   readonly code?: string
+  /** A comment at the end of its line. */
+  readonly comment?: string
 }
 
 /**
@@ -28,6 +30,10 @@ export class ConfigBuilder {
   readonly comments: Comment[] = []
   /** The directories that must be created before the server starts. */
   readonly directories: string[] = []
+  /** What pm2 added to the app's environment, for compare.ts. These values are never written. */
+  pm2Variables: Readonly<Record<string, string>> = {}
+  /** The files that the app's own `--env-file` flags named. */
+  readonly pm2EnvFiles: string[] = []
 
   constructor(name: string) {
     this.name = name
@@ -60,6 +66,10 @@ export class ConfigBuilder {
 
   todo(subject: string, text: string): void {
     this.#addComment('todo', subject, text)
+  }
+
+  hasTodo(subject: string): boolean {
+    return this.comments.some(({ kind, subjects }) => kind === 'todo' && subjects.includes(subject))
   }
 
   guess(subject: string, text: string): void {

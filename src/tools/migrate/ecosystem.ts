@@ -21,10 +21,12 @@ import { isExternal, looksSecret } from './external-values.js'
 /** An object from an ecosystem file, such as an app. Its fields are not validated. */
 export type Pm2Object = Readonly<Record<string, unknown>>
 
+export type Variables = Readonly<Record<string, string | undefined>>
+
 /** A file like `.env` that the ecosystem file reads. */
 export interface EnvFile {
   readonly path: string
-  readonly variables: Readonly<Record<string, string | undefined>>
+  readonly variables: Variables
 }
 
 export interface Ecosystem {
@@ -34,6 +36,12 @@ export interface Ecosystem {
   readonly apps: readonly Pm2Object[]
   /** The `deploy` section, by environment. */
   readonly deploy: Pm2Object | undefined
+  /** `apps` and `deploy` with their real values, which must not be written. */
+  readonly real: Pick<Ecosystem, 'apps' | 'deploy'>
+  /** `process.env` after the file has run, which all its apps inherit. */
+  readonly environment: Variables
+  /** Whether it loads env files and mentions dotenv's `override`, which may not show here. */
+  readonly mayOverride: boolean
   /** Whether the file has a `static` section, for pm2's own file server. */
   readonly hasStaticSection: boolean
   /** The env files that it loads into `process.env`, from where all its apps inherit them. */
@@ -119,9 +127,17 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
   const deploy = mapValues(selectDeploy(real.exported), (_, name) => ({
     env: protectField('env', (exported) => toObject(selectDeploy(exported)[name]).env),
   }))
+  const { environment } = real
+  const namesSet = Object.keys(environment).filter(
+    (name) => environment[name] !== process.env[name],
+  )
   const loadedEnvFiles = envFiles.filter(({ variables }) => {
     const names = Object.keys(variables)
-    return names.length === 0 || names.some((name) => real.variablesSet.includes(name))
+    // Loading leaves no trace if this shell has all of its values already.
+    return (
+      names.some((name) => namesSet.includes(name)) ||
+      names.every((name) => environment[name] === variables[name])
+    )
   })
   const runs = [real, ...(probes ?? []).map(([, evaluation]) => evaluation)]
   const namesRead = new Set(runs.flatMap(({ variablesRead }) => Object.keys(variablesRead)))
@@ -129,10 +145,13 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
     file,
     apps,
     deploy: 'deploy' in real.exported ? deploy : undefined,
+    real: { apps: realApps, deploy: selectDeploy(real.exported) },
+    environment,
+    mayOverride: loadedEnvFiles.length > 0 && /\boverride\b/.test(source),
     hasStaticSection: 'static' in real.exported,
     loadedEnvFiles,
     parsedEnvFiles: envFiles.filter((envFile) => !loadedEnvFiles.includes(envFile)),
-    assignedVariables: real.variablesSet.filter(
+    assignedVariables: namesSet.filter(
       (name) => !loadedEnvFiles.some(({ variables }) => name in variables),
     ),
     untrackedVariables: [...namesRead].filter((name) => !referencedNames.has(name)),
@@ -157,7 +176,9 @@ async function loadFile(file: string): Promise<LoadedFile> {
   if (reason !== undefined) throw new UsageError(`${file} ${reason}`)
   const type = extname(file).toLowerCase()
   if (type === '.yml' || type === '.yaml') {
-    return { real: { exported: readYaml(file), variablesRead: {}, variablesSet: [], envFiles: [] } }
+    return {
+      real: { exported: readYaml(file), variablesRead: {}, environment: process.env, envFiles: [] },
+    }
   }
   const json = /^\.json[5c]?$/.test(type) ? decodeText(readFileSync(file)) : undefined
   const real = await evaluateFile(file, json, 'real')
@@ -181,16 +202,24 @@ function describeRemedy(error: string): string {
   return error.includes('in ES module scope') ? '; rename the file to end in .cjs' : ''
 }
 
+/** The parser's default of 100 refuses 50 apps that share a base. A "billion laughs" still fails. */
+const maxAliasCount = 100_000
+
 function readYaml(file: string): unknown {
   try {
     // pm2's parser supports `<<` merge keys.
-    return parseYaml(decodeText(readFileSync(file)), { merge: true, logLevel: 'error' })
+    return parseYaml(decodeText(readFileSync(file)), {
+      merge: true,
+      maxAliasCount,
+      logLevel: 'error',
+    })
   } catch (error) {
     throw new UsageError(`${file} failed to load: ${reasonOf(error).replace(/:$/, '')}`)
   }
 }
 
-function readEnvFile(path: string): EnvFile {
+/** A file that cannot be read has no variables. */
+export function readEnvFile(path: string): EnvFile {
   try {
     return { path, variables: { ...parseEnv(decodeText(readFileSync(path))) } }
   } catch {

@@ -19,8 +19,8 @@ export interface Evaluation {
   readonly exported: unknown
   /** The variables that the file read, each with the value that it got. */
   readonly variablesRead: Readonly<Record<string, string | null>>
-  /** The names of the variables that the file put into `process.env`. */
-  readonly variablesSet: readonly string[]
+  /** `process.env` after the file has run. */
+  readonly environment: Readonly<Record<string, string | undefined>>
   /** The absolute paths of the files like `.env` that it tried to read. */
   readonly envFiles: readonly string[]
 }
@@ -37,7 +37,6 @@ const path = require('node:path')
 const url = require('node:url')
 const { file, json, mode } = JSON.parse(fs.readFileSync(0, 'utf8'))
 const realEnv = process.env
-const initialEnv = { ...realEnv }
 const variablesRead = {}
 const envFiles = new Set()
 
@@ -74,9 +73,8 @@ async function evaluate() {
   const module = json !== undefined
     ? { default: require('node:vm').runInThisContext('0,' + json) }
     : await import(url.pathToFileURL(file))
-  const variablesSet = Object.keys(realEnv).filter((name) => realEnv[name] !== initialEnv[name])
   const exported = module.default ?? { ...module }
-  const evaluation = { exported, variablesRead, variablesSet, envFiles: [...envFiles] }
+  const evaluation = { exported, variablesRead, environment: realEnv, envFiles: [...envFiles] }
   return JSON.stringify(evaluation, (_, value) => value ?? null)
 }
 evaluate()

@@ -89,10 +89,7 @@ const translatorsByField: ReadonlyMap<string, Translator> = new Map(
     kill_timeout: (builder, value, field) => builder.set('stopTimeout', toDuration(value), field),
     uid: (builder, value, field) => builder.set('user', value, field),
     gid: (builder, value, field) => builder.set('group', value, field),
-    cron_restart: (builder, value, field) => {
-      const line = `${toCrontabSchedule(value)} preforkd ctl --name ${quoteForCrontab(builder.name)} reload`
-      builder.todo(field, `add this to your crontab: ${line}`)
-    },
+    cron_restart: skip,
     instance_var: (builder, value, field) => {
       if (value === instanceEnvName) return
       builder.todo(
@@ -189,33 +186,6 @@ function toSize(input: unknown): unknown {
   const [, number, unit] = /^(\d+)([KMG])B?$/i.exec(String(input)) ?? []
   if (unit !== undefined) return `${number}${unit.toUpperCase()}iB`
   return /^\d+$/.test(String(input)) ? Number(input) : input
-}
-
-/** A field of a schedule, such as `0-30/5`, `1,15` or `MON-FRI`. */
-const cronFieldPattern = /^[\w*,/-]+$/
-
-/**
- * pm2 accepts a sixth field at the start, for seconds. cron would misread it. Anything else than a
- * schedule is replaced by a placeholder, because cron could take part of it for the command.
- */
-export function toCrontabSchedule(input: unknown): string {
-  const text = String(input).trim()
-  if (/^@[a-z]+$/i.test(text)) return text
-  // `?` means `*` to pm2.
-  const fields = text.replaceAll('?', '*').split(/\s+/)
-  const isSchedule =
-    [5, 6].includes(fields.length) && fields.every((field) => cronFieldPattern.test(field))
-  return isSchedule ? fields.slice(-5).join(' ') : 'MINUTE HOUR DAY MONTH WEEKDAY'
-}
-
-/**
- * Quotes a word for the shell. cron ends the command at a `%` without a backslash, and some crons
- * also remove a backslash before another one, so each backslash is followed by a quote.
- */
-function quoteForCrontab(word: string): string {
-  if (/^[\w.-]+$/.test(word)) return word
-  const escapes: Record<string, string> = { "'": "'\\''", '%': '\\%', '\\': "\\''" }
-  return `'${word.replace(/['%\\]/g, (character) => escapes[character] as string)}'`
 }
 
 /** Expands a leading `~` to the home directory, as pm2 does. */

@@ -1,6 +1,11 @@
 /** Generates the source of a preforkd configuration file from migrated pm2 apps. */
 
-import { basename, dirname, isAbsolute } from 'node:path'
+import { existsSync, readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { basename, dirname, isAbsolute, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { parseEnv } from 'node:util'
+import { compileFunction } from 'node:vm'
 import { workingDirectory } from '../../common/directory.js'
 import { escapeInvisible } from '../../parent/kids/sanitize.js'
 import {
@@ -9,7 +14,7 @@ import {
   type OptionSetting,
   toConfigPath,
 } from './config-builder.js'
-import type { Ecosystem } from './ecosystem.js'
+import type { Ecosystem, Variables } from './ecosystem.js'
 import { describeReferences, type EnvReference, splitReferences } from './env-references.js'
 
 export interface SkippedApp {
@@ -24,6 +29,15 @@ export interface Migration {
   readonly directory: string
   readonly servers: readonly ConfigBuilder[]
   readonly skippedApps: readonly SkippedApp[]
+  /** Set if the result imports the ecosystem file: the variables that would differ otherwise. */
+  readonly importedFor?: readonly string[]
+}
+
+/** The options of a generated server that decide its variables. */
+interface EvaluatedConfig {
+  readonly env?: Variables
+  readonly envFile?: string | readonly string[]
+  readonly envFileIfExists?: string | readonly string[]
 }
 
 /** Arrays and objects that would make a line longer than this are split over several lines. */
@@ -41,9 +55,38 @@ export function generateConfig(migration: Migration): string {
           ...servers.flatMap((server) => ['  {', ...serverLines(server, '    '), '  },']),
           ']',
         ]
-  const sections = [headerLines(migration), importLines(setup, servers), setup, exportLines]
+  const sections = [headerLines(migration), importLines(setup, migration), setup, exportLines]
   const paragraphs = sections.filter((lines) => lines.length > 0).map((lines) => lines.join('\n'))
   return `${paragraphs.join('\n\n')}\n`
+}
+
+/**
+ * Runs the generated code on a copy of `process.env`, and creates no directory. Returns that copy
+ * and the options of each server.
+ */
+export function evaluateConfig(migration: Migration): {
+  environment: Variables
+  configs: readonly EvaluatedConfig[]
+} {
+  const { ecosystem, directory, servers, importedFor } = migration
+  const environment = { ...(importedFor === undefined ? process.env : ecosystem.environment) }
+  const scope = {
+    process: { env: environment },
+    configUrl: pathToFileURL(join(directory, 'preforkd.config.mjs')),
+    mkdirSync: () => {},
+    availableParallelism,
+    existsSync,
+    readFileSync,
+    parseEnv,
+  }
+  const lines = [
+    ...setupLines(migration).map((line) => line.replaceAll('import.meta.url', 'configUrl')),
+    'return [',
+    ...servers.flatMap((server) => ['{', ...serverLines(server, ''), '},']),
+    ']',
+  ]
+  const configs = compileFunction(lines.join('\n'), Object.keys(scope))(...Object.values(scope))
+  return { environment, configs }
 }
 
 /** The comments in a generated file that ask the user to act. */
@@ -51,7 +94,7 @@ export function findTodoComments(source: string): string[] {
   return source.match(/(?<=^ *)\/\/ (TODO |.* was skipped: ).*/gm) ?? []
 }
 
-function headerLines({ ecosystem, directory, skippedApps }: Migration): string[] {
+function headerLines({ ecosystem, directory, skippedApps, importedFor }: Migration): string[] {
   const { file, deploy, hasStaticSection, assignedVariables, untrackedVariables } = ecosystem
   const name = basename(file)
   const texts = [`Generated from ${name} by preforkd migrate. Test it with: preforkd --check`]
@@ -61,7 +104,11 @@ function headerLines({ ecosystem, directory, skippedApps }: Migration): string[]
   if (deploy !== undefined) texts.push('deploy has no equivalent: preforkd only runs servers.')
   if (hasStaticSection)
     texts.push('TODO static: serve these files with nginx or another web server')
-  if (assignedVariables.length > 0) {
+  if (importedFor !== undefined) {
+    texts.push(
+      `TODO ${importedFor.join(', ') || 'override'}: ${name} overrides or expands what its env files set, so this file imports it: before you delete it, move the code that loads them here`,
+    )
+  } else if (assignedVariables.length > 0) {
     texts.push(`TODO ${assignedVariables.join(', ')}: ${name} sets it for all apps: add it to env`)
   }
   if (untrackedVariables.length > 0) {
@@ -79,12 +126,12 @@ function headerLines({ ecosystem, directory, skippedApps }: Migration): string[]
 }
 
 /** The statements that do what pm2 or the ecosystem file did before each start. */
-function setupLines({ ecosystem, directory, servers }: Migration): string[] {
+function setupLines({ ecosystem, directory, servers, importedFor }: Migration): string[] {
   const directories = new Set(servers.flatMap((server) => server.directories))
   directories.delete('.')
   const envFiles = ecosystem.loadedEnvFiles.map(({ path }) => toConfigPath(path, directory))
   return [
-    ...(envFiles.length > 0 ? loadEnvFilesLines(envFiles) : []),
+    ...(envFiles.length > 0 && importedFor === undefined ? loadEnvFilesLines(envFiles) : []),
     ...[...directories].map((path) => `mkdirSync(${formatPath(path)}, { recursive: true })`),
   ]
 }
@@ -99,7 +146,8 @@ function loadEnvFilesLines(paths: readonly string[]): string[] {
   ]
 }
 
-function importLines(setup: readonly string[], servers: readonly ConfigBuilder[]): string[] {
+function importLines(setup: readonly string[], migration: Migration): string[] {
+  const { ecosystem, directory, servers, importedFor } = migration
   const fsNames = ['existsSync', 'mkdirSync', 'readFileSync'].filter((name) =>
     setup.some((line) => line.includes(`${name}(`)),
   )
@@ -108,14 +156,20 @@ function importLines(setup: readonly string[], servers: readonly ConfigBuilder[]
     lines.push("import { availableParallelism } from 'node:os'")
   }
   if (fsNames.includes('readFileSync')) lines.push("import { parseEnv } from 'node:util'")
+  if (importedFor !== undefined) {
+    lines.push(`import ${formatUrl(toConfigPath(ecosystem.file, directory))}`)
+  }
   return lines
 }
 
 /** An expression for a path that does not depend on the working directory. */
 function formatPath(path: string): string {
   if (isAbsolute(path)) return formatString(path)
-  const url = path.replaceAll(/[%#?\\]/g, encodeURIComponent)
-  return `new URL(${formatString(url)}, import.meta.url)`
+  return `new URL(${formatUrl(path)}, import.meta.url)`
+}
+
+function formatUrl(path: string): string {
+  return formatString(path.replaceAll(/[%#?\\]/g, encodeURIComponent))
 }
 
 /** Formats a one-line comment, in which values from pm2 can neither end the line nor hide text. */
@@ -135,7 +189,10 @@ function serverLines({ settings, comments }: ConfigBuilder, indent: string): str
       .filter((comment) => comment.kind === kind)
       .map(({ subjects, text }) => formatComment(`${prefix}${subjects.join(', ')}: ${text}`)),
   )
-  const settingLines = settings.map((each) => `${each.option}: ${formatSetting(each, indent)},`)
+  const settingLines = settings.map((each) => {
+    const line = `${each.option}: ${formatSetting(each, indent)},`
+    return each.comment === undefined ? line : `${line} ${formatComment(each.comment)}`
+  })
   return [...settingLines, ...commentLines].map((line) => indent + line)
 }
 

@@ -46,6 +46,11 @@ function createsServer({ code, packages }: AppSource): boolean {
   return serverCreation.test(code) || packages.some((name) => serverPackages.test(name))
 }
 
+/** Whether the code creates a server and calls `listen()`. */
+export function clearlyListens(source: AppSource): boolean {
+  return listenCall.test(source.code) && createsServer(source)
+}
+
 /** The strongest evidence comes first. Without any, it assumes a server. */
 export function guessListening(facts: ListenFacts): ListenGuess {
   const { hasPort, isClustered, isPackageCommand, source, reachableSource } = facts
@@ -54,7 +59,7 @@ export function guessListening(facts: ListenFacts): ListenGuess {
   const names = facts.names.replaceAll(/([a-z])([A-Z])/g, '$1 $2')
   const isNamedLikeJob = jobNames.test(names)
   if (listenCall.test(code) && !isPackageCommand) {
-    const isClear = createsServer(source) && !isNamedLikeJob
+    const isClear = clearlyListens(source) && !isNamedLikeJob
     return isClear ? { listens: true } : { listens: true, reason: 'its code calls listen()' }
   }
   const hasNoServerCode =

@@ -5,13 +5,14 @@ import { workingDirectory } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
 import { isFile } from '../../common/resolve-program.js'
 import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { reconcileVariables } from './compare.js'
 import type { ConfigBuilder } from './config-builder.js'
 import { type Ecosystem, readEcosystem, toObject } from './ecosystem.js'
 import { describeReferences } from './env-references.js'
 import { normalizeFields } from './fields.js'
 import { generateConfig, type SkippedApp } from './generate-config.js'
 import { findProgram } from './program.js'
-import { type NamedApp, resolveCwd, translateApp } from './translate.js'
+import { isScheduledJob, type NamedApp, resolveCwd, translateApp } from './translate.js'
 
 export interface MigrateFlags {
   /** Also include the variables of `env_NAME`. */
@@ -43,7 +44,7 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
   const skippedApps: SkippedApp[] = []
   for (const app of apps) {
     const result =
-      app.fields.get('autostart') === false && only === undefined
+      app.fields.get('autostart') === false && only === undefined && !isScheduledJob(app.fields)
         ? `it has autostart: false, so convert it to a file of its own, with --only ${app.name}`
         : translateApp(app, { ecosystem, directory, environment: env })
     if (typeof result !== 'string') servers.push(result)
@@ -55,7 +56,7 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
     )
     throw new UsageError(escapeInvisible(reasons.join('; ')))
   }
-  return generateConfig({ ecosystem, directory, servers, skippedApps })
+  return generateConfig(reconcileVariables({ ecosystem, directory, servers, skippedApps }))
 }
 
 function hasEnvironment({ apps, deploy }: Ecosystem, name: string): boolean {
@@ -63,9 +64,9 @@ function hasEnvironment({ apps, deploy }: Ecosystem, name: string): boolean {
 }
 
 /** Names each app as pm2 does, and derives a valid and unique server name from that. */
-function nameApps({ apps }: Ecosystem, environment: string | undefined): NamedApp[] {
+function nameApps({ apps, real }: Ecosystem, environment: string | undefined): NamedApp[] {
   const takenNames = new Set<string>()
-  return apps.map(normalizeFields).map((fields) => {
+  return apps.map(normalizeFields).map((fields, index) => {
     const script = describeReferences(String(fields.get('script')))
     const suffix = fields.has('append_env_to_name') && environment ? `-${environment}` : ''
     const pm2Name = `${fields.get('name') ?? basename(script, extname(script))}${suffix}`
@@ -78,7 +79,7 @@ function nameApps({ apps }: Ecosystem, environment: string | undefined): NamedAp
     let name = shorten('')
     for (let number = 2; takenNames.has(name); number++) name = shorten(`-${number}`)
     takenNames.add(name)
-    return { fields, pm2Name, name }
+    return { fields, realFields: normalizeFields(real.apps[index] ?? {}), pm2Name, name }
   })
 }
 

@@ -157,10 +157,10 @@ function addNodeFlags(
   let debuggerAddress: string | undefined
   for (const { name, value, words } of flags) {
     if (name === '--inspect') debuggerAddress = value ?? 'on'
-    else if (name === '--env-file' && value) builder.addEnvFile('envFile', rebasePath(value))
-    else if (name === '--env-file-if-exists' && value)
-      builder.addEnvFile('envFileIfExists', rebasePath(value))
-    else if (!builder.check('nodeArgs', words, 'node_args')) continue
+    else if (/^--env-file(-if-exists)?$/.test(name) && value) {
+      builder.addEnvFile(name === '--env-file' ? 'envFile' : 'envFileIfExists', rebasePath(value))
+      builder.pm2EnvFiles.push(rebasePath(value))
+    } else if (!builder.check('nodeArgs', words, 'node_args')) continue
     else if (value === undefined || !(pathFlags.has(name) || /^\.\.?\//.test(value))) {
       nodeArgs.push(...words)
     } else if (words.length === 2) nodeArgs.push(name, rebasePath(value))

@@ -4,15 +4,10 @@ import { basename, dirname, resolve } from 'node:path'
 import type { NodeProgram } from '../../common/resolve-program.js'
 import { ConfigBuilder, toConfigPath } from './config-builder.js'
 import type { Pm2Object } from './ecosystem.js'
-import {
-  expandHome,
-  type Pm2Fields,
-  toCrontabSchedule,
-  toDuration,
-  translateField,
-} from './fields.js'
-import { guessListening } from './listen-guess.js'
+import { expandHome, type Pm2Fields, toDuration, translateField } from './fields.js'
+import { clearlyListens, guessListening } from './listen-guess.js'
 import { type AppDirectories, addProgram, findLauncher, findProgram } from './program.js'
+import { addSchedule, addScheduledRestart } from './schedules.js'
 import {
   type AppSource,
   findLauncherVariables,
@@ -21,30 +16,31 @@ import {
   scanSource,
   sendsReady,
 } from './source-scan.js'
-import { addVariables, type MigrationContext, mergeVariables } from './variables.js'
+import { addVariables, type MigrationContext, mergeVariables, toPm2Variables } from './variables.js'
 
 /** An app with its name under pm2, and the name of its server. */
 export interface NamedApp {
   readonly fields: Pm2Fields
+  /** The same without references, and so with secrets. */
+  readonly realFields: Pm2Fields
   readonly pm2Name: string
   readonly name: string
 }
 
 /** Returns the app's options and comments, or why preforkd cannot run it and what to do. */
 export function translateApp(
-  { fields, pm2Name, name }: NamedApp,
+  { fields, realFields, pm2Name, name }: NamedApp,
   context: MigrationContext,
 ): ConfigBuilder | string {
-  if (!isRestarted(fields) && fields.has('cron_restart')) {
-    const schedule = toCrontabSchedule(fields.get('cron_restart'))
-    return `it is a scheduled job, so add it to your crontab: ${schedule}`
-  }
-  const { directory } = context
+  const { ecosystem, directory, environment } = context
+  const cron = fields.get('cron_restart')
   const cwd = resolveCwd(fields, directory)
   const program = findProgram(fields, cwd)
-  if (typeof program === 'string') return program
+  if (typeof program === 'string') {
+    return cron === undefined ? program : `${program}; its cron_restart was ${cron}`
+  }
   const source = scanSource(program.path)
-  const variables = mergeVariables(fields, program, context)
+  const variables = mergeVariables(fields, program, ecosystem.deploy, environment)
 
   const builder = new ConfigBuilder(name)
   builder.set('name', name, 'name')
@@ -53,8 +49,10 @@ export function translateApp(
     builder.note('name', `was ${pm2Name}, but ${rule}`)
   }
   addProgram(builder, fields, program, { cwd, directory })
-  if (!fields.has('instances')) builder.set('kids', 1, 'instances')
-  const listens = addListen(builder, fields, program, source, variables, cwd)
+  const isJob = isScheduledJob(fields) && !clearlyListens(source)
+  if (isJob) addJob(builder, fields, toConfigPath(program.path, directory))
+  else if (!fields.has('instances')) builder.set('kids', 1, 'instances')
+  const listens = !isJob && addListen(builder, fields, program, source, variables, cwd)
   if (isInClusterMode(fields) && hasPrimaryBranch(source)) {
     builder.set('clusterPrimary', 'off', 'exec_mode')
     builder.note(
@@ -63,13 +61,26 @@ export function translateApp(
     )
   }
   for (const [field, value] of fields) {
-    if (!field.startsWith('env_')) translateField(builder, field, value)
+    if (field.startsWith('env_') || (isJob && jobFields.includes(field))) continue
+    translateField(builder, field, value)
   }
-  if (fields.has('wait_ready')) addWaitReady(builder, source)
-  addRestarts(builder, fields, listens)
+  if (!isJob) {
+    if (cron !== undefined) addScheduledRestart(builder, cron)
+    if (fields.has('wait_ready')) addWaitReady(builder, source)
+    addRestarts(builder, fields, listens)
+  }
   if (fields.get('treekill') !== false) builder.set('killChildren', 'on', 'treekill')
   addFiles(builder, fields, { cwd, directory })
   addVariables(builder, fields, variables, context)
+  const realProgram = findProgram(realFields, cwd)
+  builder.pm2Variables = toPm2Variables(
+    mergeVariables(
+      realFields,
+      typeof realProgram === 'string' ? program : realProgram,
+      ecosystem.real.deploy,
+      environment,
+    ),
+  )
   for (const variable of isPackageCommand(program) ? [] : findLauncherVariables(source)) {
     if (variable in variables) continue
     builder.todo(variable, 'the app reads this variable, which only pm2 or npm sets: add it to env')
@@ -90,6 +101,28 @@ function isInClusterMode(fields: Pm2Fields): boolean {
 
 function isRestarted(fields: Pm2Fields): boolean {
   return fields.get('autorestart') !== false && String(fields.get('max_restarts')) !== '0'
+}
+
+/** Whether pm2 starts the app at set times, and lets it end. */
+export function isScheduledJob(fields: Pm2Fields): boolean {
+  const mayEnd = [fields.get('stop_exit_codes')].flat().some((code) => String(code) === '0')
+  return fields.has('cron_restart') && (!isRestarted(fields) || mayEnd)
+}
+
+/** The fields that `addJob` translates for a job. */
+const jobFields = ['instances', 'max_restarts', 'stop_exit_codes']
+
+function addJob(builder: ConfigBuilder, fields: Pm2Fields, script: string): void {
+  builder.set('listen', 'off', 'cron_restart')
+  if (!addSchedule(builder, fields.get('cron_restart'), script)) {
+    builder.set('autoRestart', 'off', 'autorestart')
+  }
+  if (String(fields.get('instances') ?? 1) !== '1') {
+    builder.todo('instances', 'each run is one process: list one job for each that you need')
+  }
+  if (isRestarted(fields)) {
+    builder.todo('stop_exit_codes', 'a failed run is not repeated before its next time')
+  }
 }
 
 function isPackageCommand({ path }: NodeProgram): boolean {
@@ -165,7 +198,8 @@ function addRestarts(builder: ConfigBuilder, fields: Pm2Fields, listens: boolean
   builder.set('retryDelay', toDuration(fields.get('restart_delay')), 'restart_delay')
   const text = 'it applies only until the app is first up; later restarts use the usual backoff'
   if (listens) builder.note('restart_delay', text)
-  else builder.todo('restart_delay', `${text}, so use cron if the pause was the schedule of a job`)
+  else
+    builder.todo('restart_delay', `${text}, so set schedule if the pause was the interval of a job`)
 }
 
 /** Adds the log and the pid file. pm2 writes up to three log files, but preforkd only one. */

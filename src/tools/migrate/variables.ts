@@ -17,17 +17,29 @@ export interface MigrationContext {
 /** Merges an app's variables in pm2's order of precedence. */
 export function mergeVariables(
   fields: Pm2Fields,
-  program: NodeProgram,
-  { ecosystem, environment }: MigrationContext,
+  program: Pick<NodeProgram, 'env'>,
+  deploy: Ecosystem['deploy'],
+  environment: string | undefined,
 ): Pm2Object {
   const isSelected = environment !== undefined
   return {
-    ...(isSelected && toObject(toObject(ecosystem.deploy?.[environment]).env)),
+    ...(isSelected && toObject(toObject(deploy?.[environment]).env)),
     ...toObject(fields.get('env')),
     ...(fields.has('port') && { PORT: fields.get('port') }),
     ...(isSelected && toObject(fields.get(`env_${environment}`))),
     ...program.env,
   }
+}
+
+/** The variables as the app got them. Those without a value are left out. */
+export function toPm2Variables(variables: Pm2Object): Record<string, string> {
+  const entries = Object.entries(variables).filter(([, value]) => value !== null)
+  return Object.fromEntries(entries.map(([name, value]) => [name, toText(value)]))
+}
+
+/** pm2 passes an object or an array as JSON. */
+function toText(value: unknown): string {
+  return typeof value === 'object' ? JSON.stringify(value) : String(value)
 }
 
 /** Adds `env`, and comments on the variables and environments that it leaves out. */
@@ -40,8 +52,7 @@ export function addVariables(
   const env: Record<string, string> = {}
   const usedEnvFiles = new Set<string>()
   for (const [name, value] of Object.entries(variables)) {
-    // pm2 passes an object or an array as JSON.
-    const text = typeof value === 'object' ? JSON.stringify(value) : String(value)
+    const text = toText(value)
     const envFile = [...ecosystem.loadedEnvFiles, ...ecosystem.parsedEnvFiles].find(
       (file) => file.variables[name] === text,
     )

@@ -8,6 +8,8 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import t, { type Test } from 'tap'
+import { parseOptions } from '../../../src/options/parse.js'
+import { findTodoComments } from '../../../src/tools/migrate/generate-config.js'
 import { type MigrateFlags, migrate } from '../../../src/tools/migrate/migrate.js'
 import { isPlainLine } from '../../hostile-input.js'
 
@@ -21,7 +23,10 @@ async function migrateText(
   try {
     const written = await migrate(join(directory, name), flags)
     t.match(written, `// Generated from ${name} by preforkd migrate.`)
-    return written.slice(written.indexOf('\n') + 1).replaceAll(directory, 'HERE')
+    return written
+      .slice(written.indexOf('\n') + 1)
+      .replaceAll(directory, 'HERE')
+      .replaceAll(/ \/\S*node \/\S*\/dist\/cli\/main\.js ctl/g, ' preforkd ctl')
   } catch (error) {
     return (error as Error).message.replaceAll(directory, 'HERE')
   }
@@ -237,9 +242,13 @@ t.test('migrate: translates each pm2 field to an option or a note', async (t) =>
     [{ restart_delay: 3_000, exp_backoff_restart_delay: 100 }, /^(?!.*retryDelay)/s],
     [{ stop_exit_codes: [0] }, '// TODO stop_exit_codes: the app is restarted after these too'],
     [{ treekill: false }, /^(?!.*killChildren)/s],
-    [{ cron_restart: '30 0 3 * * *' }, 'crontab: 0 3 * * * preforkd'],
-    [{ cron_restart: '0 3 ? * MON-FRI' }, 'crontab: 0 3 * * MON-FRI preforkd'],
-    [{ cron_restart: '@daily reboot;' }, 'crontab: MINUTE HOUR DAY MONTH WEEKDAY preforkd'],
+    [{ cron_restart: '0 0 3 * * *' }, 'crontab: 0 3 * * * preforkd'],
+    [{ cron_restart: '0 3 * jan FRI-SUN' }, 'crontab: 0 3 * 1 5-7 preforkd'],
+    [{ cron_restart: '0 3 ? * 1' }, /TODO cron_restart: pm2 replaced \?.*crontab: 0 3 \* \* 1 /s],
+    [{ cron_restart: '@daily reboot;' }, /^(?!.*crontab).*TODO cron_restart: omitted, because/s],
+    ...['30 0 3 * * *', '0 3 L * *', '0 3 * * 5#2', '5/20 * * * *', '0 3 1-7 * 1'].map(
+      (cron) => [{ cron }, `TODO cron_restart: crontab(5) cannot express ${cron}, so`] as const,
+    ),
     [{ cron_restart: 0 }, /^(?!.*cron)/s],
 
     [{ log_file: 'a#/b' }, "mkdirSync(new URL('./a%23', import.meta.url), { recursive: true })"],
@@ -346,7 +355,7 @@ t.test('migrate: resolves npm scripts, bins and interpreters to the Node.js prog
     [{ script: 'bin/binary' }, 'bin/binary is not a Node.js script'],
     [{ script: 'main.py' }, 'main.py is not a Node.js script'],
     [{ script: 'a', interpreter: '/usr/bin/python3' }, '/usr/bin/python3 is not a Node.js script'],
-    [{ script: 'a.js', cron_restart: '@daily', autorestart: false }, 'to your crontab: @daily'],
+    [{ script: 'a.sh', cron_restart: '@daily' }, 'with systemd; its cron_restart was @daily'],
   ] as const) {
     t.match(await migrateApp(t, fields, { more: extraFiles }), written)
   }
@@ -486,6 +495,61 @@ t.test('migrate: an env file that the ecosystem file reads is named, not copied'
   t.match(written, "envFile: './a.env',")
   t.match(written, "env: { KEY: process.env.MIGRATE_KEY || '' },")
   t.match(written, '// TODO MIGRATE_ZONE: ecosystem.config.cjs sets it for all apps')
+})
+
+t.test('migrate: cron_restart becomes schedule for an app that ends by itself', async (t) => {
+  const job = { script: 'a.js', cron_restart: '0 3 * * *', autorestart: false }
+  const scheduled = "listen: 'off',\n  schedule: '0 3 * * *', // runs ./a.js\n"
+  const server = { 'a.js': "require('node:http').createServer().listen(80)" }
+  for (const [fields, expected, more = {}] of [
+    [{}, scheduled],
+    [{ autostart: false, wait_ready: true, env: { PORT: 80 } }, scheduled],
+    [{ autorestart: true, stop_exit_codes: [0] }, scheduled],
+    [{ instances: 2 }, '// TODO instances: each run is one process'],
+    [{ cron_restart: '*/20 * * * * *' }, "schedule: '*/20 * * * * *',"],
+    [{ cron_restart: '0 3 1-7 * MON' }, "schedule: '0 3 1-7 * +MON',"],
+    [{ cron_restart: 'at night' }, /autoRestart: 'off'.*TODO cron_restart: omitted/s],
+    [{}, /^(?!.*schedule:).*crontab: 0 3 /s, server],
+  ] as const) {
+    const written = await migrateApp(t, { ...job, ...fields }, { more })
+    t.match(written, expected)
+    t.doesNotThrow(() =>
+      parseOptions(runInNewContext(written.replace('export default', 'config ='))),
+    )
+  }
+})
+
+t.test('migrate: each variable that differs from pm2 gets a TODO without its value', async (t) => {
+  process.env.MIGRATE_SHELL = 'hidden-shell'
+  t.teardown(() => delete process.env.MIGRATE_SHELL)
+  const text = `const own = require('util').parseEnv(require('fs').readFileSync(__dirname + '/a.env', 'utf8'))
+    const { SAME, MIGRATE_SHELL } = own
+    module.exports = [
+      { script: 'a.js', env: { SAME, MIGRATE_SHELL, URL: 'db://' + process.env.MIGRATE_UNSET } },
+      { script: 'b.js', env: { MIGRATE_SHELL: '' } },
+      { script: 'c.js', node_args: '--env-file a.env', env: { A: 1, B: { c: 2 }, D: undefined } },
+    ]`
+  const more = { 'a.env': 'SAME=hidden\nMIGRATE_SHELL=hidden-file\nEXTRA=hidden' }
+  const written = await migrateText(t, text, { more })
+  t.notMatch(written, 'hidden')
+  t.same(findTodoComments(written), [
+    '// TODO MIGRATE_SHELL, URL: the app gets another value than under pm2: set the right one in env',
+    '// TODO EXTRA: the app gets it here, but did not under pm2',
+    '// TODO MIGRATE_SHELL: the app got it under pm2, but does not here: add it to env',
+  ])
+})
+
+t.test('migrate: YAML anchors are accepted in 500 apps, but not in a billion laughs', async (t) => {
+  const name = 'pm2.yml'
+  const apps = '  - <<: *base\n'.repeat(500)
+  const shared = `env: &env { A: b }\nbase: &base { script: a.js, env: *env }\napps:\n${apps}`
+  t.equal((await migrateText(t, shared, { name })).split("env: { A: 'b' }").length, 501)
+  const levels = Array.from(
+    { length: 9 },
+    (_, i) => `a${i + 1}: &a${i + 1} [${`*a${i},`.repeat(9)}]`,
+  )
+  const laughs = `a0: &a0 ha\n${levels.join('\n')}\nscript: a.js\nenv: { A: *a9 }`
+  t.match(await migrateText(t, laughs, { name }), /failed to load: Excessive alias count/)
 })
 
 t.test('migrate: rejects an invalid ecosystem file with a one-sentence message', async (t) => {
