@@ -124,3 +124,9 @@ export function resolveDirectories(path: string): string {
     return path
   }
 }
+
+/** An absolute directory and all those above it, nearest first. */
+export function directoriesUpFrom(directory: string): string[] {
+  const parent = dirname(directory)
+  return parent === directory ? [directory] : [directory, ...directoriesUpFrom(parent)]
+}

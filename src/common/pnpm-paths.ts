@@ -1,7 +1,7 @@
 /** pnpm installs a package in a directory that has its version in the name, and links to it. */
 
-import { dirname, join } from 'node:path'
-import { isSameFile } from './directory.js'
+import { join } from 'node:path'
+import { directoriesUpFrom, isSameFile } from './directory.js'
 
 /** Captures the project, and the package with its file. The global store is not in node_modules. */
 const storePattern = /^(.*?)(?:\/node_modules)?\/\.pnpm\/[^/]+\/node_modules\/(.+)$/s
@@ -14,8 +14,8 @@ const storePattern = /^(.*?)(?:\/node_modules)?\/\.pnpm\/[^/]+\/node_modules\/(.
 export function withoutPnpmVersion(path: string, cwd: string): string {
   const [, project, file] = storePattern.exec(path) ?? []
   if (project === undefined || file === undefined) return path
-  const directories = [cwd]
-  for (let each = cwd; each !== dirname(each); each = dirname(each)) directories.push(dirname(each))
-  const links = [...directories, project].map((each) => join(each, '/node_modules', file))
+  const links = [...directoriesUpFrom(cwd), project].map((each) =>
+    join(each, '/node_modules', file),
+  )
   return links.find((link) => isSameFile(link, path)) ?? path
 }

@@ -14,8 +14,9 @@ import {
   statSync,
 } from 'node:fs'
 import { basename, delimiter, dirname, extname, join, resolve } from 'node:path'
-import { isSameFile } from './directory.js'
+import { directoriesUpFrom, isSameFile } from './directory.js'
 import { withoutPnpmVersion } from './pnpm-paths.js'
+import { findPnpBin, pnpNodeFlags } from './yarn-pnp.js'
 
 export interface NodeProgram {
   /** An absolute path. */
@@ -101,10 +102,19 @@ export function resolveProgram(
     return typeof program === 'string' || first === name ? program : { ...program, nodePath: first }
   }
   if (nodeFlagsByWrapper.has(name)) return parseWrapperCommand(name, rest, cwd)
-  if (/^(npm|pnpm|yarn)$/.test(name)) return resolvePackageScript(name, rest, cwd, depth)
+  if (name === 'yarn') return withPnpFlags(resolvePackageScript(name, rest, cwd, depth), cwd)
+  if (/^p?npm$/.test(name)) return resolvePackageScript(name, rest, cwd, depth)
   return foreignInterpreters.test(name)
     ? notNodeMessage(first)
     : resolveExecutable(first, rest, cwd)
+}
+
+function withPnpFlags(program: NodeProgram | string, cwd: string): NodeProgram | string {
+  if (typeof program === 'string') return program
+  const flags = pnpNodeFlags(cwd)
+  // They come first, because other preloads are packages too.
+  const otherFlags = program.nodeArgs.filter((flag) => !flags.includes(flag))
+  return { ...program, nodeArgs: [...flags, ...otherFlags] }
 }
 
 function resolvePackageScript(
@@ -118,6 +128,12 @@ function resolvePackageScript(
   const isDefaultStart = script === 'start' && existsSync(join(cwd, 'server.js'))
   const line = findNpmScript(script, cwd) ?? (isDefaultStart ? 'node server.js' : undefined)
   if (line === undefined) {
+    // Yarn and pnpm also run commands, as in `yarn node server.js` and `pnpm exec next start`.
+    const command = script === 'exec' ? args : [script, ...args]
+    const [name = ''] = command
+    if (manager !== 'npm' && (name === 'node' || isInstalledCommand(name, cwd))) {
+      return resolveProgram(command, cwd, depth + 1)
+    }
     return `${[manager, ...words].join(' ')} is not a script in ${join(cwd, 'package.json')}`
   }
   if (shellMetacharacters.test(line)) return `${manager} runs a shell command: ${line}`
@@ -208,6 +224,14 @@ function resolveExecutable(
   const command = isCommand
     ? findPackageBin(name, isBareName ? cwd : dirname(dirname(dirname(path))))
     : undefined
+  const pnpCommand = isCommand && command === undefined ? findPnpBin(name, cwd) : undefined
+  if (pnpCommand !== undefined) {
+    if (!isNodeScript(pnpCommand)) return notNodeMessage(file)
+    return withPnpFlags(
+      { path: pnpCommand, args, nodeArgs: [], env: {}, lifecycleScripts: [] },
+      cwd,
+    )
+  }
   if (command === undefined && isBareName && extname(file) === '' && !existsSync(path)) {
     const globalCommand = findInPath(name)
     if (globalCommand === undefined) return `${file} is not installed in ${cwd}`
@@ -228,14 +252,45 @@ function notNodeMessage(file: string): string {
  * searches the parent directories, where workspaces keep their packages.
  */
 function findPackageBin(name: string, cwd: string): string | undefined {
-  const directory = join(cwd, 'node_modules', name)
+  const script = findBinByName(name, cwd)
+  if (script !== undefined && isNodeScript(script)) return script
+  // The entry is missing, or it is a shell shim of an unknown form.
+  return findBinOfDependency(name, cwd) ?? script
+}
+
+function findBinOfDependency(name: string, cwd: string): string | undefined {
+  const directories = directoriesUpFrom(cwd)
+  for (const project of directories) {
+    const { dependencies, devDependencies, optionalDependencies } = readPackageJson(project)
+    const names = Object.keys(
+      Object.assign({}, dependencies, devDependencies, optionalDependencies),
+    )
+    for (const dependency of names) {
+      const directory = directoriesUpFrom(project)
+        .map((each) => join(each, 'node_modules', dependency))
+        .find(existsSync)
+      const script = directory && readBinField(name, directory)
+      if (script !== undefined) return script
+    }
+  }
+  return undefined
+}
+
+/** A `bin` field that is only a path provides the command that is named like its package. */
+function readBinField(name: string, directory: string): string | undefined {
   const { bin } = readPackageJson(directory)
-  const file = typeof bin === 'object' && bin !== null ? (bin as JsonObject)[name] : bin
-  if (typeof file === 'string') return join(directory, file)
+  const bins = typeof bin === 'string' ? { [basename(directory)]: bin } : bin
+  const file = (bins as JsonObject | null | undefined)?.[name]
+  return typeof file === 'string' ? join(directory, file) : undefined
+}
+
+function findBinByName(name: string, cwd: string): string | undefined {
+  const script = readBinField(name, join(cwd, 'node_modules', name))
+  if (script !== undefined) return script
   // The package may have another name than its command.
   const link = join(cwd, 'node_modules', '.bin', name)
   if (isFile(link)) return followBinEntry(link, cwd)
-  return dirname(cwd) === cwd ? undefined : findPackageBin(name, dirname(cwd))
+  return dirname(cwd) === cwd ? undefined : findBinByName(name, dirname(cwd))
 }
 
 /** The last line of a shell script that pnpm writes in place of a symlink. */
@@ -267,7 +322,9 @@ function readLink(path: string): string | undefined {
 
 /** Whether a package that is installed for `cwd` provides this command, such as `next`. */
 export function isInstalledCommand(name: string, cwd: string): boolean {
-  return /^\w[\w-]*$/.test(name) && findPackageBin(name, cwd) !== undefined
+  return (
+    /^\w[\w-]*$/.test(name) && (findPackageBin(name, cwd) ?? findPnpBin(name, cwd)) !== undefined
+  )
 }
 
 function findInPath(name: string): string | undefined {

@@ -104,7 +104,12 @@ export function addProgram(
   }
   if (fields.has('cwd')) builder.set('chdir', toConfigPath(cwd, directory), 'cwd')
   addNodeFlags(builder, collectNodeFlags(builder, fields, program), directories)
-  if (!isFile(program.path)) {
+  if (/\.zip\/|\/\.yarn\//.test(program.path)) {
+    builder.todo(
+      'app',
+      'Yarn has the version of the package in this path: change it at each update',
+    )
+  } else if (!isFile(program.path)) {
     builder.note('script', 'the file does not exist here: build or install it before you start')
   }
   for (const { name, command } of program.lifecycleScripts) {
