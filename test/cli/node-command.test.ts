@@ -58,6 +58,84 @@ test('expandCommand: a command becomes the Node.js program that it runs', async 
   }
 })
 
+test("expandCommand: finds a command by a dependency's bin field, behind any shim", async (t) => {
+  const cwd = t.testdir({
+    'package.json': JSON.stringify({
+      scripts: { start: 'kit-serve', unlinked: 'tool' },
+      dependencies: { missing: '1', '@kit/serve': '1' },
+      devDependencies: { '@kit/tool': '1' },
+    }),
+    node_modules: {
+      '.bin': { 'kit-serve': '#!/bin/sh\nrun-it-somehow' },
+      '@kit': { serve: packageWithBin('kit-serve'), tool: { 'package.json': '{"bin":"t.js"}' } },
+    },
+  })
+  for (const [typed, expected] of [
+    ['pnpm start', '~/node_modules/@kit/serve/bin.js'],
+    ['pnpm exec kit-serve -p 80', '~/node_modules/@kit/serve/bin.js -p 80'],
+    ['yarn unlinked', '~/node_modules/@kit/tool/t.js'],
+  ] as const) {
+    t.equal(normalize(typed, cwd), expected, typed)
+  }
+})
+
+test("expandCommand: reads Yarn's Plug'n'Play files, and runs none of them", async (t) => {
+  const located = (packageLocation: string, packageDependencies: unknown[] = []) => ({
+    packageLocation,
+    packageDependencies,
+  })
+  const virtual = 'virtual:ab#npm:2.0.0'
+  const data = JSON.stringify(
+    {
+      packageRegistryData: [
+        [
+          'api',
+          [
+            [
+              'workspace:api',
+              located('./api/', [
+                ['peer', null],
+                ['kit', ['@kit/serve', virtual]],
+              ]),
+            ],
+          ],
+        ],
+        [
+          '@kit/serve',
+          [
+            ['npm:1.0.0', located('./1.zip/')],
+            [virtual, located("./it's/2.zip/")],
+          ],
+        ],
+      ],
+    },
+    undefined,
+    2,
+  )
+  const lockEntry = (version: string) =>
+    `"@kit/serve@npm:${version}":\n  resolution: "@kit/serve@npm:${version}"\n  bin:\n    serve: ./v${version}.js\n  linkType: hard\n`
+  const files = {
+    'yarn.lock': `${lockEntry('1.0.0')}\n${lockEntry('2.0.0')}`.replaceAll('\n', '\r\n'),
+    '.pnp.loader.mjs': '',
+    api: { 'package.json': '{"scripts":{"start":"serve -p 80","own":"node -r a server.js"}}' },
+  }
+  const root = t.testdir({
+    inline: { ...files, '.pnp.cjs': `throw 1\nconst state = '${data.replace(/['\n]/g, '\\$&')}';` },
+    split: { ...files, '.pnp.cjs': 'throw 1', '.pnp.data.json': data },
+  })
+  const flags = ['--require=../.pnp.cjs', '--experimental-loader=../.pnp.loader.mjs']
+  for (const project of [`${root}/inline`, `${root}/split`]) {
+    const expand = (typed: string) => {
+      const { flags, words } = expandCommand(typed.split(' '), `${project}/api`) ?? {}
+      return [flags, words?.join(' ').replace(project, '~')]
+    }
+    t.same(expand('yarn start'), [flags, "~/it's/2.zip/v2.0.0.js -p 80"])
+    t.same(expand('serve'), [flags, "~/it's/2.zip/v2.0.0.js"])
+    t.same(expand('yarn own'), [[...flags, '-r', 'a'], '~/api/server.js'])
+    t.same(expand('yarn node server.js'), [flags, '~/api/server.js'])
+  }
+})
+
 test('expandCommand: a program keeps its meaning, even if it is named like a command', async (t) => {
   const cwd = t.testdir({ ...project, 'npm.js': '', next: { 'index.js': '' }, 'start.js': '' })
   for (const typed of ['npm start', 'next start', '--kids 2 npm start', 'start']) {

@@ -157,7 +157,8 @@ export function stepViolations(
   // Programs fork their workers when they like.
   const spawnCount =
     event.type === 'fork' ? 0 : effects.filter(({ type }) => type === 'spawn').length
-  expect(spawnCount <= (event.type === 'turn' ? 1 : 0), () => 'at most one spawn, and in a turn')
+  const maySpawn = event.type === 'turn' || event.type === 'run'
+  expect(spawnCount <= (maySpawn ? 1 : 0), () => 'at most one spawn, and in a turn or for a run')
   expect(spawnCount === 0 || before.phase === 'running', () => 'no spawn once a stop is on')
   // A pool that was shrunk may be too large for a while, but it never grows beyond maxKids.
   const isCanarySpawned = effects.some(
