@@ -3,7 +3,7 @@
  * to read them. That file is only read here, because the parent runs none of the app's code.
  */
 
-import { readFileSync } from 'node:fs'
+import { readFileSync, realpathSync } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
 import { directoriesUpFrom, tryStat } from './directory.js'
 
@@ -58,7 +58,9 @@ function findBin(command: string, cwd: string, root: string): string | undefined
     // A package with peer dependencies has a virtual copy for each set of them.
     const file = filesByLocator.get(`${name}@${reference.replace(/^virtual:[^#]*#/, '')}`)
     const location = registry.get(name)?.get(reference)?.packageLocation
-    if (file !== undefined && location !== undefined) return resolve(root, location, file)
+    if (file === undefined || location === undefined) continue
+    // The location may lead out of a symlinked release with `..`, to Yarn's global cache.
+    return resolve(realpathSync.native(root), location, file)
   }
   return undefined
 }

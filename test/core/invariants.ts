@@ -187,7 +187,9 @@ export function stepViolations(
     const oldKids = [...after.kids.values()].filter(
       (kid) => kid.generation !== after.generations.current && !isExiting(kid),
     )
-    expect(oldKids.length === 0, () => 'a reload that has succeeded leaves no older kid')
+    // The run of a scheduled job goes on to its end.
+    const maxOldKids = after.settings.isScheduled ? 1 : 0
+    expect(oldKids.length <= maxOldKids, () => 'a reload that has succeeded leaves no older kid')
     expect(after.phase === 'running', () => 'a reload succeeds only while the server runs')
   }
   const ordered = new Set<number>()
