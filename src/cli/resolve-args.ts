@@ -71,7 +71,8 @@ async function resolveStart(
   const localDaemon = findLocalDaemon(name, cwd)
   // A server is often named after its file, as `worker` is after worker.js.
   const isBareName = !isFlag && (localDaemon !== undefined || (!isFile && !/[./]/.test(name)))
-  if (isMeant || (isBareName && (await isRunning(name)))) {
+  const isJob = isFile && (await isScheduledJob(name, cwd))
+  if (isMeant || isJob || (isBareName && (await isRunning(name)))) {
     return { args: ['ctl', 'start', '--name', name, ...ctlFlags] }
   }
   if (!isBareName) return undefined
@@ -87,6 +88,21 @@ async function resolveStart(
 async function isRunning(name: string): Promise<boolean> {
   const { findServers } = await import('../features/admin/ctl/ctl-discovery.js')
   return (await findServers({ name })).found.length > 0
+}
+
+/** Whether this user has a scheduled job of that name, and not in another project. */
+async function isScheduledJob(name: string, cwd: string): Promise<boolean> {
+  const [{ findServers, isOwn }, { findProject, isOtherProject }] = await Promise.all([
+    import('../features/admin/ctl/ctl-discovery.js'),
+    import('../features/admin/project.js'),
+  ])
+  const project = findProject(cwd)
+  return (await findServers({ name })).found
+    .filter(isOwn)
+    .some(
+      ({ report: { schedule, projects = [] } }) =>
+        schedule && !(project && isOtherProject(project, projects)),
+    )
 }
 
 /** Returns undefined unless the arguments are a name alone, or with flags that suit `ctl start`. */

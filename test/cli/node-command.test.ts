@@ -120,7 +120,10 @@ test("expandCommand: reads Yarn's Plug'n'Play files, and runs none of them", asy
     api: { 'package.json': '{"scripts":{"start":"serve -p 80","own":"node -r a server.js"}}' },
   }
   const root = t.testdir({
-    inline: { ...structuredClone(files), '.pnp.cjs': `throw 1\nconst state = '${data.replace(/['\n]/g, '\\$&')}';` },
+    inline: {
+      ...structuredClone(files),
+      '.pnp.cjs': `throw 1\nconst state = '${data.replace(/['\n]/g, '\\$&')}';`,
+    },
     split: { ...structuredClone(files), '.pnp.cjs': 'throw 1', '.pnp.data.json': data },
   })
   const flags = ['--require=../.pnp.cjs', '--experimental-loader=../.pnp.loader.mjs']

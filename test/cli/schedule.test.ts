@@ -50,7 +50,11 @@ test('schedule: runs never overlap, and neither a reload nor an upgrade cuts one
 })
 
 test('schedule: start runs the job now, and list shows how it ended, as under node', async (t) => {
-  const user = new UserSession(t, { 'job.cjs': '', [file]: job(onLeapDays, { timeZone: 'UTC' }) })
+  const user = new UserSession(t, {
+    'job.js': 'throw 1',
+    'job.cjs': '',
+    [file]: job(onLeapDays, { timeZone: 'UTC' }),
+  })
   const server = user.start('', { WEB_CONCURRENCY: '4' })
   await server.logged(/^next run at \d+-02-29T03:00:00/)
   t.match((await user.run('list', 0, { TZ: 'UTC' })).stdout, / - +\d+-02-29 03:00:00 \(in /)
@@ -71,6 +75,7 @@ test('schedule: start runs the job now, and list shows how it ended, as under no
     await server.logged(/^run (finished|failed|was)/, index + 1)
     t.match((await user.run('list')).stdout, new RegExp(` ${result} at \\d`))
   }
+  t.match((await user.run('list')).stdout, / scheduled .* Waiting for the next run /)
   t.match(server.lines(/^run failed/)[0], /it ended with exit code 125$/)
   await user.run('ctl upgrade')
   t.match((await user.run('status')).stdout, /^last run +ok at /m, 'the new parent knows it')

@@ -4,10 +4,14 @@
  * rules, because a load balancer must not drop every host for one failing path. Pure.
  */
 
+import type { ScheduleReport } from '../../../parent/reporting/figures.js'
 import type { Finding } from './findings.js'
 
 export interface Health {
-  /** The report's `phase`, except that a server without a working kid is `starting` or `failing`. */
+  /**
+   * The report's `phase`, except that a server without a working kid is `starting` or `failing`, and
+   * a job between two runs is `scheduled`.
+   */
   readonly phase: string
   readonly kind: 'good' | 'warn' | 'bad'
   /** The worst problem, or else what the server is doing. */
@@ -22,6 +26,7 @@ export interface HealthInput {
   readonly kids: readonly { readonly state: string }[]
   readonly listeners: readonly unknown[]
   readonly findings?: readonly Finding[]
+  readonly schedule?: ScheduleReport | undefined
   readonly overloadedSince: number
   readonly overloadToldSince?: number
 }
@@ -39,6 +44,7 @@ const statesOfKidsNotUp = ['pending', 'leaving', 'killed']
 export function assessHealth(report: HealthInput): Health {
   const { phase, kids, findings = [] } = report
   if (phase !== 'running') return { phase, kind: 'warn', title: titlesByPhase.get(phase) ?? phase }
+  if (report.schedule !== undefined) return assessJob(report.schedule)
   if (report.failing) return { phase: 'failing', kind: 'bad', title: 'No kid can start' }
   const isUp = kids.some(({ state }) => !statesOfKidsNotUp.includes(state))
   if (!isUp && (report.reloading || kids.some(({ state }) => state === 'pending'))) {
@@ -52,6 +58,15 @@ export function assessHealth(report: HealthInput): Health {
   if (worst !== undefined) return { phase, kind: worst.kind, title: worst.title }
   if (!isUp) return { phase, kind: 'good', title: 'Idle: no kid is needed' }
   return { phase, kind: 'good', title: report.listeners.length > 0 ? 'Serving' : 'Running' }
+}
+
+function assessJob({ runningSince, lastRun }: ScheduleReport): Health {
+  if (runningSince !== undefined) return { phase: 'running', kind: 'good', title: 'Running' }
+  const phase = 'scheduled'
+  if (lastRun?.outcome === 'failed') return { phase, kind: 'bad', title: 'The last run failed' }
+  return lastRun?.outcome === 'interrupted'
+    ? { phase, kind: 'warn', title: 'The last run was interrupted' }
+    : { phase, kind: 'good', title: 'Waiting for the next run' }
 }
 
 /**
