@@ -8,6 +8,7 @@ import { resolve } from 'node:path'
 import { reasonOf, UsageError } from '../common/errors.js'
 import { areExclusive, servingNames } from '../options/contradictions.js'
 import { reservedEnvPattern } from '../options/definitions/processes.js'
+import { MAX_DURATION_MS } from '../options/durations.js'
 import type { OptionTexts } from '../options/option-text.js'
 import { flagName, parseOptionText } from '../options/option-text.js'
 import { parseOptions } from '../options/parse.js'
@@ -127,6 +128,12 @@ export async function readConfiguration(
   // An embedding program can administer the server through the API. CLI users need the control
   // socket.
   givenOptions.control ??= 'on'
+  // Like `node --watch`, wait for the fix if the first start fails. A change ends the pause.
+  const { watch, retryStart, autoRestart } = acceptedOptions
+  if (watch !== undefined && retryStart === undefined && autoRestart !== 'off') {
+    givenOptions.retryStart = 'on'
+    givenOptions.retryDelay ??= MAX_DURATION_MS
+  }
   const forKids = Object.entries(added).filter(
     ([name]) => !(name in processEnv) && !reservedEnvPattern.test(name),
   )
@@ -140,15 +147,13 @@ export async function readConfiguration(
   }
 }
 
-/**
- * Returns the configuration with addresses for the unset `listen` option. Their origin is the
- * environment.
- */
+/** Returns the configuration with addresses for the unset `listen` option. */
 export function withListenAddresses(
   { given, origins, ...rest }: Configuration,
   listenAddresses: readonly string[],
+  origin: OptionOrigin = 'environment',
 ): Configuration {
-  const newOrigins = new Map(origins).set('listen', 'environment')
+  const newOrigins = new Map(origins).set('listen', origin)
   return buildConfiguration({ ...given, listen: listenAddresses }, { ...rest, origins: newOrigins })
 }
 

@@ -6,25 +6,24 @@
 import { alignColumns } from '../common/columns.js'
 
 const commonFlags = [
-  ['--handler FILE', 'Serve a handler module; add --protocol http for HTTP.'],
-  ['--listen ADDRESS', '8000 (localhost), :8000 (all interfaces), unix:/PATH.'],
-  ['--kids N', 'Number of kids (default: scales with the load).'],
-  ['--slots N', 'Concurrent connections per kid.'],
+  ['--name NAME', 'Name the server, for the commands below.'],
   ['-d, --daemon', 'Run in the background, with the log in a file.'],
-  ['--log-file FILE', 'Write the log to a file instead of standard error.'],
-  ['--access-log FILE|-', 'Log one line per request.'],
+  ['--env-file FILE', 'Load environment variables from a file.'],
+  ['--kids N|max', 'Number of kids (default: scales with the load).'],
+  ['--listen off', 'For an app without clients, such as a queue worker.'],
   ['--watch', 'For development: reload when files change.'],
   ['--check', 'Check the configuration and the app, then exit.'],
   ['--help all', 'List all options and environment variables.'],
 ] as const
 
 const commandSummaries = [
-  ['status, logs, top [NAME]', 'Inspect a server; list shows all servers.'],
-  ['reload, rollback [NAME]', 'Deploy or roll back, with zero downtime.'],
-  ['stop, start, restart [NAME]', 'Stop or start a server; ctl has more commands.'],
+  ['list', 'Show the running servers.'],
+  ['status, logs, top [NAME]', 'Inspect a server; describe shows more.'],
+  ['reload, rollback [NAME|all]', 'Deploy or roll back, with zero downtime.'],
+  ['stop, restart [NAME|all]', 'Stop or reload; ctl has more commands.'],
+  ['start NAME', 'Start a stopped server again.'],
   ['startup', 'Create a systemd unit, to start at boot.'],
   ['migrate', 'Convert a pm2 configuration.'],
-  ['simulate', 'Estimate how many kids and slots a load needs.'],
   ['help COMMAND', 'Show the help for a command.'],
 ] as const
 
@@ -34,8 +33,9 @@ export function shortHelp(): string {
     alignColumns(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)
   return [
     'preforkd [options] SERVER.js [arguments]   run an app that calls listen()',
-    'preforkd [options] --handler FILE          run a handler module',
-    'A kid is a worker process. The parent process owns the listening sockets.',
+    'preforkd [options] npm start               run the app behind a script',
+    'preforkd [options]                         run preforkd.config.mjs',
+    'Options go before the app. A kid is a worker process.',
     '',
     ...formatList(commonFlags),
     '',

@@ -10,7 +10,6 @@ import { UsageError } from '../common/errors.js'
 import { findClosestWord } from '../options/did-you-mean.js'
 import { flagName } from '../options/option-text.js'
 import { getOptionRow, textOptionNames } from '../options/registry.js'
-import { usableCpus } from '../system/processes/cgroups.js'
 import { nodeExecutable } from '../system/processes/start-process.js'
 import { commandFlags, hasOptionalValue } from './flags.js'
 import { translatePm2Command } from './pm2-commands.js'
@@ -197,8 +196,7 @@ function normalizeFlags(argv: readonly string[], cwd: string, expand: ExpandComm
     } else if (value === 'optional' && (isProgram(next, cwd) || expand(argv.slice(index + 1))))
       words.push(`${word}=on`)
     else {
-      // `max` is pm2's word for one process per CPU.
-      words.push(word, word === '--kids' && next === 'max' ? String(usableCpus()) : next)
+      words.push(word, next)
       index++
     }
   }

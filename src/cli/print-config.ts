@@ -1,6 +1,8 @@
-/** `preforkd --print-config`: a table of the effective option values and their sources. */
+/** `preforkd --print-config`: a table of the options that apply, with their values and sources. */
 
 import { alignColumns } from '../common/columns.js'
+import { isApplicable } from '../options/contradictions.js'
+import { readExplicitOptions } from '../options/parse.js'
 import {
   defaultText,
   getOptionRow,
@@ -13,8 +15,11 @@ import {
 import type { Configuration } from './configuration.js'
 
 export function formatConfiguration({ given, options, origins, file }: Configuration): string {
+  const givenValues = readExplicitOptions(given)
   const shownOptions = optionNames.filter(
-    (name) => textOptionNames.includes(name) || given[name] !== undefined,
+    (name) =>
+      given[decidingOption(name, given)] !== undefined ||
+      (textOptionNames.includes(name) && isApplicable(name, givenValues)),
   )
   const lines = shownOptions.map((name) => [
     name,
@@ -36,7 +41,9 @@ function decidingOption(name: OptionName, givenOptions: PreforkerOptions): Optio
 }
 
 function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: Options): string {
-  const { kind, default: standard, defaultDescription } = getOptionRow(name)
+  const { kind, default: standard, defaultDescription, appDefaultDescription } = getOptionRow(name)
+  const isAppDefault = options.serves.kind === 'app' && givenOptions[name] === undefined
+  if (isAppDefault && appDefaultDescription !== undefined) return appDefaultDescription
   // Show addresses as the user wrote them, including names, modes and owners.
   if (name === 'listen') return JSON.stringify([givenOptions.listen ?? standard].flat())
   // A default with a `usually` text depends on more than the other options.

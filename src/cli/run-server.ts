@@ -55,7 +55,7 @@ export async function runServer(
         ? applyPortVariable(configuration, known, inheritedListeners)
         : configuration
     }
-    return withListenAddresses(configuration, [listenByProgram])
+    return withListenAddresses(configuration, [listenByProgram], 'default')
   }
   if (flags.action === 'serve') {
     if (flags.only !== undefined) {

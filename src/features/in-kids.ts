@@ -19,6 +19,7 @@ const mayHaveSessions = (settings: KidSettings) =>
 
 /** Features attach in this order. */
 export const inKids: readonly FeatureEntry[] = [
+  [({ forceColor }) => forceColor !== undefined, () => import('./logs/in-kids.js')],
   [({ preload }) => preload !== 'off', () => import('./handlers/warm-up.js')],
   [({ loadedFd }) => loadedFd !== undefined, () => import('./watch/in-kids.js')],
   [({ serves }) => serves.kind !== 'program', () => import('./messages/in-kids.js')],

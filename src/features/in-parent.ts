@@ -14,6 +14,7 @@ import { adminInterface } from './admin/in-parent.js'
 import { warnAboutPreload } from './handlers/preload-warning.js'
 import { guardListeners, restoreSocketFiles, socketActivation } from './listeners/in-parent.js'
 import { openLog } from './logs/in-parent.js'
+import { passColorsToKids } from './logs/kid-colors.js'
 import { OverloadLog } from './logs/overload/overload-log.js'
 import { limitMemory } from './memory/in-parent.js'
 import { tightestMemoryLimit } from './memory/memory-limit.js'
@@ -72,6 +73,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
     accessLog,
     admin,
     watchFiles(server),
+    passColorsToKids(server),
     ...scoreboard.hooks,
     stacks,
     messages,

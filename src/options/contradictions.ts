@@ -76,6 +76,25 @@ export function areExclusive(
   return isPair && isNonDefault(one, givenOptions) && isNonDefault(other, givenOptions)
 }
 
+function hasRequiredOptions(name: OptionName, givenOptions: OptionValues): boolean {
+  return Object.entries(getOptionRow(name).needs?.options ?? {}).every(([other, values]) => {
+    const value = givenOptions[other] ?? defaultValueOf(other as OptionName, givenOptions)
+    return values === 'any' ? value !== undefined : values.some((each) => each === value)
+  })
+}
+
+/** Whether an option could be set beside the given ones. */
+export function isApplicable(name: OptionName, givenOptions: OptionValues): boolean {
+  const isExcluded = optionNames
+    .flatMap(exclusionsOf)
+    .some(
+      ({ pair }) =>
+        pair.includes(name) &&
+        pair.some((other) => other !== name && isNonDefault(other, givenOptions)),
+    )
+  return !isExcluded && hasRequiredOptions(name, givenOptions)
+}
+
 /** Throws UsageError for the first conflict between options. */
 export function assertNoContradictions(givenOptions: OptionValues, pool: Pool): void {
   throwUsageErrorIf(
@@ -92,12 +111,8 @@ export function assertNoContradictions(givenOptions: OptionValues, pool: Pool): 
       )
     }
     if (needs !== undefined && isNonDefault(name, givenOptions)) {
-      const isSatisfied = Object.entries(needs.options).every(([other, values]) => {
-        const value = givenOptions[other] ?? defaultValueOf(other as OptionName, givenOptions)
-        return values === 'any' ? value !== undefined : values.some((each) => each === value)
-      })
       throwUsageErrorIf(
-        !isSatisfied,
+        !hasRequiredOptions(name, givenOptions),
         `${name} requires ${describeRequiredOptions(needs.options)}: ${needs.why}`,
       )
     }

@@ -114,6 +114,14 @@ function normalizeKeyword(input: unknown): unknown {
   return typeof input === 'string' ? input.toLowerCase() : input
 }
 
+/**
+ * Takes a single word as a list of one, as a flag does. Text with spaces is left for the caller to
+ * reject, because it may mean one word or several.
+ */
+export function toWordList(input: unknown): unknown {
+  return typeof input === 'string' && /^\S+$/.test(input) ? [input] : input
+}
+
 /** One of several keywords. */
 export function choiceKind<const Word extends string>(
   words: readonly Word[],

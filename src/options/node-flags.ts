@@ -34,6 +34,7 @@ const runsOtherProgram = 'with this flag, Node.js would not run the kid'
 /** Flags that kids cannot use, each with the reason. */
 // biome-ignore format: one row a line
 const unsupportedFlags: readonly { readonly name: RegExp; readonly because: string }[] = [
+  { name: /^--inspect-brk$/, because: 'use the inspectBrk option of preforkd instead' },
   { name: /^--(inspect|debug)(-|$)/, because: 'all kids would use the same port; use inspectKids to give each its own' },
   { name: /^--watch(-|$)/, because: 'use the watch option of preforkd instead' },
   { name: /^--(experimental-)?test(-|$)/, because: runsOtherProgram },

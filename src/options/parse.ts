@@ -33,7 +33,7 @@ import type { Serves } from './serves.js'
 export function parseOptions(input: PreforkerOptions, cpus = availableParallelism()): Options {
   if (typeof input !== 'object' || input === null) rejectValue('options', 'an object', input)
   const explicitOptions = readExplicitOptions(input)
-  const pool = poolSize(explicitOptions as Partial<Options & { kids: number }>, cpus)
+  const pool = poolSize(explicitOptions as Partial<Options & { kids: number | 'max' }>, cpus)
   assertNoContradictions(explicitOptions, pool)
   const values: Record<string, unknown> = {}
   for (const name of optionNames) {
@@ -57,6 +57,9 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
   if (!hasClients(resolvedOptions) && explicitOptions.app === undefined) {
     throw new UsageError('listen off requires app: nothing else can run without clients')
   }
+  // A background job must not run in two releases at once. And Node.js does not wait for a
+  // debugger whose port the old kid still holds.
+  const mustRunAlone = !hasClients(resolvedOptions) || resolvedOptions.inspectBrk !== undefined
   const featuresOff = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' } as const
   const options: Options = {
     ...featuresOff,
@@ -72,8 +75,8 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
       hasClients(resolvedOptions) || Object.hasOwn(explicitOptions, 'slots')
         ? resolvedOptions.slots
         : 1,
-    // A background job must not run in two releases at once.
-    reloadStep: resolvedOptions.reloadStep ?? (hasClients(resolvedOptions) ? undefined : 0),
+    inspectKids: resolvedOptions.inspectBrk ?? resolvedOptions.inspectKids,
+    reloadStep: resolvedOptions.reloadStep ?? (mustRunAlone ? 0 : undefined),
     leaveTimeout: Object.hasOwn(explicitOptions, 'leaveTimeout')
       ? resolvedOptions.leaveTimeout
       : resolvedOptions.stopTimeout,
@@ -91,7 +94,7 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
 const scheduledPool = { fixed: false, startKids: 0, minSpare: 0, autoRestart: 'off' } as const
 
 /** Validates each explicitly set option on its own. */
-function readExplicitOptions(input: object): OptionValues {
+export function readExplicitOptions(input: object): OptionValues {
   const explicitOptions: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(input)) {
     if (!isOption(name)) throw unknownOptionError(name)
@@ -129,12 +132,15 @@ function resolveServes(explicit: ServingOptions): Serves {
 
 /** Computes the pool limits, deriving those that were not set from the number of CPUs. */
 export function poolSize(
-  explicit: Partial<Options & { kids: number; server: string }>,
+  explicit: Partial<Options & { kids: number | 'max'; server: string }>,
   cpus: number,
 ): Pool {
   const defaultsToOneKid =
-    explicit.server !== undefined || !hasClients({ listen: explicit.listen ?? [] })
-  const kids = explicit.kids ?? (defaultsToOneKid ? 1 : undefined)
+    explicit.server !== undefined ||
+    explicit.inspectBrk !== undefined ||
+    !hasClients({ listen: explicit.listen ?? [] })
+  const kids =
+    explicit.kids === 'max' ? cpus : (explicit.kids ?? (defaultsToOneKid ? 1 : undefined))
   if (kids !== undefined) {
     return { fixed: true, startKids: kids, minSpare: kids, maxSpare: kids, maxKids: kids }
   }

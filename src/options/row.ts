@@ -26,6 +26,8 @@ export interface Row {
   readonly appDefault?: unknown
   /** A description of the default, if it is computed. */
   readonly defaultDescription?: string
+  /** What applies to `app` if the option is not set, where no value says that. */
+  readonly appDefaultDescription?: string
   /** The option's help text, in one sentence. */
   readonly meaning: string
   readonly readers: readonly OptionConsumer[]

@@ -84,6 +84,8 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly cardFd?: number
   /** The offset of a worker's entry in that file. */
   readonly cardOffset?: number
+  /** The color level of the terminal that shows the kid's output, as a value of FORCE_COLOR. */
+  readonly forceColor?: string
   /** The address of the kid's debugger, if it has one. */
   readonly debugger?: DebuggerAddress | undefined
   /** The descriptors of the message pipes. */

@@ -3,10 +3,14 @@
  */
 
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
+import { join } from 'node:path'
 import { test } from 'tap'
+import { InspectorClient } from '../../src/system/processes/inspector-client.js'
 import { Connection, fetchJson } from '../clients/http.js'
-import { isAlive, waitUntil } from '../harness/processes.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { isAlive, waitUntil, withTimeout } from '../harness/processes.js'
 import { CliRun, fixture, freePorts, startServer } from '../harness/run.js'
 import { listeningPorts } from '../process/procfs.js'
 
@@ -78,4 +82,30 @@ test('inspectKids: a non-loopback address gets a warning', async (t) => {
     /^inspectKids opens debuggers on 0\.0\.0\.0:\d+ and the ports after it: anyone/,
   )
   await server.stop(t)
+})
+
+test('--inspect-brk: one kid waits for the debugger, and pauses in the first line of the app', async (t) => {
+  const port = await freePorts(1)
+  const app = join(shortTempDirectory(t), 'app.cjs')
+  writeFileSync(app, "require('node:net').createServer().listen(0, '127.0.0.1')")
+  const run = new CliRun(t, [`--inspect-brk=${port}`, app])
+  await run.logged(new RegExp(`^kid 1 waits for a debugger on ${host}:${port}$`))
+  await waitUntil(() => run.kids.some((pid) => listeningPorts(pid).includes(port)), 'the port')
+  const [target] = await fetchJson<[{ webSocketDebuggerUrl: string }]>(port, '/json/list')
+  const { pathname } = new URL(target.webSocketDebuggerUrl)
+  const { signal } = new AbortController()
+  const client = await InspectorClient.open(`ws://${host}:${port}${pathname}`, 1e7, signal)
+  const urls = new Map<string, string>()
+  client.on('Debugger.scriptParsed', (message) => {
+    const { scriptId, url } = JSON.parse(`${message}`).params
+    urls.set(scriptId, url)
+  })
+  const paused = new Promise<Buffer>((resolve) => client.on('Debugger.paused', resolve))
+  await client.call('Debugger.enable')
+  await client.call('Runtime.runIfWaitingForDebugger')
+  const [{ location }] = JSON.parse(`${await withTimeout(paused, 'the pause')}`).params.callFrames
+  t.match([urls.get(location.scriptId), location.lineNumber], [/app\.cjs$/, 0])
+  client.close()
+  await run.logged(/^ready: 1 kid /)
+  await run.stop(t)
 })

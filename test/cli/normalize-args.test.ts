@@ -7,7 +7,6 @@ import { test } from 'tap'
 import { normalizeArgs } from '../../src/cli/normalize-args.js'
 import { flagName } from '../../src/options/option-text.js'
 import { getOptionRow, textOptionNames } from '../../src/options/registry.js'
-import { usableCpus } from '../../src/system/processes/cgroups.js'
 import { runForStdout } from '../harness/run.js'
 
 const cwd = '/nonexistent'
@@ -49,11 +48,6 @@ test('normalizeArgs: commands and flags of other process managers keep their mea
   ] as const) {
     t.strictSame(normalizeArgs(typed.split(' '), cwd), expected.split(' '), typed)
   }
-  t.strictSame(normalizeArgs(['-i', 'max', 'server.js'], cwd), [
-    '--kids',
-    `${usableCpus()}`,
-    'server.js',
-  ])
   t.throws(
     () => normalizeArgs(['relaod'], cwd),
     /no such file or command: relaod, did you mean reload\?/,

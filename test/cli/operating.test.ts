@@ -260,27 +260,33 @@ test('--print-config shows the effective values and their sources', async (t) =>
   const specificDefaults: Readonly<Record<string, string>> = {
     trustedProxies: '["loopback"]',
     skipGone: 'off',
+    firstByteTimeout: 'off',
     messages: 'off',
     control: 'on',
   }
-  // Request timeouts are off for plain connections.
-  const isOff = /^((firstByte|headers|request|send|keepAlive)Timeout|drainGrace)$/
+  const shownNames = lines.map((line) => line.split(' ', 1)[0])
+  t.ok(shownNames.includes('allowHalfOpen') && !shownNames.includes('keepAliveTimeout'))
   t.strictSame(
     lines.map((line) => line.replaceAll(/ +/g, ' ')),
-    textOptionNames.map((name) => {
-      const defaultValue = isOff.test(name)
-        ? 'off'
-        : (specificDefaults[name] ?? (defaultText(name) || 'none'))
-      return `${name} ${explicitValues[name] ?? `${defaultValue} default`}`
-    }),
+    textOptionNames
+      .filter((name) => name in explicitValues || shownNames.includes(name))
+      .map((name) => {
+        const defaultValue = specificDefaults[name] ?? (defaultText(name) || 'none')
+        return `${name} ${explicitValues[name] ?? `${defaultValue} default`}`
+      }),
   )
   const columns = server.stdout.trimEnd().split('\n').slice(1)
   t.equal(new Set(columns.map((line) => line.search(/\S+$/))).size, 1, 'the columns are aligned')
   const args = ['--print-config', '--no-config', '--kid', 'k', '--min-spare', '0']
   const otherOutput = (await runForStdout(t, args, { cwd: at('.') })).replaceAll(/ +/g, ' ')
-  t.match(otherOutput, /^# no configuration file was read\nhandler none default\n/)
+  t.match(otherOutput, /^# no configuration file was read\nkid /)
   t.match(otherOutput, '\nkid "k" flag\n')
   t.match(otherOutput, '\nstartKids 0 default\nminSpare 0 flag\nmaxSpare 4 default\n')
+  const appArgs = ['--print-config', '--no-config', 'h.mjs']
+  const appOutput = (await runForStdout(t, appArgs, { cwd: at('.') })).replaceAll(/ +/g, ' ')
+  t.match(appOutput, '\nlisten ["program"] default\n')
+  t.match(appOutput, '\nreadyTimeout no limit default\n')
+  t.notMatch(appOutput, /^(keepAliveTimeout|tlsCert|protocol|handler) /m, 'an app refuses these')
 })
 
 test("--check warns if V8 may let the kids' heaps outgrow the memory", async (t) => {

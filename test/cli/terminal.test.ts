@@ -160,3 +160,24 @@ test('Ctrl-C: stops the server, its kids and their child processes; kids have no
   t.match(session.shown, /stops gracefully/)
   await waitUntil(() => ![kid, program].some(isAlive), 'kid and program to be gone')
 })
+
+test('terminal: an app prints colors as under node, but its child processes do not', {
+  skip: noTerminal,
+}, async (t) => {
+  const directory = t.testdir({
+    'app.cjs': `
+      const piped = require('node:child_process').execFileSync(process.execPath, ['-p', '7'])
+      console.log({ answer: 42, piped: piped.toString() })
+      process.exit()`,
+  })
+  const printedBy = async (command: string) => {
+    const terminal = new Terminal(t, `${command} app.cjs`, directory)
+    await withTimeout(terminal.ended, 'the end of the app')
+    return /\{ answer.*\}/.exec(terminal.shown)?.[0]
+  }
+  const job = `${preforkdCommand} --listen off --auto-restart off --control off`
+  const underNode = await printedBy(`'${process.execPath}'`)
+  t.match(underNode, '\x1b[33m42')
+  t.equal(await printedBy(job), underNode)
+  t.notMatch(await printedBy(`NO_COLOR=1 ${job}`), '\x1b')
+})

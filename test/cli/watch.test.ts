@@ -7,7 +7,7 @@ import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
-import { startServer } from '../harness/run.js'
+import { CliRun, startServer } from '../harness/run.js'
 
 type Files = Readonly<Record<string, string>>
 
@@ -144,4 +144,22 @@ test('--watch: a program that listens by itself keeps its own process.send', asy
   server.write({ 'word.cjs': exportsWord('two') })
   t.equal(await server.reloaded(), 'two,,undefined,function')
   await server.run.stop(t)
+})
+
+test('--watch: waits for the fix if the first start fails, as node --watch does', async (t) => {
+  const cwd = shortTempDirectory(t)
+  const write = (name: string, text: string) => writeFileSync(join(cwd, name), text)
+  write(
+    'app.cjs',
+    "require('node:net').createServer(require('./reply.cjs')).listen(0, '127.0.0.1')",
+  )
+  write('reply.cjs', 'const a = {{')
+  const run = new CliRun(t, ['--watch', '--kids', '1', 'app.cjs'], { cwd })
+  await run.logged(/^no kid can start: .*; waiting for a file to change$/)
+  write('reply.cjs', "throw new Error('still broken')")
+  await run.logged(/^reload failed: .*still broken/)
+  write('reply.cjs', "module.exports = (socket) => socket.end('fixed')")
+  await run.logged(/^ready: /)
+  t.equal(await run.exchange(), 'fixed')
+  await run.stop(t)
 })

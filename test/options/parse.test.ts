@@ -284,7 +284,7 @@ const invalidValues: readonly (readonly [option: string, expected: string, ...ba
     'x'.repeat(33),
     5,
   ],
-  ['nodeArgs', 'a list of Node.js flags', '--a'],
+  ['nodeArgs', 'a list of Node.js flags', '--a --b'],
   [
     'inspectKids',
     'on, off, a port from 1024 to 65535, or HOST:PORT with such a port',
@@ -445,9 +445,9 @@ const conflicts: Readonly<Record<string, string>> = {
   'kid=k inspectKids=on':
     'inspectKids and kid cannot be combined: it applies only to kids that preforkd runs with Node.js',
   'handler=h requestTimeout=1s':
-    'requestTimeout requires protocol "http" or "scgi": in a plain connection, preforkd cannot tell where a request begins',
+    'requestTimeout requires protocol "http" or "scgi": an app sets the timeouts of its own server, and a plain connection has no requests',
   'handler=h keepAliveTimeout=1s protocol=scgi':
-    'keepAliveTimeout requires protocol "http": only HTTP has keep-alive connections',
+    'keepAliveTimeout requires protocol "http": it applies only to HTTP handler modules, and an app sets keepAliveTimeout on its own server',
   'handler=h accessLog=-':
     'accessLog requires protocol "http" or "scgi", or app: plain connections have no requests',
   'handler=h waitReady=on': 'waitReady requires app: a handler module uses setup instead',

@@ -46,8 +46,14 @@ export class StackCapturer implements ParentFeature {
     if (options.inspectKids === undefined) {
       this.inspections.set(numbers.number, new Inspection(process, notices))
     }
+    const pauses = options.inspectBrk !== undefined
+    // None of the kid's code runs until a debugger attaches, so the kid cannot log this.
+    if (pauses && address !== undefined) {
+      const { host, port } = address
+      this.#server.log.info(`kid ${numbers.number} waits for a debugger on ${host}:${port}`)
+    }
     return {
-      flags: address === undefined ? inspectorFlags : debuggerFlags(address),
+      flags: address === undefined ? inspectorFlags : debuggerFlags(address, pauses),
       settings: () => ({ debugger: address }),
       scan: (chunk) => notices.scan(chunk),
       strip: (line) => notices.strip(line),
@@ -130,6 +136,6 @@ export function debuggerWarning({ inspectKids }: Options): string | undefined {
  * Silences Node's own inspector messages, which would be logged as warnings. The kid reports its
  * debugger's address itself.
  */
-export function debuggerFlags({ host, port }: DebuggerAddress): string[] {
-  return [`--inspect=${host}:${port}`, '--inspect-publish-uid=http']
+export function debuggerFlags({ host, port }: DebuggerAddress, pauses = false): string[] {
+  return [`--inspect${pauses ? '-brk' : ''}=${host}:${port}`, '--inspect-publish-uid=http']
 }

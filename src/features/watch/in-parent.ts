@@ -79,7 +79,7 @@ export function watchFiles(server: ServerView): ParentFeature {
     }
   }
 
-  server.on('reload', update).on('reloadFailed', update)
+  server.on('reload', update).on('reloadFailed', update).on('startFailed', update)
   return {
     forKid({ options, numbers }, _, open) {
       if (options.watch === undefined || !usesOwnKid(options.serves)) return undefined
@@ -91,7 +91,7 @@ export function watchFiles(server: ServerView): ParentFeature {
         env: () => ({ [reportDependenciesVariable]: '1' }),
       }
     },
-    /** Start watching once the server is ready. */
+    /** Start watching once the server is ready, or has failed to start. */
     ready: update,
     close: () => void watcher?.close(),
   }

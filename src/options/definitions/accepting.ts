@@ -44,6 +44,7 @@ export const acceptOptionDefinitions = {
     default: 1,
     // Such programs are written for a single process that handles many requests concurrently.
     appDefault: 100,
+    appDefaultDescription: '100, but no hard limit',
     meaning:
       'Maximum number of concurrent connections per kid. For app, it is a hard limit only if you set it.',
     readers: ['core', 'kid'],
@@ -129,6 +130,7 @@ export const acceptOptionDefinitions = {
     kind: durationKind,
     // For comparison: pm2 uses 3 s, and puma 60 s.
     default: '10s',
+    appDefaultDescription: 'no limit',
     meaning:
       'A kid that does not start within this time is killed. For app, it is a limit only if you set it.',
     readers: ['core', 'kid'],

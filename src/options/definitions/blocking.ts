@@ -12,7 +12,7 @@ export const blockingOptionDefinitions = {
     readers: ['kid'],
     needs: {
       options: { handler: 'any', protocol: ['tcp', 'scgi'] },
-      why: 'HTTP in Node.js needs the event loop',
+      why: 'apps and HTTP in Node.js need the event loop',
     },
     excludes: [
       {

@@ -6,12 +6,12 @@ import { handlersOnly, type Rows } from '../row.js'
 
 const needsRequestProtocol = {
   options: { protocol: ['http', 'scgi'] },
-  why: 'in a plain connection, preforkd cannot tell where a request begins',
+  why: 'an app sets the timeouts of its own server, and a plain connection has no requests',
 } as const
 
 const needsHttp = {
   options: { protocol: ['http'] },
-  why: 'only HTTP has keep-alive connections',
+  why: 'it applies only to HTTP handler modules, and an app sets keepAliveTimeout on its own server',
 } as const
 
 export const clientOptionDefinitions = {
@@ -79,6 +79,7 @@ export const clientOptionDefinitions = {
   maxDetached: {
     kind: integerKind(0, 100_000),
     default: 1_000,
+    appDefaultDescription: 'no limit',
     meaning:
       'Maximum number of detached connections per kid. For app, it is a limit only if you set it.',
     readers: ['kid'],
@@ -89,6 +90,7 @@ export const clientOptionDefinitions = {
     // nginx does the same (status 499), and so does unicorn with check_client_connection.
     default: 'on',
     plainDefault: 'off',
+    appDefaultDescription: 'only GET requests in an overload',
     meaning:
       'Whether to skip a connection whose client disconnected while it was queued. For app, GET requests are skipped during an overload unless you set off.',
     readers: ['kid'],
@@ -102,7 +104,7 @@ export const clientOptionDefinitions = {
     readers: ['kid'],
     needs: {
       options: { handler: 'any', protocol: ['tcp'] },
-      why: 'HTTP and SCGI define their own half-close behavior',
+      why: 'HTTP and SCGI define their own half-close behavior, and an app sets it on its own server',
     },
   },
   tcpKeepAlive: {

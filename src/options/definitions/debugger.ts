@@ -1,4 +1,4 @@
-/** The `inspectKids` option, which gives each kid a debugger. */
+/** Options that give kids a debugger. */
 
 import { type Kind, rejectValue } from '../kinds.js'
 import { type CrossOptionRule, nodeKidsOnly, type Rows } from '../row.js'
@@ -40,9 +40,26 @@ export const debuggerOptionDefinitions = {
     excludes: nodeKidsOnly,
     isIgnoredByCheck: true,
   },
+  inspectBrk: {
+    kind: debuggerAddressKind,
+    default: 'off',
+    meaning:
+      'Run one kid, which waits for a debugger at the given address or at 127.0.0.1:9229 and pauses at the first line, as in Node.js.',
+    readers: ['parent'],
+    excludes: [...nodeKidsOnly, { options: ['inspectKids'], why: 'each opens the debugger' }],
+    isIgnoredByCheck: true,
+  },
 } satisfies Rows
 
 export const debuggerOptionRules: readonly CrossOptionRule[] = [
+  {
+    options: ['inspectBrk'],
+    rule: 'only with one kid: every kid would wait for a debugger of its own',
+    findViolation: ({ inspectBrk }, { maxKids }) =>
+      inspectBrk !== undefined && maxKids > 1
+        ? `inspectBrk requires kids 1, not ${maxKids}: every kid would wait for a debugger of its own`
+        : undefined,
+  },
   {
     options: ['inspectKids'],
     rule: 'must leave a port for each of `maxKids`: 65535 is the last',

@@ -22,8 +22,8 @@ function elasticPoolOnly(name: string): readonly OptionConflict[] {
 
 export const poolOptionDefinitions = {
   kids: {
-    kind: integerKind(1, 10_000),
-    meaning: 'Run a fixed pool of exactly this many kids (worker processes).',
+    kind: integerOr('max', 1, 10_000),
+    meaning: 'Run a fixed pool of exactly this many kids (worker processes); max is one per core.',
     readers: ['core'],
   },
   startKids: {

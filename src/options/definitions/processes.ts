@@ -10,14 +10,16 @@ import {
   pathListKind,
   rejectValue,
   textKind,
+  toWordList,
 } from '../kinds.js'
 import { validateNodeFlags } from '../node-flags.js'
 import { nodeKidsOnly, type Rows } from '../row.js'
 
-const nodeFlagsKind: Kind<readonly string[], readonly string[]> = {
+const nodeFlagsKind: Kind<string | readonly string[], readonly string[]> = {
   placeholder: 'FLAG',
   isList: true,
-  read(input, label) {
+  read(value, label) {
+    const input = toWordList(value)
     if (!Array.isArray(input)) return rejectValue(label, 'a list of Node.js flags', input)
     for (const [at, word] of input.entries()) {
       if (typeof word === 'string' && word.trim() !== '' && !word.includes('\0')) continue

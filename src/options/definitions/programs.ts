@@ -1,12 +1,13 @@
 /** Options for programs that call `listen()` themselves. */
 
-import { choiceKind, type Kind, rejectValue, switchOrDuration } from '../kinds.js'
+import { choiceKind, type Kind, rejectValue, switchOrDuration, toWordList } from '../kinds.js'
 import type { Rows } from '../row.js'
 
-const argumentList: Kind<readonly string[], readonly string[]> = {
+const argumentList: Kind<string | readonly string[], readonly string[]> = {
   placeholder: 'WORD',
   isList: true,
-  read(input, optionName) {
+  read(value, optionName) {
+    const input = toWordList(value)
     const isWord = (word: unknown) => typeof word === 'string' && !word.includes('\0')
     if (Array.isArray(input) && input.every(isWord)) return [...input]
     return rejectValue(optionName, 'a list of strings', input)

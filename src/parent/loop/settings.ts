@@ -13,14 +13,16 @@ const never = Number.POSITIVE_INFINITY
 export function buildCoreSettings(options: Options, listeners: readonly Listener[]): CoreSettings {
   const { takesOrders, mayPark, startsAlone } = kidTraits(options.serves)
   const isApp = options.serves.kind === 'app'
+  // An app may have a lot to do before it listens, and a paused kid waits for a person.
+  const mayStartSlowly = isApp || options.inspectBrk !== undefined
   const coreEntries = Object.entries(pickOptionsFor('core', options)).map(([name, value]) => [
     name,
     value === undefined || value === 'never' ? never : value,
   ])
   return {
     ...(Object.fromEntries(coreEntries) as { [Name in NamesReadBy<'core'>]: CoreSettings[Name] }),
-    // An app may have a lot to do before it listens, so it has no limit unless the user sets one.
-    readyTimeout: isApp && !options.given.includes('readyTimeout') ? never : options.readyTimeout,
+    readyTimeout:
+      mayStartSlowly && !options.given.includes('readyTimeout') ? never : options.readyTimeout,
     drainsOnReadyTimeout: isApp,
     programsListen: options.listen.length === 0,
     depthKnown: listeners.map(({ depthKnown }) => depthKnown),

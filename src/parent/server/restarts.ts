@@ -1,7 +1,7 @@
 /** Reports the retries of `retryStart`, and stops a server whose `autoRestart` is off. */
 
 import { NoRestartError } from '../../common/errors.js'
-import { formatDuration } from '../../options/durations.js'
+import { formatDuration, MAX_DURATION_MS } from '../../options/durations.js'
 import type { ServerLifecycle } from './lifecycle.js'
 
 /** Logs why an attempt of the first start has failed, once the output of its kids has been read. */
@@ -12,7 +12,11 @@ export async function reportRetry(lifecycle: ServerLifecycle, retryInMs: number)
   const { message: reason, cause } = createError()
   // The cause is the kid's stack trace, which was held back so that it is logged only once.
   for (const line of String(cause).split('\n')) if (line !== '') reporter.logger.warn(line)
-  reporter.logger.error({ retryInMs }, `${reason}; retrying in ${formatDuration(retryInMs)}`)
+  const nextStep =
+    options.watch !== undefined && retryInMs === MAX_DURATION_MS
+      ? 'waiting for a file to change'
+      : `retrying in ${formatDuration(retryInMs)}`
+  reporter.logger.error({ retryInMs }, `${reason}; ${nextStep}`)
   reporter.emit('startFailed', { reason, retryInMs })
 }
 

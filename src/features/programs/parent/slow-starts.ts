@@ -32,7 +32,7 @@ export function warnAboutSlowStarts(server: ServerView): ParentFeature {
         const isReady = readySlots > 0 && unit?.hasStarted !== false
         if (isReady || workerOf !== undefined || warnedKids.has(number)) continue
         const options = parent.optionsOf(generation)
-        if (options.serves.kind !== 'app') continue
+        if (options.serves.kind !== 'app' || options.inspectBrk !== undefined) continue
         warnedKids.add(number)
         warnAboutKid(server, kid, options)
       }
