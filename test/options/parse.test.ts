@@ -51,6 +51,7 @@ const optionsWithoutDefault: readonly OptionName[] = [
     'sendTimeout',
     'keepAliveTimeout',
     'drainGrace',
+    'timeZone',
     'tlsKey',
     'user',
   ] as const),

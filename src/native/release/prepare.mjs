@@ -5,6 +5,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { removePrivateTypes } from './public-types.mjs'
 import { hasCurrentPrebuilds } from './stamp.mjs'
@@ -49,6 +50,25 @@ function updatePrebuilds(hasNativeCode) {
     if (file === 'launch' || file.endsWith('.node'))
       copyFileSync(join(built, file), join(prebuildFolder, file))
   }
+}
+
+function hasDevDependencies() {
+  try {
+    createRequire(import.meta.url).resolve('esbuild')
+    return true
+  } catch {
+    return false
+  }
+}
+
+// For `npm install --global` from git, npm installs no dependencies in its temporary clone.
+// Installing them here would not help: npm then links the global package to that clone, and
+// deletes the clone.
+if (!hasDevDependencies()) {
+  console.error(
+    'preforkd cannot be built without its development dependencies, which npm omits in a global install from git: clone the repository, run npm ci && npm pack there, and then npm install --global ./preforkd-*.tgz',
+  )
+  process.exit(1)
 }
 
 // Elsewhere than on Linux, preforkd is usually just a dependency of a project that is deployed to
