@@ -1,6 +1,6 @@
 /** What preforkd does with the commands and flags that users of pm2 type from habit. Pure. */
 
-/** The arguments that do the same, or what to type instead. `name` is the command's first word. */
+/** The arguments that do the same, or what to type instead. `name` is the word after the command. */
 type Equivalent = readonly string[] | ((name: string, value: string | undefined) => string)
 
 const describe = ['ctl', 'status', '--all']
@@ -84,10 +84,15 @@ export const pm2FlagHints: ReadonlyMap<string, string> = new Map([
 const managerFlagPattern =
   /^(-i|--(name|instances|kids|daemon|watch|max-memory-restart|cron-restart|no-autorestart))(?==|$)/
 
+/** The flags among an app's arguments, up to `--`, that seem meant for preforkd. */
+export function findMisplacedFlags(args: readonly string[]): string[] {
+  const ownArgs = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
+  return ownArgs.flatMap((arg) => managerFlagPattern.exec(arg)?.[0] ?? [])
+}
+
 /** Returns a warning if the arguments that the user typed after `app` seem meant for preforkd. */
 export function describeMisplacedFlags(app: string, args: readonly string[]): string | undefined {
-  const ownArgs = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
-  const flags = ownArgs.flatMap((arg) => managerFlagPattern.exec(arg)?.[0] ?? [])
+  const flags = findMisplacedFlags(args)
   if (flags.length === 0) return undefined
   return `warning: the app gets ${flags.join(' and ')}, like everything after its file: flags for preforkd go first, as in preforkd --daemon --name NAME ${app}`
 }

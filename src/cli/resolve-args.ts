@@ -1,8 +1,10 @@
 /** Interprets the command line where its meaning depends on what is running or installed. */
 
+import { UsageError } from '../common/errors.js'
 import { findConfigurationFile } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
 import { isProgram, normalizeArgs } from './normalize-args.js'
+import { findMisplacedFlags } from './pm2-commands.js'
 import type { CommandRecord } from './state/command-record.js'
 import { TypedCommand } from './typed-command.js'
 
@@ -31,12 +33,26 @@ export async function resolveArgs(argv: readonly string[], cwd: string): Promise
   const callerEnv = { ...process.env }
   let command: TypedCommand | undefined
   const args = normalizeArgs(argv, cwd, (words) => {
-    const program = expandCommand(words, cwd)
+    const program = expandTypedCommand(words, cwd)
     Object.assign(process.env, program?.env)
     command = program && new TypedCommand(words, cwd, program, callerEnv)
     return program
   })
   return { args, command }
+}
+
+/** Like `expandCommand`, but explains pm2's `start npm --name api -- start`. */
+function expandTypedCommand(words: readonly string[], cwd: string) {
+  try {
+    return expandCommand(words, cwd)
+  } catch (error) {
+    const [runner, ...args] = words
+    const hasOwnFlags = args.includes('--') && findMisplacedFlags(args).length > 0
+    if (!(error instanceof UsageError) || !hasOwnFlags) throw error
+    const flags = args.slice(0, args.indexOf('--'))
+    const line = [...flags, runner, ...args.slice(flags.length + 1)].join(' ')
+    throw new UsageError(`flags for preforkd go before the command: type preforkd --daemon ${line}`)
+  }
 }
 
 /**

@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
 import { normalizeArgs } from '../../src/cli/normalize-args.js'
 import { describeMisplacedFlags } from '../../src/cli/pm2-commands.js'
+import { resolveArgs } from '../../src/cli/resolve-args.js'
 
 const cwd = '/nonexistent'
 
@@ -42,6 +43,13 @@ test('pm2 commands: a program or an installed command of that name still runs', 
   for (const word of ['save', 'kill']) t.strictSame(normalizeArgs([word], directory), [word])
   const expand = () => ({ flags: [], words: ['/bin/show.js'] })
   t.strictSame(normalizeArgs(['show'], cwd, expand), ['/bin/show.js'])
+})
+
+test('pm2 commands: start npm with flags before -- gets the command line to type', async (t) => {
+  const directory = t.testdir({ 'package.json': '{ "scripts": { "start": "node a.js" } }' })
+  await t.rejects(resolveArgs('start npm --name api -- run start'.split(' '), directory), {
+    message: /: type preforkd --daemon --name api npm run start$/,
+  })
 })
 
 test('describeMisplacedFlags: names the flags of a process manager before any --', async (t) => {

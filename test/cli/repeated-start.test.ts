@@ -33,6 +33,7 @@ t.test('a named daemon runs once for each port, and start NAME brings it back', 
   const second = await account.run([...args, '--name', 'x'], { env: { PORT: `${otherPort}` } })
   t.match(second, { exit: 0, stdout: /^web: ready/, stderr: /the app gets --name/ })
   t.strictSame(namesIn(await account.output(['list', '--json'])), ['web', 'web'])
+  t.match(await account.output(['logs', 'all']), / ready: 1 kid /)
   await account.output(['kill'])
   await account.waitUntilEmpty()
   t.match(await account.run(['start', 'all']), { exit: 2, stderr: /start NAME \(recent: web\)/ })

@@ -39,24 +39,31 @@ const printNote = (text: string) => process.stderr.write(`preforkd: ${escapeInvi
 
 /** Resolves to the exit code. With `--follow` it never does. @throws PreforkdError */
 export async function runLogs(argv: readonly string[], cwd: string): Promise<number> {
-  const request = parseLogsFlags(argv, Date.now())
+  const parsed = parseLogsFlags(argv, Date.now())
   // The reader has closed the pipe, as `head` does.
   process.stdout.once('error', () => process.exit(ctlExitCodes.done))
-  if (typeof request === 'string') {
-    process.stdout.write(request)
+  if (typeof parsed === 'string') {
+    process.stdout.write(parsed)
     return ctlExitCodes.done
   }
+  const isAll = await meansAllServers(parsed.selector)
+  const request = isAll ? { ...parsed, selector: {} } : parsed
   const { selector } = request
   const ownProject = findProjectOrDirectory(cwd)
   const runningSources = await findRunningSources(selector)
   const findSources = () => {
     const isOneProcess = selector.pid !== undefined || selector.control !== undefined
     const records = isOneProcess ? [] : readServerRecords(process.env)
-    return selectSources([...runningSources, ...records], selector.name, ownProject)
+    return selectSources(
+      [...runningSources, ...records],
+      selector.name,
+      isAll ? undefined : ownProject,
+    )
   }
   const sources = findSources()
   if (sources.length === 0) throw createNotFoundError(selector)
   if (
+    !isAll &&
     Object.keys(selector).length === 0 &&
     !sources.some((each) => isInProject(each, ownProject))
   ) {
@@ -72,6 +79,13 @@ export async function runLogs(argv: readonly string[], cwd: string): Promise<num
   await printOldEntries([...logs.values()], sources, request)
   if (request.follow) await followLogs(logs, findSources, request)
   return ctlExitCodes.done
+}
+
+/** As in the other commands, a server with that name wins. */
+async function meansAllServers(selector: Selector): Promise<boolean> {
+  if (selector.name !== 'all' || Object.keys(selector).length > 1) return false
+  const sources = [...(await findRunningSources(selector)), ...readServerRecords(process.env)]
+  return !sources.some(({ name }) => name === 'all')
 }
 
 async function followLogs(

@@ -70,7 +70,7 @@ function directoryOf(pid: number): string {
 export function selectSources(
   sources: readonly LogSource[],
   name: string | undefined,
-  ownProject: Project,
+  ownProject: Project | undefined,
 ): LogSource[] {
   const currentSources = sources.filter((source, index) => {
     const isEarlierRun = (newer: LogSource) =>

@@ -253,6 +253,13 @@ export function selectServer(
   if (target !== undefined) return isNamed ? target : protectIfForeign(target)
   const criteria = [pid && ` with pid ${pid}`, name && ` with the name ${name}`].filter(Boolean)
   throw new NoServerError(
-    `no server${criteria.join(' and')} was found: ${name === undefined ? '' : `it may be stopped, and preforkd start ${name} starts it again; `}if it uses a custom control socket, pass that with --control`,
+    `no server${criteria.join(' and')} was found: ${name === undefined ? '' : `${explainUnknownName(name)}; `}if it uses a custom control socket, pass that with --control`,
   )
+}
+
+/** pm2 also selects apps by their id and by their file. */
+function explainUnknownName(name: string): string {
+  return /^\d+$|\.([cm]?[jt]s|json|ya?ml)$/.test(name)
+    ? 'commands take a name that preforkd list shows, or all, but no id or file'
+    : `it may be stopped, and then preforkd start ${name} starts it`
 }

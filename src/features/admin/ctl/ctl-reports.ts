@@ -44,7 +44,7 @@ type StatusLine = [label: string, text: string]
  * find lines by their labels, so those stay.
  */
 export function serverText(report: ServerReport, isBrief = false): string {
-  const { name, url, pid, now, kids, findings = [] } = report
+  const { name, pid, now, kids, findings = [] } = report
   const { phase, title } = assessHealth(report)
   const startedText = `started ${formatAge(now - report.startedAt)} ago`
   const inStates = Object.entries(countKidsByState(report))
@@ -57,7 +57,7 @@ export function serverText(report: ServerReport, isBrief = false): string {
         ['health', title],
       ]
   const lines: StatusLine[] = [
-    ['server', `${name && `${name}, `}${url || 'no clients'}, pid ${pid}`],
+    ['server', `${name && `${name}, `}${addressText(report)}, pid ${pid}`],
     ...healthLines,
     ...findings.map(({ text }): StatusLine => ['trouble', text]),
     ...scheduleLines(report.schedule, now),
@@ -69,6 +69,11 @@ export function serverText(report: ServerReport, isBrief = false): string {
     ...(isBrief ? pastFailureLines(report) : detailLines(report)),
   ]
   return lines.map(([label, text]) => `${label.padEnd(12)}${text}\n`).join('')
+}
+
+/** An app that has not come up may yet listen. */
+function addressText(report: ServerReport): string {
+  return report.url || (assessHealth(report).phase === 'running' ? 'no clients' : 'no address')
 }
 
 /** The details that even a brief status must not hide. */
@@ -407,7 +412,7 @@ export function serversText(
       { title: 'up', right, text: ifRunning(({ now, startedAt }) => formatAge(now - startedAt)) },
       { title: 'kids', right, text: ifRunning(({ kids }) => `${kids.length}`) },
       { title: 'conn/s', right, text: ifRunning(({ rates }) => `${rates[10].accepted}`) },
-      { title: 'address', text: ifRunning(({ url }) => url || 'no clients') },
+      { title: 'address', text: ifRunning(addressText) },
       { title: 'crashes', right, text: ifRunning(({ crashes }) => `${crashes?.count ?? '-'}`) },
       { title: 'last crash', text: ifRunning(lastCrashText) },
       {

@@ -160,7 +160,10 @@ async function chooseByDefault(servers: SearchResult, command: string): Promise<
   const hint = localLists
     .map(({ report }) => `; --pid ${report.pid} selects all servers of ${report.file}`)
     .join('')
-  const chosen = isOneGroup ? active.map(protectIfForeign) : [selectServer(servers, {}, hint)]
+  const allHint = `; preforkd ${command} all selects all of yours`
+  const chosen = isOneGroup
+    ? active.map(protectIfForeign)
+    : [selectServer(servers, {}, `${hint}${allHint}`)]
   const targets = chosen.map(({ control, report }) => ({ name: report.name, control }))
   return { servers: targets, selected: 'nothing' }
 }

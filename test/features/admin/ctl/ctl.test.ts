@@ -76,7 +76,7 @@ test('ctl: a usage error is reported without a running server', async (t) => {
     ['ctl resize -1', 'exit 3: no server was found: if it'],
     [
       'ctl stop now a',
-      'exit 3: no server with the name a was found: it may be stopped, and preforkd start a',
+      'exit 3: no server with the name a was found: it may be stopped, and then preforkd start a',
     ],
     ['ctl kids --only a --pid 1', 'exit 3: no server with pid 1 and with the name a was'],
     ['list', 'exit 3: no servers are running for this user'],
