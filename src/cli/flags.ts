@@ -105,8 +105,11 @@ export function parseCommand(command: Command, argv: readonly string[]): string 
  * result again, possibly with a release that has no such flag.
  */
 export function removeDaemonFlag(argv: readonly string[]): string[] {
+  // A switch such as `--single` may be typed without its `on`.
   const takesValue = (flag: string | undefined) =>
-    createProgram().options.some(({ long, required }) => required && long === flag)
+    createProgram().options.some(
+      ({ long, required, flags }) => required && long === flag && !flags.endsWith('<on|off>'),
+    )
   const words = argv[0] === 'start' ? argv.slice(1) : [...argv]
   const index = words.findIndex(
     (word, i) => /^(-d|--daemon)$/.test(word) && !takesValue(words[i - 1]),

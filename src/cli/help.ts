@@ -10,6 +10,7 @@ const commonFlags = [
   ['-d, --daemon', 'Run in the background, with the log in a file.'],
   ['--env-file FILE', 'Load environment variables from a file.'],
   ['--kids N|max', 'Number of kids (default: scales with the load).'],
+  ['--single', 'One copy only, for an app with data in memory or a file.'],
   ['--listen off', 'For an app without clients, such as a queue worker.'],
   ['--watch', 'For development: reload when files change.'],
   ['--check', 'Check the configuration and the app, then exit.'],

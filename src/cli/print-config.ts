@@ -2,6 +2,7 @@
 
 import { alignColumns } from '../common/columns.js'
 import { isApplicable } from '../options/contradictions.js'
+import { singleOptions } from '../options/definitions/pool.js'
 import { readExplicitOptions } from '../options/parse.js'
 import {
   defaultText,
@@ -33,11 +34,16 @@ export function formatConfiguration({ given, options, origins, file }: Configura
 
 /**
  * The option that determined the value of `name`. In a fixed pool, `kids` determines all pool
- * sizes.
+ * sizes, and `single` determines `kids`.
  */
 function decidingOption(name: OptionName, givenOptions: PreforkerOptions): OptionName {
   const isPoolSize = ['startKids', 'minSpare', 'maxSpare', 'maxKids'].includes(name)
+  if (isSingle(givenOptions) && (isPoolSize || name in singleOptions)) return 'single'
   return isPoolSize && givenOptions.kids !== undefined ? 'kids' : name
+}
+
+function isSingle({ single = 'off' }: PreforkerOptions): boolean {
+  return getOptionRow('single').kind.read(single, 'single') === 'on'
 }
 
 function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: Options): string {
@@ -46,6 +52,7 @@ function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: 
   if (isAppDefault && appDefaultDescription !== undefined) return appDefaultDescription
   // Show addresses as the user wrote them, including names, modes and owners.
   if (name === 'listen') return JSON.stringify([givenOptions.listen ?? standard].flat())
+  if (name === 'kids' && isSingle(givenOptions)) return `${singleOptions.kids}`
   // A default with a `usually` text depends on more than the other options.
   const hasVariableDefault = standard !== undefined && defaultDescription !== undefined
   // Some options have a different name in the parsed Options, so parse those here.

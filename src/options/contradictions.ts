@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { throwUsageErrorIf, UsageError } from '../common/errors.js'
+import { singleOptions } from './definitions/pool.js'
 import { describeValue } from './kinds.js'
 import { formatListenAddress } from './listen-address.js'
 import {
@@ -20,9 +21,12 @@ import type { CrossOptionRule, OptionValues } from './row.js'
 export const servingNames = ['handler', 'app', 'program', 'kid', 'server'] as const
 
 /**
- * An option's default value, which may differ for plain TCP and for programs that call listen().
+ * An option's default value, which may differ for plain TCP, for programs that call listen(), and
+ * with `single`.
  */
-export function defaultValueOf(name: OptionName, { protocol = 'tcp', app }: OptionValues): unknown {
+export function defaultValueOf(name: OptionName, givenOptions: OptionValues): unknown {
+  const { protocol = 'tcp', app, single } = givenOptions
+  if (single === 'on' && name in singleOptions) return (singleOptions as OptionValues)[name]
   const { kind, default: defaultValue, plainDefault, appDefault } = getOptionRow(name)
   const protocolDefault = protocol === 'tcp' ? (plainDefault ?? defaultValue) : defaultValue
   const rawDefault = app === undefined ? protocolDefault : (appDefault ?? protocolDefault)

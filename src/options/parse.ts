@@ -6,7 +6,7 @@
 import { availableParallelism } from 'node:os'
 import { InternalError, UsageError } from '../common/errors.js'
 import { assertNoContradictions, defaultValueOf } from './contradictions.js'
-import { poolDefaults } from './definitions/pool.js'
+import { poolDefaults, singleOptions } from './definitions/pool.js'
 import { listenByProgram } from './definitions/serving.js'
 import { findClosestWord } from './did-you-mean.js'
 import { describeValue, rejectValue } from './kinds.js'
@@ -93,14 +93,16 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
 /** A scheduled job has no kid between its runs, and the kid of a run is not replaced. */
 const scheduledPool = { fixed: false, startKids: 0, minSpare: 0, autoRestart: 'off' } as const
 
-/** Validates each explicitly set option on its own. */
+/** Validates each explicitly set option on its own, and adds those that `single` stands for. */
 export function readExplicitOptions(input: object): OptionValues {
   const explicitOptions: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(input)) {
     if (!isOption(name)) throw unknownOptionError(name)
     if (value !== undefined) explicitOptions[name] = getOptionRow(name).kind.read(value, name)
   }
-  return explicitOptions
+  return explicitOptions.single === 'on'
+    ? { ...singleOptions, ...explicitOptions }
+    : explicitOptions
 }
 
 /**

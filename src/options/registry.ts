@@ -154,6 +154,7 @@ const mergedInputs = [
   'server',
   'protocol',
   'kids',
+  'single',
 ] as const
 /** Options that are merged into `serves`, the pool limits or `hooks`. */
 export const mergedOptionNames: ReadonlySet<string> = new Set([...mergedInputs, ...hookNames])

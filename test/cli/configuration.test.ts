@@ -10,6 +10,7 @@ import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags } from '../../src/cli/flags.js'
 import type { ServerFlags } from '../../src/cli/server-flags.js'
 import { UsageError } from '../../src/common/errors.js'
+import { parseOptions } from '../../src/options/parse.js'
 
 /** The minimal environment for a valid server. */
 const handlerEnv = { PREFORKD_HANDLER: '/h.js' }
@@ -152,6 +153,27 @@ test('configuration: flags override variables, and variables override WEB_CONCUR
     await extraOptions([], { PREFORKD_KID: '3', PREFORKD_PROTOCOL: '1', LISTEN_FDS: '1' }),
     {},
   )
+})
+
+test('single: means kids 1 and reloadStep 0, and overrides weaker sources', async (t) => {
+  const single = { startKids: 1, maxKids: 1, reloadStep: 0 }
+  const file = (options: object) => ({ 'preforkd.config.json': JSON.stringify(options) })
+  const rows: [ConfigSources, object | string][] = [
+    [{ argv: ['--single=on'] }, single],
+    [{ argv: ['--single=on', '--kids=1', '--reload-step=0'] }, single],
+    [{ env: { PREFORKD_SINGLE: 'on', WEB_CONCURRENCY: '7' } }, single],
+    [{ argv: ['--single=on'], files: file({ maxKids: 4, reloadStep: 'all' }) }, single],
+    [{ argv: ['--kids=1'], files: file({ single: true }) }, single],
+    [{ argv: ['--single=off'], files: file({ single: true }) }, { fixed: false }],
+    [{ argv: ['--single=on', '--kids=2'] }, 'single "on" and kids cannot be combined'],
+    [{ argv: ['--single=on', '--reload-step=1'] }, 'and reloadStep cannot be combined'],
+    [{ argv: ['--single=on', '--canary=1m'] }, 'canary is not possible'],
+  ]
+  for (const [sources, expected] of rows) {
+    const env = { ...handlerEnv, ...sources.env }
+    const { options, refusal } = await configure(t, { ...sources, env })
+    t.match(refusal ?? parseOptions(options), expected, JSON.stringify(sources))
+  }
 })
 
 test('configuration: variables override the file, and the file overrides WEB_CONCURRENCY', async (t) => {

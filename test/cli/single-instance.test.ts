@@ -25,9 +25,9 @@ export default (socket) => {
 
 const args = (deploy: DeployDirectory) => ['--handler', deploy.handler, '--kids', '1']
 
-test('reloadStep 0: an app with a lock is replaced repeatedly, and no client fails', async (t) => {
+test('--single: an app with a lock is replaced repeatedly, and no client fails', async (t) => {
   const deploy = new DeployDirectory(t, lockingHandler('one'))
-  const server = await ServerUnderLoad.ready(t, [...args(deploy), '--reload-step', '0'])
+  const server = await ServerUnderLoad.ready(t, ['--handler', deploy.handler, '--single'])
   server.clients.begin(4)
   await server.clients.waitForMore(20)
   for (let times = 1; times <= 3; times++) {
@@ -52,13 +52,13 @@ test('reloadStep 0: an app with a lock is replaced repeatedly, and no client fai
   await server.end(t, [deploy.path('lock')])
 })
 
-test('single-instance app: a failed reload suggests reloadStep 0', async (t) => {
+test('single-instance app: a failed reload suggests --single', async (t) => {
   const deploy = new DeployDirectory(t, lockingHandler('one'))
   const server = await ServerUnderLoad.ready(t, args(deploy))
   server.signal('SIGHUP')
   t.match(
     await server.waitForLog(/^reload failed: /),
-    /is locked by process .*; if the app must run as a single instance, set reloadStep to 0.*; generation 1 keeps serving$/,
+    /is locked by process .*; if the app must run as a single instance, use --single .*; generation 1 keeps serving$/,
   )
   await server.end(t)
 })

@@ -88,6 +88,7 @@ t.test("removeDaemonFlag: keeps an option's value and the arguments of the app",
     'start -d': '',
     '--kids 2 --daemon a.js -d': '--kids 2 a.js -d',
     '--name -d -d a.js': '--name -d a.js',
+    '--single -d a.js': '--single a.js',
     '-d status': 'start status',
     'start -d npm start': 'start npm start',
   }

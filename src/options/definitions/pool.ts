@@ -1,10 +1,16 @@
 /** Options for the pool size, and for recycling and replacing kids. */
 
-import { durationOrOff, integerKind, integerOr, percentageKind } from '../kinds.js'
+import { choiceKind, durationOrOff, integerKind, integerOr, percentageKind } from '../kinds.js'
 import { notWithServer, type OptionConflict, type Rows } from '../row.js'
 
 /** The defaults of an elastic pool. Two kids per CPU leave headroom for some that block. */
 export const poolDefaults = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCpu: 2 } as const
+
+/** The options that `single` stands for. */
+export const singleOptions = { kids: 1, reloadStep: 0 } as const
+
+/** How hints name `single`. */
+export const singleFlag = '--single (--kids 1 --reload-step 0)'
 
 /** Excludes an elastic-pool option for fixed pools and for `server`. */
 function elasticPoolOnly(name: string): readonly OptionConflict[] {
@@ -25,6 +31,19 @@ export const poolOptionDefinitions = {
     kind: integerOr('max', 1, 10_000),
     meaning: 'Run a fixed pool of exactly this many kids (worker processes); max is one per core.',
     readers: ['core'],
+  },
+  single: {
+    kind: choiceKind(['on', 'off']),
+    default: 'off',
+    meaning:
+      'Run one copy of the app, even during a reload: the same as kids 1 and reloadStep 0. For apps that keep their data in memory or in a local file.',
+    readers: ['parent'],
+    excludes: [
+      {
+        options: ['kids', 'startKids', 'minSpare', 'maxSpare', 'maxKids', 'reloadStep'],
+        why: 'single means kids 1 and reloadStep 0',
+      },
+    ],
   },
   startKids: {
     kind: integerKind(0, 10_000),
@@ -86,7 +105,7 @@ export const poolOptionDefinitions = {
     kind: integerOr('all', 0, 10_000),
     defaultDescription: 'a quarter of the pool, at least 1',
     meaning:
-      'How many new kids a reload starts at a time; each one that comes up replaces an old one. With 0, a new kid starts only after the old one has exited, for apps that must run as a single instance. With all, all traffic switches to the new release at once.',
+      'How many new kids a reload starts at a time; each one that comes up replaces an old one. With 0, a new kid starts only after the old one has exited. With all, all traffic switches to the new release at once.',
     readers: ['core', 'kid'],
   },
   warmupDelay: {

@@ -2,6 +2,7 @@
 
 import { KidError, NoRestartError, type PreforkdError, reasonOf } from '../../common/errors.js'
 import { replacesInPlace } from '../../core/rollout/strategies.js'
+import { singleFlag } from '../../options/definitions/pool.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import { startFailurePrefix } from '../../protocol/kid-settings.js'
@@ -117,7 +118,7 @@ export class EarlyDeaths {
       const isLocked = deadKid.output?.recentLines.some((text) => lockErrorPattern.test(text))
       const hint =
         isLocked && !replacesInPlace(options)
-          ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
+          ? `; if the app must run as a single instance, use ${singleFlag}, so that the old kid exits first`
           : ''
       return new KidError(
         `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? deadKid, timeoutText)}${hint}; ${servingText}`,

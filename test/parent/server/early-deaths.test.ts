@@ -61,7 +61,7 @@ test('reload error: does not use the output of a kid from an earlier reload', as
 })
 
 test('reload error: suggests reloadStep 0 for a lock error, unless that is already set', async (t) => {
-  const hint = /if the app must run as a single instance, set reloadStep to 0/
+  const hint = /if the app must run as a single instance, use --single \(--kids 1 --reload-step 0\)/
   const lines = [
     'preforkd kid: x',
     "cause: [Error: IO error: lock ./db/LOCK: try again] {code: 'A'}",
