@@ -67,7 +67,7 @@ export async function serve(
   const reportToSupervisor = connectToSupervisor(process.env, stopService)
   // Kids must not inherit it. An upgrade passes on `env`, which keeps it.
   delete process.env[daemonVariable]
-  if (isDaemon) detachWhenStarted(service.server)
+  if (isDaemon) detachWhenStarted(service)
   // These come second, because the supervisor's report ends the wait of `--daemon`.
   service.server.once('ready', () => reportToSupervisor('ready'))
   service.server.once('startFailed', () => reportToSupervisor('retrying'))

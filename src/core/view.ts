@@ -42,7 +42,7 @@ export interface StateView
   readonly kids: ReadonlyMap<KidNumber, KidView>
   readonly listeners: readonly ListenerView[]
   readonly numbers: ViewOf<State['numbers'], 'nextKid'>
-  readonly generations: ViewOf<State['generations'], 'current' | 'last'>
+  readonly generations: ViewOf<State['generations'], 'current' | 'last' | 'forking'>
   readonly overload: ViewOf<State['overload'], 'began' | 'announced' | 'lastSeen'>
   readonly pool: ViewOf<
     State['pool'],

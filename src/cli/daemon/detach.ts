@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { exitCodes, reasonOf } from '../../common/errors.js'
 import { openForAppending } from '../../features/logs/log-file.js'
 import { redirectOutput } from '../../features/logs/system/standard-streams.js'
+import type { Service } from '../../features/service/service.js'
 import { formatListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
-import type { Preforker } from '../../parent/server/preforker.js'
 import type { StartedServer } from '../several/servers.js'
 import { createSupervisorStateName } from '../state/server-record.js'
 import { makeLogDirectory } from '../state/state-directory.js'
@@ -53,7 +53,8 @@ export function withDaemonLogs(
 }
 
 /** Call this before the server starts. Its options must come from `withDaemonLogs`. */
-export function detachWhenStarted(server: Preforker): void {
+export function detachWhenStarted(service: Service): void {
+  const { server } = service
   const { name = '', logFile = '' } = server.options
   const detach = (report?: DaemonReport) =>
     detachFromCommand(logFile, report, (message) => server.log.warn(message))
@@ -69,7 +70,7 @@ export function detachWhenStarted(server: Preforker): void {
     const { address } = server
     const where = address === undefined ? '' : ` on ${formatListenAddress(address)}`
     const summary = `ready${where}, pid ${process.pid}, log ${logFile}`
-    detach({ type: 'ready', name, summary })
+    detach({ type: 'ready', name, summary, notice: service.startNotice })
   })
 }
 

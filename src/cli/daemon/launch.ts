@@ -81,6 +81,7 @@ function waitForExit(daemon: ChildProcess, outputClosed: Promise<unknown>): Prom
 /** Returns a function that prints a report, and returns the exit code if the wait is over. */
 function createReportPrinter(): (report: DaemonReport) => number | undefined {
   let isList = false
+  let readyExitCode: number = exitCodes.stopped
   const prefix = (name: string) => (name === '' ? '' : `${name}: `)
   const retryNote = 'retries continue in the background: see preforkd logs, or run preforkd stop'
   return (report) => {
@@ -93,7 +94,9 @@ function createReportPrinter(): (report: DaemonReport) => number | undefined {
         return undefined
       case 'ready':
         process.stdout.write(`${prefix(report.name)}${report.summary}\n`)
-        return isList ? undefined : exitCodes.stopped
+        if (report.notice) printError(`${prefix(report.name)}${report.notice.message}`)
+        if (report.notice?.isFailure) readyExitCode = exitCodes.kidsCannotStart
+        return isList ? undefined : readyExitCode
       case 'retrying':
         printError(`${prefix(report.name)}${report.reason}`)
         if (isList) return undefined
@@ -103,7 +106,7 @@ function createReportPrinter(): (report: DaemonReport) => number | undefined {
         for (const { name, isRetried } of report.failures) {
           printError(`${name} is not up${isRetried ? `; ${retryNote} ${name}` : ''}`)
         }
-        return report.failures[0]?.exitCode ?? exitCodes.stopped
+        return report.failures[0]?.exitCode ?? readyExitCode
     }
   }
 }

@@ -5,13 +5,19 @@
  */
 
 import { fstatSync, writeSync } from 'node:fs'
+import type { StartNotice } from '../../parent/server/copies.js'
 
 /** Marks a daemon. The new parent of an upgrade and the servers of a list inherit it. */
 export const daemonVariable = 'PREFORKD_DAEMON'
 
 export type DaemonReport =
   /** A server is up. `summary` says where it listens and logs. */
-  | { readonly type: 'ready'; readonly name: string; readonly summary: string }
+  | {
+      readonly type: 'ready'
+      readonly name: string
+      readonly summary: string
+      readonly notice?: StartNotice | undefined
+    }
   | { readonly type: 'slowStart'; readonly name: string; readonly reason: string }
   /** The first start has failed, and the server will try again. */
   | { readonly type: 'retrying'; readonly name: string; readonly reason: string }

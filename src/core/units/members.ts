@@ -46,7 +46,7 @@ export function leaderOf<Record extends KidView>(
 }
 
 /** Whether the program of the current generation forks. Then the pool is one unit. */
-export function isForking({ generations }: State): boolean {
+export function isForking({ generations }: StateView): boolean {
   return generations.forking.includes(generations.current)
 }
 

@@ -10,6 +10,7 @@ import {
   type Options,
   type PreforkerOptions,
 } from '../../options/registry.js'
+import type { StartNotice } from '../../parent/server/copies.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import { CanaryAbortedError, type RollbackResult } from '../../parent/server/reloads.js'
@@ -258,6 +259,11 @@ export class Service {
   /** What the last reload or upgrade could not apply. @internal */
   warnings(): readonly string[] {
     return this.#warnings
+  }
+
+  /** What `--daemon` prints once the server is ready, besides its address. @internal */
+  get startNotice(): StartNotice | undefined {
+    return this.#server.startNotice
   }
 
   /** See `Preforker.resize`. */

@@ -175,10 +175,7 @@ export const slowStartMs = 10_000
 const missingLibraryPattern = /: error while loading shared libraries: ([^:]+): cannot open/
 
 /** One sentence on why a kid did not come up. `timeoutText` is set if it missed `readyTimeout`. */
-function describeStartFailure(
-  { kid, end, output }: DeadKid,
-  timeoutText: string | undefined,
-): string {
+export function describeStartFailure({ kid, end, output }: DeadKid, timeoutText?: string): string {
   if (end.spawnError !== undefined) {
     return `kid ${kid} could not be spawned: ${reasonOf(end.spawnError)}`
   }

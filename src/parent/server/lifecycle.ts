@@ -31,7 +31,8 @@ import { Releases } from '../loop/releases.js'
 import { stopProgressLogLine } from '../reporting/log-lines.js'
 import type { Reporter } from '../reporting/reporter.js'
 import { ChangeQueue } from './change-queue.js'
-import { EarlyDeaths } from './early-deaths.js'
+import { describeSeveralCopies, LoneKidDetector, type StartNotice } from './copies.js'
+import { type DeadKid, EarlyDeaths } from './early-deaths.js'
 import { activatedKey, openListeners } from './open-listeners.js'
 import {
   advanceStage,
@@ -62,6 +63,9 @@ export class ServerLifecycle {
   readonly changes = new ChangeQueue(() => this.parent?.dispatch({ type: 'hurry' }))
   readonly deaths = new EarlyDeaths()
   features: ServerFeatures = { hooks: [] }
+  /** Set before the event `ready`, if there is one. It has been logged. */
+  startNotice: StartNotice | undefined
+  readonly #loneKid = new LoneKidDetector()
   readonly #initialOptions: Options
   readonly #fileTrust: FileTrust
   #stage: Stage = 'new'
@@ -249,12 +253,22 @@ export class ServerLifecycle {
 
   /** Counts a kid that has come up, and settles `ready` once there are enough. */
   onUp(kid: number): void {
+    if (this.parent !== undefined) this.#loneKid.onUp(this.parent.state)
     const record = this.parent?.state.kids.get(kid)
     // A unit is the whole pool, and comes up as a whole, workers first.
     const isComplete = record !== undefined && isInUnit(record)
     if (record?.unit === undefined || this.#upKids === 0) this.#upKids++
     if (this.#stage === 'stopDelay') this.parent?.notify('closing', kid)
     if (isComplete || this.#isOverdue || this.#upKids >= this.options.startKids) this.ready.settle()
+  }
+
+  /** Stops waiting for the other initial kids if only one can start. */
+  onEarlyDeath(dead: DeadKid): void {
+    const message = this.parent && this.#loneKid.onEarlyDeath(dead, this.options, this.parent.state)
+    if (message === undefined) return
+    this.reporter.logger.error(message)
+    this.startNotice ??= { message, isFailure: true }
+    this.ready.settle()
   }
 
   /** Finishes the stop after all kids have exited and the parent's loop has ended. */
@@ -333,6 +347,10 @@ export class ServerLifecycle {
       const hint = socketPermissionHint(address)
       if (hint !== undefined) log.info(hint)
     }
+    const message = this.parent && describeSeveralCopies(options, this.parent.state)
+    if (message === undefined || this.startNotice !== undefined) return
+    log.info(message)
+    this.startNotice = { message, isFailure: false }
   }
 
   #stopParent(parent: Parent, graceful: boolean): void {

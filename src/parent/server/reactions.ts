@@ -270,6 +270,7 @@ export function createParentEvents(
       const deadKid = { kid, pid, end, label, output, isWorker }
       reloads.onKidEnded(deadKid)
       for (const exitedKid of deaths.record(deadKid, wasUp)) reporter.write(exitLogLine(exitedKid))
+      if (!wasUp) lifecycle.onEarlyDeath(deadKid)
       reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },
     output: (kid, line) => reporter.writeOutput(kid, line, lifecycle.options.name),

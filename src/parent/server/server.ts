@@ -27,6 +27,7 @@ import {
   ConnectionReports,
   type DetachedStatus,
 } from './connection-reports.js'
+import type { StartNotice } from './copies.js'
 import { ServerLifecycle } from './lifecycle.js'
 import { createParentEvents } from './reactions.js'
 import type { ReloadMode } from './reload-mode.js'
@@ -232,6 +233,11 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   /* The rest is for the service, which drives the server. */
+
+  /** The advice that was logged at the start, if any. */
+  get startNotice(): StartNotice | undefined {
+    return this.#lifecycle.startNotice
+  }
 
   /** The logs whose lost lines an upgrade hands over. The keys pass between releases. */
   get lossCounters(): ReadonlyMap<string, LossCounter | undefined> {
