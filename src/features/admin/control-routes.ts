@@ -6,10 +6,11 @@
 import { setImmediate } from 'node:timers/promises'
 import { reasonOf } from '../../common/errors.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
+import { isForking } from '../../core/units/members.js'
 import { getOptionRow, type LogLevel } from '../../options/registry.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import type { ServerView } from '../../parent/server/server-view.js'
-import { outcomeOf } from '../../parent/server/states.js'
+import { outcomeOf, resizeRefusal } from '../../parent/server/states.js'
 import type { AdminInputs } from './inputs.js'
 import { captureStack, openInspector } from './inspector-routes.js'
 import type { DrainCuts } from './report/drain-cuts.js'
@@ -102,6 +103,7 @@ export function createControlRoutes(
     '/resize': ({ query }) => {
       const deltaText = queryChoice(query, 'by', ['1', '+1', '-1'])
       requireState(server, 'resize')
+      if (server.parent && isForking(server.parent.state)) throw new HttpError(409, resizeRefusal)
       server.resize(deltaText === '-1' ? -1 : 1)
       return { body: { ok: true, maxKids: server.parent?.state.settings.maxKids } }
     },

@@ -3,6 +3,7 @@
 import { EventEmitter, once } from 'node:events'
 import type { Logger } from 'pino'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
+import { isForking } from '../../core/units/members.js'
 import { formatListenAddress, type SocketAddress } from '../../options/listen-address.js'
 import { parseOptions } from '../../options/parse.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
@@ -33,7 +34,7 @@ import { createParentEvents } from './reactions.js'
 import type { ReloadMode } from './reload-mode.js'
 import { type ReloadReport, Reloads, type RollbackResult } from './reloads.js'
 import type { ServerService, ServerView } from './server-view.js'
-import type { ServerState } from './states.js'
+import { resizeRefusal, type ServerState } from './states.js'
 import { readStatus, type ServerStatus } from './status.js'
 import { assertNotKidWritable } from './writable-paths.js'
 
@@ -132,9 +133,11 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   resize(by: 1 | -1): void {
-    this.reloads.changes.afterReloads(() =>
-      this.#lifecycle.parent?.dispatch({ type: 'resize', by }),
-    )
+    this.reloads.changes.afterReloads(() => {
+      const { parent } = this.#lifecycle
+      if (parent !== undefined && isForking(parent.state)) this.log.warn(resizeRefusal)
+      else parent?.dispatch({ type: 'resize', by })
+    })
   }
 
   park(): void {

@@ -108,3 +108,7 @@ export const serverRequests = Object.keys(outcomes) as readonly ServerRequest[]
 export function outcomeOf(request: ServerRequest, state: ServerState): Outcome {
   return outcomes[request][serverStates.indexOf(state)] as Outcome
 }
+
+/** Why a resize is refused in any state. */
+export const resizeRefusal =
+  'no resize: the program forks with node:cluster, so it decides the number of its workers'

@@ -56,6 +56,9 @@ export function serverText(report: ServerReport, isBrief = false): string {
         ['phase', `${phase}, ${startedText}`],
         ['health', title],
       ]
+  const limitText = report.programForks
+    ? ' (the program forks, and decides their number)'
+    : ` of at most ${report.maxKids}`
   const lines: StatusLine[] = [
     ['server', `${name && `${name}, `}${addressText(report)}, pid ${pid}`],
     ...healthLines,
@@ -64,7 +67,7 @@ export function serverText(report: ServerReport, isBrief = false): string {
     ...releaseLines(report.release, Boolean(report.canary)),
     ...canaryLines(report),
     ...trafficLines(report),
-    ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
+    ['kids', `${kids.length}${limitText}: ${inStates.join(', ') || 'none'}`],
     ['memory', memoryText(report)],
     ...(isBrief ? pastFailureLines(report) : detailLines(report)),
   ]

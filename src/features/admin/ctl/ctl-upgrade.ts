@@ -5,7 +5,7 @@ import { resolveOwnCommand } from '../../../system/processes/own-command.js'
 import { runningExecutable } from '../../../system/processes/start-process.js'
 import { RefusedError } from './ctl-client.js'
 import type { ReloadContext } from './ctl-reload.js'
-import { printWarning } from './deploy-warnings.js'
+import { printWarning, warnIfProgramForks } from './deploy-warnings.js'
 
 /** With `env`, the new parent also gets this command's Node.js. @throws NoServerError, RefusedError */
 export async function runUpgrade({ control, json, env, write }: ReloadContext): Promise<void> {
@@ -25,6 +25,7 @@ export async function runUpgrade({ control, json, env, write }: ReloadContext): 
   write(json ? `${JSON.stringify(answer)}\n` : 'the new parent is up\n')
   const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
   for (const warning of warnings) printWarning(warning)
+  await warnIfProgramForks(control)
   if (env !== undefined || node === undefined) return
   const isRemoved = node === runningExecutable
   if (!isRemoved && isSameFile(node, process.execPath)) return

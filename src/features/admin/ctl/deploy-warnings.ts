@@ -1,4 +1,4 @@
-/** Tells the user if the server runs another release than the one that the command was typed in. */
+/** Warnings after a reload or an upgrade that has succeeded, but may surprise the user. */
 
 import { resolveDirectories, workingDirectory } from '../../../common/directory.js'
 import { PreforkdError } from '../../../common/errors.js'
@@ -11,11 +11,24 @@ import type { ControlClient } from './ctl-client.js'
 export async function warnAboutOtherRelease(control: ControlClient): Promise<void> {
   const directory = workingDirectory()
   if (directory === undefined) return
-  const report = await control.get<ServerReport>('/status').catch((error: unknown) => {
-    if (!(error instanceof PreforkdError)) throw error
-  })
+  const report = await fetchStatusIfPossible(control)
   const warning = report && describeOtherRelease(findProjectOrDirectory(directory), report)
   if (warning) printWarning(warning)
+}
+
+/** Call this after a successful upgrade: earlier releases sized the pool of such a program. */
+export async function warnIfProgramForks(control: ControlClient): Promise<void> {
+  if (!(await fetchStatusIfPossible(control))?.programForks) return
+  printWarning(
+    'the program forks with node:cluster, so it decides the number of its workers: kids, maxKids and resize have no effect, unless you set clusterPrimary to off',
+  )
+}
+
+function fetchStatusIfPossible(control: ControlClient): Promise<ServerReport | undefined> {
+  return control.get<ServerReport>('/status').catch((error: unknown) => {
+    if (!(error instanceof PreforkdError)) throw error
+    return undefined
+  })
 }
 
 /** Returns undefined unless `own` is a release of the server's project that it does not run. */

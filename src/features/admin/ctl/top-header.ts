@@ -115,7 +115,7 @@ function kidParts(report: ServerReport): Span[] {
   const names = Object.keys(stateStyles) as KidReport['state'][]
   const presentStates = names.filter((state) => states[state] > 0)
   return [
-    `${pluralize(kids.length, 'kid')} of ${maxKids}`,
+    `${pluralize(kids.length, 'kid')}${report.programForks ? '' : ` of ${maxKids}`}`,
     ...(states.blocked > 0
       ? [{ text: `${states.blocked} blocked`, style: stateStyles.late.style }]
       : []),

@@ -5,6 +5,7 @@
 
 import { performance } from 'node:perf_hooks'
 import { version } from '../../../common/package.js'
+import { isForking } from '../../../core/units/members.js'
 import type { StateView } from '../../../core/view.js'
 import {
   defaultText,
@@ -47,6 +48,8 @@ interface NewerFields {
   /** No kid is up, and none can start. `phase` is still `running`. */
   readonly failing?: boolean
   readonly crashes?: CrashReport
+  /** The program forks, so it decides the number of kids, and `maxKids` has no effect. */
+  readonly programForks?: boolean
 }
 
 export class ReportCache {
@@ -104,6 +107,7 @@ function buildServerReport(collector: StatusCollector) {
     projects: collector.projects,
     failing: isFailing,
     crashes: collector.crashes.report,
+    programForks: state !== undefined && isForking(state),
   }
   const report = {
     /** The `name` option; empty if unset. */
