@@ -56,6 +56,8 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: OffAsInfinity<Option
   hasExplicitHangTimeout: boolean
   /** Whether the user set drainGrace. If not, idle connections get less time during a stop. */
   hasExplicitDrainGrace: boolean
+  /** Whether the user set pick. If not, kids take turns at new sticky sessions. */
+  hasExplicitPick: boolean
   /** The minimum time between two spawns. */
   minSpawnIntervalMs: number
 }

@@ -109,6 +109,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return undefined
     case 'sessions':
       kid.hasSessions = status.isInUse
+      kid.lastSessionAt = status.isInUse ? step.now : Number.NEGATIVE_INFINITY
       return undefined
     case 'label': {
       const hold = kid.holds.find(({ seq }) => seq === status.seq)

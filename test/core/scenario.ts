@@ -36,6 +36,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     ...staticPool(changes.startKids ?? 1),
     pressure: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
+    hasExplicitPick: changes.pick !== undefined,
     hasExplicitHangTimeout: changes.hangTimeout !== undefined,
     leaveTimeout: changes.stopTimeout ?? defaults.leaveTimeout,
     ...changes,

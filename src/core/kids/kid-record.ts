@@ -151,6 +151,8 @@ export function newKid(
     detached: 0,
     /** Whether clients have used the kid's sticky sessions recently. */
     hasSessions: false,
+    /** When the kid last created a session, as long as `hasSessions` is true. */
+    lastSessionAt: -never,
     /** Whether the kid can list its clients in a report. */
     reportsClients: false,
     /** Set while a report is in progress: the number of connections listed so far. */

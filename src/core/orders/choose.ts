@@ -28,6 +28,7 @@ export interface ConnectionAssignment {
  * - then the least loaded kid (load.ts);
  * - then a kid suspected of accepting nothing, to settle that quickly;
  * - then a kid near its connection limit, whose successor is already running;
+ * - then, unless the user has set `pick`, the kid whose newest sticky session is the oldest;
  * - then the kid that became idle last (`warm`) or first (`fair`).
  *
  * Kids that answered 0 in this attempt are skipped. If no kid is idle, kids that can overcommit get
@@ -80,14 +81,23 @@ export function assignConnections(
 
 /** Sorts the kid that should be ordered first to the front. */
 function comparePriority(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
-  const { pick } = state.settings
+  const { pick, hasExplicitPick } = state.settings
   return (
     canaryRank(state, a) - canaryRank(state, b) ||
     compareLoad(a, b) ||
     Number(isSuspected(b, listener)) - Number(isSuspected(a, listener)) ||
     Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a)) ||
+    (hasExplicitPick ? 0 : compareLastSessions(a, b)) ||
     (pick === 'warm' ? b.lastIdle - a.lastIdle : a.lastIdle - b.lastIdle)
   )
+}
+
+/**
+ * Kids take turns per session. Turns per connection (`fair`) would not do: if each client opens two
+ * connections, every other kid gets no session.
+ */
+function compareLastSessions(a: Kid, b: Kid): number {
+  return a.lastSessionAt === b.lastSessionAt ? 0 : a.lastSessionAt - b.lastSessionAt
 }
 
 function isSuspected(kid: Kid, listener: ListenerNumber): boolean {

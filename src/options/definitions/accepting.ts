@@ -54,7 +54,7 @@ export const acceptOptionDefinitions = {
     kind: choiceKind(['warm', 'fair']),
     default: 'warm',
     meaning:
-      'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair).',
+      'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair). Unless it is set, kids take turns at new sticky sessions.',
     readers: ['core'],
   },
   maxOrders: {

@@ -39,6 +39,7 @@ export function buildCoreSettings(options: Options, listeners: readonly Listener
     hasExplicitAcceptTimeout: options.given.includes('acceptTimeout'),
     hasExplicitHangTimeout: options.given.includes('hangTimeout'),
     hasExplicitDrainGrace: options.given.includes('drainGrace'),
+    hasExplicitPick: options.given.includes('pick'),
     minSpawnIntervalMs: options.warmupDelay ?? 0,
   }
 }

@@ -17,4 +17,7 @@ t.test('RecentUse: reports the first use, and the end of use unless it is held',
   release()
   await waitUntil(() => changes.length === 4, 'the end of use')
   t.equal(changes.at(-1), false)
+  recentUse.add()
+  recentUse.add()
+  t.strictSame(changes.slice(4), [true, true], 'each new session is reported once')
 })

@@ -24,6 +24,12 @@ export class RecentUse {
     }
   }
 
+  /** Records a new session. Each is reported, so that the parent can spread them over its kids. */
+  add(): void {
+    if (this.#timer !== undefined) this.#onChange(true)
+    this.touch()
+  }
+
   /** Counts as use until the returned function is called. */
   hold(): () => void {
     this.#holdCount++

@@ -80,7 +80,7 @@ export class Sessions {
       return false
     }
     this.#shared?.table.setOwner(keyOf(session), this.#kid.inheritance.number, unixSeconds())
-    this.recentUse.touch()
+    this.recentUse.add()
     return true
   }
 
