@@ -2,6 +2,7 @@
 
 import { isIPv4, isIPv6 } from 'node:net'
 import { UsageError } from '../common/errors.js'
+import { canonicalHost } from '../common/ip-address.js'
 
 /** Whether an address uses TLS. */
 interface Encryption {
@@ -195,9 +196,9 @@ export function expandLoopback(
   return (ipv4Only ? ['127.0.0.1'] : ['127.0.0.1', '::1']).map(makeTcpAddress)
 }
 
-/** Whether an IPv6 listener rejects IPv4 clients. Only `::` can be dual-stack. */
+/** Whether an IPv6 listener rejects IPv4 clients. Only `::` and IPv4-mapped addresses take them. */
 export function isIPv6Only({ host, ipv6Only }: TcpAddress): boolean {
-  return host !== '::' || ipv6Only === true
+  return ipv6Only === true || !/^::(ffff:[\d.]+)?$/.test(canonicalHost(host))
 }
 
 /** Like `formatListenAddress`, plus `?tls` for a TLS listener. */

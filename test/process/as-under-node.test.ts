@@ -21,7 +21,7 @@ interface Row {
 }
 
 /** A program may use so many ports, from `PORT` on. */
-const portsPerProgram = 6
+const portsPerProgram = 10
 const cwd = fixture('compared')
 const requireHookArgs = ['-r', join(cwd, 'hook.cjs')]
 const importPreloadArgs = ['--import', join(cwd, 'preload.mjs')]

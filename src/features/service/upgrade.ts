@@ -10,7 +10,7 @@ import { reasonOf, UsageError } from '../../common/errors.js'
 import { countServingWorkers } from '../../core/units/members.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
-import { listenOffHint, slowStartMs } from '../../parent/server/early-deaths.js'
+import { slowStartMs } from '../../parent/server/early-deaths.js'
 import type { Server } from '../../parent/server/server.js'
 import type { UpgradeEnvironment } from '../../parent/server/server-view.js'
 import { isRunning, isStopping, outcomeOf } from '../../parent/server/states.js'
@@ -194,7 +194,7 @@ export class Upgrade {
   #warnAboutSlowStart(): void {
     const { options, log, reporter } = this.#server
     const awaitsListen = options.serves.kind === 'app' && hasClients(options)
-    const hint = awaitsListen ? `, because it waits for the app to listen; ${listenOffHint}` : ''
+    const hint = awaitsListen ? ', because it waits for the app to listen' : ''
     const message = `upgrade: the new parent is not up yet${hint}`
     log.warn(message)
     reporter.emit('slowStart', { kid: undefined, message })

@@ -95,7 +95,8 @@ export class EarlyDeaths {
   #captureStartFailure(options: Options): (isOutputShown: boolean) => PreforkdError {
     const deadKid =
       this.#blamedWorkerDeath ?? this.#heldExits.find(({ isWorker }) => !isWorker) ?? noKid
-    const timeoutText = this.#timedOutKids.size > 0 ? describeReadyTimeout(options) : undefined
+    const timeoutText =
+      this.#timedOutKids.size > 0 ? describeReadyTimeout(options, this.#anyUp) : undefined
     const StartError = options.autoRestart === 'off' ? NoRestartError : KidError
     return (isOutputShown) => {
       const sentence = describeStartFailure(deadKid, timeoutText)
@@ -113,7 +114,9 @@ export class EarlyDeaths {
    */
   captureReloadFailure(kid: number, servingText: string, options: Options): () => KidError {
     const deadKid = this.#lastEarlyDeath
-    const timeoutText = this.#timedOutKids.has(kid) ? describeReadyTimeout(options) : undefined
+    const timeoutText = this.#timedOutKids.has(kid)
+      ? describeReadyTimeout(options, this.#anyUp)
+      : undefined
     return () => {
       const isLocked = deadKid.output?.recentLines.some((text) => lockErrorPattern.test(text))
       const hint =
@@ -142,10 +145,10 @@ function addressInUseHint(sentence: string, { serves, listen }: Options): string
     : ''
 }
 
-/** Describes a kid that missed `readyTimeout`. */
-function describeReadyTimeout(options: Options): string {
+/** Describes a kid that missed `readyTimeout`. If another kid was up, the app does listen. */
+function describeReadyTimeout(options: Options, wasAnyUp: boolean): string {
   const { readyTimeout, serves } = options
-  const hint = hasClients(options) ? `: ${listenOffHint}` : ''
+  const hint = hasClients(options) && !wasAnyUp ? `: ${listenOffHint}` : ''
   const reason =
     serves.kind === 'app'
       ? `${serves.path} ${describeAwaitedStep(options)}, or is still busy${hint}`

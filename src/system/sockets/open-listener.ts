@@ -5,6 +5,7 @@ import { fchmodSync, lchownSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import { InternalError, UsageError } from '../../common/errors.js'
+import { isSameHost } from '../../common/ip-address.js'
 import {
   formatListenAddress,
   isIPv6Only,
@@ -60,7 +61,7 @@ type OpenOptions = { readonly backlog: number; readonly sockets: SocketSource }
 
 async function openTcp(address: TcpAddress, options: OpenOptions): Promise<Listener> {
   const host = await resolveHost(address)
-  if (isIPv6Only({ ...address, host })) return openTcpAt(address, host, options)
+  if (address.ipv6Only || !isSameHost(host, '::')) return openTcpAt(address, host, options)
   try {
     return openTcpAt(address, host, options)
   } catch (error) {

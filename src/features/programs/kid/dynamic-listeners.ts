@@ -5,6 +5,7 @@
 
 import { type ListenOptions, type Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
+import { canonicalHost } from '../../../common/ip-address.js'
 import type { Inheritance } from '../../../kid/runtime/loop/inheritance.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
@@ -78,7 +79,7 @@ export class DynamicListeners implements ListenerClaims {
   claim(request: ListenRequest, server: Server): ClaimResult {
     // Such a server waits for a single client, like an FTP data port, or only probes whether the
     // port is free.
-    if (server.maxConnections <= 1) return 'alone'
+    if (server.maxConnections === 1) return 'alone'
     const type = this.#isForExport ? 'export' : 'listen'
     const probedPort = request.port === 0 ? this.#portProbes?.takePort() : undefined
     const wantedRequest = probedPort === undefined ? request : { ...request, port: probedPort }
@@ -163,7 +164,7 @@ function formatAddress({ path, host, port, fd, options = {} }: ListenRequest): s
       (0o777 & ~process.umask())
     return `unix:${resolve(path)}?mode=0${mode.toString(8)}`
   }
-  const bindHost = host || '::'
+  const bindHost = canonicalHost(host || '::')
   if (bindHost === '::' && options.ipv6Only) return `[::]:${port}?ipv6only=1`
   return `${bindHost.includes(':') ? `[${bindHost}]` : bindHost}:${port}`
 }

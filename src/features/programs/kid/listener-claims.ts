@@ -1,6 +1,7 @@
 /** Decides which of the kid's listeners a program gets each time it calls `listen()`. */
 
 import type { ListenOptions, Server } from 'node:net'
+import { isSameHost } from '../../../common/ip-address.js'
 import type { ListenRequest } from './listen-arguments.js'
 
 /** One of the kid's listeners and its address. */
@@ -129,7 +130,7 @@ function selectListeners(
   const [first] = [...free.filter((listener) => matchesAddress(request, listener)), ...free]
   if (first === undefined) return []
   const samePort = free.filter((listener) => listener === first || sharesPort(first, listener))
-  const exactMatches = samePort.filter(({ host }) => host !== undefined && host === request.host)
+  const exactMatches = samePort.filter(({ host }) => host !== undefined && isSameHost(host, request.host))
   return exactMatches.length > 0 ? exactMatches : samePort
 }
 

@@ -8,6 +8,7 @@ import { type EventEmitter, errorMonitor } from 'node:events'
 import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
+import { isSameHost } from '../../../common/ip-address.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { admitConnection } from '../../handlers/sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
@@ -294,7 +295,7 @@ function serverAddress(
 function isSameAddress(request: ListenRequest, other: ListenRequest): boolean {
   if (request.path !== undefined) return request.path === other.path
   if (request.fd !== undefined) return request.fd === other.fd
-  return request.port !== 0 && request.port === other.port && request.host === other.host
+  return request.port !== 0 && request.port === other.port && isSameHost(request.host, other.host)
 }
 
 /**

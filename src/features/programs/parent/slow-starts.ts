@@ -42,10 +42,11 @@ export function warnAboutSlowStarts(server: ServerView): ParentFeature {
 }
 
 function warnAboutKid(
-  { parent, log, reporter }: ServerView,
+  server: ServerView,
   { number: kid, unit, listensAt }: KidView,
   options: Options,
 ): void {
+  const { parent, log, reporter } = server
   const pid = parent?.pidOf(kid)
   const unsharedPorts = pid === undefined ? [] : unsharedPortsOf(pid)
   const portsNote =
@@ -62,9 +63,17 @@ function warnAboutKid(
         : `its program ${describeAwaitedStep(options, hasListened)}`
   const text = `kid ${kid} is not up yet, because ${reason}`
   log.warn({ kid }, text)
-  const needsHint = hasClients(options) && !hasListened
+  const needsHint = hasClients(options) && !hasListened && !isKnownToListen(server)
   if (needsHint) log.warn({ kid }, `still waiting for kid ${kid} to listen: ${listenOffHint}`)
   reporter.emit('slowStart', { kid, message: needsHint ? `${text}; ${listenOffHint}` : text })
+}
+
+/** Whether another kid has listened. In an upgrade, only its listeners show that. */
+function isKnownToListen({ parent, options, activatedCount }: ServerView): boolean {
+  if (parent === undefined) return false
+  const hasProgramListeners =
+    options.listen.length === 0 && parent.listeners.length > activatedCount
+  return parent.state.pool.everUp || hasProgramListeners
 }
 
 /**

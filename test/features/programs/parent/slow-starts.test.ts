@@ -104,3 +104,12 @@ t.test('slow start: lists the ports that only the kid has open', async (t) => {
     `; it has opened 127.0.0.1:${tcpPort}, 127.0.0.1:${udpPort} (UDP) by native code`,
   )
 })
+
+t.test('slow start: no advice to set listen off if other kids listen', async (t) => {
+  const warning = (kid: number) =>
+    `kid ${kid} is not up yet, because its program has not called listen()`
+  t.strictSame(warningsAfter(t, new SimulatedServer().bringUp(1)), [warning(2), warning(3)])
+  const newParent = new SimulatedServer()
+  newParent.listeners.push({} as never)
+  t.strictSame(warningsAfter(t, newParent), [warning(1)])
+})

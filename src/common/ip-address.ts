@@ -1,0 +1,14 @@
+/** Compares IP addresses by their bytes. One IPv6 address has many spellings. */
+
+import { isIPv6, SocketAddress } from 'node:net'
+
+/** Spells an IPv6 address as the kernel does: `::0` is `::`. Returns any other host as it is. */
+export function canonicalHost(host: string): string {
+  if (!isIPv6(host)) return host
+  return host.replace(/^[^%]+/, (address) => new SocketAddress({ address, family: 'ipv6' }).address)
+}
+
+/** Whether two hosts are the same address or name, or both missing. */
+export function isSameHost(one: string | undefined, other: string | undefined): boolean {
+  return (one && canonicalHost(one)) === (other && canonicalHost(other))
+}
