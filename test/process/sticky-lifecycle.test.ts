@@ -205,9 +205,8 @@ withServer(
     const directory = dirname(relaySocketOf(owner) as string)
     t.equal(statSync(directory).mode & 0o777, 0o700)
     rmSync(directory, { recursive: true })
-    const isRestored = async () =>
-      pidOf(await sendToKid(served, other, { path: '/', headers })) === owner
-    await waitUntil(isRestored, 'the owner to restore its socket')
+    const response = await sendToKid(served, other, { path: '/', headers })
+    t.equal(pidOf(response), owner, 'the request waits until the owner has restored its socket')
     await served.server.stop()
     t.notOk(existsSync(directory))
   },

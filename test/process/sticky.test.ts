@@ -40,7 +40,7 @@ async function exchangeBytes({ socket, closed }: Connection, requests: string): 
   const clientPort = `"remotePort":${socket.localPort}`
   socket.write(requests, 'latin1')
   await withTimeout(closed, 'the connection to close')
-  // The relaying kid writes its own Connection and Keep-Alive headers.
+  // The relaying kid decides when the connection closes.
   return received.text
     .replace(/(Date|Keep-Alive|Connection): .*\r\n/g, '')
     .replaceAll(clientPort, 'the port of the client')

@@ -50,7 +50,12 @@ export class OwnerTable {
   }
 
   /** Returns the owner of a session. If that is the kid `reader`, the session counts as used. */
-  findOwner(key: string, reader: number, now: number): number | undefined {
+  findOwner(
+    key: string,
+    reader: number,
+    now: number,
+    maxAgeSeconds = sessionExpirySeconds,
+  ): number | undefined {
     const words = this.#words
     const hash = hashKey(key)
     const entry = this.#findEntry(hash)
@@ -58,7 +63,7 @@ export class OwnerTable {
     const owner = Atomics.load(words, entry + field.owner)
     const ageSeconds = now - Atomics.load(words, entry + field.usedAt)
     // Check the hash again, because another kid may have replaced the entry meanwhile.
-    if (ageSeconds >= sessionExpirySeconds || !this.#hasHash(entry, hash)) return undefined
+    if (ageSeconds >= maxAgeSeconds || !this.#hasHash(entry, hash)) return undefined
     if (owner === reader && ageSeconds !== 0) Atomics.store(words, entry + field.usedAt, now)
     return owner
   }
@@ -115,6 +120,11 @@ interface Hash {
   /** Never 0, which marks an entry that is unused or being written. */
   readonly high: number
   readonly low: number
+}
+
+/** The current time, as the table counts it. */
+export function unixSeconds(): number {
+  return Math.floor(Date.now() / 1_000)
 }
 
 /** The index of the first word of a hash's bucket. */

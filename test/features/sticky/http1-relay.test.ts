@@ -20,6 +20,7 @@ function setUp(t: Test, { isRepeatable = false } = {}) {
   const { socket, peer: client } = connectPair(t)
   const tunnels: Peer[] = []
   const counts = { local: 0, eventStreams: 0 }
+  const failures: string[] = []
   const targetOf = ({ url = '' }: IncomingMessage, serveHere: () => void): RelayTarget => ({
     source: { socket, kid: { listener: { address: 'web' } } as never, markStream() {} },
     owners: url
@@ -34,6 +35,7 @@ function setUp(t: Test, { isRepeatable = false } = {}) {
       return ours
     },
     onEventStream: () => void counts.eventStreams++,
+    onFailure: (level, reason) => void failures.push(`${level}: ${reason}`),
     serveHere() {
       counts.local++
       serveHere()
@@ -72,7 +74,7 @@ function setUp(t: Test, { isRepeatable = false } = {}) {
     await pollUntil(() => client.text.endsWith('done'))
     return tunnel
   }
-  return { client, socket, tunnels, counts, send, tunnelWith, exchange }
+  return { client, socket, tunnels, counts, failures, send, tunnelWith, exchange }
 }
 
 t.test('HTTP/1 relay: the client gets each part of a response as the owner sends it', async (t) => {
@@ -83,7 +85,7 @@ t.test('HTTP/1 relay: the client gets each part of a response as the owner sends
   const start = `${ok}Content-Type: text/event-stream\r\nA: \xe9\r\nTransfer-Encoding: chunked\r\n`
   owner.write(`${interim}${ack}${hints}${interim}${start}\r\n`, 'latin1')
   await pollUntil(() => client.text.includes('chunked'))
-  t.equal(client.text.replace(/Connection: .*/s, ''), hints + interim + start)
+  t.equal(client.text, `${hints}${interim}${start}\r\n`)
   const rest = '1\r\na\r\n0\r\nSum: 1\r\n\r\n'
   owner.write(rest)
   await pollUntil(() => client.text.endsWith(rest))
@@ -123,7 +125,7 @@ t.test('HTTP/1 relay: an unacknowledged request goes to the next owner, then sta
 })
 
 // biome-ignore format: one per line
-const failures: [name: string, request: string, sent: string, received: RegExp, isRepeatable: boolean][] = [
+const closes: [name: string, request: string, sent: string, received: RegExp, isRepeatable: boolean][] = [
   ['an ordinary request is not repeated', head('GET /1'), ack, /^$/, false],
   ['a request with a body is not repeated', `${head('GET /1', 'Content-Length: 1')}a`, ack, /^$/, true],
   ['a started response is cut off', head('GET /1'), ack + done.slice(0, -1), /\r\ndon$/, true],
@@ -131,7 +133,7 @@ const failures: [name: string, request: string, sent: string, received: RegExp, 
   ['garbage is not passed on', head('GET /1'), 'garbage\r\n\r\n', /^$/, false],
   ['a response without a length is complete', head('GET /1'), `${ack}${ok}Connection: close\r\n\r\nab`, /Connection: close.*ab(\r\n0\r\n\r\n)?$/s, false],
 ]
-for (const [name, request, sent, received, isRepeatable] of failures) {
+for (const [name, request, sent, received, isRepeatable] of closes) {
   t.test(`HTTP/1 relay: if the owner closes, ${name}`, async (t) => {
     const { client, counts, send } = setUp(t, { isRepeatable })
     ;(await send(request)).end(sent)
@@ -140,6 +142,36 @@ for (const [name, request, sent, received, isRepeatable] of failures) {
     t.equal(counts.local, 0)
   })
 }
+
+t.test('HTTP/1 relay: a failure is reported once, with its cause', async (t) => {
+  const rows = [
+    ['/1', ack, /^info: the owner of the session has exited, or its app has closed[^|]*$/],
+    ['/1', 'garbage\r\n\r\n', /^warn: the app's response is not valid HTTP: .* no status line$/],
+    ['/busy', undefined, /^warn: the backlog of kid -2 is full[^|]*$/],
+  ] as const
+  for (const [path, sent, expected] of rows) {
+    const { client, failures, send } = setUp(t)
+    if (sent === undefined) client.write(head(`GET ${path}`, 'Connection: close'))
+    else (await send(head(`GET ${path}`))).end(sent)
+    await pollUntil(() => client.closed)
+    t.match(failures.join('|'), expected)
+  }
+})
+
+t.test("HTTP/1 relay: the client learns this kid's plans for its connection", async (t) => {
+  const response = (lines: string) => `${ok}A: 1\r\n${lines}Content-Length: 0\r\n\r\n`
+  const ownerLines = 'Connection: keep-alive\r\nKeep-Alive: timeout=620\r\n'
+  const rows = [
+    [[], response('Connection: keep-alive\r\n')],
+    [['Connection: close'], response('').replace(/\r\n$/, 'Connection: close\r\n\r\n')],
+  ] as const
+  for (const [headers, expected] of rows) {
+    const { client, send } = setUp(t)
+    ;(await send(head('GET /1', ...headers))).write(ack + response(ownerLines))
+    await pollUntil(() => client.text)
+    t.equal(client.text, expected)
+  }
+})
 
 t.test('HTTP/1 relay: a tunnel is closed after a last response, or stray data', async (t) => {
   const { client, tunnels, send, exchange } = setUp(t)

@@ -19,7 +19,7 @@ import { openSocketPair } from '../../../src/system/descriptors.js'
 import { pollUntil } from '../../harness/fake-clock.js'
 import { openSocket } from '../socket-pair.js'
 
-type Owner = ((stream: ServerHttp2Stream) => void) | 'gone' | 'busy'
+type Owner = ((stream: ServerHttp2Stream) => void) | 'gone' | 'busy' | 'missing'
 
 const { NGHTTP2_CANCEL, NGHTTP2_INTERNAL_ERROR, NGHTTP2_ENHANCE_YOUR_CALM } = constants
 
@@ -51,6 +51,7 @@ function setUp(t: Test, owners: Owner[], isRepeatable = false) {
         isRepeatable,
         connect: connectToOwner,
         onEventStream: () => void counts.eventStreams++,
+        onFailure() {},
         serveHere: () => stream.respond({ ':status': 404 }, { endStream: true }),
       }),
     )
@@ -136,6 +137,16 @@ t.test('HTTP/2 relay: a refusal in a reused tunnel is tried again in a new one',
   await pollUntil(() => tunnels[0]?.destroyed)
   responses.push(noContent)
   t.strictSame([await ask(), tunnels.length], [[204], 2])
+})
+
+t.test('HTTP/2 relay: a request waits for an owner whose socket is missing', async (t) => {
+  const owners: Owner[] = ['missing']
+  const { ask, client } = setUp(t, owners)
+  const events = ask()
+  await once(client, 'connect')
+  await new Promise((resolve) => client.ping(resolve))
+  owners[0] = noContent
+  t.strictSame(await events, [204])
 })
 
 t.test("HTTP/2 relay: a client's cancellation reaches the owner", async (t) => {

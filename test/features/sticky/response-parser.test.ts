@@ -15,10 +15,9 @@ function parse(parts: readonly string[], isHeadRequest = false): string {
     {
       onAck: () => record('<ack>'),
       onInterim: (status) => record(`<${status}>`),
-      onHead: ({ status, reason, headers, isLast }) =>
-        record(`<${status} ${reason}|${headers}${isLast ? '|last' : ''}>`),
+      onHead: ({ status, text, isLast }) => record(`<${status}${isLast ? ' last' : ''}>${text}|`),
       onBody: (chunk) => record(chunk.toString('latin1')),
-      onEnd: (trailers) => record(`<end${trailers}>`),
+      onEnd: () => record('<end>'),
     },
     isHeadRequest,
   )
@@ -31,23 +30,24 @@ const ok = 'HTTP/1.1 200 OK\r\n'
 const chunked = `${ok}Transfer-Encoding: chunked\r\n\r\n`
 
 t.test('ResponseParser: gives the same events wherever the data is split', async (t) => {
+  // `@` stands for the response without the acknowledgement, with `|` after its head.
   const rows: [response: string, events: string, isHeadRequest?: true][] = [
-    [`\x06${ok}Content-Length: 2\r\n\r\n\x06\xff`, '<ack><200 OK|Content-Length,2>\x06\xff<end>'],
+    [`\x06${ok}Content-Length: 2\r\n\r\n\x06\xff`, '<ack><200>@<end>'],
+    [`${ok}Content-Length: 0\r\nConnection: keep-alive\r\n\r\n`, '<200>@<end>'],
+    [`${ok}Content-Length: 0\r\nConnection: close\r\n\r\n`, '<200 last>@<end>'],
+    [`${ok}Content-Length: 9\r\n\r\n`, '<200>@<end>', true],
     [
-      `${ok}Content-Length: 0\r\nConnection: keep-alive\r\nKeep-Alive: timeout=5\r\n\r\n`,
-      '<200 OK|Content-Length,0><end>',
+      'HTTP/1.1 100 Continue\r\n\r\n\x06HTTP/1.1 304 \r\nA: \r\n\r\n',
+      '<100><ack><304>HTTP/1.1 304 \r\nA: \r\n\r\n|<end>',
     ],
-    [`${ok}Content-Length: 9\r\n\r\n`, '<200 OK|Content-Length,9><end>', true],
-    ['HTTP/1.1 100 Continue\r\n\r\n\x06HTTP/1.1 304 \r\nA: \r\n\r\n', '<100><ack><304 |A,><end>'],
-    [
-      `${chunked}a\r\n0\r\n\r\n56789\r\n1\r\nx\r\n0\r\nA: b\r\n\r\n`,
-      '<200 OK|Transfer-Encoding,chunked>0\r\n\r\n56789x<endA,b>',
-    ],
-    [`${ok}Connection: close\r\n\r\nuntil EOF`, '<200 OK||last>until EOF<end>'],
-    [`${ok}Content-Length: 9\r\n\r\ncut`, '<200 OK|Content-Length,9>cut'],
-    [`${chunked}3\r\ncut\r\n`, '<200 OK|Transfer-Encoding,chunked>cut'],
+    [`${chunked}a\r\n0\r\n\r\n56789\r\n1\r\nx\r\n0\r\nA: b\r\n\r\n`, '<200>@<end>'],
+    [`${ok}\r\nuntil EOF`, '<200 last>@<end>'],
+    [`${ok}Content-Length: 9\r\n\r\ncut`, '<200>@'],
+    [`${chunked}3\r\ncut\r\n`, '<200>@'],
   ]
-  for (const [response, expected, isHeadRequest] of rows) {
+  for (const [response, events, isHeadRequest] of rows) {
+    const marked = response.slice(response.indexOf('HTTP')).replace('\r\n\r\n', '$&|')
+    const expected = events.replace('@', marked)
     const splits = [...response].map((_, at) => [response.slice(0, at), response.slice(at)])
     const results = [...splits, [...response]].map((parts) => parse(parts, isHeadRequest))
     t.strictSame([...new Set(results)], [expected], JSON.stringify(response))

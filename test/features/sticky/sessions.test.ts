@@ -16,7 +16,7 @@ import { maxClientInfoBytes } from '../../../src/features/sticky/kid/client-info
 import { SharedFiles } from '../../../src/features/sticky/parent/shared-files.js'
 import { relayDirectory } from '../../../src/features/sticky/relay-paths.js'
 import { RelaySockets } from '../../../src/features/sticky/system/relay-sockets.js'
-import { OwnerTable, tableBytes } from '../../../src/features/sticky/table.js'
+import { OwnerTable, tableBytes, unixSeconds } from '../../../src/features/sticky/table.js'
 import { close } from '../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
@@ -127,7 +127,7 @@ t.test(
     mkdirSync(open)
     chmodSync(open, 0o750)
     writeFileSync(file, '', { mode: 0o600 })
-    const table = new OwnerTable(new ArrayBuffer(4))
+    const table = new OwnerTable(new ArrayBuffer(tableBytes))
     const sockets = new RelaySockets({ token: 'a', group: 0, tempDirs, isInUse: false }, table)
     const listen = (kid: number) => {
       const fd = sockets.listen(kid)
@@ -151,6 +151,29 @@ t.test(
     t.notOk(sockets.exists(1), "another user's directory is not used")
   },
 )
+
+t.test('relay sockets: only a live kid that has registered counts as missing', async (t) => {
+  const table = new OwnerTable(new ArrayBuffer(tableBytes))
+  const inGroup = (group: number) =>
+    new RelaySockets({ token: 'a', group, tempDirs: [], isInUse: false }, table)
+  const sockets = inGroup(0)
+  for (const kid of [1, 2]) sockets.register(kid, true)
+  sockets.register(2, false)
+  const results = [
+    sockets.connect(1),
+    sockets.connect(2),
+    sockets.connect(3),
+    inGroup(1).connect(1),
+  ]
+  t.strictSame(results, ['missing', 'gone', 'gone', 'gone'])
+  const later = Date.now() + 31_000
+  const clock = t.capture(Date, 'now', () => later)
+  t.equal(sockets.connect(1), 'gone', 'its pid may have been reused')
+  clock.restore()
+  // No system has such a pid.
+  table.setOwner('a.0.1', 2 ** 30, unixSeconds())
+  t.equal(sockets.connect(1), 'gone', 'it has crashed')
+})
 
 t.test('tunnel server: a deleted socket comes back within 2 s, until it is closed', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })

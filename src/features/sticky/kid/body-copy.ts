@@ -3,9 +3,17 @@
  * the owner together with the head, and still be there if the request is served locally after all.
  */
 
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, Server } from 'node:http'
 
 const lineEnd = Buffer.from('\r\n')
+/** The limit of Node.js if `server.maxHeadersCount` is not set. */
+const defaultMaxHeaders = 1_000
+
+/** Node.js 20 obeys the headers beyond `maxHeadersCount`, but drops them. Later releases send 431. */
+function mayHaveLostHeaders({ rawHeaders, socket }: IncomingMessage): boolean {
+  const maxHeaders = (socket as { server?: Server }).server?.maxHeadersCount ?? defaultMaxHeaders
+  return maxHeaders > 0 && rawHeaders.length >= 2 * maxHeaders
+}
 
 export class BodyCopy {
   /**
@@ -15,6 +23,8 @@ export class BodyCopy {
   readonly parts: Buffer[] = []
   /** Whether `parts` is the whole body. */
   isComplete = false
+  /** Node.js may have dropped the header with the length. There may also be no body at all. */
+  readonly hasHiddenLength: boolean
   /** Called for each new part. */
   onPart: (part: Buffer) => void = () => {}
   readonly #request: IncomingMessage
@@ -22,13 +32,19 @@ export class BodyCopy {
 
   /** Undefined if the request has no body. Call it before any of the body is parsed. */
   static of(request: IncomingMessage): BodyCopy | undefined {
-    const { headers } = request
-    const isChunked = headers['transfer-encoding'] !== undefined
-    const hasBody = isChunked || Number(headers['content-length']) > 0
-    return hasBody ? new BodyCopy(request, isChunked) : undefined
+    const { rawHeaders } = request
+    for (let i = 0; i < rawHeaders.length; i += 2) {
+      // Node's parser rejects a request that has both.
+      const name = rawHeaders[i]?.toLowerCase()
+      if (name === 'transfer-encoding') return new BodyCopy(request, true)
+      if (name === 'content-length')
+        return Number(rawHeaders[i + 1]) > 0 ? new BodyCopy(request, false) : undefined
+    }
+    return mayHaveLostHeaders(request) ? new BodyCopy(request, true, true) : undefined
   }
 
-  private constructor(request: IncomingMessage, isChunked: boolean) {
+  private constructor(request: IncomingMessage, isChunked: boolean, hasHiddenLength = false) {
+    this.hasHiddenLength = hasHiddenLength
     this.#request = request
     this.#isChunked = isChunked
     const { push } = request

@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
+import { reasonOf } from '../../../common/errors.js'
 import { retryAfterSeconds } from '../../../protocol/retry-after.js'
 import { writeText } from '../../../system/descriptors.js'
 import { sendServiceUnavailable } from '../../http/error-responses.js'
@@ -10,7 +11,15 @@ import { serializeHead } from '../../http/upgrades.js'
 import type { BodyCopy } from './body-copy.js'
 import { isEventStream } from './protocols.js'
 import { type ResponseEvents, type ResponseHead, ResponseParser } from './response-parser.js'
-import { ackByte, type RelayTarget, type Tunnel, TunnelPool, type TunnelUser } from './tunnels.js'
+import {
+  ackByte,
+  missingRetryMs,
+  noResponseReason,
+  type RelayTarget,
+  type Tunnel,
+  TunnelPool,
+  type TunnelUser,
+} from './tunnels.js'
 
 /**
  * In the owner: acknowledges a request. Returns false if the other kid has gone. It bypasses the
@@ -47,11 +56,12 @@ abstract class Http1Relay implements TunnelUser {
   start(): void {
     const { request, target } = this
     if (target.source.socket.destroyed) return
-    const head = serializeHead(request, request.rawHeaders)
+    const head = serializeHead(request, this.rawHeaders)
     for (; this.#ownerIndex < target.owners.length; this.#ownerIndex++) {
       const tunnel = this.pool.send(target, target.owners[this.#ownerIndex] as number, head, this)
       if (tunnel === 'gone') continue
       if (tunnel === 'busy') this.refuse()
+      else if (tunnel === 'missing') setTimeout(() => this.start(), missingRetryMs).unref()
       else {
         this.tunnel = tunnel
         this.flush(tunnel.socket)
@@ -59,6 +69,10 @@ abstract class Http1Relay implements TunnelUser {
       return
     }
     target.serveHere()
+  }
+
+  protected get rawHeaders(): readonly string[] {
+    return this.request.rawHeaders
   }
 
   /** Lets the head leave the corked tunnel. */
@@ -79,13 +93,15 @@ abstract class Http1Relay implements TunnelUser {
 
 /** Relays a request and its response. */
 export class RequestRelay extends Http1Relay implements ResponseEvents {
-  readonly #response: ServerResponse
+  /** `_header` is the head that Node.js sends with the first write. */
+  readonly #response: ServerResponse & { _header?: string }
   readonly #body: BodyCopy | undefined
   readonly #parser: ResponseParser
   /** Whether all of the request has been sent to the owner. */
   #isSent = false
   #isLastResponse = false
   #hasUnsentHead = false
+  #hasFailed = false
 
   constructor(
     response: ServerResponse,
@@ -97,6 +113,14 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     this.#response = response
     this.#body = body
     this.#parser = new ResponseParser(this, response.req.method === 'HEAD')
+  }
+
+  protected override get rawHeaders(): readonly string[] {
+    const { rawHeaders } = this.request
+    // The owner's parser obeys this header, and hides it from the app like the original one.
+    return this.#body?.hasHiddenLength
+      ? [...rawHeaders, 'Transfer-Encoding', 'chunked']
+      : rawHeaders
   }
 
   /** What arrived with the head must leave with it: an app may respond and close at once. */
@@ -116,8 +140,10 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
   onData(chunk: Buffer): void {
     try {
       this.#parser.feed(chunk)
-    } catch {
+    } catch (error) {
       // The app has written to its socket directly, or sent more than its Content-Length.
+      this.target.onFailure('warn', `the app's response is not valid HTTP: ${reasonOf(error)}`)
+      this.#hasFailed = true
       this.isTaken = true
       this.tunnel.socket.destroy()
       return
@@ -155,7 +181,7 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     else this.#response.socket?.write(text, 'latin1')
   }
 
-  onHead({ status, reason, headers, isLast, contentType }: ResponseHead): void {
+  onHead({ status, text, isLast, contentType }: ResponseHead): void {
     const response = this.#response
     // Node.js itself may have responded, without the app.
     this.isTaken = true
@@ -164,7 +190,10 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     if (isLast) response.shouldKeepAlive = false
     if (isEventStream(contentType)) this.target.onEventStream()
     response.sendDate = false
-    response.writeHead(status, reason, headers)
+    // writeHead() would reorder, re-encode or reject some headers, so it only decides whether the
+    // client's connection stays open. The length keeps it from framing the body a second time.
+    response.writeHead(status, ['Content-Length', '0'])
+    response._header = withOwnConnectionHeaders(text, response._header ?? '', isLast)
   }
 
   onBody(chunk: Buffer): void {
@@ -172,9 +201,8 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     writeOrPause(this.tunnel.socket, this.#response, chunk)
   }
 
-  onEnd(trailers: [string, string][]): void {
+  onEnd(): void {
     this.#hasUnsentHead = false
-    if (trailers.length > 0) this.#response.addTrailers(trailers)
     this.#response.end()
     // An ended response emits no `drain`.
     this.tunnel.socket.resume()
@@ -196,8 +224,11 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     if (response.writableEnded) request.resume()
     else if (!response.headersSent && target.isRepeatable && this.#body === undefined)
       target.serveHere()
-    // The client gets what it would have got from the owner: the data so far, and then EOF.
-    else target.source.socket.destroySoon()
+    else {
+      if (!response.headersSent && !this.#hasFailed) target.onFailure('info', noResponseReason)
+      // The client gets what it would have got from the owner: the data so far, and then EOF.
+      target.source.socket.destroySoon()
+    }
   }
 }
 
@@ -230,6 +261,23 @@ export class UpgradeRelay extends Http1Relay {
   protected onOwnerClose(): void {
     this.target.source.socket.destroySoon()
   }
+}
+
+/** The two headers as Node.js writes them. */
+const keepAlivePattern =
+  /\r\nConnection: keep-alive(\r\nKeep-Alive: timeout=\d+(, max=\d+)?)?(?=\r\n)/
+
+/**
+ * Corrects what the owner's head says about the connection, because this kid decides when that
+ * closes. `ownHead` is what this kid would have sent.
+ */
+function withOwnConnectionHeaders(head: string, ownHead: string, isLast: boolean): string {
+  if (isLast) return head
+  const [keepAlive] = keepAlivePattern.exec(ownHead) ?? []
+  if (keepAlive !== undefined)
+    return head.replace(keepAlivePattern, (text, timeout) => (timeout ? keepAlive : text))
+  const otherLines = head.slice(0, -4).replace(/\r\n(connection|keep-alive):[^\r]*/gi, '')
+  return `${otherLines}\r\nConnection: close\r\n\r\n`
 }
 
 /** Writes a chunk, and pauses its source while the destination is full. */

@@ -12,12 +12,22 @@ import type { Socket } from 'node:net'
 import { retryAfterSeconds } from '../../../protocol/retry-after.js'
 import type { ConnectFailure } from '../system/relay-sockets.js'
 import { isEventStream } from './protocols.js'
-import { ackStatus, openTunnel, type RelayTarget, tunnelIdleMs } from './tunnels.js'
+import {
+  ackStatus,
+  missingRetryMs,
+  noResponseReason,
+  openTunnel,
+  type RelayTarget,
+  tunnelIdleMs,
+} from './tunnels.js'
 
 /** Error codes of RST_STREAM (RFC 9113, 7). */
 const internalError = 2
 const refusedStream = 7
 const cancel = 8
+
+/** Only the client and the app's server may limit headers. Node's default is 128 of them. */
+const maxHeadBytes = 1_048_576
 
 /** For each client connection, its tunnel to each owner. */
 const tunnelsByClient = new WeakMap<Socket, Map<number, ClientHttp2Session>>()
@@ -48,7 +58,12 @@ export function relayStream(
   const isReused = openSession?.closed === false && !openSession.destroyed
   const session = isReused ? openSession : connectSession(target, owner)
   if (session === 'gone') tryNext()
-  else if (session === 'busy') {
+  else if (session === 'missing') {
+    const retry = () => stream.closed || stream.destroyed || relayStream(stream, headers, target)
+    // No other listener handles a reset by the client in the meantime.
+    stream.off('error', ignoreError).on('error', ignoreError)
+    setTimeout(retry, missingRetryMs).unref()
+  } else if (session === 'busy') {
     stream.on('error', ignoreError)
     stream.respond({ ':status': 503, 'retry-after': `${retryAfterSeconds}` }, { endStream: true })
   } else {
@@ -79,7 +94,9 @@ function connectSession(target: RelayTarget, owner: number): ClientHttp2Session 
   const http2: typeof import('node:http2') = createRequire(import.meta.url)('node:http2')
   const session = http2.connect('http://localhost', {
     createConnection: () => socket,
-    settings: { enablePush: false },
+    settings: { enablePush: false, maxHeaderListSize: maxHeadBytes },
+    maxHeaderListPairs: maxHeadBytes,
+    maxSendHeaderBlockLength: maxHeadBytes,
   })
   const tunnels = tunnelsOf(target.source.socket)
   tunnels.set(owner, session)
@@ -103,8 +120,13 @@ function sendStream(
   let upstream: ClientHttp2Stream
   try {
     upstream = session.request(headers, { endStream: !hasBody, waitForTrailers: hasBody })
-  } catch {
-    // Node.js accepts some headers as a server that it refuses to send as a client.
+  } catch (error) {
+    // Node.js accepts some headers as a server that it refuses to send as a client. Its message
+    // may quote them.
+    target.onFailure(
+      'warn',
+      `Node.js cannot send its headers (${(error as { code?: string }).code})`,
+    )
     target.serveHere()
     return
   }
@@ -137,7 +159,10 @@ function sendStream(
     if (stream.writableEnded) stream.resume()
     else if (!isTaken) onRefused()
     else if (!stream.headersSent && target.isRepeatable && !hasBody) target.serveHere()
-    else reset(stream, upstream.rstCode || internalError)
+    else {
+      if (!stream.headersSent) target.onFailure('info', noResponseReason)
+      reset(stream, upstream.rstCode || internalError)
+    }
   })
 }
 

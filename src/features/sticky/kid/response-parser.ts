@@ -1,6 +1,6 @@
 /**
- * Parses one HTTP/1 response from a tunnel. Node's own client would do that too, but tracers and
- * HTTP mocks patch it, and the app would see our requests as its own.
+ * Finds the parts and the end of one HTTP/1 response in a tunnel, and changes none of its bytes.
+ * Node's own client would decode it, and tracers and HTTP mocks would take it for the app's.
  */
 
 import { ackByte } from './tunnels.js'
@@ -8,9 +8,8 @@ import { ackByte } from './tunnels.js'
 /** The head of a response. Strings have one character per byte. */
 export interface ResponseHead {
   readonly status: number
-  readonly reason: string
-  /** Names and values in turn, without `Connection` and `Keep-Alive`. */
-  readonly headers: string[]
+  /** The status line and the headers, including the empty line. */
+  readonly text: string
   /** Whether the owner closes the tunnel after this response. */
   readonly isLast: boolean
   readonly contentType: string | undefined
@@ -22,8 +21,9 @@ export interface ResponseEvents {
   /** A response with a status below 200. `text` is all of it. */
   onInterim(status: number, text: string): void
   onHead(head: ResponseHead): void
+  /** Bytes after the head, including chunk sizes and trailers. */
   onBody(chunk: Buffer): void
-  onEnd(trailers: [string, string][]): void
+  onEnd(): void
 }
 
 /** Far more than any client accepts. */
@@ -39,7 +39,6 @@ export class ResponseParser {
   /** The start of a head or a line whose end has not arrived. */
   #pending: Buffer = noBytes
   #remainingBytes = 0
-  readonly #trailers: [string, string][] = []
 
   constructor(events: ResponseEvents, isHeadRequest: boolean) {
     this.#events = events
@@ -74,7 +73,7 @@ export class ResponseParser {
         }
         const end = data.indexOf('\r\n\r\n', offset, 'latin1')
         if (end < 0) return undefined
-        this.#parseHead(data.toString('latin1', offset, end))
+        this.#parseHead(data.toString('latin1', offset, end + 4))
         return end + 4
       }
       case 'body':
@@ -92,6 +91,7 @@ export class ResponseParser {
       case 'trailers': {
         const end = data.indexOf('\r\n', offset, 'latin1')
         if (end < 0) return undefined
+        this.#events.onBody(data.subarray(offset, end + 2))
         this.#parseLine(data.toString('latin1', offset, end))
         return end + 2
       }
@@ -101,40 +101,37 @@ export class ResponseParser {
   }
 
   #parseHead(text: string): void {
-    const lines = text.split('\r\n')
-    const [, code, reason = ''] = /^HTTP\/1\.\d (\d{3}) ?(.*)$/s.exec(lines[0] as string) ?? []
+    const [, code] = /^HTTP\/1\.\d (\d{3})/.exec(text) ?? []
     if (code === undefined) throw new Error('the response has no status line')
     const status = Number(code)
     if (status < 200) {
-      this.#events.onInterim(status, `${text}\r\n\r\n`)
+      this.#events.onInterim(status, text)
       return
     }
-    const headers: string[] = []
     let length = Number.POSITIVE_INFINITY
     let isChunked = false
     let isLast = false
     let contentType: string | undefined
-    for (let i = 1; i < lines.length; i++) {
-      const [name, value] = splitField(lines[i] as string)
+    for (const line of text.split('\r\n').slice(1, -2)) {
+      const [name, value] = splitField(line)
       const key = name.toLowerCase()
       if (key === 'connection') isLast ||= /\bclose\b/i.test(value)
-      else if (key !== 'keep-alive') headers.push(name, value)
-      if (key === 'content-length') length = parseSize(value, 10)
+      else if (key === 'content-length') length = parseSize(value, 10)
       else if (key === 'transfer-encoding') isChunked = /\bchunked\b/i.test(value)
       else if (key === 'content-type') contentType = value
     }
-    this.#events.onHead({ status, reason, headers, isLast, contentType })
+    const hasBody = !this.#isHeadRequest && status !== 204 && status !== 304
+    const endsAtEof = hasBody && !isChunked && !Number.isFinite(length)
+    this.#events.onHead({ status, text, isLast: isLast || endsAtEof, contentType })
     this.#remainingBytes = length
-    if (this.#isHeadRequest || status === 204 || status === 304) this.#finish()
-    else if (isChunked) this.#state = 'size'
-    else if (length === 0) this.#finish()
-    else this.#state = Number.isFinite(length) ? 'body' : 'body until EOF'
+    if (hasBody && isChunked) this.#state = 'size'
+    else if (!hasBody || length === 0) this.#finish()
+    else this.#state = endsAtEof ? 'body until EOF' : 'body'
   }
 
   #parseLine(line: string): void {
     if (this.#state === 'trailers') {
       if (line === '') this.#finish()
-      else this.#trailers.push(splitField(line))
     } else if (line !== '') {
       // An empty line is the end of the previous chunk.
       this.#remainingBytes = parseSize(line, 16)
@@ -144,7 +141,7 @@ export class ResponseParser {
 
   #finish(): void {
     this.#state = 'done'
-    this.#events.onEnd(this.#trailers)
+    this.#events.onEnd()
   }
 }
 

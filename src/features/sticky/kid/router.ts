@@ -28,6 +28,8 @@ import { type RelayTarget, TunnelPool } from './tunnels.js'
 const sseGraceMs = 5_000
 /** An app has few MCP endpoints, but their paths may contain client input. */
 const maxMcpPaths = 64
+/** One cause may fail thousands of requests. */
+const failureLogIntervalMs = 1_000
 
 /** A request, and the result of looking up its sessions. */
 interface Route {
@@ -55,6 +57,7 @@ export class SessionRouter implements RequestRouter {
   /** Tunnels on which the other kid copies bytes, and so expects no further acknowledgement. */
   readonly #upgradedTunnels = new WeakSet<Socket>()
   readonly #drain: SessionDrain
+  readonly #nextLogAt = { info: 0, warn: 0 }
 
   constructor(kid: KidProcess, sessions: Sessions) {
     this.#kid = kid
@@ -200,9 +203,13 @@ export class SessionRouter implements RequestRouter {
 
   #relayRequest(route: Route, request: IncomingMessage, response: ServerResponse): Relay {
     const pool = TunnelPool.of(route.source.socket)
-    const body = BodyCopy.of(request)
+    let body = BodyCopy.of(request)
     return (serveHere) => {
       const start = () => {
+        if (body?.hasHiddenLength && request.complete && request.readableLength === 0) {
+          body.stop()
+          body = undefined
+        }
         const target = this.#createTarget(route, response, waitsForEvents(request), () => {
           body?.stop()
           this.#serveHere(route, response)
@@ -213,6 +220,8 @@ export class SessionRouter implements RequestRouter {
       // One at a time, so that a client cannot open a tunnel for each pipelined request. Node.js
       // flushes the response right after this event, so it must not end within it.
       if (response.socket === null) response.once('socket', () => process.nextTick(start))
+      // By then, a request without a body is complete.
+      else if (body?.hasHiddenLength) process.nextTick(start)
       else start()
     }
   }
@@ -240,11 +249,19 @@ export class SessionRouter implements RequestRouter {
       onEventStream: () => {
         if (head.method === 'GET') markStream()
       },
+      onFailure: (level, reason) => this.#logFailure(level, reason),
       serveHere: () => {
         untrack()
         serveHere()
       },
     }
+  }
+
+  #logFailure(level: 'info' | 'warn', reason: string): void {
+    const now = performance.now()
+    if (now < this.#nextLogAt[level]) return
+    this.#nextLogAt[level] = now + failureLogIntervalMs
+    this.#kid.handle.log[level](`relaying a request of a session failed: ${reason}`)
   }
 
   #track({ source, head }: Route, closer: EventEmitter, isRelayed: boolean) {

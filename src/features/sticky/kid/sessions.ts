@@ -4,7 +4,7 @@ import { reasonOf } from '../../../common/errors.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { mapFile } from '../../../system/descriptors.js'
 import { type ConnectFailure, RelaySockets } from '../system/relay-sockets.js'
-import { OwnerTable, tableBytes } from '../table.js'
+import { OwnerTable, tableBytes, unixSeconds } from '../table.js'
 import type { Protocol, Session } from './protocols.js'
 import { RecentUse } from './recent-use.js'
 import { TunnelServer } from './tunnel-server.js'
@@ -129,8 +129,4 @@ export class Sessions {
 
 function keyOf({ protocol, id }: Session): string {
   return `${protocol} ${id}`
-}
-
-function unixSeconds(): number {
-  return Math.floor(Date.now() / 1_000)
 }

@@ -42,24 +42,38 @@ export class TunnelServer {
     const listener = new Watch(fd, () => this.#acceptTunnels(listener))
     this.#listener = listener
     listener.unref().start()
+    this.#register(true)
     this.#fileCheckTimer ??= setInterval(() => this.#restoreFile(), fileCheckIntervalMs).unref()
   }
 
   #restoreFile(): void {
-    if (this.#listener !== undefined && this.#sockets.exists(this.#kid.inheritance.number)) return
+    const listener = this.#listener
+    if (listener !== undefined && this.#sockets.exists(this.#kid.inheritance.number)) {
+      this.#register(true)
+      return
+    }
+    // Closing the listener would reset the tunnels in its backlog.
+    if (listener !== undefined) this.#acceptTunnels(listener, Number.POSITIVE_INFINITY)
     this.#closeListener()
     try {
       this.listen()
     } catch {
       // The next check tries again, and the next new session logs the reason.
+      this.#register(false)
     }
+  }
+
+  #register(isListening: boolean): void {
+    this.#sockets.register(this.#kid.inheritance.number, isListening)
   }
 
   /** From now on, other kids serve the requests for this kid's sessions themselves. */
   close(): void {
     this.isClosed = true
     clearInterval(this.#fileCheckTimer)
-    if (this.#listener !== undefined) this.#sockets.unlink(this.#kid.inheritance.number)
+    if (this.#listener === undefined) return
+    this.#register(false)
+    this.#sockets.unlink(this.#kid.inheritance.number)
     this.#closeListener()
   }
 
@@ -70,8 +84,8 @@ export class TunnelServer {
     this.#listener = undefined
   }
 
-  #acceptTunnels(listener: Watch): void {
-    for (let count = 0; count < maxAcceptsPerTurn && listener === this.#listener; count++) {
+  #acceptTunnels(listener: Watch, maxCount = maxAcceptsPerTurn): void {
+    for (let count = 0; count < maxCount && listener === this.#listener; count++) {
       const fd = accept(listener.fd)
       if (fd >= 0) receiveClientInfo(fd, (info) => this.#adopt(fd, info))
       else if (shouldRetryRead(fd)) return

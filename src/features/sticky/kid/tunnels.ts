@@ -25,6 +25,13 @@ export const tunnelIdleMs = 10_000
 /** Per client connection. A proxy's connection may carry the sessions of every kid in turn. */
 const maxIdleTunnels = 4
 
+/** How often to try an owner whose socket file is missing. */
+export const missingRetryMs = 50
+
+/** The failure of a relay whose owner has taken the request. */
+export const noResponseReason =
+  'the owner of the session has exited, or its app has closed the connection without a response'
+
 /** Connects to a kid, and returns the descriptor. */
 export type Connect = (kid: number) => number | ConnectFailure
 
@@ -38,20 +45,24 @@ export interface RelayTarget {
   readonly isRepeatable: boolean
   /** Called if the response turns out to be an event stream. */
   onEventStream(): void
+  /** Logs why the client does not get the app's response. `reason` must not quote the request. */
+  onFailure(level: 'info' | 'warn', reason: string): void
   /** Called if no owner takes the request. */
   serveHere(): void
 }
 
 /** Opens a tunnel. It is corked, so that the client's address leaves with the first request. */
-export function openTunnel({ source, connect }: RelayTarget, kid: number): Socket | ConnectFailure {
-  const fd = connect(kid)
+export function openTunnel(target: RelayTarget, kid: number): Socket | ConnectFailure {
+  const fd = target.connect(kid)
+  if (fd === 'busy')
+    target.onFailure('warn', `the backlog of kid ${kid} is full, or this kid is out of descriptors`)
   if (typeof fd === 'string') return fd
   // The client's socket keeps the process alive, as it would without a relay.
   const socket = new Socket({ fd, readable: true, writable: true }).unref()
   // Every error is followed by `close`.
   socket.on('error', () => {})
   socket.cork()
-  socket.write(encodeClientInfo(source))
+  socket.write(encodeClientInfo(target.source))
   return socket
 }
 

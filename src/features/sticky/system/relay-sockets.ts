@@ -8,8 +8,9 @@ import { SystemError } from '../../../common/errors.js'
 import { binding } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
 import { errnoName, orThrow } from '../../../system/errno.js'
+import { sessionOf } from '../../../system/processes/process.js'
 import { type RelaySettings, relayDirectory, socketNamePrefix } from '../relay-paths.js'
-import type { OwnerTable } from '../table.js'
+import { type OwnerTable, unixSeconds } from '../table.js'
 
 const unixFamily = 1
 /** The kernel lowers this to net.core.somaxconn. */
@@ -20,8 +21,14 @@ const shortageCodes = ['EAGAIN', 'ENOBUFS', 'ENOMEM', 'EMFILE', 'ENFILE']
 /**
  * - `gone`: the kid has exited, takes no more requests, or is in another group.
  * - `busy`: its backlog is full, or this kid is out of descriptors or memory.
+ * - `missing`: something has deleted its socket file, and it is about to restore that.
  */
-export type ConnectFailure = 'gone' | 'busy'
+export type ConnectFailure = 'gone' | 'busy' | 'missing'
+
+/** A kid renews its registration unless it is blocked. After a crash, its pid may be reused. */
+const registrationExpirySeconds = 30
+/** A lookup must not renew a registration. */
+const noReader = -1
 
 export class RelaySockets {
   readonly #settings: RelaySettings
@@ -46,6 +53,14 @@ export class RelaySockets {
     }
   }
 
+  /**
+   * Records in the table whether this process wants to be reached as this kid. Without that, a
+   * deleted socket would look like that of a kid that has exited.
+   */
+  register(kid: number, isListening: boolean): void {
+    this.#table.setOwner(this.#nameOf(kid), isListening ? process.pid : 0, unixSeconds())
+  }
+
   /** Whether the socket file of a kid exists. */
   exists(kid: number): boolean {
     const directory = this.#findDirectory()
@@ -65,13 +80,20 @@ export class RelaySockets {
   /** Returns a non-blocking connection to a kid. Never blocks or throws. */
   connect(kid: number): number | ConnectFailure {
     const directory = this.#findDirectory()
-    if (directory === undefined) return 'gone'
+    if (directory === undefined) return this.#explainAbsence(kid)
     const fd = binding.socket(unixFamily)
     if (fd < 0) return 'busy'
     const result = binding.connectUnix(fd, this.#pathIn(directory, kid))
     if (result === 0) return fd
     close(fd)
-    return shortageCodes.includes(errnoName(result)) ? 'busy' : 'gone'
+    return shortageCodes.includes(errnoName(result)) ? 'busy' : this.#explainAbsence(kid)
+  }
+
+  #explainAbsence(kid: number): ConnectFailure {
+    const name = this.#nameOf(kid)
+    const pid = this.#table.findOwner(name, noReader, unixSeconds(), registrationExpirySeconds)
+    const isAlive = pid !== undefined && pid !== 0 && sessionOf(pid) !== undefined
+    return isAlive ? 'missing' : 'gone'
   }
 
   /** The kids of this group that have a socket. */
@@ -90,7 +112,11 @@ export class RelaySockets {
   }
 
   #pathIn(directory: string, kid: number): string {
-    return `${directory}/${socketNamePrefix(this.#settings)}${kid}`
+    return `${directory}/${this.#nameOf(kid)}`
+  }
+
+  #nameOf(kid: number): string {
+    return `${socketNamePrefix(this.#settings)}${kid}`
   }
 
   /** Checked on every use: if the directory was deleted, another user may have taken its name. */
