@@ -79,6 +79,7 @@ export const longTests = [
   'test/process/drain.test.ts',
   'test/cli/drain-cuts.test.ts',
   'test/cli/single-instance.test.ts',
+  'test/cli/copies.test.ts',
   // What users see of a program's output, and of unhealthy servers.
   'test/cli/app-output.test.ts',
   'test/cli/health.test.ts',

@@ -8,7 +8,7 @@ import type { CoreSettings } from '../../src/core/settings.js'
 import { getListener, newState, type State } from '../../src/core/state.js'
 import { newStep } from '../../src/core/step.js'
 import fc from '../fast-check.js'
-import { settingsWith } from './scenario.js'
+import { Scenario, settingsWith } from './scenario.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -220,6 +220,30 @@ for (const state of ['pending', 'ordered', 'late', 'busy', 'leaving', 'killed'] 
     t.equal(assignments(stateWith([{ state, slots: 9 }, {}]), 5), '2x1')
   })
 }
+
+t.test('assignment: kids take turns at sessions, unless the user has set pick', async (t) => {
+  const ownersWith = (changes: Partial<CoreSettings>) => {
+    const scenario = Scenario.ready({ startKids: 4, maxKids: 4, ...changes })
+    const serveConnection = () => {
+      scenario.advance(1)
+      scenario.arriveAndTurn()
+      const [kid = 0] = scenario.kidsInState('ordered')
+      scenario.answerOrder(kid, 1)
+      scenario.finishConnection(kid)
+      return kid
+    }
+    return Array.from({ length: 8 }, () => {
+      const owner = serveConnection()
+      scenario.receiveLine(owner, 'sessions on')
+      // Each client opens a second connection.
+      serveConnection()
+      return owner
+    })
+  }
+  const owners = ownersWith({})
+  t.strictSame(owners.sort(), [1, 1, 2, 2, 3, 3, 4, 4])
+  t.equal(new Set(ownersWith({ pick: 'warm' })).size, 1)
+})
 
 t.test('assignment: after late orders, more kids are ordered than connections wait', async (t) => {
   t.equal(assignments(stateWith(threeIdle), 1, 2), '3x1 2x1')

@@ -94,7 +94,7 @@ function createReportPrinter(): (report: DaemonReport) => number | undefined {
         return undefined
       case 'ready':
         process.stdout.write(`${prefix(report.name)}${report.summary}\n`)
-        if (report.notice) printError(`${prefix(report.name)}${report.notice.message}`)
+        if (report.notice) printError(`${prefix(report.name)}${report.notice.text}`)
         if (report.notice?.isFailure) readyExitCode = exitCodes.kidsCannotStart
         return isList ? undefined : readyExitCode
       case 'retrying':

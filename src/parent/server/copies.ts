@@ -9,7 +9,7 @@ import { type DeadKid, describeStartFailure } from './early-deaths.js'
 
 /** What the user should read once the server is ready. */
 export interface StartNotice {
-  readonly message: string
+  readonly text: string
   /** The server serves, but some of its kids cannot start. */
   readonly isFailure: boolean
 }

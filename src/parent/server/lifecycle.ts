@@ -267,7 +267,7 @@ export class ServerLifecycle {
     const message = this.parent && this.#loneKid.onEarlyDeath(dead, this.options, this.parent.state)
     if (message === undefined) return
     this.reporter.logger.error(message)
-    this.startNotice ??= { message, isFailure: true }
+    this.startNotice ??= { text: message, isFailure: true }
     this.ready.settle()
   }
 
@@ -350,7 +350,7 @@ export class ServerLifecycle {
     const message = this.parent && describeSeveralCopies(options, this.parent.state)
     if (message === undefined || this.startNotice !== undefined) return
     log.info(message)
-    this.startNotice = { message, isFailure: false }
+    this.startNotice = { text: message, isFailure: false }
   }
 
   #stopParent(parent: Parent, graceful: boolean): void {

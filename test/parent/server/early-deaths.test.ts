@@ -60,7 +60,7 @@ test('reload error: does not use the output of a kid from an earlier reload', as
   t.notMatch(deaths.captureReloadFailure(8, '', options)().message, '/a.js')
 })
 
-test('reload error: suggests reloadStep 0 for a lock error, unless that is already set', async (t) => {
+test('reload error: suggests --single for a lock error, unless that is already set', async (t) => {
   const hint = /if the app must run as a single instance, use --single \(--kids 1 --reload-step 0\)/
   const lines = [
     'preforkd kid: x',

@@ -130,7 +130,9 @@ function selectListeners(
   const [first] = [...free.filter((listener) => matchesAddress(request, listener)), ...free]
   if (first === undefined) return []
   const samePort = free.filter((listener) => listener === first || sharesPort(first, listener))
-  const exactMatches = samePort.filter(({ host }) => host !== undefined && isSameHost(host, request.host))
+  const exactMatches = samePort.filter(
+    ({ host }) => host !== undefined && isSameHost(host, request.host),
+  )
   return exactMatches.length > 0 ? exactMatches : samePort
 }
 

@@ -1,0 +1,64 @@
+/** What the commands say about apps that run as several copies, cannot, or fork their own. */
+
+import t from 'tap'
+import { fetchBody } from '../clients/http.js'
+import { Account, appSource } from './account.js'
+
+const portIn = (summary: string) => Number(/:(\d+),/.exec(summary)?.[1])
+
+t.test('--daemon: says that several copies run, unless the user has decided', async (t) => {
+  const account = new Account(t, { 'server.js': appSource })
+  const notice = /several copies of the app run.* share no memory.* use --single \(--kids 1/
+  t.match(await account.run(['-d', 'server.js']), {
+    exit: 0,
+    stdout: /^ready .*\n$/,
+    stderr: notice,
+  })
+  await account.output(['stop'])
+  t.match(await account.output(['logs']), notice)
+  await account.waitUntilEmpty()
+  t.match(await account.run(['--single', '-d', 'server.js']), { exit: 0, stderr: /^$/ })
+  t.match(await account.output(['status']), /^kids +1 of at most 1:/m)
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+})
+
+t.test('--daemon: an app with a lock gets advice and code 3, and keeps serving', async (t) => {
+  const lock = "require('node:fs').mkdirSync('LOCK');"
+  const account = new Account(t, { 'server.js': lock + appSource })
+  const { exit, stdout, stderr } = await account.run(['-d', '--kids', '2', 'server.js'])
+  t.equal(exit, 3)
+  t.match(stderr, /only kid 1 is up, and the others keep dying .*EEXIST.* use --single .*\n$/)
+  t.equal(await fetchBody(portIn(stdout), '/'), 'ok')
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+  t.equal(account.readLog('shop').match(/--single/g)?.length, 1)
+})
+
+t.test('a program that forks: status and upgrade say so, and resize is refused', async (t) => {
+  const source = `const cluster = require('node:cluster')
+    if (cluster.isPrimary) cluster.fork()
+    else { ${appSource} }`
+  const account = new Account(t, { 'server.js': source })
+  t.match(await account.run(['-d', 'server.js']), { exit: 0, stderr: /^$/ })
+  t.match(await account.output(['status']), /^kids +2 \(the program forks, and decides their/m)
+  t.match(await account.run(['ctl', 'resize', '+1']), { exit: 1, stderr: /no resize: the program/ })
+  t.match(await account.run(['ctl', 'upgrade']), { exit: 0, stderr: /decides the number of its/ })
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+})
+
+t.test('an app with maxConnections 0 or null becomes ready', async (t) => {
+  for (const limit of [0, null]) {
+    const source = appSource.replace(
+      /require\('node:http'\)(.*)\.listen/,
+      `Object.assign(require('node:http')$1, { maxConnections: ${limit} }).listen`,
+    )
+    const account = new Account(t, { 'server.js': source })
+    const summary = await account.output(['-d', '--single', 'server.js'])
+    // As under node, 0 drops every connection since Node.js 21.
+    if (limit === null) t.equal(await fetchBody(portIn(summary), '/'), 'ok')
+    await account.output(['stop'])
+    await account.waitUntilEmpty()
+  }
+})
