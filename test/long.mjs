@@ -149,6 +149,7 @@ export const longTests = [
   'test/cli/ctl-inspect.test.ts',
   'test/cli/debugging.test.ts',
   'test/cli/node-flags.test.ts',
+  'test/cli/option-sources.test.ts',
   'test/cli/startup-errors.test.ts',
   'test/cli/several.test.ts',
   'test/cli/limited-environment.test.ts',

@@ -160,10 +160,11 @@ async function chooseByDefault(servers: SearchResult, command: string): Promise<
   const hint = localLists
     .map(({ report }) => `; --pid ${report.pid} selects all servers of ${report.file}`)
     .join('')
-  const allHint = `; preforkd ${command} all selects all of yours`
+  // In pm2, `status` is the list.
+  const listHint = command === 'status' ? '; preforkd list shows them all' : ''
   const chosen = isOneGroup
     ? active.map(protectIfForeign)
-    : [selectServer(servers, {}, `${hint}${allHint}`)]
+    : [selectServer(servers, {}, `${hint}${listHint}`)]
   const targets = chosen.map(({ control, report }) => ({ name: report.name, control }))
   return { servers: targets, selected: 'nothing' }
 }
