@@ -135,7 +135,10 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     if (this.#slot === undefined) return
     this.#slot.isAtWork = this.#isAppWorking
     this.#slot.worksOn = this.#isAppWorking
-    this.#slot.responseKind = () => mostDemanding([...(this.#openResponses ?? [])].map(kindOf))
+    // V8 allocates the function of `object.name = () => ...` in the old generation, where it keeps
+    // the connection and its requests alive until the next major GC. So name it first.
+    const responseKind = () => mostDemanding([...(this.#openResponses ?? [])].map(kindOf))
+    this.#slot.responseKind = responseKind
   }
 
   /** Whether another kid is serving the latest request. */
@@ -295,7 +298,7 @@ export class HttpConnection extends ClientProgress implements Work, RequestSourc
     const usesProxyProtocol = this.#slot?.usesProxyProtocol === true
     this.hasProxyKeepAlive = (isLocal || usesProxyProtocol) && limits.isDefaultKeepAlive
     if (isLocal) proxies.add(this)
-    if (this.hasProxyKeepAlive) this.socket.ignoresTimeout = (ms) => this.#isKeepAliveTimer(ms)
+    if (this.hasProxyKeepAlive) this.socket.ignoresTimeout = this.#isKeepAliveTimer.bind(this)
     // A local client may also be curl or a health check, which is no reason for a warning.
     if (usesProxyProtocol || (isLocal && isForwarded(request.headers)))
       this.#serverState.warnIfKeepAliveIsShort(this.kid)

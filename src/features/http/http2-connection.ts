@@ -56,9 +56,11 @@ export class Http2Connection {
     this.#slot = slotOf(kid)
     if (this.#slot !== undefined) {
       this.#slot.isAtWork = undefined
-      this.#slot.worksOn = () => this.#inProgress.size > 0
-      this.#slot.responseKind = () =>
+      const worksOn = () => this.#inProgress.size > 0
+      const responseKind = () =>
         mostDemanding([...this.#inProgress].map((each) => each.responseKind))
+      this.#slot.worksOn = worksOn
+      this.#slot.responseKind = responseKind
     }
     if (kid.signal.aborted) this.#sendGoaway()
   }

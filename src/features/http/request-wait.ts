@@ -31,11 +31,12 @@ export class RequestWait {
   constructor(socket: Socket, request: WaitingRequest) {
     this.#socket = socket
     this.#request = request
-    this.#socket.holdsEnd = (resume) => {
+    const holdsEnd = (resume: () => void) => {
       if (!request.runsWithoutClient()) return false
       this.#resumeEnd ??= resume
       return true
     }
+    this.#socket.holdsEnd = holdsEnd
   }
 
   /** Ends the wait, because the request starts or is rejected. */

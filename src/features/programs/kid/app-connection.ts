@@ -14,7 +14,7 @@ import { SocketConnection } from '../../handlers/sockets/socket-connection.js'
  */
 export class AppConnection extends SocketConnection {
   /** Called once, when the connection has closed. */
-  onClosed = () => {}
+  onClosed: (() => void) | undefined
   /** Set if the connection may be parked. */
   #slot: Slot | undefined
   /**
@@ -32,8 +32,8 @@ export class AppConnection extends SocketConnection {
       complete: () => events.complete(),
       clientGone: () => events.clientGone(),
       closed: () => {
-        this.onClosed()
-        this.onClosed = () => {}
+        this.onClosed?.()
+        this.onClosed = undefined
         events.closed()
       },
     })
