@@ -7,7 +7,7 @@
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 
@@ -36,21 +36,32 @@ function write(name, text) {
   writeFileSync(join(dist, name), text)
 }
 
+/** Undoes the line continuations of `lineLimit`, so that grep finds a message in a bundle. */
+function joinStrings(code) {
+  return code.replaceAll(/\\./gs, (sequence) => (sequence === '\\\n' ? '' : sequence))
+}
+
 /**
  * Bundles `contents` and its dependencies into one file. Returns the folders of the bundled
  * packages.
  */
 async function buildBundle(name, contents, buildOptions) {
-  const { metafile } = await build({
+  const { metafile, outputFiles } = await build({
     ...common,
     stdin: { contents, resolveDir: join(root, 'src') },
     outfile: `dist/${name}`,
     format: 'cjs',
     metafile: true,
+    write: false,
+    // A process keeps the source in memory, and parses all of it. Names are kept for stack traces,
+    // and lines stay short because Node.js prints the line of an uncaught exception.
+    ...(!isCoverageBuild && { minifyWhitespace: true, lineLimit: 100 }),
     define: { 'import.meta.url': 'address' },
     banner: { js: "const address = require('node:url').pathToFileURL(__filename).href" },
     ...buildOptions,
   })
+  for (const { path, text } of outputFiles)
+    write(relative(dist, path), isCoverageBuild ? text : joinStrings(text))
   const paths = Object.keys(metafile.inputs)
   return paths.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
 }

@@ -92,6 +92,8 @@ export const longTests = [
   'test/package/package.test.ts',
   // Many cases of the resources that kids can cost their parent.
   'test/parent/linear-cost.test.ts',
+  // What parent and kids load and retain.
+  'test/process/footprint.test.ts',
   // All variants of app settings, certificates and waiting requests. The user tests cover each of
   // them once.
   'test/conformance/suites/preloads.test.ts',

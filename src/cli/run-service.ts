@@ -7,6 +7,7 @@ import type { Service } from '../features/service/service.js'
 import { connectToSupervisor, isStartedByPreforkd } from '../features/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
+import { releaseFreeMemory, shrinkHeap } from '../system/processes/own-memory.js'
 import type { Configuration } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
@@ -71,6 +72,9 @@ export async function serve(
   // These come second, because the supervisor's report ends the wait of `--daemon`.
   service.server.once('ready', () => reportToSupervisor('ready'))
   service.server.once('startFailed', () => reportToSupervisor('retrying'))
+  // This blocks for 30 ms, so do it while the first kid starts and no client is served yet.
+  service.server.once('spawn', () => setImmediate(shrinkHeap))
+  service.server.once('ready', releaseFreeMemory)
   recordServer(service, env, stateName)
   await service.run()
   return exitCodes.stopped

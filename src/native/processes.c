@@ -77,6 +77,15 @@ static int schedule_as_batch(void) {
   return (int)syscall(SYS_sched_setscheduler, 0, SCHED_BATCH, &none);
 }
 
+/* Weak, because the same binary also runs with musl, which lacks it. */
+extern int malloc_trim(size_t pad) __attribute__((weak));
+
+/* trimMalloc(): returns the free pages of malloc to the system. */
+static int trim_malloc(void) {
+  if (malloc_trim != NULL) (void)malloc_trim(0);
+  return 0;
+}
+
 /* pidfdOpen(pid): opens a pidfd, close-on-exec. It becomes readable when the process dies. */
 static int pidfd_open(int pid) {
   return (int)syscall(SYS_pidfd_open, pid, 0U);
@@ -152,6 +161,7 @@ const struct function process_calls[] = {
   { "parentDeathSignal", .one = ONLY_LINUX(parent_death_signal) },
   { "forbidDump", .none = ONLY_LINUX(forbid_dump) },
   { "scheduleAsBatch", .none = ONLY_LINUX(schedule_as_batch) },
+  { "trimMalloc", .none = ONLY_LINUX(trim_malloc) },
   { "pidfdOpen", .one = ONLY_LINUX(pidfd_open) },
   { "pidfdSignal", .two = ONLY_LINUX(pidfd_signal) },
   { "waitFor", ONLY_LINUX(wait_for) },

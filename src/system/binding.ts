@@ -143,6 +143,8 @@ export interface Binding {
   pageSize(): number
   /** Changes SCHED_OTHER to SCHED_BATCH for this thread and its future children. Linux only. */
   scheduleAsBatch(): SyscallResult
+  /** Returns the free pages of glibc's malloc to the system. Missing in older addons. */
+  trimMalloc?(): SyscallResult
   /** Opens a pidfd, close-on-exec. It becomes readable when the process dies. Linux only. */
   pidfdOpen(pid: number): SyscallResult
   pidfdSignal(fd: number, signal: number): SyscallResult

@@ -6,7 +6,7 @@
  */
 
 import { EventEmitter } from 'node:events'
-import { createRequire } from 'node:module'
+import { loadBuiltinModule } from '../../common/builtins.js'
 
 /** The releases on which `npm run suite -- nodes` has passed. Minor releases get backports. */
 const testedReleases = ['20.20', '22.24', '24.24', '26.15']
@@ -37,6 +37,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'WATCH_REPORT_DEPENDENCIES, which makes the module loader call process.send', purpose: 'finding the files for --watch' },
   { kind: 'private', name: 'process._debugEnd()', purpose: 'closing the inspector after a stack trace was taken', probe: () => !process.features.inspector || hasFunction(process, '_debugEnd') },
   { kind: 'private', name: 'the handler of SIGUSR1, and the text "Debugger listening on"', purpose: 'stack traces of blocked kids' },
+  { kind: 'private', name: 'the V8 flags --expose-gc and --semi-space-growth-factor at run time', purpose: 'keeping the heap of the parent small' },
 
   // node:net and node:dgram
   { kind: 'patch', name: 'listen(), close(), address(), getConnections(), listening and asyncDispose of net.Server', purpose: 'serving the listeners of the parent' },
@@ -106,22 +107,6 @@ function hasChanged({ probe }: NodeInternal): boolean {
     // The permission model may forbid a probe.
     return (error as NodeJS.ErrnoException).code !== 'ERR_ACCESS_DENIED'
   }
-}
-
-interface BuiltinModules {
-  cluster: typeof import('node:cluster')
-  dgram: typeof import('node:dgram')
-  fs: typeof import('node:fs')
-  http: typeof import('node:http')
-  module: object
-  net: typeof import('node:net')
-  timers: typeof import('node:timers')
-  tls: typeof import('node:tls')
-}
-
-/** Loaded only for a probe: most kids need neither node:tls nor node:dgram. */
-function loadBuiltinModule<Name extends keyof BuiltinModules>(name: Name): BuiltinModules[Name] {
-  return createRequire('/')(`node:${name}`)
 }
 
 const noop = () => {}

@@ -4,6 +4,7 @@ import { exitCodes, KidError, PreforkdError } from '../../common/errors.js'
 import { type KidSettings, startFailurePrefix } from '../../protocol/kid-settings.js'
 import { installInspectorSignal } from '../../system/processes/inspector-signal.js'
 import { closeInheritedKidFiles } from '../../system/processes/kid-files.js'
+import { releaseFreeMemory } from '../../system/processes/own-memory.js'
 import { forbidDump, useBatchScheduling } from '../../system/processes/process.js'
 import { takeInheritance } from '../runtime/loop/inheritance.js'
 import { makeStdioBlocking } from './blocking-stdio.js'
@@ -111,6 +112,7 @@ async function startServing(kid: KidProcess): Promise<void> {
   if (kid.drain.hasStarted) return
   kid.isUp = true
   service.up?.()
+  releaseFreeMemory()
   const capabilities = {
     next: inheritance.features.has('next'),
     clients: inheritance.features.has('clients'),

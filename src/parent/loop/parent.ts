@@ -7,7 +7,8 @@ import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import type { Options } from '../../options/registry.js'
 import { usesOwnKid } from '../../options/serves.js'
 import { formatCommand } from '../../protocol/commands.js'
-import { closeKidFiles, openKidFiles } from '../../system/processes/kid-files.js'
+import { closeKidFiles, type KidFiles, openKidFiles } from '../../system/processes/kid-files.js'
+import { releaseFreeMemory } from '../../system/processes/own-memory.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidProcess } from '../kids/kid-process.js'
 import type { KidNumbers } from '../kids/spawn/kid-spec.js'
@@ -29,7 +30,7 @@ const tickIntervalMs = 1_000
 
 export class Parent extends AcceptLoop implements ParentView {
   /** The open files that kids are started from. */
-  readonly files = openKidFiles()
+  readonly files: KidFiles
   /**
    * The release of each generation. A draining generation keeps its release until its last kid
    * exits.
@@ -57,6 +58,7 @@ export class Parent extends AcceptLoop implements ParentView {
     // The old parent waits for the result of an upgrade, and keeps serving if it fails.
     if (firstKid !== undefined) settings.retriesStart = false
     super(realWorld(), settings, listeners, on, firstKid ?? 1)
+    this.files = openKidFiles({ withCodeCache: releases.of(1).serves.kind === 'app' })
     this.#callbacks = on
     this.releases = releases
     this.#features = features
@@ -237,6 +239,7 @@ export class Parent extends AcceptLoop implements ParentView {
     super.tick()
     this.releases.logMovedLink(this.state)
     for (const feature of this.#features.hooks) feature.onTick?.()
+    releaseFreeMemory()
     const pause = this.#detectPause()
     if (pause !== undefined) this.#callbacks.paused(pause)
   }

@@ -10,6 +10,7 @@ import { binding } from '../binding.js'
 import { close, openMemoryFile, setCloseOnExec } from '../descriptors.js'
 import { orThrow } from '../errno.js'
 import { nativeFile, programFd } from '../native-files.js'
+import { createCodeCacheComment } from './code-cache.js'
 
 /**
  * The offsets of these files after a new process's other descriptors. The first three are for
@@ -23,15 +24,16 @@ export const kidFileOffsets = { program: 0, addon: 1, launcher: 2, node: 3 } as 
 export type KidFiles = readonly number[]
 
 /**
- * Opens the files. Call it before the first kid is spawned.
+ * Opens the files. Call it before the first kid is spawned. Only the kids of an app can use a code
+ * cache, because Node.js itself loads the bundle for the others.
  * @throws SystemError, UsageError
  */
-export function openKidFiles(): KidFiles {
+export function openKidFiles({ withCodeCache = false } = {}): KidFiles {
   // Yarn Plug'n'Play resolves modules only by path, and never replaces their files.
   if (!existsSync('/proc/self/fd') || process.versions.pnp !== undefined) return []
   const files: number[] = []
   try {
-    files.push(copyInMemory(builtFile('kid.cjs')))
+    files.push(copyInMemory(builtFile('kid.cjs'), withCodeCache))
     for (const path of [nativeFile('preforkd.node'), nativeFile('launch'), '/proc/self/exe']) {
       files.push(openSync(path, 'r'))
     }
@@ -71,13 +73,14 @@ export function closeInheritedKidFiles(needsLauncher: boolean, mayFork = false):
  * Copies the file into a memfd, because some deploy tools overwrite files in place, which would
  * change an open file too.
  */
-function copyInMemory(path: string): number {
+function copyInMemory(path: string, withCodeCache: boolean): number {
   const text = readFileSync(path)
   const fd = openMemoryFile()
   // A sandbox may deny memfd_create.
   if (fd === undefined) return openSync(path, 'r')
   try {
     writeFileSync(fd, text)
+    if (withCodeCache) writeFileSync(fd, createCodeCacheComment(text.toString()))
     // All kids share this descriptor, and those of another user are untrusted.
     orThrow(binding.seal(fd), 'fcntl', path)
     return fd

@@ -3,11 +3,11 @@
  * opening a socket.
  */
 
-import { lookup } from 'node:dns'
 import { type EventEmitter, errorMonitor } from 'node:events'
 import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
+import { loadBuiltinModule } from '../../../common/builtins.js'
 import { isSameHost } from '../../../common/ip-address.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { admitConnection } from '../../handlers/sockets/server-settings.js'
@@ -150,7 +150,7 @@ export class ServerInterceptor {
     if (!admitConnection(server, count, socket)) return false
     this.#connectionCounts.set(server, count + 1)
     const connection = socket.owner as AppConnection
-    connection.onClosed = () => this.#onConnectionClosed(server)
+    connection.onClosed = this.#onConnectionClosed.bind(this, server)
     return true
   }
 
@@ -171,7 +171,7 @@ export class ServerInterceptor {
       this.#listensAwaitingDns.set(server, request)
       const isWanted = () => this.#listensAwaitingDns.get(server) === request
       onAbort(signal, () => isWanted() && server.close())
-      lookup(host, (error, address) => {
+      loadBuiltinModule('dns').lookup(host, (error, address) => {
         if (!isWanted()) return
         this.#listensAwaitingDns.delete(server)
         if (error) server.emit('error', error)

@@ -3,9 +3,9 @@
  * its session at any kid.
  */
 
-import { createHash } from 'node:crypto'
 import type { Server } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
+import { loadBuiltinModule } from '../../../common/builtins.js'
 import { isTlsServer } from '../../http/server/server-kinds.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import { ticketsType } from '../cluster.js'
@@ -57,5 +57,6 @@ function serverFingerprint(server: TlsServer, { path, host = '', port }: ListenR
     rejectUnauthorized,
     [ca].flat().map(String),
   ]
+  const { createHash } = loadBuiltinModule('crypto')
   return createHash('sha256').update(JSON.stringify(identity)).digest('base64')
 }

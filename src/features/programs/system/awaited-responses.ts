@@ -69,6 +69,8 @@ export function findAwaitedConnections(since = Number.POSITIVE_INFINITY): Awaite
   const awaitedConnections: AwaitedConnection[] = []
   for (const name of listOrEmpty('/proc/self/fd')) {
     const fd = Number(name)
+    // Most are the hundreds of unbound sockets that a kid inherits.
+    if (typeof binding.getPeerName(fd) === 'number') continue
     // With this order of checks, a response counts as either pending or unread, whenever it
     // arrives.
     const isOpen = pollPeerState(fd) === 'open'

@@ -4,9 +4,9 @@
  */
 
 import type { X509Certificate } from 'node:crypto'
-import { createRequire } from 'node:module'
 import type { Socket } from 'node:net'
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import { loadBuiltinModule } from '../../../common/builtins.js'
 import type { RequestSource } from '../../http/request-router.js'
 
 export const lengthBytes = 4
@@ -124,7 +124,6 @@ export function applyClientInfo(socket: Socket, { properties, tls }: ClientInfo)
 }
 
 function parseCertificates(certificates: readonly string[]): X509Certificate[] {
-  // Loaded late, because few kids need it.
-  const crypto: typeof import('node:crypto') = createRequire(import.meta.url)('node:crypto')
+  const crypto = loadBuiltinModule('crypto')
   return certificates.map((der) => new crypto.X509Certificate(Buffer.from(der, 'base64')))
 }

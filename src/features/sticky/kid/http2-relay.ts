@@ -7,8 +7,8 @@ import type {
   IncomingHttpHeaders,
   ServerHttp2Stream,
 } from 'node:http2'
-import { createRequire } from 'node:module'
 import type { Socket } from 'node:net'
+import { loadBuiltinModule } from '../../../common/builtins.js'
 import { retryAfterSeconds } from '../../../protocol/retry-after.js'
 import type { ConnectFailure } from '../system/relay-sockets.js'
 import { isEventStream } from './protocols.js'
@@ -90,8 +90,7 @@ function connectSession(target: RelayTarget, owner: number): ClientHttp2Session 
   const socket = openTunnel(target, owner)
   if (typeof socket === 'string') return socket
   socket.uncork()
-  // The app has loaded this module already. Other apps should not pay for it.
-  const http2: typeof import('node:http2') = createRequire(import.meta.url)('node:http2')
+  const http2 = loadBuiltinModule('http2')
   const session = http2.connect('http://localhost', {
     createConnection: () => socket,
     settings: { enablePush: false, maxHeaderListSize: maxHeadBytes },

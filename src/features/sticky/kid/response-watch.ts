@@ -2,7 +2,7 @@
 
 import type { ServerResponse } from 'node:http'
 import type { ServerHttp2Stream } from 'node:http2'
-import { createRequire } from 'node:module'
+import { loadBuiltinModule } from '../../../common/builtins.js'
 import {
   findEngineIoSession,
   findSseSession,
@@ -67,10 +67,11 @@ function beforeHeaders(response: Response, observe: (headers: unknown) => void):
     before(response, 'writeHead', (_, reason, headers) => observe(headers ?? reason))
   else {
     // The same, for every POST of every app: with a fixed name, V8 can inline the property access.
-    response.writeHead = function (this: ServerResponse, ...args: unknown[]) {
+    const writeHead = function (this: ServerResponse, ...args: unknown[]) {
       observe(args[2] ?? args[1])
       return Object.getPrototypeOf(response).writeHead.apply(this, args)
     }
+    response.writeHead = writeHead
   }
 }
 
@@ -112,11 +113,12 @@ type Method = (...args: unknown[]) => unknown
 function before(target: object, name: string, observe: Method): void {
   const methods = target as Record<string, Method>
   const ownMethod = Object.hasOwn(target, name) ? methods[name] : undefined
-  methods[name] = function (this: unknown, ...args: unknown[]) {
+  const observedMethod = function (this: unknown, ...args: unknown[]) {
     observe(...args)
     // Look it up now, because Express replaces the prototype of each response.
     return Reflect.apply(ownMethod ?? Object.getPrototypeOf(target)[name], this, args)
   }
+  methods[name] = observedMethod
 }
 
 const noValues: readonly string[] = []
@@ -151,8 +153,7 @@ function addValues(values: readonly string[], value: unknown): readonly string[]
 /** Decodes the start of a body. Engine.IO compresses its handshake if its threshold is low. */
 function decodeBody(bytes: Buffer, encoding: unknown): string {
   if (encoding !== 'gzip' && encoding !== 'deflate' && encoding !== 'br') return bytes.toString()
-  // Loaded late, because few kids need it.
-  const zlib: typeof import('node:zlib') = createRequire(import.meta.url)('node:zlib')
+  const zlib = loadBuiltinModule('zlib')
   const { Z_SYNC_FLUSH, BROTLI_OPERATION_FLUSH } = zlib.constants
   const [decompress, finishFlush] =
     encoding === 'br'

@@ -227,6 +227,8 @@ export class Connections implements ConnectionOwner {
         connection.served?.onTick?.()
       connection.wasChecked = true
     }
+    // Here, because this timer runs only while the kid works, and once more afterwards.
+    this.world.releaseFreeMemory?.()
     // No timer runs without connections, so an idle kid can sleep.
     if (this.sockets.size > 0)
       this.#pollTimer = this.world.setTimeout(this.#pollConnections, pollIntervalMs).unref()

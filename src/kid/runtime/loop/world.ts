@@ -15,6 +15,7 @@ import {
 } from '../../../system/descriptors.js'
 import { CpuWait } from '../../../system/processes/cpu-wait.js'
 import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
+import { releaseFreeMemory } from '../../../system/processes/own-memory.js'
 import { isLocalPeer, tcpAges } from '../../../system/tcp-info.js'
 import { type OnReadable, Watch } from '../../../system/watch.js'
 
@@ -56,6 +57,8 @@ export type World = typeof systemFunctions & {
   hasUnreadBytes(fd: number): boolean
   /** Sets `process.title`. */
   setTitle(title: string): void
+  /** A simulation has no memory to release. */
+  releaseFreeMemory?(): void
 }
 
 const cpuWaitMs = new CpuWait()
@@ -75,4 +78,5 @@ export const realWorld: World = {
   setTitle: (title) => {
     process.title = title
   },
+  releaseFreeMemory,
 }

@@ -6,6 +6,7 @@ import {
   primaryPidEnvName,
   startFailurePrefix,
 } from '../../../protocol/kid-settings.js'
+import { bundleParameters, codeCacheMarker } from '../../../system/processes/code-cache.js'
 
 /*
  * It is a `data:` URL for `--import`, because nothing else runs before an app without a file on
@@ -17,13 +18,13 @@ import {
  * (ts-node, Babel) and leaves `module.parent` undefined. So `loadCommonJsEntry` undoes that.
  */
 
+/** An `import` would call every getter of node:fs, and so load modules that few apps need. */
 const loaderImportsSource = `
-  import { existsSync, readFileSync } from 'node:fs'
-  import Module from 'node:module'
-  import { basename, dirname, isAbsolute, join } from 'node:path'
-  import { compileFunction } from 'node:vm'
-  import { isMainThread } from 'node:worker_threads'
+  const Module = process.getBuiltinModule?.('node:module') ?? (await import('node:module')).default
   const require = Module.createRequire('/')
+  const { existsSync, readFileSync } = require('node:fs')
+  const { basename, dirname, isAbsolute, join } = require('node:path')
+  const { isMainThread } = require('node:worker_threads')
   const entry = process.argv[1] ?? ''
   const flags = [...process.execArgv, ...(process.env.NODE_OPTIONS ?? '').split(/[ "]/)]
   const count = (name) => flags.filter((flag) => name.test(flag.replaceAll('_', '-'))).length
@@ -81,6 +82,17 @@ const loadEntry = `
   const isHookedThread = !isMainThread && isAbsolute(entry) && count(/^(-r|--require)(=|$)/) > 0
   if ((isKid || isHookedThread) && !usesEsmLoader()) await loadCommonJsEntry()`
 
+/** A function of its own, because a module that awaits keeps its variables, and so the buffers. */
+const compileBundle = `
+  function compileBundle(filename) {
+    const file = readFileSync(filename)
+    const marker = ${JSON.stringify(codeCacheMarker)}
+    const end = file.lastIndexOf(marker)
+    const source = file.toString('utf8', 0, end < 0 ? undefined : end)
+    const cachedData = end < 0 ? undefined : Buffer.from(file.toString('latin1', end + marker.length), 'base64')
+    return require('node:vm').compileFunction(source, ${JSON.stringify(bundleParameters)}, { filename, cachedData })
+  }`
+
 /**
  * The loader for a kid that inherits its bundle as a descriptor. `program` is its /proc/self/fd
  * path.
@@ -92,10 +104,9 @@ export function descriptorLoaderUrl(program: string): string {
       process.stderr.write(${JSON.stringify(deniedMessage)})
       process.exit(${exitCodes.kidsCannotStart})
     }
+    ${compileBundle}
     const module = { exports: {} }
-    const names = ['module', 'exports', 'require', '__filename']
-    const kid = compileFunction(readFileSync('${program}', 'utf8'), names, { filename: '${program}' })
-    kid(module, module.exports, require, '${program}')
+    compileBundle('${program}')(module, module.exports, require, '${program}')
     await module.exports.app((url) => import(url))`)
 }
 

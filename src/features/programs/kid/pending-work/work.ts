@@ -1,8 +1,8 @@
 /** Reports the work that an app does outside of its responses, such as mail and webhooks. */
 
 import { subscribe } from 'node:diagnostics_channel'
-import { url } from 'node:inspector'
 import type { Socket } from 'node:net'
+import { loadBuiltinModule } from '../../../../common/builtins.js'
 import type { Pending } from '../../../../kid/lifecycle/cuts.js'
 import type { AppWork, WorkScope } from '../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
@@ -102,7 +102,7 @@ export class PendingWork implements AppWork {
     // HTTP requests count even on unref'd sockets, because libraries such as fetch() unref them.
     const requested = this.#requests.awaited(all, includesBackground)
     // Ignore the inspector connection, which the parent opens to a blocked kid.
-    const debuggerPort = Number(new URL(url() ?? 'ws://none').port)
+    const debuggerPort = Number(new URL(loadBuiltinModule('inspector').url() ?? 'ws://none').port)
     const connections = [...byTraffic, ...connectionsOf(requested)].filter(
       ({ localPort }) => !this.#ports.has(localPort) && localPort !== debuggerPort,
     )

@@ -2,9 +2,9 @@
 
 import type { ChildProcess } from 'node:child_process'
 import cluster, { type Worker } from 'node:cluster'
-import { randomUUID } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { constants } from 'node:os'
+import { loadBuiltinModule } from '../../../../common/builtins.js'
 import { KidError } from '../../../../common/errors.js'
 import { countOf } from '../../../../kid/lifecycle/cuts.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
@@ -128,7 +128,7 @@ export class UnitPrimary extends UnitMember {
 
   /** Registers a worker with the parent, and accepts its pipes. @throws KidError, SystemError */
   #connectWorker(index: number): { plan: WorkerPlan; pipes: number[] } {
-    const socket = randomUUID()
+    const socket = loadBuiltinModule('crypto').randomUUID()
     const listener = listenAt(socketNameOf(socket))
     const firstFd = workerStdio().length
     const pipes: number[] = []

@@ -1,0 +1,25 @@
+/** How often free memory is returned to the system. */
+
+import t from 'tap'
+import { limitTimeShare } from '../../../src/system/processes/own-memory.js'
+
+for (const [durationMs, expected] of [
+  [0, [0, 1, 2, 3, 4, 5, 6]],
+  [5, [0, 3, 6]],
+  [100, [0]],
+] as const) {
+  t.test(`limitTimeShare: work of ${durationMs} ms runs in the seconds ${expected}`, async (t) => {
+    let now = 0
+    const seconds: number[] = []
+    const work = () => {
+      seconds.push(now / 1_000)
+      now += durationMs
+    }
+    const call = limitTimeShare(work, 0.002, () => now)
+    for (let second = 0; second <= 6; second++) {
+      now = second * 1_000
+      call()
+    }
+    t.strictSame(seconds, expected)
+  })
+}
