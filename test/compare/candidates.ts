@@ -3,12 +3,12 @@
 import { execFile } from 'node:child_process'
 import { cpSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { totalCost } from '../../src/tools/herd/counters.js'
 import { freePorts } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { cliPath, type TestProcess } from '../harness/test-process.js'
 import { buildNext } from '../programs/folder.js'
 import { wattVersion } from './packages.js'
+import { cpuMs } from './process-costs.js'
 import type { Server } from './results.js'
 import {
   listProcessTree,
@@ -187,7 +187,7 @@ export async function startApp(
     ports,
     startMs: performance.now() - startedAt,
     pids,
-    cpuTimeUs: () => (totalCost(pids(), 'all').cpuNs ?? Number.NaN) / 1_000,
+    cpuTimeUs: () => 1_000 * cpuMs(pids()),
     async deploy(file, abort) {
       cpSync(join(folder, file), join(folder, 'server.js'))
       if (reload === undefined) {

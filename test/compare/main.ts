@@ -21,7 +21,7 @@ import { measureStart } from './measure/start.js'
 import { measureThroughput } from './measure/throughput.js'
 import { installPackages } from './packages.js'
 import { fullPlan, type Plan, quickPlan } from './plan.js'
-import { renderBlocks, renderPlots, replaceBlocks } from './render/page.js'
+import { renderBlocks, renderPlots, replaceBlocks, replaceMemoryHeadline } from './render/page.js'
 import {
   type Results,
   type SectionName,
@@ -33,7 +33,7 @@ import { workloadNames } from './workloads.js'
 
 const allServers = Object.keys(serverNames) as Server[]
 const resultsFile = '.results/bench.json'
-const pages = ['docs/performance.md', 'README.md']
+const pages = ['docs/performance.md', 'README.md'] as const
 
 const usage = `npm run bench                measures everything, and rewrites ${pages.join(' and ')}
 npm run bench -- --render    rewrites them from ${resultsFile}, without measuring
@@ -43,7 +43,8 @@ npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
   --servers LIST  measures only some of: ${allServers.join(',')}
   --workloads LIST
                   limits the harm matrix to some of: ${workloadNames.join(',')}
-  --write         with SECTION, also rewrites that section's tables in ${pages[0]}
+  --write         with SECTION, also rewrites that section's tables in ${pages[0]},
+                  and for memory its row in ${pages[1]}
 
 Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
 `
@@ -95,10 +96,13 @@ function readResults(): Results {
 
 function writePages(results: Results): void {
   const blocks = renderBlocks(results)
-  for (const page of pages)
-    writeFile(page, replaceBlocks(readFileSync(join(root, page), 'utf8'), blocks))
+  for (const page of pages) writeFile(page, replaceBlocks(readPage(page), blocks))
   for (const [name, svg] of Object.entries(renderPlots(results))) writeFile(`docs/${name}`, svg)
   console.log(`wrote ${pages.join(' and ')}`)
+}
+
+function readPage(page: string): string {
+  return readFileSync(join(root, page), 'utf8')
 }
 
 function writeFile(file: string, text: string): void {
@@ -155,8 +159,10 @@ async function run(): Promise<void> {
   const blocks = renderBlocks(results)
   for (const section of sections) console.log(`\n${blocks[section]}`)
   if (values.write) {
-    const page = pages[0] as string
-    writeFile(page, replaceBlocks(readFileSync(join(root, page), 'utf8'), blocks, sections))
+    const [page, readme] = pages
+    writeFile(page, replaceBlocks(readPage(page), blocks, sections))
+    if (sections.includes('memory'))
+      writeFile(readme, replaceMemoryHeadline(readPage(readme), results))
   }
   reportFailures(results)
 }

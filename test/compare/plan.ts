@@ -35,7 +35,7 @@ export interface Plan {
     readonly freshRounds: number
     readonly freshSeconds: number
   }
-  readonly memory: { readonly requests: number }
+  readonly memory: { readonly rounds: number; readonly requests: number }
   readonly start: { readonly rounds: number }
   readonly lightLoad: { readonly rounds: number; readonly seconds: number }
 }
@@ -51,8 +51,8 @@ export const fullPlan: Plan = {
   latency: { rounds: 5, seconds: 2, settleSeconds: 5 },
   deploys: { seconds: 10 },
   throughput: { rounds: 17, otherRounds: 5, seconds: 2, freshRounds: 15, freshSeconds: 3 },
-  memory: { requests: 4_000 },
-  start: { rounds: 3 },
+  memory: { rounds: 3, requests: 4_000 },
+  start: { rounds: 5 },
   lightLoad: { rounds: 3, seconds: 2 },
 }
 
@@ -65,7 +65,7 @@ export const quickPlan: Plan = {
   latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
   deploys: { seconds: 3 },
   throughput: { rounds: 2, otherRounds: 1, seconds: 1, freshRounds: 1, freshSeconds: 1 },
-  memory: { requests: 200 },
+  memory: { rounds: 1, requests: 200 },
   start: { rounds: 1 },
   lightLoad: { rounds: 1, seconds: 1 },
 }

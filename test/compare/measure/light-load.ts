@@ -5,6 +5,7 @@ import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
 import { describeFailures, generateArrivals, latenciesMs } from '../arrivals.js'
 import type { Bench } from '../bench.js'
 import { offerLoad } from '../load.js'
+import { cpuMs } from '../process-costs.js'
 import { mainServers, type Server } from '../results.js'
 import { runWrk } from '../wrk.js'
 
@@ -20,11 +21,17 @@ export async function measureLightLoad(bench: Bench): Promise<void> {
       const arrivals = generateArrivals([{ perSecond, seconds }], seededRandom(round))
       await bench.measureInTurns('hello', round, apps, async (app) => {
         const cpuBeforeUs = app.cpuTimeUs()
+        const supervisor = app.pids().slice(0, 1)
+        const supervisorBeforeMs = cpuMs(supervisor)
         const outcomes = await offerLoad(app.port, arrivals)
         const failures = describeFailures(outcomes)
         if (failures !== '') throw new Error(`requests have failed: ${failures}`)
         return {
           cpuUs: (app.cpuTimeUs() - cpuBeforeUs) / arrivals.length,
+          supervisorUs:
+            app.server === 'watt'
+              ? null
+              : (1_000 * (cpuMs(supervisor) - supervisorBeforeMs)) / arrivals.length,
           p50Ms: percentile(latenciesMs(outcomes), 0.5),
         }
       })

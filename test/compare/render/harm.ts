@@ -4,7 +4,7 @@ import { markdownTable, wrapText } from '../../docs/markdown.js'
 import type { Results } from '../results.js'
 import { harmServers } from '../scenarios.js'
 import { connectionsOf, harmScenario, workloadSeconds, workloads } from '../workloads.js'
-import { formatMeasure, formatNumber, noFigure, Series } from './samples.js'
+import { describeRun, formatMeasure, formatNumber, noFigure, Series } from './samples.js'
 
 /** The medians of one server's rounds. */
 interface Cell {
@@ -48,8 +48,7 @@ export function renderHarm(results: Results): string[] {
       ]
     }),
   )
-  const { startedAt, isBusy, versions } = results.environment
-  const caption = `Measured on ${startedAt.slice(0, 10)} with Node.js ${versions['Node.js']}${isBusy ? ', while other programs were using the CPU' : ''}.
+  const caption = `${describeRun(results)}
     Each figure is ${rounds === 1 ? 'from one round' : `the median of ${rounds} rounds`} of ${workloadSeconds} s.
     Pairs show the default first, then \`fifo\`.`
   const head = ['Workload', 'Connections', 'Sent', 'Served in time', 'p99 in ms', 'Harm']

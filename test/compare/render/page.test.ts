@@ -6,7 +6,7 @@ import { test } from 'tap'
 import { root } from '../../docs/pages.js'
 import { fullPlan, quickPlan } from '../plan.js'
 import { type Figures, type Results, type Sample, type Server, sectionNames } from '../results.js'
-import { renderBlocks, renderPlots, replaceBlocks } from './page.js'
+import { renderBlocks, renderPlots, replaceBlocks, replaceMemoryHeadline } from './page.js'
 
 const sample = (scenario: string, server: Server, figures: Figures, round = 0): Sample => ({
   scenario,
@@ -78,8 +78,13 @@ const results: Results = {
     memory: section(
       sample('express', 'watt', { startMb: 300.4, totalMb: 350, supervisorMb: null }),
     ),
-    start: section(sample('hello', 'pm2', { startMs: 1_234 })),
-    'light-load': section(sample('hello', 'preforkd', { cpuUs: 456.7, p50Ms: 0.5 })),
+    start: section(
+      sample('hello', 'pm2', { startMs: 1_234, supervisorCpuMs: 300.4, workerMb: 12.34 }),
+    ),
+    'light-load': section(
+      sample('hello', 'preforkd', { cpuUs: 456.7, supervisorUs: 120, p50Ms: 0.5 }),
+      sample('hello', 'cluster-rr', { cpuUs: 400 }),
+    ),
   },
 }
 const emptyResults: Results = { ...results, sections: {} }
@@ -117,8 +122,8 @@ const expectations: readonly [block: string, title: string, text: string][] = [
     '| Watt | 10,000 | 0.25 (0.25-0.25) | 20.0 | 1 | 1 |',
   ],
   ['memory', 'a server without worker processes', '| Watt | 300 | 350 | - | - |'],
-  ['start', 'seconds', '| pm2 | 1.23 (1.23-1.23) | 1 |'],
-  ['light-load', 'CPU time and latency', '| preforkd | 457 | 0.50 | 1 |'],
+  ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
+  ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
   ['headlines', 'tail latency', 'block | 2.0 / 25.0 | - | - | 30.0 / 1,235 |'],
   ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
@@ -190,4 +195,13 @@ void test('bench rendering: the page and the README have a place for every block
     readFileSync(join(root, page), 'utf8').match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
   t.strictSame(blocksIn('docs/performance.md'), ['method', ...sectionNames])
   t.strictSame(blocksIn('README.md'), ['headlines'])
+})
+
+void test('bench rendering: a run of the memory section replaces only its row in the README', async (t) => {
+  const { headlines: before = '' } = renderBlocks(results)
+  const memory = section(sample('express', 'watt', { totalMb: 533 }))
+  t.equal(
+    replaceMemoryHeadline(before, { ...results, sections: { memory } }),
+    before.replace(' 350 ', ' 533 '),
+  )
 })

@@ -100,15 +100,29 @@ function renderHeadlines(results: Results): string {
     ),
     throughputRow('Keep-alive throughput', 'keep-alive'),
     throughputRow('Throughput on new connections', 'new'),
-    row('Memory in MB, with 4 Express workers', (server) =>
-      formatNumber(new Series(results, 'memory', 'express', server).median('totalMb')),
-    ),
+    [memoryHeadline, ...memoryCells(results)],
   ]
   const table = markdownTable(
     row('Benchmark', (server) => serverNames[server]),
     rows,
   )
   return [table, ...renderWarnings(results)].join('\n')
+}
+
+const memoryHeadline = 'Memory in MB, with 4 Express workers'
+
+function memoryCells(results: Results): string[] {
+  return deployServers.map((server) =>
+    formatNumber(new Series(results, 'memory', 'express', server).median('totalMb')),
+  )
+}
+
+/** Replaces only the row for memory in the README's table, and keeps the width of its columns. */
+export function replaceMemoryHeadline(readme: string, results: Results): string {
+  const cells = memoryCells(results)
+  return readme.replace(new RegExp(`(?<=^\\| ${memoryHeadline} +\\|).*`, 'm'), (oldCells) =>
+    oldCells.replaceAll(/[^|]+/g, ({ length }) => ` ${cells.shift()}`.padEnd(length)),
+  )
 }
 
 /** SVG by the name of its file. */

@@ -19,6 +19,7 @@ import {
 } from '../scenarios.js'
 import { renderHarm } from './harm.js'
 import {
+  describeRun,
   formatMeasure,
   formatNumber,
   formatPercent,
@@ -159,29 +160,57 @@ function renderMemory(results: Results): string[] {
     const figures = ['startMb', 'totalMb', 'supervisorMb', 'workerMb']
     return figures.map((figure) => formatNumber(series.median(figure)))
   })
-  return [table]
+  return [describeRounds(results, results.plan.memory.rounds), table]
 }
 
 function renderStart(results: Results): string[] {
-  const table = serverTable(['Server', 'Start time in s', 'Rounds'], mainServers, (server) => {
+  const head = [
+    'Server',
+    'Start time in s',
+    'Supervisor: CPU in ms',
+    'Memory in MB',
+    'Each worker: CPU in ms',
+    'Memory in MB',
+  ]
+  const table = serverTable(head, mainServers, (server) => {
     const series = new Series(results, 'start', 'hello', server)
-    const seconds = series.values('startMs').map((ms) => ms / 1_000)
-    return [formatQuartiles(seconds), formatNumber(series.rounds)]
+    return [
+      formatQuartiles(series.values('startMs').map((ms) => ms / 1_000)),
+      ...['supervisor', 'worker'].flatMap((role) => [
+        formatNumber(series.median(`${role}CpuMs`)),
+        formatNumber(series.median(`${role}Mb`), 1),
+      ]),
+    ]
   })
-  return [table]
+  return [describeRounds(results, results.plan.start.rounds), table]
 }
 
 function renderLightLoad(results: Results): string[] {
-  const head = ['Light load', 'CPU per request, us', 'Median latency, ms', 'Rounds']
+  const ratio = `Ratio to ${serverNames['cluster-rr']}`
+  const head = [
+    'Light load',
+    'CPU per request, us',
+    'Of that, supervisor',
+    ratio,
+    'Median latency, ms',
+  ]
+  const seriesOf = (server: Server) => new Series(results, 'light-load', 'hello', server)
   const table = serverTable(head, mainServers, (server) => {
-    const series = new Series(results, 'light-load', 'hello', server)
+    const series = seriesOf(server)
     return [
       formatMeasure(series.median('cpuUs')),
+      formatNumber(series.median('supervisorUs')),
+      formatQuartiles(
+        server === 'cluster-rr' ? [] : series.ratiosTo(seriesOf('cluster-rr'), 'cpuUs'),
+      ),
       formatMeasure(series.median('p50Ms')),
-      formatNumber(series.rounds),
     ]
   })
-  return [table]
+  return [describeRounds(results, results.plan.lightLoad.rounds), table]
+}
+
+function describeRounds(results: Results, rounds: number): string {
+  return wrapText(`${describeRun(results)} Rounds: ${rounds}.`)
 }
 
 /** Each returns the paragraphs and tables of its section. */
