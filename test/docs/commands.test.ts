@@ -31,7 +31,10 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
   ],
   // Commands that cannot run in this test.
   [/^(npm install|npm pkg|npm init)/, 'asks the registry, or changes this package'],
-  [/^(npm (ci|run|test)|ALL=1|FUZZ=|npx tap|node src\/|\.ci\/run)/, 'the work on this repository itself'],
+  [
+    /^(npm (ci|run|test)|ALL=1|FUZZ=|npx tap|node src\/|\.ci\/run)/,
+    'the work on this repository itself',
+  ],
   [/^(systemctl|systemd-socket-activate)/, 'needs systemd; examples.test.ts tries the units'],
   [
     /^(some-supervisor|nvm|start_server|sudo|journalctl|docker|kubectl|heroku|fly|echo 'set server|haproxy -W) ?/,
