@@ -123,6 +123,7 @@ export const longTests = [
   // Sessions in reloads, and over TLS. `sticky.test.ts` covers the protocols.
   'test/process/sticky-lifecycle.test.ts',
   'test/process/sticky-secure.test.ts',
+  'test/process/sticky-transparent.test.ts',
   // Single modules that need child processes, or wait for polls.
   'test/features/admin/ctl/ctl.test.ts',
   'test/features/admin/ctl/ctl-commands.test.ts',

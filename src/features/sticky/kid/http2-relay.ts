@@ -148,7 +148,9 @@ function sendStream(
     if (!isOpen()) return
     if (isEventStream(responseHeaders['content-type'])) target.onEventStream()
     const { endAfterHeaders: endStream } = upstream
-    stream.respond(responseHeaders, { endStream, waitForTrailers: !endStream })
+    // Otherwise Node.js adds a date to a response that has none.
+    const options = { endStream, waitForTrailers: !endStream, sendDate: false }
+    stream.respond(responseHeaders, options)
     if (stream.writable) prepareCopy(upstream, stream)()
     else upstream.resume()
   })
@@ -175,9 +177,10 @@ function prepareCopy(source: Http2Stream, destination: Http2Stream): () => void 
     destination.once('wantTrailers', () => destination.sendTrailers(trailers))
     source.pipe(destination, { end: false })
     // Node.js also emits `end` for a stream that was reset, which must not look complete.
-    source.once('end', () => {
-      if (!source.rstCode) destination.end()
-    })
+    const end = () => source.rstCode || destination.end()
+    // An empty body ends even if nobody reads it.
+    if (source.readableEnded) end()
+    else source.once('end', end)
   }
 }
 
