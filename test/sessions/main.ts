@@ -1,6 +1,6 @@
 /**
  * Checks sticky sessions with real clients and servers: `npm run suite -- sessions`. Arguments
- * select the scenarios whose names contain one of them. Needs nginx and chromium.
+ * select the scenarios whose names contain one of them. Needs nginx, chromium and Redis.
  */
 
 import { cpSync, readFileSync } from 'node:fs'
@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { installManifest } from '../programs/folder.js'
 import { cookieSessions, mcpSessions } from './mcp.js'
 import { millionSessions } from './memory.js'
+import { mcpNotifications, stateRecovery } from './recipes.js'
 import type { Scenario } from './rig.js'
 import { browserClients, nodeClients } from './socket-io.js'
 
@@ -23,6 +24,8 @@ for (const isProxied of [false, true]) {
   scenarios.set(`express-session, ${route}`, cookieSessions(isProxied))
 }
 scenarios.set('SIGTERM listener', nodeClients(['polling'], { app: ['socket-io.mjs', 'graceful'] }))
+scenarios.set('recipe: mcp notifications', mcpNotifications)
+scenarios.set('recipe: state recovery', stateRecovery)
 scenarios.set('memory', millionSessions)
 
 const manifest = readFileSync(new URL('packages.json', import.meta.url), 'utf8')
