@@ -100,6 +100,7 @@ export type Event =
       generation: number
       fresh: ResponseCounts
       old: ResponseCounts
+      earlierFailureRate: number
       failingPath: string
       busiestOld: KidNumber | undefined
     }

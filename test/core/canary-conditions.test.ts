@@ -132,6 +132,7 @@ t.test(
         generation,
         fresh: responseCounts(fresh),
         old: responseCounts(old),
+        earlierFailureRate: 0,
         failingPath: '',
         busiestOld: 1,
       }

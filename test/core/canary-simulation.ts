@@ -154,6 +154,7 @@ export class CanarySimulation {
     if (behavior === 'good') sideCounts.good++
     const counts = {
       ...structuredClone(this.#responseCounts),
+      earlierFailureRate: 0,
       failingPath: '',
       busiestOld: undefined,
     }

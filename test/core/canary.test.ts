@@ -72,7 +72,13 @@ test('reload check: a release that does not answer gets 10 requests, then one pe
   server.reload('good')
   const wantsTraffic = (requests: number) => {
     const fresh = responseCounts(requests, 0, { good: 0 })
-    const counts = { fresh, old: responseCounts(500), failingPath: '', busiestOld: undefined }
+    const counts = {
+      fresh,
+      old: responseCounts(500),
+      earlierFailureRate: 0,
+      failingPath: '',
+      busiestOld: undefined,
+    }
     server.dispatch({ type: 'responses', generation: 2, ...counts })
     return server.state.rollout?.canary?.wantsTraffic
   }
@@ -92,7 +98,12 @@ test('reload check: old kids close idle connections once, if the new kid gets no
   const trimmedBySecond = [1, 2, 3, 4, 5, 6].map((second) => {
     server.advance(1_000)
     if (second <= 2) server.dispatch({ type: 'traffic', lastAt: scenario.now, responses: 100 })
-    const counts = { fresh: responseCounts(0), old: responseCounts(second), failingPath: '' }
+    const counts = {
+      fresh: responseCounts(0),
+      old: responseCounts(second),
+      earlierFailureRate: 0,
+      failingPath: '',
+    }
     server.dispatch({ type: 'responses', generation: 2, ...counts, busiestOld: undefined })
     return ofType(server.effects, 'trim').length
   })
@@ -290,6 +301,7 @@ test('canary: keep-alive connections are moved away from the release that is ahe
       generation: 2,
       fresh: responseCounts(fresh),
       old: responseCounts(old),
+      earlierFailureRate: 0,
       failingPath: '',
       busiestOld: 2,
     })

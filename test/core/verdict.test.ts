@@ -76,6 +76,7 @@ function verdictInput(
     ageMs,
     attempt,
     isQuiet: false,
+    earlierFailureRate: 0,
     ...overrides,
   }
 }
@@ -111,6 +112,8 @@ test('judgeRelease: thresholds', async (t) => {
     ['as bad as the old release', stats(90, 90), stats(90, 90), at(3), 'deploy'],
     ['slightly worse, on a busy site', stats(7e4, 1e5), stats(65e3, 1e5), {}, 'deploy'],
     ['most of a bot on a broken route', stats(20, 22), stats(11, 31), {}, 'wait'],
+    ['the new kid fails far more often', stats(13, 25), stats(3, 44), {}, 'failures'],
+    ['a bot has moved to it', stats(13, 25), stats(3, 44), { earlierFailureRate: 0.6 }, 'wait'],
     ['everything fails, besides that route', stats(50, 50), stats(20, 60), {}, 'failures'],
     ['only 503', waits(0, { neutral: 50 }), healthy, at(3), 'deploy'],
     ['requests may still be answered', waits(0, { overdue: 25 }), healthy, at(15), 'wait'],

@@ -26,6 +26,8 @@ export interface Canary {
    * Whether the counts come from `responses` events. If not, each connection counts as a request.
    */
   countsResponses: boolean
+  /** See `VerdictInput`. */
+  earlierFailureRate: number
   /** Method and path of a failed or unanswered request; empty if there is none. */
   failingPath: string
   /** The baseline request counts from which the canary's traffic share is measured. */
@@ -52,6 +54,7 @@ export function newCanary(durationMs: number, now: number): Canary {
     fresh: { ...noStats },
     old: { ...noStats },
     countsResponses: false,
+    earlierFailureRate: 0,
     failingPath: '',
     shareBaseline: { fresh: 0, old: 0 },
     wantsTraffic: true,

@@ -169,6 +169,7 @@ export function onResponses(step: Step, event: Event & { type: 'responses' }): v
   canary.countsResponses = true
   Object.assign(canary.fresh, event.fresh)
   Object.assign(canary.old, event.old)
+  canary.earlierFailureRate = event.earlierFailureRate
   canary.failingPath = event.failingPath
   rebalanceKeepAliveClients(step, canary, event.busiestOld)
 }
@@ -243,7 +244,7 @@ function collectVerdictInput(
   kids: readonly Kid[],
   upAt: number,
 ): VerdictInput {
-  const { fresh, old, durationMs, countsResponses } = canary
+  const { fresh, old, durationMs, countsResponses, earlierFailureRate } = canary
   // An on-demand pool replaces a crashed kid only when a client arrives, which may never happen.
   const isVacant = !isSideBySide(state) && kids.length === 0
   const attempt = canary.attempt ?? (isVacant ? newAttempt(canary, now) : undefined)
@@ -256,6 +257,7 @@ function collectVerdictInput(
     fresh,
     old,
     countsResponses,
+    earlierFailureRate,
     durationMs,
     ageMs: now - upAt,
     attempt: attempt && {

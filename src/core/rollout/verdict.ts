@@ -64,6 +64,8 @@ export interface VerdictInput extends Evidence {
   readonly attempt: { readonly ageMs: number; readonly goodResponses: number } | undefined
   /** No client is sending requests, so waiting would bring no evidence. */
   readonly isQuiet: boolean
+  /** The highest share of failures among an old kid's last responses before the canary began. */
+  readonly earlierFailureRate: number
 }
 
 export type CanaryFailure = 'crashes' | 'failures' | 'errorRate'
@@ -150,13 +152,14 @@ export function assessRelease(evidence: Evidence): Assessment {
 }
 
 function findFailure(input: VerdictInput): CanaryFailure | undefined {
-  const { fresh, old, durationMs, ageMs } = input
+  const { fresh, old, durationMs, ageMs, earlierFailureRate } = input
   if (crashesMoreOften(fresh, old)) return 'crashes'
   const unanswered = fresh.stalled + (ageMs >= warmUpMs ? fresh.timedOut : 0)
   const failures = compareFailures(input)
   const failuresAndWaits = compareFailuresAndWaits(input, unanswered)
   if (ageMs < maxCheckDurationMs || durationMs === 0) {
-    if (mostlyFails(failures) || mostlyFails(failuresAndWaits)) return 'failures'
+    const comparisons = [failures, failuresAndWaits]
+    if (comparisons.some((each) => mostlyFails(each, earlierFailureRate))) return 'failures'
   }
   const hasOnlyFailed =
     fresh.good + fresh.neutral === 0 && fresh.failed + unanswered >= minErrorsWithoutSuccess
@@ -221,14 +224,15 @@ function crashesMoreOften(fresh: ReleaseStats, old: ReleaseStats): boolean {
   return old.crashes === 0 || fisherExact(toTrialCounts(fresh), toTrialCounts(old)) < maxCrashPValue
 }
 
-function mostlyFails(comparison: Comparison): boolean {
+function mostlyFails(comparison: Comparison, earlierFailureRate: number): boolean {
   const [fresh, old] = comparison
   if (fresh.failed < minErrors || rateOf(fresh) <= 1 / 2 || !isWorse(comparison)) return false
   // Fisher's test assumes independent requests. But a bot on a broken route, or clients that abort,
-  // keep to their connections, so one release may get far more than its share of them.
+  // keep to their connections, so one release may get far more than its share of them. If all have
+  // moved to the new release, only the old one's earlier responses show them.
   const isNearlyTotal =
     fresh.failed >= minErrorsAmidFailures && rateOf(fresh) >= minRateAmidFailures
-  if (rateOf(old) >= maxHealthyRate && !isNearlyTotal) return false
+  if (Math.max(rateOf(old), earlierFailureRate) >= maxHealthyRate && !isNearlyTotal) return false
   return fisherExact(fresh, old) < maxFailurePValue
 }
 

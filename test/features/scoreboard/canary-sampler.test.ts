@@ -48,6 +48,7 @@ test('CanarySampler: counts each response since the start once, for its release'
     generation: 2,
     fresh: counts(3, 1, { good: 1, neutral: 1 }),
     old: counts(4, 1),
+    earlierFailureRate: 3 / 32,
     failingPath: 'GET /pay',
   }
   t.strictSame(takeResponses(), [{ ...responses, busiestOld: 2 }])

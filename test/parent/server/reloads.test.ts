@@ -45,7 +45,15 @@ async function failRequests({ parent, advance }: FakeServer): Promise<void> {
   const fresh = responseCounts(99, 99)
   const old = responseCounts(99)
   const generation = parent.state.generations.last
-  parent.dispatch({ type: 'responses', generation, fresh, old, failingPath: '', busiestOld: 1 })
+  parent.dispatch({
+    type: 'responses',
+    generation,
+    fresh,
+    old,
+    earlierFailureRate: 0,
+    failingPath: '',
+    busiestOld: 1,
+  })
   await advance(1)
 }
 

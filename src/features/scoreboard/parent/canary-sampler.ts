@@ -106,6 +106,7 @@ export class CanarySampler implements ParentFeature {
   #examples = { failed: '', waiting: '' }
   /** The old kids' median response time before the canary, for use until they respond again. */
   #earlierMedianMs = 0
+  #earlierFailureRate = 0
   #timer: NodeJS.Timeout | undefined
 
   constructor(server: ServerView, read: (kid: KidNumber) => Reading | undefined) {
@@ -144,14 +145,18 @@ export class CanarySampler implements ParentFeature {
     this.sums = { fresh: new ReleaseSums(), old: new ReleaseSums() }
     this.#isCounting = false
     this.#examples = { failed: '', waiting: '' }
+    this.#earlierFailureRate = 0
     const earlier = new RequestSums()
     for (const [kid, entry] of this.#readAll(parent)) {
       this.#entries.set(kid, entry)
       earlier.add(entry)
-      // If the old kids drain first, they may send no more responses to compare with.
       const isRecent =
         performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
-      if (!isSideBySide(parent.state) && isRecent) this.sums.old.addHistory(entry.outcomes)
+      if (!isRecent) continue
+      const failureRate = entry.outcomes.recentlyFailed / historyLength
+      this.#earlierFailureRate = Math.max(this.#earlierFailureRate, failureRate)
+      // If the old kids drain first, they may send no more responses to compare with.
+      if (!isSideBySide(parent.state)) this.sums.old.addHistory(entry.outcomes)
     }
     this.#earlierMedianMs = percentile(0.5, earlier) ?? 0
     const intervalMs = canary.durationMs === 0 ? checkIntervalMs : canaryIntervalMs
@@ -191,6 +196,7 @@ export class CanarySampler implements ParentFeature {
       generation,
       fresh,
       old: sums.old.responses(readings.old, overdueMs),
+      earlierFailureRate: this.#earlierFailureRate,
       failingPath: escapeInvisible(this.#examples[isMostlyWaiting ? 'waiting' : 'failed']),
       busiestOld: busiest.kid,
     })
