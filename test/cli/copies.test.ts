@@ -26,13 +26,23 @@ t.test('--daemon: says that several copies run, unless the user has decided', as
 t.test('--daemon: an app with a lock gets advice and code 3, and keeps serving', async (t) => {
   const lock = "require('node:fs').mkdirSync('LOCK');"
   const account = new Account(t, { 'server.js': lock + appSource })
-  const { exit, stdout, stderr } = await account.run(['-d', '--kids', '2', 'server.js'])
+  const { exit, stdout, stderr } = await account.run(['-d', '--start-kids', '2', 'server.js'])
   t.equal(exit, 3)
   t.match(stderr, /only kid 1 is up, and the others keep dying .*EEXIST.* use --single .*\n$/)
   t.equal(await fetchBody(portIn(stdout), '/'), 'ok')
   await account.output(['stop'])
   await account.waitUntilEmpty()
   t.equal(account.readLog('shop').match(/--single/g)?.length, 1)
+})
+
+t.test('--daemon: returns if only two of three initial kids can start', async (t) => {
+  const limit = `const fs = require('node:fs')
+    try { fs.mkdirSync('A') } catch { fs.mkdirSync('B') };`
+  const account = new Account(t, { 'server.js': limit + appSource })
+  t.match(await account.run(['-d', '--start-kids', '3', 'server.js']), { exit: 0, stderr: /^$/ })
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+  t.match(account.readLog('shop'), 'ready: 2 kids')
 })
 
 t.test('a program that forks: status and upgrade say so, and resize is refused', async (t) => {

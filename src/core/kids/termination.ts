@@ -4,7 +4,7 @@ import type { KillReason } from '../events.js'
 import { endOrder, unansweredByKid } from '../orders/orders.js'
 import { recordFinalExit } from '../pool/auto-restart.js'
 import { replacesInPlace } from '../rollout/strategies.js'
-import { getListener } from '../state.js'
+import { getListener, type State } from '../state.js'
 import type { Step } from '../step.js'
 import { isWorker, workersOf } from '../units/members.js'
 import type { KidsOf, KidView, StateView } from '../view.js'
@@ -183,6 +183,7 @@ export function removeDeadKid(step: Step, kid: Kid): void {
   if (state.phase !== 'running' || kid.generation !== state.generations.current) return
   recordFinalExit(state, kid)
   if (isWorker(kid) || (!isEarly && !kid.atFault) || state.settings.autoRestart === 'off') return
+  if (isEarly) retryInitialKid(state)
   // An in-place reload has left no kid serving, so retry every second instead of backing off
   // further.
   const maxBackoffMs =
@@ -192,4 +193,13 @@ export function removeDeadKid(step: Step, kid: Kid): void {
     : recordFault(pool.faults, state.numbers.nextKid, now)
   if (backoffMs > 0 && pool.everUp)
     effects.push({ type: 'spawnsRest', rest: backoffMs, early: isEarly })
+}
+
+/**
+ * An app's start waits for `startKids` kids without a timeout, but an elastic pool that has an idle
+ * kid would not replace one of them that has died.
+ */
+function retryInitialKid({ pool, settings, generations, kids }: State): void {
+  if (!settings.startsAlone || !pool.everUp || generations.last > 1 || kids.size === 0) return
+  pool.initialKidsLeft = Math.max(pool.initialKidsLeft, settings.startKids - kids.size)
 }

@@ -38,32 +38,38 @@ function isPoolOfCopies(options: Options, state: StateView): boolean {
   return options.serves.kind === 'app' && hasClients(options) && !isForking(state)
 }
 
-/** Notices that one kid is up, and that no second kid of its generation can start. */
-export class LoneKidDetector {
+/** Notices that some kids of an app are up, and that no further kid can start. */
+export class FailedStarts {
   /** Set once two kids have been up at the same time, and once the advice was given. */
-  #isDone = false
+  #isAdviceOver = false
   #failedAttempts = 0
   /** The kids from this number on were spawned after the last failed attempt. */
   #firstKidOfAttempt = 0
   #firstDeath: DeadKid | undefined
 
+  /** Whether it is pointless to wait for more kids. */
+  get isPersistent(): boolean {
+    return this.#failedAttempts >= maxFailedAttempts
+  }
+
   onUp(state: StateView): void {
-    this.#isDone ||= upKidsOf(state).length > 1
+    this.#isAdviceOver ||= upKidsOf(state).length > 1
     this.#failedAttempts = 0
     this.#firstDeath = undefined
   }
 
-  /** Call it while the dead kid is still in the state. Returns the advice, at most once. */
+  /** Call it while the dead kid is still in the state. Advises `--single` at most once. */
   onEarlyDeath(dead: DeadKid, options: Options, state: StateView): string | undefined {
-    if (this.#isDone || state.phase !== 'running' || !isPoolOfCopies(options, state)) return
+    if (state.phase !== 'running' || !isPoolOfCopies(options, state)) return
     if (dead.kid < this.#firstKidOfAttempt || dead.end.spawnError !== undefined) return
     const [upKid] = upKidsOf(state)
     if (upKid === undefined || upKid.generation !== state.kids.get(dead.kid)?.generation) return
     this.#firstKidOfAttempt = state.numbers.nextKid
     // The output of the latest kid may not have been read yet.
     this.#firstDeath ??= dead
-    if (++this.#failedAttempts < maxFailedAttempts) return
-    this.#isDone = true
+    this.#failedAttempts++
+    if (!this.isPersistent || this.#isAdviceOver) return
+    this.#isAdviceOver = true
     return `only kid ${upKid.number} is up, and the others keep dying at their start (${describeStartFailure(this.#firstDeath)}): if the app cannot run twice, for example because it locks its data, use ${singleFlag}`
   }
 }

@@ -31,7 +31,7 @@ import { Releases } from '../loop/releases.js'
 import { stopProgressLogLine } from '../reporting/log-lines.js'
 import type { Reporter } from '../reporting/reporter.js'
 import { ChangeQueue } from './change-queue.js'
-import { describeSeveralCopies, LoneKidDetector, type StartNotice } from './copies.js'
+import { describeSeveralCopies, FailedStarts, type StartNotice } from './copies.js'
 import { type DeadKid, EarlyDeaths } from './early-deaths.js'
 import { activatedKey, openListeners } from './open-listeners.js'
 import {
@@ -65,7 +65,7 @@ export class ServerLifecycle {
   features: ServerFeatures = { hooks: [] }
   /** Set before the event `ready`, if there is one. It has been logged. */
   startNotice: StartNotice | undefined
-  readonly #loneKid = new LoneKidDetector()
+  readonly #failedStarts = new FailedStarts()
   readonly #initialOptions: Options
   readonly #fileTrust: FileTrust
   #stage: Stage = 'new'
@@ -253,7 +253,7 @@ export class ServerLifecycle {
 
   /** Counts a kid that has come up, and settles `ready` once there are enough. */
   onUp(kid: number): void {
-    if (this.parent !== undefined) this.#loneKid.onUp(this.parent.state)
+    if (this.parent !== undefined) this.#failedStarts.onUp(this.parent.state)
     const record = this.parent?.state.kids.get(kid)
     // A unit is the whole pool, and comes up as a whole, workers first.
     const isComplete = record !== undefined && isInUnit(record)
@@ -262,13 +262,15 @@ export class ServerLifecycle {
     if (isComplete || this.#isOverdue || this.#upKids >= this.options.startKids) this.ready.settle()
   }
 
-  /** Stops waiting for the other initial kids if only one can start. */
+  /** Stops waiting for the other initial kids if they keep dying. */
   onEarlyDeath(dead: DeadKid): void {
-    const message = this.parent && this.#loneKid.onEarlyDeath(dead, this.options, this.parent.state)
-    if (message === undefined) return
-    this.reporter.logger.error(message)
-    this.startNotice ??= { text: message, isFailure: true }
-    this.ready.settle()
+    const message =
+      this.parent && this.#failedStarts.onEarlyDeath(dead, this.options, this.parent.state)
+    if (message !== undefined) {
+      this.reporter.logger.error(message)
+      this.startNotice ??= { text: message, isFailure: true }
+    }
+    if (this.#failedStarts.isPersistent) this.ready.settle()
   }
 
   /** Finishes the stop after all kids have exited and the parent's loop has ended. */

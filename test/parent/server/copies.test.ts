@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import type { StateView } from '../../../src/core/view.js'
 import { parseOptions } from '../../../src/options/parse.js'
-import { describeSeveralCopies, LoneKidDetector } from '../../../src/parent/server/copies.js'
+import { describeSeveralCopies, FailedStarts } from '../../../src/parent/server/copies.js'
 
 const app = (changes = {}) => parseOptions({ app: 'a.js', ...changes })
 
@@ -38,7 +38,7 @@ test('several copies: mentioned only for an app whose user has set no pool size'
  * `r`: a reload begins. Returns the script with `!` wherever the advice is given.
  */
 function play(script: string): string {
-  const [state, detector] = [createState(), new LoneKidDetector()]
+  const [state, detector] = [createState(), new FailedStarts()]
   let generation = 1
   const spawn = (stage: string) => {
     const number = state.numbers.nextKid++
@@ -60,7 +60,7 @@ function play(script: string): string {
   })
 }
 
-test('lone kid: the advice comes once, after three failed attempts beside one kid', async (t) => {
+test('failed starts: the advice comes once, after three failed attempts beside one kid', async (t) => {
   for (const expected of [
     'u111!111',
     'u77',
