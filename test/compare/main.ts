@@ -21,7 +21,7 @@ import { measureStart } from './measure/start.js'
 import { measureThroughput } from './measure/throughput.js'
 import { installPackages } from './packages.js'
 import { fullPlan, type Plan, quickPlan } from './plan.js'
-import { renderBlocks, renderPlots, replaceBlocks, replaceMemoryHeadline } from './render/page.js'
+import { renderBlocks, renderPlots, replaceBlocks, updateHeadlines } from './render/page.js'
 import {
   type Results,
   type SectionName,
@@ -43,8 +43,9 @@ npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
   --servers LIST  measures only some of: ${allServers.join(',')}
   --workloads LIST
                   limits the harm matrix to some of: ${workloadNames.join(',')}
-  --write         with SECTION, also rewrites that section's tables in ${pages[0]},
-                  and for memory its row in ${pages[1]}
+  --write         with SECTION, also rewrites that section's tables and plot, and its
+                  rows in ${pages[1]}
+  --render        with SECTION, uses the figures of its last run instead of measuring
 
 Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
 `
@@ -88,17 +89,22 @@ async function measure(
   return results
 }
 
-function readResults(): Results {
-  const path = join(root, resultsFile)
-  if (!existsSync(path)) throw new Error(`there is no ${resultsFile}, so run the benchmarks first`)
+function readResults(file: string): Results {
+  const path = join(root, file)
+  if (!existsSync(path)) throw new Error(`there is no ${file}, so run the benchmarks first`)
   return JSON.parse(readFileSync(path, 'utf8'))
 }
 
 function writePages(results: Results): void {
   const blocks = renderBlocks(results)
   for (const page of pages) writeFile(page, replaceBlocks(readPage(page), blocks))
-  for (const [name, svg] of Object.entries(renderPlots(results))) writeFile(`docs/${name}`, svg)
+  writePlots(results, sectionNames)
   console.log(`wrote ${pages.join(' and ')}`)
+}
+
+function writePlots(results: Results, sections: readonly string[]): void {
+  for (const [section, svg] of Object.entries(renderPlots(results)))
+    if (sections.includes(section)) writeFile(`docs/${section}.svg`, svg)
 }
 
 function readPage(page: string): string {
@@ -148,21 +154,21 @@ async function run(): Promise<void> {
 
   if (sections.length === 0) {
     const results = values.render
-      ? readResults()
+      ? readResults(resultsFile)
       : await measure(sectionNames, plan, servers, resultsFile)
     writePages(results)
     return reportFailures(results)
   }
   // A file of its own, so that the results of the last full run are kept.
   const file = `.results/bench-${sections.join('-')}.json`
-  const results = values.render ? readResults() : await measure(sections, plan, servers, file)
+  const results = values.render ? readResults(file) : await measure(sections, plan, servers, file)
   const blocks = renderBlocks(results)
   for (const section of sections) console.log(`\n${blocks[section]}`)
   if (values.write) {
     const [page, readme] = pages
     writeFile(page, replaceBlocks(readPage(page), blocks, sections))
-    if (sections.includes('memory'))
-      writeFile(readme, replaceMemoryHeadline(readPage(readme), results))
+    writeFile(readme, updateHeadlines(readPage(readme), results))
+    writePlots(results, sections)
   }
   reportFailures(results)
 }

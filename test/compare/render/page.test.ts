@@ -6,7 +6,7 @@ import { test } from 'tap'
 import { root } from '../../docs/pages.js'
 import { fullPlan, quickPlan } from '../plan.js'
 import { type Figures, type Results, type Sample, type Server, sectionNames } from '../results.js'
-import { renderBlocks, renderPlots, replaceBlocks, replaceMemoryHeadline } from './page.js'
+import { renderBlocks, renderPlots, replaceBlocks, updateHeadlines } from './page.js'
 
 const sample = (scenario: string, server: Server, figures: Figures, round = 0): Sample => ({
   scenario,
@@ -197,11 +197,15 @@ void test('bench rendering: the page and the README have a place for every block
   t.strictSame(blocksIn('README.md'), ['headlines'])
 })
 
-void test('bench rendering: a run of the memory section replaces only its row in the README', async (t) => {
-  const { headlines: before = '' } = renderBlocks(results)
+void test('bench rendering: a run of one section replaces only its rows in the README', async (t) => {
+  const readme = replaceBlocks(
+    'a\n<!-- Made by npm run bench: headlines. Do not edit. -->\n<!-- end -->\n| b |\n',
+    renderBlocks(results),
+  )
   const memory = section(sample('express', 'watt', { totalMb: 533 }))
+  t.match(readme, ' 350 ')
   t.equal(
-    replaceMemoryHeadline(before, { ...results, sections: { memory } }),
-    before.replace(' 350 ', ' 533 '),
+    updateHeadlines(readme, { ...results, sections: { memory } }),
+    readme.replace(' 350 ', ' 533 '),
   )
 })

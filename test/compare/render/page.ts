@@ -71,7 +71,27 @@ function renderWarnings({ environment, plan, sections }: Results): string[] {
   return warnings.length === 0 ? [] : [wrapText(`**Warning:** ${warnings.join(' ')}`)]
 }
 
+const headlineHead = ['Benchmark', ...deployServers.map((server) => serverNames[server])]
+
 function renderHeadlines(results: Results): string {
+  const table = markdownTable(headlineHead, headlineRows(results))
+  return [table, ...renderWarnings(results)].join('\n')
+}
+
+/** Replaces the rows of the README's table for which `results` has figures, and keeps the others. */
+export function updateHeadlines(readme: string, results: Results): string {
+  return readme.replace(/(?<=bench: headlines\..*\n\n)(\|.*\n)+/, (table) => {
+    const oldRows = table.split('\n').slice(2)
+    const rows = headlineRows(results).map((row, index) => {
+      const isMeasured = row.slice(1).some((cell) => cell !== noFigure)
+      const oldCells = oldRows[index]?.split('|').slice(1, -1)
+      return isMeasured || oldCells === undefined ? row : oldCells.map((cell) => cell.trim())
+    })
+    return markdownTable(headlineHead, rows)
+  })
+}
+
+function headlineRows(results: Results): string[][] {
   const maxLoad = Math.max(...results.plan.overload.loads)
   const spike = spikeScenario(overloadRoutes.direct, maxLoad)
   const row = (title: string, cellOf: (server: Server) => string) => [
@@ -83,7 +103,7 @@ function renderHeadlines(results: Results): string {
       const seriesOf = (each: Server) => new Series(results, 'throughput', scenario, each)
       return formatNumber(median(seriesOf(server).ratiosTo(seriesOf(baseline), 'perSecond')), 2)
     })
-  const rows = [
+  return [
     row(`Goodput at ${maxLoad} times the capacity, without a proxy`, (server) =>
       formatPercent(new Series(results, 'overload', spike, server).median('goodput')),
     ),
@@ -100,34 +120,15 @@ function renderHeadlines(results: Results): string {
     ),
     throughputRow('Keep-alive throughput', 'keep-alive'),
     throughputRow('Throughput on new connections', 'new'),
-    [memoryHeadline, ...memoryCells(results)],
+    row('Memory in MB, with 4 Express workers', (server) =>
+      formatNumber(new Series(results, 'memory', 'express', server).median('totalMb')),
+    ),
   ]
-  const table = markdownTable(
-    row('Benchmark', (server) => serverNames[server]),
-    rows,
-  )
-  return [table, ...renderWarnings(results)].join('\n')
 }
 
-const memoryHeadline = 'Memory in MB, with 4 Express workers'
-
-function memoryCells(results: Results): string[] {
-  return deployServers.map((server) =>
-    formatNumber(new Series(results, 'memory', 'express', server).median('totalMb')),
-  )
-}
-
-/** Replaces only the row for memory in the README's table, and keeps the width of its columns. */
-export function replaceMemoryHeadline(readme: string, results: Results): string {
-  const cells = memoryCells(results)
-  return readme.replace(new RegExp(`(?<=^\\| ${memoryHeadline} +\\|).*`, 'm'), (oldCells) =>
-    oldCells.replaceAll(/[^|]+/g, ({ length }) => ` ${cells.shift()}`.padEnd(length)),
-  )
-}
-
-/** SVG by the name of its file. */
+/** SVG by the name of its section. */
 export function renderPlots(results: Results): Record<string, string> {
-  return { 'overload.svg': plotOverload(results), 'latency.svg': plotLatency(results) }
+  return { overload: plotOverload(results), latency: plotLatency(results) }
 }
 
 function plotOverload(results: Results): string {
