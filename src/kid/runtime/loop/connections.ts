@@ -227,8 +227,9 @@ export class Connections implements ConnectionOwner {
         connection.served?.onTick?.()
       connection.wasChecked = true
     }
-    // Here, because this timer runs only while the kid works, and once more afterwards.
-    this.world.releaseFreeMemory?.()
+    // Here, because this timer runs only while the kid works, and once more afterwards. A
+    // drain would take the CPU time for a computation of the app.
+    if (this.loop.scheduler.takesOrders) this.world.releaseFreeMemory?.()
     // No timer runs without connections, so an idle kid can sleep.
     if (this.sockets.size > 0)
       this.#pollTimer = this.world.setTimeout(this.#pollConnections, pollIntervalMs).unref()
