@@ -255,7 +255,7 @@ function runTurn(step: Step, depths: readonly number[]): void {
 function dispatchAll(step: Step, depths: readonly number[]): number[] {
   const { state, now } = step
   const listeners = state.listeners.length
-  const unservedCounts = new Array<number>(listeners).fill(0)
+  const unservedCounts = state.listeners.map(() => 0)
   const ordersBefore = state.counters.orders
   for (let i = 0; i < listeners; i++) {
     const number = (state.nextListener + i) % listeners

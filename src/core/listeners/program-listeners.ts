@@ -4,7 +4,7 @@ import type { Event } from '../events.js'
 import { type Kid, listensAt } from '../kids/kid-record.js'
 import { getKidState, isExiting } from '../kids/kid-states.js'
 import type { ListenerNumber } from '../numbers.js'
-import { getKid, getListener, hasClosedListeners } from '../state.js'
+import { getKid, getListener, hasClosedListeners, type State } from '../state.js'
 import { census, type Step, scheduleTurn } from '../step.js'
 import { isWorker, leaderOf } from '../units/members.js'
 import type { ListenerView } from '../view.js'
@@ -67,13 +67,19 @@ export function portWaitMs({ listenDelayMs }: ListenerView): number {
  * Until then, clients wait in the backlog.
  */
 export function shutUnservedListeners(step: Step): void {
-  const kids = [...step.state.kids.values()].filter((kid) => !isExiting(kid))
   for (const listener of step.state.listeners) {
-    if (!listener.open || kids.some((kid) => listensAt(kid, listener.number))) continue
+    if (!listener.open || isServed(step.state, listener.number)) continue
+    const kids = [...step.state.kids.values()].filter((kid) => !isExiting(kid))
     const shutAt = shutTime(kids, listener)
     if (step.now >= shutAt) shutListener(step, listener)
     else scheduleTurn(step, shutAt)
   }
+}
+
+/** Runs in every turn, and nearly always ends at the first kid. */
+function isServed({ kids }: State, listener: ListenerNumber): boolean {
+  for (const kid of kids.values()) if (!isExiting(kid) && listensAt(kid, listener)) return true
+  return false
 }
 
 /** When to shut a listener that none of these kids serves. */
