@@ -51,8 +51,8 @@ export const fullPlan: Plan = {
   latency: { rounds: 5, seconds: 2, settleSeconds: 5 },
   deploys: { seconds: 10 },
   throughput: { rounds: 17, otherRounds: 5, seconds: 2, freshRounds: 15, freshSeconds: 3 },
-  memory: { rounds: 3, requests: 4_000 },
-  start: { rounds: 5 },
+  memory: { rounds: 1, requests: 4_000 },
+  start: { rounds: 3 },
   lightLoad: { rounds: 3, seconds: 2 },
 }
 
