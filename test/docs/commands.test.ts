@@ -30,7 +30,10 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     'of another program',
   ],
   // Commands that cannot run in this test.
-  [/^(npm install|npm pkg|npm init)/, 'asks the registry, or changes this package'],
+  [
+    /^(npm install|npm pkg|npm init|pnpm add|yarn add)/,
+    'asks the registry, or changes this package',
+  ],
   [
     /^(npm (ci|run|test)|ALL=1|FUZZ=|npx tap|node src\/|\.ci\/run)/,
     'the work on this repository itself',

@@ -32,7 +32,27 @@ const managers = {
 
 const timeoutMinutes = 10
 const readme = readFileSync('README.md', 'utf8')
-const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
+const [registry, cafile] = ['registry', 'cafile'].map((key) =>
+  execFileSync('npm', ['config', 'get', key], { encoding: 'utf8' }).trim(),
+)
+
+/** Points the package managers to npm's registry, and keeps their caches in `cwd`. */
+function managerEnvironment(cwd) {
+  return {
+    ...process.env,
+    YARN_NPM_REGISTRY_SERVER: registry,
+    YARN_REGISTRY: registry,
+    ...(cafile !== 'null' && { YARN_HTTPS_CA_FILE_PATH: cafile }),
+    YARN_ENABLE_TELEMETRY: '0',
+    // yarn 1 caches packages by name and version, even if the tarball has changed.
+    YARN_CACHE_FOLDER: join(cwd, 'yarn-cache'),
+    YARN_GLOBAL_FOLDER: join(cwd, 'yarn-global'),
+    // Otherwise yarn refuses to create a new lock file in CI.
+    YARN_ENABLE_IMMUTABLE_INSTALLS: '0',
+    pnpm_config_store_dir: join(cwd, 'pnpm-store'),
+    pnpm_config_update_notifier: 'false',
+  }
+}
 
 /**
  * Installs a tool from the registry, once and outside the project, and returns the path of its
@@ -101,15 +121,8 @@ async function installAndServe(name, node, source, flags) {
   const [command, first] = isScript ? [node, [program]] : [program, []]
   const cwd = mkdtempSync(join(tmpdir(), 'preforkd-'))
   const env = {
-    ...process.env,
+    ...managerEnvironment(cwd),
     PATH: [dirname(node), process.env.PATH].join(delimiter),
-    YARN_NPM_REGISTRY_SERVER: registry,
-    YARN_REGISTRY: registry,
-    YARN_ENABLE_TELEMETRY: '0',
-    // yarn 1 caches packages by name and version, even if the tarball has changed.
-    YARN_CACHE_FOLDER: join(cwd, 'yarn-cache'),
-    // Otherwise yarn refuses to create a new lock file in CI.
-    YARN_ENABLE_IMMUTABLE_INSTALLS: '0',
   }
   try {
     writeProject(cwd)
@@ -141,33 +154,69 @@ async function testGitInstalls() {
   }
 }
 
+/** The managers of the README's commands. Exact versions, so that a new release cannot fail CI. */
+const readmeManagers = ['pnpm@12.30.1', '@yarnpkg/cli-dist@4.19.0']
+
+/** The command that runs an installed preforkd, given the command that has installed it. */
+function execCommandAfter(installCommand) {
+  if (installCommand.includes('--global')) return ['env']
+  const [manager] = installCommand.split(' ')
+  // With --no, npx does not fall back to a package of that name in the registry.
+  return manager === 'npm' ? ['npx', '--no', '--'] : [manager, 'exec']
+}
+
 /**
- * Runs each `npm install` in a new project, which must then serve, and the other commands in a
- * clone.
+ * Runs each install command in a new project, which must then serve, and the other commands in a
+ * clone. Everything is installed below one temporary folder.
  */
 async function testReadmeCommands() {
   const [, section = ''] = /\n## Install\n(.*?)\n## /s.exec(readme) ?? []
   const commands = section.match(/(?<=^ {4}).+/gm) ?? []
-  const isInstallCommand = (command) => command.startsWith('npm install ')
+  const isInstallCommand = (command) => /^(npm install|pnpm add|yarn add) /.test(command)
   if (!commands.some(isInstallCommand))
-    throw new Error('the README has no npm install under "Install"')
+    throw new Error('the README has no install command under "Install"')
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
+  const tools = join(folder, 'tools')
   // Restore a user's PATH: `npm run` adds the executables of our own dependencies to it.
   const path = process.env.PATH.split(delimiter).filter((each) => !each.includes('node_modules'))
-  const env = { ...process.env, PATH: path.join(delimiter) }
+  const environmentFor = (cwd) => ({
+    ...managerEnvironment(cwd),
+    PATH: [join(cwd, 'global/bin'), join(tools, 'node_modules/.bin'), ...path].join(delimiter),
+    npm_config_prefix: join(cwd, 'global'),
+  })
+  const report = (command, outcome, expected, startedAt) => {
+    if (outcome !== expected) process.exitCode = 1
+    console.log(`${command}: ${outcome} (${Math.round((Date.now() - startedAt) / 1_000)} s)`)
+  }
   try {
     const clone = join(folder, 'preforkd')
+    const type = (command, cwd) =>
+      run('sh', ['-c', command.replaceAll(/\bURL\b/g, pathToFileURL(clone).href)], {
+        cwd,
+        env: environmentFor(cwd),
+      })
     await run('git', ['clone', '--quiet', '.', clone])
+    await run('npm', ['install', '--prefix', tools, ...readmeManagers])
     for (const command of commands) {
-      const cwd = isInstallCommand(command) ? mkdtempSync(join(folder, 'app-')) : clone
-      if (isInstallCommand(command)) writeProject(cwd)
-      await run('sh', ['-c', command.replace(/\bURL\b/, pathToFileURL(clone).href)], { cwd, env })
-      if (!isInstallCommand(command)) continue
-      // With --no, npx does not fall back to a package of that name in the registry.
-      const outcome = classifyResponse(await serve('npx', ['--no', '--'], { cwd, env }))
-      if (outcome !== 'serves') process.exitCode = 1
-      console.log(`${command}: ${outcome}`)
+      if (!isInstallCommand(command)) {
+        await type(command, clone)
+        continue
+      }
+      const startedAt = Date.now()
+      const cwd = mkdtempSync(join(folder, 'app-'))
+      writeProject(cwd)
+      await type(command, cwd)
+      const [program, ...args] = execCommandAfter(command)
+      const response = await serve(program, args, { cwd, env: environmentFor(cwd) })
+      report(command, classifyResponse(response), 'serves', startedAt)
     }
+    const startedAt = Date.now()
+    const globalCommand = 'npm install --global --allow-git=root git+URL'
+    const outcome = await type(globalCommand, mkdtempSync(join(folder, 'app-'))).then(
+      () => 'succeeds, although the README says that it cannot',
+      ({ message }) => (message.includes('npm ci && npm pack') ? 'says what to type' : message),
+    )
+    report(globalCommand, outcome, 'says what to type', startedAt)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
