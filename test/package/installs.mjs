@@ -166,6 +166,22 @@ function execCommandAfter(installCommand) {
 }
 
 /**
+ * Turns the tarball in `clone` into a repository whose `prepare` script only moves the build into
+ * place. It shows that pnpm may run that script, without two more builds. `installs git` does those.
+ */
+async function createPrebuiltRepository(clone, cwd) {
+  mkdirSync(cwd)
+  const sh = (line) => run('sh', ['-c', line, 'sh', clone], { cwd })
+  await sh('tar -xzf "$1"/preforkd-*.tgz --strip-components=1 && mv dist built')
+  const file = join(cwd, 'package.json')
+  const { devDependencies: _, ...manifest } = JSON.parse(readFileSync(file, 'utf8'))
+  const scripts = { prepare: 'test -d dist || mv built dist' }
+  writeFileSync(file, JSON.stringify({ ...manifest, scripts }))
+  await sh('git init -q && git add . && git -c user.name=test -c user.email= commit -qm prebuilt')
+  return cwd
+}
+
+/**
  * Runs each install command in a new project, which must then serve, and the other commands in a
  * clone. Everything is installed below one temporary folder.
  */
@@ -190,22 +206,20 @@ async function testReadmeCommands() {
   }
   try {
     const clone = join(folder, 'preforkd')
-    const type = (command, cwd) =>
-      run('sh', ['-c', command.replaceAll(/\bURL\b/g, pathToFileURL(clone).href)], {
+    const type = (command, cwd, repository = clone) =>
+      run('sh', ['-c', command.replaceAll(/\bURL\b/g, pathToFileURL(repository).href)], {
         cwd,
         env: environmentFor(cwd),
       })
     await run('git', ['clone', '--quiet', '.', clone])
     await run('npm', ['install', '--prefix', tools, ...readmeManagers])
-    for (const command of commands) {
-      if (!isInstallCommand(command)) {
-        await type(command, clone)
-        continue
-      }
+    for (const command of commands) if (!isInstallCommand(command)) await type(command, clone)
+    const prebuilt = await createPrebuiltRepository(clone, join(folder, 'prebuilt'))
+    for (const command of commands.filter(isInstallCommand)) {
       const startedAt = Date.now()
       const cwd = mkdtempSync(join(folder, 'app-'))
       writeProject(cwd)
-      await type(command, cwd)
+      await type(command, cwd, command.startsWith('pnpm') ? prebuilt : clone)
       const [program, ...args] = execCommandAfter(command)
       const response = await serve(program, args, { cwd, env: environmentFor(cwd) })
       report(command, classifyResponse(response), 'serves', startedAt)
