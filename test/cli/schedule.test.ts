@@ -73,9 +73,12 @@ test('schedule: start runs the job now, and list shows how it ended, as under no
     user.write('job.cjs', source)
     t.match((await user.run('start job')).stdout, /^run started/)
     await server.logged(/^run (finished|failed|was)/, index + 1)
-    t.match((await user.run('list')).stdout, new RegExp(` ${result} at \\d`))
+    const health = result === 'ok' ? 'Waiting for the next run' : 'The last run failed'
+    t.match(
+      (await user.run('list')).stdout,
+      new RegExp(` scheduled .* ${health} +${result} at \\d`),
+    )
   }
-  t.match((await user.run('list')).stdout, / scheduled .* Waiting for the next run /)
   t.match(server.lines(/^run failed/)[0], /it ended with exit code 125$/)
   await user.run('ctl upgrade')
   t.match((await user.run('status')).stdout, /^last run +ok at /m, 'the new parent knows it')
@@ -123,4 +126,18 @@ test('schedule: a wall clock that jumps over the time starts the run', async (t)
   await server.logged(/^run finished/)
   await server.stop(t)
   t.equal(server.lines(/^run (started|skipped)/).length, 1)
+})
+
+test('schedule: croner is loaded only by a server that has a schedule', async (t) => {
+  const config = `module.exports = {
+    app: './job.cjs',
+    listen: 'off',
+    autoRestart: 'off',
+    onReady: () => console.log(Object.keys(require.cache).some((file) => file.includes('croner'))),
+  }`
+  const user = new UserSession(t, { 'job.cjs': '', 'preforkd.config.cjs': config })
+  t.equal((await user.run('')).stdout, 'false\n')
+  const server = user.start('--schedule @yearly')
+  await waitUntil(() => server.stdout === 'true\n', 'the hook')
+  await server.stop(t)
 })
