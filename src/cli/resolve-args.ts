@@ -57,8 +57,8 @@ function expandTypedCommand(words: readonly string[], cwd: string) {
 
 /**
  * Turns `start NAME` into `ctl start`, if a running list is meant, or into the start of a stopped
- * server. A program of that name wins,
- * unless this project's list has such a server and it is not running, or a daemon of that name was started here.
+ * server. A program of that name wins, unless this project's list has such a server and it is not
+ * running, or a daemon of that name was started here.
  */
 async function resolveStart(
   args: readonly string[],

@@ -11,7 +11,6 @@ import { flagName } from '../options/option-text.js'
 import type { MultipleServersError } from './configuration-file.js'
 import { prepareDaemonList } from './daemon/detach.js'
 import { daemonVariable } from './daemon/reports.js'
-import { isProgram } from './normalize-args.js'
 import { type Invocation, runServer } from './run-server.js'
 import type { ServerFlags } from './server-flags.js'
 import type { StartedServer } from './several/servers.js'
@@ -23,10 +22,9 @@ export async function runMultipleServers(
   flags: ServerFlags,
   start: Invocation,
 ): Promise<number> {
-  // `preforkd start api` starts one server of the list.
+  // `preforkd start api` starts one server of the list, even if there is an api.js.
   const word = servers.find((each) => each === flags.texts.get('app') && start.argv.includes(each))
-  const isServerName = word !== undefined && !isProgram(word, start.cwd)
-  const first = flags.action === 'serve' && isServerName ? word : undefined
+  const first = flags.action === 'serve' ? word : undefined
   throwUsageErrorIf(
     first !== undefined && start.argv.at(-1) !== first,
     `flags go before the name of a server, as in preforkd start --daemon ${first}`,

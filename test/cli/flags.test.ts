@@ -74,7 +74,10 @@ t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) =
   for (const [argv, message] of [
     [['--slts', '1'], "unknown option '--slts', did you mean --slots?"],
     [['--frobnicate', '1'], `unknown option '--frobnicate'${nodeHint}`],
-    [['--env', 'a'], `unknown option '--env'${nodeHint}`],
+    [
+      ['--env', 'a'],
+      'unknown option --env: set NODE_ENV in the shell, or use --env-file; preforkd migrate takes --env',
+    ],
     [['--on-ready', 'a'], `unknown option '--on-ready'${nodeHint}`],
     [['-x'], "unknown option '-x'"],
     [['--slots'], '--slots requires a value'],

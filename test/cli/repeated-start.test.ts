@@ -43,6 +43,7 @@ t.test('all means every server of the user, unless one has that name', async (t)
   const job = (name: string) => ({ name, app: 'job.js', listen: 'off' })
   const account = new Account(t, {
     'job.js': jobSource,
+    'b.js': '',
     'preforkd.config.json': JSON.stringify([job('a'), job('b')]),
     'single/job.js': jobSource,
     'single/preforkd.config.json': JSON.stringify(job('all')),
