@@ -57,6 +57,7 @@ const featureDependencies: readonly { feature: string; of: string; why: string }
   },
   { feature: 'blocking', of: 'scgi proxy-protocol', why: 'it parses the same protocols' },
   { feature: 'access-log', of: 'logs', why: 'both write log files' },
+  { feature: 'memory', of: 'stacks', why: 'it names a leak by the same choice of frames' },
   { feature: 'logs', of: 'metrics', why: 'it summarizes the waiting times of an overload' },
   { feature: 'programs metrics', of: 'messages', why: 'they send messages to kids' },
 ]

@@ -17,6 +17,8 @@ export const longTests = [
   'test/release/forking.test.ts',
   // Keeps all CPUs busy.
   'test/kid/runtime/loop/queue-delay.test.ts',
+  // Kids that leak until their heap is nearly full.
+  'test/cli/leaks.test.ts',
   // Waits for the linger timeout.
   'test/process/overload-reply.test.ts',
   // Waits for samples, which are taken once per second.

@@ -13,6 +13,7 @@ interface BuiltinModules {
   inspector: typeof import('node:inspector')
   module: object
   net: typeof import('node:net')
+  os: typeof import('node:os')
   timers: typeof import('node:timers')
   tls: typeof import('node:tls')
   v8: typeof import('node:v8')

@@ -82,8 +82,11 @@ export type Event =
   | { type: 'memory'; memory: MemoryReading | undefined }
   /** There is no memory for another kid, while some kids have been draining for a long time. */
   | { type: 'crowded' }
-  /** Replace a kid. The default reason is an operator's request. The kid may already be gone. */
-  | { type: 'recycle'; kid: KidNumber; reason?: string }
+  /**
+   * Replace a kid. The default reason is an operator's request. The kid may already be gone. It has
+   * an `urgency` if it is about to crash: `drain first` if its successor does not fit beside it.
+   */
+  | { type: 'recycle'; kid: KidNumber; reason?: string; urgency?: 'now' | 'drain first' }
   /** An operator wants this kid killed now. The kid may already be gone. */
   | { type: 'kill'; kid: KidNumber }
   /** An operator wants `count` waiting connections closed. */
@@ -250,6 +253,7 @@ export type Notification =
   | { type: 'done' | 'cut' | 'skip'; kid: KidNumber; count: number }
   | { type: 'detached'; kid: KidNumber; id: number; text: string }
   | { type: 'client'; kid: KidNumber; seq: number; text: string }
+  | { type: 'heap'; kid: KidNumber; text: string }
   | { type: 'reported'; kid: KidNumber; count: number }
   /** `idle` is the part of `lost` that was parked. */
   | { type: 'lost'; kid: KidNumber; lost: number; idle: number; unanswered: number; label: string }

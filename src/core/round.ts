@@ -40,7 +40,7 @@ import { cancelOrder, giveOrder, unansweredAtListener } from './orders/orders.js
 import { giveStandingOrders, standingCountForIdleKid } from './orders/standing-orders.js'
 import { freezePool, isFrozenUntilReload } from './pool/freeze.js'
 import { beginRun, reloadBetweenRuns, superviseRun } from './pool/scheduled-runs.js'
-import { resizePoolByOne, sizeAndShed } from './pool/sizing.js'
+import { drainBeforeSuccessor, resizePoolByOne, sizeAndShed } from './pool/sizing.js'
 import {
   abortCanary,
   onReload,
@@ -142,12 +142,15 @@ const eventHandlers: {
     state.pool.memory = memory
   },
   crowded: quitOldestDrainingKid,
-  recycle({ state }, { kid: number, reason = 'asked' }) {
+  recycle(step, { kid: number, reason = 'asked', urgency }) {
+    const { state } = step
     const kid = state.kids.get(number)
     if (kid === undefined || isExiting(kid) || isFrozenUntilReload(state)) return
+    if (urgency === 'drain first') drainBeforeSuccessor(step, kid, reason)
     // Do not recycle for a limit during an overload, where a cold kid would make it worse. The
     // limit is checked again in a second.
-    if (reason === 'asked' || !state.isNewestFirst) markForReplacement(kid, reason)
+    else if (reason === 'asked' || urgency === 'now' || !state.isNewestFirst)
+      markForReplacement(kid, reason)
   },
   kill(step, { kid: number }) {
     const kid = step.state.kids.get(number)

@@ -41,8 +41,9 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     markKidUp(step, kid, status.slots)
     return undefined
   }
-  const mayEnd = kid.readySlots > 0 && (status.type === 'leaving' || status.type === 'shutdown')
-  if (isFirst && !mayEnd) return `sent ${status.type} before idle`
+  // A kid that is ready, but waits for its generation, has no slots yet.
+  if (isFirst && !(kid.readySlots > 0 && ['leaving', 'shutdown', 'heap'].includes(status.type)))
+    return `sent ${status.type} before idle`
   switch (status.type) {
     case 'accepted':
     case 'failed': {
@@ -140,6 +141,9 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       if (kid.reporting.named === MAX_REPORTED)
         return `listed more than ${MAX_REPORTED} entries in a report`
       kid.reporting.named++
+      effects.push({ ...status, kid: kid.number })
+      return undefined
+    case 'heap':
       effects.push({ ...status, kid: kid.number })
       return undefined
     case 'reported':

@@ -26,6 +26,7 @@ export const inKids: readonly FeatureEntry[] = [
   [({ serves }) => serves.kind !== 'program', () => import('./http/legacy-slot.js')],
   [({ serves }) => serves.kind === 'app', () => import('./programs/in-kids.js')],
   [(settings) => settings.debugger !== undefined, () => import('./stacks/in-kids.js')],
+  [({ leakGuard }) => leakGuard === 'on', () => import('./memory/in-kids.js')],
   [({ accessFd }) => accessFd !== undefined, () => import('./access-log/in-kids.js')],
   [({ cardFd }) => cardFd !== undefined, () => import('./scoreboard/in-kids.js')],
   [({ serves }) => serves.kind === 'program', () => import('./handlers/command/in-kids.js')],

@@ -62,6 +62,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
     requests: scoreboard.figures,
     inspections: stacks.inspections,
     loggedOverload: () => overloadLog.loggedEpisode,
+    sampleLeaks: memory.sample,
     readMemoryLimit: tightestMemoryLimit,
     appMetrics: () => appMetrics.text(),
     reloadWarnings: () => programs.reloadWarnings,

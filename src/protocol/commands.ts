@@ -35,11 +35,16 @@ export interface OrderCommand {
  *   its share of the requests.
  * - `trim`: close all idle connections but the last few, because a canary gets no request at all.
  * - `closing`: the server will stop soon, so close each connection after its response.
+ * - `sample`, `profile`, `unsample`: start the sampling heap profiler, report what it has found in
+ *   `heap` statuses, and stop it.
  */
 const simpleCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
   ...(['closing', 'hurry', 'rebalance', 'trim', 'lifo', 'fifo'] as const),
+  ...(['sample', 'profile', 'unsample'] as const),
 ] as const
+
+export type HeapCommand = 'sample' | 'profile' | 'unsample'
 
 /** A command from the parent to a kid. */
 export type Command = OrderCommand | { type: (typeof simpleCommands)[number] }

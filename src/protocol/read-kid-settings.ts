@@ -69,6 +69,7 @@ const legacyDefaults = {
   hasClients: true,
   waitForWork: 'on',
   autoRestart: 'on',
+  leakGuard: 'off',
   // Such a parent has no table of sessions, so the kid only warns about them.
   sticky: 'auto',
   // Undefined, because such a parent does not support the overload status lines.

@@ -41,6 +41,7 @@ export type Status =
   | { type: 'queued'; count: number }
   | { type: 'adopted'; count: number }
   | { type: 'sessions'; isInUse: boolean }
+  | { type: 'heap'; text: string }
 
 /**
  * The `leaving` reason of a program that has closed its last server or disconnected from the
@@ -120,6 +121,11 @@ export function parseStatus(line: string): Status | string {
   if (line.startsWith('adopted ')) return parseCount(line, 'adopted', 1)
   if (line === 'sessions on') return { type: 'sessions', isInUse: true }
   if (line === 'sessions off') return { type: 'sessions', isInUse: false }
+  if (line.startsWith('heap ')) {
+    const text = readText(line, 5)
+    if (text === undefined) return syntaxError(line, '"heap TEXT" in printable ASCII')
+    return { type: 'heap', text }
+  }
   if (line === 'pong') return { type: 'pong' }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
@@ -182,6 +188,7 @@ function parseText(line: string, type: 'label' | 'client'): Status | string {
  * - `abandoned`, `overload`, `queues`, `queued`: see core/listeners/newest-first.ts.
  * - `adopted`: the kid has accepted connections from other kids, without an order. They are parked.
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
+ * - `heap`: a piece of a message for `leakGuard`: see features/memory/protocol.ts.
  */
 export function formatStatus(status: Status): string {
   switch (status.type) {
@@ -219,6 +226,8 @@ export function formatStatus(status: Status): string {
     }
     case 'leaving':
       return formatText('leaving', status.reason)
+    case 'heap':
+      return formatText('heap', status.text)
     case 'pong':
       return `${status.type}\n`
     case 'shutdown':

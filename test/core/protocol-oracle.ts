@@ -55,6 +55,7 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
     case 'leaving':
       return isReady && !kid.announcedLeaving
     case 'shutdown':
+    case 'heap':
       return isReady
   }
 }

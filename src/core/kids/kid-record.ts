@@ -214,6 +214,8 @@ export function newKid(
      * size, and is drained when its successor is up.
      */
     replaceReason: '',
+    /** The kid drains to free its memory, so no kid starts until it has exited. */
+    delaysSuccessor: false,
     /**
      * Whether the kid's exit would count against the restart budget: it has neither accepted a
      * connection nor been drained, or it was killed for misbehaving. Starts as false for servers

@@ -20,7 +20,7 @@ import { replacesInPlace, switchesAtOnce } from '../rollout/strategies.js'
 import type { CoreSettings } from '../settings.js'
 import { needsBacklogDepth, type State } from '../state.js'
 import { census, type Step, scheduleTurn } from '../step.js'
-import { isForking } from '../units/members.js'
+import { isForking, isInUnit } from '../units/members.js'
 import { remainingPoolSize, reportIfFinished } from './auto-restart.js'
 import { superviseFirstStart } from './first-start.js'
 import { isFrozen } from './freeze.js'
@@ -207,12 +207,27 @@ function makeRoomForSuccessor(step: Step): void {
  */
 function hasMemoryForKid(step: Step): boolean {
   const { kids, pool, rollout } = step.state
+  if ([...kids.values()].some((kid) => kid.delaysSuccessor) && census(step).staying > 0)
+    return false
   // Memory for all new kids was checked up front. Old kids wait for the last new one, so none exits
   // sooner.
   if (rollout !== undefined && switchesAtOnce(rollout.settings)) return true
   if (extraKidsThatFit(pool.memory, kids.size) > 0) return true
   const { staying, pending, kept } = census(step)
   return pending === 0 && (staying === kids.size || kept.staying === 0)
+}
+
+/**
+ * Drains a kid whose successor does not fit into memory beside it. Does nothing unless another kid
+ * serves meanwhile, or in a frozen pool, where no successor might start.
+ */
+export function drainBeforeSuccessor(step: Step, kid: Kid, reason: string): void {
+  const { state } = step
+  const isOther = (other: Kid) => other !== kid && other.stage === 'up' && isPoolMember(other)
+  if (isFrozen(state) || isInUnit(kid) || ![...state.kids.values()].some(isOther)) return
+  kid.delaysSuccessor = true
+  markForReplacement(kid, reason)
+  drainKid(step, kid, reason)
 }
 
 /**

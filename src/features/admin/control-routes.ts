@@ -12,7 +12,7 @@ import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-
 import type { ServerView } from '../../parent/server/server-view.js'
 import { outcomeOf, resizeRefusal } from '../../parent/server/states.js'
 import type { AdminInputs } from './inputs.js'
-import { captureStack, openInspector } from './inspector-routes.js'
+import { captureStack, openInspector, sampleLeaks } from './inspector-routes.js'
 import type { DrainCuts } from './report/drain-cuts.js'
 import {
   type AdminRequest,
@@ -122,6 +122,8 @@ export function createControlRoutes(
     },
     '/kids/N/stack': (request) => captureStack(server, inputs.inspections, request),
     '/kids/N/inspector': (request) => openInspector(server, inputs.inspections, request),
+    '/leaks': (request) => sampleLeaks(server, inputs, request),
+    '/kids/N/leaks': (request) => sampleLeaks(server, inputs, request),
     '/reopen': () => server.reopenLog(),
     '/log-level': ({ query }) => {
       try {

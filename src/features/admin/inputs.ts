@@ -1,7 +1,7 @@
 /** What the admin interface needs from other features. src/features/in-parent.ts supplies it. */
 
 import type { MemoryReading } from '../../core/pool/memory.js'
-import type { RequestsReport, StatusSource } from '../../parent/reporting/figures.js'
+import type { KidLeaks, RequestsReport, StatusSource } from '../../parent/reporting/figures.js'
 import type { InspectorClient } from '../../system/processes/inspector-client.js'
 
 export interface AdminInputs {
@@ -12,6 +12,8 @@ export interface AdminInputs {
   loggedOverload(): LoggedOverload | undefined
   /** The memory limit that is closest to being reached; undefined if unknown. */
   readMemoryLimit(): MemoryUsage | undefined
+  /** Samples the heap of one kid or of all. Omits the kids that cannot be sampled. */
+  sampleLeaks(kid: number | undefined, durationMs: number): Promise<KidLeaks[]>
   /** The handlers' own metrics, in the Prometheus text format. */
   appMetrics(): Promise<string>
   /** What the serving generation's reload could not apply, for the caller of that reload. */

@@ -1,6 +1,6 @@
 /**
- * The routes that inspect a kid: its stack, and its inspector for a CPU profile or a heap snapshot.
- * Control socket only.
+ * The routes that inspect a kid: its stack, its leaks, and its inspector for a CPU profile or a heap
+ * snapshot. Control socket only.
  */
 
 import type { ServerResponse } from 'node:http'
@@ -74,6 +74,23 @@ export async function openInspector(
     response.end()
   }
   return { stream }
+}
+
+/** Samples the allocations of one kid or of all for ?seconds=N, and returns what is still alive. */
+export async function sampleLeaks(
+  server: ServerView,
+  inputs: AdminInputs,
+  { number, query }: AdminRequest,
+): Promise<AdminResponse> {
+  const seconds = Number(query.get('seconds') ?? 10)
+  if (!(seconds > 0 && seconds <= 600)) throw new HttpError(400, 'seconds must be from 1 to 600')
+  const only = Number.isNaN(number) ? undefined : number
+  if (only !== undefined) requireKid(server, only)
+  const kids = await inputs.sampleLeaks(only, 1_000 * seconds)
+  if (kids.length > 0) return { body: { kids } }
+  const reason =
+    server.options.leakGuard === 'off' ? 'leakGuard is off' : 'that takes a Node.js kid that is up'
+  throw new HttpError(409, `no heap can be sampled: ${reason}`)
 }
 
 async function acquireInspection(

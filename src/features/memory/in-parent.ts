@@ -1,4 +1,4 @@
-/** Limits the number of kids by available memory, and recycles kids that exceed `maxRss`. */
+/** Limits the number of kids by available memory, and recycles kids that leak or exceed `maxRss`. */
 
 import { UsageError } from '../../common/errors.js'
 import { oldestDrainingKid } from '../../core/kids/termination.js'
@@ -10,12 +10,16 @@ import type { StatusSource } from '../../parent/reporting/figures.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { memoryShortageLine } from './advice.js'
 import { privateBytes } from './kid-memory.js'
+import { LeakGuard } from './leaks/guard.js'
 import { createMaxRssCheck } from './max-rss.js'
 import { memoryForKids, roomForKids } from './memory.js'
 import { createOomKillDetector } from './oom-kills.js'
 
-export function limitMemory(server: ServerView): ParentFeature & MemoryLimits & StatusSource {
-  const checkMaxRss = createMaxRssCheck(server.log)
+export function limitMemory(
+  server: ServerView,
+): ParentFeature & MemoryLimits & StatusSource & Pick<LeakGuard, 'sample'> {
+  const leaks = new LeakGuard(server)
+  const checkMaxRss = createMaxRssCheck(server.log, leaks)
   return {
     check(options) {
       if (server.parent !== undefined && switchesAtOnce(options)) {
@@ -28,11 +32,16 @@ export function limitMemory(server: ServerView): ParentFeature & MemoryLimits & 
       if (server.parent === undefined) return
       checkMemory(server.parent)
       checkMaxRss(server.parent)
+      leaks.onTick(server.parent)
     },
     wasOutOfMemory: createOomKillDetector(),
     onEvent(event) {
       if (event.type === 'memoryShort') server.reporter.write(memoryShortageLine(event))
+      else if (server.parent !== undefined) leaks.onEvent(server.parent, event)
     },
+    ended: (kid) => server.parent && leaks.onKidEnded(server.parent, kid),
+    sample: (kid, durationMs) => leaks.sample(kid, durationMs),
+    serverFigures: () => ({ leak: leaks.report }),
     kidDetails: ({ pid }) => ({ ownMemory: pid === undefined ? 0 : (privateBytes(pid) ?? 0) }),
   }
 }

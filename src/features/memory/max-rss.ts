@@ -3,27 +3,33 @@
 import type { Logger } from 'pino'
 import { formatSize } from '../../options/sizes.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
+import { ReplacementBackoff } from './backoff.js'
 import { measureKidMemory } from './kid-memory.js'
-import { MaxRssBackoff } from './max-rss-backoff.js'
+import type { LeakGuard } from './leaks/guard.js'
 
 /** Returns the check to run once a second. */
-export function createMaxRssCheck(log: Logger): (parent: ParentView) => void {
-  let backoff = new MaxRssBackoff()
+export function createMaxRssCheck(log: Logger, leaks: LeakGuard): (parent: ParentView) => void {
+  let backoff = new ReplacementBackoff()
   let generation = 1
   return (parent) => {
     const { maxRss, preload } = parent.options
     if (maxRss === undefined) return
     const { kids, generations } = parent.state
-    if (generation !== generations.current) backoff = new MaxRssBackoff()
+    if (generation !== generations.current) backoff = new ReplacementBackoff()
     generation = generations.current
     const now = performance.now()
     for (const { number: kid, replaceReason, slots, upAt } of kids.values()) {
       const isChecked = replaceReason === '' && slots > 0 && backoff.isLimited(upAt, now)
       const pid = isChecked ? parent.pidOf(kid) : undefined
       const bytes = pid === undefined ? 0 : (measureKidMemory(pid, preload !== 'off', maxRss) ?? 0)
-      if (bytes <= maxRss) continue
+      if (bytes <= maxRss) {
+        leaks.recordRss(kid, bytes, maxRss)
+        continue
+      }
       const size = `${Math.round(bytes / 1e6)} MB`
       parent.dispatch({ type: 'recycle', kid, reason: `maxRss: ${size}` })
+      // The core refuses during an overload or a freeze.
+      if (kids.get(kid)?.replaceReason !== '') leaks.explainRss(kid)
       const graceMs = backoff.recordReplacement(upAt, now)
       if (graceMs === 0) continue
       log.warn(

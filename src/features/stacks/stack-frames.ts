@@ -1,7 +1,7 @@
 /** Filters and formats the stack frames that a kid's inspector reports. Pure. */
 
 import { fileURLToPath } from 'node:url'
-import { escapeInvisible } from '../../parent/kids/kid-output.js'
+import { escapeInvisible } from '../../parent/kids/sanitize.js'
 
 /** One stack frame. */
 export interface Frame {
@@ -19,7 +19,9 @@ const maxFrames = 20
 const maxFrameLength = 300
 
 const isNodeFrame = ({ file }: Frame) => file === '' || file.startsWith('node:')
-const isPreforkdFrame = ({ file }: Frame) => /(^|\/)preforkd\/(dist|src)\//.test(file)
+/** A heap profile ignores `sourceURL`, and has the descriptor that the kid's bundle came from. */
+const isPreforkdFrame = ({ file }: Frame) =>
+  /(^|\/)preforkd\/(dist|src)\/|\/proc\/self\/fd\/\d+$/.test(file)
 const isPackageFrame = ({ file }: Frame) => file.includes('/node_modules/')
 
 /**
@@ -47,6 +49,20 @@ export function describeBlockingFrame(stack: readonly string[]): string {
     (frame) => !frame.includes('/node_modules/') && !frame.includes('node:'),
   )
   return appFrame === undefined || appFrame === first ? first : `${first}, called by ${appFrame}`
+}
+
+/**
+ * Names the app's innermost frame, or else the best of the others. A frame without a name is often a
+ * callback, so it is followed by its nearest caller in the app that has one.
+ */
+export function describeAppFrame(frames: readonly Frame[]): string {
+  const appFrames = frames.filter(
+    (frame) => !isNodeFrame(frame) && !isPreforkdFrame(frame) && !isPackageFrame(frame),
+  )
+  const [first] = appFrames
+  if (first === undefined) return formatFrames(frames)[0] ?? ''
+  const named = appFrames.find(({ name }) => name !== '') ?? first
+  return [...new Set([first, named])].map(formatFrame).join(', called by ')
 }
 
 function formatFrame({ name, file, line, column }: Frame): string {

@@ -1,5 +1,6 @@
 /** The state of a Node.js kid process, and its reactions to commands and signals. */
 
+import type { HeapCommand } from '../../protocol/commands.js'
 import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
 import { slotOf } from '../runtime/contract.js'
 import type { Handler } from '../runtime/handler/handler.js'
@@ -44,6 +45,8 @@ export class KidProcess {
   beforeEndSignal: ((hasHandler: boolean) => Promise<void>) | undefined
   /** Set in the primary of a unit: the workers that its listener is stopping. */
   pendingWorkers: (() => Pending[]) | undefined
+  /** Set with `leakGuard`. */
+  onHeapCommand: ((command: HeapCommand) => void) | undefined
   /** Set when the handler has been loaded. */
   service: KidService | undefined
   /** Whether the handler's startup hooks have run, and so `teardown` must too. */
@@ -78,6 +81,7 @@ export class KidProcess {
       rebalance: () => this.connections.crowd.rebalance(),
       trim: () => this.connections.crowd.trim(),
       hurry: () => this.drain.hurry(),
+      heap: (command) => this.onHeapCommand?.(command),
     })
     this.parts = {
       inheritance,

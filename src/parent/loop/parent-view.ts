@@ -4,6 +4,7 @@ import type { Event } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
 import type { StateView } from '../../core/view.js'
 import type { Options } from '../../options/registry.js'
+import type { HeapCommand } from '../../protocol/commands.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidProcess } from '../kids/kid-process.js'
 import type { KidActivity } from './features.js'
@@ -40,6 +41,7 @@ export interface ParentView {
   depths(): number[]
 
   dispatch(event: FeatureEvent): void
+  notify(command: HeapCommand, kid: KidNumber): void
   probeKids(): Promise<void>
   signal(kid: KidNumber, signal: NodeJS.Signals): boolean
   kill(kid: KidNumber): void

@@ -6,7 +6,7 @@ import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import type { Options } from '../../options/registry.js'
 import { usesOwnKid } from '../../options/serves.js'
-import { formatCommand } from '../../protocol/commands.js'
+import { formatCommand, type HeapCommand } from '../../protocol/commands.js'
 import { closeKidFiles, type KidFiles, openKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
 import type { Listener } from '../../system/sockets/listeners.js'
@@ -107,10 +107,10 @@ export class Parent extends AcceptLoop implements ParentView {
   }
 
   /**
-   * Sends a command (see commands.ts) to all of our own kids, or to `only`. Call this before the
-   * `stop` event.
+   * Sends a command (see commands.ts) to all of our own kids, or to `only`. In a stop, call this
+   * before the `stop` event.
    */
-  notify(type: 'interrupt' | 'closing' | 'hurry', only?: KidNumber): void {
+  notify(type: 'interrupt' | 'closing' | 'hurry' | HeapCommand, only?: KidNumber): void {
     const line = formatCommand({ type })
     for (const { number, generation } of this.state.kids.values()) {
       if (!usesOwnKid(this.optionsOf(generation).serves) || (only ?? number) !== number) continue

@@ -33,6 +33,8 @@ export interface ServerFigures {
   readonly requests?: DetailedRequestsReport | undefined
   /** Only with the `schedule` option. */
   readonly schedule?: ScheduleReport | undefined
+  /** The last memory leak of the current generation, within a day. */
+  readonly leak?: LeakReport | undefined
 }
 
 /** The runs of a scheduled job. Times are epoch milliseconds. */
@@ -55,6 +57,31 @@ export interface RunResult {
   readonly outcome: 'ok' | 'failed' | 'interrupted'
   readonly code: number | null
   readonly signal: string | null
+}
+
+export interface LeakReport {
+  /** In epoch milliseconds. */
+  readonly at: number
+  readonly kid: number
+  /** What the kid had allocated and where, as in the log. Untrusted clients do not get it. */
+  readonly growth?: string
+}
+
+/** One kid's result of `ctl leaks`. */
+export interface KidLeaks {
+  readonly kid: number
+  /** Undefined if the kid has exited or has not answered. */
+  readonly sample:
+    | {
+        /** Longer than requested if the kid was already being sampled. */
+        readonly seconds: number
+        /** The live heap and its limit, in bytes. */
+        readonly heapUsed: number
+        readonly heapLimit: number
+        /** Such as `31 MB from rememberVisit (/srv/app.js:4:23)`, largest first. */
+        readonly growth: readonly string[]
+      }
+    | undefined
 }
 
 export interface KidFigures {

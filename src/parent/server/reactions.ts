@@ -132,6 +132,7 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
     act: ({ kid, seq, text }, { reports }) =>
       reports.pendingReportOf(kid)?.clients.push({ seq, text }),
   },
+  heap: {},
   reported: { act: ({ kid }, { reports }) => reports.finish(kid) },
   shutdownAsked: {},
   overloadBegan: { event: ['overload', { on: true }] },

@@ -17,6 +17,16 @@ const machine: MachineReport = {
 }
 const now = 1_000_000
 
+t.test('diagnose: a leak is a minor finding, without its code for untrusted clients', async (t) => {
+  const textsOf = (leak: DiagnosisInput['leak']) =>
+    diagnose({ now, machine, requests: undefined, leak }).map(({ title, text }) => title + text)
+  const leak = { at: now - 5_000, kid: 3 }
+  t.strictSame(textsOf({ ...leak, growth: '9 MB from f' }), [
+    'Kid 3 grew to its memory limit 5 s ago; 9 MB from f.',
+  ])
+  t.strictSame(textsOf(leak), ['Kid 3 grew to its memory limit 5 s ago: the log says why.'])
+})
+
 function requestsInput(
   shareOf5xx: number,
   failedRequests?: RequestRecord[],

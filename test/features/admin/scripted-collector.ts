@@ -20,6 +20,7 @@ export function emptyInputs(): { -readonly [Key in keyof AdminInputs]: AdminInpu
       canaryResponseTime: () => undefined,
     },
     loggedOverload: () => undefined,
+    sampleLeaks: async () => [],
     readMemoryLimit: () => undefined,
     appMetrics: async () => '',
     reloadWarnings: () => undefined,

@@ -119,6 +119,8 @@ const listStatus = object({
 
 const reloadResult = object({ warnings: optional(list(text)) })
 
+const leaks = object({ kids: list(object({ sample: optional(object({ growth: list(text) })) })) })
+
 /** By path, with `N` for a kid's number. Any other answer is an object. */
 const shapesByPath: Readonly<Record<string, Shape>> = {
   '/kids': kids,
@@ -133,6 +135,8 @@ const shapesByPath: Readonly<Record<string, Shape>> = {
     address: (value) =>
       typeof value === 'string' && /^ws:[^#]*$/.test(value) && URL.canParse(value),
   }),
+  '/leaks': leaks,
+  '/kids/N/leaks': leaks,
   '/requests': object({ failed: requestRecords, slow: requestRecords }),
   '/listeners': listeners,
   '/options': options,

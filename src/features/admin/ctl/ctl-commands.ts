@@ -12,6 +12,7 @@ import { type ControlClient, RefusedError } from './ctl-client.js'
 import { cutsText } from './ctl-cuts.js'
 import { formatTable } from './ctl-format.js'
 import { saveHeap, saveProfile } from './ctl-inspect.js'
+import { leaksText } from './ctl-leaks.js'
 import { saveLoad } from './ctl-record.js'
 import { runReload } from './ctl-reload.js'
 import {
@@ -37,7 +38,7 @@ export interface CommandContext {
   readonly json: boolean
   /** Whether `status` prints only its summary. */
   readonly isBrief?: boolean
-  /** The raw value of --seconds, for `profile` and `record`. */
+  /** The raw value of --seconds, for `profile`, `record` and `leaks`. */
   readonly seconds?: string
   /** The flags of `reload`. */
   readonly force?: boolean | undefined
@@ -115,6 +116,14 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
     ),
   record: (context) => saveLoad(context.control, parseSeconds('60', context), context.write),
   heap: (context) => saveHeap(context.control, parseKidNumber(context), context.write),
+  leaks: postCommand(
+    (context) => {
+      const kid = context.args.length === 0 ? '' : `/kids/${parseKidNumber(context)}`
+      return `${kid}/leaks?seconds=${parseSeconds('10', context)}`
+    },
+    leaksText,
+    true,
+  ),
   listeners: getCommand('/listeners', listenersText),
   options: getCommand('/options', optionsText),
   open: async ({ control, json, write }) => {
@@ -223,6 +232,7 @@ const readOnlyCommands: ReadonlySet<CommandName> = new Set([
   'stack',
   'profile',
   'heap',
+  'leaks',
   'record',
   'listeners',
   'options',

@@ -28,7 +28,7 @@ async function runAdminTool(invocation: AdminInvocation): Promise<number> {
 
 /** Flags that apply only to some commands of `ctl`. */
 const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
-  '--seconds': ['profile', 'record'],
+  '--seconds': ['profile', 'record', 'leaks'],
   '--all': ['status'],
   '--force': ['reload', 'restart'],
   '--canary': ['reload', 'restart'],
@@ -96,7 +96,7 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
     )
       .option(...jsonOption)
       .option('--all', 'Show the details of status on a terminal too.')
-      .option('--seconds <N>', 'Duration of profile (default: 5) and record (default: 60).')
+      .option('--seconds <N>', 'Duration of profile (default: 5), record (60) and leaks (10).')
       .option('--force', 'Reload without checking the new release on real traffic.')
       .option(
         '--canary <TIME>',

@@ -18,7 +18,7 @@ export interface AdminInvocation {
   readonly only?: string
   readonly control?: string
   readonly json?: boolean
-  /** The duration of `ctl profile` and `ctl record`. */
+  /** The duration of `ctl profile`, `ctl record` and `ctl leaks`. */
   readonly seconds?: string
   /** `force` and `canary` select how `ctl reload` verifies the new release. */
   readonly force?: boolean
@@ -43,6 +43,7 @@ export const commandUsages = {
     'Write a CPU profile for Chrome DevTools; redirect it: > x.cpuprofile',
   ],
   heap: ['N', 'Pause a kid and write a heap snapshot; redirect it: > x.heapsnapshot'],
+  leaks: ['[N]', 'Sample one kid or all, and list the code whose allocations stay alive.'],
   record: ['', 'Record request timings for simulate --from; redirect it: > x.load'],
   listeners: ['', 'List the listeners and their queue lengths.'],
   options: ['', 'List the effective options and the source of each.'],

@@ -4,6 +4,7 @@
  */
 
 import type {
+  LeakReport,
   RequestRecord,
   RequestRecords,
   RequestsReport,
@@ -23,6 +24,7 @@ export interface Finding {
 export interface DiagnosisInput {
   readonly now: number
   readonly failing?: boolean | undefined
+  readonly leak?: LeakReport | undefined
   readonly machine: MachineReport | undefined
   readonly requests: (RequestsReport & Partial<RequestRecords>) | undefined
 }
@@ -49,10 +51,11 @@ const noKidCanStart: Finding = {
 }
 
 /** Returns the findings, worst first. */
-export function diagnose({ now, machine, requests, failing }: DiagnosisInput): Finding[] {
+export function diagnose({ now, machine, requests, failing, leak }: DiagnosisInput): Finding[] {
   const findings = [
     failing ? noKidCanStart : undefined,
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
+    leak && diagnoseLeak(leak, now),
     ...(machine === undefined ? [] : [diagnoseCpu(machine), diagnoseMemory(machine)]),
   ].filter((finding) => finding !== undefined)
   return findings.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
@@ -83,6 +86,16 @@ function diagnoseMemory({ memory }: MachineReport): Finding | undefined {
     about: 'memory',
     title: 'Low on memory',
     text: `Only ${formatMegabytes(freeBytes)} of ${formatMegabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
+  }
+}
+
+function diagnoseLeak({ at, kid, growth }: LeakReport, now: number): Finding {
+  const details = growth === undefined ? ': the log says why' : `; ${growth}`
+  return {
+    kind: 'warn',
+    about: 'memory',
+    title: '',
+    text: `Kid ${kid} grew to its memory limit ${formatTimeSpan(now - at)} ago${details}.`,
   }
 }
 

@@ -15,9 +15,11 @@ export function redactReport(report: ServerReport): object {
   // Request paths may contain tokens.
   const requests = report.requests && withoutPaths(report.requests)
   const { now, machine, failing } = report
-  const findings = diagnose({ now, machine, requests, failing })
+  const leak = report.leak && { at: report.leak.at, kid: report.leak.kid }
+  const findings = diagnose({ now, machine, requests, leak, failing })
   return {
     ...rest,
+    leak,
     requests,
     release: report.release && { rejected: report.release.rejected, frozen: report.release.frozen },
     findings,

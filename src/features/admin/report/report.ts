@@ -139,7 +139,13 @@ function buildServerReport(collector: StatusCollector) {
     rates: { 1: samples.rates(1), 10: samples.rates(10), 60: samples.rates(60) },
     /** Undefined before the first sample. Older servers report neither this nor `findings`. */
     machine,
-    findings: diagnose({ now, requests: figures.requests, machine, failing: isFailing }),
+    findings: diagnose({
+      now,
+      requests: figures.requests,
+      leak: figures.leak,
+      machine,
+      failing: isFailing,
+    }),
     /** When the current overload began; 0 if there is none. */
     overloadedSince: toEpochMs(state?.overload.began),
     /** When the logged overload began, which is one that persists or recurs; 0 if there is none. */

@@ -4,7 +4,12 @@
  */
 
 import { canRetryAccept } from '../../../core/listeners/accept-errors.js'
-import { type Command, type OrderCommand, parseCommand } from '../../../protocol/commands.js'
+import {
+  type Command,
+  type HeapCommand,
+  type OrderCommand,
+  parseCommand,
+} from '../../../protocol/commands.js'
 import { processTitlePrefix } from '../../../protocol/kid-settings.js'
 import { LineSplitter } from '../../../protocol/line-splitter.js'
 import { formatStatus } from '../../../protocol/statuses.js'
@@ -55,9 +60,9 @@ export interface ConnectionSink {
  * Handlers for the parent's commands other than orders. `leave` is also called if the parent dies.
  */
 export type CommandHandlers = Record<
-  Exclude<Command['type'], OrderCommand['type'] | 'ping' | 'lifo' | 'fifo'>,
+  Exclude<Command['type'], OrderCommand['type'] | 'ping' | 'lifo' | 'fifo' | HeapCommand>,
   () => void
->
+> & { heap?(command: HeapCommand): void }
 
 /** Work that has a slot but has not started yet. */
 interface ReadyWork {
@@ -309,6 +314,11 @@ export class Loop {
       case 'ping':
         // Bypass the scheduler: nothing has changed, so neither a report nor a title update is due.
         this.world.writeText(this.#inheritance.statusFd, formatStatus({ type: 'pong' }))
+        return
+      case 'sample':
+      case 'profile':
+      case 'unsample':
+        this.#handlers.heap?.(command.type)
         return
       case 'unknown':
         // A command from a newer release.

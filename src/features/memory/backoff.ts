@@ -1,6 +1,7 @@
 /**
- * Slows down `maxRss` if it replaces one kid after another right after their start. Either the app
- * needs more memory while it warms up, or the limit is too low, and a new kid helps with neither.
+ * Slows down `maxRss` or `leakGuard` if it replaces one kid after another right after their start.
+ * Either the app needs more memory while it warms up, or the limit is too low, and a new kid helps
+ * with neither.
  */
 
 /** A replacement is early if it comes within this time after the limit began to apply. */
@@ -12,7 +13,7 @@ const minGraceMs = 10_000
 const maxGraceMs = 60_000
 
 /** One instance covers one generation. Times are on the parent's monotonic clock. */
-export class MaxRssBackoff {
+export class ReplacementBackoff {
   /** How long after its start a kid may exceed the limit. */
   #graceMs = 0
   #earlyCount = 0

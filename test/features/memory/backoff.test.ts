@@ -1,14 +1,14 @@
 /** The backoff for a `maxRss` that new kids keep exceeding. */
 
 import { test } from 'tap'
-import { MaxRssBackoff } from '../../../src/features/memory/max-rss-backoff.js'
+import { ReplacementBackoff } from '../../../src/features/memory/backoff.js'
 
 /**
  * Runs one pool of kids after another, each of which exceeds the limit from the given age on.
  * Returns the age at which each pool was replaced, in seconds.
  */
 function replacementAges(exceedsAtSeconds: readonly number[], kids = 1): number[] {
-  const backoff = new MaxRssBackoff()
+  const backoff = new ReplacementBackoff()
   let now = 0
   return exceedsAtSeconds.map((seconds) => {
     const upAt = now + 500
@@ -36,7 +36,7 @@ test('maxRss: a slow leak causes no backoff', async (t) => {
 })
 
 test('maxRss: a kid that came up during the last replacement counts with it', async (t) => {
-  const backoff = new MaxRssBackoff()
+  const backoff = new ReplacementBackoff()
   const graces = [0, 100, 101, 201].map((upAt, i) =>
     backoff.recordReplacement(upAt, [100, 150, 200, 300][i] as number),
   )

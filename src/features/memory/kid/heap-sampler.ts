@@ -1,0 +1,94 @@
+/** Finds out what a kid allocates and keeps, with V8's sampling heap profiler. */
+
+import type { HeapProfiler, Session } from 'node:inspector'
+import { setTimeout as delay } from 'node:timers/promises'
+import { loadBuiltinModule } from '../../../common/builtins.js'
+import type { HeapProfile, HeapReading } from '../protocol.js'
+import { findLargestSites } from './allocation-sites.js'
+
+/** The interval grows with the heap, so that the profile stays small and sampling cheap. */
+const samplesPerHeap = 512
+const minIntervalBytes = 32_768
+/** V8 frees the memory of dead Buffers on another thread, after the collection. */
+const bufferSweepMs = 20
+/** V8's page pool and remembered sets look like native memory: 40 MB beside 150 on Node.js 24. */
+const uncountedHeapShare = 0.3
+
+export class HeapSampler {
+  readonly #startedAt = performance.now()
+  readonly #atStart = measureMemory()
+  /** The smallest live heap since the start, which may have been at a spike. */
+  #minAlive: number
+  /** Undefined if the profiler is not available. It runs in this process and opens no port. */
+  readonly #session: Session | undefined
+
+  /** Starts sampling. `aliveBytes` is the heap after the last major collection. */
+  constructor(aliveBytes: number) {
+    this.#minAlive = aliveBytes
+    this.#session = startSampling(Math.max(minIntervalBytes, aliveBytes / samplesPerHeap))
+  }
+
+  recordCollection(aliveBytes: number): void {
+    this.#minAlive = Math.min(this.#minAlive, aliveBytes)
+  }
+
+  /** Forces a major collection, which blocks the event loop. Sampling goes on. */
+  async profile(readHeap: () => HeapReading): Promise<HeapProfile> {
+    // Before the collection: the pages that it frees stay resident for a while.
+    const before = measureMemory()
+    const native = before.rest - this.#atStart.rest - uncountedHeapShare * before.heap
+    const profile = this.#session && getProfile(this.#session)
+    const reading = readHeap()
+    const durationMs = Math.round(performance.now() - this.#startedAt)
+    await delay(bufferSweepMs, undefined, { ref: false })
+    return {
+      type: 'profile',
+      reading,
+      durationMs,
+      heap: Math.max(0, reading.used - this.#minAlive),
+      buffers: Math.max(0, measureMemory().buffers - this.#atStart.buffers),
+      native: Math.max(0, Math.round(native)),
+      sites: profile === undefined ? null : findLargestSites(profile.head),
+    }
+  }
+
+  stop(): void {
+    this.#session?.disconnect()
+  }
+}
+
+/** Splits the RSS. `heapTotal` would not do, because it includes pages that were never touched. */
+function measureMemory(): { heap: number; buffers: number; rest: number } {
+  const v8 = loadBuiltinModule('v8')
+  const heap = v8.getHeapStatistics().total_physical_size
+  const { rss, arrayBuffers: buffers } = process.memoryUsage()
+  return { heap, buffers, rest: rss - heap - buffers }
+}
+
+function startSampling(samplingInterval: number): Session | undefined {
+  let session: Session
+  try {
+    const inspector = loadBuiltinModule('inspector')
+    session = new inspector.Session()
+    session.connect()
+  } catch {
+    // This Node.js has no inspector, or its permission model forbids it.
+    return undefined
+  }
+  // V8 has one such profiler. If --heap-prof or an APM agent uses it, our stop would end theirs.
+  if (getProfile(session) !== undefined) {
+    session.disconnect()
+    return undefined
+  }
+  session.post('HeapProfiler.startSampling', { samplingInterval })
+  return session
+}
+
+/** Undefined if the profiler is not running. A session in the same thread answers synchronously. */
+function getProfile(session: Session): HeapProfiler.SamplingHeapProfile | undefined {
+  let profile: HeapProfiler.SamplingHeapProfile | undefined
+  session.post('HeapProfiler.getSamplingProfile', (error, result) => {
+    if (error === null) profile = result.profile
+  })
+  return profile
+}

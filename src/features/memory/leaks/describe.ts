@@ -1,0 +1,38 @@
+/** Puts a kid's heap profile into words. It has sizes and code locations, but no values. Pure. */
+
+import { escapeInvisible } from '../../../parent/kids/sanitize.js'
+import type { HeapProfile } from '../protocol.js'
+
+/** Smaller amounts are a few samples, or belong to requests in progress. */
+const minBytes = 200_000
+const minShareOfLargest = 0.05
+/** Two frames, as the kid formats them. A kid chooses this text. */
+const maxFrameLength = 620
+
+export function formatMegabytes(bytes: number): string {
+  return `${(bytes / 1e6).toFixed(bytes < 1e7 ? 1 : 0)} MB`
+}
+
+/** Lists where the memory is, largest first, such as `31 MB from rememberVisit (/srv/app.js:4:23)`. */
+export function listGrowth({ sites, heap, buffers, native }: HeapProfile): string[] {
+  const inHeap: [number, string][] = sites?.map(({ bytes, frame }) => [
+    bytes,
+    `from ${escapeInvisible(frame.slice(0, maxFrameLength))}`,
+  ]) ?? [[heap, 'in the heap, whose profiler was not available']]
+  const parts: [number, string][] = [...inHeap, [buffers, 'outside the heap, in Buffers']]
+  // This is only what is left of the RSS. It also moves with V8's own memory and malloc's free lists.
+  if (native > Math.max(heap + buffers, 25 * minBytes))
+    parts.push([native, 'outside the heap, in native code'])
+  const largest = Math.max(...parts.map(([bytes]) => bytes))
+  return parts
+    .filter(([bytes]) => bytes >= Math.max(minBytes, minShareOfLargest * largest))
+    .sort(([a], [b]) => b - a)
+    .map(([bytes, where]) => `${formatMegabytes(bytes)} ${where}`)
+}
+
+/** The same as one clause. */
+export function describeGrowth(profile: HeapProfile): string {
+  const seconds = Math.max(1, Math.round(profile.durationMs / 1_000))
+  const growth = listGrowth(profile).join('; ') || 'too little to name'
+  return `allocated in the last ${seconds} s and still alive: ${growth}`
+}

@@ -1,0 +1,279 @@
+/**
+ * `leakGuard`: replaces a growing kid before it runs out of heap or meets the OOM killer, and names
+ * what it has leaked.
+ *
+ * A kid is sampled from its first high reading that is a rise. If a later rise is near the limit,
+ * the kid is asked for a profile, which forces a major collection. So garbage and finished requests
+ * are gone, and only growth that is still there gets the kid replaced.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { ReportedEffect } from '../../../core/events.js'
+import { isExiting } from '../../../core/kids/kid-states.js'
+import type { KidNumber } from '../../../core/numbers.js'
+import { isFrozen } from '../../../core/pool/freeze.js'
+import { replacesInPlace } from '../../../core/rollout/strategies.js'
+import { isWorker } from '../../../core/units/members.js'
+import { usesOwnKid } from '../../../options/serves.js'
+import type { ParentView } from '../../../parent/loop/parent-view.js'
+import type { KidLeaks, LeakReport } from '../../../parent/reporting/figures.js'
+import type { ServerView } from '../../../parent/server/server-view.js'
+import { ReplacementBackoff } from '../backoff.js'
+import { anonymousBytes } from '../kid-memory.js'
+import { type MemoryLimit, tightestMemoryLimit } from '../memory-limit.js'
+import type { HeapProfile, HeapReading } from '../protocol.js'
+import { describeGrowth, formatMegabytes, listGrowth } from './describe.js'
+import {
+  highMemoryShare,
+  isFillingMemory,
+  isHeapNearLimit,
+  isMemoryNearLimit,
+  isRealGrowth,
+  type Situation,
+  successorBytes,
+  totalGrowth,
+} from './rules.js'
+import { WatchedKid } from './watched-kid.js'
+
+/** While memory is plentiful, it is read only as often as growth at this rate could make it high. */
+const maxGrowthBytesPerMs = 500_000
+const maxCheckIntervalMs = 30_000
+/** How long a draining kid's memory is expected to come back, before the next kid is judged. */
+const drainWaitMs = 3_000
+/** How long a kid may take to answer `ctl leaks`. */
+const profileTimeoutMs = 15_000
+/** How long the status shows a leak, unless a reload comes first. */
+const reportLifetimeMs = 24 * 3_600_000
+
+export class LeakGuard {
+  readonly #server: ServerView
+  readonly #kids = new Map<KidNumber, WatchedKid>()
+  #nextMemoryCheckAt = 0
+  /** What is known about the current generation. There is no backoff once it has cost a crash. */
+  #generation = newGeneration(1)
+
+  constructor(server: ServerView) {
+    this.#server = server
+  }
+
+  /** The last leak of the current generation. */
+  get report(): LeakReport | undefined {
+    const { report } = this.#generation
+    return report && Date.now() - report.at < reportLifetimeMs ? report : undefined
+  }
+
+  onEvent(parent: ParentView, event: ReportedEffect): void {
+    if (event.type === 'up') {
+      this.#watch(parent, event.kid)
+      this.#replaceNext(parent)
+    } else if (event.type === 'heap') {
+      const kid = this.#kids.get(event.kid)
+      const reading = kid?.receive(event.text)
+      if (kid !== undefined && reading !== undefined) this.#checkHeap(parent, kid, reading)
+    } else if (event.type === 'gone') {
+      this.#kids.get(event.kid)?.settleProfile(undefined)
+      this.#kids.delete(event.kid)
+    }
+  }
+
+  /** A kid that was left near its limit has died, so replacements do help this app. */
+  onKidEnded(parent: ParentView, number: KidNumber): void {
+    const kid = parent.state.kids.get(number)
+    const isCurrent = kid?.generation === this.#generation.number && kid.replaceReason === ''
+    if (isCurrent && this.#kids.get(number)?.wasSpared) this.#generation.backoff = undefined
+  }
+
+  onTick(parent: ParentView): void {
+    const { current } = parent.state.generations
+    if (current !== this.#generation.number) this.#generation = newGeneration(current)
+    const now = performance.now()
+    for (const kid of this.#kids.values()) kid.stopSamplingIfDue(now)
+    if (this.#kids.size > 0 && now >= this.#nextMemoryCheckAt) this.#checkMemory(parent, now)
+    this.#replaceNext(parent)
+  }
+
+  /** Samples a kid that grows toward `maxRss`. */
+  recordRss(number: KidNumber, used: number, limit: number): void {
+    if (used < highMemoryShare * limit) return
+    this.#kids.get(number)?.record('maxRss', { used, limit, initial: used }, performance.now())
+  }
+
+  /** Names the leak of a kid that is being replaced for `maxRss`, if it was sampled. */
+  explainRss(number: KidNumber): void {
+    this.#kids.get(number)?.requestProfile((profile) => {
+      if (profile !== undefined && listGrowth(profile).length > 0)
+        this.#announce('info', number, 'has reached maxRss', profile)
+    })
+  }
+
+  /** Samples one kid or all of them, for `ctl leaks`. Kids that cannot be sampled are left out. */
+  async sample(only: KidNumber | undefined, durationMs: number): Promise<KidLeaks[]> {
+    const kids = [...this.#kids.values()].filter(({ number }) => (only ?? number) === number)
+    if (kids.length === 0) return []
+    for (const kid of kids) kid.sampleUntil(performance.now() + durationMs + profileTimeoutMs)
+    await delay(durationMs, undefined, { ref: false })
+    const results: KidLeaks[] = []
+    // One at a time, because each profile pauses its kid.
+    for (const [index, kid] of kids.entries()) {
+      for (const later of kids.slice(index))
+        later.sampleUntil(performance.now() + 2 * profileTimeoutMs)
+      const profile = await new Promise<HeapProfile | undefined>((resolve) => {
+        setTimeout(resolve, profileTimeoutMs, undefined).unref()
+        if (this.#kids.has(kid.number)) kid.requestProfile(resolve)
+        else resolve(undefined)
+      })
+      results.push({
+        kid: kid.number,
+        sample: profile && {
+          seconds: Math.round(profile.durationMs / 1_000),
+          heapUsed: profile.reading.used,
+          heapLimit: profile.reading.limit,
+          growth: listGrowth(profile),
+        },
+      })
+    }
+    return results
+  }
+
+  #watch(parent: ParentView, number: KidNumber): void {
+    const { generation, upAt = 0 } = parent.state.kids.get(number) ?? {}
+    const { pid, spawnedAt = upAt } = parent.processOf(number) ?? {}
+    if (generation === undefined || pid === undefined) return
+    const { leakGuard, serves } = parent.optionsOf(generation)
+    if (leakGuard === 'off' || !usesOwnKid(serves)) return
+    const start = { number, upAt, startupMs: upAt - spawnedAt, initialBytes: anonymousBytes(pid) }
+    this.#kids.set(number, new WatchedKid(start, (command) => parent.notify(command, number)))
+  }
+
+  #checkHeap(parent: ParentView, kid: WatchedKid, reading: HeapReading): void {
+    if (!isCandidate(parent, kid) || !kid.record('heap', reading, performance.now())) return
+    if (!isHeapNearLimit(reading, situationOf(parent, kid)) || this.#spares(kid)) return
+    kid.requestProfile((profile) => {
+      if (profile === undefined || !isRealGrowth(profile.heap, reading.limit)) return
+      if (!isHeapNearLimit(profile.reading, situationOf(parent, kid))) return
+      this.#condemn(parent, kid, 'heap', profile.reading, profile)
+    })
+  }
+
+  #checkMemory(parent: ParentView, now: number): void {
+    const memory = tightestMemoryLimit()
+    const untilHighMs = memory
+      ? (highMemoryShare * memory.limit - memory.used) / maxGrowthBytesPerMs
+      : maxCheckIntervalMs
+    this.#nextMemoryCheckAt = now + Math.min(untilHighMs, maxCheckIntervalMs)
+    if (memory === undefined || untilHighMs > 0 || this.#awaitsMemory(parent, now)) return
+    // The workers of a unit count too, because each of them grows.
+    const share = memory.limit / this.#kids.size
+    const growing = [...this.#kids.values()].flatMap((kid) => {
+      const { initialBytes: initial } = kid
+      const pid = isCandidate(parent, kid) ? parent.pidOf(kid.number) : undefined
+      const bytes = pid === undefined ? undefined : anonymousBytes(pid)
+      if (bytes === undefined || initial === undefined) return []
+      if (!isFillingMemory(memory, { bytes, initial }, this.#kids.size)) return []
+      const hasRisen = kid.record('memory', { used: bytes, limit: share, initial }, now)
+      return hasRisen ? [{ kid, bytes, initial }] : []
+    })
+    const [largest] = growing.sort((a, b) => b.bytes - a.bytes)
+    if (largest === undefined) return
+    const { kid } = largest
+    if (!isMemoryNearLimit(memory, largest, situationOf(parent, kid)) || this.#spares(kid)) return
+    kid.requestProfile((profile) => {
+      if (profile !== undefined && isRealGrowth(totalGrowth(profile), 2 * share))
+        this.#condemn(parent, kid, 'memory', memory, profile)
+    })
+  }
+
+  /** Whether a replaced kid is about to free its memory. */
+  #awaitsMemory({ state }: ParentView, now: number): boolean {
+    return [...this.#kids.values()].some(({ number, verdict }) => {
+      const kid = verdict && state.kids.get(number)
+      return kid !== undefined && (!isExiting(kid) || now - kid.since < drainWaitMs)
+    })
+  }
+
+  /** Whether the backoff exempts a kid that is near a limit. */
+  #spares(kid: WatchedKid): boolean {
+    kid.wasSpared = this.#generation.backoff?.isLimited(kid.upAt, performance.now()) === false
+    return kid.wasSpared
+  }
+
+  #condemn(
+    parent: ParentView,
+    kid: WatchedKid,
+    resource: 'heap' | 'memory',
+    { used, limit }: MemoryLimit,
+    profile: HeapProfile,
+  ): void {
+    if (!isCandidate(parent, kid)) return
+    const usage = `${formatMegabytes(used)} of ${formatMegabytes(limit)}`
+    kid.verdict = { resource, reason: `leakGuard: ${resource} at ${usage}` }
+    this.#announce('warn', kid.number, `is running out of ${resource} (${usage} in use)`, profile)
+    const graceMs = this.#generation.backoff?.recordReplacement(kid.upAt, performance.now()) ?? 0
+    if (graceMs > 0) {
+      const limitName = resource === 'heap' ? '--max-old-space-size' : 'the memory limit'
+      this.#server.log.warn(
+        { kid: kid.number, graceMs },
+        `kids keep running out of ${resource} right after their start: new kids are left alone for their first ${graceMs / 1_000} s, but consider raising ${limitName}`,
+      )
+    }
+    this.#replaceNext(parent)
+  }
+
+  #announce(level: 'info' | 'warn', kid: KidNumber, what: string, profile: HeapProfile): void {
+    const growth = describeGrowth(profile)
+    this.#generation.report = { at: Date.now(), kid, growth }
+    this.#server.log[level]({ kid }, `kid ${kid} ${what}; ${growth}`)
+  }
+
+  /** Replaces one condemned kid, unless another still waits for its successor. */
+  #replaceNext(parent: ParentView): void {
+    const { kids, settings } = parent.state
+    const waiting = [...this.#kids.values()].filter(({ number, verdict }) => {
+      const kid = verdict && kids.get(number)
+      return kid !== undefined && !isExiting(kid)
+    })
+    const [next] = waiting
+    if (next?.verdict === undefined) return
+    if (waiting.some(({ number }) => kids.get(number)?.replaceReason !== '')) return
+    const { resource, reason } = next.verdict
+    const needsRoom = resource === 'memory' && !replacesInPlace(settings)
+    const memory = needsRoom ? tightestMemoryLimit() : undefined
+    const isFull = memory && memory.limit - memory.used < successorBytes(next.initialBytes ?? 0)
+    // The core may refuse. Then this is repeated every second.
+    parent.dispatch({
+      type: 'recycle',
+      kid: next.number,
+      reason,
+      urgency: isFull ? 'drain first' : 'now',
+    })
+    const isPoolFrozen = isFrozen(parent.state)
+    if (++next.recycleAttempts !== 3 || !(isFull || isPoolFrozen)) return
+    const why = isPoolFrozen
+      ? 'the pool is frozen'
+      : 'its replacement does not fit into memory, and no other kid could serve meanwhile'
+    this.#server.log.warn({ kid: next.number }, `kid ${next.number} is not replaced: ${why}`)
+  }
+}
+
+function newGeneration(number: number) {
+  return {
+    number,
+    backoff: new ReplacementBackoff() as ReplacementBackoff | undefined,
+    report: undefined as LeakReport | undefined,
+  }
+}
+
+/** Whether the kid could be replaced. With `autoRestart: 'off'`, that would run a job twice. */
+function isCandidate({ state }: ParentView, { number, verdict }: WatchedKid): boolean {
+  const kid = state.kids.get(number)
+  const isStaying = kid?.stage === 'up' && kid.replaceReason === '' && verdict === undefined
+  return isStaying && state.settings.autoRestart !== 'off'
+}
+
+function countServingKids({ state }: ParentView): number {
+  return [...state.kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid)).length
+}
+
+function situationOf(parent: ParentView, { startupMs, upAt }: WatchedKid): Situation {
+  return { kidCount: countServingKids(parent), startupMs, ageMs: performance.now() - upAt }
+}

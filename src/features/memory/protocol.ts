@@ -1,0 +1,95 @@
+/** The messages in which a kid reports on its heap, and how they are split into `heap` statuses. */
+
+/** Sent after a major collection that has left the heap high. All sizes are in bytes. */
+export interface HeapReading {
+  readonly type: 'reading'
+  /** What is alive in the old generation, and the size at which V8 aborts the process. */
+  readonly used: number
+  readonly limit: number
+  /** The size of the pages that hold it. The limit applies to these. */
+  readonly committed: number
+  /** The part of `used` that is in V8's large object space. */
+  readonly large: number
+  /** What was in use when the app had loaded. */
+  readonly initial: number
+}
+
+/** The answer to `profile`: what the kid has added since `sample`, and has not freed. */
+export interface HeapProfile {
+  readonly type: 'profile'
+  /** Taken after the collection that the profile forces. */
+  readonly reading: HeapReading
+  readonly durationMs: number
+  /** The growth of the live heap, of Buffers, and of all other memory of the process. */
+  readonly heap: number
+  readonly buffers: number
+  readonly native: number
+  /** The largest first; null if V8's sampling heap profiler could not be used. */
+  readonly sites: readonly AllocationSite[] | null
+}
+
+export interface AllocationSite {
+  readonly bytes: number
+  readonly frame: string
+}
+
+export type HeapMessage = HeapReading | HeapProfile
+
+/** From this share of its limit, a heap is high: it is reported, and sampled while it grows. */
+export const highHeapShare = 0.4
+
+export const maxSites = 3
+
+/** Three sites of two frames fit, even if all their characters are escaped. */
+const maxMessageLength = 12_000
+/** A protocol line has 64 bytes, of which `heap +` and the newline take 7. */
+const pieceLength = 57
+
+/** Returns the texts of the statuses: pieces of JSON after `+`, and the last one after `=`. */
+export function splitMessage(message: HeapMessage): string[] {
+  const json = JSON.stringify(message).replace(
+    /[^\x20-\x7e]/g,
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
+  const texts: string[] = []
+  for (let at = 0; at < json.length; at += pieceLength) {
+    const end = at + pieceLength
+    texts.push(`${end < json.length ? '+' : '='}${json.slice(at, end)}`)
+  }
+  return texts
+}
+
+/** Joins the statuses of one kid. Drops a message that is malformed or too long. */
+export class MessageJoiner {
+  #json = ''
+
+  /** Returns the message that this text completes, if any. */
+  add(text: string): HeapMessage | undefined {
+    const json = this.#json.length > maxMessageLength ? this.#json : this.#json + text.slice(1)
+    this.#json = text.startsWith('+') ? json : ''
+    if (text.startsWith('+')) return undefined
+    try {
+      const message = JSON.parse(json)
+      return isReading(message) || isProfile(message) ? message : undefined
+    } catch {
+      return undefined
+    }
+  }
+}
+
+const isSize = (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0
+
+function isReading({ type, used, limit, committed, large, initial }: HeapReading): boolean {
+  return type === 'reading' && [used, limit, committed, large, initial].every(isSize)
+}
+
+function isProfile(profile: HeapProfile): boolean {
+  const { type, reading, durationMs, heap, buffers, native, sites } = profile
+  const isSite = ({ bytes, frame }: AllocationSite) => isSize(bytes) && typeof frame === 'string'
+  return (
+    type === 'profile' &&
+    isReading(reading) &&
+    [durationMs, heap, buffers, native].every(isSize) &&
+    (sites === null || (sites.length <= maxSites && sites.every(isSite)))
+  )
+}

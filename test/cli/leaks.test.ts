@@ -1,0 +1,70 @@
+/** A leaking app under `leakGuard`: what its clients get, and what its operator is told. */
+
+import { type Test, test } from 'tap'
+import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
+import { Traffic } from '../clients/traffic.js'
+import { defaultTimeoutMs, waitUntil } from '../harness/processes.js'
+import { fixture, startServer } from '../harness/run.js'
+import { socketPath } from '../harness/test-server.js'
+import { ctlOutput } from './ctl-output.js'
+
+async function startLeaking(t: Test, args: string[]) {
+  const path = socketPath(t)
+  const app = ['--app', fixture('listening/leaks.cjs'), '--kids', '1', '--control', path]
+  const run = await startServer(t, [...app, ...args])
+  const traffic = new Traffic(run, { keepAlive: true })
+  t.teardown(() => traffic.stop())
+  const control = new ControlClient(path, defaultTimeoutMs)
+  return { run, traffic, control, ctl: (command: string) => ctlOutput(control, command) }
+}
+
+const failuresOf = ({ texts }: Traffic) => texts.filter((text) => !/^\d+$/.test(text))
+const namesLeak = String.raw`still alive: [\d.]+ MB from rememberVisit \(/.*/leaks\.cjs:4:\d+\)`
+
+test('leakGuard: a kid is replaced before its heap is full, and the leak is named', async (t) => {
+  const { run, traffic, ctl } = await startLeaking(t, ['--node-args=--max-old-space-size=64'])
+  await waitUntil(() => new Set(traffic.texts).size > 1, 'an answer of the second kid')
+  await traffic.stop()
+  t.strictSame(failuresOf(traffic), [])
+  const { msg } = await run.logged(/^kid 1 is running out of heap \(\d+ MB of 67 MB in use\)/)
+  t.match(msg, new RegExp(namesLeak))
+  t.notMatch(msg, /renderPage|secret/)
+  await run.logged(/^kid 1 leaves: leakGuard: heap at /)
+  t.match(await ctl('status'), new RegExp(`Kid 1 grew to its memory limit .*${namesLeak}`))
+})
+
+test('maxRss: growth in Buffers is reported as outside the heap', async (t) => {
+  const { run, traffic } = await startLeaking(t, ['--max-rss', '130MB', '--app-args', 'buffers'])
+  const { msg } = await run.logged(/^kid 1 has reached maxRss; /)
+  await traffic.stop()
+  t.match(msg, /still alive: [\d.]+ MB outside the heap, in Buffers/)
+  t.strictSame(failuresOf(traffic), [])
+})
+
+test('ctl leaks: samples a kid whose heap is far from its limit', async (t) => {
+  const { traffic, control, ctl } = await startLeaking(t, [])
+  for (const command of ['leaks', 'leaks 1'])
+    t.match(
+      await ctl(command),
+      /^kid 1: heap at \d+ of \d+ MB; .*:\n +[\d.]+ MB from rememberVisit /,
+    )
+  await traffic.stop()
+  await t.rejects(ctl('leaks 9'), { message: /^there is no kid 9/ })
+  await t.rejects(control.post('/leaks?seconds=x'), { message: /^seconds must be/ })
+})
+
+test("ctl leaks: leaves the app's own sampling heap profiler alone", async (t) => {
+  const flags = ['--node-args=--heap-prof', `--node-args=--heap-prof-dir=${t.testdir()}`]
+  const { traffic, ctl } = await startLeaking(t, flags)
+  t.match(await ctl('leaks'), /MB in the heap, whose profiler was not available/)
+  await traffic.stop()
+})
+
+test('leakGuard off: the kid runs out of heap, as under node', async (t) => {
+  const args = ['--leak-guard', 'off', '--node-args=--max-old-space-size=32']
+  const { run, traffic, ctl } = await startLeaking(t, args)
+  await t.rejects(ctl('leaks'), { message: /leakGuard is off$/ })
+  await run.logged(/^kid 1 ended by SIGABRT/)
+  await traffic.stop()
+  t.notSame(failuresOf(traffic), [])
+})
