@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { reasonOf, UsageError } from '../common/errors.js'
-import { areExclusive, servingNames } from '../options/contradictions.js'
+import { areExclusive, isApplicable, servingNames } from '../options/contradictions.js'
 import { reservedEnvPattern } from '../options/definitions/processes.js'
 import { MAX_DURATION_MS } from '../options/durations.js'
 import type { OptionTexts } from '../options/option-text.js'
@@ -129,8 +129,8 @@ export async function readConfiguration(
   // socket.
   givenOptions.control ??= 'on'
   // Like `node --watch`, wait for the fix if the first start fails. A change ends the pause.
-  const { watch, retryStart, autoRestart } = acceptedOptions
-  if (watch !== undefined && retryStart === undefined && autoRestart !== 'off') {
+  const { watch, retryStart } = acceptedOptions
+  if (watch !== undefined && !retryStart && isApplicable('retryStart', acceptedOptions)) {
     givenOptions.retryStart = 'on'
     givenOptions.retryDelay ??= MAX_DURATION_MS
   }

@@ -100,6 +100,18 @@ test('kids: max is one kid per core, from every source', async (t) => {
   }
 })
 
+test('--watch: turns on retryStart, unless the user has ruled that out', async (t) => {
+  for (const [args, expected] of [
+    [[], 'on'],
+    [['--retry-start=off'], 'off'],
+    [['--kids=1', '--auto-restart=off'], 'off'],
+    [['--listen=off', '--schedule=@daily'], 'off'],
+  ] as const) {
+    const flags = flagsOf(['--watch', ...args, 'app.js'], '/')
+    t.equal((await readConfiguration(flags, {}, t.testdir())).options.retryStart, expected)
+  }
+})
+
 test("the kid protocol's variables are never read as options", async (t) => {
   const names: string[] = Object.values(environmentNames)
   t.notOk(textOptionNames.some((name) => names.includes(variableName(name) ?? '')))
