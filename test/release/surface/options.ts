@@ -43,6 +43,7 @@ const specialServers: Readonly<Record<string, OptionInput>> = {
     accessLog: '-',
   },
   retrying: { ...serverKinds.tcp, retryStart: 'on' },
+  scheduled: { ...serverKinds.app, listen: 'off', schedule: '0 3 * * *' },
 }
 
 /**
@@ -52,6 +53,7 @@ const specialServers: Readonly<Record<string, OptionInput>> = {
 const sampleByPlaceholder: Readonly<Record<string, string | number | readonly string[]>> = {
   ADDRESS: '127.0.0.1:7007',
   COMMAND: 'program --flag',
+  CRON: '0 3 * * *',
   DIRECTORY: '/directory',
   // A log file must be in a directory that the user can write to.
   FILE: `/tmp/preforkd-offer-${process.pid}`,
@@ -69,6 +71,7 @@ const sampleByPlaceholder: Readonly<Record<string, string | number | readonly st
   TIME: '7ms',
   USER: 'nobody',
   WORD: ['word'],
+  ZONE: 'europe/berlin',
   trustedProxies: '10.0.0.0/8',
 }
 
