@@ -72,7 +72,7 @@ export async function serve(
   // These come second, because the supervisor's report ends the wait of `--daemon`.
   service.server.once('ready', () => reportToSupervisor('ready'))
   service.server.once('startFailed', () => reportToSupervisor('retrying'))
-  // This blocks for 30 ms, so do it while the first kid starts and no client is served yet.
+  // This is a full GC, so do it while the first kid starts and no client is served yet.
   service.server.once('spawn', () => setImmediate(shrinkHeap))
   service.server.once('ready', releaseFreeMemory)
   recordServer(service, env, stateName)
