@@ -79,12 +79,20 @@ const ambientDeclarations = `import type { PreforkerOptions } from 'preforkd'
 import type { Produce } from 'preforkd/scgi'
 declare global {
   const app: any, fastify: any, plugin: any, produce: Produce, completeHandshake: any, sendCloseFrame: any
-  const io: any
+  const io: any, Server: any, server: any, createMcpServer: any
   const kid: import('preforkd').Kid, socket: import('node:net').Socket
   function isBanned(address: string | undefined): boolean
   function readSettings(): Promise<PreforkerOptions>
 }
 `
+
+/** Packages that the samples import, and that are not installed. */
+const assumedPackages = [
+  '@modelcontextprotocol/server',
+  '@socket.io/cluster-adapter',
+  '@socket.io/redis-streams-adapter',
+  'redis',
+]
 
 t.test('package: the code samples in its docs type-check against its declarations', async (t) => {
   const folder = join(unpackedDir, 'programs')
@@ -92,7 +100,10 @@ t.test('package: the code samples in its docs type-check against its declaration
   const programFiles = [join(folder, 'assumed.d.ts')]
   writeFileSync(programFiles[0] as string, ambientDeclarations)
   programFiles.push(join(folder, 'packages.d.ts'))
-  writeFileSync(programFiles[1] as string, "declare module '@socket.io/cluster-adapter'")
+  writeFileSync(
+    programFiles[1] as string,
+    assumedPackages.map((name) => `declare module '${name}'`).join('\n'),
+  )
   for (const page of packedFiles) {
     if (!page.endsWith('.md')) continue
     const code = /```[jt]s\n(.*?)```/gs
