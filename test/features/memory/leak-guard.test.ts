@@ -130,6 +130,8 @@ for (const [title, kids, readings, intervalMs, isReplaced] of [
   ['the only kid at 85 %', 1, [45, 70, 85], 20_000, false],
   ['the only kid at 89 %', 1, [45, 70, 89], 20_000, true],
   ['a heap that would be full before a successor is up', 1, [45, 70], 200, true],
+  ['a fast leak whose next reading would be too late', 2, [45, 70], 3_000, true],
+  ['the only kid with such a leak', 1, [45, 70], 3_000, false],
   ['fast growth of a heap that is half empty', 1, [42, 55], 50, false],
 ] as const) {
   test(`leakGuard: ${title} is ${isReplaced ? 'replaced' : 'left alone'}`, async (t) => {

@@ -68,7 +68,11 @@ export function isHeapNearLimit(
   // A full Map or array gets a table of twice the size, in one allocation. That table is a small part
   // of what it holds. Where large objects are most of the heap, they are the data itself.
   const nextTable = large < used / 3 ? 2 * large : 0
-  return used + nextTable + growthUntilReplaced(used - initial, situation) >= limit
+  const growth = growthUntilReplaced(used - initial, situation)
+  if (pool === 'onlyKid') return used + nextTable + growth >= limit
+  // A pool can afford a margin. By the next reading half of the room may be gone, and on a busy
+  // machine V8 gives up before the heap is full.
+  return used + nextTable + 2 * growth >= maxCommittedShare.pool * limit
 }
 
 /**
