@@ -58,6 +58,18 @@ test('restart --update-env: it overrides a default that the configuration file s
   await run.stop(t)
 })
 
+test('reload --update-env: it names a variable that the env option overrides', async (t) => {
+  const config = { ...server, env: { FLAG: 'option' } }
+  const user = new UserSession(t, { 'handler.mjs': handler, 'preforkd.config.json': config })
+  const run = user.start('')
+  await run.ready()
+  const { stdout } = await user.run('reload --update-env', 0, { FLAG: 'secret', KEPT: 'new' })
+  t.match(stdout, /\n--update-env does not change FLAG, because the env option/)
+  t.notMatch(stdout, 'secret')
+  t.equal(await run.exchange(), 'option,new,,')
+  await run.stop(t)
+})
+
 test('restart --update-env: a server of a list keeps its variables when it is started again', async (t) => {
   const servers = ['a', 'b'].map((name) => ({ ...server, name }))
   const user = new UserSession(t, { 'handler.mjs': handler, 'preforkd.config.json': servers })

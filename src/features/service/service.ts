@@ -24,7 +24,7 @@ import { forbidDump, useBatchScheduling } from '../../system/processes/process.j
 import { updateEnvironment, type Variables } from './environment-update.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
-import { readFileVariables, ShadowedVariables } from './shadowed-variables.js'
+import { checkEnvOption, readFileVariables, ShadowedVariables } from './shadowed-variables.js'
 import { handleSignals } from './signals.js'
 import { endsByUsr2 } from './supervisor.js'
 import { ServiceNotifier } from './system/notify.js'
@@ -147,7 +147,7 @@ export class Service {
       this.#pidFile = pidFile === undefined ? undefined : await this.#takePidFile(pidFile)
       if (isStopping(server.state)) return
       // Nothing is shadowed yet, but later checks compare with this one.
-      this.#checkEnvFiles(server.options)
+      this.#checkVariables(server.options)
       await server.start()
       this.#logStartupWarnings()
       this.#notifyReady()
@@ -244,7 +244,7 @@ export class Service {
       this.#pendingUpgrade = undefined
       this.#setWarnings([
         ...(update === undefined ? describeRemovedNode() : []),
-        ...this.#checkEnvFiles(this.#server.options, update?.variables),
+        ...this.#checkVariables(this.#server.options, update?.variables),
       ])
       return this.#upgrade.run(this.files(), this.#pidFile, update)
     })
@@ -307,7 +307,8 @@ export class Service {
   async #reload(signal: AbortSignal, mode: ReloadMode): Promise<void> {
     const server = this.#server
     const before = server.options
-    const undoUpdate = updateEnvironment(this.#pendingVariables, this.#startEnv)
+    const updates = this.#pendingVariables
+    const undoUpdate = updateEnvironment(updates, this.#startEnv)
     this.#pendingVariables = {}
     try {
       const options = await this.#readOptions(server.fileTrust)
@@ -315,7 +316,10 @@ export class Service {
       if (signal.aborted) return undoUpdate()
       if (isStopping(server.state)) throw new UsageError('the server is stopping')
       // Log these first, because they may explain a failure.
-      this.#setWarnings([...(this.#source.warnings?.() ?? []), ...this.#checkEnvFiles(options)])
+      this.#setWarnings([
+        ...(this.#source.warnings?.() ?? []),
+        ...this.#checkVariables(options, updates),
+      ])
       await server.reloads.reloadNow(options, signal, mode)
       this.#applyOptions(before, server.options)
     } catch (error) {
@@ -328,11 +332,14 @@ export class Service {
     }
   }
 
-  /** Returns a warning if the environment, with `updates`, overrides an edit of an env file. */
-  #checkEnvFiles(options: Options, updates: Variables = {}): string[] {
+  /** Returns warnings if an edit of an env file, or one of `updates`, is overridden. */
+  #checkVariables(options: Options, updates: Variables = {}): string[] {
     const flagFiles = this.#source.envFiles?.() ?? []
     const fileVariables = readFileVariables(options, flagFiles, this.#server.fileTrust)
-    return this.#shadowedVariables.check(fileVariables, { ...this.#startEnv, ...updates })
+    return [
+      ...this.#shadowedVariables.check(fileVariables, { ...this.#startEnv, ...updates }),
+      ...checkEnvOption(options, updates),
+    ]
   }
 
   #setWarnings(warnings: readonly string[]): void {

@@ -1,6 +1,6 @@
 /**
- * Notices an edit to an env file that has no effect. The environment overrides the file, so an
- * exported copy of a variable, as after `set -a; . ./.env`, keeps the old value.
+ * Notices a change to a variable that has no effect. The environment overrides an env file, so an
+ * exported copy, as after `set -a; . ./.env`, keeps the old value. The `env` option overrides both.
  */
 
 import { readFileSync } from 'node:fs'
@@ -34,6 +34,17 @@ export class ShadowedVariables {
       `the env file has changed ${names.join(', ')}, but the server's environment overrides it with the old value: export the new one, and run preforkd restart --update-env`,
     ]
   }
+}
+
+/** Returns a warning, without values, if the `env` option overrides variables of an update. */
+export function checkEnvOption({ env }: Options, updates: Variables): string[] {
+  const names = Object.keys(env).filter(
+    (name) => Object.hasOwn(updates, name) && updates[name] !== env[name],
+  )
+  if (names.length === 0) return []
+  return [
+    `--update-env does not change ${names.join(', ')}, because the env option overrides the environment: edit that option, and reload`,
+  ]
 }
 
 /**

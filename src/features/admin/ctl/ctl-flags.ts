@@ -32,7 +32,7 @@ const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
   '--all': ['status'],
   '--force': ['reload', 'restart'],
   '--canary': ['reload', 'restart'],
-  '--update-env': ['restart', 'upgrade'],
+  '--update-env': ['reload', 'restart', 'upgrade'],
 }
 
 const exitCodeHelp = `Exit codes: 0 success, 1 the server could not complete the command, 2 usage error,

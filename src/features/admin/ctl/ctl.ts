@@ -34,8 +34,8 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     `--${force ? 'force' : 'canary'} is only for reload`,
   )
   throwUsageErrorIf(
-    updateEnv === true && name !== 'restart' && name !== 'upgrade',
-    '--update-env is only for restart and upgrade',
+    updateEnv === true && name !== 'reload' && name !== 'restart' && name !== 'upgrade',
+    '--update-env is only for restart, reload and upgrade',
   )
   throwUsageErrorIf(all === true && name !== 'status', '--all is only for status and list')
   throwUsageErrorIf(

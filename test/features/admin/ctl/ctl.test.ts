@@ -67,7 +67,7 @@ test('ctl: a usage error is reported without a running server', async (t) => {
     ['ctl stop --force', 'exit 2: --force is only for reload'],
     ['ctl stop --canary 1m', 'exit 2: --canary is only for reload'],
     ['ctl restart --canary soon', 'exit 2: canary '],
-    ['ctl reload --update-env', 'exit 2: --update-env is only for restart'],
+    ['ctl stop --update-env', 'exit 2: --update-env is only for restart'],
     ['ctl start', "exit 2: start requires a server's name"],
     ['ctl status --only a --name b', 'exit 2: --only and --name must not differ'],
     ['ctl status a --name b', 'exit 2: unexpected argument "a"'],
