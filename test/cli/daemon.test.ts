@@ -54,6 +54,16 @@ t.test('--daemon: the server detaches, and survives a reload and an upgrade', as
   t.match(unit, /^ExecStart=.*main\.js --kids 1 server\.js -d$/m, 'startup repeats the command')
 })
 
+t.test('startup: the configuration file wins over a side server that has stopped', async (t) => {
+  const config = JSON.stringify({ app: 'server.js' })
+  const account = new Account(t, { 'server.js': appSource, 'preforkd.config.json': config })
+  await account.output(['-d', '--no-config', '--name', 'side', ...oneKid, 'server.js'])
+  t.match(await account.output(['startup']), /^ExecStart=.*main\.js --no-config --name side /m)
+  await account.output(['stop', 'side'])
+  await account.waitUntilEmpty()
+  t.match(await account.output(['startup']), /^ExecStart=.*main\.js$/m)
+})
+
 t.test('--daemon: a failed start prints the error, and has the usual exit code', async (t) => {
   const account = new Account(t, { 'bad.js': "throw new Error('boom')", 'server.js': appSource })
   const crashed = await account.run(['-d', ...oneKid, 'bad.js'])

@@ -6,6 +6,7 @@ import { dirname, isAbsolute, resolve } from 'node:path'
 import { Command } from 'commander'
 import { isSameFile, resolveDirectories } from '../../common/directory.js'
 import { exitCodes, throwUsageErrorIf, UsageError } from '../../common/errors.js'
+import { findServers } from '../../features/admin/ctl/ctl-discovery.js'
 import { rejectValue } from '../../options/kinds.js'
 import type { Options } from '../../options/registry.js'
 import { escapeInvisible } from '../../parent/kids/sanitize.js'
@@ -63,7 +64,7 @@ directory, or else runs its configuration file.`,
     'only root can install a system unit: save the output of preforkd startup --system in /etc/systemd/system',
   )
   const user = isRoot || flags.system ? findUserName() : undefined
-  const plan = await planUnit(chooseCommand(command.args, cwd), user, flags.unit)
+  const plan = await planUnit(await chooseCommand(command.args, cwd), user, flags.unit)
   if (flags.install) process.stdout.write(describeNextSteps(plan, installUnit(plan)))
   else {
     process.stdout.write(renderUnit(plan))
@@ -87,19 +88,29 @@ function noteUnusedLink(cwd: string): void {
   )
 }
 
-function chooseCommand(args: readonly string[], cwd: string): CommandRecord {
+async function chooseCommand(args: readonly string[], cwd: string): Promise<CommandRecord> {
   const variables = pickServerVariables(process.env)
   if (args.length > 0) return { cwd, args, variables }
   const record = readCommandRecord(process.env, cwd)
   if (record !== undefined) {
     const words = ['preforkd', ...record.args].join(' ')
-    printNote(`the unit runs "${words}", as you last did in this directory`)
-    return { ...record, variables: { ...record.variables, ...variables } }
+    if (!(await isStoppedSideServer(record))) {
+      printNote(`the unit runs "${words}", as you last did in this directory`)
+      return { ...record, variables: { ...record.variables, ...variables } }
+    }
+    printNote(`the unit runs the configuration file, because "${words}" has stopped`)
   }
   if (variables.PREFORKD_CONFIG || findConfigurationFile(cwd)) return { cwd, args, variables }
   throw new UsageError(
     `${cwd} has no configuration file: name the app, as in preforkd startup server.js`,
   )
+}
+
+/** Whether the command ran a server beside those of the configuration file, which is gone again. */
+async function isStoppedSideServer({ cwd, args }: CommandRecord): Promise<boolean> {
+  if (!args.includes('--no-config') || !findConfigurationFile(cwd)) return false
+  const name = (await parseServerFlags(args, cwd)).texts.get('name')
+  return typeof name === 'string' && (await findServers({ name })).found.length === 0
 }
 
 /** Reads the configuration as the server will, so that a mistake shows now and not at boot. */
