@@ -11,6 +11,7 @@ import {
   shellMetacharacters,
   splitArgs,
 } from '../common/resolve-program.js'
+import { findConfigurationFile } from './configuration-file.js'
 import { type ExpandedCommand, isProgram } from './normalize-args.js'
 
 /** Commands that run another program. Any other word counts only if a package provides it. */
@@ -120,7 +121,11 @@ function rejectEcosystemFile(file: string, cwd: string): void {
     /\bmodule\.exports\b|\bexport default\b/.test(text) &&
     !/\b(listen|createServer|setInterval)\s*\(/.test(text)
   if (!hasScriptField || (isCode && !onlyExports)) return
-  throw new UsageError(
-    `${file} is a configuration file of pm2: convert it with preforkd migrate ${file} > preforkd.config.mjs, and then run preforkd`,
-  )
+  // The redirection would overwrite a file that may have been edited since.
+  const ownFile = findConfigurationFile(cwd)
+  const advice =
+    ownFile === undefined
+      ? `convert it with preforkd migrate ${file} > preforkd.config.mjs, and then run preforkd --daemon`
+      : `preforkd reads ${basename(ownFile)} instead, so type preforkd --daemon for all its servers, or preforkd start NAME for one`
+  throw new UsageError(`${file} is a configuration file of pm2: ${advice}`)
 }

@@ -7,12 +7,13 @@ import { spawnSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { UsageError } from '../common/errors.js'
+import { isInstalledCommand } from '../common/resolve-program.js'
 import { findClosestWord } from '../options/did-you-mean.js'
 import { flagName } from '../options/option-text.js'
 import { getOptionRow, textOptionNames } from '../options/registry.js'
 import { nodeExecutable } from '../system/processes/start-process.js'
 import { commandFlags, hasOptionalValue } from './flags.js'
-import { translatePm2Command } from './pm2-commands.js'
+import { explainControlArgs, translatePm2Command } from './pm2-commands.js'
 import { subcommands } from './subcommands.js'
 
 /** Commands from pm2 and other tools that have a clear equivalent in preforkd. */
@@ -79,11 +80,15 @@ export function normalizeArgs(
   }
   if (first === 'start' && (rest.length > 0 || !isProgram(first, cwd))) return asFlags(rest)
   const alias = Object.hasOwn(commandAliases, first) ? commandAliases[first] : undefined
-  if (alias !== undefined) return [...alias, ...rest]
+  if (alias !== undefined) {
+    const explanation = alias[0] === 'ctl' ? explainControlArgs(rest) : undefined
+    if (explanation !== undefined) throw new UsageError(explanation)
+    return [...alias, ...rest]
+  }
   if (subcommandNames.includes(first)) return [...argv]
   if (isProgram(first, cwd)) return asFlags(argv)
   if (yieldingShortcuts.includes(first)) return ['ctl', ...argv]
-  const args = asFlags(argv)
+  const args = isPm2Env(argv, cwd) ? [...argv] : asFlags(argv)
   if (args[0] !== first) return args
   const translation = translatePm2Command(argv)
   if (typeof translation === 'string') throw new UsageError(translation)
@@ -102,6 +107,12 @@ export function normalizeArgs(
     throw new UsageError(`no such file or command: ${first}, did you mean ${suggestion}?`)
   }
   return args
+}
+
+/** pm2's `env ID`, as opposed to env(1), which runs a program. */
+function isPm2Env([command, word = '', ...rest]: readonly string[], cwd: string): boolean {
+  const isName = /^[\w-]*$/.test(word) && !isProgram(word, cwd) && !isInstalledCommand(word, cwd)
+  return command === 'env' && rest.length === 0 && isName
 }
 
 /**

@@ -10,6 +10,10 @@ const save = () =>
 const startOrReload = () =>
   "type preforkd --daemon && preforkd reload, in the directory of preforkd.config.mjs, which preforkd migrate writes from pm2's file"
 
+const modules = () =>
+  'there are no modules: a daemon rotates its log, and preforkd --status PORT serves metrics'
+const stopAndStart = (name: string) => `preforkd stop ${name} && preforkd start ${name}`
+
 const equivalents = new Map<string, Equivalent>(
   Object.entries({
     describe,
@@ -34,10 +38,15 @@ const equivalents = new Map<string, Equivalent>(
     flush: (name) =>
       `a daemon rotates its log at 10 MB: to skip old lines, type preforkd logs --since 5m, or truncate the log file that preforkd describe ${name} names`,
     reloadLogs: (name) => `type preforkd ctl reopen --name ${name}`,
-    pid: () => 'type preforkd list for the pids of parents, or preforkd ctl kids for those of kids',
-    reset: (name) =>
-      `the counters begin at zero with each parent: type preforkd ctl upgrade --name ${name}`,
-    update: (name) => `type preforkd ctl upgrade --name ${name}, for each server`,
+    pid: (name) =>
+      `type preforkd list for the pids of parents, or preforkd ctl kids --name ${name} for those of kids`,
+    env: (name) =>
+      `no values are shown, because they may be secret: see env in the configuration, or read /proc/PID/environ for a pid from preforkd ctl kids --name ${name}`,
+    install: modules,
+    uninstall: modules,
+    reset: (name) => `counters begin at zero only with a new start: type ${stopAndStart(name)}`,
+    update: (name) =>
+      `type preforkd ctl upgrade --name ${name} for a single server; stop a list of servers, and start it again`,
     sendSignal: () => 'type preforkd ctl signal KID SIGNAL; preforkd ctl kids lists the kids',
     ping: () => 'there is no central daemon: type preforkd list',
     unstartup: () =>
@@ -55,8 +64,29 @@ export function translatePm2Command([command = '', ...args]: readonly string[]):
   | undefined {
   const equivalent = equivalents.get(command)
   if (typeof equivalent !== 'function') return equivalent && [...equivalent, ...args]
-  const [name = 'NAME', value] = args
+  const [word = 'NAME', value] = args
+  // pm2 also takes an id.
+  const name = /^\d+$/.test(word) ? 'NAME' : word
   return `${command} is a command of pm2: ${equivalent(name, value)}`
+}
+
+/** How the equivalent differs from what a user of pm2 expects. */
+export function describeDifference(command: string | undefined): string | undefined {
+  return equivalents.get(command ?? '') === stop
+    ? `${command} runs stop: a server of a configuration file stays there until you remove it`
+    : undefined
+}
+
+/** Explains an argument of pm2's `restart`, `reload` or `stop` that means nothing here. */
+export function explainControlArgs(args: readonly string[]): string | undefined {
+  const file = args.find((arg) => /^ecosystem\b.*\.([cm]?js|json|ya?ml)$/.test(arg))
+  if (args.includes('--env')) {
+    return `unknown option --env: set env in preforkd.config.mjs, as preforkd migrate --env NAME ${file ?? 'FILE'} prints it, and type preforkd reload`
+  }
+  return (
+    file &&
+    `preforkd does not read ${file}: edit preforkd.config.mjs instead, and give this command the name of a server, or all`
+  )
 }
 
 /** What to use instead of a flag of `pm2 start` or `pm2 logs`. */

@@ -4,7 +4,7 @@ import { UsageError } from '../common/errors.js'
 import { findConfigurationFile } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
 import { isProgram, normalizeArgs } from './normalize-args.js'
-import { findMisplacedFlags } from './pm2-commands.js'
+import { describeDifference, findMisplacedFlags } from './pm2-commands.js'
 import type { CommandRecord } from './state/command-record.js'
 import { TypedCommand } from './typed-command.js'
 
@@ -38,6 +38,8 @@ export async function resolveArgs(argv: readonly string[], cwd: string): Promise
     command = program && new TypedCommand(words, cwd, program, callerEnv)
     return program
   })
+  const note = args[0] === 'ctl' ? describeDifference(argv[0]) : undefined
+  if (note !== undefined) process.stderr.write(`preforkd: ${note}\n`)
   return { args, command }
 }
 

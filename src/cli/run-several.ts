@@ -31,8 +31,11 @@ export async function runMultipleServers(
   )
   const flag = [...flags.texts.keys()].find((name) => name !== 'app' || first === undefined)
   if (flag !== undefined) {
+    const app = first === undefined ? flags.texts.get('app') : undefined
+    const ownServer =
+      app === undefined ? '' : `put --no-config first to run ${app} beside them, or `
     throw new UsageError(
-      `${flagName(flag)} applies to one server, but ${file} defines several: choose one with --only, ${servers.join(' or ')}`,
+      `${flagName(flag)} applies to one server, but ${file} defines several: ${ownServer}choose one with --only, ${servers.join(' or ')}`,
     )
   }
   if (flags.action === 'serve') {

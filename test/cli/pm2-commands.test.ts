@@ -28,6 +28,12 @@ test('pm2 commands and flags: the others say in one line what to type', async (t
     ['resurrect', 'preforkd start NAME'],
     ['scale api 4', 'set kids: 4 in the configuration and type preforkd reload api'],
     ['scale api -2', 'preforkd ctl resize -1 --name api'],
+    ['env 0', 'preforkd ctl kids --name NAME'],
+    ['pid api', 'preforkd ctl kids --name api'],
+    ['reset api', 'preforkd stop api && preforkd start api'],
+    ['install pm2-logrotate', 'a daemon rotates its log'],
+    ['reload ecosystem.config.js --update-env', 'edit preforkd.config.mjs'],
+    ['restart ecosystem.config.js --env production', 'preforkd migrate --env NAME ecosystem'],
     ['flush api', 'preforkd describe api'],
     ['startOrReload ecosystem.config.js', 'preforkd --daemon && preforkd reload'],
     ['start --max-memory-restart 1G server.js', 'use --max-rss'],
@@ -50,6 +56,18 @@ test('pm2 commands: start npm with flags before -- gets the command line to type
   await t.rejects(resolveArgs('start npm --name api -- run start'.split(' '), directory), {
     message: /: type preforkd --daemon --name api npm run start$/,
   })
+})
+
+test('pm2 commands: start of an ecosystem file never advises to overwrite a configuration', async (t) => {
+  const pm2Files = { 'ecosystem.config.js': "module.exports = { apps: [{ script: 'a.js' }] }" }
+  const directory = t.testdir({
+    fresh: pm2Files,
+    migrated: { ...pm2Files, 'preforkd.config.mjs': 'export default {}' },
+  })
+  const start = (folder: string) =>
+    resolveArgs(['start', 'ecosystem.config.js'], `${directory}/${folder}`)
+  await t.rejects(start('fresh'), { message: /> preforkd.config.mjs, .* preforkd --daemon$/ })
+  await t.rejects(start('migrated'), { message: /^[^>]*reads preforkd.config.mjs instead[^>]*$/ })
 })
 
 test('describeMisplacedFlags: names the flags of a process manager before any --', async (t) => {

@@ -78,6 +78,7 @@ export async function runLogs(argv: readonly string[], cwd: string): Promise<num
   }
   await printOldEntries([...logs.values()], sources, request)
   if (request.follow) await followLogs(logs, findSources, request)
+  else if (isatty(1)) printNote('add -f to follow the log')
   return ctlExitCodes.done
 }
 

@@ -70,7 +70,7 @@ export function supervisorConflict({
   readProcess,
 }: LaunchContext): string | undefined {
   if (env[supervisedVariable] !== undefined) {
-    return 'the process that manages several servers would assume that this one has exited; reload with HUP'
+    return 'the process that manages several servers would assume that this one has exited; use preforkd reload, or stop the server and start it again'
   }
   // systemd follows the new parent, but only if it is notified.
   if (env.NOTIFY_SOCKET) return undefined

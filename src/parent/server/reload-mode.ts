@@ -53,7 +53,10 @@ export function resolveCanaryCheck(options: Options, mode: ReloadMode, state: St
   }
   const durationMs = mode.canary === undefined ? options.canary : requestedCanary
   if (durationMs !== undefined) return { durationMs }
-  if (options.schedule !== undefined) return { whyNot: 'a scheduled job uses it at its next run' }
+  if (options.schedule !== undefined) {
+    const command = `preforkd start ${options.name || 'NAME'}`
+    return { whyNot: `a scheduled job uses it at its next run, and ${command} runs it now` }
+  }
   if (options.reloadCheck === 'off') return { whyNot: 'reloadCheck is off' }
   return hasClients(options) ? { durationMs: 0 } : { whyNot: 'listen is off' }
 }
