@@ -18,9 +18,6 @@ import { PendingTimers } from './timers.js'
 /** The process counts as computing if its threads are busy for this share of the time. */
 const minBusyShare = 0.2
 
-/** On a busy machine this is often V8's compiler or collector. A later poll shows if it computes. */
-const runnableThread: Pending = { description: 'a runnable thread', count: 1, isUncertain: true }
-
 /** Matches libuv requests for file I/O, DNS lookups and connects. */
 const libuvRequestPattern = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
 
@@ -39,6 +36,7 @@ export class PendingWork implements AppWork {
   readonly #requests = new OutboundRequests()
   /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
   #subscriptionConnections: ReadonlySet<string> = new Set()
+  #wasBusy = false
 
   /** Call it before the program runs. */
   constructor(kid: KidProcess, ports: ReadonlySet<number>) {
@@ -69,6 +67,9 @@ export class PendingWork implements AppWork {
     const startedAt = performance.now()
     // Measure only the pause, because polling uses CPU time itself.
     const { busyShare, hasRunnableThread } = await measureCpuUse(pause)
+    // One busy pause may be V8's compiler or collector, and so may a thread that waits for a CPU.
+    const [wasBusy, isBusy] = [this.#wasBusy, busyShare > minBusyShare]
+    this.#wasBusy = isBusy
     const requestCount = process
       .getActiveResourcesInfo()
       .filter((kind) => libuvRequestPattern.test(kind)).length
@@ -83,8 +84,8 @@ export class PendingWork implements AppWork {
     ].filter(({ count }) => count > 0)
     // Other work uses some CPU time too, so the threads are named only if nothing else explains it.
     if (pending.some(({ isTooLate }) => !isTooLate)) return pending
-    if (busyShare > minBusyShare) pending.push({ description: 'a computation', count: 1 })
-    else if (hasRunnableThread) pending.push(runnableThread)
+    if (isBusy || hasRunnableThread)
+      pending.push({ description: 'a computation', count: 1, isUncertain: !(isBusy && wasBusy) })
     return pending
   }
 
