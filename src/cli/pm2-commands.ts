@@ -12,7 +12,6 @@ const startOrReload = () =>
 
 const modules = () =>
   'there are no modules: a daemon rotates its log, and preforkd --status PORT serves metrics'
-const stopAndStart = (name: string) => `preforkd stop ${name} && preforkd start ${name}`
 
 const equivalents = new Map<string, Equivalent>(
   Object.entries({
@@ -44,10 +43,12 @@ const equivalents = new Map<string, Equivalent>(
       `no values are shown, because they may be secret: see env in the configuration, or read /proc/PID/environ for a pid from preforkd ctl kids --name ${name}`,
     install: modules,
     uninstall: modules,
-    reset: (name) => `counters begin at zero only with a new start: type ${stopAndStart(name)}`,
+    reset: () =>
+      'counters cannot be reset: they begin at zero when a single server, or a whole list, is started again',
     update: (name) =>
       `type preforkd ctl upgrade --name ${name} for a single server; stop a list of servers, and start it again`,
-    sendSignal: () => 'type preforkd ctl signal KID SIGNAL; preforkd ctl kids lists the kids',
+    sendSignal: (signal, name = 'NAME') =>
+      `type preforkd ctl signal KID ${signal.replace(/^SIG/, '')} --name ${name}, with a kid's number from preforkd ctl kids --name ${name}`,
     ping: () => 'there is no central daemon: type preforkd list',
     unstartup: () =>
       'type systemctl disable --now preforkd-NAME, with --user unless root has installed the unit',
