@@ -391,7 +391,6 @@ export class Loop {
     }
     if (isForQueue && acceptedFds.length > 0) this.overload.expect(acceptedFds.length)
     this.dispatch({ type: 'accepted', order, tried: maxCount, count: acceptedFds.length, code })
-    this.reports.expectsRequest = acceptedFds.length > 0
     for (const fd of acceptedFds) {
       const isGone = this.#skipsGone && world.isClientGone(fd, this.#halfCloseIsGone)
       const shouldSkip = this.overload.onAccepted(fd, listener as KidListener, isGone)

@@ -31,11 +31,6 @@ export interface StatusSource {
 export class StatusWriter {
   /** Whether to report at the end of this event loop turn. */
   isUrgent = false
-  /**
-   * Set by an accept. The request has usually arrived, and reading it in the next turn undoes the
-   * parking of its connection. So the timer waits for that turn: even a cleared one wakes the kid.
-   */
-  expectsRequest = false
   readonly #world: World
   readonly #fd: number
   readonly #loop: StatusSource
@@ -80,10 +75,7 @@ export class StatusWriter {
 
   readonly #onTurnEnd = (): void => {
     this.#isScheduled = false
-    const { expectsRequest } = this
-    this.expectsRequest = false
     if (this.isUrgent) this.#loop.dispatch({ type: 'report' })
-    else if (expectsRequest) this.scheduleReport('later')
     else if (hasUnreportedChanges(this.#loop.scheduler)) {
       this.#batchTimer ??= this.#world.setTimeout(() => {
         this.#batchTimer = undefined

@@ -87,18 +87,3 @@ t.test('StatusWriter: a write replaces pending reports, and later ones still go 
     t.strictSame(reportTimes, expected, steps.join(', '))
   }
 })
-
-t.test('StatusWriter: after an accept, the timer is set one turn later', async (t) => {
-  for (const [hasChanges, expected] of [
-    [true, [2]],
-    [false, []],
-  ] as const) {
-    const { world, writer, reportTimes } = createWriter({ hasChanges })
-    writer.expectsRequest = true
-    writer.scheduleReport('later')
-    world.endTurn()
-    t.equal(world.timers.size, 0)
-    world.advance(10)
-    t.strictSame(reportTimes, expected)
-  }
-})
