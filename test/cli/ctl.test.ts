@@ -151,7 +151,9 @@ test("list: finds this user's server in the default socket directory", async (t)
 test('ctl: a slow server is reported as slow, and its namesake is not selected instead', async (t) => {
   const name = `slow-${process.pid}`
   const flags = [...withoutKids, '--name', name]
-  const [slow, other] = [new CliRun(t, flags, { env }), new CliRun(t, flags, { env })]
+  const slow = new CliRun(t, flags, { env })
+  // With the same flags, it would find that it runs already.
+  const other = new CliRun(t, [...flags, '--stop-timeout', '20s'], { env })
   await Promise.all([slow.ready(), other.ready()])
   const selectionError = (selector: ServerSelector) =>
     chooseServer(selector, 500).catch(({ message }) => message)
