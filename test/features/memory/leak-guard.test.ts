@@ -122,16 +122,16 @@ function setUp(
 }
 
 for (const [title, kids, readings, intervalMs, isReplaced] of [
-  ['a heap that grows past 80 %', 2, [45, 70, 81], 20_000, true],
-  ['a heap that grows in small steps', 2, [77, 78, 79, 80, 81, 82], 20_000, true],
-  ['a heap that levels off below 80 %', 2, [45, 70, 78, 79, 78, 79], 20_000, false],
+  ['a heap that grows past 70 %', 2, [45, 62, 71], 20_000, true],
+  ['a heap that grows in small steps', 2, [67, 68, 69, 70, 71, 72], 20_000, true],
+  ['a heap that levels off below 70 %', 2, [45, 62, 68, 69, 68, 69], 20_000, false],
   ['a large heap that stays level', 2, [90, 91, 89, 91, 90], 20_000, false],
   ['a leak after a spike', 2, [95, 50, 70, 82], 20_000, true],
   ['the only kid at 85 %', 1, [45, 70, 85], 20_000, false],
   ['the only kid at 89 %', 1, [45, 70, 89], 20_000, true],
   ['a heap that would be full before a successor is up', 1, [45, 70], 200, true],
-  ['a fast leak whose next reading would be too late', 2, [45, 70], 3_000, true],
-  ['the only kid with such a leak', 1, [45, 70], 3_000, false],
+  ['a fast leak whose next reading would be too late', 2, [45, 69], 2_500, true],
+  ['the only kid with such a leak', 1, [45, 69], 2_500, false],
   ['fast growth of a heap that is half empty', 1, [42, 55], 50, false],
 ] as const) {
   test(`leakGuard: ${title} is ${isReplaced ? 'replaced' : 'left alone'}`, async (t) => {
@@ -146,7 +146,7 @@ test('isHeapNearLimit: counts fragmentation, and the next table of a Map', async
   const isNear = (used: number, committed: number, large = 0) =>
     isHeapNearLimit({ type: 'reading', used, committed, large, limit: 100, initial: 10 }, situation)
   t.strictSame([isNear(68, 85), isNear(68, 91), isNear(40, 91)], [false, true, false])
-  t.strictSame([isNear(70, 70, 5), isNear(70, 70, 15), isNear(70, 70, 60)], [false, true, false])
+  t.strictSame([isNear(68, 68, 5), isNear(68, 68, 15), isNear(68, 68, 60)], [false, true, false])
 })
 
 test('leakGuard: growth that a forced collection frees is no leak', async (t) => {

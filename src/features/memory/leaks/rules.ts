@@ -9,10 +9,10 @@ const minRiseShare = 0.02
 const spikeShare = 0.1
 
 /**
- * The shares at which a kid is replaced. V8 starts the next major collection halfway to the limit at
- * the latest, so the first reading above 80 % is below 90 %. The only kid may hold the app's state.
+ * The shares at which a kid is replaced. From 80 % on, V8 aborts if collections take most of the
+ * time, so a pool stays clear of that. The only kid may hold the app's state.
  */
-const maxHeapShare = { pool: 0.8, onlyKid: 0.88 }
+const maxHeapShare = { pool: 0.7, onlyKid: 0.88 }
 /** A fragmented heap fills its pages sooner: one of 96 kB arrays crashed with 80 % alive. */
 const maxCommittedShare = { pool: 0.9, onlyKid: 0.95 }
 const maxMemoryShare = { pool: 0.9, onlyKid: 0.95 }
