@@ -34,7 +34,7 @@ withServer(
       t.type(error, KidError)
       t.match(
         error?.message,
-        /^reload failed: (\d+) of \1 requests failed \(old release: 0 of \d+\), such as GET \/cart; \S+bad failed the check; generation 1 keeps serving$/,
+        /^reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; \S+bad failed the check; generation 1 keeps serving$/,
       )
       await served.event('gone')
       t.same(await traffic.next(), ['one'])

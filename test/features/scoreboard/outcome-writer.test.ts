@@ -89,7 +89,8 @@ test('OutcomeWriter: an HTTP/2 request fails if the app destroys it, not if the 
     else socket.destroy()
     t.equal(await outcome, expected, action)
     session.destroy()
-    await once(server.close(), 'close')
+    server.close()
+    await once(server, 'close')
   }
 })
 
