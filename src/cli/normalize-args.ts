@@ -111,8 +111,8 @@ export function normalizeArgs(
 
 /** pm2's `env ID`, as opposed to env(1), which runs a program. */
 function isPm2Env([command, word = '', ...rest]: readonly string[], cwd: string): boolean {
-  const isName = /^[\w-]*$/.test(word) && !isProgram(word, cwd) && !isInstalledCommand(word, cwd)
-  return command === 'env' && rest.length === 0 && isName
+  if (command !== 'env' || rest.length > 0) return false
+  return /^[\w-]*$/.test(word) && !isProgram(word, cwd) && !isInstalledCommand(word, cwd)
 }
 
 /**
