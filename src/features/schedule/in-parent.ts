@@ -9,7 +9,7 @@ import type { KidExit } from '../../parent/kids/kid-process.js'
 import type { Handover, ParentFeature } from '../../parent/loop/features.js'
 import type { RunResult, ServerFigures, StatusSource } from '../../parent/reporting/figures.js'
 import { guard } from '../../parent/reporting/guard.js'
-import { describeExit } from '../../parent/reporting/log-lines.js'
+import { describeExit, formatSeconds } from '../../parent/reporting/log-lines.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { advance, type Position, planFrom, type Timetable } from './timetable.js'
 
@@ -88,7 +88,7 @@ export class Schedule implements ParentFeature, StatusSource {
     this.#run = undefined
     this.#lastRun = { startedAt, durationMs, outcome, code, signal }
     const fields = { kid, code, signal, durationMs }
-    const duration = `after ${(durationMs / 1_000).toFixed(1)} s`
+    const duration = `after ${formatSeconds(durationMs)}`
     if (outcome === 'ok') log.info(fields, `run finished ${duration}`)
     else if (outcome === 'interrupted') log.warn(fields, `run was interrupted ${duration}`)
     else log.error(fields, `run failed ${duration}: it ended ${describeExit(end)}`)
