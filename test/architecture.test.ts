@@ -46,12 +46,12 @@ const layersByPart: Readonly<Record<string, readonly string[]>> = {
  */
 const featureDependencies: readonly { feature: string; of: string; why: string }[] = [
   {
-    feature: 'http scgi programs tls blocking',
+    feature: 'http scgi apps tls blocking',
     of: 'handlers',
     why: 'they use its sockets',
   },
   {
-    feature: 'programs access-log scoreboard sticky',
+    feature: 'apps access-log scoreboard sticky',
     of: 'http',
     why: 'they serve or record its requests',
   },
@@ -59,7 +59,7 @@ const featureDependencies: readonly { feature: string; of: string; why: string }
   { feature: 'access-log', of: 'logs', why: 'both write log files' },
   { feature: 'memory', of: 'stacks', why: 'it names a leak by the same choice of frames' },
   { feature: 'logs', of: 'metrics', why: 'it summarizes the waiting times of an overload' },
-  { feature: 'programs metrics', of: 'messages', why: 'they send messages to kids' },
+  { feature: 'apps metrics', of: 'messages', why: 'they send messages to kids' },
 ]
 
 /**
@@ -333,11 +333,11 @@ const hiddenWiring: readonly [sentence: string, pattern: RegExp, where: RegExp][
     /^import '(?!.*\/unbundled\.js)/m,
     /^(features|cli)\//,
   ],
-  // The `Server` that programs' kids patch is that of node:net.
+  // The `Server` that an app's kids patch is that of node:net.
   [
     'patches a prototype of ours',
     /(set|Propert(y|ies))\((Server|KidHandle)\.prototype/,
-    /^(?!features\/programs\/kid\/)/,
+    /^(?!features\/apps\/kid\/)/,
   ],
   [
     "imports the parent's raw state instead of its view",
@@ -409,7 +409,7 @@ t.test(
     // measures itself. 0 stands for a kid's own group. The group of a unit outlives its first
     // process.
     const exemptPattern =
-      /^(tools\/herd\/|(parent\/kids\/process-tree|features\/handlers\/command\/program|features\/programs\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
+      /^(tools\/herd\/|(parent\/kids\/process-tree|features\/handlers\/command\/program|features\/apps\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
     for (const [path, text] of readSource()) {
       if (exemptPattern.test(path)) continue
       t.notMatch(

@@ -4,10 +4,10 @@ import { createHash } from 'node:crypto'
 import { relative } from 'node:path'
 import { isSameFile } from '../common/directory.js'
 import { PreforkdError } from '../common/errors.js'
-import type { FoundServer } from '../features/admin/ctl/ctl-discovery.js'
 import type { OptionName } from '../options/registry.js'
 import type { StartIdentity } from '../parent/server/server-view.js'
 import type { Configuration } from './configuration.js'
+import type { FoundServer } from './ctl/discovery.js'
 
 /** A blocked server must not delay every start for long. */
 const statusTimeoutMs = 3_000
@@ -36,7 +36,7 @@ export async function describeRunningCopy(
   name: string,
   start: StartIdentity,
 ): Promise<string | undefined> {
-  const { findServers, isOwn } = await import('../features/admin/ctl/ctl-discovery.js')
+  const { findServers, isOwn } = await import('./ctl/discovery.js')
   const { found } = await findServers({ name }, statusTimeoutMs)
   for (const server of found.filter(isOwn)) {
     const { pid, phase, failing } = server.report

@@ -70,8 +70,8 @@ async function resolveStart(
   if (request === undefined) return undefined
   const { name, isFlag, ctlFlags } = request
   const [{ findLists, isOwn }, { isForeignList, isInWorkingDirectory }] = await Promise.all([
-    import('../features/admin/ctl/ctl-discovery.js'),
-    import('../features/admin/ctl/ctl-targets.js'),
+    import('./ctl/discovery.js'),
+    import('./ctl/targets.js'),
   ])
   const isFile = !isFlag && isProgram(name, cwd)
   const isMeant = (await findLists()).some((list) => {
@@ -104,14 +104,14 @@ async function resolveStart(
 }
 
 async function isRunning(name: string): Promise<boolean> {
-  const { findServers } = await import('../features/admin/ctl/ctl-discovery.js')
+  const { findServers } = await import('./ctl/discovery.js')
   return (await findServers({ name })).found.length > 0
 }
 
 /** Whether this user has a scheduled job of that name, and not in another project. */
 async function isScheduledJob(name: string, cwd: string): Promise<boolean> {
   const [{ findServers, isOwn }, { findProject, isOtherProject }] = await Promise.all([
-    import('../features/admin/ctl/ctl-discovery.js'),
+    import('./ctl/discovery.js'),
     import('../features/admin/project.js'),
   ])
   const project = findProject(cwd)

@@ -1,13 +1,13 @@
 /** The subcommands of `preforkd`. */
 
 import type { Subcommand } from '../common/subcommand.js'
-import { adminSubcommand } from '../features/admin/ctl/ctl-flags.js'
 import { conformCommand } from '../tools/conform/flags.js'
 import { herdCommand } from '../tools/herd/flags.js'
 import { createViewCommands } from '../tools/herd/view-flags.js'
 import { migrateCommand } from '../tools/migrate/flags.js'
 import { simulateCommand } from '../tools/simulate/flags.js'
 import { readConfiguration } from './configuration.js'
+import { adminSubcommand } from './ctl/flags.js'
 
 /** The tools are a bundle of their own, which only their commands load. */
 const loadTools = () => import('../tools/all.js')

@@ -9,7 +9,7 @@ import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags } from '../../src/cli/flags.js'
 import { applyPortVariable } from '../../src/cli/run-server.js'
 import type { ServerFlags } from '../../src/cli/server-flags.js'
-import { checkProgramFile } from '../../src/features/programs/program-file.js'
+import { checkProgramFile } from '../../src/features/apps/program-file.js'
 import { CliRun, fixture } from '../harness/run.js'
 
 const serverFlags = (argv: readonly string[]) => parseFlags(argv) as ServerFlags

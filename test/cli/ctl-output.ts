@@ -1,7 +1,7 @@
 /** Runs `preforkd ctl` commands inside the test process. */
 
-import type { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
-import { runCtlCommand } from '../../src/features/admin/ctl/ctl-commands.js'
+import type { ControlClient } from '../../src/cli/ctl/client.js'
+import { runCtlCommand } from '../../src/cli/ctl/commands.js'
 
 /** Runs a command and returns its output. `line` is the command's name and arguments. */
 export async function ctlOutput(

@@ -6,12 +6,8 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
-import {
-  chooseServer,
-  findServers,
-  type ServerSelector,
-} from '../../src/features/admin/ctl/ctl-discovery.js'
+import { ControlClient } from '../../src/cli/ctl/client.js'
+import { chooseServer, findServers, type ServerSelector } from '../../src/cli/ctl/discovery.js'
 import { ask, Subscription } from '../features/admin/admin-client.js'
 import { defaultTimeoutMs, isAlive, waitUntil, withTimeout } from '../harness/processes.js'
 import { CliRun, fixture, runForStdout, startServer } from '../harness/run.js'

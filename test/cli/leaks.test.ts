@@ -1,7 +1,7 @@
 /** A leaking app under `leakGuard`: what its clients get, and what its operator is told. */
 
 import { type Test, test } from 'tap'
-import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
+import { ControlClient } from '../../src/cli/ctl/client.js'
 import { Traffic } from '../clients/traffic.js'
 import { defaultTimeoutMs, waitUntil } from '../harness/processes.js'
 import { fixture, startServer } from '../harness/run.js'

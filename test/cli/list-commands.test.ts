@@ -1,7 +1,7 @@
 /** The daily commands for a list of servers: names, start, reload, and a second start. */
 
 import { test } from 'tap'
-import { extractServerName } from '../../src/features/admin/ctl/ctl-usage.js'
+import { extractServerName } from '../../src/cli/ctl/usage.js'
 import { CliRun } from '../harness/run.js'
 import { UserSession } from './user-session.js'
 

@@ -3,7 +3,7 @@
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
-import { ControlClient } from '../../src/features/admin/ctl/ctl-client.js'
+import { ControlClient } from '../../src/cli/ctl/client.js'
 import type { ServerReport } from '../../src/features/admin/report/report.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { defaultTimeoutMs } from '../harness/processes.js'

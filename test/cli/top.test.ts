@@ -1,17 +1,17 @@
 /** The screen of `preforkd top`: what each key does, and that it fits every terminal size. */
 
 import t from 'tap'
-import { formatAge, formatBytes, formatTable } from '../../src/features/admin/ctl/ctl-format.js'
-import { kidText } from '../../src/features/admin/ctl/ctl-reports.js'
-import { sparkline } from '../../src/features/admin/ctl/top-header.js'
-import { renderScreen, type ScreenData } from '../../src/features/admin/ctl/top-screen.js'
+import { formatAge, formatBytes, formatTable } from '../../src/cli/ctl/format.js'
+import { kidText } from '../../src/cli/ctl/reports.js'
+import { sparkline } from '../../src/cli/ctl/top-header.js'
+import { renderScreen, type ScreenData } from '../../src/cli/ctl/top-screen.js'
 import {
   handleKey,
   initialView,
   type KeyResult,
   sortKids,
   type ViewState,
-} from '../../src/features/admin/ctl/top-view.js'
+} from '../../src/cli/ctl/top-view.js'
 import type { KidReport } from '../../src/features/admin/report/report.js'
 import { FakeServer } from '../features/admin/fake/reports.js'
 import { kidReport, now, serverReport } from '../features/admin/fixed-reports.js'

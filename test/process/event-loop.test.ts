@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { serverText } from '../../src/features/admin/ctl/ctl-reports.js'
+import { serverText } from '../../src/cli/ctl/reports.js'
 import type { EventLoopReport } from '../../src/parent/reporting/figures.js'
 import { sendRequest } from '../clients/http.js'
 import { ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'

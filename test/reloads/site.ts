@@ -3,7 +3,7 @@
 import { copyFileSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ControlClient, RefusedError } from '../../src/features/admin/ctl/ctl-client.js'
+import { ControlClient, RefusedError } from '../../src/cli/ctl/client.js'
 import type { ReloadReport } from '../../src/parent/server/reloads.js'
 import { portOf } from '../clients/tcp.js'
 import { freePort } from '../harness/addresses.js'

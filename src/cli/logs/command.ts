@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
-import { ctlExitCodes, NoServerError } from '../../features/admin/ctl/ctl-client.js'
 import { findProjectOrDirectory } from '../../features/admin/project.js'
 import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { ctlExitCodes, NoServerError } from '../ctl/client.js'
 import { createJournalCommand } from '../state/log-destination.js'
 import { readServerRecords } from '../state/server-record.js'
 import { nameDirectory } from '../state/state-directory.js'

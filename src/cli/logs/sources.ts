@@ -1,13 +1,13 @@
 /** Chooses the logs that `preforkd logs` shows, among those of running and of earlier servers. */
 
 import { resolveDirectories } from '../../common/directory.js'
-import { parseAnswer } from '../../features/admin/ctl/ctl-answers.js'
-import { chooseServer, findServers } from '../../features/admin/ctl/ctl-discovery.js'
 import {
   findProjectOrDirectory,
   isOtherProject,
   type Project,
 } from '../../features/admin/project.js'
+import { parseAnswer } from '../ctl/answers.js'
+import { chooseServer, findServers } from '../ctl/discovery.js'
 import { findLogDestination } from '../state/log-destination.js'
 import type { ServerRecord } from '../state/server-record.js'
 

@@ -6,16 +6,10 @@
 import { dirname } from 'node:path'
 import { isSameFile } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
-import {
-  type FoundServer,
-  findLists,
-  findServers,
-  isOwn,
-  supervisorPid,
-} from '../../features/admin/ctl/ctl-discovery.js'
 import { phaseByState } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import { isStartedByPreforkd } from '../../features/service/supervised.js'
+import { type FoundServer, findLists, findServers, isOwn, supervisorPid } from '../ctl/discovery.js'
 import type { ServerFlags } from '../server-flags.js'
 import type { ListSource } from './server-list.js'
 

@@ -166,7 +166,7 @@ export interface ListenerWatcher {
   watchListener(number: ListenerNumber, listener: Listener): void
 }
 
-/** Implemented in features/programs. */
+/** Implemented in features/apps. */
 export interface ProgramSupport {
   /** Returns a launcher if a node:cluster primary spawns this kid instead of the parent. */
   launcherFor(kid: KidSpec): Launcher | undefined

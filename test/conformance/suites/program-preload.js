@@ -10,7 +10,7 @@
 
 import { Server } from 'node:net'
 import { isMainThread } from 'node:worker_threads'
-import { App } from '../../../.tap/src/features/programs/kid/serve.js'
+import { App } from '../../../.tap/src/features/apps/kid/serve.js'
 import { binding } from '../../../.tap/src/system/binding.js'
 import { accept, close } from '../../../.tap/src/system/descriptors.js'
 import { Watch } from '../../../.tap/src/system/watch.js'

@@ -1,7 +1,7 @@
 /** The one verdict that `status`, `list`, `top` and the status page show. */
 
 import { test } from 'tap'
-import { serversText, serverText } from '../../../src/features/admin/ctl/ctl-reports.js'
+import { serversText, serverText } from '../../../src/cli/ctl/reports.js'
 import { assessHealth } from '../../../src/features/admin/report/health.js'
 import { kidReport, now, serverReport } from './fixed-reports.js'
 

@@ -3,16 +3,13 @@
  * of this interface; the names on the left label the lines in frozen.txt.
  */
 
-import type { EventReport, StackReport } from '../../../src/features/admin/ctl/ctl-reports.js'
+import type { EventReport, StackReport } from '../../../src/cli/ctl/reports.js'
 import type { KidDetails, ServerReport } from '../../../src/features/admin/report/report.js'
+import type { ListenerReply, ListenerRequest } from '../../../src/features/apps/listen-requests.js'
 import type { createVersion1Slot } from '../../../src/features/http/legacy-slot.js'
 import type { HttpService } from '../../../src/features/http/server/http-service.js'
 import type { StoreQuestion } from '../../../src/features/messages/protocol.js'
 import type { ReportedMetric } from '../../../src/features/metrics/protocol.js'
-import type {
-  ListenerReply,
-  ListenerRequest,
-} from '../../../src/features/programs/listen-requests.js'
 import type { Slot } from '../../../src/kid/runtime/contract.js'
 import type { Command } from '../../../src/protocol/commands.js'
 import type { KidSettings } from '../../../src/protocol/kid-settings.js'

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
-import { recordingHeader } from '../../../features/admin/ctl/ctl-record.js'
+import { recordingHeader } from '../../../protocol/load-recording.js'
 import { seededRandom } from '../../herd/statistics/random.js'
 import type { HandlerPhase } from '../client.js'
 import { exponential } from './distributions.js'

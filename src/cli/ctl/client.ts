@@ -1,0 +1,248 @@
+/**
+ * The HTTP client for a running server's control socket, used by `preforkd ctl`, `top` and `list`.
+ */
+
+import { once } from 'node:events'
+import { type IncomingMessage, request } from 'node:http'
+import { connect, type Socket } from 'node:net'
+import { PreforkdError, reasonOf, UsageError } from '../../common/errors.js'
+import type { SocketKind } from '../../features/admin/socket-path.js'
+import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { connectToUnixSocket } from '../../system/sockets/connect-unix.js'
+import { isValidAnswer, parseAnswer } from './answers.js'
+import type { EventReport } from './reports.js'
+
+/** Exit codes of `preforkd ctl`. LSB init scripts also use 3 for a service that is not running. */
+export const ctlExitCodes = { done: 0, refused: 1, usage: 2, noServer: 3 } as const
+
+/** No server is running at the socket, or it does not respond. */
+export class NoServerError extends PreforkdError {
+  readonly exitCode = ctlExitCodes.noServer
+}
+
+/** The server is running but does not respond: its machine is busy, or the parent is blocked. */
+export class SlowServerError extends NoServerError {}
+
+/** The server rejected the request. The message comes from the server. */
+export class RefusedError extends PreforkdError {
+  readonly exitCode = ctlExitCodes.refused
+}
+
+/**
+ * How long a server may take to respond. On a busy machine, or after a pause, it needs a few
+ * seconds.
+ */
+const defaultTimeoutMs = 10_000
+
+/** The status of a server with 1,000 kids has about 0.5 MB. */
+const maxAnswerLength = 16_000_000
+const maxErrorLength = 100_000
+
+/** How many characters of answers may still be read. Several requests may share one. */
+export interface ReadBudget {
+  remaining: number
+}
+
+export const newReadBudget = (): ReadBudget => ({ remaining: maxAnswerLength })
+
+/** What discovery expects at a socket. */
+interface ExpectedPeer {
+  readonly kind: SocketKind
+  /** The owner of the socket's directory. */
+  readonly uid?: number
+}
+
+/** A client for one server's control socket. It returns only answers that it has checked. */
+export class ControlClient {
+  readonly path: string
+  /** If set, the client is read-only: every POST throws this error instead. */
+  readOnlyError: PreforkdError | undefined
+  readonly #timeoutMs: number
+  readonly #peer: ExpectedPeer
+
+  /** `timeoutMs` is how long the server may take to respond. */
+  constructor(path: string, timeoutMs = defaultTimeoutMs, peer: ExpectedPeer = { kind: 'server' }) {
+    this.#peer = peer
+    this.path = path
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Sends a GET and parses the JSON response. @throws NoServerError, RefusedError */
+  async get<Body>(resource: string, budget?: ReadBudget): Promise<Body> {
+    const signal = AbortSignal.timeout(this.#timeoutMs)
+    return (await this.#readJson(
+      await this.#request('GET', resource, signal),
+      resource,
+      budget,
+    )) as Body
+  }
+
+  /** Sends a POST. With `isLongRunning` there is no timeout. @throws NoServerError, RefusedError */
+  async post<Body extends object>(resource: string, isLongRunning = false): Promise<Body> {
+    // Detect an unresponsive server before waiting without a timeout.
+    if (isLongRunning) await this.get('/status')
+    const signal = isLongRunning ? undefined : AbortSignal.timeout(this.#timeoutMs)
+    return (await this.postAndWait(resource, signal)) as Body
+  }
+
+  /** Sends a POST without a timeout. `signal` aborts the wait, not the operation. */
+  async postAndWait(resource: string, signal?: AbortSignal, body?: object): Promise<object> {
+    return this.#readJson(await this.#request('POST', resource, signal, body), resource)
+  }
+
+  /**
+   * Has the server open an endpoint, and calls `use` with its address. The server closes the
+   * endpoint when this client disconnects. @throws NoServerError, RefusedError
+   */
+  async withEndpoint(resource: string, use: (address: string) => Promise<void>): Promise<void> {
+    const response = await this.#request('POST', resource)
+    response.on('error', () => {})
+    try {
+      const [line] = (await once(response.setEncoding('utf8'), 'data')) as [string]
+      await use((this.#parse(line, resource) as { address: string }).address)
+    } finally {
+      response.destroy()
+    }
+  }
+
+  /**
+   * Calls `onEvent` for each server-sent event. Resolves when the server exits or `signal` aborts.
+   */
+  async events(query: string, onEvent: (event: EventReport) => void, signal?: AbortSignal) {
+    const response = await this.#request('GET', `/events${query}`, signal)
+    let bufferedText = ''
+    try {
+      for await (const chunk of response.setEncoding('utf8')) {
+        const messages = (bufferedText + chunk).split('\n\n')
+        bufferedText = messages.pop() ?? ''
+        if (bufferedText.length > maxAnswerLength) throw this.#invalidAnswerError()
+        for (const message of messages) {
+          const data = /^data: (.*)$/m.exec(message)?.[1]
+          if (data !== undefined) onEvent(this.#parse(data, '/events') as EventReport)
+        }
+      }
+    } catch (error) {
+      // A killed server resets the connection.
+      const { code, name } = error as NodeJS.ErrnoException
+      if (code !== 'ECONNRESET' && name !== 'AbortError') throw error
+    }
+  }
+
+  async #readJson(response: IncomingMessage, resource: string, budget?: ReadBudget) {
+    return this.#parse(await this.#readText(response, budget), resource)
+  }
+
+  async #readText(response: IncomingMessage, budget = newReadBudget()): Promise<string> {
+    let text = ''
+    try {
+      for await (const chunk of response.setEncoding('utf8')) {
+        budget.remaining -= chunk.length
+        if (budget.remaining < 0) break
+        text += chunk
+      }
+    } catch (error) {
+      throw this.#toClientError(error as Error)
+    }
+    if (budget.remaining < 0) throw this.#invalidAnswerError()
+    return text
+  }
+
+  #parse(json: string, resource: string): object {
+    const answer = parseAnswer(json)
+    if (answer === undefined)
+      throw new NoServerError(`${this.path} is not a preforkd control socket`)
+    if (!isValidAnswer(answer, resource, this.#peer.kind)) throw this.#invalidAnswerError()
+    return answer as object
+  }
+
+  #invalidAnswerError(): RefusedError {
+    return new RefusedError(`the server at ${this.path} sent an invalid answer`)
+  }
+
+  /**
+   * Only root can reach the sockets of other users, so only root checks who listens. A request body
+   * is always the caller's environment. @throws NoServerError, RefusedError, UsageError
+   */
+  #connect(hasBody: boolean): Socket {
+    if (process.geteuid?.() !== 0) return connect(this.path)
+    let connection: ReturnType<typeof connectToUnixSocket>
+    try {
+      connection = connectToUnixSocket(this.path)
+    } catch (error) {
+      throw this.#toClientError(error as Error)
+    }
+    const { socket, uid } = connection
+    const isExpected = uid === (this.#peer.uid ?? uid)
+    if (isExpected && (uid === 0 || !hasBody)) return socket
+    socket.destroy()
+    if (!isExpected) throw otherUserError(this.path)
+    throw new RefusedError(
+      `the server at ${this.path} belongs to user ${uid}, and root does not send its environment to another user: run the command as that user`,
+    )
+  }
+
+  /** Sends a request and resolves when the response headers arrive. */
+  async #request(
+    method: string,
+    path: string,
+    signal?: AbortSignal,
+    payload?: object,
+  ): Promise<IncomingMessage> {
+    if (method === 'POST' && this.readOnlyError !== undefined) throw this.readOnlyError
+    const socket = this.#connect(payload !== undefined)
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request({
+        createConnection: () => socket,
+        method,
+        path,
+        headers: { connection: 'close' },
+        ...(signal && { signal }),
+      })
+        .once('response', resolve)
+        .on('error', (error) => reject(this.#toClientError(error)))
+        // After a 101 response, there would be neither a response nor an error.
+        .once('close', () => reject(this.#invalidAnswerError()))
+        .end(payload && JSON.stringify(payload))
+    })
+    if (response.statusCode === 200) return response
+    const refusal = parseErrorResponse(
+      await this.#readText(response, { remaining: maxErrorLength }),
+    )
+    // Routes are only ever added, so an unknown route means an older server and no version number
+    // is needed.
+    if (refusal.message !== `there is no ${path.split('?', 1)}`) throw refusal
+    throw new RefusedError(
+      `the server at ${this.path} runs a different preforkd version, which does not support this command`,
+    )
+  }
+
+  #toClientError(error: NodeJS.ErrnoException): Error {
+    const { path } = this
+    const seconds = this.#timeoutMs / 1_000
+    if (error.name === 'AbortError') {
+      return new SlowServerError(`the server at ${path} did not respond within ${seconds} s`)
+    }
+    const knownError = errorsByErrno[error.code ?? '']?.(path)
+    return (
+      knownError ?? new NoServerError(`the server at ${path} did not respond: ${reasonOf(error)}`)
+    )
+  }
+}
+
+const otherUserError = (path: string) => new UsageError(`${path} belongs to another user`)
+
+/** The error to throw for each connect errno. */
+const errorsByErrno: Readonly<Record<string, (path: string) => PreforkdError>> = {
+  ENOENT: (path) => new NoServerError(`no server is listening on the control socket ${path}`),
+  ECONNREFUSED: (path) => new NoServerError(`the server that created ${path} is no longer running`),
+  EACCES: otherUserError,
+  EPERM: otherUserError,
+  ENOTSOCK: (path) => new UsageError(`${path} is not a socket`),
+  EAGAIN: (path) => new SlowServerError(`too many clients are waiting at ${path}`),
+}
+
+function parseErrorResponse(body: string): RefusedError {
+  const { error } = (parseAnswer(body) ?? {}) as { error?: unknown }
+  if (typeof error === 'string') return new RefusedError(error)
+  return new RefusedError(`the server rejected the request: ${escapeInvisible(body.slice(0, 200))}`)
+}

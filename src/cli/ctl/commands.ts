@@ -1,0 +1,303 @@
+/**
+ * Implements the commands of `preforkd ctl`, for both the command line and the interactive prompt.
+ */
+
+import { UsageError } from '../../common/errors.js'
+import type { DrainReport } from '../../features/admin/report/drain-cuts.js'
+import type { OptionReport, ServerReport } from '../../features/admin/report/report.js'
+import { parseListenAddress } from '../../options/listen-address.js'
+import type { RollbackResult } from '../../parent/server/reloads.js'
+import { startProcess } from '../../system/processes/start-process.js'
+import { type ControlClient, RefusedError } from './client.js'
+import { cutsText } from './cuts.js'
+import { formatTable } from './format.js'
+import { saveHeap, saveProfile } from './inspect.js'
+import { leaksText } from './leaks.js'
+import { saveLoad } from './record.js'
+import { runReload } from './reload.js'
+import {
+  type EventReport,
+  eventText,
+  kidColumns,
+  kidText,
+  listenersText,
+  optionsText,
+  requestsText,
+  serverText,
+  stackText,
+} from './reports.js'
+import { runUpgrade } from './upgrade.js'
+import { type CommandName, commandUsages } from './usage.js'
+
+/** The inputs of one ctl command. */
+export interface CommandContext {
+  readonly control: ControlClient
+  /** The arguments after the command name. */
+  readonly args: readonly string[]
+  /** Whether to print the server's response as JSON. */
+  readonly json: boolean
+  /** Whether `status` prints only its summary. */
+  readonly isBrief?: boolean
+  /** The raw value of --seconds, for `profile`, `record` and `leaks`. */
+  readonly seconds?: string
+  /** The flags of `reload`. */
+  readonly force?: boolean | undefined
+  readonly canary?: string | undefined
+  /** The caller's environment, for `--update-env`. */
+  readonly env?: NodeJS.ProcessEnv | undefined
+  /** Aborts a command that runs indefinitely, such as `events`. */
+  readonly signal?: AbortSignal
+  write(text: string): void
+}
+
+/** A route. In a string, `N` is replaced by the first argument, a kid's number. */
+type Route = string | ((context: CommandContext) => string)
+
+function resolveRoute(context: CommandContext, path: Route): string {
+  if (typeof path !== 'string') return path(context)
+  return path.includes('N') ? path.replace('N', parseKidNumber(context)) : path
+}
+
+/** Creates a command that GETs a route and prints it as JSON or formatted by `format`. */
+function getCommand<Body>(path: Route, format: (body: Body) => string) {
+  return async (context: CommandContext) => {
+    const body = await context.control.get<Body>(resolveRoute(context, path))
+    context.write(context.json ? `${JSON.stringify(body)}\n` : format(body))
+  }
+}
+
+/**
+ * Creates a command that POSTs to a route and prints a fixed message or one made from the response.
+ */
+function postCommand<Body extends object>(
+  path: Route,
+  message: string | ((body: Body) => string),
+  isLongRunning = false,
+) {
+  return async (context: CommandContext) => {
+    const body = await context.control.post<Body>(resolveRoute(context, path), isLongRunning)
+    const text = typeof message === 'string' ? `${message}\n` : message(body)
+    context.write(context.json ? `${JSON.stringify(body)}\n` : text)
+  }
+}
+
+function parseKidNumber({ args }: CommandContext): string {
+  const [number = ''] = args
+  if (/^\d{1,15}$/.test(number)) return number
+  throw new UsageError(`expected a kid number, not ${JSON.stringify(number)}`)
+}
+
+function parseSeconds(
+  defaultSeconds: string,
+  { seconds = defaultSeconds }: CommandContext,
+): number {
+  const value = Number(seconds)
+  if (value > 0 && value <= 600) return value
+  throw new UsageError(`--seconds must be a number from 1 to 600, not ${JSON.stringify(seconds)}`)
+}
+
+const encodedArg = ({ args }: CommandContext, index = 0) => encodeURIComponent(args[index] ?? '')
+
+const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) => Promise<void>>> = {
+  status: (context) =>
+    getCommand<ServerReport>('/status', (report) => serverText(report, context.isBrief))(context),
+  kids: getCommand<ServerReport['kids']>('/kids', (kids) =>
+    formatTable(kidColumns(Date.now(), kids), kids),
+  ),
+  kid: getCommand('/kids/N', kidText),
+  requests: getCommand('/requests', requestsText),
+  stack: postCommand('/kids/N/stack', stackText),
+  profile: (context) =>
+    saveProfile(
+      context.control,
+      parseKidNumber(context),
+      parseSeconds('5', context),
+      context.write,
+    ),
+  record: (context) => saveLoad(context.control, parseSeconds('60', context), context.write),
+  heap: (context) => saveHeap(context.control, parseKidNumber(context), context.write),
+  leaks: postCommand(
+    (context) => {
+      const kid = context.args.length === 0 ? '' : `/kids/${parseKidNumber(context)}`
+      return `${kid}/leaks?seconds=${parseSeconds('10', context)}`
+    },
+    leaksText,
+    true,
+  ),
+  listeners: getCommand('/listeners', listenersText),
+  options: getCommand('/options', optionsText),
+  open: async ({ control, json, write }) => {
+    const options = await control.get<OptionReport[]>('/options')
+    const url = pageUrl(options.find(({ name }) => name === 'status')?.value ?? 'off')
+    write(json ? `${JSON.stringify({ url })}\n` : `${url}\n`)
+    await openInBrowser(url)
+  },
+  events: ({ control, args, json, signal, write }) => {
+    // after=0 replays the retained events first.
+    const kindsQuery = args.length === 0 ? '' : `&kind=${args.map(encodeURIComponent).join(',')}`
+    const onEvent = (event: EventReport) =>
+      write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
+    return control.events(`?after=0${kindsQuery}`, onEvent, signal)
+  },
+  start: runStart,
+  reload: runReload,
+  restart: runReload,
+  promote: postCommand('/promote', 'promoted', true),
+  rollback: postCommand<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
+  stop: postCommand<Partial<DrainReport>>(
+    (context) => `/stop${hasKeywordArg(context, 'now') ? '?graceful=no' : ''}`,
+    ({ cuts }) => `stopped\n${cutsText(cuts)}`,
+    true,
+  ),
+  upgrade: runUpgrade,
+  resize: postCommand((context) => `/resize?by=${encodedArg(context)}`, 'resized'),
+  recycle: postCommand('/kids/N/recycle', 'it will exit once its replacement is up'),
+  kill: postCommand('/kids/N/kill', 'killed'),
+  signal: postCommand(
+    (context) => `/kids/${parseKidNumber(context)}/signal?name=${encodedArg(context, 1)}`,
+    'sent',
+  ),
+  shed: postCommand((context) => `/shed?listener=${encodedArg(context) || '0'}`, 'shed'),
+  park: postCommand('/park', 'parked'),
+  resume: postCommand('/resume', 'resumed', true),
+  reopen: postCommand('/reopen', 'reopened'),
+  'log-level': postCommand((context) => `/log-level?level=${encodedArg(context)}`, 'changed'),
+}
+
+/** A server with a control socket is running. For the others, see ctl-lists.ts. */
+async function runStart(context: CommandContext): Promise<void> {
+  const { schedule } = await context.control.get<ServerReport>('/status')
+  if (schedule !== undefined && schedule.runningSince === undefined) {
+    return postCommand('/run', 'run started; preforkd list shows its result')(context)
+  }
+  context.write(context.json ? '{"ok":true}\n' : 'already running\n')
+}
+
+function hasKeywordArg({ args }: CommandContext, allowedKeyword: string): boolean {
+  const [arg] = args
+  if (arg === undefined || arg === allowedKeyword) return arg === allowedKeyword
+  throw new UsageError(`the only allowed argument is ${allowedKeyword}, not ${JSON.stringify(arg)}`)
+}
+
+/** Runs a command. @throws UsageError, NoServerError, RefusedError */
+export async function runCtlCommand(name: string, context: CommandContext): Promise<void> {
+  checkCommand(name, context.args)
+  const subscription = new AbortController()
+  if (startingCommands.has(name)) printSlowStarts(context.control, subscription.signal)
+  try {
+    await runNamingServer(name, context)
+  } finally {
+    subscription.abort()
+  }
+}
+
+/** These wait until new kids are up. */
+const startingCommands: ReadonlySet<CommandName> = new Set([
+  'reload',
+  'restart',
+  'rollback',
+  'upgrade',
+  'resume',
+])
+
+/** Prints what the server is waiting for if that takes long, until `signal` aborts. */
+export function printSlowStarts(control: ControlClient, signal: AbortSignal): void {
+  const print = ({ message }: EventReport) => process.stderr.write(`preforkd: ${message}\n`)
+  // Older servers do not have this event, and the command itself reports a server that is gone.
+  control.events('?kind=slowStart', print, signal).catch(() => {})
+}
+
+async function runNamingServer(name: CommandName, context: CommandContext): Promise<void> {
+  if (context.json || readOnlyCommands.has(name)) return commandHandlers[name](context)
+  // Describe the server first, because the command may stop it.
+  let suffix = ` (${await describeServer(context.control, name)})`
+  if (name === 'restart' && context.env === undefined) suffix += keptEnvironmentNote
+  const writeWithSuffix = (text: string): void => {
+    // The evidence of a reload comes after the server's name.
+    context.write(text.replace(/(?<=^reloaded)|$/m, () => suffix))
+    suffix = ''
+  }
+  await commandHandlers[name]({ ...context, write: writeWithSuffix })
+}
+
+/** Users of pm2 and systemd expect `restart` to pick up new variables. */
+const keptEnvironmentNote = ', and kept the old environment: add --update-env to change it'
+
+/** All other commands append the server that they changed to their first output line. */
+const readOnlyCommands: ReadonlySet<CommandName> = new Set([
+  'status',
+  'kids',
+  'kid',
+  'requests',
+  'stack',
+  'profile',
+  'heap',
+  'leaks',
+  'record',
+  'listeners',
+  'options',
+  'open',
+  'events',
+])
+
+async function describeServer(control: ControlClient, command: CommandName): Promise<string> {
+  try {
+    const { name, url, pid } = await control.get<ServerReport>('/status')
+    const process = `${command === 'upgrade' ? 'old pid' : 'pid'} ${pid}`
+    return name || url ? `server ${name || url}, ${process}` : `server with ${process}`
+  } catch (error) {
+    // A server that cannot report its status may still accept the command.
+    if (error instanceof RefusedError) return `server at ${control.path}`
+    throw error
+  }
+}
+
+/** Throws UsageError for an unknown command or too many arguments. */
+export function checkCommand(name: string, args: readonly string[]): asserts name is CommandName {
+  if (!Object.hasOwn(commandUsages, name)) {
+    throw new UsageError(`ctl has no command ${JSON.stringify(name)}: see preforkd ctl --help`)
+  }
+  const argSpec: string = commandUsages[name as CommandName][0]
+  if (argSpec.includes('...')) return
+  const extraArg = args[argSpec.split(' ').filter(Boolean).length]
+  if (extraArg === undefined) return
+  throw new UsageError(
+    `unexpected argument ${JSON.stringify(extraArg)}: ctl ${name} takes ${argSpec || 'no arguments'}`,
+  )
+}
+
+/*
+ * `preforkd ctl open`: finds a server's status page and opens it in a browser, if one is available.
+ */
+
+/**
+ * Derives the page's URL from the `status` option. @throws RefusedError if a browser cannot reach
+ * that address
+ */
+export function pageUrl(status: string): string {
+  if (status === 'off') {
+    throw new RefusedError(
+      'this server has no status page: start it with --status 9000, for example',
+    )
+  }
+  type HostAndPort = { readonly host?: string; readonly port?: number }
+  const { host = '0.0.0.0', port = 0 } = parseListenAddress(status, 'status') as HostAndPort
+  if (port === 0) {
+    throw new RefusedError(
+      `a browser cannot open ${status}: start the server with a TCP port, such as --status 9000`,
+    )
+  }
+  if (host === '0.0.0.0' || host === '::') return `http://127.0.0.1:${port}/`
+  return `http://${host.includes(':') ? `[${host}]` : host}:${port}/`
+}
+
+/** Opens the URL in the default browser. Does nothing without a display or a browser. */
+export async function openInBrowser(url: string): Promise<void> {
+  const { platform, env } = process
+  const hasDisplay = platform === 'darwin' || env.DISPLAY || env.WAYLAND_DISPLAY
+  if (!hasDisplay) return
+  const program = platform === 'darwin' ? 'open' : 'xdg-open'
+  const browser = startProcess(program, [url], { stdio: 'ignore', detached: true })
+  browser.unref()
+  await new Promise((resolve) => browser.once('spawn', resolve).once('error', resolve))
+}

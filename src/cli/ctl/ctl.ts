@@ -1,0 +1,145 @@
+/**
+ * `preforkd ctl` and `preforkd list`: send one command to a running server, or run the interactive
+ * prompt.
+ */
+
+import { createInterface } from 'node:readline/promises'
+import { PreforkdError, reasonOf, throwUsageErrorIf } from '../../common/errors.js'
+import { phaseByState } from '../../features/admin/list-report.js'
+import { validateReloadMode } from '../../parent/server/reload-mode.js'
+import { type ControlClient, ctlExitCodes, NoServerError } from './client.js'
+import { checkCommand, runCtlCommand } from './commands.js'
+import { chooseServer, findLists, findServers } from './discovery.js'
+import { runOnGroups, runOnTargets } from './lists.js'
+import { countRestarts, serversText } from './reports.js'
+import { chooseAllTargets, chooseTargets } from './targets.js'
+import { type AdminInvocation, commandList, commandUsages, listCommands } from './usage.js'
+
+const write = (text: string) => void process.stdout.write(text)
+
+/**
+ * Runs one command, or the prompt. Resolves to the exit code. @throws UsageError, NoServerError,
+ * RefusedError
+ */
+export async function runCtl(invocation: AdminInvocation): Promise<number> {
+  const { args, json = false, seconds, force, canary, updateEnv, all, ...selector } = invocation
+  // The reader has closed the pipe, as `head` does.
+  process.stdout.once('error', () => process.exit(ctlExitCodes.done))
+  const [name, ...rest] = args
+  // Report an invalid command first, whether or not a server is running.
+  if (name !== undefined) checkCommand(name, rest)
+  const hasMode = force !== undefined || canary !== undefined
+  throwUsageErrorIf(
+    hasMode && name !== 'reload' && name !== 'restart',
+    `--${force ? 'force' : 'canary'} is only for reload`,
+  )
+  throwUsageErrorIf(
+    updateEnv === true && name !== 'reload' && name !== 'restart' && name !== 'upgrade',
+    '--update-env is only for restart, reload and upgrade',
+  )
+  throwUsageErrorIf(all === true && name !== 'status', '--all is only for status and list')
+  throwUsageErrorIf(
+    name === 'start' && selector.name === undefined,
+    "start requires a server's name",
+  )
+  validateReloadMode({ force, canary })
+  if (name === undefined) return runPrompt(await chooseServer(selector), json)
+  const env = updateEnv ? { ...process.env } : undefined
+  const isBrief = process.stdout.isTTY === true && !all
+  const context = {
+    args: rest,
+    json,
+    isBrief,
+    force,
+    canary,
+    env,
+    write,
+    ...(seconds && { seconds }),
+  }
+  if (listCommands.includes(name) && selector.control === undefined) {
+    const meansAll = selector.name === 'all' && selector.pid === undefined && name !== 'start'
+    const groups = meansAll ? await chooseAllTargets() : undefined
+    if (groups !== undefined) return runOnGroups(groups, name, context)
+    return runOnTargets(await chooseTargets(selector, name), name, context)
+  }
+  await runCtlCommand(name, { ...context, control: await chooseServer(selector) })
+  return ctlExitCodes.done
+}
+
+/**
+ * Lists the running servers and reports those that do not respond. Resolves to 3 if none responds.
+ */
+export async function runList({ json = false, all = false }: AdminInvocation): Promise<number> {
+  const [{ found, silent }, lists] = await Promise.all([findServers(), findLists()])
+  const reports = found.map(({ report }) => report)
+  const allMembers = lists.flatMap(({ report }) => report.servers)
+  const members = allMembers.filter(({ pid }) => all || pid !== undefined)
+  const stopped = members.filter(({ pid }) => pid === undefined)
+  for (const { error } of silent) process.stderr.write(`preforkd: ${reasonOf(error)}\n`)
+  if (json) {
+    const entries = [
+      ...reports.map((report) => ({ ...report, restarts: countRestarts(report, members) })),
+      ...stopped.map(({ name, state, restarts }) => ({
+        name,
+        pid: null,
+        phase: phaseByState[state],
+        kids: [],
+        restarts,
+      })),
+    ]
+    write(`${JSON.stringify(entries)}\n`)
+  } else if (reports.length + stopped.length > 0) write(serversText(reports, members))
+  else if (silent.length === 0) throw new NoServerError('no servers are running for this user')
+  const hidden = allMembers.filter((member) => !json && !members.includes(member))
+  if (hidden.length > 0) {
+    const names = hidden.map(({ name, state }) => `${name} (${phaseByState[state]})`).join(', ')
+    process.stderr.write(`preforkd: not running: ${names}; preforkd start NAME starts one\n`)
+  }
+  return found.length === 0 ? ctlExitCodes.noServer : ctlExitCodes.done
+}
+
+/** Reads commands until EOF or `quit`. Ctrl-C aborts only the running command. */
+async function runPrompt(control: ControlClient, json: boolean): Promise<number> {
+  const names = [...Object.keys(commandUsages), 'help', 'quit']
+  const lines = createInterface({
+    input: process.stdin,
+    output: process.stdout,
+    prompt: 'preforkd> ',
+    historySize: 200,
+    removeHistoryDuplicates: true,
+    completer: (line: string): [string[], string] => {
+      const matchingNames = names.filter((name) => name.startsWith(line))
+      return [matchingNames.length > 0 ? matchingNames : names, line]
+    },
+  })
+  let runningCommand: AbortController | undefined
+  lines.on('SIGINT', () => {
+    if (runningCommand === undefined) lines.close()
+    else runningCommand.abort()
+  })
+  lines.prompt()
+  for await (const line of lines) {
+    const [name = '', ...args] = line.trim().split(/\s+/)
+    if (name === 'quit' || name === 'exit') break
+    runningCommand = new AbortController()
+    if (name === 'help') write(commandList())
+    else if (name !== '') {
+      await runCtlCommand(name, {
+        control,
+        args,
+        json,
+        write,
+        signal: runningCommand.signal,
+      }).catch(printError)
+    }
+    runningCommand = undefined
+    lines.prompt()
+  }
+  lines.close()
+  return ctlExitCodes.done
+}
+
+function printError(error: unknown): void {
+  if (!(error instanceof PreforkdError)) throw error
+  write(`${reasonOf(error)}\n`)
+}

@@ -1,0 +1,64 @@
+/** Warnings after a reload or an upgrade that has succeeded, but may surprise the user. */
+
+import { resolveDirectories, workingDirectory } from '../../common/directory.js'
+import { PreforkdError } from '../../common/errors.js'
+import {
+  findProjectOrDirectory,
+  isOtherProject,
+  type Project,
+} from '../../features/admin/project.js'
+import type { ServerReport } from '../../features/admin/report/report.js'
+import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import type { ControlClient } from './client.js'
+
+/** Call this after a successful reload. */
+export async function warnAboutOtherRelease(control: ControlClient): Promise<void> {
+  const directory = workingDirectory()
+  if (directory === undefined) return
+  const report = await fetchStatusIfPossible(control)
+  const warning = report && describeOtherRelease(findProjectOrDirectory(directory), report)
+  if (warning) printWarning(warning)
+}
+
+/** Call this after a successful upgrade: earlier releases sized the pool of such a program. */
+export async function warnIfProgramForks(control: ControlClient): Promise<void> {
+  if (!(await fetchStatusIfPossible(control))?.programForks) return
+  printWarning(
+    'the program forks with node:cluster, so it decides the number of its workers: kids, maxKids and resize have no effect, unless you set clusterPrimary to off',
+  )
+}
+
+function fetchStatusIfPossible(control: ControlClient): Promise<ServerReport | undefined> {
+  return control.get<ServerReport>('/status').catch((error: unknown) => {
+    if (!(error instanceof PreforkdError)) throw error
+    return undefined
+  })
+}
+
+/** Returns undefined unless `own` is a release of the server's project that it does not run. */
+export function describeOtherRelease(
+  own: Project,
+  { release, projects = [] }: Pick<ServerReport, 'release' | 'projects'>,
+): string | undefined {
+  if (release === undefined || projects.length === 0 || isOtherProject(own, projects)) return
+  const { current, previous = current } = release
+  // The reload has deployed another directory. A shell may well still be in the old one.
+  if (previous !== current) return
+  const contains = (outer: string, inner: string) => `${inner}/`.startsWith(`${outer}/`)
+  const isServed =
+    contains(own.realPath, current) ||
+    contains(current, own.realPath) ||
+    projects.some(({ path }) => contains(own.realPath, resolveDirectories(path)))
+  if (isServed) return
+  const link = projects.find(({ path, realPath }) => path !== realPath)?.path
+  const remedy =
+    link === undefined
+      ? 'start the server through a symlink such as current, which a reload then follows'
+      : `point ${link} to it, and reload again`
+  return `the server still runs ${current}; to deploy ${own.realPath}, where you are, ${remedy}`
+}
+
+/** On stderr, so that it also shows with `--json`. */
+export function printWarning(warning: string): void {
+  process.stderr.write(`preforkd: ${escapeInvisible(warning)}\n`)
+}

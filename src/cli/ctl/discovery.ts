@@ -1,0 +1,265 @@
+/** Discovers running servers and selects the target of `preforkd ctl`, `top` and `list`. */
+
+import { workingDirectory } from '../../common/directory.js'
+import { type PreforkdError, UsageError } from '../../common/errors.js'
+import type { ListReport } from '../../features/admin/list-report.js'
+import { findProject, isOtherProject } from '../../features/admin/project.js'
+import type { ServerReport } from '../../features/admin/report/report.js'
+import {
+  controlSocketPath,
+  listSocketPids,
+  ownUid,
+  type SocketDirectory,
+  type SocketKind,
+  searchedSocketDirectories,
+} from '../../features/admin/socket-path.js'
+import { processTitlePrefix } from '../../protocol/kid-settings.js'
+import { readOrEmpty } from '../../system/processes/proc.js'
+import {
+  ControlClient,
+  NoServerError,
+  newReadBudget,
+  type ReadBudget,
+  RefusedError,
+  SlowServerError,
+} from './client.js'
+import { crashesOnConnect, findCrashProneOwner } from './removed-release.js'
+import type { AdminInvocation } from './usage.js'
+
+/** A running process that responded with its status. */
+interface FoundProcess<Report> {
+  readonly control: ControlClient
+  /** Where its socket was found. */
+  readonly directory: SocketDirectory
+  readonly report: Report
+}
+
+export type FoundServer = FoundProcess<ServerReport>
+/** The supervisor of a list. Those of older releases have no socket, and are not found. */
+export type FoundList = FoundProcess<ListReport>
+
+/** A running server whose status could not be read. */
+export interface UnresponsiveServer {
+  readonly pid: number
+  readonly directory: SocketDirectory
+  readonly error: PreforkdError
+}
+
+export interface SearchResult {
+  readonly found: readonly FoundServer[]
+  readonly silent: readonly UnresponsiveServer[]
+}
+
+/** The flags that select a server. */
+export type ServerSelector = Pick<AdminInvocation, 'pid' | 'name' | 'control'>
+
+/**
+ * Finds the servers that this user may see, optionally filtered by pid or name. `timeoutMs` is how
+ * long each may take to respond.
+ */
+export async function findServers(
+  { pid, name }: ServerSelector = {},
+  timeoutMs?: number,
+): Promise<SearchResult> {
+  const answers = await Promise.all(
+    findSockets('server')
+      .filter((sockets) => pid === undefined || `${sockets.pid}` === pid)
+      .filter((sockets) => name === undefined || mayHaveName(sockets.pid, name))
+      .map((sockets) => fetchStatus(sockets, timeoutMs)),
+  )
+  const foundServers = answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
+  return {
+    found: foundServers
+      .filter(({ report }) => name === undefined || report.name === name)
+      .sort((a, b) => a.report.startedAt - b.report.startedAt),
+    silent: answers.flatMap((answer) => (answer && 'error' in answer ? [answer] : [])),
+  }
+}
+
+/** Finds the supervisors that respond, or only the one with this pid. */
+export async function findLists(pid?: number): Promise<FoundList[]> {
+  const answers = await Promise.all(
+    findSockets('list')
+      .filter((sockets) => pid === undefined || sockets.pid === pid)
+      .map((sockets) => fetchStatus<ListReport>(sockets)),
+  )
+  return answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
+}
+
+/** The sockets of one process, preferred ones first. Some may be stale. */
+interface ProcessSockets {
+  readonly kind: SocketKind
+  readonly pid: number
+  /** Shared within another user's directory, so that many sockets cannot exhaust our memory. */
+  readonly budget: ReadBudget | undefined
+  readonly sockets: { readonly path: string; readonly directory: SocketDirectory }[]
+}
+
+function findSockets(kind: SocketKind): ProcessSockets[] {
+  const processes = new Map<string, ProcessSockets>()
+  for (const directory of searchedSocketDirectories()) {
+    const budget = isOwn({ directory }) ? undefined : newReadBudget()
+    for (const pid of listSocketPids(directory.path, kind)) {
+      // The uid is part of the key, so that one user's file cannot hide another user's server.
+      const key = `${directory.uid} ${pid}`
+      const entry = processes.get(key) ?? { kind, pid, budget, sockets: [] }
+      entry.sockets.push({ path: controlSocketPath(directory.path, pid, kind), directory })
+      processes.set(key, entry)
+    }
+  }
+  return [...processes.values()]
+}
+
+/** Returns undefined if the process has exited and left stale sockets. */
+async function fetchStatus<Report = ServerReport>(
+  { kind, pid, budget, sockets }: ProcessSockets,
+  timeoutMs?: number,
+): Promise<FoundProcess<Report> | UnresponsiveServer | undefined> {
+  for (const { path, directory } of sockets) {
+    // Release 0.1.0 has no socket for a list.
+    if (kind === 'server' && crashesOnConnect(pid))
+      return { pid, directory, error: removedReleaseError(pid) }
+    const control = new ControlClient(path, timeoutMs, { kind, uid: directory.uid })
+    try {
+      return { control, directory, report: await control.get<Report>('/status', budget) }
+    } catch (error) {
+      if (error instanceof RefusedError) return { pid, directory, error }
+      if (error instanceof SlowServerError) {
+        const message = `the server with pid ${pid} is running but not responding: it is blocked, or the machine is overloaded`
+        return { pid, directory, error: new SlowServerError(message) }
+      }
+    }
+  }
+  return undefined
+}
+
+function removedReleaseError(pid: number): RefusedError {
+  return new RefusedError(
+    `the server with pid ${pid} runs preforkd 0.1.0 from deleted files, and a request would crash it: restart it, or send it USR2`,
+  )
+}
+
+/**
+ * Prefilters by process title. The title may be truncated, and programs that embed preforkd do not
+ * set one.
+ */
+function mayHaveName(pid: number, name: string): boolean {
+  const [processTitle = ''] = readOrEmpty(`/proc/${pid}/cmdline`).split('\0', 1)
+  const title = Buffer.from(`${processTitlePrefix(name)}: parent`).toString('latin1')
+  return !processTitle.startsWith('preforkd') || title.startsWith(processTitle.trimEnd())
+}
+
+/** Whether the process belongs to this user. Only root finds any others. */
+export function isOwn({ directory }: { readonly directory: SocketDirectory }): boolean {
+  return directory.uid === ownUid()
+}
+
+/** Tells root whose process it is. */
+export function ownerSuffix(found: { readonly directory: SocketDirectory }): string {
+  return isOwn(found) ? '' : `, of user ${found.directory.uid}`
+}
+
+/** Pids and names in answers can be made up, so they connect only the processes of one user. */
+export function haveSameOwner(
+  one: { readonly directory: SocketDirectory },
+  other: { readonly directory: SocketDirectory },
+): boolean {
+  return one.directory.uid === other.directory.uid
+}
+
+/**
+ * Keeps only the servers in the session's own directory, or else only this user's, if there are
+ * any. Servers that other sessions started then do not make a command ambiguous.
+ */
+export function preferSession(servers: SearchResult): SearchResult {
+  const keep = (test: typeof isOwn): SearchResult | undefined => {
+    const [found, silent] = [servers.found.filter(test), servers.silent.filter(test)]
+    return found.length + silent.length > 0 ? { found, silent } : undefined
+  }
+  return keep(({ directory }) => directory.isPreferred) ?? keep(isOwn) ?? servers
+}
+
+/**
+ * Guards a server that the user did not select explicitly. If it belongs to a different project
+ * than the working directory, its client becomes read-only.
+ */
+export function protectIfForeign(found: FoundServer): FoundServer {
+  const directory = workingDirectory()
+  const ownProject = directory === undefined ? undefined : findProject(directory)
+  const { pid, name, projects = [] } = found.report
+  if (ownProject !== undefined && isOtherProject(ownProject, projects)) {
+    const server = name === '' ? `the server with pid ${pid}` : `the server ${name}`
+    found.control.readOnlyError = new NoServerError(
+      `no server for ${ownProject.path} was found: ${server} belongs to ${projects.at(-1)?.path}; to use that one, add --pid ${pid}`,
+    )
+  }
+  return found
+}
+
+/** The pid of the multi-server supervisor that started this process, if any. */
+export function supervisorPid(pid: number): string | undefined {
+  const [, supervisor = ''] = /^PPid:\s*(\d+)$/m.exec(readOrEmpty(`/proc/${pid}/status`)) ?? []
+  return /^preforkd: \d+ servers/.test(readOrEmpty(`/proc/${supervisor}/cmdline`))
+    ? supervisor
+    : undefined
+}
+
+/**
+ * Selects the target server by socket, pid or name, or else this user's only server. A parent that
+ * has handed over to a new one is ignored unless its pid is given. An unresponsive server counts,
+ * because it may be the intended one.
+ * @throws NoServerError, RefusedError, UsageError
+ */
+export async function chooseServer(
+  selector: ServerSelector,
+  timeoutMs?: number,
+): Promise<ControlClient> {
+  const { control } = selector
+  if (control !== undefined) {
+    const owner = findCrashProneOwner(control)
+    if (owner !== undefined) throw removedReleaseError(owner)
+    return new ControlClient(control)
+  }
+  return selectServer(await findServers(selector, timeoutMs), selector).control
+}
+
+/**
+ * Selects the target among the servers that were found for a selector. Throws like `chooseServer`.
+ * `hint` is appended to the error for an ambiguous choice.
+ */
+export function selectServer(
+  servers: SearchResult,
+  { pid, name }: ServerSelector,
+  hint = '',
+): FoundServer {
+  const { found, silent } = preferSession(servers)
+  const activeServers = found.filter(({ report }) => report.phase !== 'leaving')
+  const candidates = pid === undefined && activeServers.length > 0 ? activeServers : found
+  const [target] = candidates
+  const [unresponsive] = silent
+  if (candidates.length + silent.length > 1) {
+    const names = [
+      ...candidates.map(
+        (each) => `${each.report.pid} (${each.report.name || each.report.url}${ownerSuffix(each)})`,
+      ),
+      ...silent.map((each) => `${each.pid} (not responding${ownerSuffix(each)})`),
+    ]
+    throw new UsageError(
+      `several servers are running; choose one with ${name === undefined ? '--pid or --name' : '--pid'}: ${names.join(', ')}${hint}`,
+    )
+  }
+  if (unresponsive !== undefined) throw unresponsive.error
+  const isNamed = pid !== undefined || name !== undefined
+  if (target !== undefined) return isNamed ? target : protectIfForeign(target)
+  const criteria = [pid && ` with pid ${pid}`, name && ` with the name ${name}`].filter(Boolean)
+  throw new NoServerError(
+    `no server${criteria.join(' and')} was found: ${name === undefined ? '' : `${explainUnknownName(name)}; `}if it uses a custom control socket, pass that with --control`,
+  )
+}
+
+/** pm2 also selects apps by their id and by their file. */
+function explainUnknownName(name: string): string {
+  return /^\d+$|\.([cm]?[jt]s|json|ya?ml)$/.test(name)
+    ? 'commands take a name that preforkd list shows, or all, but no id or file'
+    : `it may be stopped, and then preforkd start ${name} starts it`
+}

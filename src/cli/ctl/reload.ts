@@ -1,0 +1,115 @@
+/** `preforkd reload` and `restart`: requests a reload, and shows the check's progress while it waits. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { checkDurationMs } from '../../core/rollout/verdict.js'
+import type { ServerReport } from '../../features/admin/report/report.js'
+import { validateReloadMode } from '../../parent/server/reload-mode.js'
+import type { ReloadReport } from '../../parent/server/reloads.js'
+import { canaryHeadline, comparisonText } from './canary-text.js'
+import { type ControlClient, RefusedError } from './client.js'
+import { printReloadCuts } from './cuts.js'
+import { warnAboutOtherRelease } from './deploy-warnings.js'
+
+/** The inputs of the reload command. */
+export interface ReloadContext {
+  readonly control: ControlClient
+  readonly json: boolean
+  readonly force?: boolean | undefined
+  readonly canary?: string | undefined
+  /** The variables to merge into the server's environment. */
+  readonly env?: NodeJS.ProcessEnv | undefined
+  /** Aborts the wait, but not the reload. */
+  readonly signal?: AbortSignal
+  write(text: string): void
+}
+
+/** Older servers send none of these. */
+interface ReloadAnswer extends Partial<ReloadReport> {
+  readonly warnings?: readonly string[]
+}
+
+const canaryCommandsHint =
+  'preforkd promote completes it, preforkd rollback cancels it, Ctrl-C leaves it running\n'
+
+const pollIntervalMs = 500
+/** The target number of progress lines, subject to the minimum and maximum interval below. */
+const progressLines = 30
+const minLineIntervalMs = 2_000
+const maxLineIntervalMs = 60_000
+
+/** @throws UsageError, NoServerError, RefusedError */
+export async function runReload(context: ReloadContext): Promise<void> {
+  const { control, json, force = false, canary, env, signal, write } = context
+  validateReloadMode({ force, canary })
+  const reportBefore = await control.get<ServerReport>('/status').catch((error: unknown) => {
+    // A server that cannot report its status may still reload.
+    if (!(error instanceof RefusedError)) throw error
+    return undefined
+  })
+  // An older server would ignore the query and deploy to every kid at once.
+  if (canary !== undefined && reportBefore?.canary === undefined) {
+    throw new RefusedError(
+      `the server at ${control.path} runs a preforkd version without canary support`,
+    )
+  }
+  // An older server lacks this route too. It would reject the body with a misleading message.
+  if (env !== undefined) await control.get('/configuration')
+  const query = new URLSearchParams()
+  if (force) query.set('force', 'yes')
+  if (canary !== undefined) query.set('canary', canary)
+  const startedAt = Date.now()
+  const doneController = new AbortController()
+  const progress = json ? undefined : showProgress(context, reportBefore, doneController.signal)
+  try {
+    const route = env === undefined ? '/reload' : '/environment'
+    const answer = await control.postAndWait(
+      query.size === 0 ? route : `${route}?${query}`,
+      signal,
+      env,
+    )
+    const { warnings = [], ...report } = answer as ReloadAnswer
+    const lines = [describeResult(report), ...warnings]
+    write(json ? `${JSON.stringify(answer)}\n` : `${lines.join('\n')}\n`)
+    await warnAboutOtherRelease(control)
+    if (!json) await printReloadCuts(control, startedAt, write)
+  } catch (error) {
+    if (!signal?.aborted) throw error
+  } finally {
+    doneController.abort()
+    await progress
+  }
+}
+
+function describeResult({ release, check }: ReloadAnswer): string {
+  if (check === undefined) return 'reloaded'
+  const verdict = check.verdict === 'passed' ? 'passed the check' : 'was not checked'
+  return `reloaded; ${release} ${verdict}: ${check.detail}`
+}
+
+async function showProgress(
+  { control, write }: ReloadContext,
+  before: ServerReport | undefined,
+  done: AbortSignal,
+): Promise<void> {
+  let nextLineAt: number | undefined
+  while (await sleep(pollIntervalMs, true, { signal: done }).catch(() => false)) {
+    // If the server is gone, the reload request reports that.
+    const report = await control.get<ServerReport>('/status').catch(() => undefined)
+    const canary = report?.canary
+    if (done.aborted || !report || !canary?.since) continue
+    // This canary belongs to the previous reload, which the new one is about to abort.
+    if (canary.new.generation === before?.canary?.new.generation) continue
+    if (nextLineAt !== undefined && report.now < nextLineAt) continue
+    const progress = `${canaryHeadline(canary, report.now)}; ${comparisonText(canary)}\n`
+    if (canary.durationMs > 0) {
+      write(`canary: ${progress}`)
+      if (nextLineAt === undefined) write(canaryCommandsHint)
+    } else {
+      // Only a check that takes longer than usual. Scripts expect stdout to begin with the result.
+      if (report.now < canary.since + checkDurationMs + pollIntervalMs) continue
+      process.stderr.write(`preforkd: ${progress}`)
+    }
+    const intervalMs = Math.max(minLineIntervalMs, canary.durationMs / progressLines)
+    nextLineAt = report.now + Math.min(maxLineIntervalMs, intervalMs)
+  }
+}

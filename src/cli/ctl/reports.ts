@@ -1,0 +1,459 @@
+/**
+ * Formats the text output of `preforkd ctl` for a server, its kids, its listeners and its events.
+ * Pure.
+ */
+
+import type { KidInspection } from '../../features/admin/inputs.js'
+import { type MemberReport, phaseByState } from '../../features/admin/list-report.js'
+import { assessHealth, loggedOverloadSince } from '../../features/admin/report/health.js'
+import type { MachineReport } from '../../features/admin/report/machine.js'
+import type {
+  KidDetails,
+  KidReport,
+  OptionReport,
+  ServerReport,
+} from '../../features/admin/report/report.js'
+import { describeFreeze } from '../../parent/loop/releases.js'
+import type { RequestRecord, RequestRecords } from '../../parent/reporting/figures.js'
+import type { ChannelTraffic } from '../../protocol/messaging.js'
+import { canaryHeadline, comparisonLines } from './canary-text.js'
+import {
+  type Column,
+  countKidsByState,
+  countWaiting,
+  formatAge,
+  formatBytes,
+  formatDuration,
+  formatLatency,
+  formatPercent,
+  formatRate,
+  formatTable,
+  formatTimestamp,
+  newestFirstNote,
+  pluralize,
+} from './format.js'
+import { lastRunText, nextRunText, scheduleLines } from './schedule-text.js'
+
+/** One event from the /events stream. */
+export interface EventReport {
+  readonly id: number
+  readonly kind: string
+  readonly at: number
+  readonly [name: string]: unknown
+}
+
+type StatusLine = [label: string, text: string]
+
+/**
+ * The output of `ctl status`: a summary for people, and then the details, unless `isBrief`. Scripts
+ * find lines by their labels, so those stay.
+ */
+export function serverText(report: ServerReport, isBrief = false): string {
+  const { name, pid, now, kids, findings = [] } = report
+  const { phase, title } = assessHealth(report)
+  const startedText = `started ${formatAge(now - report.startedAt)} ago`
+  const inStates = Object.entries(countKidsByState(report))
+    .filter(([, count]) => count > 0)
+    .map(([state, count]) => `${count} ${state}`)
+  const healthLines: StatusLine[] = isBrief
+    ? [['health', `${title}; ${startedText}`]]
+    : [
+        ['phase', `${phase}, ${startedText}`],
+        ['health', title],
+      ]
+  const limitText = report.programForks
+    ? ' (the program forks, and decides their number)'
+    : ` of at most ${report.maxKids}`
+  const lines: StatusLine[] = [
+    ['server', `${name && `${name}, `}${addressText(report)}, pid ${pid}`],
+    ...healthLines,
+    ...findings.map(({ text }): StatusLine => ['trouble', text]),
+    ...scheduleLines(report.schedule, now),
+    ...releaseLines(report.release, Boolean(report.canary)),
+    ...canaryLines(report),
+    ...trafficLines(report),
+    ['kids', `${kids.length}${limitText}: ${inStates.join(', ') || 'none'}`],
+    ['memory', memoryText(report)],
+    ...(isBrief ? pastFailureLines(report) : detailLines(report)),
+  ]
+  return lines.map(([label, text]) => `${label.padEnd(12)}${text}\n`).join('')
+}
+
+/** An app that has not come up may yet listen. */
+function addressText(report: ServerReport): string {
+  return report.url || (assessHealth(report).phase === 'running' ? 'no clients' : 'no address')
+}
+
+/** The details that even a brief status must not hide. */
+function pastFailureLines(report: ServerReport): StatusLine[] {
+  const { reloads, crashes, counters } = report
+  return [
+    ...(reloads[0]?.ok === false ? [generationLine(report)] : []),
+    ...(crashes?.last === undefined ? [] : crashLines(report)),
+    ...lostLogLines(counters.logDropped),
+  ]
+}
+
+function generationLine(report: ServerReport): StatusLine {
+  const { now, reloads } = report
+  const [last] = reloads
+  const reloadText =
+    last === undefined
+      ? 'no reload yet'
+      : last.ok
+        ? `last reload at ${formatTimestamp(last.at, now)}`
+        : `the last reload failed at ${formatTimestamp(last.at, now)}: ${last.reason.replace(/^reload failed: /, '')}`
+  const isBesideCanary = report.canary?.old.generation === report.generation
+  const since =
+    report.reloading && !isBesideCanary
+      ? 'is replacing older kids'
+      : `for ${formatAge(now - report.generationSince)}`
+  return ['generation', `${report.generation} ${since}; ${reloadText}`]
+}
+
+function detailLines(report: ServerReport): StatusLine[] {
+  const { counters, now, kids, rates, machine } = report
+  const formatPeriodRate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
+  const kills = Object.entries(counters.kills).map(([reason, count]) => `${count} ${reason}`)
+  const overloadSince = loggedOverloadSince(report)
+  const overloadText =
+    overloadSince > 0
+      ? `yes, for ${formatAge(now - overloadSince)}`
+      : `no; ${formatAge(report.overloadedFor)} in total`
+  const lines: StatusLine[] = [
+    generationLine(report),
+    ...eventLoopLines(kids),
+    ['held', pluralize(counters.held, 'connection')],
+    ['waiting', pluralize(countWaiting(report), 'connection')],
+    ['overloaded', report.newestFirst ? `${overloadText}; ${newestFirstNote}` : overloadText],
+    [
+      'accepted',
+      `${counters.accepted}; ${formatPeriodRate(1)} now, ${formatPeriodRate(10)} over 10 s, ${formatPeriodRate(60)} over 60 s`,
+    ],
+    ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
+    ['abandoned', `${pluralize(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
+    ...lostLogLines(counters.logDropped),
+    ...crashLines(report),
+    ['killed', kills.join(', ') || 'no kid'],
+    ['parent', `${formatBytes(report.rss)} resident, ${formatPercent(report.load)} CPU`],
+    ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
+  ]
+  const { options = [] } = report as { options?: readonly OptionReport[] }
+  // Only a path is quoted.
+  const [, logFile] =
+    /^"(.*)"$/.exec(options.find(({ name }) => name === 'logFile')?.value ?? '') ?? []
+  if (logFile !== undefined) lines.push(['log file', logFile])
+  if (machine !== undefined) lines.push(['machine', machineText(machine)])
+  if (report.messages !== undefined) lines.push(['messages', trafficText(report.messages, 'kids')])
+  return lines
+}
+
+function lostLogLines(count: number): StatusLine[] {
+  if (!(count > 0)) return []
+  return [
+    ['log', `${pluralize(count, 'line')} lost to a full disk, a write error or a slow reader`],
+  ]
+}
+
+/** Servers of older versions report no release. */
+function releaseLines(release: ServerReport['release'], hasCanary: boolean): StatusLine[] {
+  if (release === undefined) return []
+  const { current, previous = 'none', next, rejected, frozen, thawsOnStart } = release
+  const lines: StatusLine[] = [['release', `${current}; previous: ${previous}`]]
+  if (hasCanary) return lines
+  if (rejected) {
+    const consequence = frozen ? describeFreeze(thawsOnStart) : (next ?? current)
+    lines.push(['on disk', `the code on disk was rejected: ${consequence}`])
+  } else if (next !== undefined) lines.push(['on disk', `${next}, which a reload will deploy`])
+  return lines
+}
+
+/** Keep-alive connections say nothing about the load, so requests are shown where they are known. */
+function trafficLines({ requests, rates, url }: ServerReport): StatusLine[] {
+  if (requests === undefined) {
+    return url === '' ? [] : [['traffic', `${formatRate(rates[10].accepted)} connections/s`]]
+  }
+  const { perSecond, total, shareOf5xx, errors5xx, p50, p99 } = requests
+  return [
+    ['requests', `${formatRate(perSecond)}/s; ${total} in total`],
+    ['errors', `${formatRate(100 * shareOf5xx)}% of responses are 5xx; ${errors5xx} in total`],
+    [
+      'latency',
+      p50 === null ? 'no recent requests' : `p50 ${formatLatency(p50)}, p99 ${formatLatency(p99)}`,
+    ],
+  ]
+}
+
+function sumOverProcesses(report: ServerReport, figure: 'load' | 'rss'): number {
+  return report.kids.reduce((sum, kid) => sum + kid[figure], report[figure])
+}
+
+/** Memory is first sampled a second after the start. */
+function memoryText(report: ServerReport): string {
+  if (report.rss === 0) return 'not measured yet'
+  const cpuText = formatPercent(sumOverProcesses(report, 'load'))
+  return `${formatBytes(sumOverProcesses(report, 'rss'))} resident in parent and kids, ${cpuText} CPU`
+}
+
+/** Servers of older releases do not count crashes. */
+function crashLines({ crashes, now }: ServerReport): StatusLine[] {
+  if (crashes === undefined) return []
+  const { count, last } = crashes
+  if (last === undefined) return [['crashes', 'none']]
+  const { message } = last
+  const error = message ? `: ${message}` : ''
+  const latestText = `latest at ${formatTimestamp(last.at, now)}`
+  return [['crashes', `${count}; ${latestText}, kid ${last.kid} ended ${last.how}${error}`]]
+}
+
+/** The longest error text that `list` shows. `status` shows it in full. */
+const maxListedErrorLength = 60
+
+function lastCrashText({ crashes, now }: ServerReport): string {
+  const lastCrash = crashes?.last
+  if (lastCrash === undefined) return '-'
+  const error = lastCrash.message || `ended ${lastCrash.how}`
+  const shortError =
+    error.length > maxListedErrorLength ? `${error.slice(0, maxListedErrorLength)}...` : error
+  return `${formatTimestamp(lastCrash.at, now)} ${shortError}`
+}
+
+/** The most kids that `status` lists. `ctl kids` lists all. */
+const maxEventLoopLines = 8
+
+/** One line per kid, or only for the busiest if there are many. */
+function eventLoopLines(kids: readonly KidReport[]): StatusLine[] {
+  const eventLoops = kids.flatMap(({ number, eventLoop }) =>
+    eventLoop ? { number, ...eventLoop } : [],
+  )
+  if (eventLoops.length > maxEventLoopLines)
+    eventLoops.sort((a, b) => b.utilization - a.utilization)
+  const texts = eventLoops
+    .slice(0, maxEventLoopLines)
+    .map(
+      ({ number, utilization, delay }) =>
+        `kid ${number}: utilization ${formatPercent(utilization)}, delay ${formatDuration(delay)}`,
+    )
+  const omittedCount = eventLoops.length - texts.length
+  if (omittedCount > 0)
+    texts.push(`${omittedCount} more, none busier than these: see preforkd ctl kids`)
+  return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
+}
+
+function canaryLines({ canary, release, now }: ServerReport): StatusLine[] {
+  if (!canary) return []
+  const nextReleaseText = release?.next === undefined ? '' : `; ${release.next}`
+  return [
+    ['canary', `${canaryHeadline(canary, now)}${nextReleaseText}`],
+    ...comparisonLines(canary).map((line): StatusLine => ['', line]),
+  ]
+}
+
+function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {
+  const cpuText = `using ${used} of ${cores} CPU cores, waiting for ${missed} more, load average ${loadAverage}`
+  if (memory === undefined) return cpuText
+  return `${cpuText}; ${formatBytes(memory.limit - memory.used)} of ${formatBytes(memory.limit)} memory free`
+}
+
+const right = true
+
+/** The table columns for kids, in `ctl kids` and `top`. */
+export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidReport>[] {
+  return [
+    { title: 'kid', right, text: ({ number }) => `${number}` },
+    { title: 'pid', right, text: ({ pid }) => `${pid ?? '-'}` },
+    { title: 'gen', right, text: ({ generation }) => `${generation}` },
+    { title: 'state', text: (kid) => stateText(kid, now) },
+    { title: 'for', right, text: ({ since }) => formatAge(now - since) },
+    kids.some(({ hasSlotLimit }) => hasSlotLimit === false)
+      ? { title: 'held', right, text: ({ held }) => `${held}` }
+      : { title: 'slots', right, text: ({ held, slots }) => `${held}/${slots}` },
+    { title: 'served', right, text: ({ served }) => `${served}` },
+    { title: 'parked', right, text: ({ parked }) => `${parked}` },
+    { title: 'memory', right, text: ({ rss }) => formatBytes(rss) },
+    { title: 'cpu', right, text: ({ load }) => formatPercent(load) },
+    {
+      title: 'elu',
+      right,
+      text: ({ eventLoop }) => (eventLoop ? formatPercent(eventLoop.utilization) : '-'),
+    },
+    {
+      title: 'delay',
+      right,
+      text: ({ eventLoop }) => (eventLoop ? formatDuration(eventLoop.delay) : '-'),
+    },
+    {
+      title: 'oldest',
+      right,
+      text: ({ oldest }) => (oldest === 0 ? '-' : formatAge(now - oldest)),
+    },
+    { title: 'label', text: ({ label }) => label },
+  ]
+}
+
+/** A kid's state for display. Being blocked overrides whatever state the parent has for it. */
+function stateText({ state, blockedSince }: KidReport, now: number): string {
+  return blockedSince === undefined ? state : `blocked for ${formatAge(now - blockedSince)}`
+}
+
+/** The output of `ctl kid`: the kid's row, then one line per group of connections. */
+export function kidText(kid: KidDetails, now = Date.now()): string {
+  const { blockedSince, ownMemory, connections, detachedConnections, messages } = kid
+  const blockedText =
+    blockedSince && `its event loop has been blocked for ${formatAge(now - blockedSince)}\n`
+  return [
+    formatTable(kidColumns(now, [kid]), [kid]),
+    blockedText ?? '',
+    ownMemory ? `private memory: ${formatBytes(ownMemory)}\n` : '',
+    ...connections.map(({ count, since, label, clients }) => {
+      const clientList = clients.length === 0 ? '' : ` from ${clients.join(', ')}`
+      return `${pluralize(count, 'connection')} for ${formatAge(now - since)}${clientList}${label && `: ${label}`}\n`
+    }),
+    ...detachedConnections.map(({ id, status }) => `detached ${id}: ${status}\n`),
+    messages === undefined ? '' : `messages: ${trafficText(messages, 'the kid')}\n`,
+  ].join('')
+}
+
+/**
+ * The server's response to `ctl stack`. Older servers omit the reason why an inspector did not
+ * open.
+ */
+export type StackReport = NonNullable<KidInspection['lastResult']> &
+  Partial<Pick<KidInspection, 'whyClosed'>>
+
+/** One stack frame per line, innermost first. */
+export function stackText({ stack, call, whyClosed = '' }: StackReport): string {
+  if (stack.length > 0) return stack.map((frame) => `${frame}\n`).join('')
+  if (call !== '') return `not running JavaScript: it was ${call}\n`
+  return whyClosed === ''
+    ? 'not running JavaScript\n'
+    : `no stack available, because its inspector did not open: ${whyClosed}\n`
+}
+
+/** `peer` names the other end of the parent's channel. */
+function trafficText({ received, sent, waiting, dropped }: ChannelTraffic, peer: string): string {
+  const formatTraffic = ({ messages, bytes }: typeof sent) =>
+    `${messages} (${pluralize(bytes, 'byte')})`
+  const state = `${pluralize(waiting, 'byte')} waiting, ${dropped} lost`
+  return `${formatTraffic(received)} from ${peer}, ${formatTraffic(sent)} to ${peer}, ${state}`
+}
+
+export function listenersText(listeners: ServerReport['listeners']): string {
+  const orDash = (value: number | undefined) => (value === undefined ? '-' : `${value}`)
+  return formatTable(
+    [
+      { title: 'listener', text: ({ name }) => name },
+      { title: 'address', text: ({ address }) => address },
+      { title: 'waiting', right, text: ({ waiting }) => `${waiting}` },
+      { title: 'limit', right, text: ({ limit }) => orDash(limit) },
+      { title: 'overflows', right, text: ({ overflows }) => orDash(overflows) },
+      { title: 'accepted', right, text: ({ accepted }) => `${accepted}` },
+    ],
+    listeners,
+  )
+}
+
+/** The output of `ctl requests`: failed requests, then slow ones. */
+export function requestsText({ failed, slow }: RequestRecords, now = Date.now()): string {
+  const columns: Column<RequestRecord>[] = [
+    { title: 'status', right, text: ({ status }) => `${status || '-'}` },
+    { title: 'since', text: ({ since }) => formatTimestamp(since, now) },
+    { title: 'at', text: ({ at }) => formatTimestamp(at, now) },
+    { title: 'took', right, text: ({ lasted }) => formatDuration(lasted) },
+    { title: 'kid', right, text: ({ kid }) => `${kid}` },
+    { title: 'request', text: ({ text }) => text },
+  ]
+  const count = { title: 'count', right, text: ({ count }: RequestRecord) => `${count}` }
+  const failures =
+    failed.length === 0 ? 'no failed requests\n' : formatTable([count, ...columns], failed)
+  return slow.length === 0
+    ? failures
+    : `${failures}\nslowest requests\n${formatTable(columns, slow)}`
+}
+
+export function optionsText(options: readonly OptionReport[]): string {
+  return formatTable(
+    [
+      { title: 'option', text: ({ name }) => name },
+      { title: 'value', text: ({ value }) => value },
+      { title: 'from', text: ({ origin }) => origin },
+    ],
+    options,
+  )
+}
+
+/**
+ * How often the app was started again: by a successful reload, after the crash of a kid that was
+ * up, or by the supervisor that reports these members.
+ */
+export function countRestarts(report: ServerReport, members: readonly MemberReport[]): number {
+  const member = members.find(({ pid }) => pid === report.pid)
+  const replacedCount = report.schedule === undefined ? (report.crashes?.afterStart ?? 0) : 0
+  return report.reloadsDone + replacedCount + (member?.restarts ?? 0)
+}
+
+/**
+ * The output of `list`. Members that are not running get a row too. Scripts count the columns, so
+ * new ones go last.
+ */
+export function serversText(
+  reports: readonly ServerReport[],
+  members: readonly MemberReport[] = [],
+): string {
+  type Row = ServerReport | MemberReport
+  const ifRunning = (text: (report: ServerReport) => string) => (row: Row) =>
+    'phase' in row ? text(row) : '-'
+  const ifScheduled = (text: typeof lastRunText) =>
+    ifRunning(({ schedule, now }) => (schedule === undefined ? '-' : text(schedule, now)))
+  const scheduleColumns = [
+    { title: 'last run', text: ifScheduled(lastRunText) },
+    { title: 'next run', text: ifScheduled(nextRunText) },
+  ]
+  return formatTable<Row>(
+    [
+      { title: 'pid', right, text: ifRunning(({ pid }) => `${pid}`) },
+      { title: 'name', text: ({ name }) => (name === '' ? '-' : name) },
+      {
+        title: 'phase',
+        text: (row) => ('phase' in row ? assessHealth(row).phase : phaseByState[row.state]),
+      },
+      { title: 'up', right, text: ifRunning(({ now, startedAt }) => formatAge(now - startedAt)) },
+      { title: 'kids', right, text: ifRunning(({ kids }) => `${kids.length}`) },
+      { title: 'conn/s', right, text: ifRunning(({ rates }) => `${rates[10].accepted}`) },
+      { title: 'address', text: ifRunning(addressText) },
+      { title: 'crashes', right, text: ifRunning(({ crashes }) => `${crashes?.count ?? '-'}`) },
+      { title: 'last crash', text: ifRunning(lastCrashText) },
+      {
+        title: 'restarts',
+        right,
+        text: (row) => `${'phase' in row ? countRestarts(row, members) : row.restarts}`,
+      },
+      {
+        title: 'cpu',
+        right,
+        text: ifRunning((row) => formatPercent(sumOverProcesses(row, 'load'))),
+      },
+      {
+        title: 'memory',
+        right,
+        text: ifRunning((row) => formatBytes(sumOverProcesses(row, 'rss'))),
+      },
+      {
+        title: 'req/s',
+        right,
+        text: ifRunning(({ requests }) => (requests ? formatRate(requests.perSecond) : '-')),
+      },
+      { title: 'health', text: ifRunning((row) => assessHealth(row).title) },
+      ...(reports.some(({ schedule }) => schedule !== undefined) ? scheduleColumns : []),
+    ],
+    [...reports, ...members.filter(({ pid }) => pid === undefined)],
+  )
+}
+
+/** Formats an event as one line. */
+export function eventText({ id: _, kind, at, ...fields }: EventReport): string {
+  const pairs = Object.entries(fields)
+    .filter(([, value]) => value !== null && String(value) !== '')
+    .map(([name, value]) => `${name} ${value}`)
+  return `${formatTimestamp(at)} ${kind.padEnd(12)} ${pairs.join(', ')}`.trimEnd()
+}

@@ -1,0 +1,161 @@
+/** The header of the `preforkd top` screen: server-wide figures, most important first. Pure. */
+
+import { sparklineBar } from '../../common/columns.js'
+import { assessHealth, loggedOverloadSince } from '../../features/admin/report/health.js'
+import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
+import type { Sample } from '../../features/admin/report/samples.js'
+import { canaryHeadline, comparisonLines } from './canary-text.js'
+import {
+  countKidsByState,
+  countWaiting,
+  formatAge,
+  formatBytes,
+  formatLatency,
+  formatPercent,
+  formatRate,
+  newestFirstNote,
+  pluralize,
+} from './format.js'
+import { type Span, type Style, wrapParagraph, wrapSpans } from './top-style.js'
+import type { ViewState } from './top-view.js'
+
+/** The time span of the sparklines. */
+const sparklineSeconds = 120
+
+/** The colour of each kid state, and its symbol for when there is no room for a table row. */
+export const stateStyles: Readonly<Record<KidReport['state'], { style?: Style; sign: string }>> = {
+  late: { style: 'late', sign: '!' },
+  killed: { style: 'lost', sign: 'x' },
+  busy: { style: 'busy', sign: '#' },
+  ordered: { style: 'busy', sign: '#' },
+  idle: { sign: '.' },
+  pending: { sign: '+' },
+  leaving: { style: 'dim', sign: '-' },
+}
+
+const healthStyles = { good: 'good', warn: 'late', bad: 'lost' } as const
+
+/** Draws a sparkline of the last `width` values, scaled to their maximum. */
+export function sparkline(values: readonly number[], width: number): string {
+  const shownValues = values.slice(-width)
+  const max = Math.max(1, ...shownValues)
+  return shownValues.map((value) => sparklineBar(value / max)).join('')
+}
+
+/** Builds the header lines. */
+export function headerLines(
+  report: ServerReport,
+  samples: readonly Sample[],
+  columns: number,
+  { isPaused, hasGone }: Pick<ViewState, 'isPaused' | 'hasGone'>,
+) {
+  const { counters, now } = report
+  const waitingCount = countWaiting(report)
+  const overloadSince = loggedOverloadSince(report)
+  const isOverloaded = overloadSince > 0
+  const reason = report.newestFirst
+    ? newestFirstNote
+    : 'all kids are busy and connections are waiting'
+  const overloadText = `overloaded for ${formatAge(now - overloadSince)}: ${reason}`
+  const { findings = [] } = report
+  const health = assessHealth(report)
+  const title: Span[] = [
+    { text: `preforkd${report.name === '' ? '' : ` ${report.name}`}`, style: 'bold' },
+    ...(hasGone ? [{ text: 'DISCONNECTED', style: 'lost' as const }] : []),
+    ...(isPaused ? [{ text: 'PAUSED', style: 'late' as const }] : []),
+    { text: health.title, style: healthStyles[health.kind] },
+    `up ${formatAge(now - report.startedAt)}`,
+    `generation ${report.generation}`,
+    `pid ${report.pid}`,
+    report.url,
+  ]
+  const traffic = [
+    `${formatRate(report.rates[10].accepted)} connections/s`,
+    { text: `${waitingCount} waiting`, style: isOverloaded ? ('lost' as const) : undefined },
+    `${counters.held} held`,
+  ]
+  return [
+    ...wrapSpans(title, columns),
+    ...(isOverloaded ? wrapParagraph(overloadText, 'lost', columns) : []),
+    ...findings.flatMap(({ kind, text }) =>
+      wrapParagraph(text, kind === 'bad' ? 'lost' : 'late', columns),
+    ),
+    ...[requestParts(report), traffic, kidParts(report), failureParts(report, samples)].flatMap(
+      (parts) => wrapSpans(parts, columns),
+    ),
+    ...canaryLines(report, columns),
+    ...sparklineRows(samples, columns),
+  ]
+}
+
+function canaryLines({ canary, now }: ServerReport, columns: number): Span[][] {
+  if (!canary) return []
+  return [
+    ...wrapParagraph(`canary: ${canaryHeadline(canary, now)}`, 'bold', columns),
+    ...comparisonLines(canary).map((line) => [line]),
+  ]
+}
+
+function requestParts(report: ServerReport): Span[] {
+  const { requests } = report
+  if (requests === undefined) return []
+  const { perSecond, p50, p99, shareOf5xx } = requests
+  const errors = shareOf5xx >= 0.05 ? 'lost' : shareOf5xx >= 0.01 ? 'late' : undefined
+  return [
+    { text: `${formatRate(perSecond)} requests/s`, style: 'bold' },
+    { text: `p50 ${formatLatency(p50)}`, style: 'bold' },
+    { text: `p99 ${formatLatency(p99)}`, style: 'bold' },
+    { text: `${formatRate(100 * shareOf5xx)}% errors (5xx)`, style: errors },
+  ]
+}
+
+function kidParts(report: ServerReport): Span[] {
+  const { kids, maxKids } = report
+  const states = countKidsByState(report)
+  const names = Object.keys(stateStyles) as KidReport['state'][]
+  const presentStates = names.filter((state) => states[state] > 0)
+  return [
+    `${pluralize(kids.length, 'kid')}${report.programForks ? '' : ` of ${maxKids}`}`,
+    ...(states.blocked > 0
+      ? [{ text: `${states.blocked} blocked`, style: stateStyles.late.style }]
+      : []),
+    ...presentStates.map((state) => ({
+      text: `${states[state]} ${state}`,
+      style: stateStyles[state].style,
+    })),
+  ]
+}
+
+/** Failure counters. Each is coloured if it has grown in the last 10 minutes. */
+function failureParts(
+  { counters, crashes, rss, load }: ServerReport,
+  samples: readonly Sample[],
+): Span[] {
+  const hasGrown = (name: 'lost' | 'shed' | 'gaveUp') =>
+    (samples.at(-1)?.[name] ?? 0) > (samples[0]?.[name] ?? 0)
+  const killCount = Object.values(counters.kills).reduce((a, b) => a + b, 0)
+  return [
+    { text: `${counters.lost} lost`, style: hasGrown('lost') ? 'lost' : undefined },
+    { text: `${counters.shed} shed`, style: hasGrown('shed') ? 'late' : undefined },
+    { text: `${counters.gaveUp ?? 0} abandoned`, style: hasGrown('gaveUp') ? 'late' : undefined },
+    `${counters.cut} cut`,
+    pluralize(killCount, 'kill'),
+    ...(crashes?.count ? [`${crashes.count} crashed`] : []),
+    `parent ${formatBytes(rss)}, ${formatPercent(load)}`,
+  ]
+}
+
+function sparklineRows(samples: readonly Sample[], columns: number): Span[][] {
+  const width = Math.max(10, Math.min(sparklineSeconds, columns - 22))
+  const recentSamples = samples.slice(-width - 1)
+  const acceptedSeries = recentSamples
+    .slice(1)
+    .map((sample, at) => sample.accepted - (recentSamples[at]?.accepted ?? 0))
+  const queue = recentSamples.slice(1).map((sample) => sample.waiting)
+  const sparklineRow = (name: string, values: readonly number[]): Span[] => [
+    name.padEnd(11),
+    { text: sparkline(values, width), style: 'busy' },
+    ` max ${Math.max(0, ...values)}`,
+  ]
+  return [sparklineRow('accepted/s', acceptedSeries), sparklineRow('waiting', queue)]
+}
