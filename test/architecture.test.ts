@@ -13,6 +13,9 @@ import ts from 'typescript'
  * Each top-level folder or file of src is a part. A part may import only its own files and parts of
  * a lower rank, so parts of equal rank, such as parent and kid, never import each other. Type
  * imports count too.
+ *
+ * src/compat adapts other releases of preforkd. It knows no feature, so the base server builds
+ * without them. Its folder `kid` adapts the kid's own interfaces, and counts as part of the kid.
  */
 const rankByPart: Readonly<Record<string, number>> = {
   common: 1,
@@ -20,13 +23,14 @@ const rankByPart: Readonly<Record<string, number>> = {
   protocol: 3,
   core: 4,
   system: 5,
-  parent: 6,
-  kid: 6,
-  features: 7,
-  index: 8,
-  service: 8,
-  tools: 9,
-  cli: 10,
+  compat: 6,
+  parent: 7,
+  kid: 7,
+  features: 8,
+  index: 9,
+  service: 9,
+  tools: 10,
+  cli: 11,
 }
 
 /**
@@ -144,6 +148,7 @@ function loadsModule(callee: ts.Expression): boolean {
 }
 
 function partOf(path: string): string {
+  if (path.startsWith('compat/kid/')) return 'kid'
   return path.includes('/') ? (path.split('/', 1)[0] as string) : path.replace(/\.ts$/, '')
 }
 
@@ -201,7 +206,8 @@ function directionViolations(imports: ReadonlyMap<string, Import[]>): string[] {
       ) {
         violations.push(`${path} imports ${file}: ${fromPart} is not above ${toPart}`)
       }
-      if (toPart === fromPart && layerIndex(file) > layerIndex(path)) {
+      const hasLayers = toPart === fromPart && !path.startsWith('compat/')
+      if (hasLayers && layerIndex(file) > layerIndex(path)) {
         violations.push(`${path} imports ${file}, which is on a higher floor of ${fromPart}`)
       }
     }
@@ -438,6 +444,9 @@ const fakeSourceTree: Readonly<Record<string, string>> = {
   'cli/e.ts': '',
   'protocol/up.ts': "import '../core/pure.js'",
   'odds/a.ts': "import './gone.js'",
+  // Adapters for other releases. Only those for the kid may import it.
+  'compat/up.ts': "import '../kid/across.js'",
+  'compat/kid/a.ts': "import '../../kid/across.js'\nimport '../../features/a/merges.js'",
   // An import cycle through type imports.
   'core/a.ts': "import { b } from './b.js'",
   'core/b.ts': "import type { C } from './c.js'",
@@ -492,6 +501,8 @@ t.test(
       'a kid loads commander: kid/main.ts -> system/far.ts -> commander',
       'a kid loads zod: kid/main.ts -> system/far.ts -> common/errors.ts -> zod',
       'common/package.ts does not open with a line that says what it is',
+      'compat/kid/a.ts imports features/a/merges.ts: kid is not above features',
+      'compat/up.ts imports kid/across.ts: compat is not above kid',
       'core/looks.ts imports node:events: the core has only itself',
       'core/looks.ts uses Date: the core is told all it needs',
       'core/looks.ts uses Math.random: the core never guesses',
