@@ -60,4 +60,6 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: OffAsInfinity<Option
   hasExplicitPick: boolean
   /** The minimum time between two spawns. */
   minSpawnIntervalMs: number
+  /** The factor on the thresholds for a slow machine: see system/time-scale.ts. */
+  timeScale: number
 }

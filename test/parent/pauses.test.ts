@@ -6,7 +6,7 @@ import { createPauseDetector } from '../../src/parent/loop/pauses.js'
 t.test(
   'pause detection: distinguishes a stopped process from a blocked event loop by CPU time',
   async (t) => {
-    const detectPause = createPauseDetector(1_000, { now: 0, cpu: 0 })
+    const detectPause = createPauseDetector(1_000, 1, { now: 0, cpu: 0 })
     t.equal(detectPause({ now: 1_900, cpu: 900 }), undefined, 'a slightly late tick is not a pause')
     t.strictSame(detectPause({ now: 5_900, cpu: 950 }), { lasted: 3_000, ran: false })
     t.strictSame(detectPause({ now: 9_900, cpu: 4_000 }), { lasted: 3_000, ran: true })
@@ -15,14 +15,14 @@ t.test(
 )
 
 t.test("pause detection: uses this process's clocks by default", async (t) => {
-  t.equal(createPauseDetector(0)(), undefined)
+  t.equal(createPauseDetector(0, 1)(), undefined)
 })
 
 t.test(
   'pause detection: a pause lasts a second or more, and a busy one is over half CPU',
   async (t) => {
     const pauseAt = (now: number, cpu: number) =>
-      createPauseDetector(1_000, { now: 0, cpu: 0 })({ now, cpu })
+      createPauseDetector(1_000, 1, { now: 0, cpu: 0 })({ now, cpu })
     t.equal(pauseAt(1_999, 0), undefined)
     t.strictSame(pauseAt(2_000, 500), { lasted: 1_000, ran: false })
     t.strictSame(pauseAt(2_000, 501), { lasted: 1_000, ran: true })

@@ -128,7 +128,7 @@ function checkUnansweredPing(step: Step, kid: Kid): void {
     // The workers would die with their primary, so they drain first.
     kid.unit.isHung = true
   }
-  if (blockedMs >= blockedAfterMs && !ping.isLate) {
+  if (blockedMs >= blockedAfterMs * step.state.settings.timeScale && !ping.isLate) {
     ping.isLate = true
     kid.since = step.now
     step.census = undefined

@@ -41,6 +41,7 @@ export function manageParkedConnections(step: Step): void {
 function sendRoomNotices(step: Step): void {
   const { state, now, effects } = step
   if (census(step).idle === 0) return
+  const delayMs = roomNoticeDelayMs * state.settings.timeScale
   let idleSince = Number.POSITIVE_INFINITY
   for (const kid of state.kids.values()) {
     const isFree = isIdle(kid) && kid.waiting === 0 && kid.replaceReason === ''
@@ -53,12 +54,8 @@ function sendRoomNotices(step: Step): void {
     // quick.
     if (kidState === 'ordered' || kidState === 'late' || (!isFull(kid) && kid.waiting === 0))
       continue
-    const fullFor = kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since + roomNoticeDelayMs
-    const dueAt = Math.max(
-      fullFor,
-      idleSince + roomNoticeDelayMs,
-      kid.roomSentAt + roomNoticeIntervalMs,
-    )
+    const fullFor = kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since + delayMs
+    const dueAt = Math.max(fullFor, idleSince + delayMs, kid.roomSentAt + roomNoticeIntervalMs)
     if (dueAt > now) scheduleTurn(step, dueAt)
     else if (tryReserveNotice(kid)) {
       kid.roomSentAt = now

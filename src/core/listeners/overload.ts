@@ -38,7 +38,8 @@ export function updateOverload(
     overload.lastSeen = now
     overload.hadRoom = false
     sendPressure(step)
-    const reportDueAt = overload.began + (settings.overload === 'abrupt' ? 0 : reportDelayMs)
+    const reportDueAt =
+      overload.began + (settings.overload === 'abrupt' ? 0 : reportDelayMs * settings.timeScale)
     if (overload.announced !== undefined) return
     if (now < reportDueAt) {
       scheduleTurn(step, reportDueAt)

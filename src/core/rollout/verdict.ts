@@ -113,8 +113,8 @@ const minErrorRateRatio = 1.5
 const minRateDifference = 0.1
 
 /** The wait from which a request counts as far longer than usual for the old release. */
-export function overdueAfterMs(oldMedianMs: number): number {
-  return Math.max(500, 10 * oldMedianMs)
+export function overdueAfterMs(oldMedianMs: number, timeScale = 1): number {
+  return Math.max(500 * timeScale, 10 * oldMedianMs)
 }
 
 /** Requests that are known to have gone wrong. */

@@ -2,6 +2,7 @@
 
 import pTimeout from 'p-timeout'
 import { formatMetric } from '../../common/prometheus-format.js'
+import { readTimeScale } from '../../system/time-scale.js'
 import type { ServerMessages } from '../messages/in-parent.js'
 import { AggregatedMetrics } from './aggregated-metrics.js'
 import { metricsMessageType } from './protocol.js'
@@ -51,7 +52,8 @@ export class KidMetrics {
       this.#messages.channels.get(kid)?.send(metricsMessageType)
       return new Promise<void>((resolve) => this.#pendingReports.set(kid, resolve))
     })
-    await pTimeout(Promise.all(reports), { milliseconds: reportTimeoutMs, fallback: () => {} })
+    const milliseconds = reportTimeoutMs * readTimeScale()
+    await pTimeout(Promise.all(reports), { milliseconds, fallback: () => {} })
     const text = this.#aggregatedMetrics.text()
     if (text === '') return ''
     const ownMetric = (type: 'gauge' | 'counter', name: string, help: string, number: number) =>

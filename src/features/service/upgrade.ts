@@ -15,6 +15,7 @@ import type { Server } from '../../parent/server/server.js'
 import type { UpgradeEnvironment } from '../../parent/server/server-view.js'
 import { isRunning, isStopping, outcomeOf } from '../../parent/server/states.js'
 import { resolveOwnCommand, resolveOwnCommandWith } from '../../system/processes/own-command.js'
+import { readTimeScale } from '../../system/time-scale.js'
 import { updatableVariables, updatedVariables } from './environment-update.js'
 import { sendLostLines } from './lost-log-lines.js'
 import { NewParent } from './new-parent.js'
@@ -174,7 +175,10 @@ export class Upgrade {
     const { readyTimeout } = server.parent?.state.settings ?? server.options
     const drainKids = () => this.#drainKidsIfInPlace(isInPlace)
     void messages.sendToNewParent(newParent.socket, drainKids)
-    const slowStartTimer = setTimeout(() => this.#warnAboutSlowStart(), slowStartMs).unref()
+    const slowStartTimer = setTimeout(
+      () => this.#warnAboutSlowStart(),
+      slowStartMs * readTimeScale(),
+    ).unref()
     await newParent
       .waitUntilUp(readyTimeout + startMarginMs + (isInPlace ? leaveTimeout : 0))
       .finally(() => clearTimeout(slowStartTimer))

@@ -31,13 +31,14 @@ export function findSuspectedKids(
   kids: Iterable<KidView>,
   examinationTimes: ExaminationTimes,
   now: number,
+  timeScale = 1,
 ) {
   let budget = maxExaminationsPerWindow
   for (const examinedAt of examinationTimes.values()) if (examinedAt > now - windowMs) budget--
   const dueKids: KidNumber[] = []
   let next = never
   for (const kid of kids) {
-    const suspectedAt = suspectedFrom(kid)
+    const suspectedAt = suspectedFrom(kid, timeScale)
     const examinedAt = examinationTimes.get(kid.number)
     // A kid that has been silent since its last examination is still doing the same thing.
     if (suspectedAt === never || (examinedAt !== undefined && examinedAt > kid.lastStatusAt))
@@ -51,13 +52,13 @@ export function findSuspectedKids(
 /**
  * The time from which a kid is suspected: no later than halfway to the timeout that would kill it.
  */
-export function suspectedFrom(kid: KidView): number {
+export function suspectedFrom(kid: KidView, timeScale = 1): number {
   const { stage, since, lastStatusAt, deadline, ping, order, timeouts, inspectedAt } = kid
   if (stage === 'killed' || inspectedAt !== undefined) return never
   // A kid that is not up gets no pings, so judge by how long it has been silent.
   if (stage !== 'up') return (Math.max(since, lastStatusAt) + deadline) / 2
-  const byPing =
-    ping === undefined ? never : ping.since + Math.min(suspectAfterMs, timeouts.hangMs / 2)
+  const silenceMs = suspectAfterMs * timeScale
+  const byPing = ping === undefined ? never : ping.since + Math.min(silenceMs, timeouts.hangMs / 2)
   if (order === undefined || order.isStanding || timeouts.mayBlock) return byPing
-  return Math.min(byPing, order.at + Math.min(suspectAfterMs, timeouts.answerMs / 2))
+  return Math.min(byPing, order.at + Math.min(silenceMs, timeouts.answerMs / 2))
 }

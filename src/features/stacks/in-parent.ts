@@ -11,6 +11,7 @@ import type { KidSpec } from '../../parent/kids/spawn/kid-spec.js'
 import type { KidActivity, ParentFeature } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { inspectorFlags } from '../../system/processes/inspector-signal.js'
+import { readTimeScale } from '../../system/time-scale.js'
 import { findSuspectedKids } from './blocked-kids.js'
 import { Inspection } from './inspection.js'
 import { InspectorNotices } from './inspector-notices.js'
@@ -92,7 +93,7 @@ export class StackCapturer implements ParentFeature {
     const kids = [...(this.#server.parent?.state.kids.values() ?? [])]
     const now = performance.now()
     const inspectableKids = kids.filter(({ number }) => this.inspections.has(number))
-    const suspected = findSuspectedKids(inspectableKids, this.#examinedAt, now)
+    const suspected = findSuspectedKids(inspectableKids, this.#examinedAt, now, readTimeScale())
     for (const kid of suspected.kids) {
       this.#examinedAt.set(kid, now)
       void this.inspections.get(kid)?.examine()

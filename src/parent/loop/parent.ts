@@ -10,6 +10,7 @@ import { formatCommand, type HeapCommand } from '../../protocol/commands.js'
 import { closeKidFiles, type KidFiles, openKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
 import type { Listener } from '../../system/sockets/listeners.js'
+import { readTimeScale } from '../../system/time-scale.js'
 import type { KidProcess } from '../kids/kid-process.js'
 import type { KidNumbers } from '../kids/spawn/kid-spec.js'
 import type { Release } from '../kids/spawn/release.js'
@@ -38,7 +39,7 @@ export class Parent extends AcceptLoop implements ParentView {
   readonly releases: Releases
   readonly #callbacks: ParentEvents
   readonly #features: ServerFeatures
-  readonly #detectPause = createPauseDetector(tickIntervalMs)
+  readonly #detectPause = createPauseDetector(tickIntervalMs, readTimeScale())
   #nextMemoryCheckAt = Number.NEGATIVE_INFINITY
   #tickTimer: NodeJS.Timeout | undefined
 
@@ -54,7 +55,7 @@ export class Parent extends AcceptLoop implements ParentView {
     features: ServerFeatures,
     firstKid?: number,
   ) {
-    const settings = buildCoreSettings(releases.of(1).options, listeners)
+    const settings = buildCoreSettings(releases.of(1).options, listeners, readTimeScale())
     // The old parent waits for the result of an upgrade, and keeps serving if it fails.
     if (firstKid !== undefined) settings.retriesStart = false
     super(realWorld(), settings, listeners, on, firstKid ?? 1)
@@ -77,7 +78,7 @@ export class Parent extends AcceptLoop implements ParentView {
    * call this again before then.
    */
   reload(release: Release, check?: CanaryCheck): void {
-    const settings = buildCoreSettings(release.options, this.listeners)
+    const settings = buildCoreSettings(release.options, this.listeners, readTimeScale())
     this.releases.prune(this.state)
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.

@@ -20,13 +20,13 @@ export interface Pause {
  * Returns a function to call every `intervalMs`. It returns the pause since the previous call, if
  * any.
  */
-export function createPauseDetector(intervalMs: number, initial = readClocks()) {
+export function createPauseDetector(intervalMs: number, timeScale: number, initial = readClocks()) {
   let before = initial
   return (clocks = readClocks()): Pause | undefined => {
     const pauseMs = clocks.now - before.now - intervalMs
     const wasRunning = clocks.cpu - before.cpu > pauseMs / 2
     before = clocks
-    return pauseMs < minPauseMs ? undefined : { lasted: pauseMs, ran: wasRunning }
+    return pauseMs < minPauseMs * timeScale ? undefined : { lasted: pauseMs, ran: wasRunning }
   }
 }
 

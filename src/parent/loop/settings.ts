@@ -5,12 +5,16 @@ import { hasClients } from '../../options/listen-address.js'
 import { type NamesReadBy, type Options, pickOptionsFor } from '../../options/registry.js'
 import { kidTraits } from '../../options/serves.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import { kidEndsConnections } from '../kids/spawn/own-settings.js'
+import { kidEndsConnections, scaledLateAfter } from '../kids/spawn/own-settings.js'
 
 const never = Number.POSITIVE_INFINITY
 
 /** Builds the core's settings. An option that is off becomes `Infinity`. */
-export function buildCoreSettings(options: Options, listeners: readonly Listener[]): CoreSettings {
+export function buildCoreSettings(
+  options: Options,
+  listeners: readonly Listener[],
+  timeScale = 1,
+): CoreSettings {
   const { takesOrders, mayPark, startsAlone } = kidTraits(options.serves)
   const isApp = options.serves.kind === 'app'
   // An app may have a lot to do before it listens, and a paused kid waits for a person.
@@ -23,6 +27,7 @@ export function buildCoreSettings(options: Options, listeners: readonly Listener
     ...(Object.fromEntries(coreEntries) as { [Name in NamesReadBy<'core'>]: CoreSettings[Name] }),
     readyTimeout:
       mayStartSlowly && !options.given.includes('readyTimeout') ? never : options.readyTimeout,
+    lateAfter: scaledLateAfter(options, timeScale) ?? never,
     drainsOnReadyTimeout: isApp,
     programsListen: options.listen.length === 0,
     depthKnown: listeners.map(({ depthKnown }) => depthKnown),
@@ -41,5 +46,6 @@ export function buildCoreSettings(options: Options, listeners: readonly Listener
     hasExplicitDrainGrace: options.given.includes('drainGrace'),
     hasExplicitPick: options.given.includes('pick'),
     minSpawnIntervalMs: options.warmupDelay ?? 0,
+    timeScale,
   }
 }

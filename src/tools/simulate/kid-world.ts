@@ -55,6 +55,7 @@ export class Timer {
 }
 
 export class KidWorld implements World {
+  readonly timeScale = 1
   readonly orders = new Pipe()
   readonly statuses = new Pipe()
   /** Accepted connections, by file descriptor. */

@@ -23,6 +23,7 @@ export interface Finding {
 /** The inputs of the diagnosis. For untrusted clients, `requests` has no paths. */
 export interface DiagnosisInput {
   readonly now: number
+  readonly timeScale?: number
   readonly failing?: boolean | undefined
   readonly leak?: LeakReport | undefined
   readonly machine: MachineReport | undefined
@@ -51,22 +52,24 @@ const noKidCanStart: Finding = {
 }
 
 /** Returns the findings, worst first. */
-export function diagnose({ now, machine, requests, failing, leak }: DiagnosisInput): Finding[] {
+export function diagnose(input: DiagnosisInput): Finding[] {
+  const { now, machine, requests, failing, leak, timeScale = 1 } = input
   const findings = [
     failing ? noKidCanStart : undefined,
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
     leak && diagnoseLeak(leak, now),
-    ...(machine === undefined ? [] : [diagnoseCpu(machine), diagnoseMemory(machine)]),
+    ...(machine === undefined ? [] : [diagnoseCpu(machine, timeScale), diagnoseMemory(machine)]),
   ].filter((finding) => finding !== undefined)
   return findings.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
 }
 
-function diagnoseCpu({ cores, used, missed, loadAverage }: MachineReport): Finding | undefined {
-  if (missed < cpuWaitThresholds.warn || missed < used) return undefined
+function diagnoseCpu(machine: MachineReport, timeScale: number): Finding | undefined {
+  const { cores, used, missed, loadAverage } = machine
+  if (missed < cpuWaitThresholds.warn * timeScale || missed < used) return undefined
   const coresText = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
   const share = formatPercent(missed / (used + missed))
   const isSelfInflicted = used >= ownCpuFraction * cores
-  const isBad = missed >= cpuWaitThresholds.bad && !isSelfInflicted
+  const isBad = missed >= cpuWaitThresholds.bad * timeScale && !isSelfInflicted
   const cause = isSelfInflicted
     ? `it is saturating ${coresText} by itself`
     : `other programs are using ${coresText}. The load average is ${loadAverage}`

@@ -5,6 +5,7 @@
 
 import type { DetailedRequestsReport, RequestsReport } from '../../../parent/reporting/figures.js'
 import type { ListenerStatus } from '../../../parent/server/status.js'
+import { readTimeScale } from '../../../system/time-scale.js'
 import type { CrashReport } from './crashes.js'
 import { diagnose } from './findings.js'
 import { assessHealth } from './health.js'
@@ -16,7 +17,7 @@ export function redactReport(report: ServerReport): object {
   const requests = report.requests && withoutPaths(report.requests)
   const { now, machine, failing } = report
   const leak = report.leak && { at: report.leak.at, kid: report.leak.kid }
-  const findings = diagnose({ now, machine, requests, leak, failing })
+  const findings = diagnose({ now, machine, requests, leak, failing, timeScale: readTimeScale() })
   return {
     ...rest,
     leak,

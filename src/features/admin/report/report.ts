@@ -16,6 +16,7 @@ import {
 import type { ConnectionReport } from '../../../parent/server/connection-reports.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { type KidStatus, labelOrActivity } from '../../../parent/server/status.js'
+import { readTimeScale } from '../../../system/time-scale.js'
 import type { Project } from '../project.js'
 import { buildCanaryReport } from './canary.js'
 import type { StatusCollector } from './collector.js'
@@ -140,6 +141,7 @@ function buildServerReport(collector: StatusCollector) {
     /** Undefined before the first sample. Older servers report neither this nor `findings`. */
     machine,
     findings: diagnose({
+      timeScale: readTimeScale(),
       now,
       requests: figures.requests,
       leak: figures.leak,
@@ -194,7 +196,10 @@ function mergeFigures<Figures>(parts: readonly (Figures | undefined)[]): Figures
 /** Extends a kid's report with details that are queried from the kid itself. */
 export async function fetchKidDetails({ server, inputs }: StatusCollector, kid: KidReport) {
   const { number } = kid
-  const reportedConnections = await server.connectionsOf(number, kidQueryTimeoutMs)
+  const reportedConnections = await server.connectionsOf(
+    number,
+    kidQueryTimeoutMs * readTimeScale(),
+  )
   return {
     ...kid,
     connections: listConnections(server, number, reportedConnections?.clients),

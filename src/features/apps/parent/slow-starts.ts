@@ -25,9 +25,10 @@ export function warnAboutSlowStarts(server: ServerView): ParentFeature {
     onTick() {
       const { parent } = server
       if (parent === undefined) return
+      const warnAfterMs = slowStartMs * parent.state.settings.timeScale
       for (const kid of parent.state.kids.values()) {
         const { number, stage, since, workerOf, readySlots, unit, generation } = kid
-        if (stage !== 'pending' || performance.now() - since < slowStartMs) continue
+        if (stage !== 'pending' || performance.now() - since < warnAfterMs) continue
         // A kid that is ready only waits for the rest of its generation.
         const isReady = readySlots > 0 && unit?.hasStarted !== false
         if (isReady || workerOf !== undefined || warnedKids.has(number)) continue

@@ -37,6 +37,7 @@ export function advanceEpisode(
   episode: OverloadEpisode | undefined,
   { reported, sheds }: OverloadSample,
   now: number,
+  timeScale = 1,
 ): OverloadEpisode | undefined {
   const previousEpisode = episode ?? (reported && { ...reported, isLogged: false })
   // After a long gap between samples, end this episode. The next sample starts a new one.
@@ -48,6 +49,9 @@ export function advanceEpisode(
   const { since, last } = reported ?? previousEpisode
   const hasRecurred = since > previousEpisode.last
   const isLogged =
-    previousEpisode.isLogged || sheds || hasRecurred || last - since >= minLoggedDurationMs
+    previousEpisode.isLogged ||
+    sheds ||
+    hasRecurred ||
+    last - since >= minLoggedDurationMs * timeScale
   return { since: previousEpisode.since, last: Math.max(previousEpisode.last, last), isLogged }
 }

@@ -78,6 +78,7 @@ export class OverloadLog implements ParentFeature {
       previousEpisode,
       { reported: reportedEpisode, sheds: isShedding },
       now,
+      state.settings.timeScale,
     )
     if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
       this.#server.reporter.write(overloadStartLine(this.#oldestHeldConnections))

@@ -188,7 +188,10 @@ export class CanarySampler implements ParentFeature {
     }
     reportTraffic(parent, entries)
     if (!this.#isCounting) return
-    const overdueMs = overdueAfterMs(percentile(0.5, sums.old) ?? this.#earlierMedianMs)
+    const overdueMs = overdueAfterMs(
+      percentile(0.5, sums.old) ?? this.#earlierMedianMs,
+      parent.state.settings.timeScale,
+    )
     const fresh = sums.fresh.responses(readings.fresh, overdueMs)
     const isMostlyWaiting = fresh.timedOut + fresh.overdue > fresh.failed
     parent.dispatch({

@@ -15,6 +15,7 @@ import {
 } from '../../../parent/reporting/log-lines.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { getKidLogInfo } from '../../../parent/server/status.js'
+import { readTimeScale } from '../../../system/time-scale.js'
 import type { EndedRequest, Entry } from '../entry.js'
 
 /** A line that a kid sends this long after a request began comes from a later event loop turn. */
@@ -43,7 +44,7 @@ export function createSlowLog(
   let loggedKeys: ReadonlySet<string> = new Set()
   const isBlocked = ({ number, ping }: KidView) => {
     if (ping === undefined) return false
-    const isOld = performance.now() - ping.since > blockedAfterMs
+    const isOld = performance.now() - ping.since > blockedAfterMs * readTimeScale()
     return isOld || server.parent?.getKidActivity(number).where !== undefined
   }
   return () => {

@@ -1,4 +1,7 @@
-/** Measures a kid's load: its event loop, its queues, and the clients that hang up. */
+/**
+ * Measures a kid's load: its event loop, its queues, and the clients that hang up. Turns and waits
+ * are divided by the time scale, which scales every threshold that they are compared with.
+ */
 
 import { busyUtilization, type Load, longTurnMs } from '../scheduler/admission.js'
 import type { World } from './world.js'
@@ -97,7 +100,8 @@ export class LoadMeter {
     const [now, totalIdleMs] = [world.now(), world.idleTime()]
     const elapsedMs = now - this.sampledAt
     const idleMs = Math.min(elapsedMs, totalIdleMs - this.#idleMs)
-    this.#turnMs = this.isWatching ? Math.max(0, now - this.#turnStartedAt - idleMs) : 0
+    const turnMs = Math.max(0, now - this.#turnStartedAt - idleMs)
+    this.#turnMs = this.isWatching ? turnMs / world.timeScale : 0
     this.sampledAt = now
     this.#turnStartedAt = now
     this.#idleMs = totalIdleMs
@@ -131,6 +135,7 @@ export class LoadMeter {
   /** The load as of the last sample, plus the waits and the requests since. */
   read(): Load {
     const now = this.#world.now()
+    const { timeScale } = this.#world
     const rates = this.#rates
     const [counts, recent] = [this.counts, this.#recent]
     // Streams start but do not finish. A recent rise in starts may not have shown its cost yet.
@@ -150,9 +155,9 @@ export class LoadMeter {
       acceptedSinceLongTurn: this.acceptedSinceLongTurn,
       extraRunning: this.#queues.countRunning() - this.#usualRunning,
       longTurns: this.#longTurns,
-      queueWaitMs: now - (this.#queues.oldestSince() ?? now),
+      queueWaitMs: (now - (this.#queues.oldestSince() ?? now)) / timeScale,
       queuedWrites: this.#queuedWrites,
-      standingMs: now - (this.#standingSince ?? now),
+      standingMs: (now - (this.#standingSince ?? now)) / timeScale,
       hangUps: this.hangUps,
       deadInARow: this.deadInARow,
       hangUpShare: (recent.hangUps + counts.hangUps) / requests,

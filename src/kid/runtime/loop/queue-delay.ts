@@ -56,8 +56,8 @@ export class QueueDelay {
   }
 
   /**
-   * How many milliseconds the request that starts on this connection has waited. Returns 0 for a
-   * short wait, or if another request has just been measured.
+   * How many milliseconds the request that starts on this connection has waited, divided by the
+   * time scale. Returns 0 for a short wait, or if another request has just been measured.
    */
   measureMs(fd: number, now: number): number {
     if (now < this.#measureAt) return 0
@@ -75,6 +75,7 @@ export class QueueDelay {
       this.#previousSample = this.#latestSample
       this.#latestSample = { at: now, cpuWaitMs }
     }
-    return waitedMs >= minWaitMs ? waitedMs : 0
+    const scaledMs = waitedMs / this.#world.timeScale
+    return scaledMs >= minWaitMs ? scaledMs : 0
   }
 }

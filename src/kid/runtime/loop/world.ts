@@ -17,6 +17,7 @@ import { CpuWait } from '../../../system/processes/cpu-wait.js'
 import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
 import { releaseFreeMemory } from '../../../system/processes/own-memory.js'
 import { isLocalPeer, tcpAges } from '../../../system/tcp-info.js'
+import { readTimeScale } from '../../../system/time-scale.js'
 import { type OnReadable, Watch } from '../../../system/watch.js'
 
 /** The methods of `Watch` that the runtime uses. */
@@ -38,6 +39,8 @@ const systemFunctions = {
 
 /** Members behave like the functions of the same name in Node.js and src/system. */
 export type World = typeof systemFunctions & {
+  /** The factor on the thresholds for a slow machine: see system/time-scale.ts. */
+  readonly timeScale: number
   /** A monotonic clock, in milliseconds. */
   now(): number
   /**
@@ -67,6 +70,7 @@ const oneByte = new Uint8Array(1)
 /** The implementation for real kids. */
 export const realWorld: World = {
   ...systemFunctions,
+  timeScale: readTimeScale(),
   now: () => performance.now(),
   setTimeout,
   clearTimeout: clearTimeout as World['clearTimeout'],

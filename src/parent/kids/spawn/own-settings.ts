@@ -4,6 +4,7 @@ import { hasClients } from '../../../options/listen-address.js'
 import { type Options, pickOptionsFor } from '../../../options/registry.js'
 import { type OwnServes, usesOwnKid } from '../../../options/serves.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
+import { readTimeScale } from '../../../system/time-scale.js'
 import type { KidSpec } from './kid-spec.js'
 
 /** How long a kid reserves a slot for an order if `lateAfter` is `never`. */
@@ -16,6 +17,19 @@ const slotReservationMs = 5
 export function kidEndsConnections({ serves, slots, blocking }: Options): boolean {
   if (blocking === 'on') return false
   return serves.kind === 'program' || (usesOwnKid(serves) && slots > 1)
+}
+
+/**
+ * Undefined for `never`. Only the default is scaled, and only while `acceptTimeout`, which must be
+ * longer, has its default too.
+ */
+export function scaledLateAfter(
+  { lateAfter, given }: Options,
+  timeScale: number,
+): number | undefined {
+  if (lateAfter === 'never') return undefined
+  const isGiven = given.includes('lateAfter') || given.includes('acceptTimeout')
+  return isGiven ? lateAfter : lateAfter * timeScale
 }
 
 export function buildKidSettings(
@@ -35,7 +49,7 @@ export function buildKidSettings(
     connectionTimeout: endsConnections ? options.connectionTimeout : undefined,
     killedAfter: endsConnections ? undefined : options.connectionTimeout,
     renews: options.connectionTimeout !== undefined,
-    lateAfter: options.lateAfter === 'never' ? slotReservationMs : options.lateAfter,
+    lateAfter: scaledLateAfter(options, readTimeScale()) ?? slotReservationMs,
     undumpable: options.user !== undefined,
     parent: process.pid,
   }

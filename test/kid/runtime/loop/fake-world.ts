@@ -23,6 +23,7 @@ interface FakeTimer {
 }
 
 export class FakeWorld implements World {
+  timeScale = 1
   nowMs = 1_000_000
   idleMs = 0
   cpuWaitedMs = 0

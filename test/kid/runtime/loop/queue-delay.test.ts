@@ -14,7 +14,7 @@ const timeoutMs = 20_000
 /** A QueueDelay whose sockets received their data `received()` ms ago. */
 function createQueueDelay(
   received: () => number,
-  world: Partial<World> = { now: () => 0, cpuWaitMs: () => 0 },
+  world: Partial<World> = { now: () => 0, cpuWaitMs: () => 0, timeScale: 1 },
 ): QueueDelay {
   return new QueueDelay({
     ...realWorld,

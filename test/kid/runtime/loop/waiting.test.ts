@@ -23,6 +23,7 @@ function createKid(shedAfter?: number) {
     now: () => now,
     idleTime: () => 0,
     cpuWaitMs: () => 0,
+    timeScale: 1,
     setTimeout(call: () => void, time: number) {
       const timer = { at: now + time, call, unref: () => timer }
       timers.add(timer)
