@@ -90,6 +90,13 @@ export function explainControlArgs(args: readonly string[]): string | undefined 
   )
 }
 
+/** Explains a name that no running server has. pm2 also selects apps by their id and their file. */
+export function explainUnknownName(name: string): string {
+  return /^\d+$|\.([cm]?[jt]s|json|ya?ml)$/.test(name)
+    ? 'commands take a name that preforkd list shows, or all, but no id or file'
+    : `it may be stopped, and then preforkd start ${name} starts it`
+}
+
 /** What to use instead of a flag of `pm2 start` or `pm2 logs`. */
 export const pm2FlagHints: ReadonlyMap<string, string> = new Map([
   ['--max-memory-restart', 'use --max-rss'],

@@ -23,6 +23,22 @@ export function alignColumns(
   return rows.map((row) => row.map(padCell).join('  ').trimEnd())
 }
 
+/** A table column. Set `right` to right-align it, e.g. for numbers. */
+export interface Column<Row> {
+  readonly title: string
+  readonly text: (row: Row) => string
+  readonly right?: boolean
+}
+
+/** Formats a table with a line of titles. Each line ends with a newline. */
+export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string {
+  const cells = [
+    columns.map(({ title }) => title),
+    ...rows.map((row) => columns.map(({ text }) => text(row))),
+  ]
+  return `${alignColumns(cells, (at) => columns[at]?.right === true).join('\n')}\n`
+}
+
 const sparklineBars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
 
 /** The sparkline character for a fraction from 0 to 1. */

@@ -55,6 +55,11 @@ export function tryStat(path: string): Stats | undefined {
   }
 }
 
+/** Whether the path leads to a regular file. */
+export function isFile(path: string): boolean {
+  return tryStat(path)?.isFile() === true
+}
+
 /** Whether both paths exist and lead to the same file or directory. */
 export function isSameFile(path: string, otherPath: string): boolean {
   const [stats, otherStats] = [tryStat(path), tryStat(otherPath)]

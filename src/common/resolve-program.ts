@@ -11,10 +11,9 @@ import {
   readlinkSync,
   readSync,
   realpathSync,
-  statSync,
 } from 'node:fs'
 import { basename, delimiter, dirname, extname, join, resolve } from 'node:path'
-import { directoriesUpFrom, isSameFile } from './directory.js'
+import { directoriesUpFrom, isFile, isSameFile } from './directory.js'
 import { withoutPnpmVersion } from './pnpm-paths.js'
 import { findPnpBin, pnpNodeFlags } from './yarn-pnp.js'
 
@@ -331,14 +330,6 @@ function findInPath(name: string): string | undefined {
   const directories = (process.env.PATH ?? '').split(delimiter)
   const link = directories.map((directory) => resolve(directory, name)).find(isFile)
   return link && realpathSync(link)
-}
-
-export function isFile(path: string): boolean {
-  try {
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
 }
 
 function findNpmScript(name: string, cwd: string): string | undefined {

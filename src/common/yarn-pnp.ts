@@ -5,7 +5,7 @@
 
 import { readFileSync, realpathSync } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
-import { directoriesUpFrom, tryStat } from './directory.js'
+import { directoriesUpFrom, isFile } from './directory.js'
 
 /** The part of Yarn's PnP specification that is used here. */
 interface PnpPackage {
@@ -14,8 +14,6 @@ interface PnpPackage {
   readonly packageDependencies: readonly [name: string, string | [string, string] | null][]
 }
 type PnpRegistry = readonly [name: string | null, [reference: string | null, PnpPackage][]][]
-
-const isFile = (path: string): boolean => tryStat(path)?.isFile() === true
 
 function findPnpRoot(cwd: string): string | undefined {
   return directoriesUpFrom(cwd).find((directory) => isFile(join(directory, '.pnp.cjs')))

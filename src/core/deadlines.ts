@@ -1,5 +1,6 @@
 /** Enforces the deadlines of kids, connections and orders. Runs at the start of a turn. */
 
+import { formatDuration } from '../common/format.js'
 import { nextDeadline } from './census.js'
 import { ping } from './kids/blocked-kids.js'
 import type { Kid } from './kids/kid-record.js'
@@ -113,7 +114,7 @@ function describeMissedDeadline(state: State, kid: Kid, now: number): string {
     return `did not start within ${limit} ms`
   }
   // During a stop, a kid may get `leave` only after the backlog is drained, so count from the stop.
-  const missed = `did not exit within ${((now - Math.min(since, ending.since)) / 1_000).toFixed(1)} s`
+  const missed = `did not exit within ${formatDuration(now - Math.min(since, ending.since), 'seconds')}`
   if (deadlineReason !== 'stop timeout' || kid.slots === 0) return missed
   const open = kid.held + kid.parked + kid.detached
   const pending =

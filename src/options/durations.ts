@@ -1,4 +1,4 @@
-/** Parses and formats durations such as `500ms`, `5s`, `1m30s` and `1h`. */
+/** Parses and spells durations such as `500ms`, `5s`, `1m30s` and `1h`. */
 
 import { UsageError } from '../common/errors.js'
 
@@ -43,8 +43,8 @@ function normalizeUnit(word: string): DurationUnit {
   return word[0] as DurationUnit
 }
 
-/** Formats milliseconds as the shortest string that `parseDuration` accepts. */
-export function formatDuration(ms: number): string {
+/** The inverse of `parseDuration`: the shortest exact spelling, as in an option. */
+export function stringifyDuration(ms: number): string {
   for (const unit of ['h', 'm', 's'] as const) {
     if (ms > 0 && ms % msPerUnit[unit] === 0) return `${ms / msPerUnit[unit]}${unit}`
   }

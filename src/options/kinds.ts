@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url'
 import { absolutePath } from '../common/directory.js'
 import { UsageError } from '../common/errors.js'
-import { durationExpected, formatDuration, MAX_DURATION_MS, parseDuration } from './durations.js'
+import { durationExpected, MAX_DURATION_MS, parseDuration, stringifyDuration } from './durations.js'
 import { formatSize, MAX_SIZE_BYTES, parseSize, sizeExpected } from './sizes.js'
 
 /**
@@ -176,7 +176,7 @@ function readDuration(input: unknown, label: string, word?: string): number {
 export const durationKind: Kind<Duration, number> = {
   placeholder: 'TIME',
   read: readDuration,
-  write: formatDuration,
+  write: stringifyDuration,
 }
 
 /** A duration, or `off`, which becomes undefined. */
@@ -185,7 +185,7 @@ export const durationOrOff: Kind<Duration | 'off', number | undefined> = {
   hasOff: true,
   read: (input, label) =>
     normalizeKeyword(input) === 'off' ? undefined : readDuration(input, label, 'off'),
-  write: formatDuration,
+  write: stringifyDuration,
 }
 
 /** A duration, or `never`. */
@@ -193,7 +193,7 @@ export const durationOrNever: Kind<Duration | 'never', number | 'never'> = {
   placeholder: 'TIME|never',
   read: (input, label) =>
     normalizeKeyword(input) === 'never' ? 'never' : readDuration(input, label, 'never'),
-  write: (value) => (value === 'never' ? value : formatDuration(value)),
+  write: (value) => (value === 'never' ? value : stringifyDuration(value)),
 }
 
 /** `on`, `off` or a duration. */
@@ -203,7 +203,7 @@ export const switchOrDuration: Kind<Duration | 'on' | 'off', number | 'on' | 'of
     const word = normalizeKeyword(input)
     return word === 'on' || word === 'off' ? word : readDuration(input, label, 'on or off')
   },
-  write: (value) => (typeof value === 'string' ? value : formatDuration(value)),
+  write: (value) => (typeof value === 'string' ? value : stringifyDuration(value)),
 }
 
 /** A kid's memory size in bytes, or `off`, which becomes undefined. */

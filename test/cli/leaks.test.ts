@@ -46,7 +46,7 @@ test('ctl leaks: samples a kid whose heap is far from its limit', async (t) => {
   for (const command of ['leaks', 'leaks 1'])
     t.match(
       await ctl(command),
-      /^kid 1: heap at \d+ of \d+ MB; .*:\n +[\d.]+ MB from rememberVisit /,
+      /^kid 1: heap at [\d.]+ MB of \d+ MB; .*:\n +[\d.]+ MB from rememberVisit /,
     )
   await traffic.stop()
   await t.rejects(ctl('leaks 9'), { message: /^there is no kid 9/ })

@@ -1,7 +1,6 @@
 /** The screen of `preforkd top`: what each key does, and that it fits every terminal size. */
 
 import t from 'tap'
-import { formatAge, formatBytes, formatTable } from '../../src/cli/ctl/format.js'
 import { kidText } from '../../src/cli/ctl/reports.js'
 import { sparkline } from '../../src/cli/ctl/top-header.js'
 import { renderScreen, type ScreenData } from '../../src/cli/ctl/top-screen.js'
@@ -12,6 +11,7 @@ import {
   sortKids,
   type ViewState,
 } from '../../src/cli/ctl/top-view.js'
+import { formatTable } from '../../src/common/columns.js'
 import type { KidReport } from '../../src/features/admin/report/report.js'
 import { FakeServer } from '../features/admin/fake/reports.js'
 import { kidReport, now, serverReport } from '../features/admin/fixed-reports.js'
@@ -128,16 +128,7 @@ t.test('top: keys select and sort, and actions need a confirmation', async (t) =
   )
 })
 
-t.test('ctl formatting: ages, sizes, sparklines and tables are compact', async (t) => {
-  t.strictSame([0, 99_000, 100_000, 7.2e6, 2e8, 9e9].map(formatAge), [
-    '0s',
-    '99s',
-    '1m',
-    '2h',
-    '2d',
-    '104d',
-  ])
-  t.strictSame([0, 1_500, 53_000_000, 2.5e12].map(formatBytes), ['-', '1.5k', '53M', '2.5T'])
+t.test('ctl formatting: sparklines and tables are compact', async (t) => {
   t.equal(sparkline([0, 1, 4, 8], 3), '▁▄█')
   t.equal(
     formatTable(

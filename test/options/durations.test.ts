@@ -1,7 +1,7 @@
 /** Tests parsing and formatting durations, and the error messages. */
 
 import t from 'tap'
-import { formatDuration, MAX_DURATION_MS, parseDuration } from '../../src/options/durations.js'
+import { MAX_DURATION_MS, parseDuration, stringifyDuration } from '../../src/options/durations.js'
 import fc from '../fast-check.js'
 import { usageErrorOf } from './usage-error.js'
 
@@ -39,20 +39,20 @@ t.test('parseDuration: rejects invalid strings', async (t) => {
   }
 })
 
-t.test('formatDuration: uses the largest unit that is exact', async (t) => {
-  t.equal(formatDuration(5), '5ms')
-  t.equal(formatDuration(1_500), '1500ms')
-  t.equal(formatDuration(30_000), '30s')
-  t.equal(formatDuration(120_000), '2m')
-  t.equal(formatDuration(7_200_000), '2h')
-  t.equal(formatDuration(0), '0ms')
+t.test('stringifyDuration: uses the largest unit that is exact', async (t) => {
+  t.equal(stringifyDuration(5), '5ms')
+  t.equal(stringifyDuration(1_500), '1500ms')
+  t.equal(stringifyDuration(30_000), '30s')
+  t.equal(stringifyDuration(120_000), '2m')
+  t.equal(stringifyDuration(7_200_000), '2h')
+  t.equal(stringifyDuration(0), '0ms')
 })
 
-t.test('formatDuration: round-trips through parseDuration', async () => {
+t.test('stringifyDuration: round-trips through parseDuration', async () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: MAX_DURATION_MS }),
-      (ms) => parseDuration(formatDuration(ms)) === ms,
+      (ms) => parseDuration(stringifyDuration(ms)) === ms,
     ),
   )
 })

@@ -2,6 +2,7 @@
  * Implements the commands of `preforkd ctl`, for both the command line and the interactive prompt.
  */
 
+import { formatTable } from '../../common/columns.js'
 import { UsageError } from '../../common/errors.js'
 import type { DrainReport } from '../../features/admin/report/drain-cuts.js'
 import type { OptionReport, ServerReport } from '../../features/admin/report/report.js'
@@ -10,7 +11,6 @@ import type { RollbackResult } from '../../parent/server/reloads.js'
 import { startProcess } from '../../system/processes/start-process.js'
 import { type ControlClient, RefusedError } from './client.js'
 import { cutsText } from './cuts.js'
-import { formatTable } from './format.js'
 import { saveHeap, saveProfile } from './inspect.js'
 import { leaksText } from './leaks.js'
 import { saveLoad } from './record.js'

@@ -15,6 +15,7 @@ import {
 } from '../../features/admin/socket-path.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
 import { readOrEmpty } from '../../system/processes/proc.js'
+import { explainUnknownName } from '../pm2-commands.js'
 import {
   ControlClient,
   NoServerError,
@@ -255,11 +256,4 @@ export function selectServer(
   throw new NoServerError(
     `no server${criteria.join(' and')} was found: ${name === undefined ? '' : `${explainUnknownName(name)}; `}if it uses a custom control socket, pass that with --control`,
   )
-}
-
-/** pm2 also selects apps by their id and by their file. */
-function explainUnknownName(name: string): string {
-  return /^\d+$|\.([cm]?[jt]s|json|ya?ml)$/.test(name)
-    ? 'commands take a name that preforkd list shows, or all, but no id or file'
-    : `it may be stopped, and then preforkd start ${name} starts it`
 }

@@ -1,5 +1,6 @@
 /** Formats the result of `preforkd ctl leaks`. Pure. */
 
+import { formatBytes } from '../../common/format.js'
 import type { KidLeaks } from '../../parent/reporting/figures.js'
 
 export function leaksText({ kids }: { readonly kids: readonly KidLeaks[] }): string {
@@ -9,7 +10,7 @@ export function leaksText({ kids }: { readonly kids: readonly KidLeaks[] }): str
 function kidLeaksText({ kid, sample }: KidLeaks): string {
   if (sample === undefined) return `kid ${kid}: not checked, because it has exited or is blocked\n`
   const { seconds, heapUsed, heapLimit, growth } = sample
-  const heap = `heap at ${Math.round(heapUsed / 1e6)} of ${Math.round(heapLimit / 1e6)} MB`
+  const heap = `heap at ${formatBytes(heapUsed)} of ${formatBytes(heapLimit)}`
   const lines = growth.length === 0 ? ['too little to name'] : growth
   const title = `kid ${kid}: ${heap}; allocated in the last ${seconds} s and still alive:`
   return `${title}\n${lines.map((line) => `  ${line}\n`).join('')}`

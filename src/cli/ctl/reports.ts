@@ -3,6 +3,8 @@
  * Pure.
  */
 
+import { type Column, formatTable } from '../../common/columns.js'
+import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
 import type { KidInspection } from '../../features/admin/inputs.js'
 import { type MemberReport, phaseByState } from '../../features/admin/list-report.js'
 import { assessHealth, loggedOverloadSince } from '../../features/admin/report/health.js'
@@ -18,16 +20,9 @@ import type { RequestRecord, RequestRecords } from '../../parent/reporting/figur
 import type { ChannelTraffic } from '../../protocol/messaging.js'
 import { canaryHeadline, comparisonLines } from './canary-text.js'
 import {
-  type Column,
   countKidsByState,
   countWaiting,
-  formatAge,
-  formatBytes,
-  formatDuration,
   formatLatency,
-  formatPercent,
-  formatRate,
-  formatTable,
   formatTimestamp,
   newestFirstNote,
   pluralize,
@@ -51,7 +46,7 @@ type StatusLine = [label: string, text: string]
 export function serverText(report: ServerReport, isBrief = false): string {
   const { name, pid, now, kids, findings = [] } = report
   const { phase, title } = assessHealth(report)
-  const startedText = `started ${formatAge(now - report.startedAt)} ago`
+  const startedText = `started ${formatDuration(now - report.startedAt, 'short')} ago`
   const inStates = Object.entries(countKidsByState(report))
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
@@ -107,7 +102,7 @@ function generationLine(report: ServerReport): StatusLine {
   const since =
     report.reloading && !isBesideCanary
       ? 'is replacing older kids'
-      : `for ${formatAge(now - report.generationSince)}`
+      : `for ${formatDuration(now - report.generationSince, 'short')}`
   return ['generation', `${report.generation} ${since}; ${reloadText}`]
 }
 
@@ -118,8 +113,8 @@ function detailLines(report: ServerReport): StatusLine[] {
   const overloadSince = loggedOverloadSince(report)
   const overloadText =
     overloadSince > 0
-      ? `yes, for ${formatAge(now - overloadSince)}`
-      : `no; ${formatAge(report.overloadedFor)} in total`
+      ? `yes, for ${formatDuration(now - overloadSince, 'short')}`
+      : `no; ${formatDuration(report.overloadedFor, 'short')} in total`
   const lines: StatusLine[] = [
     generationLine(report),
     ...eventLoopLines(kids),
@@ -135,7 +130,7 @@ function detailLines(report: ServerReport): StatusLine[] {
     ...lostLogLines(counters.logDropped),
     ...crashLines(report),
     ['killed', kills.join(', ') || 'no kid'],
-    ['parent', `${formatBytes(report.rss)} resident, ${formatPercent(report.load)} CPU`],
+    ['parent', `${formatBytes(report.rss, 'short')} resident, ${formatPercent(report.load)} CPU`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
   ]
   const { options = [] } = report as { options?: readonly OptionReport[] }
@@ -171,12 +166,12 @@ function releaseLines(release: ServerReport['release'], hasCanary: boolean): Sta
 /** Keep-alive connections say nothing about the load, so requests are shown where they are known. */
 function trafficLines({ requests, rates, url }: ServerReport): StatusLine[] {
   if (requests === undefined) {
-    return url === '' ? [] : [['traffic', `${formatRate(rates[10].accepted)} connections/s`]]
+    return url === '' ? [] : [['traffic', `${formatRounded(rates[10].accepted)} connections/s`]]
   }
   const { perSecond, total, shareOf5xx, errors5xx, p50, p99 } = requests
   return [
-    ['requests', `${formatRate(perSecond)}/s; ${total} in total`],
-    ['errors', `${formatRate(100 * shareOf5xx)}% of responses are 5xx; ${errors5xx} in total`],
+    ['requests', `${formatRounded(perSecond)}/s; ${total} in total`],
+    ['errors', `${formatRounded(100 * shareOf5xx)}% of responses are 5xx; ${errors5xx} in total`],
     [
       'latency',
       p50 === null ? 'no recent requests' : `p50 ${formatLatency(p50)}, p99 ${formatLatency(p99)}`,
@@ -192,7 +187,7 @@ function sumOverProcesses(report: ServerReport, figure: 'load' | 'rss'): number 
 function memoryText(report: ServerReport): string {
   if (report.rss === 0) return 'not measured yet'
   const cpuText = formatPercent(sumOverProcesses(report, 'load'))
-  return `${formatBytes(sumOverProcesses(report, 'rss'))} resident in parent and kids, ${cpuText} CPU`
+  return `${formatBytes(sumOverProcesses(report, 'rss'), 'short')} resident in parent and kids, ${cpuText} CPU`
 }
 
 /** Servers of older releases do not count crashes. */
@@ -252,7 +247,7 @@ function canaryLines({ canary, release, now }: ServerReport): StatusLine[] {
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {
   const cpuText = `using ${used} of ${cores} CPU cores, waiting for ${missed} more, load average ${loadAverage}`
   if (memory === undefined) return cpuText
-  return `${cpuText}; ${formatBytes(memory.limit - memory.used)} of ${formatBytes(memory.limit)} memory free`
+  return `${cpuText}; ${formatBytes(memory.limit - memory.used, 'short')} of ${formatBytes(memory.limit, 'short')} memory free`
 }
 
 const right = true
@@ -264,13 +259,13 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
     { title: 'pid', right, text: ({ pid }) => `${pid ?? '-'}` },
     { title: 'gen', right, text: ({ generation }) => `${generation}` },
     { title: 'state', text: (kid) => stateText(kid, now) },
-    { title: 'for', right, text: ({ since }) => formatAge(now - since) },
+    { title: 'for', right, text: ({ since }) => formatDuration(now - since, 'short') },
     kids.some(({ hasSlotLimit }) => hasSlotLimit === false)
       ? { title: 'held', right, text: ({ held }) => `${held}` }
       : { title: 'slots', right, text: ({ held, slots }) => `${held}/${slots}` },
     { title: 'served', right, text: ({ served }) => `${served}` },
     { title: 'parked', right, text: ({ parked }) => `${parked}` },
-    { title: 'memory', right, text: ({ rss }) => formatBytes(rss) },
+    { title: 'memory', right, text: ({ rss }) => formatBytes(rss, 'short') },
     { title: 'cpu', right, text: ({ load }) => formatPercent(load) },
     {
       title: 'elu',
@@ -285,7 +280,7 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
     {
       title: 'oldest',
       right,
-      text: ({ oldest }) => (oldest === 0 ? '-' : formatAge(now - oldest)),
+      text: ({ oldest }) => (oldest === 0 ? '-' : formatDuration(now - oldest, 'short')),
     },
     { title: 'label', text: ({ label }) => label },
   ]
@@ -293,21 +288,24 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
 
 /** A kid's state for display. Being blocked overrides whatever state the parent has for it. */
 function stateText({ state, blockedSince }: KidReport, now: number): string {
-  return blockedSince === undefined ? state : `blocked for ${formatAge(now - blockedSince)}`
+  return blockedSince === undefined
+    ? state
+    : `blocked for ${formatDuration(now - blockedSince, 'short')}`
 }
 
 /** The output of `ctl kid`: the kid's row, then one line per group of connections. */
 export function kidText(kid: KidDetails, now = Date.now()): string {
   const { blockedSince, ownMemory, connections, detachedConnections, messages } = kid
   const blockedText =
-    blockedSince && `its event loop has been blocked for ${formatAge(now - blockedSince)}\n`
+    blockedSince &&
+    `its event loop has been blocked for ${formatDuration(now - blockedSince, 'short')}\n`
   return [
     formatTable(kidColumns(now, [kid]), [kid]),
     blockedText ?? '',
-    ownMemory ? `private memory: ${formatBytes(ownMemory)}\n` : '',
+    ownMemory ? `private memory: ${formatBytes(ownMemory, 'short')}\n` : '',
     ...connections.map(({ count, since, label, clients }) => {
       const clientList = clients.length === 0 ? '' : ` from ${clients.join(', ')}`
-      return `${pluralize(count, 'connection')} for ${formatAge(now - since)}${clientList}${label && `: ${label}`}\n`
+      return `${pluralize(count, 'connection')} for ${formatDuration(now - since, 'short')}${clientList}${label && `: ${label}`}\n`
     }),
     ...detachedConnections.map(({ id, status }) => `detached ${id}: ${status}\n`),
     messages === undefined ? '' : `messages: ${trafficText(messages, 'the kid')}\n`,
@@ -417,7 +415,11 @@ export function serversText(
         title: 'phase',
         text: (row) => ('phase' in row ? assessHealth(row).phase : phaseByState[row.state]),
       },
-      { title: 'up', right, text: ifRunning(({ now, startedAt }) => formatAge(now - startedAt)) },
+      {
+        title: 'up',
+        right,
+        text: ifRunning(({ now, startedAt }) => formatDuration(now - startedAt, 'short')),
+      },
       { title: 'kids', right, text: ifRunning(({ kids }) => `${kids.length}`) },
       { title: 'conn/s', right, text: ifRunning(({ rates }) => `${rates[10].accepted}`) },
       { title: 'address', text: ifRunning(addressText) },
@@ -436,12 +438,12 @@ export function serversText(
       {
         title: 'memory',
         right,
-        text: ifRunning((row) => formatBytes(sumOverProcesses(row, 'rss'))),
+        text: ifRunning((row) => formatBytes(sumOverProcesses(row, 'rss'), 'short')),
       },
       {
         title: 'req/s',
         right,
-        text: ifRunning(({ requests }) => (requests ? formatRate(requests.perSecond) : '-')),
+        text: ifRunning(({ requests }) => (requests ? formatRounded(requests.perSecond) : '-')),
       },
       { title: 'health', text: ifRunning((row) => assessHealth(row).title) },
       ...(reports.some(({ schedule }) => schedule !== undefined) ? scheduleColumns : []),

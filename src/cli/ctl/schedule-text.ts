@@ -1,7 +1,8 @@
 /** Formats a scheduled job's runs for `status` and `list`. Pure. */
 
+import { formatDuration } from '../../common/format.js'
 import type { RunResult, ScheduleReport } from '../../parent/reporting/figures.js'
-import { formatAge, formatDuration, formatTimestamp } from './format.js'
+import { formatTimestamp } from './format.js'
 
 /** `ok at 03:00:00`, `failed with exit code 2 at 03:00:00`, or `-`. */
 export function lastRunText({ lastRun }: ScheduleReport, now: number): string {
@@ -17,7 +18,7 @@ function outcomeText({ outcome, code, signal }: RunResult): string {
 /** `03:00:00 (in 4h)`, or `never`. */
 export function nextRunText({ nextAt }: ScheduleReport, now: number): string {
   if (nextAt === undefined) return 'never'
-  return `${formatTimestamp(nextAt, now)} (in ${formatAge(nextAt - now)})`
+  return `${formatTimestamp(nextAt, now)} (in ${formatDuration(nextAt - now, 'short')})`
 }
 
 /** The labeled lines of `status`; none for a server without a schedule. */
@@ -28,7 +29,8 @@ export function scheduleLines(
   if (schedule === undefined) return []
   const { expression, timeZone, runningSince, lastRun } = schedule
   const lines: [string, string][] = [['schedule', `${expression} (${timeZone ?? 'local time'})`]]
-  if (runningSince !== undefined) lines.push(['this run', `for ${formatAge(now - runningSince)}`])
+  if (runningSince !== undefined)
+    lines.push(['this run', `for ${formatDuration(now - runningSince, 'short')}`])
   const lastText =
     lastRun && `${lastRunText(schedule, now)}, took ${formatDuration(lastRun.durationMs)}`
   return [...lines, ['last run', lastText ?? 'none yet'], ['next run', nextRunText(schedule, now)]]

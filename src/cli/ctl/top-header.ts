@@ -1,6 +1,7 @@
 /** The header of the `preforkd top` screen: server-wide figures, most important first. Pure. */
 
 import { sparklineBar } from '../../common/columns.js'
+import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
 import { assessHealth, loggedOverloadSince } from '../../features/admin/report/health.js'
 import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
 import type { Sample } from '../../features/admin/report/samples.js'
@@ -8,11 +9,7 @@ import { canaryHeadline, comparisonLines } from './canary-text.js'
 import {
   countKidsByState,
   countWaiting,
-  formatAge,
-  formatBytes,
   formatLatency,
-  formatPercent,
-  formatRate,
   newestFirstNote,
   pluralize,
 } from './format.js'
@@ -56,7 +53,7 @@ export function headerLines(
   const reason = report.newestFirst
     ? newestFirstNote
     : 'all kids are busy and connections are waiting'
-  const overloadText = `overloaded for ${formatAge(now - overloadSince)}: ${reason}`
+  const overloadText = `overloaded for ${formatDuration(now - overloadSince, 'short')}: ${reason}`
   const { findings = [] } = report
   const health = assessHealth(report)
   const title: Span[] = [
@@ -64,13 +61,13 @@ export function headerLines(
     ...(hasGone ? [{ text: 'DISCONNECTED', style: 'lost' as const }] : []),
     ...(isPaused ? [{ text: 'PAUSED', style: 'late' as const }] : []),
     { text: health.title, style: healthStyles[health.kind] },
-    `up ${formatAge(now - report.startedAt)}`,
+    `up ${formatDuration(now - report.startedAt, 'short')}`,
     `generation ${report.generation}`,
     `pid ${report.pid}`,
     report.url,
   ]
   const traffic = [
-    `${formatRate(report.rates[10].accepted)} connections/s`,
+    `${formatRounded(report.rates[10].accepted)} connections/s`,
     { text: `${waitingCount} waiting`, style: isOverloaded ? ('lost' as const) : undefined },
     `${counters.held} held`,
   ]
@@ -102,10 +99,10 @@ function requestParts(report: ServerReport): Span[] {
   const { perSecond, p50, p99, shareOf5xx } = requests
   const errors = shareOf5xx >= 0.05 ? 'lost' : shareOf5xx >= 0.01 ? 'late' : undefined
   return [
-    { text: `${formatRate(perSecond)} requests/s`, style: 'bold' },
+    { text: `${formatRounded(perSecond)} requests/s`, style: 'bold' },
     { text: `p50 ${formatLatency(p50)}`, style: 'bold' },
     { text: `p99 ${formatLatency(p99)}`, style: 'bold' },
-    { text: `${formatRate(100 * shareOf5xx)}% errors (5xx)`, style: errors },
+    { text: `${formatRounded(100 * shareOf5xx)}% errors (5xx)`, style: errors },
   ]
 }
 
@@ -141,7 +138,7 @@ function failureParts(
     `${counters.cut} cut`,
     pluralize(killCount, 'kill'),
     ...(crashes?.count ? [`${crashes.count} crashed`] : []),
-    `parent ${formatBytes(rss)}, ${formatPercent(load)}`,
+    `parent ${formatBytes(rss, 'short')}, ${formatPercent(load)}`,
   ]
 }
 

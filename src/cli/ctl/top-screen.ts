@@ -1,9 +1,10 @@
 /** Renders the screen of `preforkd top` as lines of text. Pure. */
 
+import { formatTable } from '../../common/columns.js'
+import { formatDuration } from '../../common/format.js'
 import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
 import type { Sample } from '../../features/admin/report/samples.js'
 import type { RequestRecord, RequestRecords } from '../../parent/reporting/figures.js'
-import { formatAge, formatDuration, formatTable } from './format.js'
 import { type EventReport, eventText, kidColumns } from './reports.js'
 import { headerLines, stateStyles } from './top-header.js'
 import { renderLine, type Span, type TerminalScreen, wrapSpans } from './top-style.js'
@@ -70,13 +71,14 @@ function requestParts({ requests, now }: ServerReport): Span[] {
   const isRecent = ({ until }: RequestRecord) => now - until < recentWindowMs
   return [
     ...failed.filter(isRecent).map(({ status, path, count, since }) => ({
-      text: `${status} ${path}, ${count} in ${formatAge(now - since)}`,
+      text: `${status} ${path}, ${count} in ${formatDuration(now - since, 'short')}`,
       style: 'late' as const,
     })),
     ...slow
       .filter(isRecent)
       .map(
-        ({ path, lasted, at }) => `${formatDuration(lasted)} ${path}, ${formatAge(now - at)} ago`,
+        ({ path, lasted, at }) =>
+          `${formatDuration(lasted)} ${path}, ${formatDuration(now - at, 'short')} ago`,
       ),
   ]
 }

@@ -4,6 +4,7 @@
  */
 
 import { execFileSync } from 'node:child_process'
+import { formatBytes } from '../../common/format.js'
 import {
   expectedKidBytes,
   kidsThatFit,
@@ -54,7 +55,7 @@ export function heapWarning(
   const fittingOldSpaceMib =
     heapLimit === undefined ? undefined : oldSpaceThatFits(memory, kids, heapLimit)
   if (heapLimit === undefined || fittingOldSpaceMib === undefined) return ''
-  const [heap, all] = [heapLimit, memory.limit].map((bytes) => `${Math.round(bytes / 1e6)} MB`)
+  const [heap, all] = [heapLimit, memory.limit].map((bytes) => formatBytes(bytes))
   const heapGrowthText = `the heaps of ${kids} kids may each grow to ${heap}, but total memory is ${all}`
   const remedy =
     fittingOldSpaceMib < minOldSpaceMib
@@ -66,7 +67,7 @@ export function heapWarning(
 /** Describes the figures that determine how many kids fit. */
 function describeMemory(memory: MemoryReading): string {
   const sizes = [memory.limit, usedByOthers(memory), expectedKidBytes(memory)]
-  const [all, others, each] = sizes.map((bytes) => `${Math.round(bytes / 1e6)} MB`)
+  const [all, others, each] = sizes.map((bytes) => formatBytes(bytes))
   return `other processes use ${others} of ${all}, and each kid may need ${each}`
 }
 

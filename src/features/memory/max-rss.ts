@@ -1,6 +1,7 @@
 /** Replaces kids that exceed `maxRss`. */
 
 import type { Logger } from 'pino'
+import { formatBytes } from '../../common/format.js'
 import { formatSize } from '../../options/sizes.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
 import { ReplacementBackoff } from './backoff.js'
@@ -26,7 +27,7 @@ export function createMaxRssCheck(log: Logger, leaks: LeakGuard): (parent: Paren
         leaks.recordRss(kid, bytes, maxRss)
         continue
       }
-      const size = `${Math.round(bytes / 1e6)} MB`
+      const size = formatBytes(bytes)
       parent.dispatch({ type: 'recycle', kid, reason: `maxRss: ${size}` })
       // The core refuses during an overload or a freeze.
       if (kids.get(kid)?.replaceReason !== '') leaks.explainRss(kid)

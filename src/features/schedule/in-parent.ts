@@ -2,6 +2,7 @@
 
 import { once } from 'node:events'
 import { UsageError } from '../../common/errors.js'
+import { formatDuration } from '../../common/format.js'
 import type { KidNumber } from '../../core/numbers.js'
 import { type NextTime, parseCron } from '../../options/cron.js'
 import type { Options } from '../../options/registry.js'
@@ -9,7 +10,7 @@ import type { KidExit } from '../../parent/kids/kid-process.js'
 import type { Handover, ParentFeature } from '../../parent/loop/features.js'
 import type { RunResult, ServerFigures, StatusSource } from '../../parent/reporting/figures.js'
 import { guard } from '../../parent/reporting/guard.js'
-import { describeExit, formatSeconds } from '../../parent/reporting/log-lines.js'
+import { describeExit } from '../../parent/reporting/log-lines.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { advance, type Position, planFrom, type Timetable } from './timetable.js'
 
@@ -88,7 +89,7 @@ export class Schedule implements ParentFeature, StatusSource {
     this.#run = undefined
     this.#lastRun = { startedAt, durationMs, outcome, code, signal }
     const fields = { kid, code, signal, durationMs }
-    const duration = `after ${formatSeconds(durationMs)}`
+    const duration = `after ${formatDuration(durationMs, 'seconds')}`
     if (outcome === 'ok') log.info(fields, `run finished ${duration}`)
     else if (outcome === 'interrupted') log.warn(fields, `run was interrupted ${duration}`)
     else log.error(fields, `run failed ${duration}: it ended ${describeExit(end)}`)

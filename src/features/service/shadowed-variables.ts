@@ -5,8 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { workingDirectory } from '../../common/directory.js'
-import { isFile } from '../../common/resolve-program.js'
+import { isFile, workingDirectory } from '../../common/directory.js'
 import type { Options } from '../../options/registry.js'
 import { parseVariables } from '../../parent/kids/spawn/env-files.js'
 import { FileTrust } from '../../system/processes/file-trust.js'

@@ -3,6 +3,7 @@
  * a killed kid was doing.
  */
 
+import { formatDuration } from '../../common/format.js'
 import { isIdle } from '../../core/kids/kid-states.js'
 import type { KidNumber } from '../../core/numbers.js'
 import type { ParentFeature, ProcessActivitySampler } from '../../parent/loop/features.js'
@@ -59,10 +60,8 @@ function describeActivity([last, previous]: readonly ProcessSample[] = []): stri
   if (previous === undefined || elapsedMs < minSampleGapMs || elapsedMs > maxSampleGapMs)
     return isRunning ? 'running' : 'asleep'
   const cpuPercent = Math.min(100, Math.round((100 * (last.cpu - previous.cpu)) / elapsedMs))
-  const seconds = (elapsedMs / 1_000).toFixed(1)
-  return cpuPercent < 5 && !isRunning
-    ? 'asleep'
-    : `running, ${cpuPercent} % of the last ${seconds} s`
+  const elapsed = formatDuration(elapsedMs, 'seconds')
+  return cpuPercent < 5 && !isRunning ? 'asleep' : `running, ${cpuPercent} % of the last ${elapsed}`
 }
 
 /** Process states that need no further explanation. */

@@ -69,11 +69,6 @@ export function blockedLogLine(
   ]
 }
 
-/** Formats a duration as seconds with one decimal. */
-export function formatSeconds(milliseconds: number): string {
-  return `${(milliseconds / 1_000).toFixed(1)} s`
-}
-
 /** A message suffix that describes what a kid was doing: whether it was running, and where. */
 export function describeActivity({ was, where = '' }: Pick<KidLogInfo, 'was' | 'where'>): string {
   const activity = [was, where].filter((each) => each !== '').join(', ')

@@ -7,7 +7,7 @@ import {
   countErrors,
   type ResponseCounts,
 } from '../../core/rollout/verdict.js'
-import { formatDuration } from '../../options/durations.js'
+import { stringifyDuration } from '../../options/durations.js'
 import {
   describeExit,
   type ExitedKid,
@@ -23,7 +23,7 @@ export function canaryUpLogLine({
   const text =
     durationMs === 0
       ? `checking generation ${generation} on real traffic, with kid ${kid}`
-      : `canary: generation ${generation} runs on kid ${kid} for ${formatDuration(durationMs)}`
+      : `canary: generation ${generation} runs on kid ${kid} for ${stringifyDuration(durationMs)}`
   return ['info', { kid, generation }, text]
 }
 

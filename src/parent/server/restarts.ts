@@ -1,7 +1,7 @@
 /** Reports the retries of `retryStart`, and stops a server whose `autoRestart` is off. */
 
 import { NoRestartError } from '../../common/errors.js'
-import { formatDuration, MAX_DURATION_MS } from '../../options/durations.js'
+import { MAX_DURATION_MS, stringifyDuration } from '../../options/durations.js'
 import type { ServerLifecycle } from './lifecycle.js'
 
 /** Logs why an attempt of the first start has failed, once the output of its kids has been read. */
@@ -15,7 +15,7 @@ export async function reportRetry(lifecycle: ServerLifecycle, retryInMs: number)
   const nextStep =
     options.watch !== undefined && retryInMs === MAX_DURATION_MS
       ? 'waiting for a file to change'
-      : `retrying in ${formatDuration(retryInMs)}`
+      : `retrying in ${stringifyDuration(retryInMs)}`
   reporter.logger.error({ retryInMs }, `${reason}; ${nextStep}`)
   reporter.emit('startFailed', { reason, retryInMs })
 }

@@ -3,7 +3,7 @@
  * built from.
  */
 
-import { formatDuration } from '../../options/durations.js'
+import { stringifyDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
 import type { KidExit } from '../../parent/kids/kid-process.js'
 import { isNonBlocking } from '../../system/descriptors.js'
@@ -219,7 +219,7 @@ export class Harness {
         if (client.error === 'ECONNREFUSED') break
         client.destroy()
         if (performance.now() > deadline) {
-          const stillListeningMessage = `a process is still listening after ${formatDuration(this.limits.done)}`
+          const stillListeningMessage = `a process is still listening after ${stringifyDuration(this.limits.done)}`
           throw new ConformanceFailure(
             `expected the listeners to be closed ${when}, but ${stillListeningMessage}`,
           )

@@ -5,7 +5,7 @@
 
 import pTimeout from 'p-timeout'
 import { reasonOf } from '../../common/errors.js'
-import { formatDuration } from '../../options/durations.js'
+import { stringifyDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
 import { type KidExit, KidProcess } from '../../parent/kids/kid-process.js'
 import { pinRelease } from '../../parent/kids/spawn/release.js'
@@ -216,7 +216,7 @@ export class KidUnderTest {
       this.drainStatusPipe()
       const result = pollOrThrow()
       if (result !== undefined) return result
-      throw this.#createFailure(`${expected} within ${formatDuration(timeoutMs)}`, hint)
+      throw this.#createFailure(`${expected} within ${stringifyDuration(timeoutMs)}`, hint)
     }
     this.#watchers.add(watcher)
     const timer = setInterval(watcher, pollIntervalMs)

@@ -6,6 +6,7 @@
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { exitCodes, SystemError, UsageError } from '../../common/errors.js'
+import { formatDuration } from '../../common/format.js'
 import type { HerdFlags } from './flags.js'
 import { checkSystemLimits, parseLabOptions } from './lab/lab-options.js'
 import { type Progress, runLab } from './lab.js'
@@ -102,7 +103,7 @@ class ProgressLine {
 
   show({ unit, done, total, remainingMs }: Progress): void {
     const { strategy, kids, round } = unit
-    const text = `${done} of ${total} done, ${formatTimeLeft(remainingMs)} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
+    const text = `${done} of ${total} done, ${formatDuration(remainingMs, 'short')} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
     if (process.stderr.isTTY) {
       process.stderr.write(`\r\x1b[K${text}`)
       this.#hasWrittenProgress = true
@@ -115,9 +116,4 @@ class ProgressLine {
   end(): void {
     if (this.#hasWrittenProgress) process.stderr.write('\r\x1b[K')
   }
-}
-
-function formatTimeLeft(milliseconds: number): string {
-  const seconds = Math.ceil(milliseconds / 1000)
-  return seconds < 120 ? `${seconds} s` : `${Math.ceil(seconds / 60)} min`
 }

@@ -3,7 +3,8 @@
  * the cost of a thundering herd come first. Pure.
  */
 
-import { alignColumns, sparklineBar } from '../../common/columns.js'
+import { type Column, formatTable, sparklineBar } from '../../common/columns.js'
+import { formatPercent } from '../../common/format.js'
 import type { ResultLine, RunLine } from './results.js'
 import { shapes } from './shapes.js'
 import {
@@ -20,10 +21,7 @@ import { noisyMachineWarning } from './show/noisy-machine.js'
 import { formatTimelines } from './show/plots/text-timelines.js'
 import type { Summary } from './statistics/statistics.js'
 
-interface Column {
-  readonly title: string
-  readonly text: (cell: MeasurementGroup) => string
-}
+type GroupColumn = Column<MeasurementGroup>
 
 /** The main metric of a shape, shown with its range and as a ratio to the baseline. */
 interface HeadlineMetric {
@@ -100,14 +98,14 @@ function formatGroup(
     // strategies.
     ...kinds
       .filter(({ length }) => length > 0)
-      .map((kind) => formatTable(buildColumns(kind, cells), kind)),
+      .map((kind) => indentedTable(buildColumns(kind, cells), kind)),
   ].join('\n')
 }
 
 function buildColumns(
   group: readonly MeasurementGroup[],
   cells: readonly MeasurementGroup[],
-): Column[] {
+): GroupColumn[] {
   const [{ shape, kind }] = group as [MeasurementGroup]
   const headline = headlinesByShape[shape]
   const baselineCell = group
@@ -153,7 +151,7 @@ function formatSweep(group: readonly MeasurementGroup[]): string {
   const rows = [...new Set(group.map(({ strategy }) => strategy))]
   const findCell = (strategy: string, kids: number) =>
     group.find((cell) => cell.strategy === strategy && cell.kids === kids)
-  const columns: Column[] = [
+  const columns: GroupColumn[] = [
     { title: 'kids', text: ({ strategy }) => strategy },
     ...sizes.map((kids) => ({
       title: `${kids}`,
@@ -168,27 +166,26 @@ function formatSweep(group: readonly MeasurementGroup[]): string {
   const firstCells = rows.map(
     (strategy) => group.find((cell) => cell.strategy === strategy) as MeasurementGroup,
   )
-  return `sweep: switches per connection, kids and parent together, one connection at a time\n${formatTable(columns, firstCells)}`
+  return `sweep: switches per connection, kids and parent together, one connection at a time\n${indentedTable(columns, firstCells)}`
 }
 
-function formatTable(columns: readonly Column[], cells: readonly MeasurementGroup[]): string {
-  const rows = [
-    columns.map(({ title }) => title),
-    ...cells.map((cell) => columns.map(({ text }) => text(cell))),
-  ]
+function indentedTable(
+  columns: readonly GroupColumn[],
+  cells: readonly MeasurementGroup[],
+): string {
   // Left-align names and sparklines, and right-align numbers.
-  const lines = alignColumns(rows, (at) => at > 0 && at < columns.length - 1)
-  return lines.map((line) => `  ${line}`).join('\n')
+  const aligned = columns.map((each, at) => ({ ...each, right: at > 0 && at < columns.length - 1 }))
+  return formatTable(aligned, cells).trimEnd().replace(/^/gm, '  ')
 }
 
-function medianText(metric: Metric): Column['text'] {
+function medianText(metric: Metric): GroupColumn['text'] {
   return (cell) => formatValue(summarizeMetric(cell, metric)?.median)
 }
 
 function kidsAndParentText(
   kids: keyof typeof metrics,
   parent: keyof typeof metrics,
-): Column['text'] {
+): GroupColumn['text'] {
   return (cell) =>
     withParent(
       summarizeMetric(cell, metrics[kids])?.median,
@@ -228,7 +225,7 @@ function formatRange(summary: Summary | null): string {
 }
 
 function formatMedianPercent(summary: Summary | null): string {
-  return summary === null ? '' : `${Math.round(summary.median * 100)}%`
+  return summary === null ? '' : formatPercent(summary.median)
 }
 
 /**

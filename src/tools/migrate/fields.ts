@@ -1,7 +1,7 @@
 /** Reads the fields of a pm2 app as pm2 does, and translates those that stand alone. */
 
 import { availableParallelism, homedir } from 'node:os'
-import { formatDuration } from '../../options/durations.js'
+import { stringifyDuration } from '../../options/durations.js'
 import type { ConfigBuilder } from './config-builder.js'
 import type { Pm2Object } from './ecosystem.js'
 
@@ -178,7 +178,9 @@ function translateInstances(builder: ConfigBuilder, input: unknown, field: strin
 /** Converts a number of milliseconds to a duration. Values with a unit are passed through. */
 export function toDuration(input: unknown): unknown {
   const number = typeof input === 'string' && input.trim() !== '' ? Number(input) : input
-  return Number.isInteger(number) && Number(number) > 0 ? formatDuration(number as number) : input
+  return Number.isInteger(number) && Number(number) > 0
+    ? stringifyDuration(number as number)
+    : input
 }
 
 /** Converts a pm2 size, in which K, M and G are binary units. */

@@ -1,9 +1,8 @@
 /** `preforkd migrate`: converts a pm2 ecosystem file to a preforkd configuration. */
 
 import { basename, dirname, extname, join } from 'node:path'
-import { workingDirectory } from '../../common/directory.js'
+import { isFile, workingDirectory } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
-import { isFile } from '../../common/resolve-program.js'
 import { escapeInvisible } from '../../parent/kids/sanitize.js'
 import { reconcileVariables } from './compare.js'
 import type { ConfigBuilder } from './config-builder.js'

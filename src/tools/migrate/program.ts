@@ -2,8 +2,8 @@
 
 import { existsSync, realpathSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
+import { isFile } from '../../common/directory.js'
 import {
-  isFile,
   type NodeProgram,
   resolveProgram,
   shellMetacharacters,

@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { dirname, join, resolve } from 'node:path'
-import { isFile } from '../../common/resolve-program.js'
+import { isFile } from '../../common/directory.js'
 
 export interface AppSource {
   /** The code of the entry and of the files that it imports. Empty before a build. */

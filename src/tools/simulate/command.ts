@@ -13,7 +13,7 @@ import { buildScenario, expandVariants, parseHostCount, type Variant } from './s
 import { renderChart } from './sizing/chart.js'
 import { runScenario, type SimulationResult } from './sizing/run-scenario.js'
 import { findSmallestPool, maxKidsToTry, parseTarget } from './sizing/search.js'
-import { formatTable, type Row, saturationThreshold } from './sizing/table.js'
+import { formatResults, type Row, saturationThreshold } from './sizing/table.js'
 
 /** Options that set the pool size, and so conflict with --target. */
 const poolSizeOptions = ['kids', 'startKids', 'minSpare', 'maxSpare', 'maxKids']
@@ -48,7 +48,7 @@ export async function runSimulate(
     else conclusions.push(`${prefix}no pool of up to ${maxKidsToTry} kids meets ${target}`)
     meetsTarget &&= kids !== undefined
   }
-  process.stdout.write(`${[formatTable(rows), ...conclusions].join('\n')}\n`)
+  process.stdout.write(`${[formatResults(rows), ...conclusions].join('\n')}\n`)
   if (out !== undefined) writeSvg(out, rows)
   return meetsTarget ? exitCodes.stopped : exitCodes.failed
 }

@@ -2,13 +2,7 @@
 
 import { test } from 'tap'
 import { canaryHeadline, comparisonLines } from '../../../src/cli/ctl/canary-text.js'
-import {
-  formatAge,
-  formatBytes,
-  formatDuration,
-  formatTable,
-  formatTimestamp,
-} from '../../../src/cli/ctl/format.js'
+import { formatTimestamp } from '../../../src/cli/ctl/format.js'
 import {
   eventText,
   kidColumns,
@@ -19,6 +13,7 @@ import {
   serverText,
   stackText,
 } from '../../../src/cli/ctl/reports.js'
+import { formatTable } from '../../../src/common/columns.js'
 import { canaryReport, kidReport, now, serverReport } from '../../features/admin/fixed-reports.js'
 
 const time = formatTimestamp(now, now)
@@ -187,13 +182,7 @@ test('canary: its headline has the stage, and its table compares the releases', 
   ])
 })
 
-test('ctl formatting: a figure changes its unit exactly at the limit', async (t) => {
-  t.equal(
-    `${[-5_000, 5_999_000, 6e6, 172_799_000, 172_800_000].map(formatAge)}`,
-    '0s,99m,1h,47h,2d',
-  )
-  t.equal(`${[9.94, 10.4, 999, 1_000].map(formatDuration)}`, '9.9 ms,10 ms,999 ms,1.0 s')
-  t.equal(`${[9_900, 1e4, 999_000, 1e6, 2e15].map(formatBytes)}`, '9.9k,10k,999k,1.0M,2000T')
+test('ctl formatting: a timestamp gets its date exactly at 12 hours', async (t) => {
   const at = new Date(2030, 0, 2, 3, 4, 5).getTime()
   t.equal(formatTimestamp(at, at + 43_199_999), '03:04:05')
   t.equal(formatTimestamp(at, at + 43_200_000), '2030-01-02 03:04:05')

@@ -90,7 +90,7 @@ t.test('diagnose: names the path that currently fails most', async (t) => {
   ]
   const [finding] = diagnose({ now, machine, requests: requestsInput(0.14, failedRequests) })
   t.equal(finding?.title, 'Requests are failing: GET /a')
-  t.match(finding?.text, /^14 % of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
+  t.match(finding?.text, /^14% of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
   const [hidden] = diagnose({ now, machine, requests: requestsInput(0.14) })
   t.match(
     hidden,
@@ -121,7 +121,7 @@ t.test('diagnose: words small and large figures naturally', async (t) => {
   const full = { ...machine, cores: 1, missed: 0.9, memory: { limit: 2e9, used: 3e9 } }
   t.match(diagnose({ now, machine: full, requests: undefined, failing: true }), [
     { title: 'No kid can start' },
-    { text: /90 % of the time: other programs are using the only CPU core\./ },
+    { text: /90% of the time: other programs are using the only CPU core\./ },
     { text: /^Only 0 MB of 2000 MB/ },
   ])
   for (const [ageMs, span] of [

@@ -139,7 +139,7 @@ else {
       await waitForText('phase', 'Requests are failing')
       await waitForText('troubles', 'all kids are busy')
       await waitForText('troubles', '21 kids are blocked')
-      await waitForText('troubles', '8.3 % of responses are server errors')
+      await waitForText('troubles', '8.3% of responses are server errors')
       await waitForText('troubles', 'The last reload failed')
       await waitForText('failed', 'POST /orders/*/pay')
       await waitForText('first', 'Response time, p992.3s')

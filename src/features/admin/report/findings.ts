@@ -3,6 +3,7 @@
  * status page, `top` and `ctl`. Pure.
  */
 
+import { formatBytes, formatDuration, formatPercent } from '../../../common/format.js'
 import type {
   LeakReport,
   RequestRecord,
@@ -67,7 +68,7 @@ function diagnoseCpu(machine: MachineReport, timeScale: number): Finding | undef
   const { cores, used, missed, loadAverage } = machine
   if (missed < cpuWaitThresholds.warn * timeScale || missed < used) return undefined
   const coresText = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
-  const share = formatPercent(missed / (used + missed))
+  const share = formatPercent(missed / (used + missed), 2)
   const isSelfInflicted = used >= ownCpuFraction * cores
   const isBad = missed >= cpuWaitThresholds.bad * timeScale && !isSelfInflicted
   const cause = isSelfInflicted
@@ -88,7 +89,7 @@ function diagnoseMemory({ memory }: MachineReport): Finding | undefined {
     kind: 'bad',
     about: 'memory',
     title: 'Low on memory',
-    text: `Only ${formatMegabytes(freeBytes)} of ${formatMegabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
+    text: `Only ${formatBytes(freeBytes)} of ${formatBytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
   }
 }
 
@@ -98,7 +99,7 @@ function diagnoseLeak({ at, kid, growth }: LeakReport, now: number): Finding {
     kind: 'warn',
     about: 'memory',
     title: '',
-    text: `Kid ${kid} grew to its memory limit ${formatTimeSpan(now - at)} ago${details}.`,
+    text: `Kid ${kid} grew to its memory limit ${describeTimeSince(at, now)} ago${details}.`,
   }
 }
 
@@ -115,7 +116,7 @@ function diagnoseFailures(
     kind: isBad ? 'bad' : 'warn',
     about: 'requests',
     title: isBad ? `Requests are failing${pathSuffix}` : '',
-    text: `${formatPercent(shareOf5xx)} of responses are server errors (5xx). ${failureText(first, now)}.`,
+    text: `${formatPercent(shareOf5xx, 2)} of responses are server errors (5xx). ${failureText(first, now)}.`,
   }
 }
 
@@ -123,15 +124,10 @@ function failureText(record: RequestRecord | undefined, now: number): string {
   if (record === undefined) return 'Run preforkd ctl requests on the server to see their paths'
   const { path, status, count, since } = record
   const timesText = count === 1 ? 'once' : `${count} times`
-  return `${path} returned ${status}, ${timesText} in ${formatTimeSpan(now - since)}`
+  return `${path} returned ${status}, ${timesText} in ${describeTimeSince(since, now)}`
 }
 
-/** Two significant digits, so that 0.02 % is not shown as 0. */
-const formatPercent = (fraction: number) => `${Number((100 * fraction).toPrecision(2))} %`
-const formatMegabytes = (bytes: number) => `${Math.round(bytes / 1e6)} MB`
-
-function formatTimeSpan(milliseconds: number): string {
-  const seconds = Math.max(1, Math.round(milliseconds / 1_000))
-  if (seconds < 100) return `${seconds} s`
-  return seconds < 6_000 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3_600)} h`
+/** In whole seconds and at least one, because findings are polled about once a second. */
+function describeTimeSince(time: number, now: number): string {
+  return formatDuration(1_000 * Math.max(1, Math.round((now - time) / 1_000)))
 }

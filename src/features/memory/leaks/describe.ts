@@ -1,5 +1,6 @@
 /** Puts a kid's heap profile into words. It has sizes and code locations, but no values. Pure. */
 
+import { formatBytes } from '../../../common/format.js'
 import { escapeInvisible } from '../../../parent/kids/sanitize.js'
 import type { HeapProfile } from '../protocol.js'
 
@@ -8,10 +9,6 @@ const minBytes = 200_000
 const minShareOfLargest = 0.05
 /** Two frames, as the kid formats them. A kid chooses this text. */
 const maxFrameLength = 620
-
-export function formatMegabytes(bytes: number): string {
-  return `${(bytes / 1e6).toFixed(bytes < 1e7 ? 1 : 0)} MB`
-}
 
 /** Lists where the memory is, largest first, such as `31 MB from rememberVisit (/srv/app.js:4:23)`. */
 export function listGrowth({ sites, heap, buffers, native }: HeapProfile): string[] {
@@ -27,7 +24,7 @@ export function listGrowth({ sites, heap, buffers, native }: HeapProfile): strin
   return parts
     .filter(([bytes]) => bytes >= Math.max(minBytes, minShareOfLargest * largest))
     .sort(([a], [b]) => b - a)
-    .map(([bytes, where]) => `${formatMegabytes(bytes)} ${where}`)
+    .map(([bytes, where]) => `${formatBytes(bytes)} ${where}`)
 }
 
 /** The same as one clause. */

@@ -8,6 +8,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import { formatBytes } from '../../../common/format.js'
 import type { ReportedEffect } from '../../../core/events.js'
 import { isExiting } from '../../../core/kids/kid-states.js'
 import type { KidNumber } from '../../../core/numbers.js'
@@ -22,7 +23,7 @@ import { ReplacementBackoff } from '../backoff.js'
 import { anonymousBytes } from '../kid-memory.js'
 import { type MemoryLimit, tightestMemoryLimit } from '../memory-limit.js'
 import type { HeapProfile, HeapReading } from '../protocol.js'
-import { describeGrowth, formatMegabytes, listGrowth } from './describe.js'
+import { describeGrowth, listGrowth } from './describe.js'
 import {
   highMemoryShare,
   isFillingMemory,
@@ -205,7 +206,7 @@ export class LeakGuard {
     profile: HeapProfile,
   ): void {
     if (!isCandidate(parent, kid)) return
-    const usage = `${formatMegabytes(used)} of ${formatMegabytes(limit)}`
+    const usage = `${formatBytes(used)} of ${formatBytes(limit)}`
     kid.verdict = { resource, reason: `leakGuard: ${resource} at ${usage}` }
     this.#announce('warn', kid.number, `is running out of ${resource} (${usage} in use)`, profile)
     const graceMs = this.#generation.backoff?.recordReplacement(kid.upAt, performance.now()) ?? 0

@@ -4,11 +4,11 @@
  */
 
 import { performance } from 'node:perf_hooks'
+import { formatDuration } from '../../../common/format.js'
 import type { KidView } from '../../../core/view.js'
 import { escapeInvisible } from '../../../parent/kids/kid-output.js'
 import {
   describeActivity,
-  formatSeconds,
   type KidLogInfo,
   type LogLine,
   stackField,
@@ -94,7 +94,9 @@ export function slowRequestLine(
 ): LogLine {
   const request = escapeInvisible(text)
   const waitText =
-    waited >= minReportedWaitMs ? `, after it had waited for ${formatSeconds(waited)}` : ''
+    waited >= minReportedWaitMs
+      ? `, after it had waited for ${formatDuration(waited, 'seconds')}`
+      : ''
   const othersSuffix = others === 0 ? '' : `; ${others} more are slow too`
   const activity =
     kidInfo === undefined
@@ -105,6 +107,6 @@ export function slowRequestLine(
   return [
     'warn',
     { ...fields, ...(kidInfo && stackField(kidInfo)) },
-    `kid ${kid} has served ${request} for ${formatSeconds(lasted)}${waitText}${outcome}${othersSuffix}`,
+    `kid ${kid} has served ${request} for ${formatDuration(lasted, 'seconds')}${waitText}${outcome}${othersSuffix}`,
   ]
 }

@@ -3,6 +3,7 @@
  * herd come first.
  */
 
+import { formatPercent } from '../../../common/format.js'
 import type { MeasurementLine } from '../results.js'
 import type { ShapeName } from '../shapes.js'
 import {
@@ -13,7 +14,7 @@ import {
   ratioToBaseline,
   summarizeMetric,
 } from './aggregate.js'
-import { formatMicroseconds, formatNumber, formatPercent } from './plots/scales.js'
+import { formatMicroseconds, formatNumber } from './plots/scales.js'
 import { element, escapeXml } from './plots/svg.js'
 
 interface Column {
@@ -56,10 +57,10 @@ const columns: readonly Column[] = [
   { head: 'connections/s', tooltip: 'connections answered per second', metric: ({ perSecond }) => perSecond, format: formatNumber, ratio: true, appliesTo: (shape) => shape === 'saturate' },
   { head: 'Jain', tooltip: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, format: formatNumber },
   { head: 'if random', tooltip: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, format: formatNumber },
-  { head: 'largest share', tooltip: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, format: formatPercent },
+  { head: 'largest share', tooltip: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, format: (share) => formatPercent(share, 3) },
   { head: 'never used', tooltip: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, format: formatNumber },
   { head: 'longest queue', tooltip: 'the maximum number of waiting connections', metric: metrics.peakBacklog, format: formatNumber },
-  { head: 'client busy', tooltip: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, format: formatPercent },
+  { head: 'client busy', tooltip: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, format: (share) => formatPercent(share, 3) },
 ]
 
 /** Renders the table for the cells of one shape and kid count. */

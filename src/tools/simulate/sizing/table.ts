@@ -1,6 +1,7 @@
 /** Formats simulation results as a table of at most 80 columns. */
 
-import { alignColumns, sparklineBar } from '../../../common/columns.js'
+import { type Column, formatTable, sparklineBar } from '../../../common/columns.js'
+import { formatDuration } from '../../../common/format.js'
 import { formatNumber } from '../../herd/show/plots/scales.js'
 import { quantile, type SimulationResult } from './run-scenario.js'
 
@@ -16,21 +17,23 @@ const maxLineLength = 80
 /** At this utilization, slots or CPUs count as saturated. */
 export const saturationThreshold = 0.98
 
-const columnTitles = [
-  '',
-  'p50',
-  'p99',
-  'p99.9',
-  'p50',
-  'p99',
-  'p99.9',
-  'slots',
-  'cores',
-  'kids',
-  'shed',
+const percentiles = Object.entries({ p50: 0.5, p99: 0.99, 'p99.9': 0.999 })
+
+/** Their units are in the line of group titles. */
+const resultColumns: readonly Omit<Column<Row>, 'right'>[] = [
+  ...(['waits', 'latencies'] as const).flatMap((times) =>
+    percentiles.map(([title, fraction]) => ({
+      title,
+      text: ({ result }: Row) => percentileText(result[times], fraction),
+    })),
+  ),
+  { title: 'slots', text: ({ result }) => `${Math.round(100 * result.slots)}` },
+  { title: 'cores', text: ({ result }) => `${Math.round(100 * result.cores)}` },
+  { title: 'kids', text: ({ result }) => [...new Set(kidCountRange(result.samples))].join('-') },
+  { title: 'shed', text: ({ result }) => `${result.unserved}` },
 ]
 
-export function formatTable(rows: readonly Row[]): string {
+export function formatResults(rows: readonly Row[]): string {
   const namedLines = formatLines(rows, ({ name }) => name)
   if (namedLines.every(({ length }) => length <= maxLineLength)) return namedLines.join('\n')
   const numbers = new Map(rows.map((row, i) => [row, `(${i + 1})`]))
@@ -42,8 +45,11 @@ export function formatTable(rows: readonly Row[]): string {
 }
 
 function formatLines(rows: readonly Row[], nameOf: (row: Row) => string): string[] {
-  const cells = rows.map((row) => [nameOf(row), ...formatCells(row.result)])
-  const [head = '', ...lines] = alignColumns([columnTitles, ...cells], (column) => column > 0)
+  const columns = [
+    { title: '', text: nameOf },
+    ...resultColumns.map((column) => ({ ...column, right: true })),
+  ]
+  const [head = '', ...lines] = formatTable(columns, rows).trimEnd().split('\n')
   const remarks = rows.flatMap((row) => formatRemarks(nameOf(row), row.result))
   return [formatGroupTitles(head), head, ...lines, ...remarks]
 }
@@ -57,33 +63,11 @@ function formatGroupTitles(head: string): string {
   )
 }
 
-function formatCells({
-  waits,
-  latencies,
-  slots,
-  cores,
-  samples,
-  unserved,
-}: SimulationResult): string[] {
-  const times = [waits, latencies].flatMap((sorted) =>
-    [0.5, 0.99, 0.999].map((p) =>
-      sorted.length === 0 ? '-' : formatShortTime(quantile(sorted, p)),
-    ),
-  )
-  const [min, max] = kidCountRange(samples)
-  const kids = min === max ? `${max}` : `${min}-${max}`
-  return [...times, formatPercent(slots), formatPercent(cores), kids, `${unserved}`]
-}
-
-/** Formats milliseconds, or seconds if the number would not fit the column. */
-function formatShortTime(milliseconds: number): string {
-  return milliseconds < 9_999.5
-    ? formatNumber(milliseconds)
-    : `${Math.round(milliseconds / 1_000)}s`
-}
-
-function formatPercent(fraction: number): string {
-  return `${Math.round(fraction * 100)}`
+/** In milliseconds, or with a unit if that number would not fit the column. */
+function percentileText(sortedMs: SimulationResult['waits'], fraction: number): string {
+  if (sortedMs.length === 0) return '-'
+  const ms = quantile(sortedMs, fraction)
+  return ms < 9_999.5 ? formatNumber(ms) : formatDuration(ms, 'short')
 }
 
 export function kidCountRange(samples: SimulationResult['samples']): [least: number, most: number] {
@@ -97,7 +81,7 @@ function formatRemarks(name: string, result: SimulationResult): string[] {
   const remarks: string[] = []
   const prefix = name === '' ? '' : `${name}: `
   if (goodput !== undefined) {
-    const share = formatPercent(1 - unserved / arrived)
+    const share = Math.round(100 * (1 - unserved / arrived))
     remarks.push(
       `${prefix}goodput ${formatNumber(goodput)}/s: ${share} % of clients got their response`,
     )

@@ -168,7 +168,7 @@ t.test(
     )
     t.strictSame(bars, [30, 30, 30, 30, 30, 0, 0, 0])
     t.equal(findElements(svg, { class: 'fair' }).length, 2)
-    t.ok(textLabels(svg).includes('max 100 %'))
+    t.ok(textLabels(svg).includes('max 100%'))
   },
 )
 

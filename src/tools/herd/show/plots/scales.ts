@@ -1,5 +1,7 @@
 /** Axis scales, tick selection and number formatting for all plots. */
 
+import { formatDuration } from '../../../../common/format.js'
+
 /** Formats an axis value, with its unit if it has one. */
 export type AxisFormatter = (value: number) => string
 
@@ -147,14 +149,7 @@ function trimTrailingZeros(text: string): string {
   return text.includes('.') ? text.replace(/\.?0+$/, '') : text
 }
 
-/** Formats microseconds in a suitable unit: 150 us, 1.5 ms, 2 s. */
+/** Extends `formatDuration` below a millisecond, where most figures of the lab are: 150 us. */
 export function formatMicroseconds(us: number): string {
-  if (us < 999.5) return `${formatNumber(us)} \u00b5s`
-  if (us < 999_500) return `${formatNumber(us / 1000)} ms`
-  return `${formatNumber(us / 1_000_000)} s`
-}
-
-/** Formats a fraction as a percentage. */
-export function formatPercent(fraction: number): string {
-  return `${formatNumber(fraction * 100)} %`
+  return us < 999.5 ? `${formatNumber(us)} \u00b5s` : formatDuration(us / 1_000)
 }

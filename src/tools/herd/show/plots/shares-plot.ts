@@ -3,10 +3,11 @@
  * Lorenz curve.
  */
 
+import { formatPercent } from '../../../../common/format.js'
 import { type MeasurementGroup, summarizeMetric } from '../aggregate.js'
 import { linePlot } from './line-plot.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
-import { formatNumber, formatPercent, linearScale } from './scales.js'
+import { formatNumber, linearScale } from './scales.js'
 import { element, label } from './svg.js'
 import { colorClass } from './theme.js'
 
@@ -76,11 +77,15 @@ export function sharesPlot(cells: readonly MeasurementGroup[], title: string): P
         y1: line,
         y2: line,
       }),
-      label(rowLayout.right + 8, base - 17, `max ${formatPercent(maxShare)}`, { class: 'small' }),
+      label(rowLayout.right + 8, base - 17, `max ${formatPercent(maxShare, 3)}`, {
+        class: 'small',
+      }),
       label(rowLayout.right + 8, base - 3, formatJainIndex(cell), { class: 'small soft' }),
     )
   })
-  const fairShares = [...new Set(rows.map(({ cell }) => formatPercent(1 / cell.kids)))].join(', ')
+  const fairShares = [...new Set(rows.map(({ cell }) => formatPercent(1 / cell.kids, 3)))].join(
+    ', ',
+  )
   const bottom = rowLayout.top + rows.length * rowLayout.height
   const note = label(rowLayout.left, bottom + 8, `- - -  fair share: ${fairShares}`, {
     class: 'soft small',
