@@ -181,6 +181,7 @@ function findViolations(files: SourceFiles): string[] {
     ...kidViolations(imports),
     ...purityViolations(files, imports),
     ...addonViolations(imports),
+    ...procViolations(files),
     ...textViolations(files),
     ...wiringViolations(files),
   ]
@@ -306,6 +307,34 @@ function addonViolations(imports: ReadonlyMap<string, Import[]>): string[] {
         )
       }
     }
+  }
+  return violations
+}
+
+/** They spell a path in /proc only to recognize it. */
+const procPathComparers = ['kid/main.ts', 'options/definitions/log-files.ts']
+
+/** Code that runs in kids, and does not use src/system for this yet. */
+const procReadersToMove = [
+  'features/apps/system/awaited-responses.ts',
+  'features/apps/system/busy-time.ts',
+  'features/apps/unit/system/rendezvous.ts',
+]
+
+/** Finds strings that are paths in /proc. A sentence that mentions one has spaces. */
+function procViolations(files: SourceFiles): string[] {
+  const violations: string[] = []
+  for (const [path, text] of files) {
+    if (!path.endsWith('.ts') || partOf(path) === 'system' || !text.includes('/proc')) continue
+    if ([...procPathComparers, ...procReadersToMove].includes(path)) continue
+    const visit = (node: ts.Node): void => {
+      const isString = ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node)
+      if (isString && /^\/proc(\/\S*)?$/.test(node.text)) {
+        violations.push(`${path} uses ${node.text}: only src/system reads /proc`)
+      }
+      ts.forEachChild(node, visit)
+    }
+    visit(parse(path, text))
   }
   return violations
 }
@@ -471,6 +500,9 @@ const fakeSourceTree: Readonly<Record<string, string>> = {
   'tools/a.ts': "import { loadAddon } from '../system/addon.js'",
   'parent/a.ts': "import { binding } from '../system/binding.js'",
   'kid/b.ts': "const addon = require('native/preforkd.node')\nsocket._handle.fd",
+  // Paths in /proc, and a sentence about one.
+  'cli/proc.ts': `read('/proc', \`/proc/\${pid}/cwd\`, '/proc/meminfo is missing')`,
+  'system/proc.ts': "read('/proc/meminfo')",
   // Error messages that could span several log lines.
   'parent/c.ts': `log.error(\`no reload: \${error.message}\`)`,
   'parent/d.ts': 'log.error((error as Error).message)',
@@ -500,6 +532,8 @@ t.test(
       'a kid loads commander: kid/main.ts -> commander',
       'a kid loads commander: kid/main.ts -> system/far.ts -> commander',
       'a kid loads zod: kid/main.ts -> system/far.ts -> common/errors.ts -> zod',
+      'cli/proc.ts uses /proc/: only src/system reads /proc',
+      'cli/proc.ts uses /proc: only src/system reads /proc',
       'common/package.ts does not open with a line that says what it is',
       'compat/kid/a.ts imports features/a/merges.ts: kid is not above features',
       'compat/up.ts imports kid/across.ts: compat is not above kid',

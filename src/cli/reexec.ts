@@ -28,7 +28,7 @@ export async function reexecWithoutPreloads(): Promise<void> {
   if (parentOptions === undefined || process.platform !== 'linux') return
   const [, program = '', ...args] = argv
   try {
-    const { execute } = await import('./system/exec.js')
+    const { execute } = await import('../system/processes/exec.js')
     // Let the event loop register the sockets that the preloaded code opened. Otherwise they would
     // look inherited.
     await setImmediate()

@@ -1,7 +1,7 @@
 /** Reads the memory and the CPU time of a server's processes. */
 
 import { readOrEmpty } from '../../src/system/processes/proc.js'
-import { totalCost } from '../../src/tools/herd/counters.js'
+import { totalCost } from '../../src/system/processes/scheduling-counters.js'
 
 type Measure = (pids: readonly number[]) => number
 

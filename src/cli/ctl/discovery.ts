@@ -14,7 +14,8 @@ import {
   searchedSocketDirectories,
 } from '../../features/admin/socket-path.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
-import { readOrEmpty } from '../../system/processes/proc.js'
+import { readProcessTitle } from '../../system/processes/process-info.js'
+import { readProcessStat } from '../../system/processes/stat.js'
 import { explainUnknownName } from '../pm2-commands.js'
 import {
   ControlClient,
@@ -145,7 +146,7 @@ function removedReleaseError(pid: number): RefusedError {
  * set one.
  */
 function mayHaveName(pid: number, name: string): boolean {
-  const [processTitle = ''] = readOrEmpty(`/proc/${pid}/cmdline`).split('\0', 1)
+  const processTitle = readProcessTitle(pid)
   const title = Buffer.from(`${processTitlePrefix(name)}: parent`).toString('latin1')
   return !processTitle.startsWith('preforkd') || title.startsWith(processTitle.trimEnd())
 }
@@ -198,11 +199,11 @@ export function protectIfForeign(found: FoundServer): FoundServer {
 }
 
 /** The pid of the multi-server supervisor that started this process, if any. */
-export function supervisorPid(pid: number): string | undefined {
-  const [, supervisor = ''] = /^PPid:\s*(\d+)$/m.exec(readOrEmpty(`/proc/${pid}/status`)) ?? []
-  return /^preforkd: \d+ servers/.test(readOrEmpty(`/proc/${supervisor}/cmdline`))
-    ? supervisor
-    : undefined
+export function supervisorPid(pid: number): number | undefined {
+  const parent = readProcessStat(pid)?.parent
+  const isSupervisor =
+    parent !== undefined && /^preforkd: \d+ servers/.test(readProcessTitle(parent))
+  return isSupervisor ? parent : undefined
 }
 
 /**

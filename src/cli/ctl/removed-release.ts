@@ -3,10 +3,16 @@
  * avoid them. Linux only.
  */
 
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { basename, isAbsolute, join } from 'node:path'
 import { environmentNames } from '../../protocol/limits.js'
-import { listOrEmpty, openFilesOf, readOrEmpty } from '../../system/processes/proc.js'
+import { listPids, openFilesOf } from '../../system/processes/proc.js'
+import {
+  pathInRootOf,
+  readInitialVariable,
+  readMemoryMaps,
+} from '../../system/processes/process-info.js'
+import { readUnixSockets } from '../../system/sockets/network-namespace.js'
 
 /*
  * A parent of release 0.1.0 loads its admin interface when the first client connects. If a deploy
@@ -21,7 +27,7 @@ const addonMappingPattern =
 
 /** Whether the process is a server that would crash on a connection to its control socket. */
 export function crashesOnConnect(pid: number): boolean {
-  const [, folder, deleted] = addonMappingPattern.exec(readOrEmpty(`/proc/${pid}/maps`)) ?? []
+  const [, folder, deleted] = addonMappingPattern.exec(readMemoryMaps(pid)) ?? []
   if (folder === undefined || isKid(pid)) return false
   if (deleted === undefined && existsSync(join(folder, 'dist/admin/desk.js'))) return false
   return !openFilesOf(pid).some(([, file]) => /\/preforkd\.node( \(deleted\))?$/.test(file))
@@ -29,26 +35,18 @@ export function crashesOnConnect(pid: number): boolean {
 
 /** Kids also map the addon without keeping it open, so they must be excluded. */
 function isKid(pid: number): boolean {
-  return `\0${readOrEmpty(`/proc/${pid}/environ`)}`.includes(`\0${environmentNames.kid}=`)
+  return readInitialVariable(pid, environmentNames.kid) !== undefined
 }
 
 /** The pid of such a server if it listens on the Unix socket `path`, or else undefined. */
 export function findCrashProneOwner(path: string): number | undefined {
-  const pids = listOrEmpty('/proc').filter((name) => /^\d+$/.test(name))
-  const crashPronePids = pids.map(Number).filter(crashesOnConnect)
+  const crashPronePids = listPids().filter(crashesOnConnect)
   if (crashPronePids.length === 0) return undefined
-  const rows = readFileSync('/proc/net/unix', 'utf8').split('\n')
-  const sameNameSockets = rows.flatMap((row) => {
-    const [, , , , , , inode, ...pathParts] = row.trim().split(/\s/)
-    const boundPath = pathParts.join(' ')
-    return basename(boundPath) === basename(path)
-      ? [{ socket: `socket:[${inode}]`, bound: boundPath }]
-      : []
-  })
+  const sameNameSockets = readUnixSockets().filter((each) => basename(each.path) === basename(path))
   return crashPronePids.find((pid) =>
     openFilesOf(pid).some(([, file]) =>
       sameNameSockets.some(
-        ({ socket, bound }) => socket === file && mayBeSameSocket(path, pid, bound),
+        (socket) => file === `socket:[${socket.inode}]` && mayBeSameSocket(path, pid, socket.path),
       ),
     ),
   )
@@ -62,7 +60,7 @@ function mayBeSameSocket(path: string, pid: number, bound: string): boolean {
   // The process may have had a different working directory when it bound a relative path.
   if (!isAbsolute(bound)) return true
   try {
-    const [requestedStats, boundStats] = [statSync(path), statSync(`/proc/${pid}/root${bound}`)]
+    const [requestedStats, boundStats] = [statSync(path), statSync(pathInRootOf(pid, bound))]
     return requestedStats.dev === boundStats.dev && requestedStats.ino === boundStats.ino
   } catch {
     return true

@@ -172,7 +172,7 @@ async function chooseByDefault(servers: SearchResult, command: string): Promise<
 /** The supervisors of older releases have no socket. */
 function legacyGroupOf({ report, directory }: FoundServer): string | undefined {
   const supervisor = supervisorPid(report.pid)
-  return supervisor && `${directory.uid} ${supervisor}`
+  return supervisor === undefined ? undefined : `${directory.uid} ${supervisor}`
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   isOtherProject,
   type Project,
 } from '../../features/admin/project.js'
+import { workingDirectoryLink } from '../../system/processes/process-info.js'
 import { parseAnswer } from '../ctl/answers.js'
 import { chooseServer, findServers } from '../ctl/discovery.js'
 import { findLogDestination } from '../state/log-destination.js'
@@ -59,7 +60,7 @@ export async function findRunningSources(selector: Selector): Promise<LogSource[
 }
 
 function directoryOf(pid: number): string {
-  return resolveDirectories(`/proc/${pid}/cwd`)
+  return resolveDirectories(workingDirectoryLink(pid))
 }
 
 /**

@@ -9,6 +9,7 @@ import { PreforkdError } from '../../common/errors.js'
 import { phaseByState } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import { isStartedByPreforkd } from '../../features/service/supervised.js'
+import { workingDirectoryLink } from '../../system/processes/process-info.js'
 import { type FoundServer, findLists, findServers, isOwn, supervisorPid } from '../ctl/discovery.js'
 import type { ServerFlags } from '../server-flags.js'
 import type { ListSource } from './server-list.js'
@@ -76,7 +77,7 @@ async function isStartedFrom({ control, report }: FoundServer, file: string): Pr
 
 /** The oldest releases report no project either. */
 function hasDirectoryOf(pid: number, file: string): boolean {
-  return isSameFile(`/proc/${pid}/cwd`, dirname(file))
+  return isSameFile(workingDirectoryLink(pid), dirname(file))
 }
 
 /** Tells the user why nothing, or not everything, is started. */

@@ -1,7 +1,8 @@
 /** Finds out where a server's log ends up, also if it goes to a standard stream. */
 
 import { tryStat } from '../../common/directory.js'
-import { listOrEmpty, openFilesOf, readOrEmpty } from '../../system/processes/proc.js'
+import { listOrEmpty, readFdTarget } from '../../system/processes/proc.js'
+import { readCgroups, readInitialVariable } from '../../system/processes/process-info.js'
 
 export type LogDestination =
   | { readonly kind: 'file'; readonly path: string }
@@ -13,12 +14,12 @@ export type LogDestination =
 export function findLogDestination(pid: number, logFile: string | undefined): LogDestination {
   if (logFile !== undefined && logFile !== '-') return { kind: 'file', path: logFile }
   const fd = logFile === '-' ? 1 : 2
-  const [, target = ''] = openFilesOf(pid).find(([openFd]) => openFd === fd) ?? []
+  const target = readFdTarget(pid, fd) ?? ''
   if (target.startsWith('/') && tryStat(target)?.isFile()) return { kind: 'file', path: target }
   // systemd puts the device and inode of the journal's socket into this variable.
-  const [, inode] = /\bJOURNAL_STREAM=\d+:(\d+)/.exec(readOrEmpty(`/proc/${pid}/environ`)) ?? []
+  const [, inode] = readInitialVariable(pid, 'JOURNAL_STREAM')?.split(':') ?? []
   const isJournal = target === `socket:[${inode}]`
-  const journal = isJournal ? parseUnit(readOrEmpty(`/proc/${pid}/cgroup`)) : undefined
+  const journal = isJournal ? parseUnit(readCgroups(pid)) : undefined
   return journal ?? { kind: 'stream', fd, target }
 }
 

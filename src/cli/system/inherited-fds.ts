@@ -1,7 +1,7 @@
 /** Keeps the descriptors of the calling shell, such as the lock of a deploy script, from a daemon. */
 
 import { binding } from '../../system/binding.js'
-import { listOrEmpty } from '../../system/processes/proc.js'
+import { listFds } from '../../system/processes/proc.js'
 
 /** How many descriptors to try if the system does not list them. */
 const maxUnlistedFds = 65_536
@@ -17,7 +17,7 @@ export function closeUnnamedFdsOnExec(argv: readonly string[], env: NodeJS.Proce
   const variables = Object.keys(env).filter((name) => name.startsWith('PREFORKD_'))
   const words = [...argv, ...variables.map((name) => env[name])].join(' ')
   const namedFds = [...words.matchAll(namedFdPattern)].map(([, fd]) => Number(fd))
-  const listedFds = listOrEmpty('/proc/self/fd').map(Number)
+  const listedFds = listFds('self')
   for (const fd of listedFds.length > 0 ? listedFds : Array(maxUnlistedFds).keys()) {
     // The only error is EBADF, for a number that is not open.
     if (fd > 2 && !namedFds.includes(fd)) binding.setCloseOnExec(fd)

@@ -8,12 +8,12 @@ import type { MemoryLimits, ParentFeature } from '../../parent/loop/features.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
 import type { StatusSource } from '../../parent/reporting/figures.js'
 import type { ServerView } from '../../parent/server/server-view.js'
+import { createOomKillDetector } from '../../system/processes/oom-kills.js'
+import { privateBytes } from '../../system/processes/process-memory.js'
 import { memoryShortageLine } from './advice.js'
-import { privateBytes } from './kid-memory.js'
 import { LeakGuard } from './leaks/guard.js'
 import { createMaxRssCheck } from './max-rss.js'
 import { memoryForKids, roomForKids } from './memory.js'
-import { createOomKillDetector } from './oom-kills.js'
 
 export function limitMemory(
   server: ServerView,

@@ -3,8 +3,8 @@
  * pool. Linux only.
  */
 
-import { readFigures } from '../../system/processes/proc.js'
-import { pagesToBytes, readProcessStat } from '../../system/processes/stat.js'
+import { anonymousBytes, privateBytes } from '../../system/processes/process-memory.js'
+import { readProcessStat } from '../../system/processes/stat.js'
 
 /**
  * The bytes of a kid that count against `limit`: its RSS, or with `privateOnly` its private memory.
@@ -21,25 +21,4 @@ export function measureKidMemory(
   return privateOnly && residentBytes !== undefined && residentBytes > limit
     ? (privateBytes(pid) ?? anonymousBytes(pid))
     : residentBytes
-}
-
-/**
- * A process's private memory in bytes; undefined if it has exited, if access is denied, or if this
- * is not Linux.
- */
-export function privateBytes(pid: number): number | undefined {
-  const rollup = readFigures(`/proc/${pid}/smaps_rollup`)
-  if (rollup === '') return undefined
-  const matches = rollup.matchAll(/^Private_(?:Clean|Dirty|Hugetlb):\s+(\d+) kB$/gm)
-  return [...matches].reduce((sum, [, kib]) => sum + Number(kib) * 1_024, 0)
-}
-
-/**
- * A process's resident bytes that are not backed by a file, so the kernel cannot drop them. This is
- * what a cgroup counts as "anon", and any user may read it. Undefined if the process has exited or
- * this is not Linux.
- */
-export function anonymousBytes(pid: number): number | undefined {
-  const [, resident, fileBacked] = readFigures(`/proc/${pid}/statm`).split(' ')
-  return fileBacked === undefined ? undefined : pagesToBytes(Number(resident) - Number(fileBacked))
 }

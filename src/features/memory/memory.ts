@@ -3,8 +3,8 @@
 import { extraKidsThatFit, type MemoryReading } from '../../core/pool/memory.js'
 import type { Options } from '../../options/registry.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
-import { anonymousBytes } from './kid-memory.js'
-import { tightestMemoryLimit } from './memory-limit.js'
+import { tightestMemoryLimit } from '../../system/processes/memory-limit.js'
+import { anonymousBytes } from '../../system/processes/process-memory.js'
 
 /** Whether memory limits the pool. An explicit number of kids always wins. */
 export function isLimitedByMemory({ fixed, given }: Options): boolean {

@@ -4,8 +4,8 @@
  */
 
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { readCommandLine } from '../../system/processes/process-info.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 import { supervisedVariable } from './supervised.js'
 
@@ -128,7 +128,7 @@ export function readProcess(pid: number): ProcessInfo | undefined {
     if (process.platform === 'linux') {
       const stat = readProcessStat(pid)
       // A process that has set its title has spaces instead of NUL bytes.
-      const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split(/[\0 ]+/)
+      const words = readCommandLine(pid).flatMap((arg) => arg.split(' '))
       return stat && { parent: stat.parent, words: words.filter(Boolean) }
     }
     const line = execFileSync('ps', ['-o', 'ppid=,command=', '-p', `${pid}`], { encoding: 'utf8' })

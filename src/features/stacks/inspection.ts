@@ -10,10 +10,10 @@ import type { KidProcess } from '../../parent/kids/kid-process.js'
 import { explainUnmet, probeHost } from '../../parent/server/degradations.js'
 import { InspectorClient } from '../../system/processes/inspector-client.js'
 import { userOf } from '../../system/processes/process.js'
+import { describeSyscall } from '../../system/processes/system-call.js'
+import { findListenerUid } from '../../system/sockets/listening-user.js'
 import type { InspectorNotices } from './inspector-notices.js'
 import { formatFrames } from './stack-frames.js'
-import { findListenerUid } from './system/listening-user.js'
-import { describeSyscall } from './system/system-call.js'
 import { resumeAndClose, takeStack } from './take-stack.js'
 
 /** How long the inspector may take to open. It opens when JavaScript runs, or at the next event. */

@@ -3,7 +3,7 @@
  * process group is reached.
  */
 
-import { listOrEmpty, readOrEmpty } from '../../system/processes/proc.js'
+import { listThreadChildren, listThreads } from '../../system/processes/proc.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 
 /** Limits a scan, so that a kid with very many processes or threads does not block the parent. */
@@ -33,10 +33,9 @@ export class ProcessTree {
         continue
       }
       // Linux lists children under the thread that has started them.
-      for (const thread of filesLeft > 0 ? listOrEmpty(`/proc/${pid}/task`) : []) {
+      for (const thread of filesLeft > 0 ? listThreads(pid) : []) {
         if (filesLeft-- <= 0) break
-        const children = readOrEmpty(`/proc/${pid}/task/${thread}/children`).match(/\d+/g) ?? []
-        for (const child of children) if (filesLeft-- > 0) this.#add(Number(child))
+        for (const child of listThreadChildren(pid, thread)) if (filesLeft-- > 0) this.#add(child)
       }
     }
   }

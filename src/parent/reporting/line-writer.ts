@@ -10,6 +10,7 @@ import {
   write,
   writeSync,
 } from 'node:fs'
+import { fdPath } from '../../system/processes/proc.js'
 import type { LossCounter } from '../loop/features.js'
 
 /** How many bytes may be buffered for a slow destination. Further lines are dropped and counted. */
@@ -223,7 +224,7 @@ export class LineWriter implements LossCounter {
 }
 
 /** Whether `fd` is a regular file whose last line has no newline. False if that is unknown. */
-function endsInHalfLine(fd: number, path = `/proc/self/fd/${fd}`): boolean {
+function endsInHalfLine(fd: number, path = fdPath(fd)): boolean {
   try {
     const stats = fstatSync(fd)
     if (!stats.isFile() || stats.size === 0) return false

@@ -51,11 +51,6 @@ export function closeKidFiles(files: KidFiles): void {
   for (const fd of files) close(fd)
 }
 
-/** The path through which a process can open or execute one of its own descriptors. */
-export function pathOfDescriptor(fd: number): string {
-  return `/proc/self/fd/${fd}`
-}
-
 /**
  * Closes these files in a kid that has loaded them. `needsLauncher` keeps the launcher, for the
  * programs that the kid runs. `mayFork` keeps all of them, for its workers.

@@ -1,4 +1,7 @@
-/** Reads files under /proc and /sys, treating missing or unreadable ones as empty. */
+/**
+ * Reads files under /proc and /sys, and lists processes, threads and descriptors. What is missing or
+ * unreadable counts as empty.
+ */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 
@@ -32,17 +35,52 @@ export function listOrEmpty(folder: string): string[] {
   }
 }
 
-/**
- * A process's descriptors and their link targets, such as `socket:[4711]`. Empty if unavailable.
- */
+/** The pids of all visible processes. */
+export function listPids(): number[] {
+  return listOrEmpty('/proc')
+    .filter((name) => /^\d+$/.test(name))
+    .map(Number)
+}
+
+/** The thread ids of a process. That of its main thread equals its pid. */
+export function listThreads(pid: number | 'self'): number[] {
+  return listOrEmpty(`/proc/${pid}/task`).map(Number)
+}
+
+/** The children that one thread has started, oldest first. Some kernels do not list them. */
+export function listThreadChildren(pid: number | 'self', thread: number): number[] {
+  return (readOrEmpty(`/proc/${pid}/task/${thread}/children`).match(/\d+/g) ?? []).map(Number)
+}
+
+/** The pids of the direct children of a process. */
+export function childPids(pid: number): number[] {
+  return listThreads(pid).flatMap((thread) => listThreadChildren(pid, thread))
+}
+
+/** The open descriptors of a process. */
+export function listFds(pid: number | 'self'): number[] {
+  return listOrEmpty(`/proc/${pid}/fd`).map(Number)
+}
+
+/** The path that opens the file behind a descriptor, even if it is deleted or has no name. */
+export function fdPath(fd: number, pid: number | 'self' = 'self'): string {
+  return `/proc/${pid}/fd/${fd}`
+}
+
+/** A descriptor's link target, such as `socket:[4711]`. Undefined if it is closed or hidden. */
+export function readFdTarget(pid: number | 'self', fd: number): string | undefined {
+  try {
+    return readlinkSync(fdPath(fd, pid))
+  } catch {
+    return undefined
+  }
+}
+
+/** A process's descriptors and their link targets. */
 export function openFilesOf(pid: number | 'self'): (readonly [fd: number, target: string])[] {
-  const folder = `/proc/${pid}/fd`
-  return listOrEmpty(folder).flatMap((fd) => {
-    try {
-      return [[Number(fd), readlinkSync(`${folder}/${fd}`)] as const]
-    } catch {
-      // Closed meanwhile, or it was the descriptor of this directory listing.
-      return []
-    }
+  return listFds(pid).flatMap((fd) => {
+    // It may be closed by now, as the descriptor of the directory listing always is.
+    const target = readFdTarget(pid, fd)
+    return target === undefined ? [] : [[fd, target] as const]
   })
 }

@@ -3,8 +3,8 @@
  * after a listen has failed.
  */
 
-import { listOrEmpty, openFilesOf, readOrEmpty } from '../processes/proc.js'
-import { parseListeners } from './tcp-listeners.js'
+import { listPids, openFilesOf, readOrEmpty } from '../processes/proc.js'
+import { readTcpListeners } from './tcp-listeners.js'
 
 /**
  * The pid of the preforkd parent that listens on `port`; undefined if there is none or /proc is
@@ -13,19 +13,15 @@ import { parseListeners } from './tcp-listeners.js'
 export function findPreforkdOnPort(port: number): number | undefined {
   const sockets = socketsOnPort(port)
   if (sockets.size === 0) return undefined
-  const pids = listOrEmpty('/proc').filter((name) => /^\d+$/.test(name))
-  const matchingPid = pids.find((pid) => {
+  return listPids().find((pid) => {
     const title = readOrEmpty(`/proc/${pid}/cmdline`)
     if (!/^preforkd\b.*: parent/.test(title)) return false
-    return openFilesOf(Number(pid)).some(([, file]) => sockets.has(file))
+    return openFilesOf(pid).some(([, file]) => sockets.has(file))
   })
-  return matchingPid === undefined ? undefined : Number(matchingPid)
 }
 
 /** The /proc/PID/fd link targets of all listeners on `port`. */
 function socketsOnPort(port: number): ReadonlySet<string> {
-  const tables = ['tcp', 'tcp6'].map((file) => readOrEmpty(`/proc/self/net/${file}`))
-  const listeners = tables.flatMap(parseListeners)
-  const onPort = listeners.filter(({ address }) => address.endsWith(`:${port}`))
+  const onPort = readTcpListeners('self').filter(({ address }) => address.endsWith(`:${port}`))
   return new Set(onPort.map(({ inode }) => `socket:[${inode}]`))
 }

@@ -1,4 +1,6 @@
-/** Parses the TCP listeners of a network namespace from /proc, with the length of each backlog. */
+/** Reads the TCP listeners of a network namespace from /proc, with the length of each backlog. */
+
+import { readOrEmpty } from '../processes/proc.js'
 
 export interface TcpListener {
   readonly inode: number
@@ -11,6 +13,18 @@ export interface TcpListener {
 /** The kernel's state codes for a listening socket and for a socket without a peer. */
 const listenState = '0A'
 const unconnectedState = '07'
+
+/** The TCP listeners in the network namespace of a process. */
+export function readTcpListeners(pid: number | 'self'): TcpListener[] {
+  return ['tcp', 'tcp6'].flatMap((table) =>
+    parseListeners(readOrEmpty(`/proc/${pid}/net/${table}`)),
+  )
+}
+
+/** The bound, unconnected UDP sockets in the network namespace of a process. */
+export function readUdpPorts(pid: number): TcpListener[] {
+  return ['udp', 'udp6'].flatMap((table) => parseUdpPorts(readOrEmpty(`/proc/${pid}/net/${table}`)))
+}
 
 /** Parses the listeners in /proc/PID/net/tcp or tcp6. Pure. */
 export function parseListeners(table: string): TcpListener[] {

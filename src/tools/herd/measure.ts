@@ -7,11 +7,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import {
   busySeconds,
   costBetween,
-  readListenDrops,
   type SchedulingCost,
   totalCost,
   zeroCost,
-} from './counters.js'
+} from '../../system/processes/scheduling-counters.js'
+import { readListenDrops } from '../../system/sockets/network-namespace.js'
 import type { Herd } from './herd-processes.js'
 import type { ClientProcess } from './lab/client-process.js'
 import { type LabLoad, loadForShape } from './lab/lab-load.js'

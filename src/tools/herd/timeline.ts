@@ -5,7 +5,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { close, connect, poll, read, resetOnClose, writeText } from '../../system/descriptors.js'
-import { voluntarySwitches } from './counters.js'
+import { voluntarySwitches } from '../../system/processes/scheduling-counters.js'
 import type { Herd } from './herd-processes.js'
 import type { TimelineLine } from './results.js'
 import type { StrategyName } from './strategies.js'

@@ -14,8 +14,8 @@ import {
   closeInheritedKidFiles,
   closeKidFiles,
   openKidFiles,
-  pathOfDescriptor,
 } from '../../../src/system/processes/kid-files.js'
+import { fdPath } from '../../../src/system/processes/proc.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
 import { failsWith, fakeCalls, throwsErrno } from '../fakes.js'
@@ -23,7 +23,7 @@ import { failsWith, fakeCalls, throwsErrno } from '../fakes.js'
 t.test('openKidFiles: opens a sealed copy of the script, and the binaries', async (t) => {
   const before = listOpenFds()
   const files = openKidFiles()
-  const [script = '', ...binaries] = files.map(pathOfDescriptor)
+  const [script = '', ...binaries] = files.map(fdPath)
   t.match(readlinkSync(script), /^\/memfd:/)
   t.ok(readFileSync(script).equals(readFileSync(builtFile('kid.cjs'))))
   t.throws(() => writeFileSync(script, 'changed'), { code: 'EPERM' })

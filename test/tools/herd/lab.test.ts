@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { childPids } from '../../../src/tools/herd/lab/processes.js'
+import { childPids } from '../../../src/system/processes/proc.js'
 import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { defaultTimeoutMs, isAlive, pidsWithEnv, waitUntil } from '../../harness/processes.js'

@@ -19,12 +19,12 @@ import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
 import { firstListenerFd } from '../../../parent/kids/spawn/server-command.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import { identityOf } from '../../../system/processes/identity.js'
-import { readOrEmpty } from '../../../system/processes/proc.js'
 import {
   type Listener,
   reopenListener,
   reopenOnNewPort,
 } from '../../../system/sockets/listeners.js'
+import { readFirstUnprivilegedPort } from '../../../system/sockets/network-namespace.js'
 import { openListener } from '../../../system/sockets/open-listener.js'
 import { openListeners } from '../../../system/sockets/open-listeners.js'
 import { addBackupLink, restoreFromBackupLink } from '../../../system/sockets/socket-file.js'
@@ -344,8 +344,7 @@ function freeAddressLike(address: ListenAddress): ListenAddress {
 
 /** Whether the port is below `ip_unprivileged_port_start`. */
 function isPrivileged(port: number): boolean {
-  const firstUnprivilegedPort = readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start')
-  return port > 0 && port < Number(firstUnprivilegedPort === '' ? 1_024 : firstUnprivilegedPort)
+  return port > 0 && port < readFirstUnprivilegedPort()
 }
 
 /*

@@ -15,8 +15,12 @@ import {
   slowStartMs,
 } from '../../../parent/server/early-deaths.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
-import { openFilesOf, readOrEmpty } from '../../../system/processes/proc.js'
-import { parseListeners, parseUdpPorts } from '../../../system/sockets/tcp-listeners.js'
+import { openFilesOf } from '../../../system/processes/proc.js'
+import {
+  readTcpListeners,
+  readUdpPorts,
+  type TcpListener,
+} from '../../../system/sockets/tcp-listeners.js'
 
 /** Does nothing unless the server runs a program. */
 export function warnAboutSlowStarts(server: ServerView): ParentFeature {
@@ -84,16 +88,13 @@ function isKnownToListen({ parent, options, activatedCount }: ServerView): boole
 function unsharedPortsOf(pid: number): string[] {
   const parentFiles = new Set(openFilesOf(process.pid).map(([, file]) => file))
   const kidFiles = new Set(openFilesOf(pid).map(([, file]) => file))
-  const tables = {
-    tcp: parseListeners,
-    tcp6: parseListeners,
-    udp: parseUdpPorts,
-    udp6: parseUdpPorts,
-  }
-  return Object.entries(tables).flatMap(([table, parse]) =>
-    parse(readOrEmpty(`/proc/${pid}/net/${table}`))
+  const unsharedAddresses = (sockets: readonly TcpListener[]) =>
+    sockets
       .map(({ inode, address }) => ({ file: `socket:[${inode}]`, address }))
       .filter(({ file }) => kidFiles.has(file) && !parentFiles.has(file))
-      .map(({ address }) => `${address}${table.startsWith('udp') ? ' (UDP)' : ''}`),
-  )
+      .map(({ address }) => address)
+  return [
+    ...unsharedAddresses(readTcpListeners(pid)),
+    ...unsharedAddresses(readUdpPorts(pid)).map((address) => `${address} (UDP)`),
+  ]
 }

@@ -1,6 +1,6 @@
 /** Decides whether a kid's memory is growing, and whether it is about to run out. Pure. */
 
-import type { MemoryLimit } from '../memory-limit.js'
+import type { MemoryLimit } from '../../../system/processes/memory-limit.js'
 import type { HeapProfile, HeapReading } from '../protocol.js'
 
 /** A change below this share of the limit is noise: requests in progress, and floating garbage. */

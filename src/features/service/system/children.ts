@@ -1,7 +1,7 @@
 /** Finds and reaps this process's zombie children. Linux only. */
 
 import { binding } from '../../../system/binding.js'
-import { readOrEmpty } from '../../../system/processes/proc.js'
+import { listThreadChildren } from '../../../system/processes/proc.js'
 
 /** The idtype values of waitid(2). */
 const P_ALL = 0
@@ -29,6 +29,6 @@ export function reapChild(pid: number): boolean {
  * is returned.
  */
 function listChildren(known: number): number[] {
-  const childrenText = readOrEmpty(`/proc/self/task/${process.pid}/children`)
-  return childrenText === '' ? [known] : childrenText.trim().split(' ').map(Number)
+  const children = listThreadChildren('self', process.pid)
+  return children.length === 0 ? [known] : children
 }

@@ -1,8 +1,9 @@
 /** Locks a file for the lifetime of its server. Used for the pid file. */
 
-import { fstatSync, readdirSync, readFileSync } from 'node:fs'
+import { fstatSync } from 'node:fs'
 import { binding } from '../../../system/binding.js'
 import { errnoName } from '../../../system/errno.js'
+import { hasFlock } from '../../../system/processes/process-info.js'
 
 /*
  * An fcntl write lock needs a writable descriptor, so a user who can only read the file cannot hold
@@ -33,22 +34,6 @@ export function isLocked(fd: number, pid: number): boolean {
   if (error === 'EINVAL') return errnoName(binding.lock(fd)) === 'EAGAIN'
   const isHeld = ['EAGAIN', 'EACCES', 'EWOULDBLOCK'].includes(error)
   return isHeld || hasFlock(pid, fstatSync(fd, { bigint: true }).ino)
-}
-
-/** Whether the process holds a flock on the file through a writable descriptor. Linux only. */
-function hasFlock(pid: number, inode: bigint): boolean {
-  const lockPattern = new RegExp(`^lock:.* FLOCK .* WRITE .*:${inode} `, 'm')
-  const directory = `/proc/${pid}/fdinfo`
-  try {
-    return readdirSync(directory).some((fd) => {
-      const text = readFileSync(`${directory}/${fd}`, 'latin1')
-      // The octal flags end in 0 for O_RDONLY.
-      return lockPattern.test(text) && !/^flags:\s+\d*0$/m.test(text)
-    })
-  } catch {
-    // The process does not exist, or belongs to another user.
-    return false
-  }
 }
 
 function tryLock(fd: number, forWriting: boolean): string {

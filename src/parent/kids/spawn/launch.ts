@@ -2,12 +2,13 @@
 
 import { usesOwnKid } from '../../../options/serves.js'
 import { identityOf } from '../../../system/processes/identity.js'
-import { kidFileOffsets, pathOfDescriptor } from '../../../system/processes/kid-files.js'
+import { kidFileOffsets } from '../../../system/processes/kid-files.js'
 import {
   findLauncher,
   launchArguments,
   launchEnvironment,
 } from '../../../system/processes/launcher.js'
+import { fdPath } from '../../../system/processes/proc.js'
 import { startProcess } from '../../../system/processes/start-process.js'
 import { buildKidEnvironment } from './environment.js'
 import type { KidPart, ToKidFd } from './kid-part.js'
@@ -45,9 +46,7 @@ export function launchKid(
     parts.flatMap(({ flags = [] }) => flags),
     hasOpenFiles ? firstFileFd : undefined,
   )
-  const launcher = hasOpenFiles
-    ? pathOfDescriptor(firstFileFd + kidFileOffsets.launcher)
-    : findLauncher()
+  const launcher = hasOpenFiles ? fdPath(firstFileFd + kidFileOffsets.launcher) : findLauncher()
   const isOpen = hasOpenFiles && usesOwnKid(options.serves)
   const launch = {
     descriptors: isOpen ? firstFileFd + kidFileOffsets.node : firstFileFd,

@@ -3,8 +3,9 @@
 import { pathToFileURL } from 'node:url'
 import { builtFile } from '../../../common/package.js'
 import { type OwnServes, usesOwnKid } from '../../../options/serves.js'
-import { kidFileOffsets, pathOfDescriptor } from '../../../system/processes/kid-files.js'
+import { kidFileOffsets } from '../../../system/processes/kid-files.js'
 import { splitCommand } from '../../../system/processes/launcher.js'
+import { fdPath } from '../../../system/processes/proc.js'
 import { descriptorLoaderUrl, fileLoaderUrl } from './app-loader.js'
 import type { KidSpec } from './kid-spec.js'
 import { expandSocketPlaceholders } from './server-command.js'
@@ -31,7 +32,7 @@ export function buildKidCommand(
   const { words, modules } = release.nodeArguments
   const path = builtFile(serves.kind === 'app' ? 'kid/app.js' : 'kid/main.js')
   // The first file that the kid reads: the addon, or else the bundle, which has the same owner.
-  const readFirst = fd === undefined ? path : pathOfDescriptor(fd + kidFileOffsets.addon)
+  const readFirst = fd === undefined ? path : fdPath(fd + kidFileOffsets.addon)
   const handler = 'path' in serves ? [serves.path] : []
   return {
     program: process.execPath,
@@ -52,7 +53,7 @@ function entryArguments(
   if (serves.kind === 'app') return [...preloadFlags(fd), serves.path, ...serves.args]
   // Without this flag, Node.js would resolve the path of a file that may be unlinked. The kid hides
   // the flag from its child processes.
-  return fd === undefined ? [path] : ['--preserve-symlinks-main', pathOfDescriptor(fd), path]
+  return fd === undefined ? [path] : ['--preserve-symlinks-main', fdPath(fd), path]
 }
 
 /** The Node.js flags that turn an app's process into a kid. `fd` is as in `buildKidCommand`. */
@@ -60,6 +61,6 @@ export function preloadFlags(fd: number | undefined): readonly string[] {
   const loader =
     fd === undefined
       ? fileLoaderUrl(pathToFileURL(builtFile('kid/app.js')).href)
-      : descriptorLoaderUrl(pathOfDescriptor(fd))
+      : descriptorLoaderUrl(fdPath(fd))
   return ['--import', loader]
 }

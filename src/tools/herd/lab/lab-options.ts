@@ -1,8 +1,8 @@
 /** Parses and validates the lab's flags, before any process is started. */
 
-import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
 import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
+import { countEphemeralPorts } from '../../../system/sockets/network-namespace.js'
 import type { RunLine } from '../results.js'
 import { MAX_LAB_KIDS, shapeNames, sweepKidCounts } from '../shapes.js'
 import { strategyNames } from '../strategies.js'
@@ -173,17 +173,9 @@ export function checkSystemLimits(
 }
 
 function readSystemLimits(): SystemLimits {
-  return { descriptors: descriptorLimit(), ports: countEphemeralPorts() }
-}
-
-function countEphemeralPorts(): number {
-  try {
-    const portRange = readFileSync('/proc/sys/net/ipv4/ip_local_port_range', 'latin1')
-    const [first, last] = portRange.trim().split(/\s+/).map(Number)
-    return Number(last) - Number(first) + 1
-  } catch {
-    // A container may hide this file. If the ports then run out, the failed connections are
-    // counted.
-    return Number.POSITIVE_INFINITY
+  // If the number of ports is unknown and they run out, the failed connections are counted.
+  return {
+    descriptors: descriptorLimit(),
+    ports: countEphemeralPorts() ?? Number.POSITIVE_INFINITY,
   }
 }

@@ -5,6 +5,7 @@
 
 import { closeSync, ftruncateSync, openSync } from 'node:fs'
 import { close } from '../../../system/descriptors.js'
+import { fdPath } from '../../../system/processes/proc.js'
 import { MAX_LAB_KIDS } from '../shapes.js'
 import { createMemfd, mapShared } from './syscalls.js'
 
@@ -90,7 +91,7 @@ export function createCounters(): OwnedCounters {
   try {
     ftruncateSync(fd, sizeBytes)
     const counts = new SharedCounters(fd)
-    return { counts, path: `/proc/${process.pid}/fd/${fd}`, close: () => close(fd) }
+    return { counts, path: fdPath(fd, process.pid), close: () => close(fd) }
   } catch (error) {
     close(fd)
     throw error

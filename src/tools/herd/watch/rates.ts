@@ -1,6 +1,6 @@
 /** Computes per-second rates from two samples of a server, and formats them as text. Pure. */
 
-import { costBetween, type SchedulingCost } from '../counters.js'
+import { costBetween, type SchedulingCost } from '../../../system/processes/scheduling-counters.js'
 import { formatNumber } from '../show/plots/scales.js'
 import type { Sample } from './sample.js'
 

@@ -1,11 +1,11 @@
 /** Samples a running server through /proc. `preforkd herd watch` takes one sample per second. */
 
-import { readdirSync, readlinkSync } from 'node:fs'
-import { readOrEmpty } from '../../../system/processes/proc.js'
+import { childPids } from '../../../system/processes/proc.js'
+import { readSocketInodes } from '../../../system/processes/process-info.js'
+import { type SchedulingCost, totalCost } from '../../../system/processes/scheduling-counters.js'
 import { readProcessStat } from '../../../system/processes/stat.js'
-import { parseListeners, type TcpListener } from '../../../system/sockets/tcp-listeners.js'
-import { readListenDrops, type SchedulingCost, totalCost } from '../counters.js'
-import { childPids } from '../lab/processes.js'
+import { readListenDrops } from '../../../system/sockets/network-namespace.js'
+import { readTcpListeners, type TcpListener } from '../../../system/sockets/tcp-listeners.js'
 
 /** The state of a server at one moment. */
 export interface Sample {
@@ -33,17 +33,16 @@ export function takeSample(pid: number, startedAt = processStartTime(pid)): Samp
   if (now === undefined || now !== startedAt) return undefined
   const { parent, kids } = findParentAndKids(pid)
   const allPids = [...new Set([pid, parent, ...kids])]
-  const inodes = new Set<number>()
-  const hiddenPids = allPids.filter((each) => !collectSocketInodes(each, inodes))
-  const tables = ['tcp', 'tcp6'].map((name) => readOrEmpty(`/proc/${pid}/net/${name}`))
+  const inodesPerPid = allPids.map((each) => readSocketInodes(each, maxFdsScanned))
+  const inodes = new Set(inodesPerPid.flat())
   return {
     at: performance.now(),
     parent,
     kids,
     costs: new Map([parent, ...kids].map((each) => [each, totalCost([each], 'all')])),
-    listeners: tables.flatMap(parseListeners).filter(({ inode }) => inodes.has(inode)),
+    listeners: readTcpListeners(pid).filter(({ inode }) => inodes.has(inode)),
     ...readListenDrops(pid),
-    hidden: hiddenPids,
+    hidden: allPids.filter((_, i) => inodesPerPid[i] === undefined),
   }
 }
 
@@ -72,23 +71,3 @@ export function processStartTime(pid: number): number | undefined {
  * of connections.
  */
 const maxFdsScanned = 256
-
-/** Adds the socket inodes of a process to `inodes`. Returns false on EACCES. */
-function collectSocketInodes(pid: number, inodes: Set<number>): boolean {
-  let names: string[]
-  try {
-    names = readdirSync(`/proc/${pid}/fd`).slice(0, maxFdsScanned)
-  } catch (error) {
-    // Any other error means that the process has exited, so there is nothing to miss.
-    return (error as NodeJS.ErrnoException).code !== 'EACCES'
-  }
-  for (const name of names) {
-    try {
-      const inode = /^socket:\[(\d+)\]$/.exec(readlinkSync(`/proc/${pid}/fd/${name}`))?.[1]
-      if (inode !== undefined) inodes.add(Number(inode))
-    } catch {
-      // The file descriptor was closed in the meantime.
-    }
-  }
-  return true
-}

@@ -9,8 +9,8 @@ import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { parseFlags } from '../../../../src/cli/flags.js'
 import { UsageError } from '../../../../src/common/errors.js'
+import type { SchedulingCost } from '../../../../src/system/processes/scheduling-counters.js'
 import { parseListeners } from '../../../../src/system/sockets/tcp-listeners.js'
-import type { SchedulingCost } from '../../../../src/tools/herd/counters.js'
 import {
   computeRates,
   describeLimitations,

@@ -2,8 +2,8 @@
  * Reads the memory limit of this process and its kids, and how much of it is in use. Linux only.
  */
 
-import { cgroupDirectories } from '../../system/processes/cgroups.js'
-import { readFigures } from '../../system/processes/proc.js'
+import { cgroupDirectories } from './cgroups.js'
+import { readFigures } from './proc.js'
 
 /** A memory limit and its current usage, in bytes. */
 export interface MemoryLimit {

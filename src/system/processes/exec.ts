@@ -4,8 +4,8 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { binding } from '../../system/binding.js'
-import { openFilesOf } from '../../system/processes/proc.js'
+import { binding } from '../binding.js'
+import { openFilesOf } from './proc.js'
 
 /** An open file descriptor and its link target in /proc/self/fd. */
 export type OpenFd = readonly [fd: number, target: string]

@@ -4,8 +4,8 @@
  */
 
 import { closeSync, constants, openSync, readlinkSync, readSync } from 'node:fs'
-import { cgroupDirectories } from '../../system/processes/cgroups.js'
-import { readOrEmpty } from '../../system/processes/proc.js'
+import { cgroupDirectories } from './cgroups.js'
+import { readOrEmpty } from './proc.js'
 
 /** The most messages to read from /dev/kmsg. */
 const maxKernelMessages = 50_000

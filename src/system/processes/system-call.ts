@@ -3,8 +3,7 @@
  * Linux only, and only if the parent may read /proc/PID/syscall.
  */
 
-import { readlinkSync } from 'node:fs'
-import { readOrEmpty } from '../../../system/processes/proc.js'
+import { listThreadChildren, readFdTarget, readOrEmpty } from './proc.js'
 
 /**
  * The numbers of system calls whose first argument is a descriptor, by CPU architecture and by
@@ -39,15 +38,7 @@ export function describeSyscall(pid: number): string | undefined {
   const file = action && readFdTarget(pid, Number(first))
   if (file !== undefined) return `${action} ${file}`
   // Waiting for a child process involves several other calls, so guess from the newest child.
-  const child = readOrEmpty(`/proc/${pid}/task/${pid}/children`).trim().split(' ').at(-1)
+  const child = listThreadChildren(pid, pid).at(-1)
   const name = child && readOrEmpty(`/proc/${child}/comm`).trim()
   return name ? `possibly waiting for ${name} (pid ${child})` : undefined
-}
-
-function readFdTarget(pid: number, fd: number): string | undefined {
-  try {
-    return readlinkSync(`/proc/${pid}/fd/${fd}`)
-  } catch {
-    return undefined
-  }
 }

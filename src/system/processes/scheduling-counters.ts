@@ -1,10 +1,9 @@
 /**
- * Reads counters from /proc: context switches, CPU time and run queue delay of processes, and
- * listen queue overflows. Linux only.
+ * Reads counters from /proc: context switches, CPU time and run queue delay of processes.
+ * Linux only.
  */
 
-import { readOrEmpty } from '../../system/processes/proc.js'
-import { threadIds } from './lab/processes.js'
+import { listThreads, readOrEmpty } from './proc.js'
 
 /** Scheduling cost of processes, either cumulative or between two readings. */
 export interface SchedulingCost {
@@ -37,19 +36,6 @@ export function costBetween(before: SchedulingCost, after: SchedulingCost): Sche
 /** The number of voluntary context switches of a process's main thread. */
 export function voluntarySwitches(pid: number): number {
   return matchNumber(readOrEmpty(`/proc/${pid}/status`), /^voluntary_ctxt_switches:\s+(\d+)/m)
-}
-
-/** The ListenOverflows and ListenDrops counters of a process's network namespace. */
-export function readListenDrops(pid: number | 'self' = 'self'): {
-  overflows: number
-  drops: number
-} {
-  const [names = [], values = []] = readOrEmpty(`/proc/${pid}/net/netstat`)
-    .split('\n')
-    .filter((line) => line.startsWith('TcpExt:'))
-    .map((line) => line.split(' '))
-  const readCounter = (name: string) => Number(values[names.indexOf(name)] ?? 0)
-  return { overflows: readCounter('ListenOverflows'), drops: readCounter('ListenDrops') }
 }
 
 /** System-wide busy time of all CPUs, from /proc/stat. The resolution is 10 ms. */
@@ -91,5 +77,5 @@ function matchNumber(text: string, pattern: RegExp): number {
 }
 
 function taskPaths(pid: number): string[] {
-  return threadIds(pid).map((thread) => `/proc/${pid}/task/${thread}`)
+  return listThreads(pid).map((thread) => `/proc/${pid}/task/${thread}`)
 }
