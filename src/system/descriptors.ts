@@ -3,6 +3,7 @@
  * kids.
  */
 
+import { fstatSync } from 'node:fs'
 import { isIPv6 } from 'node:net'
 import { binding } from './binding.js'
 import { errnoName, negatedErrno, orThrow } from './errno.js'
@@ -206,4 +207,9 @@ export function isNonBlocking(fd: number): boolean {
  */
 export function setCloseOnExec(fd: number): void {
   orThrow(binding.setCloseOnExec(fd), 'setting close-on-exec', `descriptor ${fd}`)
+}
+
+/** The inode of an open file, in decimal. Throws if there is no such descriptor. */
+export function inodeOf(fd: number): string {
+  return String(fstatSync(fd, { bigint: true }).ino)
 }

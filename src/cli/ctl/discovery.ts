@@ -2,6 +2,7 @@
 
 import { workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
+import { crashesOnConnect, findCrashProneOwner } from '../../compat/crash-prone-server.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject, isOtherProject } from '../../features/admin/project.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
@@ -25,7 +26,6 @@ import {
   RefusedError,
   SlowServerError,
 } from './client.js'
-import { crashesOnConnect, findCrashProneOwner } from './removed-release.js'
 import type { AdminInvocation } from './usage.js'
 
 /** A running process that responded with its status. */

@@ -1,6 +1,7 @@
 /** `preforkd reload` and `restart`: requests a reload, and shows the check's progress while it waits. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { supportsCanary } from '../../compat/server-status.js'
 import { checkDurationMs } from '../../core/rollout/verdict.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
@@ -46,8 +47,7 @@ export async function runReload(context: ReloadContext): Promise<void> {
     if (!(error instanceof RefusedError)) throw error
     return undefined
   })
-  // An older server would ignore the query and deploy to every kid at once.
-  if (canary !== undefined && reportBefore?.canary === undefined) {
+  if (canary !== undefined && !supportsCanary(reportBefore)) {
     throw new RefusedError(
       `the server at ${control.path} runs a preforkd version without canary support`,
     )

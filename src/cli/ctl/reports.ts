@@ -5,9 +5,10 @@
 
 import { type Column, formatTable } from '../../common/columns.js'
 import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
+import { loggedOverloadSince } from '../../compat/server-status.js'
 import type { KidInspection } from '../../features/admin/inputs.js'
 import { type MemberReport, phaseByState } from '../../features/admin/list-report.js'
-import { assessHealth, loggedOverloadSince } from '../../features/admin/report/health.js'
+import { assessHealth } from '../../features/admin/report/health.js'
 import type { MachineReport } from '../../features/admin/report/machine.js'
 import type {
   KidDetails,

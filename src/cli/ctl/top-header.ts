@@ -2,7 +2,8 @@
 
 import { sparklineBar } from '../../common/columns.js'
 import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
-import { assessHealth, loggedOverloadSince } from '../../features/admin/report/health.js'
+import { loggedOverloadSince } from '../../compat/server-status.js'
+import { assessHealth } from '../../features/admin/report/health.js'
 import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
 import type { Sample } from '../../features/admin/report/samples.js'
 import { canaryHeadline, comparisonLines } from './canary-text.js'

@@ -1,12 +1,11 @@
 /** Chooses the logs that `preforkd logs` shows, among those of running and of earlier servers. */
 
-import { resolveDirectories } from '../../common/directory.js'
+import { inferProjectDirectory } from '../../compat/server-status.js'
 import {
   findProjectOrDirectory,
   isOtherProject,
   type Project,
 } from '../../features/admin/project.js'
-import { workingDirectoryLink } from '../../system/processes/process-info.js'
 import { parseAnswer } from '../ctl/answers.js'
 import { chooseServer, findServers } from '../ctl/discovery.js'
 import { findLogDestination } from '../state/log-destination.js'
@@ -52,15 +51,12 @@ export async function findRunningSources(selector: Selector): Promise<LogSource[
     return {
       name,
       pid,
-      projects: projects.length > 0 ? projects : [findProjectOrDirectory(directoryOf(pid))],
+      projects:
+        projects.length > 0 ? projects : [findProjectOrDirectory(inferProjectDirectory(pid))],
       isSupervisor: false,
       log: findLogDestination(pid, logFile),
     }
   })
-}
-
-function directoryOf(pid: number): string {
-  return resolveDirectories(workingDirectoryLink(pid))
 }
 
 /**

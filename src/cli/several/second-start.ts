@@ -6,10 +6,10 @@
 import { dirname } from 'node:path'
 import { isSameFile } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
+import { mayBeStartedFrom } from '../../compat/server-status.js'
 import { phaseByState } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import { isStartedByPreforkd } from '../../features/service/supervised.js'
-import { workingDirectoryLink } from '../../system/processes/process-info.js'
 import { type FoundServer, findLists, findServers, isOwn, supervisorPid } from '../ctl/discovery.js'
 import type { ServerFlags } from '../server-flags.js'
 import type { ListSource } from './server-list.js'
@@ -66,18 +66,9 @@ async function isStartedFrom({ control, report }: FoundServer, file: string): Pr
     return files.some((each) => isSameFile(each, file))
   } catch (error) {
     if (!(error instanceof PreforkdError)) throw error
-    // Older releases do not report their file. Go by the project, if the server is part of a list.
-    const project = findProject(dirname(file))
-    const isInProject = report.projects?.some(({ realPath }) => realPath === project?.realPath)
-    return (
-      supervisorPid(report.pid) !== undefined && (isInProject ?? hasDirectoryOf(report.pid, file))
-    )
+    const isInList = supervisorPid(report.pid) !== undefined
+    return isInList && mayBeStartedFrom(report, file, findProject(dirname(file))?.realPath)
   }
-}
-
-/** The oldest releases report no project either. */
-function hasDirectoryOf(pid: number, file: string): boolean {
-  return isSameFile(workingDirectoryLink(pid), dirname(file))
 }
 
 /** Tells the user why nothing, or not everything, is started. */

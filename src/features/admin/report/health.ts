@@ -4,6 +4,7 @@
  * rules, because a load balancer must not drop every host for one failing path. Pure.
  */
 
+import { loggedOverloadSince } from '../../../compat/server-status.js'
 import type { ScheduleReport } from '../../../parent/reporting/figures.js'
 import type { Finding } from './findings.js'
 
@@ -67,12 +68,4 @@ function assessJob({ runningSince, lastRun }: ScheduleReport): Health {
   return lastRun?.outcome === 'interrupted'
     ? { phase, kind: 'warn', title: 'The last run was interrupted' }
     : { phase, kind: 'good', title: 'Waiting for the next run' }
-}
-
-/**
- * The start of the current logged overload, or 0. Older servers report only since when connections
- * have been waiting.
- */
-export function loggedOverloadSince({ overloadToldSince, overloadedSince }: HealthInput): number {
-  return overloadToldSince ?? overloadedSince
 }

@@ -1,15 +1,15 @@
 /**
- * Encodes and decodes the handover of an upgrade. It must stay compatible with what other releases
- * write.
+ * Encodes and decodes the handover of an upgrade. Its keys are frozen, and compat/handover.ts fills
+ * in those that an old parent omits.
  */
 
-import { fstatSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
-import { formatListenAddress, formatNamedAddress } from '../../../options/listen-address.js'
+import { upgradeHandover } from '../../../compat/handover.js'
+import { formatNamedAddress } from '../../../options/listen-address.js'
 import type { KeyedListener } from '../../../parent/loop/features.js'
+import { inodeOf } from '../../../system/descriptors.js'
 import type { FileTrustRecord } from '../../../system/processes/file-trust.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
-import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 
 /** The environment variable that lists the listeners for the new parent. */
 export const handoverVariable = 'PREFORKD_BEQUEST'
@@ -24,23 +24,19 @@ export const firstInheritedFd = 3
 const handoverVersion = 1
 
 interface EncodedHandover {
-  /** Missing in the first release, whose format is otherwise the same. */
-  readonly version?: number
+  readonly version: number
   /**
    * The inodes of the descriptors, in order. They expose a forged or stale variable. In every
    * version the last one is the answer socket (or pipe), so that any release can report a handover
    * that it does not understand.
    */
-  readonly inodes?: readonly string[]
-  readonly left?: readonly (Listener & Pick<KeyedListener, 'key'>)[]
-  /**
-   * The number of the new parent's first kid, so that no number is reused. Earlier releases start
-   * at 1.
-   */
-  readonly firstKid?: number
-  /** How many listening workers the old unit has. Missing in earlier releases, which means 0. */
-  readonly workers?: number
-  /** Missing in earlier releases. The new parent then loads files as it would at startup. */
+  readonly inodes: readonly string[]
+  readonly left: readonly (Listener & Pick<KeyedListener, 'key'>)[]
+  /** The number of the new parent's first kid, so that no number is reused. */
+  readonly firstKid: number
+  /** How many listening workers the old unit has. */
+  readonly workers: number
+  /** Without it, the new parent loads files as it would at startup. */
   readonly fileTrust?: FileTrustRecord | undefined
   /** The state of features/schedule. Missing without a schedule. */
   readonly schedule?: object | undefined
@@ -50,7 +46,7 @@ interface EncodedHandover {
 interface DecodedHandover {
   readonly left: readonly KeyedListener[]
   readonly answerFd: number
-  /** The socket that carries the shared store. Missing before the first release. */
+  /** The socket that carries the shared store, if the old parent has one. */
   readonly socketFd?: number | undefined
   /** Why this release cannot take over. If set, only `answerFd` is valid. */
   readonly refusal?: string
@@ -98,10 +94,11 @@ export function decodeHandover(text: string): DecodedHandover {
     const parsed = JSON.parse(text, (_, value: { bigint?: string } | null) =>
       typeof value === 'object' && value?.bigint !== undefined ? BigInt(value.bigint) : value,
     )
-    const handover: EncodedHandover = Array.isArray(parsed) ? { left: parsed } : parsed
-    const { version: senderVersion = 1, inodes, left = [], firstKid, workers = 0 } = handover
-    const answerFd = firstInheritedFd + (inodes === undefined ? left.length : inodes.length - 1)
-    if (inodes === undefined ? matchesLegacyHandover(left) : matchesInodes(inodes)) {
+    const { hasStoreSocket, ...fields } = upgradeHandover(parsed, firstInheritedFd)
+    const handover = fields as EncodedHandover
+    const { version: senderVersion, inodes, left, firstKid, workers } = handover
+    const answerFd = firstInheritedFd + inodes.length - 1
+    if (matchesInodes(inodes)) {
       if (senderVersion > handoverVersion) {
         const refusal = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${handoverVersion}): stop it, then start this release`
         return { left: [], answerFd, refusal }
@@ -110,7 +107,7 @@ export function decodeHandover(text: string): DecodedHandover {
         const listeners = left.map(({ key, ...listener }, i) => {
           return { key, listener: { ...listener, fd: firstInheritedFd + i } }
         })
-        const socketFd = inodes && answerFd + 1
+        const socketFd = hasStoreSocket ? answerFd + 1 : undefined
         const { fileTrust, schedule } = handover
         return { left: listeners, answerFd, socketFd, firstKid, workers, fileTrust, schedule }
       }
@@ -142,20 +139,4 @@ export function inheritedFileTrust(env: NodeJS.ProcessEnv): FileTrustRecord | un
 
 function matchesInodes(inodes: readonly string[]): boolean {
   return inodes.length > 0 && inodes.every((inode, i) => inode === inodeOf(firstInheritedFd + i))
-}
-
-/**
- * Before the first release, the handover was a list without inodes and had no socket. So compare
- * the addresses instead.
- */
-function matchesLegacyHandover(left: NonNullable<EncodedHandover['left']>): boolean {
-  const areSame = left.every(
-    ({ address }, i) => describeDescriptor(firstInheritedFd + i) === formatListenAddress(address),
-  )
-  return left.length > 0 && areSame && fstatSync(firstInheritedFd + left.length).isFIFO()
-}
-
-/** The inode of an open file. Throws if there is no such descriptor. */
-function inodeOf(fd: number): string {
-  return String(fstatSync(fd, { bigint: true }).ino)
 }

@@ -3,8 +3,8 @@
  * when it is up.
  */
 
-import { fstatSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
+import { sendsLossReports } from '../../../compat/handover.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
 import type { KeyedListener, Handover as Left } from '../../../parent/loop/features.js'
 import { binding } from '../../../system/binding.js'
@@ -114,9 +114,9 @@ export class Handover implements Left {
     return fd
   }
 
-  /** Earlier releases wait for the answer on a pipe, and send nothing. */
+  /** Returns a descriptor on which the old parent reports its lost log lines, if it does. */
   openLossReports(): number | undefined {
-    if (!fstatSync(this.#answerFd).isSocket()) return undefined
+    if (!sendsLossReports(this.#answerFd)) return undefined
     const fd = binding.duplicate(this.#answerFd, firstInheritedFd)
     return fd < 0 ? undefined : fd
   }

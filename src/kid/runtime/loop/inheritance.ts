@@ -4,13 +4,13 @@
  */
 
 import { InternalError } from '../../../common/errors.js'
+import { decodeKidSettings } from '../../../compat/kid-settings.js'
 import {
   type KidSettings,
   kidSettingsEnvName,
   listenPidEnvName,
 } from '../../../protocol/kid-settings.js'
 import { environmentNames as names, PROTOCOL_VERSION } from '../../../protocol/limits.js'
-import { decodeKidSettings } from '../../../protocol/read-kid-settings.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
 import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 

@@ -4,8 +4,8 @@
  */
 
 import { KidError } from '../common/errors.js'
-import { type KidSettings, settingsVersion } from './kid-settings.js'
-import { environmentNames as names } from './limits.js'
+import { type KidSettings, settingsVersion } from '../protocol/kid-settings.js'
+import { environmentNames as names } from '../protocol/limits.js'
 
 /**
  * Decodes the settings from the environment. They are trusted, because a parent wrote them, but

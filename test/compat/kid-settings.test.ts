@@ -4,6 +4,7 @@
  */
 
 import { test } from 'tap'
+import { decodeKidSettings as decodeWith } from '../../src/compat/kid-settings.js'
 import { parseOptions } from '../../src/options/parse.js'
 import type { OwnServes } from '../../src/options/serves.js'
 import { buildKidSettings } from '../../src/parent/kids/spawn/own-settings.js'
@@ -12,7 +13,6 @@ import {
   type KidSettings,
   processTitlePrefix,
 } from '../../src/protocol/kid-settings.js'
-import { decodeKidSettings as decodeWith } from '../../src/protocol/read-kid-settings.js'
 
 const decodeKidSettings = (text: string, env = {}) => decodeWith(text, env)
 
