@@ -40,7 +40,7 @@ export function formatPercent(fraction: number, significantDigits?: number): str
  * table cell: `1.5M`, `2.1G`, and `-` for 0, which means that nothing was measured.
  */
 export function formatBytes(bytes: number, style?: 'short'): string {
-  const toDigits = (value: number) => value.toFixed(value < 10 ? 1 : 0)
+  const toDigits = (value: number) => value.toFixed(value > 0 && value < 10 ? 1 : 0)
   if (style !== 'short') return `${toDigits(bytes / 1e6)} MB`
   if (bytes === 0) return '-'
   const units = ['k', 'M', 'G', 'T']

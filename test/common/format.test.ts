@@ -41,7 +41,7 @@ t.test('formatPercent: rounds to a whole number, or to significant digits', asyn
 
 t.test('formatBytes: uses megabytes, or in the short style the unit that fits', async (t) => {
   const rows: [bytes: number, plain: string, short: string][] = [
-    [0, '0.0 MB', '-'],
+    [0, '0 MB', '-'],
     [9_900, '0.0 MB', '9.9k'],
     [1e4, '0.0 MB', '10k'],
     [999_000, '1.0 MB', '999k'],

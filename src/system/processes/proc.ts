@@ -63,14 +63,19 @@ export function listFds(pid: number | 'self'): number[] {
 }
 
 /** The path that opens the file behind a descriptor, even if it is deleted or has no name. */
-export function fdPath(fd: number, pid: number | 'self' = 'self'): string {
+export function fdPath(fd: number): string {
+  return fdPathOf('self', fd)
+}
+
+/** Like `fdPath`, for a descriptor of any process. */
+export function fdPathOf(pid: number | 'self', fd: number): string {
   return `/proc/${pid}/fd/${fd}`
 }
 
 /** A descriptor's link target, such as `socket:[4711]`. Undefined if it is closed or hidden. */
 export function readFdTarget(pid: number | 'self', fd: number): string | undefined {
   try {
-    return readlinkSync(fdPath(fd, pid))
+    return readlinkSync(fdPathOf(pid, fd))
   } catch {
     return undefined
   }

@@ -127,8 +127,8 @@ t.test('diagnose: words small and large figures naturally', async (t) => {
   for (const [ageMs, span] of [
     [0, '1 s'],
     [99_000, '99 s'],
-    [100_000, '1 min'],
-    [6_000_000, '1 h'],
+    [100_000, '1.7 min'],
+    [6_000_000, '1.7 h'],
   ] as const) {
     const record = { ...requestRecord('GET /a', 1, now - 10_000), since: now - ageMs }
     const [finding] = diagnose({ now, machine: undefined, requests: requestsInput(1, [record]) })

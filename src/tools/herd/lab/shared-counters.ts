@@ -5,7 +5,7 @@
 
 import { closeSync, ftruncateSync, openSync } from 'node:fs'
 import { close } from '../../../system/descriptors.js'
-import { fdPath } from '../../../system/processes/proc.js'
+import { fdPathOf } from '../../../system/processes/proc.js'
 import { MAX_LAB_KIDS } from '../shapes.js'
 import { createMemfd, mapShared } from './syscalls.js'
 
@@ -91,7 +91,7 @@ export function createCounters(): OwnedCounters {
   try {
     ftruncateSync(fd, sizeBytes)
     const counts = new SharedCounters(fd)
-    return { counts, path: fdPath(fd, process.pid), close: () => close(fd) }
+    return { counts, path: fdPathOf(process.pid, fd), close: () => close(fd) }
   } catch (error) {
     close(fd)
     throw error
