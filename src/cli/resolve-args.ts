@@ -110,9 +110,10 @@ async function isRunning(name: string): Promise<boolean> {
 
 /** Whether this user has a scheduled job of that name, and not in another project. */
 async function isScheduledJob(name: string, cwd: string): Promise<boolean> {
-  const [{ findServers, isOwn }, { findProject, isOtherProject }] = await Promise.all([
+  const [{ findServers, isOwn }, { findProject }, { isOtherProject }] = await Promise.all([
     import('./ctl/discovery.js'),
     import('../features/admin/project.js'),
+    import('./project-match.js'),
   ])
   const project = findProject(cwd)
   return (await findServers({ name })).found

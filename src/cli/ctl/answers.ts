@@ -3,9 +3,9 @@
  * sockets of all users, and any user can answer anything there. Pure.
  */
 
-import { phaseByState } from '../../features/admin/list-report.js'
 import type { SocketKind } from '../../features/admin/socket-path.js'
 import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { phaseByState } from './member-states.js'
 
 /** Both are far above any real answer, and far below what overflows the stack. */
 const maxDepth = 16

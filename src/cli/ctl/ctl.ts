@@ -5,12 +5,12 @@
 
 import { createInterface } from 'node:readline/promises'
 import { PreforkdError, reasonOf, throwUsageErrorIf } from '../../common/errors.js'
-import { phaseByState } from '../../features/admin/list-report.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
 import { type ControlClient, ctlExitCodes, NoServerError } from './client.js'
 import { checkCommand, runCtlCommand } from './commands.js'
 import { chooseServer, findLists, findServers } from './discovery.js'
 import { runOnGroups, runOnTargets } from './lists.js'
+import { phaseByState } from './member-states.js'
 import { countRestarts, serversText } from './reports.js'
 import { chooseAllTargets, chooseTargets } from './targets.js'
 import { type AdminInvocation, commandList, commandUsages, listCommands } from './usage.js'

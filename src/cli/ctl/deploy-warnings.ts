@@ -2,13 +2,10 @@
 
 import { resolveDirectories, workingDirectory } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
-import {
-  findProjectOrDirectory,
-  isOtherProject,
-  type Project,
-} from '../../features/admin/project.js'
+import { findProjectOrDirectory, type Project } from '../../features/admin/project.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
 import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { isOtherProject } from '../project-match.js'
 import type { ControlClient } from './client.js'
 
 /** Call this after a successful reload. */

@@ -4,7 +4,7 @@ import { workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
 import { crashesOnConnect, findCrashProneOwner } from '../../compat/crash-prone-server.js'
 import type { ListReport } from '../../features/admin/list-report.js'
-import { findProject, isOtherProject } from '../../features/admin/project.js'
+import { findProject } from '../../features/admin/project.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
 import {
   controlSocketPath,
@@ -18,6 +18,7 @@ import { processTitlePrefix } from '../../protocol/kid-settings.js'
 import { readProcessTitle } from '../../system/processes/process-info.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 import { explainUnknownName } from '../pm2-commands.js'
+import { isOtherProject } from '../project-match.js'
 import {
   ControlClient,
   NoServerError,

@@ -4,10 +4,11 @@
  */
 
 import { PreforkdError, reasonOf, throwUsageErrorIf, UsageError } from '../../common/errors.js'
-import { isAboutToRun, type ListChanges, phaseByState } from '../../features/admin/list-report.js'
+import type { ListChanges } from '../../features/admin/list-report.js'
 import { ctlExitCodes, NoServerError, SlowServerError } from './client.js'
 import { type CommandContext, printSlowStarts, runCtlCommand } from './commands.js'
 import { type FoundList, findServers, haveSameOwner } from './discovery.js'
+import { isAboutToRun, phaseByState } from './member-states.js'
 import type { Target, Targets } from './targets.js'
 
 type Context = Omit<CommandContext, 'control'>

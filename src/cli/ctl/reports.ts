@@ -7,7 +7,7 @@ import { type Column, formatTable } from '../../common/columns.js'
 import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
 import { loggedOverloadSince } from '../../compat/server-status.js'
 import type { KidInspection } from '../../features/admin/inputs.js'
-import { type MemberReport, phaseByState } from '../../features/admin/list-report.js'
+import type { MemberReport } from '../../features/admin/list-report.js'
 import { assessHealth } from '../../features/admin/report/health.js'
 import type { MachineReport } from '../../features/admin/report/machine.js'
 import type {
@@ -28,6 +28,7 @@ import {
   newestFirstNote,
   pluralize,
 } from './format.js'
+import { phaseByState } from './member-states.js'
 import { lastRunText, nextRunText, scheduleLines } from './schedule-text.js'
 
 /** One event from the /events stream. */

@@ -3,9 +3,10 @@
 import { dirname } from 'node:path'
 import { isSameFile, workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
-import { isAboutToRun, type MemberReport } from '../../features/admin/list-report.js'
-import { findProject, isOtherProject } from '../../features/admin/project.js'
+import type { MemberReport } from '../../features/admin/list-report.js'
+import { findProject } from '../../features/admin/project.js'
 import { readProcessStat } from '../../system/processes/stat.js'
+import { isOtherProject } from '../project-match.js'
 import { type ControlClient, NoServerError } from './client.js'
 import {
   type FoundList,
@@ -22,6 +23,7 @@ import {
   selectServer,
   supervisorPid,
 } from './discovery.js'
+import { isAboutToRun } from './member-states.js'
 
 /** One server that a command applies to. */
 export interface Target {

@@ -1,13 +1,10 @@
 /** Chooses the logs that `preforkd logs` shows, among those of running and of earlier servers. */
 
 import { inferProjectDirectory } from '../../compat/server-status.js'
-import {
-  findProjectOrDirectory,
-  isOtherProject,
-  type Project,
-} from '../../features/admin/project.js'
+import { findProjectOrDirectory, type Project } from '../../features/admin/project.js'
 import { parseAnswer } from '../ctl/answers.js'
 import { chooseServer, findServers } from '../ctl/discovery.js'
+import { isOtherProject } from '../project-match.js'
 import { findLogDestination } from '../state/log-destination.js'
 import type { ServerRecord } from '../state/server-record.js'
 

@@ -35,17 +35,3 @@ export interface ListChanges {
   /** Servers that are no longer in the file. Those that were running still are. */
   readonly removed: readonly string[]
 }
-
-/** Whether the server is starting, or waits for its next start. */
-export function isAboutToRun(member: MemberReport | undefined): boolean {
-  return member?.state === 'starting' || member?.state === 'resting'
-}
-
-/** The phase that commands show for a server that has no status of its own. */
-export const phaseByState: Readonly<Record<ServerState, string>> = {
-  starting: 'starting',
-  up: 'running',
-  resting: 'restarting',
-  ended: 'stopped',
-  failed: 'failed',
-}

@@ -3,10 +3,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { isOtherProject } from '../../../src/cli/project-match.js'
 import {
   findProject,
   findServerProjects,
-  isOtherProject,
   type Project,
 } from '../../../src/features/admin/project.js'
 import type { Options } from '../../../src/options/registry.js'
