@@ -77,6 +77,9 @@ const bundledTapPlugin = {
 /** Tests check their process for leaks, so tests from different files must not run concurrently. */
 const sequentialCheck = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file has set t.jobs for all others')`
 
+/** Runs before each file, so that none depends on the files before it in its process. */
+const prologue = `import { useGenerousTimeScale } from './test/harness/time-scale.js'; useGenerousTimeScale()`
+
 /** Generates the entry module of each bundle, which imports its test files. */
 const entryPlugin = (programs) => ({
   name: 'beginnings',
@@ -85,9 +88,16 @@ const entryPlugin = (programs) => ({
       path: path.slice(8),
       namespace: 'program',
     }))
+    // One module per file, because a module is evaluated only once.
+    onResolve({ filter: /^prologue:/ }, ({ path }) => ({ path, namespace: 'prologue' }))
+    onLoad({ filter: /^/, namespace: 'prologue' }, () => ({
+      contents: prologue,
+      resolveDir: root,
+    }))
     onLoad({ filter: /^/, namespace: 'program' }, ({ path }) => ({
       contents: programs[path]
-        .map((file) => `import ${JSON.stringify(`./${file}`)}`)
+        .flatMap((file) => [`prologue:${file}`, `./${file}`])
+        .map((path) => `import ${JSON.stringify(path)}`)
         .concat(sequentialCheck)
         .join('\n'),
       resolveDir: root,

@@ -18,8 +18,11 @@ import { shortTempDirectory } from './harness/addresses.js'
 import { waitUntil, withTimeout } from './harness/processes.js'
 import { CliRun, freePorts, runForStdout, startServer } from './harness/run.js'
 import { cliPath } from './harness/test-process.js'
+import { useRealTimeScale } from './harness/time-scale.js'
 import { unexpectedWarnings } from './harness/unexpected-warnings.js'
 import { skipIfMissing, startPeer } from './process/peers.js'
+
+useRealTimeScale()
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 

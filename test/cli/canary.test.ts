@@ -5,7 +5,10 @@ import { sendRequest } from '../clients/http.js'
 import { Traffic } from '../clients/traffic.js'
 import { waitUntil } from '../harness/processes.js'
 import { assertCheckFails, CliRun, freePorts, runForStdout } from '../harness/run.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { Site } from './releases.js'
+
+useRealTimeScale()
 
 /** A release that responds with its name and instance number. Every `nth` request fails. */
 const releaseFiles = (name: string, nth = 0) => ({

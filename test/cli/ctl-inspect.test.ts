@@ -17,8 +17,11 @@ import { Connection, fetchBody } from '../clients/http.js'
 import { defaultTimeoutMs, letTimePass, waitUntil } from '../harness/processes.js'
 import { fixture, startServer } from '../harness/run.js'
 import { socketPath } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { noOtherUser } from '../process/another-user.js'
 import { ctlOutput } from './ctl-output.js'
+
+useRealTimeScale()
 
 const blockingAppArgs = ['--app', fixture('listening/hangs.js'), '--slots', '2']
 

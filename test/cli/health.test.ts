@@ -9,7 +9,10 @@ import type { ServerReport } from '../../src/features/admin/report/report.js'
 import { freePort, shortTempDirectory } from '../harness/addresses.js'
 import { defaultTimeoutMs, signal, waitUntil } from '../harness/processes.js'
 import { startServer } from '../harness/run.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { ctlOutput } from './ctl-output.js'
+
+useRealTimeScale()
 
 const appScript = `const { existsSync } = require('node:fs')
 if (existsSync(__dirname + '/down')) throw new Error('no database')

@@ -5,8 +5,11 @@ import { portOf } from '../clients/tcp.js'
 import { Traffic } from '../clients/traffic.js'
 import { waitUntil } from '../harness/processes.js'
 import { CliRun, runForStdout } from '../harness/run.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { Clients } from '../reloads/clients.js'
 import { appSource, Site } from './releases.js'
+
+useRealTimeScale()
 
 const releaseFiles = (body: string) => ({
   'server.js': `require('node:http').createServer((req, res) => { ${body} }).listen(0)`,

@@ -7,7 +7,10 @@ import { test } from 'tap'
 import { Client } from '../clients/tcp.js'
 import { letTimePass, readProcStat, waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
+
+useRealTimeScale()
 
 /** Sends SIGSTOP to the processes and waits until they are stopped. */
 async function pauseProcesses(pids: readonly number[]): Promise<void> {

@@ -2,7 +2,10 @@
 
 import { type Test, test } from 'tap'
 import { CliRun } from '../harness/run.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { DeployDirectory } from '../process/deploy.js'
+
+useRealTimeScale()
 
 /** Listens only once the file `listen` exists. */
 const lateSource = `import { existsSync } from 'node:fs'

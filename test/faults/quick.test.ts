@@ -4,10 +4,13 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { signal } from '../harness/processes.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { columns } from './columns.js'
 import { type RunnableRow, rowTitle, skipReason } from './row.js'
 import { rows } from './rows.js'
 import { deriveSeed, runRow, runSeed } from './run-row.js'
+
+useRealTimeScale()
 
 const seed = runSeed(1)
 

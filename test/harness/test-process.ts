@@ -19,7 +19,7 @@ export function fixture(path: string): string {
 }
 
 export interface StartOptions {
-  /** Apart from these, the process inherits only PATH. It also gets PREFORKD_TMPDIR. */
+  /** Apart from these, the process inherits only PATH and the time scale. It also gets PREFORKD_TMPDIR. */
   readonly env?: Readonly<NodeJS.ProcessEnv> | undefined
   readonly cwd?: string | undefined
   /** Runs the process with this uid and gid. */
@@ -85,6 +85,7 @@ export class TestProcess {
     const fullEnv = {
       PATH: process.env.PATH,
       PREFORKD_TMPDIR,
+      PREFORKD_TIME_SCALE: process.env.PREFORKD_TIME_SCALE,
       ...env,
       PREFORKD_TEST_RUN: this.#envMarker,
     }

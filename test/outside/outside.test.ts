@@ -7,8 +7,11 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { test } from 'tap'
 import { childPids } from '../harness/processes.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { runScenario, scenarioSkipReason } from './run.js'
 import { scenarios } from './scenarios.js'
+
+useRealTimeScale()
 
 for (const scenarioName of ['hosts/reload/haproxy/preforkd', 'pods/replace']) {
   const scenario = scenarios.find(({ name }) => name === scenarioName)

@@ -10,7 +10,10 @@ import { rawGet, rawPost } from '../features/http/test-server.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { withTimeout } from '../harness/processes.js'
 import { fixture, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { httpApp } from './helpers.js'
+
+useRealTimeScale()
 
 const app = { ...httpApp('works-on'), mayLog: [/^overload /] }
 

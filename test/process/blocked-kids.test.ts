@@ -6,6 +6,9 @@
 import { Connection, fetchBody } from '../clients/http.js'
 import { letTimePass } from '../harness/processes.js'
 import { fixture, type TestServer, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
+
+useRealTimeScale()
 
 const program = { app: fixture('listening/computes.js'), kids: 2, readyTimeout: 24_000 } as const
 

@@ -8,7 +8,10 @@ import { sendRequest } from '../clients/http.js'
 import { ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { handlerOptions, socketPath, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { httpApp } from './helpers.js'
+
+useRealTimeScale()
 
 let controlPath = ''
 

@@ -9,7 +9,10 @@ import type { Client } from '../clients/tcp.js'
 import { rawGet } from '../features/http/test-server.js'
 import { letTimePass, withTimeout } from '../harness/processes.js'
 import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { httpApp, isIdle } from './helpers.js'
+
+useRealTimeScale()
 
 function reset(client: Client): Promise<unknown> {
   client.socket.resetAndDestroy()

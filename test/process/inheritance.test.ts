@@ -81,7 +81,7 @@ withServer(
     const { program } = JSON.parse((await served.exchange()).text)
     t.strictSame(program.descriptors.sort(), ['0', '1', '2'])
     const leakedVariables = program.env.filter((entry: string) =>
-      /^(PREFORKD_(?!TMPDIR=)|LISTEN_)/.test(entry),
+      /^(PREFORKD_(?!TMPDIR=|TIME_SCALE=)|LISTEN_)/.test(entry),
     )
     t.strictSame(leakedVariables, [])
   },

@@ -14,7 +14,10 @@ import { connectTo, portOf, resolveEndpoint, type Target } from '../clients/tcp.
 import { shortTempDirectory } from '../harness/addresses.js'
 import { signal, withTimeout } from '../harness/processes.js'
 import { fixture, type ServerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { makeCertificate } from './certificates.js'
+
+useRealTimeScale()
 
 /** How long impatient clients wait. One that closes sooner could be a beacon. */
 const timeoutMs = 300

@@ -10,7 +10,10 @@ import type { Test } from 'tap'
 import { Client, connectTo, portOf, resolveEndpoint } from '../clients/tcp.js'
 import { listOpenFds, waitUntil } from '../harness/processes.js'
 import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { httpApp, openHoldingClients } from './helpers.js'
+
+useRealTimeScale()
 
 const mayLog = [/^shed \d+ connections?, /, /^overload /]
 const abruptOptions = { ...handlerOptions('holds'), kids: 1, overload: 'abrupt', mayLog } as const

@@ -5,7 +5,10 @@
 import type { Client } from '../clients/tcp.js'
 import { letTimePass } from '../harness/processes.js'
 import { handlerOptions, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { openHoldingClients } from './helpers.js'
+
+useRealTimeScale()
 
 const shedLog = /^shed \d+ connections, because every slot was taken$/
 const overloadLogs = [

@@ -8,7 +8,10 @@ import { adminPort, ask as askAdmin, pollUntil } from '../features/admin/admin-c
 import { request } from '../features/scgi/requests.js'
 import { letTimePass } from '../harness/processes.js'
 import { fixture, handlerOptions, socketPath, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { httpApp } from './helpers.js'
+
+useRealTimeScale()
 
 const app = { ...httpApp('does-as-told'), slots: 4 }
 

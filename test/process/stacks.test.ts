@@ -17,7 +17,10 @@ import {
   withNewServer,
   withServer,
 } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { listeningPorts } from './procfs.js'
+
+useRealTimeScale()
 
 const file = fixture('listening/hangs.js')
 const app = { app: file, readyTimeout: 24_000, slots: 2, hangTimeout: 5_000 } as const

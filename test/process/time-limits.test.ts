@@ -3,6 +3,9 @@
 import { rawGet } from '../features/http/test-server.js'
 import { blockEventLoop, signal, withTimeout } from '../harness/processes.js'
 import { fixture, handlerOptions, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
+
+useRealTimeScale()
 
 // With several slots, the kid closes the connection first, and is killed because its handler still
 // does not finish.

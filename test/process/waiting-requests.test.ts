@@ -7,7 +7,10 @@ import type { Test } from 'tap'
 import { Connection, type HttpResult, sendRequest } from '../clients/http.js'
 import { withTimeout } from '../harness/processes.js'
 import { type ServerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { httpApp, isIdle } from './helpers.js'
+
+useRealTimeScale()
 
 const app = {
   ...httpApp('takes-its-time'),

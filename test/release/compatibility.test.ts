@@ -6,9 +6,12 @@
 import { execFileSync } from 'node:child_process'
 import { test } from 'tap'
 import { selectCases } from '../../src/tools/conform/run.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { buildRelease, currentCheckout, releases, skipWithoutHistory } from './releases.js'
 import { listPublicSurface } from './surface/all.js'
 import { listLogLines, listStrings } from './surface/log-lines.js'
+
+useRealTimeScale()
 
 /** The intentional removals, by reason. CHANGELOG.md lists each change that users notice. */
 const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {

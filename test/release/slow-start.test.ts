@@ -3,7 +3,10 @@
 import { test } from 'tap'
 import { isAlive, waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { DeployDirectory } from '../process/deploy.js'
+
+useRealTimeScale()
 
 const appPrelude = `import { createServer } from 'node:http'
 const listen = () => createServer((request, response) => response.end('ok')).listen(8000)\n`

@@ -8,9 +8,12 @@ import { portOf } from '../../clients/tcp.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { signal, waitUntil } from '../../harness/processes.js'
 import { handlerOptions, withServer } from '../../harness/test-server.js'
+import { useRealTimeScale } from '../../harness/time-scale.js'
 import { withServerUnless } from '../../process/helpers.js'
 import { skipIfMissing, startPeer } from '../../process/peers.js'
 import { adminPort } from './admin-client.js'
+
+useRealTimeScale()
 
 /** HAProxy's current status and weight for the server `s`. */
 async function haproxyState(stats: string): Promise<string> {

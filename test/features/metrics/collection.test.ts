@@ -11,7 +11,10 @@ import { shareMetrics, toReportedMetrics } from '../../../src/features/metrics/s
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { exitHooksOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { FakeClock } from '../../harness/fake-clock.js'
+import { useRealTimeScale } from '../../harness/time-scale.js'
 import { createRecordingLog } from '../scripted-server.js'
+
+useRealTimeScale()
 
 const metric = (name: string, series: object, type = 'counter') => ({
   name,

@@ -7,7 +7,10 @@ import {
   slowRequestLine,
 } from '../../../src/features/scoreboard/parent/slow-requests.js'
 import { epoch, FakeClock } from '../../harness/fake-clock.js'
+import { useRealTimeScale } from '../../harness/time-scale.js'
 import { ScriptedServer } from '../scripted-server.js'
+
+useRealTimeScale()
 
 /** It is 10,000 on the monotonic clock, and a request is slow after a second. */
 function setUp(t: Test) {

@@ -12,11 +12,14 @@ import { resolveOwnCommand } from '../../../src/system/processes/own-command.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
+import { useRealTimeScale } from '../../harness/time-scale.js'
 import { FakeProc, firstFakePid } from '../../parent/fake-proc.js'
 import { failsWith, fakeCalls, fakeFiles, throwsErrno } from '../../system/fakes.js'
 import { waitSomeTurns } from '../../system/observe.js'
 import { type FakeChild, fakeSpawn, track } from './fake-process.js'
 import { ServiceServer } from './service-server.js'
+
+useRealTimeScale()
 
 function startNewParent(t: Test) {
   const [clock, children] = [new FakeClock(t), fakeSpawn(t)]

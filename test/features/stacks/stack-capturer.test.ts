@@ -13,7 +13,10 @@ import type { KidProcess } from '../../../src/parent/kids/kid-process.js'
 import type { KidSpec } from '../../../src/parent/kids/spawn/kid-spec.js'
 import { inspectorFlags } from '../../../src/system/processes/inspector-signal.js'
 import { FakeClock } from '../../harness/fake-clock.js'
+import { useRealTimeScale } from '../../harness/time-scale.js'
 import { ScriptedServer } from '../scripted-server.js'
+
+useRealTimeScale()
 
 function setUp(t: Test, options: Partial<Options> = {}) {
   const clock = new FakeClock(t)

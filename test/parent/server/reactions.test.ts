@@ -6,8 +6,11 @@ import type { Kid } from '../../../src/core/kids/kid-record.js'
 import type { KidExit } from '../../../src/parent/kids/kid-process.js'
 import { LineWriter } from '../../../src/parent/reporting/line-writer.js'
 import { pollUntil } from '../../harness/fake-clock.js'
+import { useRealTimeScale } from '../../harness/time-scale.js'
 import { connectClient } from '../../system/observe.js'
 import { createFakeServer, outcomeOf, settle } from './fake-server.js'
+
+useRealTimeScale()
 
 test('log: each notification of the core has its line, or none', async (t) => {
   const fake = createFakeServer(t)

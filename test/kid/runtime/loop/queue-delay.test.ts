@@ -67,7 +67,7 @@ t.test(
     let longCalls = 0
     while (longCalls < 5 && performance.now() < end) {
       let tookMs = 0
-      const queueDelay = createQueueDelay(() => tookMs, {})
+      const queueDelay = createQueueDelay(() => tookMs, { timeScale: 1 })
       queueDelay.measureMs(0, performance.now())
       // Read between QueueDelay's two samples, so that it never sees less CPU wait than this test.
       const waitedBefore = cpuWaitMs.total
