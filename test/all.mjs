@@ -1,43 +1,34 @@
 /**
  * The test runner. Runs the tests of `npm test`, the long tests (`--long`), both (`--all`), or the
  * named files, and of those only the top-level tests that match `--grep`. TAP=1 prints raw TAP.
- * SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those.
+ * SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those. `--build`, which
+ * `npm test` passes, first rebuilds what the tests need.
  */
 
-import './arguments.mjs'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { report } from '@tapjs/reporter'
-import t from 'tap'
+import { relative } from 'node:path'
 import { runnerArguments } from './arguments.mjs'
 import { commandFor, compileAll } from './compile.mjs'
+import { groupIntoProcesses } from './groups.mjs'
 import { longTests } from './long.mjs'
-import './modules.mjs'
 import { reportPlainly } from './plain-reporter.mjs'
+import { findNeededSteps, rebuild } from './rebuild.mjs'
 import { logSkipped, readSkipLog, titleFilterEnv, watchTests } from './skipped.mjs'
 
 /** The timeout of each test process, in seconds. Generous, because the machine may be busy. */
 process.env.TAP_TIMEOUT ??= process.env.STRETCH === '1' ? '3600' : '1200'
 const timeout = Number(process.env.TAP_TIMEOUT) * 1000
-t.setTimeout(0)
 
-/** Folders whose tests are pure computation. They all share one process. */
-const pureTests =
-  /^test\/(core|options|protocol|kid\/runtime\/scheduler|tools\/simulate(?!\/queues)|explore(?!\/state-spaces))\//
-/** These tests need older releases, so they share a process that builds them once. */
-const releaseTests = /^test\/release\/(?!handover)/
-/** These tests count the open resources of their process, so each needs its own. */
-const isolatedTests =
-  /^test\/(system\/|parent\/server\/open-listeners|features\/(listeners\/socket-activation\/adopt|http\/apps|service\/notify))/
-/** The other files share processes, because starting one costs more than many of the tests. */
-const filesPerProcess = 6
+/** A process with more files is reported by the name of its group. */
+const maxNamedFiles = 6
 
 const { grep, skipped: skipLog } = runnerArguments
 
 function selectFiles({ all, long, files }) {
   const missing = files.find((file) => !existsSync(file))
   if (missing !== undefined) exitWithError(`there is no test file ${missing}`)
-  if (files.length > 0) return files
+  if (files.length > 0) return files.map((file) => relative('', file))
   if (all) return allTests()
   return long ? longTests : shortTests()
 }
@@ -61,16 +52,6 @@ function shortTests() {
   return all.filter((file) => !longTests.includes(file))
 }
 
-/** The slowest files start first, so that the run does not end up waiting for them. */
-const slowTests = /^test\/(simulated-users\/user|process\/http|cli\/app-ports)\./
-const countSlow = (files) => files.filter((file) => slowTests.test(file)).length
-
-/** Distributes files round-robin, because adjacent files tend to take similarly long. */
-function distribute(files) {
-  const count = Math.ceil(files.length / filesPerProcess)
-  return Array.from({ length: count }, (_, at) => files.filter((_, i) => i % count === at))
-}
-
 /** Fails the run for a reason that no test process reports. */
 function failRun(message) {
   t.fail(message)
@@ -78,11 +59,9 @@ function failRun(message) {
 }
 
 /** Runs one test process, and returns how many tests ran. With `titles`, runs only those. */
-async function run({ files, titles }, program) {
-  const [first] = files
+async function run({ name: group = 'skipped', files, titles }, program) {
   const [command, ...args] = commandFor(program)
-  const name =
-    files.length > filesPerProcess ? `${first} and ${files.length - 1} more` : files.join(' ')
+  const name = files.length > maxNamedFiles ? `${group}: ${files.length} files` : files.join(' ')
   const filter = titles
     ? titleFilterEnv(titles)
     : grep && { TAP_GREP: grep, TAP_FILTER_QUIETLY: '1' }
@@ -97,33 +76,31 @@ async function run({ files, titles }, program) {
   return reported.size
 }
 
-/** Groups the files into processes. */
-function groupIntoProcesses(files) {
-  const [computing, older] = [pureTests, releaseTests].map((kind) =>
-    files.filter((file) => kind.test(file)),
-  )
-  const alone = files.filter((file) => isolatedTests.test(file))
-  const others = files.filter(
-    (file) => ![pureTests, releaseTests, isolatedTests].some((kind) => kind.test(file)),
-  )
-  const mixed = distribute(others).sort((one, other) => countSlow(other) - countSlow(one))
-  const groups = [computing, older, ...mixed, ...alone.map((file) => [file])]
-  return groups.filter((files) => files.length > 0).map((files) => ({ files }))
-}
-
-const isRaw = process.env.TAP === '1'
-const reportProcess = isRaw || process.stdout.isTTY ? undefined : reportPlainly(t)
-if (!isRaw && process.stdout.isTTY) report('terse', t, new Map())
-
-const cpuCount = availableParallelism()
-// The tests mostly wait for processes and clients, so run two per CPU. CI has time to spare, and
-// runs one.
-t.jobs = process.env.CI === undefined ? 2 * cpuCount : cpuCount
 const processes =
   skipLog === undefined ? groupIntoProcesses(selectFiles(runnerArguments)) : readSkipLog(skipLog)
 const programs = await compileAll(
   Object.fromEntries(processes.map(({ files }) => [files[0], files])),
 )
+const steps = findNeededSteps(
+  processes.flatMap(({ files }) => files),
+  programs.map((program) => readFileSync(program, 'utf8')),
+)
+if (runnerArguments.build) rebuild(steps)
+if (steps.length > 0) await import('./modules.mjs')
+
+// Importing tap starts a timeout for this process. So it comes after the build, which may take
+// minutes, and only the test processes keep their timeouts.
+const { default: t } = await import('tap')
+t.setTimeout(0)
+
+const isRaw = process.env.TAP === '1'
+const reportProcess = isRaw || process.stdout.isTTY ? undefined : reportPlainly(t)
+if (!isRaw && process.stdout.isTTY) (await import('@tapjs/reporter')).report('terse', t, new Map())
+
+// The tests mostly wait for processes and clients, so run two per CPU. Many long tests keep a
+// CPU busy, and CI has time to spare for them.
+const jobsPerCpu = runnerArguments.long && process.env.CI !== undefined ? 1 : 2
+t.jobs = jobsPerCpu * availableParallelism()
 const testCounts = await Promise.all(processes.map((each, at) => run(each, programs[at])))
 if (grep && t.passing() && testCounts.every((count) => count === 0))
   failRun(`no test matches ${grep}`)

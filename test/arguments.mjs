@@ -13,6 +13,7 @@ function parseArguments() {
       allowPositionals: true,
       options: {
         all: { type: 'boolean' },
+        build: { type: 'boolean' },
         long: { type: 'boolean' },
         grep: { type: 'string', short: 'g' },
         skipped: { type: 'string' },

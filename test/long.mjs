@@ -92,6 +92,8 @@ export const longTests = [
   'test/outside/outside.test.ts',
   // The packed package. `npm run suite -- installs` also tries it with every package manager.
   'test/package/package.test.ts',
+  // Needs the .d.ts files, which take longer to build than many tests take to run.
+  'test/package/types.test.ts',
   // Many cases of the resources that kids can cost their parent.
   'test/parent/linear-cost.test.ts',
   // What parent and kids load and retain.
@@ -144,7 +146,6 @@ export const longTests = [
   'test/runner.test.ts',
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',
-  'test/cli/app-output.test.ts',
   'test/process/identity.test.ts',
   'test/process/messages.test.ts',
   'test/process/preload.test.ts',

@@ -28,4 +28,6 @@ export function removePrivateTypes(home) {
     const file = join(home, 'dist', name)
     if (file.endsWith('.d.ts') && !needed.has(file)) rmSync(file)
   }
+  // Otherwise the next incremental build would assume that they still exist.
+  rmSync(join(home, 'dist/.tsbuildinfo'), { force: true })
 }

@@ -1,9 +1,9 @@
 /**
- * Adds each option's description and default to the .d.ts files in dist as JSDoc, so that editors
- * show them. This is the last step of `npm run build`.
+ * Finishes the .d.ts files that tsc has written to dist. Removes those of deleted sources, and adds
+ * each option's description and default as JSDoc, so that editors show them.
  */
 
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 
@@ -23,7 +23,15 @@ const code = Buffer.from(outputFiles[0].contents).toString('base64')
 const { defaultText, getOptionRow } = await import(`data:text/javascript;base64,${code}`)
 
 const dist = `${root}dist/`
-const files = readdirSync(dist, { recursive: true, encoding: 'utf8' })
+const listDeclarations = () =>
+  readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.d.ts'))
+
+// tsc never deletes a file.
+for (const name of listDeclarations()) {
+  if (!existsSync(`${src}/${name.replace(/\.d\.ts$/, '.ts')}`)) rmSync(dist + name)
+}
+
+const files = listDeclarations()
 for (const name of files.filter((name) => /[\\/]definitions[\\/][\w-]+\.d\.ts$/.test(name))) {
   const types = readFileSync(dist + name, 'utf8')
   // tsc rewrites only declarations that changed, so a comment from an earlier build may still be
